@@ -380,7 +380,7 @@ LOAD_TESTS = full_links strangers
 FAULT_TESTS = walk_through init_join health coding_direct_faults s3_versions_faults s3_downloads s3_stalls \
               server_faults masters_once masters_change masters_cut masters_state masters_anew \
               credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \
-              mount_faults mount_full mount_lost_session mount_restart mount_stuck coded_recovery coding_read coding_recode \
+              mount_faults mount_full mount_guards mount_lost_session mount_restart mount_stuck coded_recovery coding_read coding_recode \
               retention_faults coding_direct coding_write coding_status s3_versions_mount \
               archive ca tenants s3_encryption s3_access s3_sharing libgfs rights \
               coding_links coding_stream compare convert copy_safety demo encryption examples expired_credentials \

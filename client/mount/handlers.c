@@ -205,10 +205,20 @@ static void on_statfs(fuse_req_t req, fuse_ino_t ino)
 
 /* ---- files ---- */
 
+/* The page cache is right only if the daemon can see when its users have handled their replies. */
+static uint32_t flags_to_open(const struct request *request, const struct fuse_file_info *info)
+{
+    const struct mount *mount = request->mount;
+    bool is_hidden = request->op.thread == 0 || !mount->sees_callers;
+    bool bypasses = is_hidden && mount->maps_uncached && mount->options.at_ms == 0 &&
+                    (info->flags & O_ACCMODE) != O_WRONLY;
+    return (uint32_t)info->flags | (bypasses ? VFS_UNCACHED : 0);
+}
+
 static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)
 {
     struct request *request = request_new(req, VFS_OPEN, ino, NULL);
-    request->op.flags = (uint32_t)info->flags;
+    request->op.flags = flags_to_open(request, info);
     request_start(request);
 }
 
@@ -216,7 +226,7 @@ static void on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
                       struct fuse_file_info *info)
 {
     struct request *request = named(req, VFS_CREATE, parent, name, mode);
-    request->op.flags = (uint32_t)info->flags;
+    request->op.flags = flags_to_open(request, info);
     request_start(request);
 }
 
@@ -224,7 +234,8 @@ static void on_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset,
                     struct fuse_file_info *info)
 {
     struct request *request = ranged(req, VFS_READ, ino, info, offset, size);
-    request->op.flags = (uint32_t)info->flags;
+    /* A read that fills pages names no owner. */
+    request->op.flags = (uint32_t)info->flags | (info->lock_owner != 0 ? VFS_UNCACHED : 0);
     request_start(request);
 }
 

@@ -1,4 +1,4 @@
-/* holders: whether a caller relies on a lock that the mount has lost, by /proc. Layer 7. */
+/* holders: the processes that have a file of the mount open, by /proc. Layer 7. */
 #ifndef MOUNT_HOLDERS_H
 #define MOUNT_HOLDERS_H
 
@@ -7,5 +7,8 @@
 /* For struct vfs_host. */
 enum vfs_answer holders_is_holder(void *arg, const struct vfs_op *op,
                                   const struct vfs_lost_lock *lock);
+void holders_await_readers(void *arg, uint64_t inode, const uint32_t *openers, size_t count);
+uint32_t holders_own_thread(void *arg);
+bool holders_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
 
 #endif

@@ -39,6 +39,10 @@
 #define NAMES_MAX       500000U
 #define WRITE_MAX_BYTES (1U << 20)
 
+/* Of Linux 6.6 and 6.9, which Debian 12's header lacks. */
+#define FLAGS2_MAPS_DIRECT (1U << 4)
+#define FLAGS2_NO_EXPORT   (1U << 6)
+
 static void on_init(void *arg, struct fuse_conn_info *conn)
 {
     struct mount *mount = arg;
@@ -191,6 +195,28 @@ static bool is_mounted(const struct options *options)
            strcmp(entry.url, url) == 0;
 }
 
+/* An NFS server promises that a change is durable when it replies. */
+static bool answer_init(struct mount *mount)
+{
+    static const struct fuse_custom_io IO = {.read = request_read, .writev = transfer_write};
+    int code = -fuse_session_custom_io(mount->session, &IO, fuse_session_fd(mount->session));
+    if (code != 0) {
+        log_plain("gfs-mount: %s", strerror(code));
+        return false;
+    }
+    uint32_t flags2 =
+        supervised_init(mount->session,
+                        FLAGS2_MAPS_DIRECT | (mount->options.async ? FLAGS2_NO_EXPORT : 0));
+    if (mount->daemon.is_successor) {
+        const uint32_t *agreed = saved_next(mount->saved, SAVED_INIT_FLAGS, NULL);
+        flags2 = agreed != NULL ? *agreed : 0;
+    } else {
+        saved_add(mount->saved, SAVED_INIT_FLAGS, &flags2, sizeof(flags2), NULL, 0);
+    }
+    mount->maps_uncached = (flags2 & FLAGS2_MAPS_DIRECT) != 0;
+    return true;
+}
+
 /* libfuse explains its own failures. */
 static bool attach(struct mount *mount)
 {
@@ -214,7 +240,8 @@ static bool attach(struct mount *mount)
     }
     fuse_opt_free_args(&args);
     return mount->session != NULL && fuse_set_signal_handlers(mount->session) == 0 &&
-           supervised_attach(mount->session, mount->root.inode, user_of(mount), *kernel);
+           supervised_attach(mount->session, mount->root.inode, user_of(mount), *kernel) &&
+           answer_init(mount);
 }
 
 static void log_failed_sync(void *arg, uint64_t inode, const char *why)
@@ -240,6 +267,9 @@ static bool start_vfs(struct mount *mount)
                                   .invalidate_inode = invalidate_inode,
                                   .invalidate_name = invalidate_name,
                                   .thread_state = request_thread_state,
+                                  .await_readers = holders_await_readers,
+                                  .own_thread = holders_own_thread,
+                                  .refresh_size = holders_refresh_size,
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
                                   .is_holder = holders_is_holder,
@@ -301,12 +331,7 @@ static bool announce(const struct mount *mount)
 
 static bool serve(struct mount *mount)
 {
-    static const struct fuse_custom_io IO = {.read = request_read, .writev = transfer_write};
-    int code = -fuse_session_custom_io(mount->session, &IO, fuse_session_fd(mount->session));
-    if (code != 0) {
-        log_plain("gfs-mount: %s", strerror(code));
-    }
-    if (code != 0 || !watchdog_start(mount)) {
+    if (!watchdog_start(mount)) {
         return false;
     }
     struct fuse_loop_config *config = fuse_loop_cfg_create();
@@ -364,6 +389,7 @@ static bool open_saved(struct mount *mount)
 static int run_daemon(struct mount *mount)
 {
     const struct options *options = &mount->options;
+    descriptors_raise(); /* it needs one for each chunkserver */
     bool connected = connect_cluster(mount);
     background_cancel_deadline();
     connected = connected && disk_cache_start(mount);

@@ -32,6 +32,7 @@ struct mount {
     struct gfs_inode_attr root; /* the mounted directory */
     bool acts_for_callers; /* calls carry the callers' ids, and the kernel checks permissions */
     bool sees_callers;     /* see request_sees_callers */
+    bool maps_uncached;    /* the kernel can map a file that bypasses its pages */
     bool can_expire;       /* the kernel can expire an entry without detaching it */
 };
 

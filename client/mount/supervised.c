@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fuse3/fuse_lowlevel.h>
+#include <linux/fuse.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -186,13 +187,18 @@ bool supervised_attach(struct fuse_session *session, uint64_t root, const char *
     snprintf(path, sizeof(path), "/dev/fd/%d", self.reply.fd);
     self.device_number = device_number(self.hello.mountpoint);
     self.device_fd = self.reply.fd;
-    if (fuse_session_mount(session, path) != 0) {
-        return false;
-    }
-    /* libfuse needs it too. The kernel ignores all answers but the first daemon's. */
+    return fuse_session_mount(session, path) == 0;
+}
+
+uint32_t supervised_init(struct fuse_session *session, uint32_t flags2)
+{
     const struct fuse_buf init = {.size = self.reply.len_bytes, .mem = self.reply.text};
+    struct fuse_init_in offer;
+    memcpy(&offer, self.reply.text + sizeof(struct fuse_in_header), sizeof(offer));
+    transfer_add_to_init(flags2 & offer.flags2);
     fuse_session_process_buf(session, &init);
-    return true;
+    transfer_add_to_init(0);
+    return flags2 & offer.flags2;
 }
 
 dev_t supervised_device(void)

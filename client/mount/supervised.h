@@ -39,6 +39,9 @@ void supervised_await_turn(void);
 /* Mounts the file system unless it is mounted, and connects the session to it. Logs its failure. */
 bool supervised_attach(struct fuse_session *session, uint64_t root, const char *user,
                        const char *kernel_options);
+/* Then it answers the kernel's INIT, which libfuse needs too. The kernel ignores all answers but
+ * the first daemon's. Asks for these of flags2, and returns those that the kernel has. */
+uint32_t supervised_init(struct fuse_session *session, uint32_t flags2);
 /* The number of the mounted file system, after that. */
 dev_t supervised_device(void);
 /* Reports that requests are being served. */

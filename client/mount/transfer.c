@@ -18,6 +18,7 @@ static struct {
     atomic_uint running;
     atomic_uint reader_count;
     _Atomic pid_t readers[READERS_MAX]; /* the latest ones */
+    uint32_t init_flags2;               /* for the next reply */
 } transfers;
 
 static void begin(void)
@@ -46,10 +47,21 @@ ssize_t transfer_read(int fd, void *buffer, size_t size_bytes)
     return bytes;
 }
 
+void transfer_add_to_init(uint32_t flags2)
+{
+    transfers.init_flags2 = flags2;
+}
+
 ssize_t transfer_write(int fd, struct iovec *parts, int count, void *arg)
 {
     if (((const struct fuse_out_header *)parts[0].iov_base)->unique == 0) {
         return writev(fd, parts, count); /* an invalidation, which may wait for the successor */
+    }
+    if (transfers.init_flags2 != 0 && count == 2 &&
+        parts[1].iov_len == sizeof(struct fuse_init_out)) {
+        struct fuse_init_out *init = parts[1].iov_base;
+        init->flags |= FUSE_INIT_EXT;
+        init->flags2 |= transfers.init_flags2;
     }
     begin();
     ssize_t bytes = writev(fd, parts, count);

@@ -7,6 +7,7 @@
 #ifndef MOUNT_TRANSFER_H
 #define MOUNT_TRANSFER_H
 
+#include <stdint.h>
 #include <sys/uio.h>
 
 ssize_t transfer_read(int fd, void *buffer, size_t size_bytes);
@@ -14,5 +15,7 @@ ssize_t transfer_read(int fd, void *buffer, size_t size_bytes);
 ssize_t transfer_write(int fd, struct iovec *parts, int count, void *arg);
 /* Waits for the running transfers. Later ones never return. */
 void transfer_stop(void);
+/* Around the reply to INIT, with flags that libfuse does not know, and then with 0. */
+void transfer_add_to_init(uint32_t flags2);
 
 #endif

@@ -46,7 +46,8 @@ uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
     if (node_is_file(node)) {
         inout_attr->size_bytes = node_give_size(table, task, node, inout_attr->size_bytes);
     }
-    /* A reader takes a page, and then the size. If it asks first, no drop can come in between. */
+    /* A reader takes a page, and then the size. If it asks first, no drop can come in between,
+     * however it has got its descriptor. */
     bool is_followed = node_is_file(node) && node->handles != NULL && cache->is_size_assumed;
     bool is_unchanged = nodes_is_unchanged(table, task->ticket, node->inode, NULL);
     return is_unchanged && !is_followed ? NODE_CACHE_S : 0;

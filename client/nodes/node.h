@@ -95,6 +95,7 @@ struct node_cache {
     uint64_t early_offset, early_ms;      /* of the last read that ended below its size */
     uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
     bool has_written_pages;               /* which may be without data too */
+    bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */
     bool is_size_given;    /* while it was not known, since the last invalidation began */
     bool is_unfilled_anew; /* since the last invalidation began */
     uint32_t holds;        /* callers that are fetching the size */

@@ -27,6 +27,7 @@ struct node_effect {
     const char *name;
     void *pin;
     uint32_t thread;
+    bool awaits_readers; /* the invalidation lasts until no reader still has a dropped page */
 };
 
 struct node_table *nodes_new(const struct gfs_inode_attr *root, uint32_t names_max,
@@ -183,6 +184,10 @@ bool node_revalidate(struct node_table *table, struct node_task *task,
                      const struct gfs_inode_attr *attr, uint64_t own_change);
 /* After that wait. False: wait again, because the kernel cannot be shown this size yet. */
 bool node_admits_size(struct node_table *table, struct node_task *task, uint64_t size_bytes);
+/* Instead of the task's caller, this thread is about to ask for the size. */
+void node_ask_instead(struct node_table *table, const struct node_task *task, uint32_t thread);
+/* That call has returned. */
+void node_asked(struct node_table *table, struct node *node, uint32_t thread);
 /* Whether a reply with these attributes must wait: it would limit the size again, which a drop is
  * lifting, or hold up a drop that is overdue. */
 bool node_delays_reply(struct node_table *table, const struct gfs_inode_attr *attr);
@@ -225,12 +230,14 @@ void node_expect_page_write(const struct node_task *task, uint64_t offset, uint6
 /* Around a change after which the kernel's size is at least `end`, unless it fails (end 0). */
 void node_begin_write(struct node_task *task, uint64_t end, bool fills_pages);
 void node_end_write(struct node_table *table, struct node_task *task, uint64_t end);
+/* For a write that has begun. True: before it ends, wait until no reader has a dropped page. */
+bool node_write_awaits_readers(const struct node_task *task);
 /* For a write that has gone through the pages, before that. */
 void node_wrote_pages(struct node_task *task, uint64_t offset);
 /* A write has bypassed the pages. The kernel meant it for `meant`, and it went to `offset`. True:
  * wait with node_wait_drop before node_end_write. */
 bool node_wrote_directly(struct node_table *table, struct node_task *task, uint64_t meant,
-                         uint64_t offset, uint64_t len_bytes);
+                         uint64_t offset, uint64_t len_bytes, bool appends);
 
 /* ---- open files and unsynced data ---- */
 

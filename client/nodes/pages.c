@@ -21,6 +21,7 @@ static void set_size(struct node_table *table, struct node_cache *cache, uint64_
         cache->grown_at = ++table->clock;
     } else if (size_bytes < cache->size) {
         cache->shrunk_ms = nodes_kernel_ms(table);
+        cache->has_shrunk = true;
     }
     cache->size = size_bytes;
     cache->size_max = node_max(cache->size_max, size_bytes);
@@ -221,6 +222,24 @@ bool node_admits_size(struct node_table *table, struct node_task *task, uint64_t
     return true;
 }
 
+void node_ask_instead(struct node_table *table, const struct node_task *task, uint32_t thread)
+{
+    struct node_cache *cache = &task->node->cache;
+    if (is_fresh(cache, task)) {
+        cache->fresh_thread = thread;
+    }
+    if (cache->replied_thread == task->thread) {
+        cache->replied_thread = thread;
+    }
+    note_reply(table, cache, thread);
+}
+
+void node_asked(struct node_table *table, struct node *node, uint32_t thread)
+{
+    nodes_thread_returned(table, thread);
+    node_confirm_replies(table, node, thread);
+}
+
 /* ---- reads ---- */
 
 /* The kernel may keep these pages without data, and then reads them one by one. */
@@ -404,6 +423,17 @@ void node_begin_write(struct node_task *task, uint64_t end, bool fills_pages)
     node->write_end = node_max(node->write_end, end);
 }
 
+bool node_write_awaits_readers(const struct node_task *task)
+{
+    struct node *node = task->node;
+    bool has_dropped = node->cache.has_shrunk || (node->invalidation.is_running &&
+                                                  node->invalidation.offset != NODE_NO_PAGES);
+    bool extends = node->write_end > node->cache.size;
+    assert(task->is_writing);
+    node->cache.has_shrunk &= !extends;
+    return has_dropped && extends;
+}
+
 /* node->attr may include earlier writes, which would count twice in the blocks of a sparse file. */
 void node_wrote_pages(struct node_task *task, uint64_t offset)
 {
@@ -413,14 +443,17 @@ void node_wrote_pages(struct node_task *task, uint64_t offset)
 }
 
 bool node_wrote_directly(struct node_table *table, struct node_task *task, uint64_t meant,
-                         uint64_t offset, uint64_t len_bytes)
+                         uint64_t offset, uint64_t len_bytes, bool appends)
 {
+    const struct node *node = task->node;
     struct node_cache *cache = &task->node->cache;
-    bool is_at_end = meant == cache->size; /* as an append is, by the kernel's size */
+    bool is_at_end = appends && meant == cache->size; /* by the kernel's size */
+    bool has_pages =
+        cache->has_pages || node->running[NODE_READS] > 0 || node->invalidation.is_running;
     cache->has_size |= is_at_end;
     cache->is_size_assumed &= !is_at_end;
-    if (is_at_end && offset >= meant && cache->size_limit >= meant + len_bytes &&
-        task->node->resizers == NULL) {
+    if ((appends ? is_at_end && offset >= meant : !has_pages) &&
+        cache->size_limit >= meant + len_bytes && node->resizers == NULL) {
         return false;
     }
     node_want(table, task->node, false, (int64_t)node_min(offset, meant));

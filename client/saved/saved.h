@@ -35,6 +35,7 @@ enum saved_type {
     SAVED_HTTP = 12, /* the address of the metrics, as text */
     SAVED_LOSS = 13,
     SAVED_HOLDER = 14,
+    SAVED_INIT_FLAGS = 15, /* uint32_t: what the first daemon has added to flags2 of INIT */
     SAVED_RECEIPT = 20,
     SAVED_LOST_CHANGES = 21, /* no fsync has reported that yet */
 };

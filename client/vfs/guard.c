@@ -16,6 +16,7 @@
 #include "op.h"
 
 #define EXCLUSIVE_WAIT_MS 2000U /* for a mount that is just ending */
+#define EXCLUSIVE_POLL_MS 100U
 
 /* ---- the holders of locks ---- */
 
@@ -146,14 +147,21 @@ static enum gfs_err lock_root(struct vfs *vfs, uint32_t wait_ms)
     if (err == GFS_OK) {
         err = gfs_setlk(file, &lock, wait_ms, NULL);
     }
+    /* EXISTS: that of a directory above or below, for which the master has no queue. */
+    for (; err == GFS_ERR_EXISTS && wait_ms >= EXCLUSIVE_POLL_MS; wait_ms -= EXCLUSIVE_POLL_MS) {
+        clock_sleep_us(EXCLUSIVE_POLL_MS * 1000ULL);
+        err = gfs_setlk(file, &lock, 0, NULL);
+    }
     if (err != GFS_OK) {
         gfs_abandon(file);
-        return err != GFS_ERR_WOULD_BLOCK
-                   ? err
-                   : failure_set(GFS_ERR_IO,
-                                 "another mount has %s exclusively; gfsctl locks shows which. If "
-                                 "its machine has died, wait until its session expires",
-                                 vfs->options.root_path);
+        if (err != GFS_ERR_WOULD_BLOCK && err != GFS_ERR_EXISTS) {
+            return err;
+        }
+        return failure_set(GFS_ERR_IO,
+                           "another mount has %s%s exclusively; gfsctl locks shows which. If its "
+                           "machine has died, wait until its session expires",
+                           err == GFS_ERR_EXISTS ? "a directory above or below " : "",
+                           vfs->options.root_path);
     }
     inode_tag_file(file, VFS_ROOT_LOCK_TAG);
     gfs_abandon(vfs->root_lock);

@@ -55,7 +55,7 @@ static void lock_set(struct op *op)
         op->err = op_note_holder(op);
     }
     if (op->err == GFS_OK && acquires(op)) {
-        op_revalidate(op, op->handle->file, op_complete);
+        op_revalidate_lock(op);
     } else if (op->err == GFS_OK && op->req->lock.type == GFS_LOCK_NONE &&
                op->task.node->was_locked_exclusively && !op->req->is_abandoned) {
         op_end(op, nodes_take_loss(op->vfs->nodes));

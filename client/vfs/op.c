@@ -174,6 +174,7 @@ static void deliver(struct op *take_op)
         free(op->copies[i]);
     }
     free(op->target);
+    free(op->openers);
     free(op->why);
     free(op);
 }
@@ -279,7 +280,9 @@ static void run_job(struct job *job)
 void op_post(struct op *op)
 {
     unsigned pool = op->task.is_stalled ? VFS_STALLED : op->task.queue;
-    if (!op->task.has_place) {
+    if (!op->task.has_place && op->req != NULL) {
+        pool = VFS_REFRESHES;
+    } else if (!op->task.has_place) {
         pool = op->name != NULL              ? VFS_NAME_INVALIDATIONS
                : op->offset != NODE_NO_PAGES ? VFS_INVALIDATIONS
                                              : VFS_ATTR_INVALIDATIONS;
@@ -337,12 +340,40 @@ void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *
     op_queue(op, queue, begin_queued);
 }
 
+void op_list_readers(struct op *op)
+{
+    const struct node_handle *first = op->task.node->handles, *core;
+    size_t count;
+    DL_COUNT(first, core, count);
+    op->openers = need_memory((count + 1) * sizeof(*op->openers));
+    DL_FOREACH (first, core) {
+        const struct vfs_handle *handle = (const struct vfs_handle *)core;
+        if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) && !handle->bypasses_pages) {
+            op->openers[op->opener_count++] = handle->opener;
+        }
+    }
+}
+
+void op_await_readers(const struct op *op)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    if (op->opener_count > 0) {
+        host->await_readers(host->arg, op->task.node->inode, op->openers, op->opener_count);
+    }
+}
+
 /* ---- effects ---- */
 
 static enum gfs_err invalidate_inode(struct op *op)
 {
     const struct vfs_host *host = &op->vfs->host;
     op->was_cached = host->invalidate_inode(host->arg, op->task.node->inode, op->offset);
+    if (op->awaits_readers) {
+        vfs_lock(op->vfs);
+        op_list_readers(op);
+        vfs_unlock_quietly(op->vfs);
+        op_await_readers(op);
+    }
     return GFS_OK;
 }
 
@@ -370,6 +401,7 @@ static void begin_invalidation(struct vfs *vfs, const struct node_effect *effect
     op->name = effect->name;
     op->offset = effect->offset;
     op->was_cached = true;
+    op->awaits_readers = effect->awaits_readers;
     vfs->invalidation_count++;
     if (vfs->is_stopped) {
         invalidated(op);

@@ -46,6 +46,7 @@ enum vfs_pool {
     VFS_NAME_INVALIDATIONS, /* they wait for directories, whose operations may wait for the others
                              */
     VFS_ATTR_INVALIDATIONS, /* they and checks of threads never wait, so one thread serves them */
+    VFS_REFRESHES,          /* they wait for requests of their own */
     VFS_POOLS,
 };
 
@@ -127,7 +128,10 @@ struct op {
     struct node_deferred deferred;
     struct vfs_handle *synced, *append_holder, *close_holder; /* held */
     const char *name;
-    char *target; /* of a symbolic link; freed at the end, unless a step takes it */
+    char *target;      /* of a symbolic link; freed at the end, unless a step takes it */
+    uint32_t *openers; /* of the readers that work awaits; freed at the end */
+    size_t opener_count;
+    uint32_t asker; /* the thread that has refreshed the size */
     enum node_thread_state thread_state;
     uint64_t cpu_ms;
     int64_t offset;
@@ -137,7 +141,7 @@ struct op {
     int pin_flags;
     uint32_t rounds, parts;
     enum gfs_err lock_err;
-    bool was_cached;
+    bool was_cached, awaits_readers;
     bool has_no_xattrs; /* of its inode */
     bool has_lock;      /* work has taken one of the mount's own */
     bool keeps_lock;    /* its owner still has a range after this unlock */
@@ -212,6 +216,9 @@ void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *
 void op_post(struct op *op);
 /* The work has ended, on this thread. Sets op->why from the thread's error text. */
 void op_worked(struct op *op, enum gfs_err err);
+/* A step, and then work: the host's await_readers for the operation's inode. */
+void op_list_readers(struct op *op);
+void op_await_readers(const struct op *op);
 void op_end(struct op *op, enum gfs_err err);
 /* A step: op_end with the result of the work. */
 void op_complete(struct op *op);
@@ -315,6 +322,10 @@ enum gfs_err op_new_mode(struct op *op, const struct gfs_call *call,
  * Without `next`, the step does not wait for that, and goes on.
  */
 void op_revalidate(struct op *op, const struct gfs_file *file, op_step_fn *next);
+/* Likewise after a lock, whose caller the kernel does not make ask for the size. Ends the
+ * operation.
+ */
+void op_revalidate_lock(struct op *op);
 /* For a step that has its place and is about to give op->attr. True: `next` tries again soon. */
 bool op_pauses_reply(struct op *op, op_step_fn *next);
 enum vfs_answer op_is_repeated(const struct op *op);

@@ -22,7 +22,8 @@ static struct vfs_handle *give_handle(struct op *op)
         vfs_handle_new(op->vfs, op->attr.inode, op->new_file, op->open_flags);
     op->new_file = NULL;
     /* Through its pages, the kernel would split an append at a page boundary. */
-    handle->bypasses_pages = (op->open_flags & GFS_OPEN_WRITE) && (req->flags & O_APPEND);
+    handle->bypasses_pages = ((op->open_flags & GFS_OPEN_WRITE) && (req->flags & O_APPEND)) ||
+                             (req->flags & VFS_UNCACHED);
     handle->uid = req->uid;
     handle->opener = req->thread;
     req->bypasses_pages = handle->bypasses_pages;

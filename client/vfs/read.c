@@ -37,8 +37,8 @@ static enum gfs_err read_range(struct op *op)
 
 static enum node_read_kind kind_of(const struct op *op)
 {
-    /* Even then it may fill a page, for a mapping or for splice. */
-    if (op->handle->bypasses_pages || (op->req->flags & O_DIRECT)) {
+    /* With O_DIRECT alone it fills a page, for a mapping or for splice. */
+    if (op->req->flags & (VFS_UNCACHED | O_DIRECT)) {
         return NODE_READ_DIRECT;
     }
     return op->req->len_bytes > (uint64_t)getpagesize() ? NODE_READ_AHEAD : NODE_READ_PAGE;
@@ -47,6 +47,10 @@ static enum node_read_kind kind_of(const struct op *op)
 static void was_read(struct op *op)
 {
     const struct vfs_op *req = op->req;
+    if (req->flags & VFS_UNCACHED) {
+        op_complete(op);
+        return;
+    }
     if (op->err != GFS_OK || req->is_abandoned) {
         node_fail_read(&op->task, req->offset, req->offset + req->len_bytes);
         op_complete(op);

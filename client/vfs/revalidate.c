@@ -41,6 +41,52 @@ void op_revalidate(struct op *op, const struct gfs_file *file, op_step_fn *next)
     }
 }
 
+static enum gfs_err refresh_size(struct op *op)
+{
+    struct vfs *vfs = op->vfs;
+    op->asker = vfs->host.own_thread(vfs->host.arg);
+    vfs_lock(vfs);
+    node_ask_instead(vfs->nodes, &op->task, op->asker);
+    vfs_unlock_quietly(vfs);
+    op->was_cached = vfs->host.refresh_size(vfs->host.arg, op->req, &op->read_bytes);
+    return GFS_OK;
+}
+
+static void size_refreshed(struct op *op)
+{
+    struct node_table *nodes = op->vfs->nodes;
+    op->vfs->invalidation_count--;
+    node_asked(nodes, op->task.node, op->asker);
+    bool is_right =
+        op->read_bytes >= op->attr.size_bytes && op->read_bytes == op->task.node->cache.size;
+    if (!op->was_cached || is_right || ++op->rounds >= DROPS_MAX) {
+        op_complete(op);
+    } else {
+        check_size(op);
+    }
+}
+
+/* A mapping uses the kernel's size without asking, so the daemon asks for it. */
+static void lock_revalidated(struct op *op)
+{
+    struct vfs *vfs = op->vfs;
+    if (op->task.node->cache.has_size || op->req->is_abandoned || vfs->is_stopped) {
+        op_complete(op);
+        return;
+    }
+    op->flags &= ~(uint32_t)OP_ORDERED; /* or that request could wait for this operation */
+    node_task_leave(vfs->nodes, &op->task);
+    vfs->invalidation_count++;
+    op->work = refresh_size;
+    op->next = size_refreshed;
+    op_post(op);
+}
+
+void op_revalidate_lock(struct op *op)
+{
+    op_revalidate(op, op->handle->file, lock_revalidated);
+}
+
 bool op_pauses_reply(struct op *op, op_step_fn *next)
 {
     if (op->err != GFS_OK || op->req->is_abandoned ||

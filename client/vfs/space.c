@@ -33,14 +33,14 @@ static uint64_t value_of(const struct gfs_policy *policy, const char *key)
 static uint64_t file_bytes(uint64_t disk_bytes, uint64_t goal, struct code code)
 {
     uint32_t parts = code_parts(code);
-    return parts != 0 ? disk_bytes / parts * code.data : disk_bytes / (goal > 0 ? goal : 1);
+    return parts != 0 ? disk_bytes / parts * code.data : disk_bytes / MAX(goal, 1);
 }
 
 static struct vfs_space to_space(const struct gfs_statfs *cluster,
                                  const struct gfs_cluster_status *status,
                                  const struct gfs_policy *policy, struct code code)
 {
-    uint64_t goal = MAX(value_of(policy, "goal"), 1);
+    uint64_t goal = value_of(policy, "goal");
     uint64_t bytes = file_bytes(cluster->capacity_bytes, goal, code);
     struct vfs_space space = {.bytes = bytes,
                               .free_bytes = bytes,
@@ -56,7 +56,7 @@ static struct vfs_space to_space(const struct gfs_statfs *cluster,
             apply_quota(quota->limit, quota->used, &space.files, &space.free_files);
         }
     }
-    if (status->write_blocker[0] == '\0' || goal == 1) {
+    if (status->write_blocker[0] == '\0' || goal <= 1) {
         space.writable_bytes =
             MIN(file_bytes(status->writable_bytes, goal, code), space.free_bytes);
     }

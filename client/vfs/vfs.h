@@ -79,6 +79,7 @@ struct vfs_op {
 };
 
 #define VFS_WRITE_BACK (1U << 31) /* beside the flags of open(2): a dirty page of a mapping */
+#define VFS_UNCACHED   (1U << 30) /* likewise: this read, or this open file, bypasses the pages */
 #define VFS_PLUS       1U         /* READDIR: with entries */
 #define VFS_WAIT       1U         /* SETLK */
 #define VFS_DATA_ONLY  1U         /* FSYNC */
@@ -108,6 +109,14 @@ struct vfs_host {
     void (*invalidate_name)(void *arg, uint64_t dir, const char *name);
     /* It must not wait. ret_cpu_ms: for how long the thread has run so far. */
     enum node_thread_state (*thread_state)(void *arg, uint32_t thread, uint64_t *ret_cpu_ms);
+    /* A reader takes a page, and then the size. Waits for those that are in between now. They have
+     * their descriptors from these threads; 0: one that is not known. */
+    void (*await_readers)(void *arg, uint64_t inode, const uint32_t *openers, size_t count);
+    /* The running thread, as its own requests name it. */
+    uint32_t (*own_thread)(void *arg);
+    /* It makes the kernel ask for the attributes of the operation's open file, and returns the size
+     * that the kernel then has. False: it cannot. */
+    bool (*refresh_size)(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
     /* The rest is optional. Returns the number of the caller's supplementary groups. */
     size_t (*read_groups)(void *arg, const struct vfs_op *op,
                           uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);

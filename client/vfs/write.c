@@ -36,19 +36,25 @@ static enum gfs_err write_rest(struct op *op, uint32_t wait_ms)
 
 bool op_try_write(struct op *op, enum gfs_err *ret_err)
 {
-    *ret_err = appends(op->req) ? GFS_ERR_WOULD_BLOCK : write_rest(op, 0);
+    *ret_err = op->may_stall && op->opener_count == 0 ? write_rest(op, 0) : GFS_ERR_WOULD_BLOCK;
     return *ret_err != GFS_ERR_WOULD_BLOCK;
 }
 
 /* The kernel clears setuid and setgid only before writes that pass through its cache. */
-static enum gfs_err clear_setid(struct op *op, uint32_t mode)
+static uint32_t bits_to_clear(const struct op *op)
 {
-    uint32_t bits = mode & (S_ISUID | (mode & S_IXGRP ? S_ISGID : 0));
-    if (bits == 0 || !bypasses_pages(op) || op->req->uid == 0) {
+    uint32_t bits = op->attr.mode & (S_ISUID | (op->attr.mode & S_IXGRP ? S_ISGID : 0));
+    return bypasses_pages(op) && op->req->uid != 0 ? bits : 0;
+}
+
+static enum gfs_err clear_setid(struct op *op)
+{
+    uint32_t bits = bits_to_clear(op);
+    if (bits == 0) {
         return GFS_OK;
     }
     struct op_call storage;
-    op->attr.mode = mode & ~bits;
+    op->attr.mode &= ~bits;
     return gfs_setattr_at(op->vfs->fs, op->req->inode, "", &op->attr, GFS_SET_MODE, NULL,
                           op_call(op, &storage));
 }
@@ -70,11 +76,14 @@ static enum gfs_err find_end(struct op *op)
         return err;
     }
     op->offset = (int64_t)attr.size_bytes;
-    return clear_setid(op, attr.mode);
+    op->attr.mode = attr.mode;
+    return clear_setid(op);
 }
 
 static enum gfs_err write_data(struct op *op)
 {
+    op_await_readers(op);
+    op->opener_count = 0;
     return write_rest(op, op->task.is_stalled ? 1 : OP_PATIENCE_MS);
 }
 
@@ -115,8 +124,8 @@ static void written(struct op *op)
         save_append(op, 0);
         node_drop_pages(nodes, op->task.node, (uint64_t)op->offset);
     } else if (bypasses_pages(op)) {
-        if (node_wrote_directly(nodes, &op->task, req->offset, (uint64_t)op->offset,
-                                req->len_bytes)) {
+        if (node_wrote_directly(nodes, &op->task, req->offset, (uint64_t)op->offset, req->len_bytes,
+                                appends(req))) {
             if (op_then(op, end_write)) {
                 node_wait_drop(nodes, &op->task);
             }
@@ -136,6 +145,9 @@ static void begin_data(struct op *op)
 {
     vfs_handle_save_unsynced(op->handle);
     save_append(op, op->req->number);
+    if (node_write_awaits_readers(&op->task)) {
+        op_list_readers(op);
+    }
     op->may_stall = true;
     op_work(op, write_data, written);
 }
@@ -159,8 +171,11 @@ static void begin_write(struct op *op)
     op->has_lock = op->task.node->append_holder != NULL;
     vfs_handle_mark(op->handle, &op->task);
     node_begin_write(&op->task, req->offset + req->len_bytes, !bypasses_pages(op));
+    op->attr.mode = op->task.node->attr.mode;
     if (appends(req)) {
         op_work(op, find_end, found_end);
+    } else if (bits_to_clear(op) != 0) {
+        op_work(op, clear_setid, found_end);
     } else {
         begin_data(op);
     }

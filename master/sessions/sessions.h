@@ -129,7 +129,8 @@ struct session {
     uint64_t heard_ms;
     struct open_file *open_files;
     uint32_t open_count;
-    /* The caller sets these five. */
+    /* The caller sets these. */
+    uint64_t locked_dir; /* the last directory that it has locked, as an exclusive mount does */
     enum { SESSION_CLIENT_UNKNOWN, SESSION_CLIENT_OLDER, SESSION_CLIENT_CURRENT } client_release;
     bool delays_own; /* see session_has_urgent */
     bool wants_early_replies;

@@ -31,6 +31,7 @@ struct kernel_options {
     bool has_parallel_lookups;
     /* Direct writes drop the pages that they cover, and O_CREAT tries the cached name first. */
     bool is_recent;
+    bool bypasses_all;  /* like the files of hidden callers, all bypass the pages */
     bool cannot_expire; /* before Linux 6.2: a name is invalidated by dropping its dentry */
     uint32_t background_max;
     uint32_t read_ahead_pages;
@@ -42,6 +43,7 @@ struct kernel_options {
 struct kernel_caller {
     struct kernel *kernel;
     uint32_t id;
+    bool is_hidden; /* outside the daemon's PID namespace, so its requests name no thread */
     bool is_killed;
     uint32_t lost_refusals; /* ESTALE to a revalidation, which only makes it ask again */
     bool makes_name;        /* it is in mkdir or the like */

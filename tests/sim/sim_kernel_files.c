@@ -151,8 +151,9 @@ static enum gfs_err get_page(struct kernel_caller *caller, struct kernel_file *f
     return err;
 }
 
-/* The thread is not preempted between finding a page and comparing with the size. Linux may be, and
- * then shows a dropped page up to a later size, which no daemon can prevent. */
+/* A thread that is preempted between finding a page and comparing with the size shows a dropped
+ * page up to a later size. A file that bypasses the pages can only be mapped, and a fault compares
+ * under the page's lock. */
 enum gfs_err kernel_read_cached(struct kernel_caller *caller, struct kernel_file *file,
                                 uint64_t offset, uint8_t *ret_bytes, size_t len_bytes,
                                 size_t *ret_count)
@@ -167,10 +168,15 @@ enum gfs_err kernel_read_cached(struct kernel_caller *caller, struct kernel_file
         if (err != GFS_OK) {
             return err;
         }
+        struct kernel_page *page = inode->pages[index];
+        page->readers++;
+        if (!file->bypasses_pages) {
+            kernel_starve(inode->kernel);
+        }
         uint64_t end = MIN(offset + len_bytes, (index + 1) * KERNEL_PAGE_BYTES);
         end = MAX(at, MIN(end, inode->attr.size_bytes));
-        memcpy(ret_bytes + (at - offset), inode->pages[index]->bytes + at % KERNEL_PAGE_BYTES,
-               end - at);
+        memcpy(ret_bytes + (at - offset), page->bytes + at % KERNEL_PAGE_BYTES, end - at);
+        kernel_page_put(inode, page);
         at = end;
     }
     if (at > offset && sim_chance(SIM_STREAM_WORK, 300)) { /* the caller does not wait for these */
@@ -185,6 +191,7 @@ enum gfs_err kernel_read(struct kernel_caller *caller, struct kernel_file *file,
 {
     if (file->bypasses_pages) {
         struct vfs_op op = data_op_on(file, VFS_READ, offset, len_bytes);
+        op.flags |= VFS_UNCACHED;
         if (kernel_call(caller, &op) == GFS_OK && op.count > 0) {
             memcpy(ret_bytes, op.result, op.count);
         }

@@ -39,9 +39,26 @@ void kernel_page_unlock(struct kernel_inode *inode, uint64_t index)
 
 static void drop_if_unlocked(struct kernel_inode *inode, uint64_t index)
 {
-    if (inode->pages[index] != NULL && !inode->pages[index]->is_locked) {
-        free(inode->pages[index]);
+    struct kernel_page *page = inode->pages[index];
+    if (page != NULL && !page->is_locked) {
         inode->pages[index] = NULL;
+        inode->dropped_readers += page->readers;
+        page->is_dropped = true;
+        if (page->readers == 0) {
+            free(page);
+        }
+    }
+}
+
+void kernel_page_put(struct kernel_inode *inode, struct kernel_page *page)
+{
+    page->readers--;
+    if (page->is_dropped) {
+        inode->dropped_readers--;
+        sim_wake(&inode->dropped_readers);
+    }
+    if (page->is_dropped && page->readers == 0) {
+        free(page);
     }
 }
 
@@ -98,7 +115,7 @@ void kernel_pages_reclaim(struct kernel *kernel, uint32_t per_mille)
     for (struct kernel_inode *inode = kernel->inodes; inode != NULL; inode = inode->next) {
         for (uint64_t i = 0; i < KERNEL_FILE_PAGES; i++) {
             if (inode->pages[i] != NULL && sim_chance(SIM_STREAM_WORK, per_mille) &&
-                !inode->is_being_written) {
+                !inode->is_being_written && inode->pages[i]->readers == 0) {
                 drop_if_unlocked(inode, i);
             }
         }
@@ -253,4 +270,44 @@ bool kernel_invalidate_inode(void *arg, uint64_t number, int64_t offset)
     }
     kernel_inode_put(inode);
     return true;
+}
+
+/* ---- what gfs-mount does through /proc ---- */
+
+void kernel_await_readers(void *arg, uint64_t number, const uint32_t *openers, size_t count)
+{
+    struct kernel_inode *inode = kernel_inode_find(arg, number);
+    if (inode == NULL) {
+        return;
+    }
+    while (inode->dropped_readers > 0) {
+        sim_wait(&inode->dropped_readers, "readers");
+    }
+    kernel_inode_put(inode);
+}
+
+/* The daemon's threads have the highest ids. */
+uint32_t kernel_own_thread(void *arg)
+{
+    struct kernel *kernel = arg;
+    uint32_t id = KERNEL_CALLERS_MAX - 1;
+    while (kernel->tasks[id] != 0 && kernel->tasks[id] != sim_task_number()) {
+        id--;
+    }
+    kernel->tasks[id] = sim_task_number();
+    return id;
+}
+
+bool kernel_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes)
+{
+    struct kernel_caller caller = {.kernel = arg, .id = kernel_own_thread(arg)};
+    struct kernel_inode *inode = op->thread != 0 ? kernel_inode_find(arg, op->inode) : NULL;
+    if (inode == NULL) {
+        return false;
+    }
+    inode->stale = KERNEL_STALE_ALL;
+    enum gfs_err err = kernel_inode_refresh(&caller, inode, 0, KERNEL_STALE_ALL, NULL);
+    *ret_size_bytes = inode->attr.size_bytes;
+    kernel_inode_put(inode);
+    return err == GFS_OK;
 }

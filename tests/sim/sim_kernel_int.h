@@ -19,6 +19,8 @@ struct kernel_page {
     uint64_t serial;
     bool is_locked; /* only the holder may remove it */
     bool is_uptodate;
+    uint32_t readers; /* that have taken it, and not yet the size; it outlasts a drop for them */
+    bool is_dropped;
     uint8_t bytes[KERNEL_PAGE_BYTES];
 };
 
@@ -44,6 +46,7 @@ struct kernel_inode {
     struct kernel_sem lookup_mutex;
     struct kernel_dentry *alias; /* of a directory */
     struct kernel_page *pages[KERNEL_FILE_PAGES];
+    uint32_t dropped_readers; /* of its dropped pages */
     struct kernel_inode *prev, *next;
 };
 
@@ -142,6 +145,12 @@ enum gfs_err kernel_inode_setattr(struct kernel_caller *caller, struct kernel_in
                                   struct vfs_op *op) GFS_MUST_CHECK;
 bool kernel_invalidate_inode(void *arg, uint64_t number, int64_t offset);
 
+void kernel_await_readers(void *arg, uint64_t number, const uint32_t *openers, size_t count);
+uint32_t kernel_own_thread(void *arg);
+bool kernel_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
+
+/* Ends a reader's use of it. */
+void kernel_page_put(struct kernel_inode *inode, struct kernel_page *page);
 /* Adds the page if it is missing. */
 struct kernel_page *kernel_page_lock(struct kernel_inode *inode, uint64_t index);
 void kernel_page_unlock(struct kernel_inode *inode, uint64_t index);

@@ -37,6 +37,9 @@ struct kernel *kernel_mount(struct gfs *fs, const struct vfs_options *vfs_option
                                   .invalidate_name = dentry_expire,
                                   .repeats_call = kernel_queue_repeats_call,
                                   .thread_state = kernel_queue_thread_state,
+                                  .await_readers = kernel_await_readers,
+                                  .own_thread = kernel_own_thread,
+                                  .refresh_size = kernel_refresh_size,
                                   .sync_failed = on_sync_failed,
                                   .changes_lost = on_changes_lost};
     if (vfs_new(fs, vfs_options, &host, &kernel->vfs) != GFS_OK) {

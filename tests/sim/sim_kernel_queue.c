@@ -123,7 +123,11 @@ static struct kernel_request *request_new(struct kernel *kernel, const struct ke
     assert(request != NULL);
     request->kernel = kernel;
     request->message = *op;
-    request->message.thread = caller != NULL ? caller->id : 0;
+    request->message.thread = caller != NULL && !caller->is_hidden ? caller->id : 0;
+    if ((op->type == VFS_OPEN || op->type == VFS_CREATE) &&
+        (request->message.thread == 0 || kernel->options.bypasses_all)) {
+        request->message.flags |= VFS_UNCACHED;
+    }
     request->makes_name = caller != NULL && caller->makes_name;
     request->refs = 1;
     if (caller != NULL) {

@@ -16,6 +16,7 @@
 #define BACKGROUND_MAX  4096U /* as in gfs-mount; each read-ahead of an unavailable file counts */
 #define TIMEOUT_MS      3600000U
 #define LIMITED_ONE_IN  11U
+#define HIDDEN_ONE_IN   3U /* seeds whose last mount has callers without a thread id */
 #define ASYNC_ONE_IN    5U /* seeds whose mounts have early replies */
 #define FAULTS_MAX      4U
 #define FAULT_MAX_US    (2 * SIM_S)
@@ -120,6 +121,11 @@ struct gfs *work_mounts_fs(uint32_t mount)
     return play.mounts[mount].fs;
 }
 
+bool work_mounts_has_hidden(uint32_t mount)
+{
+    return mount == MOUNTS_COUNT - 1 && sim->options.seed % HIDDEN_ONE_IN == 0;
+}
+
 void work_mounts_think(void)
 {
     sim_sleep_us(work_draw(play.think_us));
@@ -185,6 +191,7 @@ static void mount_main(struct process *process)
     const struct kernel_options kernel = {.checks_permissions = work_draw(4) > 0,
                                           .has_parallel_lookups = work_draw(2) == 0,
                                           .is_recent = work_draw(2) == 0,
+                                          .bypasses_all = work_mounts_has_hidden(process->mount),
                                           .cannot_expire = work_draw(5) == 0,
                                           .background_max = process->mount == 0
                                                                 ? BACKGROUND_MAX

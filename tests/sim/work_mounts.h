@@ -43,6 +43,8 @@ bool work_mounts_ok(const struct process *process, enum gfs_err err, const char 
 struct kernel_file *work_mounts_open(struct process *process, const char *path, int flags);
 void work_mounts_close(struct process *process, struct kernel_file *file, const char *path);
 struct gfs *work_mounts_fs(uint32_t mount);
+/* Whether those who use the log on that mount have no thread id. */
+bool work_mounts_has_hidden(uint32_t mount);
 /* A short time. */
 void work_mounts_think(void);
 /* Without an open, the mount must soon show what the cluster has at this path. */

@@ -55,9 +55,11 @@ static size_t read_no_zero(struct process *process, struct kernel_file *file, co
     uint64_t began_us = sim->now_us;
     uint8_t bytes[3 * KERNEL_PAGE_BYTES];
     size_t count = 0;
-    enum gfs_err err =
-        (work_draw(5) > 0 ? kernel_read : kernel_read_cached)(&process->caller, file, offset, bytes,
-                                                              sizeof(bytes), &count);
+    /* Any stat of a hidden caller may zero the last page of a mapping. */
+    bool maps = work_draw(5) == 0 &&
+                !(work_mounts_has_hidden(process->mount) && strcmp(path, LOG_PATH) == 0);
+    enum gfs_err err = (maps ? kernel_read_cached : kernel_read)(&process->caller, file, offset,
+                                                                 bytes, sizeof(bytes), &count);
     /* If the kernel would ignore a short read, the daemon can only fail it or show zeros. */
     if (err == GFS_ERR_CANCELLED && !process->caller.is_killed &&
         data.truncated_us + RACE_MAX_US > began_us && ++data.failed_reads <= FAILED_READS_MAX) {
@@ -129,12 +131,12 @@ static void check_mtime(struct shared *shared, const struct gfs_inode_attr *attr
     shared->mtime_ns = mtime_ns;
 }
 
-/* One call. Only an open corrects the size that mmap uses, so `may_map` needs one. */
+/* One call. */
 static void check_view(struct process *process, struct kernel_file *file, struct shared *shared,
-                       bool may_map, const char *when)
+                       const char *when)
 {
     struct kernel_caller *caller = &process->caller;
-    uint64_t kind = work_draw(may_map ? 5 : 4);
+    uint64_t kind = work_draw(5);
     if (kind == 0) {
         uint64_t end = 0;
         work_mounts_ok(process, kernel_seek_end(caller, file, &end), "lseek", shared->path);
@@ -197,7 +199,7 @@ static void use_turn(struct process *process, struct kernel_file *file, struct s
         change(process, file, shared, (flags & O_APPEND) != 0);
     }
     if (work_draw(2)) {
-        check_view(process, file, shared, false, "later in a turn");
+        check_view(process, file, shared, "later in a turn");
     }
 }
 
@@ -210,7 +212,7 @@ static void take_turn(struct process *process, int flags)
         by_turns.mtime_ns = 0;
     }
     struct kernel_file *file = work_mounts_open(process, by_turns.path, flags);
-    check_view(process, file, &by_turns, true, "after an open");
+    check_view(process, file, &by_turns, "after an open");
     use_turn(process, file, &by_turns, flags);
     work_mounts_close(process, file, by_turns.path);
     pthread_mutex_unlock(&data.turn);
@@ -252,7 +254,7 @@ static bool take_locked_turn(struct process *process, struct kernel_file *file)
     }
     uint32_t *holders = writes ? &data.lock_writers : &data.lock_readers;
     (*holders)++;
-    check_view(process, file, &by_lock, false, "after a lock");
+    check_view(process, file, &by_lock, "after a lock");
     use_turn(process, file, &by_lock, writes ? O_RDWR : O_RDONLY);
     (*holders)--;
     return true;
@@ -333,6 +335,20 @@ static void append_log(struct process *process)
     pthread_rwlock_unlock(&data.log_lock);
 }
 
+/* Their opens are checked only by the time, so they share a descriptor, as children do. */
+static void follow_hidden(struct process *process)
+{
+    struct kernel_file *file = data.followed[process->mount];
+    struct gfs_inode_attr attr;
+    process->caller.is_hidden = true;
+    for (uint64_t n = work_draw(FOLLOW_READS), offset = 0; n > 0; n--) {
+        work_mounts_ok(process, kernel_fstat(&process->caller, file, &attr), "fstat", LOG_PATH);
+        offset += read_no_zero(process, file, LOG_PATH, offset);
+        work_mounts_think();
+    }
+    process->caller.is_hidden = false;
+}
+
 void work_mounts_log(struct process *process)
 {
     uint64_t kind = work_draw(20);
@@ -340,6 +356,8 @@ void work_mounts_log(struct process *process)
         truncate_log(process);
     } else if (kind < 10) {
         append_log(process);
+    } else if (work_mounts_has_hidden(process->mount)) {
+        follow_hidden(process);
     } else {
         look_on(process, LOG_PATH);
     }
@@ -354,6 +372,7 @@ void work_mounts_data_prepare(struct process *process)
         work_mounts_close(process, work_mounts_open(process, paths[i], O_RDONLY | O_CREAT),
                           paths[i]);
     }
+    process->caller.is_hidden = work_mounts_has_hidden(process->mount);
     data.followed[process->mount] = work_mounts_open(process, LOG_PATH, O_RDONLY | O_CREAT);
     data.is_flock = work_draw(2);
 }

@@ -190,7 +190,7 @@ static bool append(uint64_t offset, uint64_t len_bytes)
     struct node_task task;
     node_task_begin(table, &task, 7, 1);
     node_begin_write(&task, offset + len_bytes, false);
-    bool waits = node_wrote_directly(table, &task, offset, offset, len_bytes);
+    bool waits = node_wrote_directly(table, &task, offset, offset, len_bytes, true);
     node_end_write(table, &task, offset + len_bytes);
     node_task_end(table, &task);
     return waits;

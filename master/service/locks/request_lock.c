@@ -13,6 +13,43 @@ static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
     return err;
 }
 
+/* Sessions of the lost history may hold locks until they notice that they have ended. */
+static bool follows_restore(const struct service *service)
+{
+    const struct lineage_run *origin = service_lineage_origin(service);
+    uint64_t timeout_ms = service->parts.options->session_timeout_ms;
+    uint64_t age_ms = loop_now_ms() - service->started_ms;
+    if (origin == NULL || age_ms >= timeout_ms) {
+        return false;
+    }
+    return lineage_is_first_run(service->parts.lineage) ||
+           service_wall_ms() < origin->changed_ms + (int64_t)timeout_ms;
+}
+
+/* The lock on a directory also covers those below it. */
+static enum gfs_err check_nesting(struct op *op, const struct request *request,
+                                  const struct lock_request *lock)
+{
+    const struct sessions *sessions = op->service->sessions;
+    const struct inode *dir = NULL;
+    if (lock->in_grace || (dir = service_lock_dir(op->service, lock->inode)) == NULL) {
+        return GFS_OK;
+    }
+    for (uint32_t i = 0; i < sessions_counters(sessions)->sessions; i++) {
+        struct lock_request there = *lock;
+        struct lock_range conflict;
+        there.inode = sessions_at(sessions, i)->locked_dir;
+        if (there.inode != 0 && there.inode != lock->inode &&
+            lock_table_test(service_lock_table(op->service), &there, &conflict) != GFS_OK &&
+            (ns_is_below(request->ns, dir, there.inode) ||
+             ns_is_below(request->ns, service_lock_dir(op->service, there.inode), lock->inode))) {
+            return refuse(op, GFS_ERR_EXISTS, "a directory above or below it is locked");
+        }
+    }
+    request->session->locked_dir = lock->inode;
+    return GFS_OK;
+}
+
 /* The session's open file stands for the permissions. */
 static enum gfs_err check_request(struct op *op, const struct request *request,
                                   struct lock_request *ret_lock)
@@ -49,8 +86,9 @@ static enum gfs_err check_request(struct op *op, const struct request *request,
                                       .range = range,
                                       .sequence = msg->sequence,
                                       .ticket = msg->ticket,
-                                      .in_grace = sessions_in_grace(op->service->sessions)};
-    return GFS_OK;
+                                      .in_grace = sessions_in_grace(op->service->sessions) ||
+                                                  follows_restore(op->service)};
+    return acquires ? check_nesting(op, request, ret_lock) : GFS_OK;
 }
 
 static void start_waiting(struct op *take_op, const struct request *request)

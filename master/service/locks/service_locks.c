@@ -40,6 +40,16 @@ struct lock_table *service_lock_table(const struct service *service)
     return service->locks->table;
 }
 
+const struct inode *service_lock_dir(const struct service *service, uint64_t id)
+{
+    struct inode *inode = NULL;
+    struct inode_attr attr = {0};
+    if (ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
+        ns_attr(service->parts.ns, inode, &attr);
+    }
+    return attr.type == INODE_DIR ? inode : NULL;
+}
+
 /* ---- messages ------------------------------------------------------------------------------ */
 
 const char *lock_from_message(const Gfs__Lock *lock, uint64_t session, struct lock_range *ret_range)
@@ -211,6 +221,9 @@ enum gfs_err service_locks_reclaim(struct service *service, uint64_t session, co
     struct lock_range range;
     if (lock_from_message(lock, session, &range) != NULL || range.mode == LOCK_MODE_NONE) {
         return GFS_ERR_INVAL;
+    }
+    if (service_lock_dir(service, lock->inode) != NULL) {
+        sessions_find(service->sessions, session)->locked_dir = lock->inode;
     }
     return lock_table_reclaim(service->locks->table, lock->inode, &range);
 }

@@ -6,6 +6,8 @@
 #include "master/locks/lock_table.h"
 
 struct lock_table *service_lock_table(const struct service *service);
+/* NULL: that inode is no directory. */
+const struct inode *service_lock_dir(const struct service *service, uint64_t id);
 /* Answers a WAIT when its ticket is no longer queued, or after wait_ms. */
 void service_locks_wait(struct service *service, struct rpc_request *take_request, uint64_t session,
                         uint64_t ticket, uint32_t wait_ms);

@@ -1,0 +1,119 @@
+"""What a mount does so that its users need not remember to."""
+
+import ctypes
+import errno
+import fcntl
+import mmap
+import os
+import shutil
+import stat
+import subprocess
+import time
+
+import pytest
+
+from daemon import BIN
+from data_model import LIBC, opened
+from mounts import Mount, is_mounted, read, write
+from patient import patient_daemons  # noqa: F401
+from waiting import wait_until
+
+pytestmark = pytest.mark.fuse
+
+AT_FDCWD = -100
+NOBODY = 65534
+
+
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(servers=1, master_options=["--min-replicas", "1"])
+
+
+def sent(fd, folder):
+    """As far as the size goes that the kernel has cached."""
+    with opened(f"{folder}/sent", os.O_WRONLY | os.O_CREAT | os.O_TRUNC) as out:
+        os.sendfile(out, fd, 0, 1 << 20)
+    return read(f"{folder}/sent")
+
+
+def cached_pages(fd):
+    """The system call cachestat."""
+    counts = (ctypes.c_uint64 * 5)()
+    assert LIBC.syscall(451, fd, (ctypes.c_uint64 * 2)(), counts, 0) == 0
+    return counts[0]
+
+
+def test_a_lock_gives_the_kernel_the_size(mount, other_mount, folder):
+    write(mount / "f", b"a")
+    with opened(mount / "f", os.O_RDONLY) as fd:
+        for number in range(1, 20):
+            data = bytes([number]) * (number * 7919 % 20000)
+            write(other_mount / "f", data)
+            fcntl.flock(fd, fcntl.LOCK_SH)
+            assert sent(fd, folder) == data
+            fcntl.flock(fd, fcntl.LOCK_UN)
+
+
+@pytest.mark.root
+def test_callers_of_another_pid_namespace_bypass_the_page_cache(cluster, mount, folder):
+    write(mount / "f", b"a" * 5000)
+    with opened(mount / "f", os.O_RDONLY) as fd:
+        assert os.read(fd, 9000) == b"a" * 5000 and cached_pages(fd) == 2
+    boxed = Mount(cluster.master.addr, f"{folder}/boxed", ["-o", "allow_other"],
+                  prefix=["unshare", "--pid", "--fork", "--kill-child"])
+    try:
+        with opened(boxed.wait_mounted() / "f", os.O_RDWR) as fd:
+            assert os.read(fd, 9000) == b"a" * 5000 and cached_pages(fd) == 0
+            with mmap.mmap(fd, 5000) as shared:
+                assert shared[:2] == b"aa"
+                os.pwrite(fd, b"b", 0)
+                shared[1:2] = b"c"
+                assert shared[:3] == os.pread(fd, 3, 0) == b"bca"
+            os.write(fd, b"d")
+        assert read(mount / "f") == b"bc" + b"a" * 4998 + b"d"
+
+        os.chmod(boxed / "f", 0o4777)
+        subprocess.run(["sh", "-c", "echo 1<>f"], cwd=boxed.path, user=NOBODY, check=True)
+        assert stat.S_IMODE(os.stat(mount / "f").st_mode) == 0o777
+    finally:
+        assert boxed.finish() == 0
+
+
+def test_an_async_mount_cannot_be_exported(cluster, make_mount):
+    handle = ctypes.create_string_buffer(b"\x80", 136)
+    for option, code in (("async_close", 0), ("async", errno.EOPNOTSUPP)):
+        path = make_mount(cluster, "-o", option).path.encode()
+        failed = LIBC.name_to_handle_at(AT_FDCWD, path, handle, ctypes.byref(ctypes.c_int()), 0)
+        assert (ctypes.get_errno() if failed else 0) == code
+
+
+def test_exclusive_mounts_do_not_nest(cluster, make_mount, folder):
+    cluster.ok("mkdir", "-p", "/a/b/c/d", "/a/beside")
+    middle = make_mount(cluster, "-o", "exclusive", "gfs:/a/b")
+    make_mount(cluster, "-o", "exclusive", "gfs:/a/beside")
+    for number, path in enumerate(("/a/b/c/d", "/")):
+        refused = Mount(cluster.master.addr, f"{folder}/refused{number}",
+                        ["-o", "exclusive", f"gfs:{path}"])
+        wait_until(lambda: is_mounted(refused.path) or refused.proc.poll() is not None, "it decides")
+        assert refused.finish() == 1
+        assert f"has a directory above or below {path} exclusively" in refused.log()
+        cluster.master.restart()
+    assert middle.finish() == 0
+    make_mount(cluster, "-o", "exclusive", "gfs:/a/b/c/d")
+
+
+def test_no_lock_is_granted_while_a_session_from_before_a_restore_may_last(make_cluster, make_mount):
+    timeout_s = 8
+    cluster = make_cluster(servers=1, master_options=["--session-timeout-ms", f"{timeout_s}000"])
+    cluster.ok("touch", "/f")
+    backup = cluster.ok("backup", cluster.folder).text.strip()
+    cluster.master.kill()
+    shutil.rmtree(cluster.master.data)
+    subprocess.run([f"{BIN}/gfs-master", "--data", cluster.master.data, "--restore", backup],
+                   check=True)
+    began = time.monotonic()
+    cluster.master.start()
+    cluster.wait_servers_up(1)
+    with opened(make_mount(cluster) / "f", os.O_RDONLY) as fd:
+        fcntl.flock(fd, fcntl.LOCK_EX)
+    assert time.monotonic() - began >= timeout_s
