@@ -371,7 +371,7 @@ tests: all unit replayers
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
-DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi
+DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade
 # Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers

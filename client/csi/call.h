@@ -40,6 +40,7 @@ struct options {
 struct driver {
     struct options options;
     int mount_program;
+    _Atomic bool has_failed;
     _Atomic(struct gfs *) fs; /* NULL until a call has reached the cluster */
     pthread_mutex_t lock;     /* for `holders` */
     pthread_cond_t released;

@@ -15,11 +15,13 @@
 #include "parameters.h"
 #include "volume.h"
 
-#define ORIGIN       "trusted.csi.origin"
-#define QUOTA        "quota_bytes"
-#define ENCRYPTED    "encrypted"
-#define TOKEN_PREFIX "after:"
-#define PAGE_ENTRIES 10000
+#define ORIGIN               "trusted.csi.origin"
+#define CAPACITY             "trusted.csi.capacity" /* of a snapshot's volume */
+#define UNLIMITED_STEP_BYTES (INT64_C(1) << 30)
+#define QUOTA                "quota_bytes"
+#define ENCRYPTED            "encrypted"
+#define TOKEN_PREFIX         "after:"
+#define PAGE_ENTRIES         10000
 
 struct size {
     int64_t quota_bytes; /* 0: none */
@@ -43,18 +45,18 @@ static bool get_size(struct csi_call *call, const char *path, struct size *ret_s
     return true;
 }
 
-/* "": the driver did not make that directory. */
-static char *get_origin(struct csi_call *call, const char *path)
+/* "": it has none, as if the driver did not make that directory. */
+static char *get_text(struct csi_call *call, const char *path, const char *name)
 {
     char *value = NULL;
     size_t bytes;
-    enum gfs_err err = gfs_getxattr_at(call->fs, 0, path, ORIGIN, &value, &bytes, NULL);
+    enum gfs_err err = gfs_getxattr_at(call->fs, 0, path, name, &value, &bytes, NULL);
     if (err != GFS_ERR_NO_ATTR && !call_check(call, err)) {
         return NULL;
     }
-    char *origin = call_format(call, "%s", value != NULL ? value : "");
+    char *text = call_format(call, "%s", value != NULL ? value : "");
     gfs_free(value);
-    return origin;
+    return text;
 }
 
 /* ---- creating and deleting directories ---- */
@@ -108,6 +110,17 @@ static bool check_encryption(struct csi_call *call, const struct plan *plan)
                      plan->source);
 }
 
+static bool note_capacity(struct csi_call *call, const char *volume, const char *snapshot)
+{
+    struct size size;
+    if (!get_size(call, volume, &size)) {
+        return false;
+    }
+    const char *text = call_format(call, "%lld", (long long)size.quota_bytes);
+    return call_check(call, gfs_setxattr_at(call->fs, 0, snapshot, CAPACITY, text, strlen(text), 0,
+                                            NULL));
+}
+
 static bool fill(struct csi_call *call, const struct plan *plan, const char *path)
 {
     struct gfs *fs = call->fs;
@@ -120,7 +133,8 @@ static bool fill(struct csi_call *call, const struct plan *plan, const char *pat
         err = gfs_mkdir_at(fs, 0, path, 0777, 0, NULL, NULL);
         wanted.which |= GFS_SET_UID | GFS_SET_GID; /* root, rather than the driver's user */
     }
-    if (!call_check(call, err) || !get_size(call, path, &size)) {
+    if (!call_check(call, err) || !get_size(call, path, &size) ||
+        (strcmp(plan->kind, SNAPSHOTS) == 0 && !note_capacity(call, plan->source, path))) {
         return false;
     }
     if (plan->quota_bytes > 0) {
@@ -304,7 +318,7 @@ bool controller_create_volume(struct csi_call *call)
     }
     plan.origin = call_format(call, "%s %s", plan.parameters.digest, plan.source);
     const char *path = ensure(call, &plan);
-    const char *origin = path != NULL ? get_origin(call, path) : NULL;
+    const char *origin = path != NULL ? get_text(call, path, ORIGIN) : NULL;
     if (origin == NULL || (reply->volume = describe_volume(call, plan.id)) == NULL) {
         return false;
     }
@@ -373,14 +387,21 @@ bool controller_validate(struct csi_call *call)
 static Csi__Snapshot *describe_snapshot(struct csi_call *call, const char *id)
 {
     const char *path = volume_path(call, SNAPSHOTS, id);
-    char *origin = get_origin(call, path);
+    char *origin = get_text(call, path, ORIGIN);
+    const char *capacity = origin != NULL ? get_text(call, path, CAPACITY) : NULL;
     struct size size;
-    if (origin == NULL || !get_size(call, path, &size)) {
+    if (capacity == NULL || !get_size(call, path, &size)) {
         return NULL;
     }
     Csi__Snapshot *snapshot = call_new(call, &csi__snapshot__descriptor);
     snapshot->id = call_format(call, "%s", id);
-    snapshot->size_bytes = size.used_bytes;
+    /* Claims are restored at this size, so it must leave them space. */
+    snapshot->size_bytes = strtoll(capacity, NULL, 10);
+    if (snapshot->size_bytes == 0) {
+        snapshot->size_bytes =
+            roundup(size.used_bytes + size.used_bytes / 4 + 1, UNLIMITED_STEP_BYTES);
+    }
+    snapshot->size_bytes = MAX(snapshot->size_bytes, size.used_bytes);
     snapshot->created = call_new(call, &csi__time__descriptor);
     snapshot->created->seconds = strtoll(origin, &origin, 10);
     snapshot->volume_id = origin + strspn(origin, " ");

@@ -1,4 +1,7 @@
 /* What the driver says about itself. None of it needs the cluster. Layer 7. */
+#include <signal.h>
+#include <unistd.h>
+
 #include "handlers.h"
 
 #define CONTROLLER_SERVICE 1
@@ -83,12 +86,14 @@ bool identity_register(struct csi_call *call)
     return true;
 }
 
-/* The kubelet tries again by itself. */
+/* The kubelet tries again only for a new socket, so the driver ends, and is restarted. */
 bool identity_registered(struct csi_call *call)
 {
     const Csi__RegistrationStatus *request = call->request;
     if (!request->registered) {
         log_event(LOG_ERROR, "csi_registration_failed", "why=\"%s\"", request->error);
+        call->driver->has_failed = true;
+        kill(getpid(), SIGTERM);
     }
     return true;
 }

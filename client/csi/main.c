@@ -136,5 +136,6 @@ int main(int argc, char **argv)
     bool is_served = serve(&driver, listener, stop_fd);
     unlink(path);
     log_flush();
-    _exit(is_served ? 0 : 1); /* exit handlers would free what running calls use */
+    /* Exit handlers would free what running calls use. */
+    _exit(is_served && !driver.has_failed ? 0 : 1);
 }

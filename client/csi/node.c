@@ -110,6 +110,9 @@ static bool parse_options(struct csi_call *call, const Csi__Capability *capabili
                                           "remount", "auto_unmount", "allow_root"};
     bool is_exclusive = capability->access->value == CSI__ACCESS__SINGLE_NODE_WRITER;
     struct mount_options options = {.list = is_exclusive ? "allow_other,exclusive" : "allow_other"};
+    if (capability->mount->group[0] != '\0') {
+        options.list = call_format(call, "%s,share_group", options.list);
+    }
     for (size_t i = 0; i < capability->mount->n_flags; i++) {
         options.list = call_format(call, "%s,%s", options.list, capability->mount->flags[i]);
         if (strlen(options.list) > OPTIONS_MAX_BYTES) {

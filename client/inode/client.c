@@ -150,6 +150,7 @@ static enum gfs_err open_session(struct inode_client *client, struct client_sess
                               .take = opened_take,
                               .arg = &opened,
                               .what = "open a session",
+                              .budget_ms = client->open_budget_ms,
                               .context = &context};
     uint64_t sent_ms = loop_now_ms();
     enum gfs_err err = call_master(client->fs, &call);
@@ -292,6 +293,32 @@ enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id)
         pthread_mutex_unlock(&client->lock);
     }
     return err;
+}
+
+enum gfs_err inode_try_session(struct gfs *fs, uint32_t budget_ms)
+{
+    struct inode_client *client = inode_client_of(fs);
+    if (client == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "session: out of memory");
+    }
+    client->open_budget_ms = budget_ms;
+    enum gfs_err err = inode_begin_session(fs, &(uint64_t){0});
+    client->open_budget_ms = 0;
+    return err;
+}
+
+void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES])
+{
+    static_assert(MASTERS_MAX * ADDR_TEXT_MAX_BYTES <= SAVED_MASTERS_BYTES, "all fit");
+    const struct masters *masters = &fs->leader.masters;
+    char *end = memset(ret_masters, 0, SAVED_MASTERS_BYTES);
+    pthread_mutex_lock(&fs->leader.lock);
+    for (uint32_t i = 0; masters->count > 1 && i < masters->count; i++) {
+        if (!masters->list[i].foreign) {
+            end = stpcpy(stpcpy(end, end != ret_masters ? "," : ""), masters->list[i].addr);
+        }
+    }
+    pthread_mutex_unlock(&fs->leader.lock);
 }
 
 uint64_t gfs_session_id(struct gfs *fs)

@@ -75,6 +75,7 @@ struct inode_client {
     struct saved *saved; /* NULL: no process can take the session over */
     struct saved_client ids;
     uint32_t session_pid;
+    _Atomic uint32_t open_budget_ms;     /* for opening a session; 0: the timeout */
     struct saved_session *saved_session; /* under the lock */
 };
 
@@ -212,6 +213,10 @@ void inode_want_name_lease(struct gfs *fs);
 
 /* Begins a session unless there is one, and returns its id. */
 enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
+/* The same within that time, and before other calls. BUSY: a limit on sessions is reached. */
+enum gfs_err inode_try_session(struct gfs *fs, uint32_t budget_ms) GFS_MUST_CHECK;
+/* The members of the group as they are known now, as a list for gfs_connect. Empty: it is none. */
+void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 
 /* A flag of gfs_open_at: a directory can be opened for reading, to lock it. */
 #define INODE_CALL_DIRECTORY (1U << 23)

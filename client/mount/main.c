@@ -12,6 +12,7 @@
 #include "background.h"
 #include "bdi.h"
 #include "client/admin/admin.h"
+#include "client/inode/inode.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/mounts/mounts.h"
@@ -119,14 +120,28 @@ static bool find_root(struct mount *mount, struct gfs_inode_attr *ret_root)
     return err == GFS_OK;
 }
 
+/* A successor also asks the masters that its predecessor has learned of. */
+static enum gfs_err connect_masters(struct mount *mount, const struct gfs_options *library)
+{
+    char learned[SAVED_MASTERS_BYTES] = "", all[MOUNTS_URL_BYTES + SAVED_MASTERS_BYTES];
+    if (mount->daemon.is_successor) {
+        saved_get_masters(mount->daemon.state_fd, learned);
+    }
+    if (learned[0] == '\0') {
+        return gfs_connect(mount->options.master, library, &mount->fs);
+    }
+    snprintf(all, sizeof(all), "%s,%s", mount->options.master, learned);
+    enum gfs_err err = gfs_connect(all, library, &mount->fs);
+    return err == GFS_ERR_INVAL ? gfs_connect(learned, library, &mount->fs) : err; /* too many */
+}
+
 static enum gfs_err identify(struct mount *mount)
 {
     const struct options *options = &mount->options;
     const struct gfs_options library = {.timeout_ms = options->timeout_ms,
                                         .credential = options->credential,
                                         .at_ms = options->at_ms};
-    enum gfs_err err =
-        mount->fs == NULL ? gfs_connect(options->master, &library, &mount->fs) : GFS_OK;
+    enum gfs_err err = mount->fs == NULL ? connect_masters(mount, &library) : GFS_OK;
     return err == GFS_OK ? gfs_whoami(mount->fs, &mount->identity) : err;
 }
 
@@ -294,6 +309,10 @@ static bool start_vfs(struct mount *mount)
     /* A successor resumes once it has the device. The first daemon locks before it mounts. */
     if (err == GFS_OK && !mount->daemon.is_successor) {
         err = vfs_resume(mount->vfs, (uint32_t)getppid(), false);
+        if (err == GFS_OK && mount->options.at_ms == 0 &&
+            inode_try_session(mount->fs, mount->options.connect_timeout_ms) == GFS_ERR_BUSY) {
+            err = GFS_ERR_BUSY; /* its first call would wait for days */
+        }
         err = err == GFS_OK && options.is_exclusive ? vfs_lock_root(mount->vfs) : err;
     }
     if (err != GFS_OK) {
@@ -444,6 +463,7 @@ static int run(struct mount *mount, char **argv)
     }
     /* libgfs has threads, so the forks come before it connects. */
     if (!options->is_fake) {
+        options_pin_credential(options);
         int ready_fd = options->foreground ? -1 : background_fork(options);
         supervised_fork(options, argv, ready_fd, &mount->daemon);
     }

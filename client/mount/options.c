@@ -1,14 +1,19 @@
 #include "options.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "channel.h"
 #include "client/cache/cache.h"
 #include "common/base/base.h"
+#include "common/enrolment/enrolment.h"
 #include "common/mounts/mounts.h"
 #include "common/process/process.h"
 #include "common/when/when.h"
@@ -16,6 +21,8 @@
 
 #define TIMEOUT_MAX_MS     (7U * 24 * 3600 * 1000)
 #define CONNECT_TIMEOUT_MS 10000U
+
+#define CREDENTIAL_VARIABLE "GFS_MOUNT_CREDENTIAL" /* for successors */
 
 #define EXIT_USAGE 2
 /* As in mount(8). */
@@ -66,6 +73,7 @@ static const char USAGE[] =
     "  -o at=TIME          show the files as they were then, read-only\n"
     "  -o idmap=user|none  show the credential's ids as yours (default), or as they\n"
     "                      are\n"
+    "  -o share_group      the umask does not apply to the group of new files\n"
     "  -o ino32            show inode numbers in 32 bits, for old 32-bit programs\n"
     "\n"
     "monitoring and maintenance:\n"
@@ -197,6 +205,8 @@ static void parse_option(struct options *options, const char *name, char *value)
         options->never_polls = true;
     } else if (value == NULL && strcmp(name, "exclusive") == 0) {
         options->is_exclusive = true;
+    } else if (value == NULL && strcmp(name, "share_group") == 0) {
+        options->shares_with_group = true;
     } else if (value == NULL && strcmp(name, "ino32") == 0) {
         options->has_small_inodes = true;
     } else {
@@ -247,6 +257,9 @@ static void parse_operands(int count, char **operands, struct options *options)
         exit_usage();
     }
     options->mountpoint = operands[count - 1];
+    if (getenv(CHANNEL_VARIABLE) != NULL && getenv(CREDENTIAL_VARIABLE) != NULL) {
+        options->credential = getenv(CREDENTIAL_VARIABLE);
+    }
     if (count == 2) {
         parse_source(operands[0], options);
     }
@@ -333,4 +346,41 @@ void options_parse(int argc, char **argv, struct options *ret_options)
         parse_generic(&options, "ro", NULL);
     }
     *ret_options = options;
+}
+
+static bool leads_through(const char *path, const char *mountpoint)
+{
+    char part[PATH_MAX + sizeof("./")], real[PATH_MAX];
+    snprintf(part, sizeof(part), "%s%s", path[0] == '/' ? "" : "./", path);
+    for (char *slash = part + strlen(part); slash != NULL; slash = strrchr(part, '/')) {
+        *slash = '\0';
+        if (realpath(part, real) != NULL && mounts_is_within(real, mountpoint)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void options_pin_credential(struct options *options)
+{
+    static char path[AUTH_PATH_BYTES];
+    char real[PATH_MAX];
+    enrolment_find_credential(options->credential, path);
+    bool is_covered = path[0] != '\0' && leads_through(path, options->mountpoint);
+    snprintf(real, sizeof(real), "%s/.gfs", getenv("HOME") != NULL ? getenv("HOME") : "");
+    if (!is_covered && !leads_through(real, options->mountpoint)) { /* the usual place */
+        return;
+    }
+    if (is_covered && realpath(path, real) != NULL) {
+        char *name = strrchr(real, '/');
+        *name++ = '\0';
+        int dir = open(real[0] != '\0' ? real : "/", O_PATH | O_DIRECTORY);
+        int kept = fcntl(dir, F_DUPFD, STDERR_FILENO + 1); /* also across exec */
+        channel_close(&dir);
+        if (kept >= 0) {
+            snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", kept, name);
+        }
+    }
+    options->credential = path;
+    setenv(CREDENTIAL_VARIABLE, path, 1);
 }

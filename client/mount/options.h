@@ -34,6 +34,7 @@ struct options {
     bool caches_missing_names; /* lookupcache=all */
     bool caches_no_names;      /* lookupcache=none */
     bool shows_cluster_ids;    /* idmap=none */
+    bool shares_with_group;    /* share_group */
     bool is_exclusive;
     bool foreground;
     bool allow_other;
@@ -41,5 +42,8 @@ struct options {
 
 /* Texts point into argv, which is modified. Exits after --help or an error. */
 void options_parse(int argc, char **argv, struct options *ret_options);
+/* Before mounting: makes this process and its successors find the credential without a path that
+ * leads through the mount point. */
+void options_pin_credential(struct options *options);
 
 #endif

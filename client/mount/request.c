@@ -64,7 +64,7 @@ struct request *request_new(fuse_req_t req, enum vfs_op_type type, fuse_ino_t in
                .thread = (uint32_t)context->pid,
                .uid = context->uid,
                .gid = context->gid,
-               .umask = context->umask},
+               .umask = context->umask & ~(mode_t)(mount->options.shares_with_group ? S_IRWXG : 0)},
         .req = req,
         .mount = mount,
         .kind = type,

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "client/inode/inode.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
@@ -25,9 +26,10 @@
 static struct {
     pthread_t server;
     atomic_bool is_signalled;
-    pthread_mutex_t lock; /* held through a tick */
-    struct mount *mount;  /* NULL: stopped */
-    size_t most_inodes;   /* since memory was returned */
+    pthread_mutex_t lock;              /* held through a tick */
+    struct mount *mount;               /* NULL: stopped */
+    size_t most_inodes;                /* since memory was returned */
+    char masters[SAVED_MASTERS_BYTES]; /* as saved */
 } dog = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* A process that goes on repeats its call, so that must be harmless. A READ may be a page fault,
@@ -56,11 +58,21 @@ static void return_memory(struct vfs *vfs)
     }
 }
 
+static void save_masters(const struct mount *mount)
+{
+    char masters[SAVED_MASTERS_BYTES];
+    inode_list_masters(mount->fs, masters);
+    if (strcmp(masters, dog.masters) != 0) {
+        saved_set_masters(mount->daemon.state_fd, memcpy(dog.masters, masters, sizeof(masters)));
+    }
+}
+
 static void tick(struct mount *mount)
 {
     credential_log_expiry(gfs_credential_end_ms(mount->fs) / 1000);
     return_memory(mount->vfs);
     monitor_retry(mount);
+    save_masters(mount);
     /* An invalidation may need an answer to a request, and could not be killed without one. */
     if (dog.is_signalled && vfs_stop(mount->vfs)) {
         fuse_session_exit(mount->session);

@@ -1,9 +1,36 @@
 /* The attributes of a node: from the master, deferred, and as the kernel gets them. Layer 5. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "table.h"
 
 #define PERMISSIONS   07777U
 #define SET_IDS       06000U
 #define CLOCK_TICK_MS 10U /* the coarsest by which Linux stamps files */
+
+/* The master keeps only regular files while they are open. For others, a successor needs these. */
+static void copy_attr(struct node_table *table, struct node *node)
+{
+    const struct gfs_inode_attr *attr = &node->attr;
+    char text[5 * sizeof("-9223372036854775808")];
+    snprintf(text, sizeof(text), "%" PRIu32 " %" PRIu32 " %" PRIu32 " %" PRIu64 " %" PRId64,
+             attr->mode, attr->uid, attr->gid, (uint64_t)attr->rdev, attr->mtime_s);
+    void *earlier = node->attr_copy;
+    node->attr_copy = nodes_copy(table, NODE_COPY_ATTR, node->inode, text);
+    nodes_drop_copy(table, &earlier);
+}
+
+void node_restore_attr(struct node *node, const char *text)
+{
+    struct gfs_inode_attr *attr = &node->attr;
+    char *end;
+    *attr = (struct gfs_inode_attr){.struct_size = sizeof(*attr), .inode = node->inode};
+    attr->mode = (uint32_t)strtoul(text, &end, 10);
+    attr->uid = (uint32_t)strtoul(end, &end, 10);
+    attr->gid = (uint32_t)strtoul(end, &end, 10);
+    attr->rdev = strtoull(end, &end, 10);
+    attr->atime_s = attr->ctime_s = attr->mtime_s = strtoll(end, &end, 10);
+}
 
 void node_learn(struct node_table *table, const struct node_task *task, struct node *node,
                 struct gfs_inode_attr *inout_attr)
@@ -13,7 +40,12 @@ void node_learn(struct node_table *table, const struct node_task *task, struct n
         *inout_attr = node->attr;
         return;
     }
+    bool differs = node->attr.mode != inout_attr->mode || node->attr.uid != inout_attr->uid ||
+                   node->attr.gid != inout_attr->gid;
     node->attr = *inout_attr;
+    if ((differs || node->attr_copy == NULL) && table->copier.add != NULL && !node_is_file(node)) {
+        copy_attr(table, node);
+    }
     node->attr_ticket = task->ticket;
     node->learned_at = ++table->clock;
     node->no_xattrs_ticket = inout_attr->has_xattrs ? 0 : task->ticket;

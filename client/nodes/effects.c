@@ -67,6 +67,11 @@ bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t 
         node_restore_name(table, node, name, copy);
         return true;
     }
+    if (kind == NODE_COPY_ATTR && node != NULL && node->attr_copy == NULL) {
+        node->attr_copy = copy;
+        node_restore_attr(node, name);
+        return true;
+    }
     if (kind == NODE_COPY_INODE && node == NULL) {
         node = node_ref(table, number);
         node->copy = copy;
@@ -175,6 +180,7 @@ static void put_away(struct node_table *table, struct node *node)
         HASH_DEL(table->nodes, node);
         node_clear_error(table, node);
         nodes_drop_copy(table, &node->copy);
+        nodes_drop_copy(table, &node->attr_copy);
         free(node);
     } else if (node->due_ms != UINT64_MAX) {
         DL_APPEND(table->timed, node);

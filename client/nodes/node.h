@@ -175,7 +175,7 @@ struct node_version {
 struct node {
     uint64_t inode;
     uint64_t lookups;
-    void *copy; /* the copier's; may be NULL */
+    void *copy, *attr_copy; /* the copier's; may be NULL */
     uint32_t refs;
     uint32_t interrupted; /* changes that run although their callers have left */
 
@@ -242,6 +242,7 @@ struct node_packed {
 enum node_copy_kind {
     NODE_COPY_INODE,
     NODE_COPY_NAME, /* in the directory of that number */
+    NODE_COPY_ATTR, /* of an inode that is no regular file, as text */
     NODE_COPY_LOSS,
     NODE_COPY_RETRY, /* the number is a thread's */
 };

@@ -137,6 +137,7 @@ static inline void nodes_drop_copy(const struct node_table *table, void **inout_
 }
 
 void node_restore_name(struct node_table *table, struct node *dir, const char *name, void *copy);
+void node_restore_attr(struct node *node, const char *text);
 bool nodes_restore_retry(struct node_table *table, uint32_t thread, void *copy);
 
 #endif

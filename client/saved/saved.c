@@ -26,6 +26,7 @@ struct header {
     uint32_t version;
     uint32_t is_incomplete;
     _Atomic uint8_t slot_shifts[BLOCKS]; /* 0: the block is unused */
+    char masters[SAVED_MASTERS_BYTES];
 };
 
 struct slot {
@@ -147,6 +148,18 @@ enum gfs_err saved_open(int fd, struct saved **ret_saved, const char **ret_why)
     }
     *ret_saved = saved;
     return GFS_OK;
+}
+
+void saved_set_masters(int fd, const char masters[SAVED_MASTERS_BYTES])
+{
+    ssize_t written = pwrite(fd, masters, SAVED_MASTERS_BYTES, offsetof(struct header, masters));
+    (void)written; /* a successor also has the masters of the command line */
+}
+
+void saved_get_masters(int fd, char ret_masters[SAVED_MASTERS_BYTES])
+{
+    ssize_t bytes = pread(fd, ret_masters, SAVED_MASTERS_BYTES, offsetof(struct header, masters));
+    ret_masters[bytes == SAVED_MASTERS_BYTES ? bytes - 1 : 0] = '\0';
 }
 
 void saved_close(struct saved *saved)

@@ -19,6 +19,7 @@
 
 #define SAVED_VERSION          1U
 #define SAVED_RECORD_MAX_BYTES 65528U
+#define SAVED_MASTERS_BYTES    1024U
 
 enum saved_type {
     SAVED_CLIENT = 1,
@@ -36,6 +37,7 @@ enum saved_type {
     SAVED_LOSS = 13,
     SAVED_HOLDER = 14,
     SAVED_INIT_FLAGS = 15, /* uint32_t: what the first daemon has added to flags2 of INIT */
+    SAVED_ATTR = 16,
     SAVED_RECEIPT = 20,
     SAVED_LOST_CHANGES = 21, /* no fsync has reported that yet */
 };
@@ -113,7 +115,8 @@ struct saved_listing {
     char names[]; /* each ends with a NUL */
 };
 
-/* SAVED_INODE or SAVED_LOSS; SAVED_NAME, in that directory; or SAVED_RETRY, for that thread. */
+/* SAVED_INODE or SAVED_LOSS; SAVED_NAME, in that directory; SAVED_RETRY, for that thread; or
+ * SAVED_ATTR, whose name is "MODE UID GID RDEV MTIME". */
 struct saved_node {
     uint64_t number;
     char name[];
@@ -129,6 +132,11 @@ bool saved_check(int fd, const char **ret_why);
 /* `fd` is empty, or has a predecessor's records. It must stay open. */
 enum gfs_err saved_open(int fd, struct saved **ret_saved, const char **ret_why) GFS_MUST_CHECK;
 void saved_close(struct saved *saved); /* the records stay */
+
+/* The masters that are known, as a list for gfs_connect. It is no record, because a successor needs
+ * it while its predecessor still runs. Empty: none were set. */
+void saved_set_masters(int fd, const char masters[SAVED_MASTERS_BYTES]);
+void saved_get_masters(int fd, char ret_masters[SAVED_MASTERS_BYTES]);
 
 /* The next three are thread-safe, and accept NULL for `saved` and for a record. */
 

@@ -12,10 +12,8 @@
 #define RETIRE_POLL_US 2000U
 
 static const enum saved_type COPY_TYPES[] = {
-    [NODE_COPY_INODE] = SAVED_INODE,
-    [NODE_COPY_NAME] = SAVED_NAME,
-    [NODE_COPY_LOSS] = SAVED_LOSS,
-    [NODE_COPY_RETRY] = SAVED_RETRY,
+    [NODE_COPY_INODE] = SAVED_INODE, [NODE_COPY_NAME] = SAVED_NAME,   [NODE_COPY_ATTR] = SAVED_ATTR,
+    [NODE_COPY_LOSS] = SAVED_LOSS,   [NODE_COPY_RETRY] = SAVED_RETRY,
 };
 
 /* ---- the core's records ---- */

@@ -92,7 +92,9 @@ enum gfs_err auth_file_open_pending(const char *path, const char *suffix,
     if (strlen(path) >= sizeof(resolved)) {
         return fail(path, strerror(ENAMETOOLONG), ret_detail);
     }
-    if (realpath(path, resolved) != NULL) {
+    /* A mount reaches the directory that it covers only through a descriptor. */
+    if (strncmp(path, "/proc/self/fd/", strlen("/proc/self/fd/")) != 0 &&
+        realpath(path, resolved) != NULL) {
         path = resolved;
     }
     struct auth_file *file = need_memory(sizeof(*file));

@@ -1,10 +1,13 @@
 """What a mount does so that its users need not remember to."""
+# flake8: noqa: F811
 
 import ctypes
 import errno
 import fcntl
+import glob
 import mmap
 import os
+import resource
 import shutil
 import stat
 import subprocess
@@ -12,10 +15,13 @@ import time
 
 import pytest
 
+from authority import credentials
 from daemon import BIN
 from data_model import LIBC, opened
 from mounts import Mount, is_mounted, read, write
 from patient import patient_daemons  # noqa: F401
+from test_masters_once import group  # noqa: F401
+from test_mount_restart import crash, upgrade
 from waiting import wait_until
 
 pytestmark = pytest.mark.fuse
@@ -94,7 +100,7 @@ def test_exclusive_mounts_do_not_nest(cluster, make_mount, folder):
     for number, path in enumerate(("/a/b/c/d", "/")):
         refused = Mount(cluster.master.addr, f"{folder}/refused{number}",
                         ["-o", "exclusive", f"gfs:{path}"])
-        wait_until(lambda: is_mounted(refused.path) or refused.proc.poll() is not None, "it decides")
+        wait_until(lambda: is_mounted(refused.path) or refused.proc.poll() is not None, "it ends")
         assert refused.finish() == 1
         assert f"has a directory above or below {path} exclusively" in refused.log()
         cluster.master.restart()
@@ -102,7 +108,7 @@ def test_exclusive_mounts_do_not_nest(cluster, make_mount, folder):
     make_mount(cluster, "-o", "exclusive", "gfs:/a/b/c/d")
 
 
-def test_no_lock_is_granted_while_a_session_from_before_a_restore_may_last(make_cluster, make_mount):
+def test_no_lock_is_granted_while_a_session_may_outlast_a_restore(make_cluster, make_mount):
     timeout_s = 8
     cluster = make_cluster(servers=1, master_options=["--session-timeout-ms", f"{timeout_s}000"])
     cluster.ok("touch", "/f")
@@ -117,3 +123,69 @@ def test_no_lock_is_granted_while_a_session_from_before_a_restore_may_last(make_
     with opened(make_mount(cluster) / "f", os.O_RDONLY) as fd:
         fcntl.flock(fd, fcntl.LOCK_EX)
     assert time.monotonic() - began >= timeout_s
+
+
+def test_mounting_fails_at_the_limit_on_sessions(cluster, mount, folder):
+    cluster.ok("set", "sessions_max", "1")
+    refused = Mount(cluster.master.addr, f"{folder}/refused", ["-o", "connect_timeout=10s"])
+    wait_until(lambda: is_mounted(refused.path) or refused.proc.poll() is not None, "it decides")
+    assert refused.finish() == 1 and "sessions_max" in refused.log()
+
+
+def test_the_daemon_raises_its_limit_on_open_files(cluster, folder):
+    low = Mount(cluster.master.addr, f"{folder}/low", [], prefix=["prlimit", "--nofile=100:200"])
+    try:
+        daemon = low.wait_mounted().daemon_pid()
+        assert resource.prlimit(daemon, resource.RLIMIT_NOFILE) == (200, 200)
+    finally:
+        assert low.finish() == 0
+
+
+# ---- a successor has all that its predecessor knew ----
+
+
+def test_removed_fifos_and_directories_outlast_the_daemon(mount):
+    os.mkfifo(mount / "p", 0o600)
+    os.mkdir(mount / "d")
+    with opened(mount / "p", os.O_RDWR) as fifo, opened(mount / "d", os.O_RDONLY) as directory:
+        os.chmod(mount / "d", 0o705)
+        os.unlink(mount / "p")
+        os.rmdir(mount / "d")
+        for replace in (upgrade, crash):
+            replace(mount)
+            shown = subprocess.run(["stat", "-L", "--cached=never", "-c", "%A %h",
+                                    f"/dev/fd/{fifo}", f"/dev/fd/{directory}"],
+                                   pass_fds=[fifo, directory], capture_output=True, check=True)
+            assert shown.stdout == b"prw------- 0\ndrwx---r-x 0\n"
+
+
+def test_a_mount_may_cover_its_credential(authority, make_cluster, folder):
+    cluster = make_cluster(servers=0, **credentials(authority))
+    home = f"{folder}/home"
+    credential = authority.user("ann", "--groups", "admin")
+    script = f'mkdir "$HOME/.gfs"; cp {credential} "$HOME/.gfs/credential"; exec "$@"'
+    prefix = ["env", "-u", "GFS_CREDENTIAL", f"HOME={home}", "sh", "-ec", script, "-"]
+    covering = Mount(cluster.master.addr, home, [], prefix=prefix)
+    try:
+        for replace in (upgrade, crash):
+            replace(covering.wait_mounted())
+            assert os.listdir(home) == []
+    finally:
+        assert covering.finish() == 0
+
+
+def test_a_successor_knows_the_masters_that_the_mount_has_learned(group, folder):
+    first = group.wait_leader()
+    mount = Mount(first.addr, f"{folder}/mount", [])
+    try:
+        state, = (path for path in glob.glob(f"/proc/{mount.wait_mounted().proc.pid}/fd/*")
+                  if "gfs-mount-state" in os.readlink(path))
+        others = [daemon.addr.encode() for daemon in group.masters if daemon is not first]
+        wait_until(lambda: os.statvfs(mount.path) and all(addr in read(state) for addr in others),
+                   "the mount has learned of the others")
+        first.kill()
+        for replace in (crash, upgrade):
+            replace(mount)
+            assert os.listdir(mount.path) == []
+    finally:
+        assert mount.finish() == 0

@@ -31,6 +31,8 @@ spec:
   attachRequired: false
   # The kubelet leaves fsGroup to the driver, which changes only the top directory.
   fsGroupPolicy: File
+  # After the mounter was lost, the driver then mounts again, for the pod's next container.
+  requiresRepublish: true
 ---
 apiVersion: apps/v1
 kind: Deployment

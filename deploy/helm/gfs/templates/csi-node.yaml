@@ -16,7 +16,10 @@ spec:
   {{- end }}
   selector: {matchLabels: {{ include "gfs.labels" $this }}}
   template:
-    metadata: {labels: {{ include "gfs.labels" $this }}}
+    metadata:
+      labels: {{ include "gfs.labels" $this }}
+      # The node's pods need their volumes until they have ended.
+      annotations: {cluster-autoscaler.kubernetes.io/enable-ds-eviction: "false"}
     spec:
       {{- include "gfs.pod" $this | nindent 6 }}
       {{- if $isMounter }}
