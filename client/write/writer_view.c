@@ -141,7 +141,11 @@ void writer_unsynced_restamp(struct writer *writer, const struct gfs_inode_attr 
     fs_observe_change(writer->fs, (uint64_t)attr->mtime_s * NS_PER_S + attr->mtime_ns);
     fs_observe_change(writer->fs, attr->change);
     pthread_mutex_lock(&writer->lock);
-    inout_unsynced->written_ns = writer->written_ns = fs_stamp(writer->fs);
+    /* After the master's clock was set back, no stamp follows that mtime. */
+    int64_t stamp_ns = fs_stamp(writer->fs);
+    if (!is_before(stamp_ns / NS_PER_S, stamp_ns % NS_PER_S, attr->mtime_s, attr->mtime_ns)) {
+        inout_unsynced->written_ns = writer->written_ns = stamp_ns;
+    }
     inout_unsynced->is_restamped = true;
     pthread_mutex_unlock(&writer->lock);
 }

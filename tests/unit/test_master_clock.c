@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "client/session/master_clock.h"
+#include "client/write/writer_view.h"
 
 #define WALL_MS  1700000000000LL
 #define NS(ms)   ((ms)*1000000LL)
@@ -45,12 +46,29 @@ static void stamps_follow_a_clock_that_is_set_back(void **state)
     assert_int_equal(master_clock_stamp(&clock, BEGIN_US), NS(WALL_MS - 60000));
 }
 
+static void a_write_keeps_its_time_in_a_file_from_before_the_clock_was_set_back(void **state)
+{
+    static struct gfs fs = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    static struct writer writer = {.fs = &fs,
+                                   .lock = PTHREAD_MUTEX_INITIALIZER,
+                                   .written_ns = NS(WALL_MS)};
+    struct gfs_inode_attr attr = {.mtime_s = WALL_MS / 1000 + 86400,
+                                  .ctime_s = WALL_MS / 1000 + 86400};
+    struct writer_unsynced unsynced = {.written_ns = writer.written_ns};
+    fs_sample_clock(&fs, WALL_MS + 49);
+    writer_unsynced_restamp(&writer, &attr, &unsynced);
+    writer_unsynced_apply(&unsynced, &attr);
+    assert_int_equal(writer.written_ns, NS(WALL_MS));
+    assert_int_equal(attr.mtime_s, WALL_MS / 1000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(stamps_follow_the_fastest_reply),
         cmocka_unit_test(a_stamp_is_later_than_all_times_seen),
         cmocka_unit_test(stamps_follow_a_clock_that_is_set_back),
+        cmocka_unit_test(a_write_keeps_its_time_in_a_file_from_before_the_clock_was_set_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
