@@ -59,6 +59,9 @@ void kernel_unmount(struct kernel *kernel);
 void kernel_reclaim(struct kernel *kernel, uint32_t per_mille);
 /* Before checks that have a time limit. */
 void kernel_stop_starving(struct kernel *kernel);
+/* The next caller that changes a size waits so long for the last page, as behind a slow read. */
+void kernel_delay_resizer(struct kernel *kernel, uint64_t delay_us);
+bool kernel_has_delayed_resizer(const struct kernel *kernel);
 /* From any node. */
 void kernel_kill(struct kernel_caller *caller);
 

@@ -83,6 +83,31 @@ void kernel_pages_invalidate(struct kernel_inode *inode, uint64_t first, uint64_
     }
 }
 
+void kernel_delay_resizer(struct kernel *kernel, uint64_t delay_us)
+{
+    kernel->resizer_delay_us = delay_us;
+}
+
+bool kernel_has_delayed_resizer(const struct kernel *kernel)
+{
+    return kernel->resizer_delay_us == 0;
+}
+
+static void on_delay_over(void *channel)
+{
+    sim_wake(channel);
+}
+
+static void delay_resizer(struct kernel *kernel)
+{
+    if (kernel->resizer_delay_us != 0) {
+        sim_after(kernel->node, kernel->resizer_delay_us, "page", on_delay_over,
+                  &kernel->resizer_delay_us);
+        kernel->resizer_delay_us = 0;
+        sim_wait(&kernel->resizer_delay_us, "a page's lock");
+    }
+}
+
 /* truncate_pagecache. It zeroes the rest of the last page even if the file has grown again while it
  * waited for that page. */
 static void truncate_pages(struct kernel_inode *inode, uint64_t size_bytes)
@@ -91,6 +116,7 @@ static void truncate_pages(struct kernel_inode *inode, uint64_t size_bytes)
     uint64_t kept_bytes = size_bytes % KERNEL_PAGE_BYTES;
     uint64_t first_dropped = last + (kept_bytes > 0);
     kernel_starve(inode->kernel);
+    delay_resizer(inode->kernel);
     for (uint64_t i = first_dropped; i < KERNEL_FILE_PAGES; i++) {
         drop_if_unlocked(inode, i);
     }

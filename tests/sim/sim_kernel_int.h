@@ -86,6 +86,7 @@ struct kernel {
     struct kernel_inode *inodes;
     uint64_t attr_version;
     uint64_t page_serial;
+    uint64_t resizer_delay_us;
     struct kernel_sem rename_mutex;
 
     struct kernel_request *pending; /* for the daemon to read */

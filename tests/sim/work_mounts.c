@@ -335,6 +335,7 @@ void work_mounts_play(struct gfs *fs)
         work_rates_set(fs, 0, 0, 0);
     }
     work_mounts_run(0, work_mounts_release_late);
+    work_mounts_run(MOUNTS_COUNT - 1, work_mounts_zero_late);
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);
     }

@@ -56,6 +56,7 @@ void work_mounts_turn(struct process *process);
 void work_mounts_lock(struct process *process);
 void work_mounts_log(struct process *process);
 void work_mounts_release_late(struct process *process);
+void work_mounts_zero_late(struct process *process);
 void work_mounts_data_check_end(struct process *process);
 
 void work_mounts_names_prepare(struct process *process);

@@ -14,6 +14,9 @@
 #define SHARED_BYTES     (5 * KERNEL_PAGE_BYTES)
 #define WRITE_MAX_BYTES  (2 * KERNEL_PAGE_BYTES)
 #define LOG_PATH         "log"
+#define TAIL_PATH        "tail"
+#define TAIL_STEP_US     (50 * SIM_MS)
+#define ZERO_LATE_US     (2 * SIM_S)
 #define LINE_MAX_BYTES   1500U
 #define FOLLOW_READS     12U
 #define RACE_MAX_US      (3 * SIM_S) /* by which a fault delays an invalidation */
@@ -39,6 +42,7 @@ static struct {
     pthread_rwlock_t log_lock;                  /* a truncation during an append may leave a hole */
     uint64_t log_bytes;                         /* with the appends that are under way */
     struct kernel_file *followed[MOUNTS_COUNT]; /* the log, open throughout */
+    struct kernel_file *tail;
 } data;
 
 static uint8_t draw_letter(void)
@@ -56,8 +60,8 @@ static size_t read_no_zero(struct process *process, struct kernel_file *file, co
     uint8_t bytes[3 * KERNEL_PAGE_BYTES];
     size_t count = 0;
     /* Any stat of a hidden caller may zero the last page of a mapping. */
-    bool maps = work_draw(5) == 0 &&
-                !(work_mounts_has_hidden(process->mount) && strcmp(path, LOG_PATH) == 0);
+    bool maps = work_draw(5) == 0 && !(work_mounts_has_hidden(process->mount) &&
+                                       (strcmp(path, LOG_PATH) == 0 || process->caller.is_hidden));
     enum gfs_err err = (maps ? kernel_read_cached : kernel_read)(&process->caller, file, offset,
                                                                  bytes, sizeof(bytes), &count);
     /* If the kernel would ignore a short read, the daemon can only fail it or show zeros. */
@@ -361,6 +365,48 @@ void work_mounts_log(struct process *process)
     } else {
         look_on(process, LOG_PATH);
     }
+}
+
+/* ---- a caller that zeroes the last page late ---- */
+
+static void grow_tail(struct process *process)
+{
+    struct kernel_file *file = work_mounts_open(process, TAIL_PATH, O_WRONLY | O_APPEND | O_CREAT);
+    work_mounts_ok(process, kernel_write(&process->caller, file, 0, (const uint8_t *)"x", 1),
+                   "append", TAIL_PATH);
+    work_mounts_close(process, file, TAIL_PATH);
+}
+
+static void resize_late(struct process *process)
+{
+    struct gfs_inode_attr attr;
+    process->caller.is_hidden = work_mounts_has_hidden(process->mount);
+    kernel_delay_resizer(process->caller.kernel, ZERO_LATE_US);
+    while (!kernel_has_delayed_resizer(process->caller.kernel)) {
+        work_mounts_ok(process, kernel_fstat(&process->caller, data.tail, &attr), "fstat",
+                       TAIL_PATH);
+        sim_sleep_us(TAIL_STEP_US);
+    }
+}
+
+void work_mounts_zero_late(struct process *process)
+{
+    uint32_t running = 0;
+    work_mounts_run(0, grow_tail);
+    data.tail = work_mounts_open(process, TAIL_PATH, O_RDONLY);
+    read_no_zero(process, data.tail, TAIL_PATH, 0);
+    work_mounts_spawn(process->mount, resize_late, &running);
+    work_mounts_run(0, grow_tail);
+    while (!kernel_has_delayed_resizer(process->caller.kernel)) {
+        sim_sleep_us(TAIL_STEP_US);
+    }
+    work_mounts_run(0, grow_tail);
+    process->caller.is_hidden = work_mounts_has_hidden(process->mount);
+    while (read_no_zero(process, data.tail, TAIL_PATH, 0) < 3 || running > 0) {
+        sim_sleep_us(TAIL_STEP_US);
+    }
+    read_no_zero(process, data.tail, TAIL_PATH, 0);
+    work_mounts_close(process, data.tail, TAIL_PATH);
 }
 
 /* ---- beginning and end ---- */
