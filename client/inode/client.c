@@ -301,6 +301,9 @@ enum gfs_err inode_try_session(struct gfs *fs, uint32_t budget_ms)
     if (client == NULL) {
         return failure_set(GFS_ERR_NO_MEMORY, "session: out of memory");
     }
+    pthread_mutex_lock(&fs->leader.lock);
+    fs->leader.learn_ms = 0; /* this client will last, so it asks for the other masters at once */
+    pthread_mutex_unlock(&fs->leader.lock);
     client->open_budget_ms = budget_ms;
     enum gfs_err err = inode_begin_session(fs, &(uint64_t){0});
     client->open_budget_ms = 0;

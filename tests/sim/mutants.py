@@ -318,7 +318,7 @@ MUTANTS = [
     ("mounts: an open keeps outdated pages", "client/vfs/revalidate.c",
      "    if (!waits) {", "    if (true) {"),
     ("mounts: a lock keeps outdated pages", "client/vfs/locks.c",
-     "op_revalidate(op, op->handle->file, op_complete);", "op_complete(op);"),
+     "op_revalidate_lock(op);", "op_complete(op);"),
     ("mounts: the size grows past a zero-filled page", "client/nodes/pages.c",
      "    if (size_bytes > cache->size_limit) {\n        size_bytes = cache->size_limit;",
      "    if (false) {\n        size_bytes = cache->size_limit;"),
