@@ -6,6 +6,7 @@
 #define CLIENT_ADMIN_H
 
 #include "blocked.h"
+#include "gateways.h"
 #include "heartbeat.h"
 #include "newer_call.h"
 #include "servers.h"

@@ -180,6 +180,7 @@ bool document_parse_key(struct parse *parse, const char *name, enum iam_key *ret
         bool takes_tag = known[len - 1] == '/';
         if (strncasecmp(name, known, len) == 0 && (name[len] != '\0') == takes_tag) {
             parse->policy->used_keys |= IAM_KEY_BIT(key);
+            parse->policy->denies_by_tag |= takes_tag && parse->is_in_deny;
             *ret_key = key;
             *ret_tag = document_copy(parse, name + len, strlen(name + len));
             return true;

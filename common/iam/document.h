@@ -13,6 +13,8 @@ struct iam_policy {
     size_t statement_count;
     uint64_t used_keys; /* IAM_KEY_BITs */
     bool is_public;
+    bool denies_unnamed_versions; /* a Deny covers an action for versions that it does not name */
+    bool denies_by_tag;
     const char *warning;
 };
 
@@ -22,6 +24,10 @@ struct parse {
     size_t statement_number; /* from 1; 0: outside of the statements */
     bool is_new;             /* a mistake is an error */
     bool is_in_deny;
+    /* For every user of the policy. The second is the Resource of a Deny that covers listings at
+     * MinIO only. */
+    bool allows_listing;
+    const cJSON *denied_keys;
     const char *json;
     size_t len_bytes;
     const cJSON *root;

@@ -72,6 +72,12 @@ void iam_policy_free(struct iam_policy *policy);
 bool iam_policy_is_public(const struct iam_policy *policy);
 /* The first mistake of a stored policy; NULL: it has none. Accepts NULL. */
 const char *iam_policy_warning(const struct iam_policy *policy);
+/* The names of users that a Deny has as its Principal; NULL: there are no more. */
+const char *iam_policy_denied_user(const struct iam_policy *policy, size_t index);
+/* What gateways of release 0.4.0 would deny only in part, as the text for gateways_check_rule;
+ * NULL: nothing. The second takes the policy of an access key. Both accept NULL. */
+const char *iam_policy_newer_rule(const struct iam_policy *policy, bool has_versions);
+const char *iam_identity_newer_rule(const char *json);
 /* The length of the byte order mark that begins the text, or 0. */
 size_t iam_mark_bytes(const char *json, size_t len_bytes);
 /* Whether a condition or a variable names the key. */

@@ -131,7 +131,12 @@ static bool parse_document(struct parse *parse, const cJSON *root,
     }
     policy->statements = statements;
     policy->statement_count = count;
-    return true;
+    parse->statement_number = 0;
+    parse->item = parse->denied_keys;
+    return !parse->allows_listing || parse->denied_keys == NULL ||
+           document_mistake(parse, "A Deny on BUCKET/* does not deny the listing that this policy "
+                                   "allows, as it does at MinIO. Add the Resource " IAM_ARN_PREFIX
+                                   "BUCKET, or write the Action s3:*Object*.");
 }
 
 static enum gfs_err parse_policy(const char *json, size_t len_bytes,
@@ -204,6 +209,44 @@ enum gfs_err iam_parse_stored(const char *json, size_t len_bytes, const char *bu
 {
     const struct statement_rules rules = {.has_principal = true, .stored_in = bucket};
     return parse_policy(json, len_bytes, &rules, ret_policy, ret_message);
+}
+
+const char *iam_policy_denied_user(const struct iam_policy *policy, size_t index)
+{
+    for (size_t i = 0; i < policy->statement_count; i++) {
+        const struct statement *statement = &policy->statements[i];
+        if (statement->effect != IAM_DENY || statement->is_not_principal) {
+            continue;
+        }
+        for (const struct named_user *user = statement->users; user != NULL; user = user->next) {
+            if (user->name != NULL && index-- == 0) {
+                return user->name;
+            }
+        }
+    }
+    return NULL;
+}
+
+const char *iam_policy_newer_rule(const struct iam_policy *policy, bool has_versions)
+{
+    if (policy != NULL && policy->denies_by_tag) {
+        return "a Deny with a condition on a tag;";
+    }
+    return policy != NULL && policy->denies_unnamed_versions && has_versions
+               ? "a Deny for versions; add their actions, such as s3:GetObjectVersion, or"
+               : NULL;
+}
+
+const char *iam_identity_newer_rule(const char *json)
+{
+    struct iam_policy *policy = NULL;
+    char message[IAM_MESSAGE_BYTES];
+    if (json == NULL || iam_parse_identity(json, strlen(json), &policy, message) != GFS_OK) {
+        return NULL;
+    }
+    const char *rule = iam_policy_newer_rule(policy, true);
+    iam_policy_free(policy);
+    return rule;
 }
 
 enum iam_effect iam_evaluate(const struct iam_policy *policy, const struct iam_request *request)

@@ -31,12 +31,6 @@ static const enum iam_action FOR_VERSIONS[][2] = {
     {IAM_PUT_OBJECT_TAGGING, IAM_PUT_OBJECT_VERSION_TAGGING},
 };
 
-struct named_user {
-    const char *name; /* NULL: the uid names the user */
-    unsigned long long uid;
-    const struct named_user *next;
-};
-
 static bool has_prefix(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;
@@ -247,8 +241,11 @@ static bool parse_actions(struct parse *parse, const cJSON *object,
         statement->actions[action] ^= is_not;
     }
     for (size_t i = 0; i < sizeof(FOR_VERSIONS) / sizeof(FOR_VERSIONS[0]); i++) {
-        statement->actions[FOR_VERSIONS[i][1]] |=
-            statement->effect == IAM_DENY && !is_not && statement->actions[FOR_VERSIONS[i][0]];
+        if (statement->effect == IAM_DENY && !is_not && statement->actions[FOR_VERSIONS[i][0]] &&
+            !statement->actions[FOR_VERSIONS[i][1]]) {
+            statement->actions[FOR_VERSIONS[i][1]] = true;
+            parse->policy->denies_unnamed_versions = true;
+        }
     }
     return true;
 }
@@ -329,14 +326,11 @@ static bool check_arn(struct parse *parse, const cJSON *object, const char *arn)
                             arn);
 }
 
-/* Each Action of a Deny must apply to one of its resources. At MinIO, BUCKET/ and a star also cover
- * the bucket, so a Deny of that alone for all actions has two meanings. */
-static bool check_deny(struct parse *parse, const cJSON *object, uint32_t kinds, bool has_all_keys)
+/* Each Action of a Deny must apply to one of its resources. */
+static bool check_deny(struct parse *parse, const cJSON *object, uint32_t kinds)
 {
     const cJSON *element = cJSON_GetObjectItemCaseSensitive(object, "Action");
     const cJSON *item = document_first(element);
-    bool is_ambiguous =
-        has_all_keys && (kinds & ON_BUCKET) == 0 && !cJSON_HasObjectItem(object, "Condition");
     for (size_t left = document_count(element); left > 0; left--, item = item->next) {
         uint32_t needed = 0;
         for (enum iam_action action = IAM_NO_ACTION + 1; action < IAM_ACTION_COUNT; action++) {
@@ -350,15 +344,6 @@ static bool check_deny(struct parse *parse, const cJSON *object, uint32_t kinds,
                 parse,
                 "The action '%.60s' applies to no Resource. A bucket is " IAM_ARN_PREFIX
                 "BUCKET, and its objects are " IAM_ARN_PREFIX "BUCKET/*.",
-                item->valuestring)) {
-            return false;
-        }
-        if (is_ambiguous &&
-            fnmatch(item->valuestring, iam_action_name(IAM_LIST_BUCKET), FNM_CASEFOLD) == 0 &&
-            !document_mistake(
-                parse,
-                "'%.40s' on BUCKET/* does not deny listing or configuring the bucket. "
-                "Add the Resource " IAM_ARN_PREFIX "BUCKET, or write s3:*Object*.",
                 item->valuestring)) {
             return false;
         }
@@ -408,7 +393,7 @@ static bool parse_resources(struct parse *parse, const cJSON *object,
     statement->resources =
         document_alloc(parse, statement->resource_count * sizeof(*statement->resources));
     uint32_t all_kinds = 0;
-    bool has_all_keys = false;
+    const cJSON *all_keys = NULL;
     const cJSON *item = document_first(element);
     for (size_t i = 0; i < statement->resource_count; i++, item = item->next) {
         const char *arn = item->valuestring;
@@ -437,13 +422,20 @@ static bool parse_resources(struct parse *parse, const cJSON *object,
             return false;
         }
         all_kinds |= kinds != 0 ? kinds : ON_SERVICE; /* another one */
-        has_all_keys |= strcmp(arn + strcspn(arn, "/"), "/*") == 0;
+        all_keys = strcmp(arn + strcspn(arn, "/"), "/*") == 0 ? item : all_keys;
+    }
+    if (statement->is_for_everybody && statement->actions[IAM_LIST_BUCKET]) {
+        bool covers_bucket = statement->is_not_resource || (all_kinds & ON_BUCKET) != 0;
+        parse->allows_listing |= statement->effect == IAM_ALLOW && covers_bucket;
+        if (statement->effect == IAM_DENY && !covers_bucket && all_keys != NULL) {
+            parse->denied_keys = all_keys;
+        }
     }
     if (statement->is_not_resource) {
         return true;
     }
     return (bucket == NULL || check_actions_apply(parse, statement, all_kinds, bucket)) &&
-           (statement->effect != IAM_DENY || check_deny(parse, object, all_kinds, has_all_keys));
+           (statement->effect != IAM_DENY || check_deny(parse, object, all_kinds));
 }
 
 static bool names_resource(const struct statement *statement, const struct iam_request *request)

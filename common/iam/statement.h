@@ -5,6 +5,12 @@
 #include "condition.h"
 #include "pattern.h"
 
+struct named_user {
+    const char *name; /* NULL: the uid names the user */
+    unsigned long long uid;
+    const struct named_user *next;
+};
+
 struct statement {
     enum iam_effect effect;
     bool actions[IAM_ACTION_COUNT];

@@ -530,6 +530,7 @@ struct ns_snapshot {
     struct snapshot_links *links;
     struct origins *origins; /* if it is unnamed */
     bool is_unnamed;         /* it is never finished, and is read through origins.h */
+    bool is_beside;          /* of a directory, in the same parent */
     bool ignores_quota;      /* the caller removes the source next */
     bool built;
     bool broken;

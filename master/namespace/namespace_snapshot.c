@@ -85,7 +85,8 @@ enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *f
         err = quota_check_move(ns, top, NULL, to->dir, NULL);
     }
     if (err == GFS_OK) {
-        *ret_snapshot = (struct ns_snapshot){.is_unnamed = to == NULL};
+        bool is_beside = to != NULL && top->is_dir && to->dir == inode_parent(ns, top);
+        *ret_snapshot = (struct ns_snapshot){.is_unnamed = to == NULL, .is_beside = is_beside};
         ns_walk_init(&ret_snapshot->walk, top->id);
     }
     return err;
@@ -178,7 +179,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
                                            RECORD_NAME_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
     }
     if (err == GFS_OK && from->has_rare) {
-        err = snapshot_rare_prepare(ns, from, !snapshot->is_unnamed, changes, &rare);
+        err = snapshot_rare_prepare(ns, snapshot, from, changes, &rare);
     }
     if (err != GFS_OK) {
         return err;

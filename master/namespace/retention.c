@@ -317,3 +317,11 @@ void ns_draft_due(struct ns_draft *draft, int64_t now_ms)
                                              : (struct retention_rules){0};
     add_default(draft, &rules, true, now_ms);
 }
+
+bool ns_is_in_uploads(const struct namespace *ns, const struct inode *dir)
+{
+    while (dir != NULL && !retention_is_uploads_area(ns, dir)) {
+        dir = inode_parent(ns, dir);
+    }
+    return dir != NULL;
+}

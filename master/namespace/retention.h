@@ -84,5 +84,7 @@ bool ns_retention_may_have_writer(const struct inode *file);
  * more. The changes must be journaled even on an error. As ns_walk_run. */
 enum gfs_err ns_retention_mark_tree(struct namespace *ns, struct ns_walk *walk,
                                     struct changes *changes, bool *ret_more) GFS_MUST_CHECK;
+/* Whether the directory holds multipart uploads of a bucket, which get no default retention. */
+bool ns_is_in_uploads(const struct namespace *ns, const struct inode *dir);
 
 #endif

@@ -38,6 +38,14 @@ static const struct inode *bucket_of_area(const struct namespace *ns, const stru
     return is_of_key ? NULL : inode_parent(ns, parent);
 }
 
+bool retention_is_uploads_area(const struct namespace *ns, const struct inode *dir)
+{
+    const struct inode *bucket = bucket_of_area(ns, dir);
+    const struct ns_bytes name = {(const uint8_t *)SHARING_XATTR, strlen(SHARING_XATTR)};
+    return bucket != NULL && is_named(ns, dir, BUCKET_UPLOADS_DIR) &&
+           xattr_list_find(rare_of(ns, bucket)->xattrs, name, &(struct ns_bytes){0});
+}
+
 static struct retention_default policy_default(const struct namespace *ns, const struct inode *dir)
 {
     struct policy_value period;

@@ -44,4 +44,7 @@ void retention_note_write(struct namespace *ns, struct inode *file);
 void retention_note_name(struct namespace *ns, struct inode *inode, const struct inode *from,
                          const struct inode *dir);
 
+/* Whether it is .s3/uploads of a directory that a gateway has recorded as a bucket. */
+bool retention_is_uploads_area(const struct namespace *ns, const struct inode *dir);
+
 #endif

@@ -3,6 +3,7 @@
 test_downgrade.py does the same beside that release's programs.
 """
 
+import json
 import os
 import re
 import shutil
@@ -138,6 +139,48 @@ def test_what_the_previous_release_offered_needs_no_command(no_credentials, fold
         assert (state["finished"], state["format"], state["obstacle"]) == (False, 3, "")
         assert cluster.json("upgrade", "finish")["format"] == FORMAT
     finally:
+        cluster.kill_all()
+
+
+def test_a_deny_that_a_downgrade_would_weaken_waits_for_the_command(no_credentials, folder):
+    def deny(actions, **more):
+        return {"Effect": "Deny", "Action": actions, "Resource": "arn:aws:s3:::*/*", **more}
+
+    def put(bucket, statement):
+        s3.put_bucket_policy(Bucket=bucket,
+                             Policy=json.dumps({"Statement": {**statement, "Principal": "*"}}))
+
+    def add_key(statement):
+        return cluster.ctl("s3", "key", "add", "ann", "--policy", "-",
+                           stdin=json.dumps({"Statement": statement}).encode())
+
+    def enable(bucket):
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+    cluster = kept.new_cluster("single", unpack("7bab253e", "data.tar.xz", folder))
+    site = Site(cluster)
+    try:
+        kept.start(cluster, "single")
+        s3 = site.start().gateway.client(site.key)
+        plain, both = deny("s3:GetObject"), deny(["s3:GetObject", "s3:GetObjectVersion"])
+        by_tag = deny("s3:Get*", Condition={"StringEquals": {"s3:ExistingObjectTag/a": "b"}})
+        for bucket in "flat", "versioned":
+            s3.create_bucket(Bucket=bucket)
+        enable("versioned")
+        put("flat", plain)
+        put("versioned", both)
+        assert add_key(both).code == 0 and ADVICE in add_key(plain).err
+        calls = (lambda: enable("flat"), lambda: put("versioned", plain),
+                 lambda: put("flat", by_tag))
+        for call in calls:
+            with pytest.raises(botocore.exceptions.ClientError, match=f"NotImplemented.*{ADVICE}"):
+                call()
+        cluster.ok("upgrade", "finish")
+        for call in calls:
+            call()
+        assert add_key(plain).code == 0
+    finally:
+        site.finish()
         cluster.kill_all()
 
 

@@ -312,6 +312,9 @@ def a_policy_restricts_under_any_name(at, bucket):
                 "NotResource": "arn:aws:s3:::BUCKET/excepted"})
     for command, name in (("snapshot", "policy-snapshot"), ("mv", "policy-moved")):
         at.cluster.ok(command, "/buckets/" + bucket, "/buckets/" + name)
+        if command == "snapshot":
+            assert error_of(at.anybody.get_object, Bucket=name, Key="open") == DENIED
+            at.ann.delete_public_access_block(Bucket=name)
         assert read(at.anybody, name, "open") == b""
         for key in ("denied", "excepted"):
             assert error_of(at.anybody.get_object, Bucket=name, Key=key) == DENIED

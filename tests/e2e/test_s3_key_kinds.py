@@ -164,6 +164,13 @@ def test_a_write_only_key_describes_only_its_own_upload(site, s3):
         "Mode": "GOVERNANCE", "RetainUntilDate": time.time() + 60}) == DENIED
     writer.put_object(**name, Tagging="a=b", ACL="private", ObjectLockMode="GOVERNANCE",
                       ObjectLockRetainUntilDate=time.time() + 60)
+    for_good = {**name, "ObjectLockMode": "COMPLIANCE",
+                "ObjectLockRetainUntilDate": time.time() + 2 * 86400}
+    assert error_of(writer.put_object, **for_good) == DENIED
+    s3.put_object_lock_configuration(Bucket="drop-box", ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled",
+        "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+    assert error_of(writer.create_multipart_upload, **for_good) == DENIED
 
 
 @pytest.mark.parametrize("options", [[], ["--write-only"]])

@@ -6,6 +6,7 @@ ann owns the buckets. bob is in the group STAFF, and eve is not. GFS_SEED=N runs
 import json
 import os
 import random
+import re
 import subprocess
 import types
 
@@ -18,9 +19,8 @@ from gateways import error_of
 from mounts import write
 from patient import patient_daemons  # noqa: F401
 from released import unpack
+from test_s3_access import mode_of, put_policy, statement
 from waiting import SLOW, wait_until
-
-pytestmark = pytest.mark.timing
 
 DENIED = (403, "AccessDenied")
 GIDS = {"ann": "1000,1500", "bob": "1001,1500", "eve": "1002"}
@@ -180,6 +180,98 @@ def test_a_public_bucket_that_was_closed_stays_closed(at, acl):
     assert state() == {False}
 
 
+def test_a_public_policy_of_an_old_release_stays_closed(at):
+    def state():
+        reload(at, "box")
+        return {can(at, "anybody", "GET", "box", "/k"), is_public(at, "box")}
+
+    at.ann.create_bucket(Bucket="box")
+    at.ann.put_object(Bucket="box", Key="k")
+    at.cluster.ok("setfattr", "-n", "system.s3.policy", "-v", json.dumps({"Statement": {
+        "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::box/*"}}), "/buckets/box")
+    at.cluster.ok("chmod", "701", "/buckets/box")
+    at.cluster.ok("s3", "share", "/buckets/box")
+    at.ann.put_public_access_block(Bucket="box",
+                                   PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
+    assert state() == {False}
+    at.ann.delete_public_access_block(Bucket="box")
+    assert state() == {True}
+    for mode in "700", "755":
+        at.cluster.ok("chmod", mode, "/buckets/box")
+        assert state() == {False}
+    at.cluster.ok("s3", "share", "/buckets/box")
+    assert state() == {True}
+
+
+def test_a_deny_names_users_who_exist(at):
+    bucket = "box"
+    at.ann.create_bucket(Bucket=bucket)
+    for name in "bbo", "Bob", "arn:aws:iam:::user/bbo":
+        with pytest.raises(at.ann.exceptions.ClientError, match="MalformedPolicy.*no access key"):
+            put_policy(at, bucket, statement("Deny", {"AWS": ["eve", name]}, "s3:GetObject"))
+    put_policy(at, bucket, statement("Deny", {"AWS": ["bob", "1777"]}, "s3:*"),
+               statement("Allow", {"AWS": ["bob", "newcomer"]}, "s3:ListBucket", ""))
+    at.bob.list_objects_v2(Bucket=bucket)  # as at AWS
+
+
+def test_the_copy_of_a_hidden_object_is_hidden(at):
+    def copy_in_parts(to, source, **more):
+        upload = {"Bucket": to, "Key": "copy"}
+        upload["UploadId"] = at.ann.create_multipart_upload(**upload, **more)["UploadId"]
+        part = at.ann.upload_part_copy(**upload, PartNumber=1, CopySource=f"{bucket}/{source}")
+        staging = mode_of(at, f"{to}/.s3/uploads/\1\1{upload['UploadId']}/staging")
+        at.ann.complete_multipart_upload(**upload, MultipartUpload={
+            "Parts": [{"PartNumber": 1, "ETag": part["CopyPartResult"]["ETag"]}]})
+        return staging, at.site.gateway.send(None, "GET", f"/{to}/copy")[0]
+
+    bucket = "box"
+    at.ann.create_bucket(Bucket=bucket, ACL="public-read")
+    at.ann.create_bucket(Bucket="also-public", ACL="public-read")
+    at.ann.put_object(Bucket=bucket, Key="hidden", Body=b"data", ACL="private")
+    at.ann.put_object(Bucket=bucket, Key="shown", Body=b"data")
+    for to in bucket, "also-public":
+        assert copy_in_parts(to, "hidden") == ("640", 403)
+        assert copy_in_parts(to, "shown") == ("644", 200)
+        assert copy_in_parts(to, "hidden", ACL="public-read") == ("644", 200)
+        at.ann.copy_object(Bucket=to, Key="copy", CopySource=f"{bucket}/hidden")
+        assert not can(at, "anybody", "GET", to, "/copy")
+
+
+def test_a_snapshot_beside_its_bucket_is_not_public(at):
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.ann.put_object(Bucket="box", Key="k")
+    at.ann.put_object(Bucket="box", Key="own", ACL="public-read")
+    for source, target in ("/buckets/box", "/buckets/old"), ("/buckets/box", "/backup"), (
+            "/backup", "/buckets/restored"):
+        at.cluster.ok("snapshot", source, target)
+    for user in "anybody", "eve":
+        assert not any(can(at, user, "GET", "old", rest) for rest in ("", "/k", "/own"))
+    assert not is_public(at, "old") and can(at, "ann", "GET", "old", "/k")
+    at.ann.delete_public_access_block(Bucket="old")
+    assert all(can(at, "anybody", "GET", bucket, "/k") for bucket in ("old", "restored", "box"))
+
+
+def test_mirror_does_not_open_a_bucket_on_mounts(at, tmp_path):
+    at.ann.create_bucket(Bucket="box")
+    tmp_path.chmod(0o755)
+    at.cluster.ok("mirror", tmp_path, "gfs:/buckets/box")
+    assert at.cluster.ok("stat", "--format", "%a", "/buckets/box").lines == ["700"]
+
+
+def test_a_restore_names_the_buckets_that_lose_their_sharing(at, tmp_path):
+    for bucket in "unrecorded", "recorded", "private":
+        at.cluster.ok("mkdir", "-p", f"/buckets/{bucket}/dir")
+    at.cluster.ok("s3", "share", "/buckets/recorded")
+    at.cluster.ok("chmod", "700", "/buckets/private")
+    for top in "/buckets", "/buckets/unrecorded":
+        archive = tmp_path / os.path.basename(top)
+        at.cluster.ok("mirror", "-a", "gfs:" + top, archive)
+        at.cluster.ok("rm", "-r", top)
+        said = at.cluster.ok("mirror", "-a", archive, "gfs:" + top).err
+        assert re.findall("gfsctl s3 share (.*)", said) == ["/buckets/unrecorded"]
+
+
 def make_buckets(at):
     """The targets that other users try in each."""
     probes = {}
@@ -233,6 +325,7 @@ def random_command(rng, bucket, local, mounted):
 
 @pytest.mark.root
 @pytest.mark.fuse
+@pytest.mark.timing  # its 1,400 requests can outlast the limit of a test on a busy machine
 def test_commands_that_grant_nothing_give_no_access(at, authority, make_mount, folder):
     seed = int(os.environ.get("GFS_SEED", "1"))
     rng = random.Random(seed)

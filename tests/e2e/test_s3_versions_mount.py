@@ -437,6 +437,16 @@ def test_removing_every_file_keeps_the_versions(box, folder, script, bodies):
     box.cluster.ok("rm", "-r", box.top)
 
 
+def test_rsync_spares_the_uploads_of_a_bucket(box, folder):
+    upload = {"Bucket": box.name, "Key": "dir/k"}
+    upload["UploadId"] = box.s3.create_multipart_upload(**upload)["UploadId"]
+    etag = box.s3.upload_part(**upload, PartNumber=1, Body=b"data")["ETag"]
+    box.shell(f"mkdir {folder}/empty; rsync -r --delete {folder}/empty/ {box.dir}/; true")
+    box.s3.complete_multipart_upload(
+        **upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    assert read(f"{box.dir}/dir/k") == b"data"
+
+
 def test_the_directories_of_versions_cannot_be_moved(box):
     for body in b"one", b"two":
         box.put("a/b", body)

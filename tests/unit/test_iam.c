@@ -134,6 +134,10 @@ static void the_size_is_limited(void **state)
     "{'Statement':{'Effect':'Deny','Action':'" action "','Resource':'*','Condition':{" condition \
     "}}}"
 
+#define ALLOW_ALL_BUT(action, resource)                                              \
+    "{'Statement':[{'Effect':'Deny','Action':'" action "','Resource':" resource "}," \
+    "{'Effect':'Allow','Action':'s3:*','Resource':'*'}]}"
+
 static void what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning(void **state)
 {
     static const char *const cases[][2] = {
@@ -148,7 +152,13 @@ static void what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning(v
         {DENY("s3:GetObject", "arn:aws:s3:::b/"), "can never match"},
         {DENY("s3:GetObject", "arn:aws:s3:::b"), "applies to no Resource"},
         {DENY("s3:ListBucket", "arn:aws:s3:::b/a*"), "line 3"},
-        {DENY("s3:*", "arn:aws:s3:::b/*"), "does not deny listing"},
+        {DENY("s3:*", "arn:aws:s3:::b/*"), NULL},
+        {ALLOW_ALL_BUT("s3:*", "'arn:aws:s3:::b/*'"), "does not deny the listing"},
+        {ALLOW_ALL_BUT("s3:*",
+                       "'arn:aws:s3:::b/*','Condition':{'Bool':{'aws:SecureTransport':false}}"),
+         "does not deny the listing"},
+        {ALLOW_ALL_BUT("s3:*", "['arn:aws:s3:::b/*','arn:aws:s3:::b']"), NULL},
+        {ALLOW_ALL_BUT("s3:*Object*", "'arn:aws:s3:::b/*'"), NULL},
         {DENY(" s3:GetObject", "*"), "line 3"},
         {DENY("s4:GetObject", "*"), "is unknown"},
         {DENY("s4:Get*", "arn:aws:s3:::b/a*"), "applies to no Resource"},

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "client/admin/admin.h"
 #include "common/objects/objects.h"
 #include "policies.h"
 #include "reserved.h"
@@ -97,4 +99,22 @@ void buckets_keep_settings(struct run *run, const struct run_pair *dir)
                        dir->to, kept);
     }
     free(kept);
+}
+
+void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir)
+{
+    size_t root_len = strlen("/buckets/");
+    bool is_bucket = has_settings(dir->source) || (strncmp(dir->to, "/buckets/", root_len) == 0 &&
+                                                   strchr(dir->to + root_len, '/') == NULL);
+    struct gfs *fs = run->target.ctl->fs;
+    /* Until an upgrade is finished, and without credentials, the mode still shares it. */
+    if (run->is_restore && is_bucket && (dir->source->attrs->mode & (S_IRWXG | S_IRWXO)) != 0 &&
+        entry_xattr(dir->source, SHARING_XATTR).len == 0 && gfs_credential_end_ms(fs) != 0 &&
+        gateways_check_rule(fs, "") == GFS_OK) {
+        (void)ctl_fail(run->ctl,
+                       "warning: the backup does not record whom %s was shared with, so it is "
+                       "private in S3; to share it by its mode %o and make a public ACL work "
+                       "again, run gfsctl s3 share %s",
+                       dir->to, dir->source->attrs->mode & ALLPERMS, dir->to);
+    }
 }

@@ -6,5 +6,7 @@
 
 /* If the target is such a bucket, copies its settings to dir->source, and warns of differences. */
 void buckets_keep_settings(struct run *run, const struct run_pair *dir);
+/* Warns if it is a bucket that its mode may have shared, and that the restore leaves private. */
+void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir);
 
 #endif

@@ -183,6 +183,7 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     struct gfs_inode_attr attr = {.struct_size = sizeof attr,
                                   .inode = dir->target != NULL ? dir->target->inode : 0};
     buckets_keep_settings(run, dir);
+    buckets_warn_of_sharing(run, dir);
     if (run->is_dry) {
         visit_entries(walk, dir, attr.inode);
         return true;
@@ -336,6 +337,7 @@ bool to_cluster_run(struct run *run)
                    (run->is_dry || begin(&walk)) && run_start_jobs(run, run_job, run);
     if (is_done) {
         const struct run_pair top = run_top(run);
+        buckets_warn_of_sharing(run, &top);
         visit_entries(&walk, &top, top.target != NULL ? top.target->inode : 0);
         run_end_jobs(run);
         is_done = !ctl_is_over(run->ctl) && (run->is_dry || finish(&walk, keys));

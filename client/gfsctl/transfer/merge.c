@@ -250,6 +250,20 @@ static bool has_default_acl(const struct side_context *context, const struct sid
     return entry->has_xattrs && metadata_has_default_acl(context, side, path);
 }
 
+/* A bucket's mode decides on mounts, and in S3 until an upgrade is finished. */
+static void keep_bucket_closed(struct copies *copies, struct copy_job *job)
+{
+    uint32_t added = job->file.mode & ~job->there.mode & (S_IRWXG | S_IRWXO);
+    if (copies->to != &side_cluster || !job->there.has_xattrs || added == 0) {
+        return;
+    }
+    struct side_bytes record = {0};
+    if (copies->to->get_xattr(&copies->context, job->to, SHARING_XATTR, &record) != SIDE_REFUSED) {
+        job->file.mode &= ~added;
+    }
+    free(record.data);
+}
+
 /* job.file: from copies_wanted. inherits_setgid: a new target may get that bit from its parent. */
 static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool inherits_setgid)
 {
@@ -263,6 +277,8 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
     enum ctl_exit result = source.dir ? CTL_OK : CTL_FAILED;
     if (source.dir && is_new) {
         result = copies_make_dir(copies, &job, inherits_setgid);
+    } else if (source.dir) {
+        keep_bucket_closed(copies, &job);
     }
     if (result == CTL_OK) {
         struct merge_level level = {.copies = copies,

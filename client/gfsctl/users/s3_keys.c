@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "accounts.h"
+#include "client/admin/admin.h"
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 #include "common/iam/iam.h"
-#include "common/loop/loop.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "roster.h"
@@ -162,7 +162,10 @@ static enum ctl_exit add_key(const struct ctl *ctl, const char *name)
     struct gfs_s3_key draft = {.struct_size = sizeof(draft)}, key = draft;
     enum ctl_exit result = draft_key(ctl, name, &draft);
     if (result == CTL_OK) {
-        enum gfs_err err = gfs_s3_key_add(ctl->fs, NULL, &draft, 0, &key);
+        enum gfs_err err = gateways_check_rule(ctl->fs, iam_identity_newer_rule(draft.policy));
+        if (err == GFS_OK) {
+            err = gfs_s3_key_add(ctl->fs, NULL, &draft, 0, &key);
+        }
         if (err == GFS_ERR_EXISTS) {
             result = ctl_fail(ctl, "the access key %s exists; to change it, remove it first",
                               draft.access_key);
@@ -325,7 +328,7 @@ static enum ctl_exit share(const struct ctl *ctl, const char *path)
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
-    clock_sleep_us(BUCKET_OUTLAST_US); /* the next request to any gateway sees the change */
+    gateways_outlast_caches();
     if (!ctl->json) {
         return print_sharing(ctl, path, dir.inode);
     }

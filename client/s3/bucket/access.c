@@ -101,8 +101,8 @@ static enum iam_effect bucket_policy_effect(struct decision *self)
         return access->has_invalid_policy && !self->is_owner ? IAM_DENY : IAM_NO_MATCH;
     }
     enum iam_effect effect = evaluate(self, access->policy);
-    bool is_restricted =
-        (access->block & BUCKET_IGNORE_POLICY) != 0 && iam_policy_is_public(access->policy);
+    bool is_restricted = access->is_closed_policy || ((access->block & BUCKET_IGNORE_POLICY) != 0 &&
+                                                      iam_policy_is_public(access->policy));
     return effect == IAM_ALLOW && is_restricted ? IAM_NO_MATCH : effect;
 }
 

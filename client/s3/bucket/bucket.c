@@ -57,14 +57,6 @@ void bucket_forget(const char *name)
     pthread_mutex_unlock(&cache.lock);
 }
 
-void bucket_outlast_caches(void)
-{
-    uint64_t now_us = clock_now_us();
-    for (uint64_t end_us = now_us + BUCKET_OUTLAST_US; now_us < end_us; now_us = clock_now_us()) {
-        clock_sleep_us(end_us - now_us);
-    }
-}
-
 /* ---- configuration ------------------------------------------------------------------------- */
 
 static void release_parser(void *parser)
@@ -378,12 +370,20 @@ static enum s3_err record_sharing(struct request *request, struct bucket *bucket
                                                   : S3_OK;
 }
 
-/* A public ACL works through the mode. Once that was closed to others, the record keeps it closed.
+/* Legacy grants work through the mode. Once that was closed to others, the record keeps it closed.
  */
 static void drop_closed_grants(struct bucket *bucket)
 {
-    struct s3_acl *acl = &bucket->access.acl;
-    if (bucket_legacy_acl_mode(&bucket->access) == 0 || (bucket->sharing.other & S_IXOTH) != 0) {
+    struct bucket_access *access = &bucket->access;
+    struct s3_acl *acl = &access->acl;
+    if ((bucket->sharing.other & S_IXOTH) != 0) {
+        return;
+    }
+    if (access->legacy_policy_mode != 0 && (access->block & BUCKET_IGNORE_POLICY) == 0) {
+        access->is_closed_policy = true;
+        access->legacy_policy_mode = 0;
+    }
+    if (bucket_legacy_acl_mode(access) == 0) {
         return;
     }
     size_t count = 0;

@@ -36,6 +36,7 @@ struct bucket_access {
     struct iam_policy *policy; /* NULL: there is none, or it is invalid */
     bool has_invalid_policy;
     bool is_legacy_policy;
+    bool is_closed_policy; /* a legacy one that grants nothing, since the directory was closed */
     uint32_t legacy_policy_mode; /* as acl.legacy_mode */
     uint32_t block;              /* enum bucket_block */
     enum bucket_ownership ownership;
@@ -77,8 +78,6 @@ void bucket_forget(const char *name);
 enum s3_err bucket_reload(struct request *request) GFS_MUST_CHECK;
 /* Finds request->bucket again, for a request that may have begun long ago. */
 enum s3_err bucket_refresh(struct request *request) GFS_MUST_CHECK;
-/* Sleeps until no gateway uses what it had cached before this call. */
-void bucket_outlast_caches(void);
 char *bucket_path(struct request *request, const char *name);
 /* request_gfs for a call on the root or a name in it. Its messages name a wrong root. */
 enum s3_err bucket_root_result(struct request *request, enum gfs_err err,

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "access.h"
+#include "client/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 #include "tags.h"
 
@@ -24,6 +25,14 @@ enum s3_err bucket_config_check_root(struct request *request, const char *root)
     return request->xml != NULL && strcmp(request->xml->name, root) == 0
                ? S3_OK
                : request_fail(request, S3_ERR_MALFORMED_XML, "The body must be a %s.", root);
+}
+
+enum s3_err bucket_config_check_rule(struct request *request, const struct iam_policy *policy,
+                                     bool has_versions)
+{
+    const char *rule = iam_policy_newer_rule(policy, has_versions);
+    return request_gfs(request, gateways_check_rule(request->gateway->fs, rule),
+                       S3_ERR_INTERNAL_ERROR);
 }
 
 enum s3_err bucket_config_respond(struct request *request, enum bucket_document which,
@@ -98,7 +107,7 @@ static enum s3_err match_mode(struct request *request, uint32_t granted)
     return S3_ERR_SLOW_DOWN;
 }
 
-/* A public ACL is in force only while the sharing record has its bits. */
+/* A legacy ACL or policy is in force only while the sharing record has its bits. */
 static enum s3_err open_to_others(struct request *request, uint32_t mode, uint32_t bits)
 {
     const struct bucket *bucket = request->bucket;
@@ -126,7 +135,8 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
         err = bucket_put_text(request, bucket, which, text);
     }
     uint32_t granted = bucket_legacy_mode(&bucket->access);
-    uint32_t opened = bucket_legacy_acl_mode(next) & ~bucket_legacy_acl_mode(&bucket->access);
+    uint32_t opened = (bucket_legacy_acl_mode(next) & ~bucket_legacy_acl_mode(&bucket->access)) |
+                      (bucket_legacy_mode(next) & ~granted);
     if (err == S3_OK && request->gateway->has_credential) {
         if (opened != 0) {
             err = open_to_others(request, narrowed, opened);
@@ -139,7 +149,7 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
     err = err == S3_OK ? match_mode(request, granted | opened) : err;
     /* Also if nothing has changed: this may repeat a request that is still waiting. */
     if (err == S3_OK && request->operation != &operation_create_bucket) {
-        bucket_outlast_caches();
+        gateways_outlast_caches();
     }
     return err;
 }
@@ -194,14 +204,21 @@ static enum s3_err put_bucket_versioning(struct request *request)
         return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
                             "A bucket with object lock keeps its versioning enabled.");
     }
+    const struct iam_policy *policy = request->bucket->access.policy;
+    if (request->bucket->versioning == BUCKET_UNVERSIONED &&
+        iam_policy_newer_rule(policy, false) == NULL) {
+        err = bucket_config_check_rule(request, policy, true);
+    }
     /* The master keeps the versions that a mount replaces only if this directory exists. */
     uint64_t archive = 0;
-    err = bucket_area(request, request->bucket, BUCKET_VERSIONS, true, &archive);
+    if (err == S3_OK) {
+        err = bucket_area(request, request->bucket, BUCKET_VERSIONS, true, &archive);
+    }
     if (err == S3_OK) {
         err = bucket_put_text(request, request->bucket, BUCKET_VERSIONING, status);
     }
     if (err == S3_OK) {
-        bucket_outlast_caches();
+        gateways_outlast_caches();
     }
     return err;
 }

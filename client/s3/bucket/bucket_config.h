@@ -22,6 +22,9 @@ enum s3_err bucket_config_begin(struct request *request) GFS_MUST_CHECK;
 
 /* MALFORMED_XML unless the body has this root. */
 enum s3_err bucket_config_check_root(struct request *request, const char *root) GFS_MUST_CHECK;
+/* NOT_IMPLEMENTED: a downgrade is still possible, and would weaken the policy. */
+enum s3_err bucket_config_check_rule(struct request *request, const struct iam_policy *policy,
+                                     bool has_versions) GFS_MUST_CHECK;
 /* Responds with a stored document, or returns `missing`. */
 enum s3_err bucket_config_respond(struct request *request, enum bucket_document which,
                                   const char *root, enum s3_err missing) GFS_MUST_CHECK;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "bucket_config.h"
+#include "client/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 
 #define ROOT "ServerSideEncryptionConfiguration"
@@ -86,7 +87,7 @@ static enum s3_err put_bucket_encryption(struct request *request)
         err = bucket_put_document(request, request->bucket, BUCKET_ENCRYPTION, request->xml);
     }
     if (err == S3_OK) {
-        bucket_outlast_caches();
+        gateways_outlast_caches();
     }
     return err;
 }

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "bucket_config.h"
+#include "client/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 
 #define BLOCK_ROOT "PublicAccessBlockConfiguration"
@@ -34,6 +35,25 @@ static enum s3_err begin_policy(struct request *request)
     return bucket_config_begin(request);
 }
 
+/* A master of an older release cannot tell. */
+static enum s3_err check_denied_users(struct request *request, const struct iam_policy *policy)
+{
+    const char *name = NULL;
+    for (size_t i = 0; (name = iam_policy_denied_user(policy, i)) != NULL; i++) {
+        enum gfs_err err = gateways_find_user(request->gateway->fs, name);
+        if (err == GFS_ERR_NOT_FOUND) {
+            return request_fail(request, S3_ERR_MALFORMED_POLICY,
+                                "Invalid principal in policy: no access key has the user '%.80s'. "
+                                "To deny a user who has no key yet, give the uid.",
+                                name);
+        }
+        if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
+            return request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+        }
+    }
+    return S3_OK;
+}
+
 static enum s3_err put_bucket_policy(struct request *request)
 {
     const struct policy_text *policy = request->sink_arg;
@@ -52,20 +72,25 @@ static enum s3_err put_bucket_policy(struct request *request)
     if ((next.block & BUCKET_BLOCK_POLICY) != 0 && iam_policy_is_public(parsed)) {
         return request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicPolicy set.");
     }
-    const char *legacy = NULL;
-    if (next.is_legacy_policy) {
-        err = bucket_get_text(request, request->bucket, BUCKET_POLICY, &legacy);
+    const char *text = policy->text + iam_mark_bytes(policy->text, policy->len_bytes);
+    const char *stored = NULL;
+    err = bucket_get_text(request, request->bucket, BUCKET_POLICY, &stored);
+    bool is_repeated = stored != NULL && strcmp(stored, text) == 0;
+    if (err == S3_OK) {
+        err = check_denied_users(request, parsed);
+    }
+    if (err == S3_OK && !is_repeated) {
+        err = bucket_config_check_rule(request, parsed,
+                                       request->bucket->versioning != BUCKET_UNVERSIONED);
     }
     request->response.status = 204;
     /* A script that repeats its policy must not publish the files that a legacy one keeps private.
      */
-    if (err != S3_OK || (legacy != NULL && strcmp(legacy, policy->text) == 0)) {
+    if (err != S3_OK || (is_repeated && next.is_legacy_policy)) {
         return err;
     }
     next.legacy_policy_mode = 0;
-    return bucket_config_set_access(request, BUCKET_POLICY,
-                                    policy->text + iam_mark_bytes(policy->text, policy->len_bytes),
-                                    &next);
+    return bucket_config_set_access(request, BUCKET_POLICY, text, &next);
 }
 
 const struct operation operation_put_bucket_policy = {
@@ -99,7 +124,7 @@ static enum s3_err get_bucket_policy_status(struct request *request)
     const struct bucket_access *access = &request->bucket->access;
     xml_bool(response_xml(request, "PolicyStatus"), "IsPublic",
              request->bucket->sharing.other != 0 ||
-                 ((access->block & BUCKET_IGNORE_POLICY) == 0 &&
+                 ((access->block & BUCKET_IGNORE_POLICY) == 0 && !access->is_closed_policy &&
                   iam_policy_is_public(access->policy)) ||
                  ((access->block & BUCKET_IGNORE_ACLS) == 0 && acl_is_public(&access->acl)));
     return S3_OK;

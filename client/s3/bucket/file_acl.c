@@ -55,14 +55,14 @@ enum s3_err file_acl_for_upload(struct request *request, const struct fields *fi
     return err;
 }
 
-enum s3_err file_acl_for_copy(struct request *request, const struct gfs_inode_attr *source,
-                              const struct s3_acl **inout_acl)
+enum s3_err file_acl_for_copy(struct request *request, const struct bucket *from,
+                              const struct gfs_inode_attr *source, const struct s3_acl **inout_acl)
 {
-    if (request->bucket->access.acl.legacy_mode == 0) {
+    if (request->bucket->access.acl.legacy_mode == 0 || from->access.acl.legacy_mode == 0) {
         return S3_OK;
     }
     struct s3_acl *acl = NULL;
-    enum s3_err err = file_acl_load(request, request->bucket, source, S3_ERR_NO_SUCH_KEY, &acl);
+    enum s3_err err = file_acl_load(request, from, source, S3_ERR_NO_SUCH_KEY, &acl);
     if (err != S3_OK || ((source->mode & S_IROTH) != 0 &&
                          (acl_granted_to(acl, ACL_TO_ALL_USERS) & ACL_CAN_READ) != 0)) {
         return err == S3_ERR_NO_SUCH_KEY ? request_lose_object(request) : err;

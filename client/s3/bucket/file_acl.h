@@ -13,9 +13,10 @@
  * default will do. */
 enum s3_err file_acl_for_upload(struct request *request, const struct fields *fields,
                                 const struct s3_acl **ret_acl) GFS_MUST_CHECK;
-/* Amends that for a copy within a public bucket: unless the request gives an ACL, the copy of a
- * hidden object is hidden. */
-enum s3_err file_acl_for_copy(struct request *request, const struct gfs_inode_attr *source,
+/* Amends that for a copy from one public bucket to the same or another: unless the request gives an
+ * ACL, the copy of a hidden object is hidden. */
+enum s3_err file_acl_for_copy(struct request *request, const struct bucket *from,
+                              const struct gfs_inode_attr *source,
                               const struct s3_acl **inout_acl) GFS_MUST_CHECK;
 /* From the value of the attribute, which is NULL if the file has none. */
 void file_acl_of(const struct request *request, const struct bucket *bucket,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "action.h"
+#include "client/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
 #include "common/auth/auth.h"
 
@@ -95,6 +96,11 @@ static enum s3_err create_key(struct request *request, const struct fields *para
     enum s3_err err = read_user(request, parameters, &draft);
     if (err == S3_OK) {
         err = read_scope(request, parameters, &draft);
+    }
+    if (err == S3_OK) {
+        const char *rule = iam_identity_newer_rule(draft.policy);
+        err = request_gfs(request, gateways_check_rule(request->gateway->fs, rule),
+                          S3_ERR_INTERNAL_ERROR);
     }
     if (err != S3_OK) {
         return err;

@@ -214,6 +214,7 @@ static enum s3_err upload_part_copy(struct request *request)
     if (err == S3_OK && range.len_bytes > OBJECT_PUT_MAX_BYTES) {
         err = S3_ERR_ENTITY_TOO_LARGE;
     }
+    err = err == S3_OK ? upload_hide_like(request, state.upload, source) : err;
     err = err == S3_OK ? copy_part(request, &state, source, range, &part) : err;
     if (err == S3_OK) {
         FILE *out = response_xml(request, "CopyPartResult");

@@ -12,6 +12,7 @@
 
 #define PART_SIZE_XATTR  "user.s3.part-size" /* this and the next: of the staging file */
 #define FIRST_PART_XATTR "user.s3.first-part"
+#define ACL_GIVEN_XATTR  "user.s3.acl-given" /* of the listed file, in a public bucket */
 
 /* A name is a compound key with the id as its suffix. The directories have the empty key, so they
  * sort before all listed files. */
@@ -104,11 +105,16 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     char name[COMPOUND_KEY_BYTES];
     make_id(ret_id);
     make_name(key, ret_id, name);
-    struct gfs_xattr xattr = {.struct_size = sizeof(xattr), .name = OBJECT_UPLOAD_XATTR};
-    object_meta_pack(request, meta, &xattr.value, &xattr.len_bytes);
+    struct gfs_xattr xattrs[] = {{.struct_size = sizeof(xattrs[0]), .name = OBJECT_UPLOAD_XATTR},
+                                 {sizeof(xattrs[0]), ACL_GIVEN_XATTR, "1", 1}};
+    object_meta_pack(request, meta, &xattrs[0].value, &xattrs[0].len_bytes);
+    struct s3_acl *given = NULL;
+    bool has_acl = request->bucket->access.acl.legacy_mode != 0 &&
+                   acl_request_from_fields(request, &request->headers, 0, &given) == S3_OK &&
+                   given != NULL;
     const struct gfs_publish_options options = {.struct_size = sizeof(options),
-                                                .xattrs = &xattr,
-                                                .xattr_count = 1};
+                                                .xattrs = xattrs,
+                                                .xattr_count = has_acl ? 2 : 1};
     const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
                                           .mode = request->bucket->file_mode,
                                           .parents = true,
@@ -216,6 +222,40 @@ enum s3_err upload_load_acl(struct request *request, struct upload *upload)
     }
     upload->meta.acl = acl;
     return S3_OK;
+}
+
+enum s3_err upload_hide_like(struct request *request, struct upload *upload,
+                             const struct object *source)
+{
+    const struct s3_acl *hidden = NULL;
+    enum s3_err refusal = file_acl_for_copy(request, source->bucket, &source->attr, &hidden);
+    if (refusal != S3_OK || hidden == NULL) {
+        return refusal;
+    }
+    struct gfs *fs = request->gateway->fs;
+    char *mark = NULL;
+    size_t len_bytes = 0;
+    enum gfs_err err = gfs_getxattr_at(fs, upload->attr.inode, "", ACL_GIVEN_XATTR, &mark,
+                                       &len_bytes, &request->call);
+    gfs_free(mark);
+    if (err != GFS_ERR_NO_ATTR) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+    }
+    struct s3_acl *acl = NULL;
+    refusal = file_acl_load(request, request->bucket, &upload->attr, S3_ERR_NO_SUCH_UPLOAD, &acl);
+    if (refusal == S3_OK) {
+        acl_init(acl, acl->owner_uid);
+        refusal = file_acl_store(request, &upload->attr, NULL, acl);
+    }
+    if (refusal != S3_OK) {
+        return refusal;
+    }
+    upload->attr.mode &= ~(uint32_t)S_IRWXO;
+    const struct gfs_inode_attr staging = {.struct_size = sizeof(staging),
+                                           .mode = upload_file_mode(request, &upload->attr)};
+    err = gfs_setattr_at(fs, upload->dir, UPLOAD_STAGING_NAME, &staging, GFS_SET_MODE, NULL,
+                         &request->call);
+    return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
 }
 
 enum s3_err upload_remove(struct request *request, const char *key, const char *id)

@@ -37,6 +37,9 @@ uint32_t upload_file_mode(const struct request *request, const struct gfs_inode_
 enum s3_err upload_find(struct request *request, struct upload **ret_upload) GFS_MUST_CHECK;
 /* Sets upload->meta.acl, which names the owner too. */
 enum s3_err upload_load_acl(struct request *request, struct upload *upload) GFS_MUST_CHECK;
+/* Before a part is copied: as file_acl_for_copy, unless the upload was created with an ACL. */
+enum s3_err upload_hide_like(struct request *request, struct upload *upload,
+                             const struct object *source) GFS_MUST_CHECK;
 /* Bypasses the trash. NO_SUCH_UPLOAD: nothing was left of it. */
 enum s3_err upload_remove(struct request *request, const char *key, const char *id) GFS_MUST_CHECK;
 

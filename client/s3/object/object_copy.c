@@ -90,9 +90,7 @@ static enum s3_err make_meta(struct request *request, const struct object *sourc
     if (replaces_tags) {
         ret_meta->tags = given->tags;
     }
-    return source->bucket->inode == request->bucket->inode
-               ? file_acl_for_copy(request, &source->attr, &ret_meta->acl)
-               : S3_OK;
+    return file_acl_for_copy(request, source->bucket, &source->attr, &ret_meta->acl);
 }
 
 /* *ret_bytes: how much of the beginning is shared. */

@@ -83,6 +83,15 @@ enum s3_err object_lock_from_fields(struct request *request, const struct fields
                             "A key with a scope cannot ask for less than the bucket's default "
                             "retention.");
     }
+    /* Nobody could undo that, and such keys go to those who are trusted least. */
+    const struct gfs_s3_key *key = request->principal.key;
+    if (err == S3_OK && key != NULL && key->access == GFS_S3_WRITE_ONLY &&
+        lock.mode == GFS_RETENTION_COMPLIANCE &&
+        (least.mode != lock.mode || lock.until_ms > least.until_ms + CLOCK_SKEW_MS)) {
+        return request_fail(request, S3_ERR_ACCESS_DENIED,
+                            "A write-only key cannot ask for more compliance retention than the "
+                            "bucket's default. Raise the default, or use a key with a policy.");
+    }
     if (err == S3_OK) {
         *ret_lock = lock;
     }

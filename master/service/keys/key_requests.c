@@ -80,19 +80,28 @@ static enum gfs_err refuse_credential(struct op *op, const char *why)
     return GFS_ERR_ACCESS;
 }
 
-static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
-                                      const struct access_key **ret_key)
+static enum gfs_err check_gateway(struct op *op)
 {
     const struct auth_subject *who = sender(op);
     if (is_unproven(op) || (who != NULL && !auth_delegates(who))) {
         return refuse(op, GFS_ERR_ACCESS,
                       "access keys are only for a gateway credential with --caller-uids");
     }
+    return GFS_OK;
+}
+
+static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
+                                      const struct access_key **ret_key)
+{
+    enum gfs_err err = check_gateway(op);
+    if (err != GFS_OK) {
+        return err;
+    }
     const struct access_key *key = key_table_find(op->service, id);
     if (key == NULL) {
         return refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
     }
-    const char *why = key_requests_check_reach(who, key->record);
+    const char *why = key_requests_check_reach(sender(op), key->record);
     if (why != NULL) {
         return refuse_credential(op, why);
     }
@@ -456,7 +465,25 @@ const struct request_type request_access_key_delete = {
     .apply = apply_delete,
 };
 
-/* ---- ACCESS_KEY_GET ---- */
+/* ---- ACCESS_KEY_USER, ACCESS_KEY_GET ---- */
+
+static enum gfs_err apply_user(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyUserRequest *msg = request->msg;
+    const struct service_access_keys *keys = op->service->access_keys;
+    enum gfs_err err = check_gateway(op);
+    for (size_t i = 0; err == GFS_OK && i < keys->count; i++) {
+        const Gfs__AccessKeyRecord *record = keys->list[i].record;
+        if (strcmp(record->name, msg->name) == 0 &&
+            key_requests_check_reach(sender(op), record) == NULL) {
+            return GFS_OK;
+        }
+    }
+    return err == GFS_OK ? GFS_ERR_NOT_FOUND : err;
+}
+
+const struct request_type request_access_key_user = {.flags = REQUEST_READ_ONLY,
+                                                     .apply = apply_user};
 
 static enum gfs_err apply_get(struct op *op, struct request *request)
 {

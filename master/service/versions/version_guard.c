@@ -112,6 +112,10 @@ static enum gfs_err guard_remove(struct guard *guard)
             "it is an earlier version of an object; delete it through S3 or with gfsctl rm -r";
         return GFS_ERR_PERM;
     }
+    if (!msg->recursive && !msg->now && ns_is_in_uploads(guard->request->ns, at->dir)) {
+        guard->why = "it belongs to a multipart upload; abort that through S3, or use gfsctl rm -r";
+        return GFS_ERR_PERM;
+    }
     enum gfs_err err = guard_need_archive(guard, at->inode);
     if (err != GFS_OK) {
         return err;

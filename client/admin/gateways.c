@@ -1,0 +1,32 @@
+#include "gateways.h"
+
+#include "access_key.pb-c.h"
+#include "common/loop/loop.h"
+#include "common/objects/objects.h"
+#include "common/process/process.h"
+#include "newer_call.h"
+
+void gateways_outlast_caches(void)
+{
+    clock_sleep_us(BUCKET_OUTLAST_US);
+}
+
+enum gfs_err gateways_check_rule(struct gfs *fs, const char *rule)
+{
+    uint32_t format = DAEMON_FORMAT_MASTER_MAX;
+    enum gfs_err err = rule != NULL ? gfs_metadata_format(fs, &format) : GFS_OK;
+    if (err == GFS_OK && format < DAEMON_FORMAT_MASTER_MAX) {
+        return failure_set(GFS_ERR_UNSUPPORTED,
+                           "the previous release would not fully enforce %s " GFS_UPGRADE_ADVICE,
+                           rule);
+    }
+    return err;
+}
+
+enum gfs_err gateways_find_user(struct gfs *fs, const char *name)
+{
+    Gfs__AccessKeyUserRequest msg = GFS__ACCESS_KEY_USER_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_ACCESS_KEY_USER, .msg = &msg.base, .what = "user"};
+    msg.name = (char *)name;
+    return newer_call(fs, &call, "lookup of users");
+}
