@@ -382,7 +382,7 @@ FAULT_TESTS = walk_through init_join health coding_direct_faults s3_versions_fau
               credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \
               mount_faults mount_full mount_guards mount_lost_session mount_restart mount_stuck coded_recovery coding_read coding_recode \
               retention_faults coding_direct coding_write coding_status s3_versions_mount \
-              archive ca tenants s3_encryption s3_access s3_sharing libgfs rights \
+              archive ca tenants s3_encryption s3_access s3_sharing s3_tools libgfs rights \
               coding_links coding_stream compare convert copy_safety demo encryption examples expired_credentials \
               growth hostile install interrupt mapreduce master_faults mount_cache mount_races mount_users \
               options rebuild repair resume rights_walk s3_faults s3_replaced security servers shells \

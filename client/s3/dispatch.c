@@ -113,6 +113,38 @@ static enum s3_err set_default_sink(struct dispatch *dispatch)
     return dispatch->parser != NULL ? S3_OK : S3_ERR_SLOW_DOWN;
 }
 
+static enum s3_err answer_health(struct request *request)
+{
+    const struct gateway *gateway = request->gateway;
+    if (strcmp(request->key, "health/live") == 0 ||
+        (gateway->has_master && !gateway->is_stopping)) {
+        return S3_OK;
+    }
+    return request_fail(request, S3_ERR_SERVICE_UNAVAILABLE,
+                        "The master does not answer, or the gateway is stopping.");
+}
+
+/* The URLs of MinIO. A signed request is for a bucket of that name. */
+static bool route_health(struct request *request)
+{
+    static const struct operation health = {.flags = OPERATION_NO_BUCKET | OPERATION_UNSIGNED,
+                                            .finish = answer_health};
+    static const char *const paths[] = {"/minio/health/live", "/minio/health/ready",
+                                        "/minio/health/cluster", "/minio/health/cluster/read"};
+    if (request->principal.user != NULL || request->is_virtual_host ||
+        (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        if (strcmp(request->raw_path, paths[i]) == 0) {
+            request->operation = &health;
+            request->bucket_name = NULL;
+            return true;
+        }
+    }
+    return false;
+}
+
 void dispatch_begin(struct dispatch *dispatch, const char *uri)
 {
     struct request *request = &dispatch->request;
@@ -121,6 +153,8 @@ void dispatch_begin(struct dispatch *dispatch, const char *uri)
     err = err == S3_OK && strcmp(request->method, "OPTIONS") != 0 ? auth_request(request) : err;
     if (err == S3_OK && console_route(request)) {
         dispatch->route = ROUTE_CONSOLE;
+    } else if (err == S3_OK && route_health(request)) {
+        dispatch->route = ROUTE_HEALTH;
     } else if (err == S3_OK) {
         err = route_find(request, &dispatch->route);
     }

@@ -25,7 +25,7 @@
 #define TICK_MS       1000U
 #define DRAIN_TICK_MS 20U
 #define DRAIN_MS      10000U
-#define DISCONNECT_S  3
+#define DISCONNECT_S  4
 #define MALLOC_ARENAS 4
 /* Buffers of a MiB are reused, since fresh pages cost more than filling them. */
 #define MALLOC_MMAP_BYTES (2 << 20)
@@ -38,6 +38,7 @@ struct program {
     struct server *server;
     struct expiry *expiry;
     struct http *http;
+    struct heartbeat *heartbeat;
     uint64_t stop_by_ms; /* 0: it is not stopping */
 };
 
@@ -47,13 +48,13 @@ static void on_tick(struct loop_timer *timer)
 {
     struct program *program = (struct program *)timer;
     server_tick(program->server);
+    if (program->stop_by_ms == 0 || program->gateway.counters.active_requests > 0) {
+        monitor_probe(&program->gateway);
+    }
     if (program->stop_by_ms == 0) {
         credential_log_expiry(gfs_credential_end_ms(program->gateway.fs) / 1000);
-        if (program->http != NULL) {
-            monitor_probe(&program->gateway);
-        }
         loop_timer_arm(timer, TICK_MS);
-    } else if (program->gateway.counters.active_requests > 0 &&
+    } else if (program->gateway.counters.active_requests > 0 && program->gateway.has_master &&
                loop_now_ms() < program->stop_by_ms) {
         loop_timer_arm(timer, DRAIN_TICK_MS);
     } else {
@@ -95,6 +96,7 @@ static bool connect_cluster(struct gateway *gateway)
         return false;
     }
     gateway->has_credential = identity.is_proven;
+    gateway->has_master = true;
     gfs_set_session_name(gateway->fs, "gfs-s3");
     throttle_init(gateway);
     gfs_set_write_memory(gateway->fs, WRITE_MEMORY_BYTES);
@@ -213,9 +215,8 @@ static void serve(struct program *program)
     config_describe(&options_program, &program->gateway.options, options, sizeof(options));
     log_event(LOG_INFO, "started", "addr=%s %s", server_addr(program->server), options);
     loop_timer_arm(&program->tick, 0);
-    struct heartbeat *heartbeat =
-        heartbeat_start(program->gateway.fs, GFS__FRONTEND_KIND__FRONTEND_GATEWAY,
-                        server_addr(program->server));
+    program->heartbeat = heartbeat_start(program->gateway.fs, GFS__FRONTEND_KIND__FRONTEND_GATEWAY,
+                                         server_addr(program->server));
     daemon_ready(server_addr(program->server));
     if (program->http != NULL) {
         daemon_http(http_addr(program->http));
@@ -228,12 +229,12 @@ static void serve(struct program *program)
     daemon_let_signals();
     loop_run(program->loop);
     daemon_hold_signals();
-    heartbeat_stop(heartbeat);
 }
 
 static void *disconnect(void *arg)
 {
     struct program *program = arg;
+    heartbeat_stop(program->heartbeat);
     expiry_stop(program->expiry);
     server_free(program->server);
     gfs_disconnect(program->gateway.fs);
@@ -244,12 +245,13 @@ static void *disconnect(void *arg)
  * their requests were not acknowledged. */
 static void disconnect_or_exit(struct program *program, int status)
 {
-    const struct timespec deadline = {.tv_sec = time(NULL) + DISCONNECT_S + 1};
+    int wait_s = program->gateway.has_master ? DISCONNECT_S : 0;
+    const struct timespec deadline = {.tv_sec = time(NULL) + wait_s + 1};
     pthread_t thread;
     if (pthread_create(&thread, NULL, disconnect, program) != 0) {
         disconnect(program);
     } else if (pthread_timedjoin_np(thread, NULL, &deadline) != 0) {
-        log_event(LOG_WARN, "s3_calls_abandoned", "waited_s=%d", DISCONNECT_S);
+        log_event(LOG_WARN, "s3_calls_abandoned", "waited_s=%d", wait_s);
         audit_flush(program->gateway.audit);
         log_flush();
         _exit(status);

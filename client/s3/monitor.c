@@ -57,8 +57,7 @@ static int write_health(void *arg, FILE *out)
 
 static int write_readiness(void *arg, FILE *out)
 {
-    uint64_t answered_ms = monitor.answered_ms;
-    bool is_ready = answered_ms != 0 && loop_now_ms() - answered_ms < READY_MS;
+    bool is_ready = ((const struct gateway *)arg)->has_master;
     fputs(is_ready ? "ok\n" : "the master does not answer\n", out);
     return is_ready ? HTTP_OK_STATUS : HTTP_UNAVAILABLE_STATUS;
 }
@@ -74,13 +73,20 @@ static void on_probed(void *arg, enum gfs_err err)
 {
     if (gfs_err_class(err) == GFS_ERR_CLASS_OK || gfs_err_class(err) == GFS_ERR_CLASS_FINAL) {
         monitor.answered_ms = loop_now_ms();
+        ((struct gateway *)arg)->has_master = true;
     }
     monitor.is_probing = false;
 }
 
 void monitor_probe(struct gateway *gateway)
 {
-    const struct gfs_call call = {.struct_size = sizeof(call), .done = on_probed};
+    const struct gfs_call call = {.struct_size = sizeof(call), .done = on_probed, .arg = gateway};
+    uint64_t answered_ms = monitor.answered_ms;
+    if (answered_ms == 0) { /* the gateway has just connected */
+        monitor.answered_ms = loop_now_ms();
+    } else if (loop_now_ms() - answered_ms >= READY_MS) {
+        gateway->has_master = false;
+    }
     if (!atomic_exchange(&monitor.is_probing, true) &&
         gfs_stat_at(gateway->fs, 0, gateway->options.root, NULL, &call) != GFS_OK) {
         monitor.is_probing = false;

@@ -269,7 +269,8 @@ struct namespace
     struct ns_placement placements[NS_PLACEMENTS_MAX];
     uint32_t placements_known;
     struct ns_refusal refusal;
-    bool is_restoring; /* see ns_set_restoring */
+    bool is_restoring;   /* see ns_set_restoring */
+    bool ignores_quotas; /* while a deletion in a versioned bucket makes its names */
     struct ns_excess excess;
     struct ns_rare_table rare;
     struct ns_retentions retention;

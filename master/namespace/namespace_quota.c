@@ -81,7 +81,7 @@ static uint64_t reserved_below(const struct namespace *ns, const struct inode *d
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth)
 {
-    if (ns->is_restoring) {
+    if (ns->is_restoring || ns->ignores_quotas) {
         return GFS_OK;
     }
     /* Reserved growth yields to no other reservation, should the quota have been lowered. */

@@ -237,7 +237,9 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
     }
     struct ns_version_name name;
     if (err == GFS_OK) {
+        ns->ignores_quotas = copy->ignores_quota;
         err = ns_version_make_name(change, &version->id, &name);
+        ns->ignores_quotas = false;
     }
     if (err == GFS_OK && !version->is_current) {
         copy->ignores_quota = true;

@@ -297,16 +297,32 @@ static void undo(const struct ns_version_change *change, const struct ns_version
     }
 }
 
+/* A full bucket could not be emptied otherwise. A marker that hides nothing is no deletion, so the
+ * excess is bounded by what the bucket holds. */
+static bool is_deletion(const struct ns_version_change *change, const struct ns_version_plan *plan)
+{
+    bool removes = change->keeps_directory;
+    for (uint32_t i = 0; i < plan->count; i++) {
+        if (plan->steps[i].kind == NS_STEP_PUBLISH) {
+            return false;
+        }
+        removes |= plan->steps[i].kind != NS_STEP_MARK;
+    }
+    return removes;
+}
+
 enum gfs_err ns_plan_apply(const struct ns_version_change *change,
                            const struct ns_version_plan *plan)
 {
     enum gfs_err err = GFS_OK;
+    change->ns->ignores_quotas = is_deletion(change, plan);
     for (uint32_t i = 0; err == GFS_OK && i < plan->count; i++) {
         err = run(change, &plan->steps[i]);
         if (err != GFS_OK) {
             undo(change, plan, i);
         }
     }
+    change->ns->ignores_quotas = false;
     for (uint32_t i = 0; i < plan->count; i++) {
         if (plan->steps[i].kind != NS_STEP_PUBLISH && plan->steps[i].kind != NS_STEP_DROP_CURRENT) {
             prune(change, &plan->steps[i].id);

@@ -6,6 +6,7 @@
 import contextlib
 import glob
 import itertools
+import json
 import os
 import random
 import subprocess
@@ -258,6 +259,42 @@ def test_a_single_master_goes_forward_back_and_forward(folder, release):
 def of_the_last_release(folder):
     with running(folder, RELEASES[-1], servers=3, group=False) as cluster:
         yield cluster
+
+
+@pytest.mark.parametrize("is_master_first", [False, True])
+def test_gateways_of_both_releases_serve_a_versioned_bucket(of_the_last_release, make_site,
+                                                            is_master_first):
+    cluster, old = of_the_last_release, built(RELEASES[-1], "bin")
+    site = make_site(cluster).start()
+    older = site.add_gateway()
+    older.bin = old
+    older.restart()
+    clients = [each.client(site.key) for each in (older, site.gateway)]
+    name, bodies = {"Bucket": "box", "Key": "dir/k"}, {}
+    clients[0].create_bucket(Bucket="box")
+    clients[0].put_bucket_versioning(Bucket="box", VersioningConfiguration={"Status": "Enabled"})
+    roles = [[cluster.master], cluster.servers]
+    for daemons in [[], *(roles if is_master_first else roles[::-1])]:
+        for daemon in daemons:
+            daemon.bin = BIN
+            daemon.restart()
+            cluster.wait_servers_up(3)
+        for writer, reader in itertools.permutations(clients):
+            writer.put_bucket_policy(Bucket="box", Policy=json.dumps({"Statement": {
+                "Effect": "Deny", "Principal": {"AWS": "ann"}, "Action": "s3:PutObject",
+                "Resource": "arn:aws:s3:::box/closed"}}))
+            writer.delete_object(**name)
+            body = b"%d" % len(bodies)
+            bodies[writer.put_object(**name, Body=body)["VersionId"]] = body
+            upload = {**name, "UploadId": writer.create_multipart_upload(**name)["UploadId"]}
+            part = reader.upload_part_copy(**upload, PartNumber=1, CopySource="box/dir/k")
+            done = writer.complete_multipart_upload(**upload, MultipartUpload={
+                "Parts": [{"PartNumber": 1, "ETag": part["CopyPartResult"]["ETag"]}]})
+            bodies[done["VersionId"]] = body
+            assert {each["VersionId"]: reader.get_object(
+                **name, VersionId=each["VersionId"])["Body"].read()
+                for each in reader.list_object_versions(Bucket="box")["Versions"]} == bodies
+    site.finish()
 
 
 @pytest.mark.fuse

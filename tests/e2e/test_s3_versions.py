@@ -164,11 +164,27 @@ def test_versions_are_kept_below_a_directory_with_a_quota(site, s3, versioned):
 def test_an_object_stays_if_its_version_cannot_be_kept(site, s3, versioned):
     version = s3.put_object(Bucket=versioned, Key="dir/k", Body=b"old")["VersionId"]
     site.cluster.ok("policy", "set", f"/buckets/{versioned}", "quota_files=5")
-    for call in s3.put_object, s3.delete_object:
-        assert error_of(call, Bucket=versioned, Key="dir/k") == (403, "QuotaExceeded")
+    assert error_of(s3.put_object, Bucket=versioned, Key="dir/k") == (403, "QuotaExceeded")
     assert listed(s3, versioned) == ([("dir/k", version, True)], [], [])
     assert read(s3, versioned, "dir/k") == b"old"
     assert site.cluster.ok("ls", f"/buckets/{versioned}/.s3/versions").out == b""
+
+
+def test_a_bucket_at_its_quota_of_files_can_be_emptied(site, s3, versioned):
+    s3.put_object(Bucket=versioned, Key="dir/k", Body=b"old")
+    site.cluster.ok("mkdir", f"/buckets/{versioned}/other")
+    for key in "other/by-s3", "other/by-gfsctl":
+        site.cluster.put_bytes(b"old", f"/buckets/{versioned}/{key}")
+    site.cluster.ok("policy", "set", "--force", f"/buckets/{versioned}", "quota_files=2")
+    site.cluster.ok("rm", f"/buckets/{versioned}/other/by-gfsctl")
+    s3.delete_object(Bucket=versioned, Key="other/by-s3")
+    marker = s3.delete_object(Bucket=versioned, Key="dir/k")["VersionId"]
+    for key in "dir/k", "other/by-s3", "other/by-gfsctl":
+        assert [body for _, body in versions_of(s3, versioned, key)] == [None, b"old"]
+    for key in "dir/k", "missing":  # these markers would hide nothing
+        assert error_of(s3.delete_object, Bucket=versioned, Key=key) == (403, "QuotaExceeded")
+    s3.delete_object(Bucket=versioned, Key="dir/k", VersionId=marker)
+    assert read(s3, versioned, "dir/k") == b"old"
 
 
 def test_changes_by_other_means(site, s3, versioned):

@@ -10,6 +10,7 @@
 
 #define FILE_MAX_BYTES  (128U << 10)
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define NO_BREAK_SPACE  "\xc2\xa0"
 
 /* Without a byte order mark. Errors never quote the path of a secret, which may be the secret. */
 static const char *read_text(const char *path, char ret_text[FILE_MAX_BYTES + 1])
@@ -63,6 +64,9 @@ enum ctl_exit s3_key_read_secret(const struct ctl *ctl, const char *path,
         why = auth_check_secret_key(text);
         if (why == NULL && (text[0] == ' ' || text[len_bytes - 1] == ' ')) {
             ctl_fail(ctl, "warning: the secret key begins or ends with a space, which is kept");
+        }
+        if (why == NULL && strstr(text, NO_BREAK_SPACE) != NULL) {
+            ctl_fail(ctl, "warning: the secret key has a no-break space, which is kept");
         }
     }
     if (why == NULL) {

@@ -91,6 +91,12 @@ static enum ctl_exit choose_ids(const struct ctl *ctl, const char *name, struct 
     if (ret_ids->gid_count == 0) {
         ret_ids->gids[ret_ids->gid_count++] = ret_ids->uid;
     }
+    if (ret_ids->uid == 0 && ctl->uid == NULL && gfs_credential_end_ms(ctl->fs) != 0) {
+        return ctl_fail(ctl,
+                        "gateways do not act for root, so they would refuse this key; name another "
+                        "user, or give one an id, as in: gfsctl s3 key add app --uid 2000. For a "
+                        "gateway whose credential has --keep-root, add --uid 0");
+    }
     return CTL_OK;
 }
 

@@ -81,14 +81,40 @@ static enum s3_err find_key(struct request *request, const char *access_key,
     return err;
 }
 
+static enum s3_err verify_with(struct request *request, const struct authorization *authorization,
+                               const char *secret)
+{
+    return authorization->version == AUTHORIZATION_V4
+               ? sigv4_verify(request, authorization, secret)
+               : sigv2_verify(request, authorization, secret);
+}
+
+/* What copying from a web page or a Windows file leaves on a secret. */
+static const struct {
+    const char *before, *after, *cause;
+} PASTED[] = {
+    {"", "\xc2\xa0", "ends with a no-break space"},
+    {"\xc2\xa0", "", "begins with a no-break space"},
+    {"", " ", "ends with a space"},
+    {"", "\r", "ends with a carriage return"},
+};
+
 static enum s3_err verify(struct request *request, const struct authorization *authorization,
                           const struct gfs_s3_key *key, const char *secret)
 {
-    enum s3_err err = authorization->version == AUTHORIZATION_V4
-                          ? sigv4_verify(request, authorization, secret)
-                          : sigv2_verify(request, authorization, secret);
-    if (err == S3_ERR_SIGNATURE_DOES_NOT_MATCH) {
-        request->cause = request_printf(request, "access key %s of %s", key->access_key, key->user);
+    enum s3_err err = verify_with(request, authorization, secret);
+    if (err != S3_ERR_SIGNATURE_DOES_NOT_MATCH) {
+        return err;
+    }
+    request->cause = request_printf(request, "access key %s of %s", key->access_key, key->user);
+    for (size_t i = 0; i < sizeof(PASTED) / sizeof(PASTED[0]); i++) {
+        char *pasted = request_printf(request, "%s%s%s", PASTED[i].before, secret, PASTED[i].after);
+        bool matches = verify_with(request, authorization, pasted) == S3_OK;
+        explicit_bzero(pasted, strlen(pasted));
+        if (matches) {
+            return request_fail(request, err, "The client's secret key %s; remove that.",
+                                PASTED[i].cause);
+        }
     }
     return err;
 }

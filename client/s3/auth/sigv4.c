@@ -105,23 +105,26 @@ static int compare_encoded(const char *a, const char *b)
     return rank((unsigned char)*a) - rank((unsigned char)*b);
 }
 
-static int compare_parameters(const void *left, const void *right)
+static bool follows(const struct field *a, const struct field *b, bool sorts_values)
 {
-    const struct field *a = left, *b = right;
     int order = compare_encoded(a->name, b->name);
-    return order != 0 ? order : compare_encoded(a->value, b->value);
+    return order != 0 ? order > 0 : sorts_values && compare_encoded(a->value, b->value) > 0;
 }
 
-static void write_query(FILE *out, const struct fields *query)
+static void write_query(FILE *out, const struct fields *query, bool sorts_values)
 {
     struct field sorted[REQUEST_FIELDS_MAX] = {0};
     size_t count = 0;
     for (size_t i = 0; i < query->count; i++) {
-        if (strcmp(query->items[i].name, "X-Amz-Signature") != 0) {
-            sorted[count++] = query->items[i];
+        if (strcmp(query->items[i].name, "X-Amz-Signature") == 0) {
+            continue;
         }
+        size_t at = count++;
+        for (; at > 0 && follows(&sorted[at - 1], &query->items[i], sorts_values); at--) {
+            sorted[at] = sorted[at - 1];
+        }
+        sorted[at] = query->items[i];
     }
-    qsort(sorted, count, sizeof(sorted[0]), compare_parameters);
     for (size_t i = 0; i < count; i++) {
         fputs(i > 0 ? "&" : "", out);
         text_write_url(out, sorted[i].name, "");
@@ -155,6 +158,7 @@ struct canonical {
     struct fields signed_headers; /* names only */
     const char *payload_hash;
     bool encodes_path; /* anew, instead of taking it as it was sent */
+    bool sorts_values; /* of a repeated parameter */
 };
 
 static bool hash_request(struct request *request, const struct authorization *auth,
@@ -176,7 +180,7 @@ static bool hash_request(struct request *request, const struct authorization *au
         fputs(request->raw_path, out);
     }
     fputc('\n', out);
-    write_query(out, &request->query);
+    write_query(out, &request->query, canonical->sorts_values);
     fputc('\n', out);
     for (size_t i = 0; i < canonical->signed_headers.count; i++) {
         write_header(out, &request->headers, canonical->signed_headers.items[i].name);
@@ -244,10 +248,12 @@ static enum s3_err verify_request(struct request *request, const struct authoriz
         return request_fail(request, S3_ERR_INVALID_REQUEST,
                             "A request with a body needs the header x-amz-content-sha256.");
     }
-    /* Some clients sign the path as they send it, and others in its normal encoding. */
-    for (int attempt = 0; attempt < 2; attempt++) {
+    /* Some clients sign the path as they send it, and others in its normal encoding. Those of
+     * MinIO leave the values of a repeated parameter in the order sent. */
+    for (int attempt = 0; attempt < 3; attempt++) {
         char hash[DIGEST_TEXT];
-        canonical.encodes_path = attempt > 0;
+        canonical.encodes_path = attempt == 1;
+        canonical.sorts_values = attempt < 2;
         if (!hash_request(request, auth, &canonical, hash)) {
             return S3_ERR_INTERNAL_ERROR;
         }

@@ -113,6 +113,7 @@ enum bucket_document {
     BUCKET_TAGGING,
     BUCKET_PUBLIC_BLOCK,
     /* These are not XML. */
+    BUCKET_TRANSITION_SIZE,
     BUCKET_ACL,
     BUCKET_POLICY,
     BUCKET_OWNERSHIP,

@@ -201,8 +201,10 @@ static enum s3_err put_bucket_versioning(struct request *request)
                             "The Status must be Enabled or Suspended.");
     }
     if (request->bucket->lock.is_enabled && strcmp(status, "Enabled") != 0) {
+        /* Terraform's provider looks for this text of AWS. */
         return request_fail(request, S3_ERR_INVALID_BUCKET_STATE,
-                            "A bucket with object lock keeps its versioning enabled.");
+                            "An Object Lock configuration is present on this bucket, so the "
+                            "versioning state cannot be changed.");
     }
     const struct iam_policy *policy = request->bucket->access.policy;
     if (request->bucket->versioning == BUCKET_UNVERSIONED &&

@@ -380,6 +380,23 @@ void lifecycle_send_expiration(struct request *request, const char *key,
 
 /* ---- the operations ---- */
 
+/* It has no effect without transitions, but Terraform waits until it reads its value back. */
+#define SIZE_HEADER  "x-amz-transition-default-minimum-object-size"
+#define SIZE_DEFAULT "all_storage_classes_128K"
+#define SIZE_VARIES  "varies_by_storage_class"
+
+static enum s3_err put_transition_size(struct request *request)
+{
+    const char *given = request_header(request, SIZE_HEADER);
+    bool varies = given != NULL && strcmp(given, SIZE_VARIES) == 0;
+    if (given != NULL && !varies && strcmp(given, SIZE_DEFAULT) != 0) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT,
+                            SIZE_HEADER " is " SIZE_DEFAULT " or " SIZE_VARIES ".");
+    }
+    response_header(request, SIZE_HEADER, "%s", varies ? SIZE_VARIES : SIZE_DEFAULT);
+    return bucket_put_text(request, request->bucket, BUCKET_TRANSITION_SIZE, varies ? given : NULL);
+}
+
 static enum s3_err check_ids(struct request *request, const struct lifecycle *lifecycle)
 {
     const struct lifecycle_rule *rules = lifecycle->rules;
@@ -423,6 +440,7 @@ static enum s3_err put_bucket_lifecycle(struct request *request)
     enum s3_err err = bucket_config_check_root(request, ROOT);
     err = err == S3_OK ? parse_rules(request, request->xml, &lifecycle) : err;
     err = err == S3_OK ? check_ids(request, &lifecycle) : err;
+    err = err == S3_OK ? put_transition_size(request) : err;
     return err == S3_OK ? bucket_put_document(request, request->bucket, BUCKET_LIFECYCLE,
                                               with_ids(request, request->xml))
                         : err;
@@ -430,10 +448,15 @@ static enum s3_err put_bucket_lifecycle(struct request *request)
 
 static enum s3_err get_bucket_lifecycle(struct request *request)
 {
+    const char *size = NULL;
     enum s3_err err = lifecycle_resume(request);
+    if (err == S3_OK) {
+        err = bucket_get_text(request, request->bucket, BUCKET_TRANSITION_SIZE, &size);
+    }
     if (err != S3_OK) {
         return err;
     }
+    response_header(request, SIZE_HEADER, "%s", size != NULL ? SIZE_VARIES : SIZE_DEFAULT);
     return bucket_config_respond(request, BUCKET_LIFECYCLE, ROOT,
                                  S3_ERR_NO_SUCH_LIFECYCLE_CONFIGURATION);
 }

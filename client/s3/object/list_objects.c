@@ -6,7 +6,7 @@
 #include "client/s3/base/s3_base.h"
 #include "client/s3/request/s3_request.h"
 #include "gfs_object.h"
-#include "object.h"
+#include "listed_meta.h"
 
 #define KEYS_MAX 1000U
 
@@ -46,6 +46,9 @@ static void add_entry(void *arg, const struct gfs_object_entry *entry)
     if (page->with_owner) {
         bucket_write_owner(page->request, page->out, "Owner", entry->attr->uid);
     }
+    const struct listed_file file = {entry->key, NULL, entry->attr, entry->xattr,
+                                     entry->xattr_bytes};
+    listed_meta_write(page->request, page->out, &file);
     fputs("<StorageClass>STANDARD</StorageClass></Contents>", page->out);
 }
 

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "client/s3/request/s3_request.h"
+#include "listed_meta.h"
 #include "version_walk.h"
 
 #define PAGE_KEYS_MAX 1000U
@@ -31,6 +32,9 @@ static void write_version(const struct listing *listing, const struct version_en
         xml_text(out, "ETag", etag);
         xml_number(out, "Size", entry->size_bytes);
         xml_text(out, "StorageClass", "STANDARD");
+        const struct listed_file file = {entry->key, entry->version, &entry->attr, entry->record,
+                                         entry->record_bytes};
+        listed_meta_write(listing->request, out, &file);
     }
     bucket_write_owner(listing->request, out, "Owner", entry->attr.uid);
     xml_close(out, element);

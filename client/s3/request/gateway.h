@@ -42,6 +42,7 @@ struct gateway {
     _Atomic uint64_t xml_bytes; /* of the bodies of all running requests */
     struct counters counters;
     _Atomic bool is_stopping;
+    _Atomic bool has_master; /* it has answered in the last seconds */
     pthread_mutex_t limited_lock;
     struct throttle *limited; /* the running requests of tenants with a rate limit */
 };

@@ -22,6 +22,7 @@ static const struct route {
 #undef OPERATION
     [ROUTE_UNKNOWN] = {.name = "Unknown"},
     [ROUTE_CONSOLE] = {.name = "Console"},
+    [ROUTE_HEALTH] = {.name = "Health"},
 };
 
 /* Parameters that select another operation. If they were ignored like other unknown parameters,
@@ -33,6 +34,7 @@ static const char SUBRESOURCES[] =
     "ownershipControls policy policyStatus publicAccessBlock renameObject replication "
     "requestPayment restore retention select session tagging torrent uploadId uploads versioning "
     "versions website "
+    "events "              /* MinIO's */
     "quota trash trashId"; /* our own */
 
 static bool has_word(const char *words, const char *word)

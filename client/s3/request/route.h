@@ -10,6 +10,7 @@ enum route_id {
 #undef OPERATION
     ROUTE_UNKNOWN,
     ROUTE_CONSOLE, /* its files, which are no operation */
+    ROUTE_HEALTH,
     ROUTE_COUNT
 };
 
