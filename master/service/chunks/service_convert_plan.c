@@ -115,9 +115,10 @@ static enum convert_wait try_placing(struct planner *planner, const struct chunk
 }
 
 /* The overlay is about to grow to the chunk's whole length. */
-static enum convert_wait try_filling(const struct service *service, const struct chunk *chunk,
+static enum convert_wait try_filling(const struct planner *planner, const struct chunk *chunk,
                                      const struct layout *layout)
 {
+    const struct service *service = planner->service;
     struct convert_plan plan;
     const struct placement_want want = {.reserve_percent = RESERVE_GROWING_PERCENT,
                                         .bytes = chunk->length_bytes};
@@ -128,8 +129,9 @@ static enum convert_wait try_filling(const struct service *service, const struct
             return CONVERT_WAIT_SPACE;
         }
     }
-    return plan.target_count >= least_replicas(layout, chunk->goal) ? CONVERT_WAIT_TURN
-                                                                    : CONVERT_WAIT_REPAIR;
+    return plan.target_count >= least_replicas(layout, planner->target.copies)
+               ? CONVERT_WAIT_TURN
+               : CONVERT_WAIT_REPAIR;
 }
 
 /* ---- what the policy asks ------------------------------------------------------------------ */
@@ -218,7 +220,7 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
     if (health.lost || (encodes_replicas && voters_differ(service->voters, chunk->handle))) {
         return CONVERT_WAIT_UNREADABLE;
     }
-    enum convert_wait wait = kind == CONVERT_FILL ? try_filling(service, chunk, layout)
+    enum convert_wait wait = kind == CONVERT_FILL ? try_filling(planner, chunk, layout)
                                                   : try_placing(planner, chunk, kind);
     /* The round needs enough replicas, and would make an awaited one stale. */
     bool lacks_replicas =
