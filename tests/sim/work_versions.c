@@ -1,6 +1,7 @@
 /* The clients and the faults of the scene with versions. See work_versions.h. */
 #include "work_versions.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "check.h"
@@ -13,6 +14,7 @@
 #define END_US       (90 * SIM_S)
 #define QUIET_US     (20 * SIM_S)
 #define STEP_US      (200 * SIM_MS)
+#define HOUR_MS      3600000
 
 struct machine {
     struct sim_node *node;
@@ -110,6 +112,9 @@ void work_versions_play(struct gfs *fs)
         return;
     }
     versions_scene.end_us = sim->now_us + PLAY_US;
+    for (uint32_t i = 0; i < sim->master_count; i++) {
+        versions_scene.has_wrong_clock |= llabs(sim_master_at(i)->wall_offset_ms) >= HOUR_MS;
+    }
     work_versions_draw_changes();
     for (uint32_t i = 0; i < MACHINES; i++) {
         machines[i].node = work_sessions_add_node();

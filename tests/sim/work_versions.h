@@ -25,6 +25,7 @@ struct versions_scene {
      * that was made by other means, or lets it have an older id. */
     bool is_strict;
     bool suspends;
+    bool has_wrong_clock; /* a master's is off by an hour or more, so it refuses dates */
     uint64_t end_us;
 };
 extern struct versions_scene versions_scene;

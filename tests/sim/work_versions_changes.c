@@ -165,9 +165,12 @@ static bool lock_version(struct versions_client *client, const struct target *ta
     if (!work_versions_draw(target->key, &version) || (version.serial & VERSION_ID_MARKER) != 0 ||
         !work_versions_ok(gfs_version_stat(client->fs, versions_scene.bucket, target->key, &version,
                                            NULL, &found, NULL),
-                          "find a version") ||
-        !work_versions_ok(gfs_setattr_at(client->fs, found.inode, "", &lock, which, NULL, NULL),
-                          "lock a version")) {
+                          "find a version")) {
+        return false;
+    }
+    enum gfs_err err = gfs_setattr_at(client->fs, found.inode, "", &lock, which, NULL, NULL);
+    if ((err == GFS_ERR_RANGE && versions_scene.has_wrong_clock) ||
+        !work_versions_ok(err, "lock a version")) {
         return false;
     }
     work_versions_locked(client->observer, target->key, version);
