@@ -44,3 +44,20 @@ def test_what_is_refused_changes_nothing(tree):
                           ("/w/a /w/ab/f", "not a directory"), ("/none /x/", "/none")):
         assert why in tree.fails("cp", "-r", *operands.split()).err
     assert tree.ok("ls", "-lR", "/").text == before
+
+
+@pytest.mark.parametrize("command", [
+    "put -f new/f /d/f", "put -f --resume new/f /d/f", "mirror new gfs:/d",
+    "cp /new/f /d/f", "cp -r /new/. /d"])
+def test_a_replacement_keeps_a_higher_goal(make_cluster, tmp_path, command):
+    cluster = make_cluster(servers=2)
+    cluster.ok("setgoal", "1", "/")
+    cluster.ok("mkdir", "/d")
+    cluster.put_bytes(b"old", "/d/f", "--goal", "2")
+    (tmp_path / "new").mkdir()
+    (tmp_path / "new" / "f").write_bytes(b"newer")
+    cluster.ok("mirror", "new", "gfs:/new", cwd=tmp_path)
+    cluster.ok(*command.split(), cwd=tmp_path)
+    assert (cluster.get_bytes("/d/f"), cluster.json("stat", "/d/f")["goal"]) == (b"newer", 2)
+    cluster.put_bytes(b"last", "/d/f", "-f", "--goal", "1")
+    assert cluster.json("stat", "/d/f")["goal"] == 1

@@ -91,7 +91,8 @@ static struct modes_old old_of(const struct copies *copies, const struct side_en
                                const struct side_entry *there)
 {
     bool limits = copies->keeps_private && there->kind == entry->kind && entry->kind != SIDE_LINK;
-    return (struct modes_old){limits, there->mode, there->gid};
+    return (struct modes_old){limits, there->mode, there->gid,
+                              there->kind == SIDE_FILE ? there->goal : 0};
 }
 
 struct side_entry copies_wanted(struct copies *copies, const struct side_entry *entry,

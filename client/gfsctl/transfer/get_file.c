@@ -190,7 +190,7 @@ enum ctl_exit get_publish(const struct source *source, int fd, const char *tempo
     struct modes_old old = {0};
     struct stat st;
     if (lstat(local, &st) == 0 && S_ISREG(st.st_mode)) {
-        old = (struct modes_old){true, st.st_mode, st.st_gid};
+        old = (struct modes_old){.exists = true, .mode = st.st_mode, .gid = st.st_gid};
     }
     /* Some file systems have no permissions. On others a failure leaves the file private. */
     (void)fchmod(fd, get_limit_mode(fd, source->mode & ~owner_umask(), &old));

@@ -9,6 +9,7 @@
 struct modes_old {
     bool exists; /* false: nothing limits the copy */
     uint32_t mode, gid;
+    uint32_t goal; /* the copy gets at least this one; 0: any */
 };
 
 /* Group and others gain nothing if they could not read the old file. */

@@ -19,15 +19,15 @@ struct put_target put_target_for(const struct source *source, const char *path,
         target.options.mode = ctl_new_mode(DEFFILEMODE);
     }
     if (old && old->type == GFS_TYPE_FILE && !GFS_IS_LINK(old->mode)) {
-        target.old = (struct modes_old){true, old->mode, old->gid};
+        target.old = (struct modes_old){true, old->mode, old->gid, old->goal};
     }
     return target;
 }
 
-/* The master chooses the group and may apply a default ACL, so the file is created first, and
- * created again with a narrower mode if it turns out more readable than the old one. */
-static enum gfs_err narrow_mode(const struct ctl *ctl, const struct put_target *target,
-                                const char *path, int flags, struct gfs_file **file)
+/* The master chooses the group and the goal, and may apply a default ACL. So the file is created
+ * first, and created again if it turns out more readable or less safe than the old one. */
+static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *target,
+                              const char *path, int flags, struct gfs_file **file)
 {
     struct gfs_create_options options = target->options;
     struct gfs_attr attr;
@@ -37,15 +37,21 @@ static enum gfs_err narrow_mode(const struct ctl *ctl, const struct put_target *
     }
     uint32_t mode = attr.gid == target->old.gid ? modes_limit(attr.mode, &target->old)
                                                 : modes_limit_other_group(attr.mode, &target->old);
-    if (mode == attr.mode) {
-        return GFS_OK;
+    if (mode != attr.mode) {
+        options.mode = mode ? mode : GFS_MODE_NONE;
+        err = flags & GFS_OPEN_ATOMIC ? GFS_OK : gfs_set_mode(ctl->fs, path, mode & ALLPERMS);
     }
-    if (!(flags & GFS_OPEN_ATOMIC)) {
-        return gfs_set_mode(ctl->fs, path, mode & ALLPERMS);
+    bool raises_goal = ctl->goal == 0 && attr.goal < target->old.goal;
+    if (err == GFS_OK && raises_goal) {
+        options.goal = target->old.goal;
+        err = flags & GFS_OPEN_ATOMIC ? GFS_OK
+                                      : gfs_set_goal(ctl->fs, path, options.goal, false, NULL);
+    }
+    if (!(flags & GFS_OPEN_ATOMIC) || (mode == attr.mode && !raises_goal)) {
+        return err;
     }
     gfs_abandon(*file);
     *file = NULL;
-    options.mode = mode ? mode : GFS_MODE_NONE;
     return gfs_open(ctl->fs, path, flags, &options, file);
 }
 
@@ -55,8 +61,8 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
     struct gfs_file *file = NULL;
     flags |= GFS_OPEN_WRITE | GFS_OPEN_CREATE;
     enum gfs_err err = gfs_open(ctl->fs, path, flags, &target->options, &file);
-    if (err == GFS_OK && modes_limit_other_group(ACCESSPERMS, &target->old) != ACCESSPERMS) {
-        err = narrow_mode(ctl, target, path, flags, &file);
+    if (err == GFS_OK && (target->old.exists || target->old.goal != 0)) {
+        err = match_old(ctl, target, path, flags, &file);
     }
     if (err != GFS_OK) {
         ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);

@@ -14,7 +14,7 @@ struct put_target {
     const char *path;
     /* mode: permissions, 0 for the cluster's default, or GFS_MODE_NONE */
     struct gfs_create_options options;
-    struct modes_old old; /* limits the mode */
+    struct modes_old old; /* limits the mode and the goal */
     bool replaces;
     bool shows_progress;
 };
