@@ -1,6 +1,7 @@
 """gfsctl ok-to-stop, and the chunkservers' route that a disruption budget follows."""
 
 import os
+import signal
 
 import pytest
 
@@ -52,6 +53,16 @@ def test_a_layout_may_use_its_spare_copies_but_a_single_copy_stays_up(make_clust
     cluster.put_bytes(b"x", "/one", "--goal", "1")
     assert sum(may_stop(cluster, server.addr) for server in cluster.servers) == 2
     assert "no chunkserver is in a rack" in cluster.fails("ok-to-stop", "rack:none").err
+
+
+def test_a_server_that_has_just_hung_does_not_count(make_cluster):
+    cluster = make_cluster(servers=2, master_options=["--dead-missed", "1000"])
+    cluster.put_bytes(b"x", "/f", "--goal", "2")
+    hung, other = cluster.servers
+    hung.signal(signal.SIGSTOP)
+    assert f"{hung.addr} sends no heartbeats" in cluster.fails("--timeout", "3", "ok-to-stop", other.addr).err
+    hung.signal(signal.SIGCONT)
+    assert may_stop(cluster, other.addr)
 
 
 @pytest.fixture

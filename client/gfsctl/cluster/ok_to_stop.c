@@ -1,9 +1,13 @@
 /* ok-to-stop: whether servers can be stopped without harm to data or to the masters' majority. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/admin/admin.h"
+#include "client/gfsctl/core/core.h"
 #include "cluster.h"
+
+#define POLL_US 100000U
 
 struct verdict {
     struct gfs_whatif whatif;
@@ -34,6 +38,35 @@ static bool is_stopped(const struct ctl *ctl, const struct gfs_whatif *whatif, c
         }
     }
     return false;
+}
+
+/* A server that has just hung still counts as up. Waits until each has sent a heartbeat or is down.
+ */
+static enum ctl_exit await_heartbeats(const struct ctl *ctl)
+{
+    uint64_t began_ms = progress_now_ms();
+    for (;;) {
+        struct gfs_server_info *servers = NULL;
+        size_t count = 0;
+        uint64_t waited_ms = progress_now_ms() - began_ms;
+        enum gfs_err err = gfs_servers(ctl->fs, &servers, &count);
+        if (err != GFS_OK) {
+            return ctl_fail_gfs(ctl, err, NULL);
+        }
+        size_t at = 0;
+        while (at < count && (!servers[at].up || servers[at].heartbeat_age_ms <= waited_ms)) {
+            at++;
+        }
+        enum ctl_exit result = CTL_OK;
+        if (at < count && ctl->timeout_ms != 0 && waited_ms >= ctl->timeout_ms) {
+            result = ctl_fail(ctl, "not ok to stop: %s sends no heartbeats", servers[at].addr);
+        }
+        gfs_free(servers);
+        if (at == count || result != CTL_OK) {
+            return result;
+        }
+        (void)usleep(POLL_US);
+    }
 }
 
 static enum gfs_err judge(const struct ctl *ctl, const struct gfs_master *masters,
@@ -101,6 +134,9 @@ enum ctl_exit ok_to_stop_run(struct ctl *ctl)
 {
     struct verdict verdict = {0};
     struct gfs_master *masters = NULL;
+    if (await_heartbeats(ctl) != CTL_OK) {
+        return CTL_FAILED;
+    }
     enum gfs_err err = gfs_masters(ctl->fs, &masters, &verdict.masters);
     if (err == GFS_OK) {
         err = judge(ctl, masters, &verdict);
