@@ -251,7 +251,8 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif,
         printf("  %-11s %016" PRIx64 " %u of %u %sleft ", whatif_class(example),
                example->chunk.handle, example->left, example->chunk.goal,
                codes_of(&example->chunk).data > 0 ? "parts " : "");
-        out_name(ctl, *example->chunk.path ? example->chunk.path : "(shared by snapshots)");
+        out_name(ctl, *example->chunk.path ? example->chunk.path
+                                           : "(in the trash, or shared by snapshots)");
         putchar('\n');
     }
 }

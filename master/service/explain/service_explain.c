@@ -169,7 +169,7 @@ Gfs__CheckedChunk *explain_chunk(struct op *op, const struct inode *file, uint32
         return NULL;
     }
     gfs__checked_chunk__init(checked);
-    if (file != NULL) {
+    if (file != NULL && !ns_is_removed(op->service->parts.ns, file)) {
         checked->path = explain_path(op, file);
     }
     checked->index = index;
