@@ -191,9 +191,12 @@ struct gfs_server_ref {
     char id[37]; /* UUID text */
     char addr[64];
 };
-/* Moves all its replicas to other servers and places no new ones on it. Ends any maintenance. */
+/* Moves all its replicas to other servers and places no new ones on it. Ends any maintenance.
+ * UNSAFE: files would then survive fewer machines or racks (gfs_drain_force overrides). */
 GFS_API enum gfs_err gfs_drain(struct gfs *fs, const char *server,
                                struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
+GFS_API enum gfs_err gfs_drain_force(struct gfs *fs, const char *server,
+                                     struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
 GFS_API enum gfs_err gfs_undrain(struct gfs *fs, const char *server,
                                  struct gfs_server_ref *ret_server) GFS_MUST_CHECK;
 /* Announces a downtime of for_ms: the master waits for the server's replicas and places nothing new

@@ -221,6 +221,14 @@ enum gfs_err gfs_drain(struct gfs *fs, const char *server, struct gfs_server_ref
     return call_on(fs, GFS_MSG_DRAIN, &msg.base, "drain", server, ret_server);
 }
 
+enum gfs_err gfs_drain_force(struct gfs *fs, const char *server, struct gfs_server_ref *ret_server)
+{
+    Gfs__DrainRequest msg = GFS__DRAIN_REQUEST__INIT;
+    msg.server = (char *)server;
+    msg.force = true;
+    return call_on(fs, GFS_MSG_DRAIN, &msg.base, "drain", server, ret_server);
+}
+
 enum gfs_err gfs_undrain(struct gfs *fs, const char *server, struct gfs_server_ref *ret_server)
 {
     Gfs__UndrainRequest msg = GFS__UNDRAIN_REQUEST__INIT;

@@ -99,18 +99,24 @@ static uint32_t count_domains(const struct registry *registry, uint64_t label, u
     return found.count;
 }
 
-bool safety_loses_rack(const struct registry *registry, const struct registry_selection *servers,
-                       uint32_t racks)
+struct registry safety_without(const struct registry *registry,
+                               const struct registry_selection *drained,
+                               struct registry_server **ret_servers)
 {
-    struct spread left = {0};
-    for (size_t i = 0; i < registry->count && left.count < racks; i++) {
-        const struct registry_server *server = registry->servers[i];
-        if (counts(server, 0) && !registry_is_selected(servers, server) &&
-            spread_rack_uses(&left, server) == 0) {
-            spread_add(&left, server);
+    struct registry rest = {.servers = ret_servers};
+    for (size_t i = 0; i < registry->count; i++) {
+        if (counts(registry->servers[i], 0) &&
+            !registry_is_selected(drained, registry->servers[i])) {
+            rest.servers[rest.count++] = registry->servers[i];
         }
     }
-    return left.count < count_domains(registry, 0, spread_rack_uses, racks);
+    return rest;
+}
+
+bool safety_loses_rack(const struct registry *registry, const struct registry *rest, uint32_t racks)
+{
+    return count_domains(rest, 0, spread_rack_uses, racks) <
+           count_domains(registry, 0, spread_rack_uses, racks);
 }
 
 /* Adds servers as placement does: to the machines with the fewest parts. */

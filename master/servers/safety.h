@@ -59,8 +59,13 @@ struct safety_plan safety_plan(const struct registry *registry, const struct saf
  * False: they cannot hold it. */
 bool safety_of_code(const struct registry *registry, struct code code, uint64_t label,
                     uint32_t racks, struct safety *ret_safety);
-/* Whether draining these servers would empty a rack, and leave fewer than `racks`. */
-bool safety_loses_rack(const struct registry *registry, const struct registry_selection *servers,
+/* The servers that would count after a drain, only for the functions here. ret_servers has room for
+ * all of the registry's. */
+struct registry safety_without(const struct registry *registry,
+                               const struct registry_selection *drained,
+                               struct registry_server **ret_servers);
+/* Whether `rest` lacks a rack of the registry, and has fewer than `racks`. */
+bool safety_loses_rack(const struct registry *registry, const struct registry *rest,
                        uint32_t racks);
 /* The reason for plan->refusal, with the remedy. */
 void safety_describe_refusal(const struct safety_policy *policy, const struct safety_plan *plan,

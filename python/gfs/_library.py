@@ -89,6 +89,7 @@ CALLS = {
     "gfs_policy_explain": (P, T, P),
     "gfs_policy_set": (P, T, P, SIZE, BOOL),
     "gfs_drain": (P, T, P),
+    "gfs_drain_force": (P, T, P),
     "gfs_undrain": (P, T, P),
     "gfs_maintenance": (P, T, U64, BOOL, P),
     "gfs_end_maintenance": (P, T, P),

@@ -142,9 +142,10 @@ class Admin:
         call(lib.gfs_policy_set, self._handle, path_bytes(path), made, len(changes), force)
 
     # ---- chunkservers: an id, the beginning of one, or an address -------------------------------------
-    def drain(self, server: str) -> values.ServerRef:
-        """Every replica goes to other servers."""
-        return self._filled(lib.gfs_drain, values.ServerRef, server.encode())
+    def drain(self, server: str, force: bool = False) -> values.ServerRef:
+        """Every replica goes to other servers. force: even if files then survive fewer failures."""
+        return self._filled(lib.gfs_drain_force if force else lib.gfs_drain, values.ServerRef,
+                            server.encode())
 
     def undrain(self, server: str) -> values.ServerRef:
         return self._filled(lib.gfs_undrain, values.ServerRef, server.encode())

@@ -234,3 +234,35 @@ def test_too_many_parts_on_one_machine_are_reported_and_repaired(make_cluster):
     new = cluster.add_server("--host", "machine3")
     wait_until(lambda: "chunks_unsafe" not in problems(cluster), "a part has moved")
     wait_until(lambda: new in part_servers(cluster, chunks(cluster, FILE)[0]), "it is there")
+
+
+def test_a_file_that_leaves_its_code_gets_the_goal_of_its_new_directory(make_cluster):
+    cluster = make_coded(make_cluster, "2+2", 4)
+    cluster.ok("policy", "set", DIR, "goal=1")
+    cluster.ok("mkdir", f"{DIR}/moved")
+    cluster.put_bytes(b"small", f"{DIR}/moved/a")
+    put_coded(cluster, DATA, f"{DIR}/moved/b", "2+2")
+    cluster.ok("mv", f"{DIR}/moved", "/moved")
+    wait_coded(cluster, "/moved/b", "none")
+    assert [fact(cluster, f"/moved/{name}", "survives") for name in "ab"] == [
+        "2 chunkservers, 2 machines or 0 racks"] * 2
+    cluster.ok("setgoal", "1", "/moved/b")
+    cluster.wait_replicas_ok("/moved/b", 1)
+
+
+@pytest.mark.parametrize("code, machines", [("none", 3), ("2+2", 4)])
+def test_a_drain_does_not_crowd_files_onto_fewer_machines(make_cluster, code, machines):
+    cluster = make_cluster(servers=0, master_options=MASTER_OPTIONS)
+    for index in range(machines + 1):
+        cluster.add_server("--host", f"machine{max(index - 1, 0)}")
+    cluster.wait_servers_up(machines + 1)
+    cluster.ok("mkdir", DIR)
+    set_code(cluster, code)
+    put_coded(cluster, DATA, FILE, code)
+    cluster.ok("drain", cluster.servers[0].addr)
+    cluster.ok("undrain", cluster.servers[0].addr)
+    refusal = cluster.fails("drain", "host:machine1").err
+    assert "2 chunkservers, 1 machine or 0 racks, instead of 2 chunkservers, 2 machines" in refusal
+    with gfs.connect(cluster.master.addr) as fs:
+        fs.drain("host:machine1", force=True)
+    cluster.ok("drain", "--wait", "host:machine1")

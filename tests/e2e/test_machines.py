@@ -67,7 +67,8 @@ def test_a_machine_can_be_lost_maintained_and_drained(make_cluster, folder):
     cluster.ok("maintenance", "--end", "host:a")
     cluster.ok("maintenance", "--end", "host:b")
 
-    done = cluster.json("drain", "--wait", "host:a")
+    assert "1 machine or" in cluster.fails("drain", "host:a").err
+    done = cluster.json("drain", "--wait", "--force", "host:a")
     assert [server["done"] for server in done["servers"]] == ["drained"] * 2
     assert cluster.json("whatif", "--down", "host:b")["lost"] == 0
 

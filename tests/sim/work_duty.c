@@ -183,7 +183,7 @@ static void take_back(struct worker *worker, const char *id,
 static void drain_one(struct worker *worker, const char *id)
 {
     struct gfs_server_info server;
-    enum gfs_err err = gfs_drain(worker->fs, id, NULL);
+    enum gfs_err err = gfs_drain_force(worker->fs, id, NULL);
 
     /* Only runs with coding set the policy `racks`, which may need the server. */
     if (err != GFS_ERR_NO_SUCH_SERVER && !(err == GFS_ERR_CANNOT_MEET && sim->options.coding))

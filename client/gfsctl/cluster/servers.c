@@ -335,7 +335,9 @@ static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_serv
 enum ctl_exit servers_drain(struct ctl *ctl)
 {
     struct gfs_server_ref ref;
-    enum gfs_err err = gfs_drain(ctl->fs, ctl->args[0], &ref);
+    enum gfs_err err = ctl_has(ctl, CTL_OPTION_LESS_SAFE)
+                           ? gfs_drain_force(ctl->fs, ctl->args[0], &ref)
+                           : gfs_drain(ctl->fs, ctl->args[0], &ref);
     if (err == GFS_OK && ctl_has(ctl, CTL_OPTION_WAIT)) {
         interrupt_install();
         return servers_wait_drained(ctl, &ref);

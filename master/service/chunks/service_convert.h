@@ -126,9 +126,11 @@ void planner_init(struct planner *ret_planner, struct service *service);
 struct convert_verdict planner_judge(struct planner *planner, const struct inode *file,
                                      const struct chunk *chunk);
 /* REQUIRES: the last verdict was for this chunk, and is TURN or FAILING. False: not now. */
-bool planner_begin(struct planner *planner, const struct chunk *chunk, enum convert_kind kind);
+bool planner_begin(struct planner *planner, uint32_t index, const struct chunk *chunk,
+                   enum convert_kind kind);
 /* Whether the result of a background job is still safe enough. Policies may have changed. */
-bool planner_allows(const struct service_job *job, const struct chunk *chunk);
+bool planner_allows(const struct service_job *job, const struct inode *file,
+                    const struct chunk *chunk);
 
 /* ---- service_convert_target.c ---- */
 /* Sets the policy, the plan and is_in_trash of planner->file. */

@@ -66,14 +66,10 @@ static enum gfs_err commit_segments(struct service_job *job, struct chunk *chunk
     return ns_chunk_fill(ns, chunk, segments, &service->changes);
 }
 
-static enum gfs_err commit_overlay(struct service_job *job, const struct chunk *chunk)
+static enum gfs_err commit_overlay(struct service_job *job, struct inode *file)
 {
     struct service *service = job->service;
     struct namespace *ns = service->parts.ns;
-    struct inode *file = NULL;
-    if (ns_inode(ns, job->inode, &file) != GFS_OK || ns_chunk_at(ns, file, job->index) != chunk) {
-        return GFS_ERR_CHANGED;
-    }
     struct chunk *overlay = NULL;
     enum gfs_err err = ns_chunk_replace(ns, file, job->index, job->made, service_wall_ms(),
                                         &service->changes, &overlay);
@@ -94,14 +90,21 @@ static enum gfs_err commit_overlay(struct service_job *job, const struct chunk *
 
 enum gfs_err job_commit(struct service_job *job, struct chunk *chunk)
 {
-    if (!job->is_for_writer && !planner_allows(job, chunk)) {
+    struct namespace *ns = job->service->parts.ns;
+    struct inode *file = NULL;
+    bool needs_file = !job->is_for_writer || job->core.plan.kind == CONVERT_OVERLAY;
+    if (needs_file &&
+        (ns_inode(ns, job->inode, &file) != GFS_OK || ns_chunk_at(ns, file, job->index) != chunk)) {
+        return GFS_ERR_CHANGED;
+    }
+    if (!job->is_for_writer && !planner_allows(job, file, chunk)) {
         return GFS_ERR_CHANGED;
     }
     switch (job->core.plan.kind) {
     case CONVERT_ENCODE:
         return commit_parts(job, chunk);
     case CONVERT_OVERLAY:
-        return commit_overlay(job, chunk);
+        return commit_overlay(job, file);
     default:
         return commit_segments(job, chunk);
     }

@@ -286,7 +286,8 @@ struct convert_verdict service_convert_verdict(struct service *service, const st
     return planner_judge(&planner, file, chunk);
 }
 
-bool planner_begin(struct planner *planner, const struct chunk *chunk, enum convert_kind kind)
+bool planner_begin(struct planner *planner, uint32_t index, const struct chunk *chunk,
+                   enum convert_kind kind)
 {
     struct service *service = planner->service;
     struct chunkmap *map = ns_chunkmap(service->parts.ns);
@@ -303,6 +304,7 @@ bool planner_begin(struct planner *planner, const struct chunk *chunk, enum conv
         return true;
     }
     const struct service_job draft = {.inode = inode_id(planner->file.inode),
+                                      .index = index,
                                       .label = want.label,
                                       .uses_reserve =
                                           want.reserve_percent <= RESERVE_FREEING_PERCENT};
@@ -320,14 +322,11 @@ bool planner_begin(struct planner *planner, const struct chunk *chunk, enum conv
     return converts_add(service->converts, &draft, &plan) != NULL;
 }
 
-bool planner_allows(const struct service_job *job, const struct chunk *chunk)
+bool planner_allows(const struct service_job *job, const struct inode *file,
+                    const struct chunk *chunk)
 {
     const struct convert_plan *plan = &job->core.plan;
     struct planner planner;
-    struct inode *file = NULL;
-    if (ns_inode(job->service->parts.ns, job->inode, &file) != GFS_OK) {
-        return false;
-    }
     planner_init(&planner, job->service);
     read_policy(&planner, file);
     const struct target target = target_of(&planner, chunk);

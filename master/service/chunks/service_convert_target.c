@@ -121,11 +121,28 @@ static void share(const struct planner *planner, const struct chunk *chunk, stru
     target->stays |= target->is_foreign || target->is_too_weak;
 }
 
+/* A file with a low goal may have been moved here from a code that made up for it. Only setgoal
+ * takes it below its directory's goal. */
+static uint32_t least_copies(const struct planner *planner, const struct chunk *chunk,
+                             struct code code)
+{
+    uint32_t copies = code.data != 0 ? code.parity + 1U : chunk->goal;
+    struct policy_value goal;
+    if (copies <= planner->file.plan.copies || planner->file.policy.code != CODE_NUMBER_NONE ||
+        !ns_policy(planner->service->parts.ns, planner->file.inode, POLICY_GOAL, &goal)) {
+        return 0;
+    }
+    return MIN(copies, (uint32_t)goal.value);
+}
+
 struct target target_of(struct planner *planner, const struct chunk *chunk)
 {
     const struct code code = chunk_layout(planner->view.map, chunk).striping.code;
     struct target target =
         planner->file.is_in_trash ? of_trash(planner, chunk, code) : of_file(planner, chunk, code);
+    if (!planner->file.is_in_trash) {
+        target.copies = MAX(target.copies, least_copies(planner, chunk, code));
+    }
     if (chunk->references > 1 && !target.stays) {
         share(planner, chunk, code, &target);
     }

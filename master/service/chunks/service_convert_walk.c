@@ -106,7 +106,7 @@ static bool convert_chunk(void *arg, const struct inode *file, uint32_t index,
     /* The leftovers of a cancelled job must go before another one makes the same replicas. */
     return verdict.kind == CONVERT_NOTHING || !is_ready ||
            service_convert_uses(planner->service, chunk->handle) ||
-           planner_begin(planner, chunk, verdict.kind);
+           planner_begin(planner, index, chunk, verdict.kind);
 }
 
 static void begin_jobs(struct service_converts *converts)

@@ -57,6 +57,11 @@ void service_drain_tick(struct service *service);
 void service_leaving_add(struct op *take_op);
 void service_leaving_stop(struct service *service);
 
+/* ---- service_drain_check.c ---- */
+/* Whether the op's servers may be drained. CANNOT_MEET or UNSAFE, with the reason. */
+enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text,
+                                 size_t text_bytes) GFS_MUST_CHECK;
+
 /* ---- service_duty.c ---- */
 void service_duty_tick(struct service *service);
 

@@ -106,34 +106,16 @@ static enum gfs_err drain_one(const struct op *op, struct registry_server *serve
     return GFS_OK;
 }
 
-/* The highest value of the policy `racks` anywhere; 0: none. */
-static uint32_t racks_asked(const struct namespace *ns)
-{
-    struct inode *root = NULL;
-    struct policy_value value = {0};
-    if (ns_inode(ns, NS_ROOT_INODE, &root) != GFS_OK) {
-        return 0;
-    }
-    (void)ns_policy(ns, root, POLICY_RACKS, &value);
-    uint64_t below = ns_policy_highest_below(ns, root, POLICY_RACKS);
-    return (uint32_t)(below > value.value ? below : value.value);
-}
-
 static void start_drain(struct op *op, struct request *request)
 {
     const Gfs__DrainRequest *msg = request->msg;
+    char detail[sizeof(op->detail)] = "";
     if (!select_servers(op, msg->server)) {
         return;
     }
-    uint32_t racks = racks_asked(request->ns);
-    if (racks > 1 &&
-        safety_loses_rack(&op->service->registry, &service_duty_of(op)->servers, racks)) {
-        char detail[sizeof(op->detail)];
-        snprintf(detail, sizeof(detail),
-                 "it is the last in its rack, and a policy asks for racks=%u; add a chunkserver "
-                 "there, or lower that",
-                 racks);
-        op_fail(op, GFS_ERR_CANNOT_MEET, 0, detail);
+    enum gfs_err err = service_drain_check(op, msg->force, detail, sizeof(detail));
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, detail);
     } else if (change_servers(op, drain_one)) {
         op_finish(op);
     }

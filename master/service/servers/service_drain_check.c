@@ -1,0 +1,90 @@
+/* Whether a drain would leave files less safe than they are. Layer 6. */
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "servers.h"
+
+#define CODES_MAX 32U /* more than the policy has values */
+
+static uint32_t highest_anywhere(const struct namespace *ns, const struct inode *root,
+                                 enum policy_key key)
+{
+    struct policy_value value = {0};
+    uint64_t below = ns_policy_highest_below(ns, root, key);
+    return (uint32_t)(ns_policy(ns, root, key, &value) ? MAX(below, value.value) : below);
+}
+
+static bool holds_chunks(const struct registry *registry, const struct registry_selection *drained)
+{
+    const struct registry_server *server = NULL;
+    for (size_t at = 0; (server = registry_next_selected(registry, drained, &at)) != NULL;) {
+        if (server->load.chunk_count > 0 || server->recent > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* With too few servers left, the drain waits for more and loses nothing. */
+static bool is_weakened(const struct registry *registry, const struct registry *rest,
+                        const struct safety_policy *policy, char *ret_text, size_t text_bytes)
+{
+    const struct safety_plan now = safety_plan(registry, policy);
+    const struct safety_plan then = safety_plan(rest, policy);
+    uint32_t needed = then.code.data != 0 ? code_parts(then.code) : then.copies;
+    if (rest->count < needed || safety_meets(then.safety, now.safety)) {
+        return false;
+    }
+    char before[SAFETY_TEXT_BYTES];
+    char after[SAFETY_TEXT_BYTES];
+    (void)snprintf(
+        ret_text, text_bytes,
+        "files would survive only %s, instead of %s; add a replacement first, or use --force",
+        safety_format(then.safety, after), safety_format(now.safety, before));
+    return true;
+}
+
+enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text, size_t text_bytes)
+{
+    const struct namespace *ns = op->service->parts.ns;
+    const struct registry *registry = &op->service->registry;
+    const struct registry_selection *drained = &service_duty_of(op)->servers;
+    struct registry_server **servers =
+        op_alloc(op, registry->count, sizeof(struct registry_server *));
+    struct inode *root = NULL;
+    enum gfs_err err = servers != NULL ? ns_inode(ns, NS_ROOT_INODE, &root) : GFS_ERR_NO_MEMORY;
+    if (err != GFS_OK) {
+        return err;
+    }
+    const struct registry rest = safety_without(registry, drained, servers);
+    uint32_t racks = highest_anywhere(ns, root, POLICY_RACKS);
+    if (racks > 1 && safety_loses_rack(registry, &rest, racks)) {
+        (void)snprintf(
+            ret_text, text_bytes,
+            "it is the last in its rack, and a policy asks for racks=%u; add a chunkserver "
+            "there, or lower that",
+            racks);
+        return GFS_ERR_CANNOT_MEET;
+    }
+    if (force || !holds_chunks(registry, drained)) {
+        return GFS_OK;
+    }
+    struct safety_policy policy = service_safety_policy(op->service, root);
+    uint32_t codes[CODES_MAX];
+    size_t count = ns_codes_in_use(ns, codes, CODES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        policy.code = codes[i];
+        if (is_weakened(registry, &rest, &policy, ret_text, text_bytes)) {
+            return GFS_ERR_UNSAFE;
+        }
+    }
+    policy.code = CODE_NUMBER_NONE;
+    const uint32_t goals[] = {policy.goal, highest_anywhere(ns, root, POLICY_GOAL)};
+    for (size_t i = 0; i < sizeof(goals) / sizeof(goals[0]); i++) {
+        policy.goal = goals[i];
+        if (is_weakened(registry, &rest, &policy, ret_text, text_bytes)) {
+            return GFS_ERR_UNSAFE;
+        }
+    }
+    return GFS_OK;
+}
