@@ -221,7 +221,7 @@ enum gfs_err leader_settle(struct leader *leader, uint32_t budget_ms, struct ret
             pthread_cond_wait(&leader->changed, &leader->lock);
         masters_settle(&leader->masters);
         settled = leader->masters.settled;
-        refused = !settled && leader->refusal[0];
+        refused = !settled && leader->refusal[0] && !masters_may_be_slow(&leader->masters);
         if (settled && leader->masters.count > 1)
             rpc_client_set_cluster(leader->rpc, leader->masters.cluster_id);
         pthread_mutex_unlock(&leader->lock);

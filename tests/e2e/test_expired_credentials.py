@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import signal
 
 import pytest
 
@@ -31,8 +32,8 @@ def reason(cluster):
 
 def assert_explained(cluster, words):
     wait_until(lambda: words in reason(cluster), f"{words!r} in gfsctl servers", 30)
-    why = cluster.ctl("why", cluster.servers[0].addr).text
-    assert words in why and "start it" not in why, why
+    why = cluster.ctl("why", cluster.servers[0].addr)
+    assert words in why.text and "start it" not in why.text, why
     assert "chunkserver_credential_invalid" in cluster.ok("events").text
 
 
@@ -83,6 +84,12 @@ def test_a_chunkserver_of_a_group_is_revoked_and_a_member_expires(authority, fol
                    "the reason in gfsctl masters")
         assert_explained(group, "was revoked")
         wait_until(lambda: "event=credential_refused" in group.servers[0].log(1000), "its own log")
+
+        for master in group.masters[:2]:  # only the refused one answers in time
+            master.signal(signal.SIGSTOP)
+        assert "no master" in group.fails("--timeout", "4", "stat", "/").err
+        for master in group.masters[:2]:
+            master.signal(signal.SIGCONT)
 
         install(authority.issue("master", "m"), path)
         group.wait_whole()
