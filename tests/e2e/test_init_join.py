@@ -156,6 +156,14 @@ def test_the_examples_of_token_login_and_ca(add):
     assert second.attempt("gfsctl whoami").returncode == 1
 
 
+def test_a_token_from_a_mail_works_on_standard_input(add):
+    first, second = add(), add()
+    start(first, "init --masters 1 d")
+    token = first.run("gfsctl token create carol").strip()
+    second.run(f"printf '\\r\\n%s\\r\\n-- \\r\\nAnn' {token} | fold -w 72 | gfsctl login -")
+    assert "carol" in second.run("gfsctl whoami")
+
+
 def test_mistakes_get_one_line(add):
     machine = add()
     for arguments, words in [

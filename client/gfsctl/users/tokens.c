@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/ca/ca.h"
 #include "cluster_names.h"
@@ -19,7 +20,16 @@ enum ctl_exit tokens_read(const struct ctl *ctl, const char *operand, struct joi
     char input[2 * JOIN_TOKEN_TEXT_BYTES] = "";
     const char *text = operand;
     if (strcmp(text, "-") == 0) {
-        text = fgets(input, sizeof(input), stdin) != NULL ? input : "";
+        /* Mail wraps a token, so read until it is whole, or until an empty line is typed. */
+        text = input;
+        for (size_t used = 0; used + 1 < sizeof(input) &&
+                              join_token_parse(input, ret_token) != NULL &&
+                              fgets(input + used, (int)(sizeof(input) - used), stdin) != NULL;) {
+            if (isatty(STDIN_FILENO) && input[used] == '\n') {
+                break;
+            }
+            used = strlen(input);
+        }
     }
     const char *why = join_token_parse(text, ret_token);
     if (why != NULL) {
