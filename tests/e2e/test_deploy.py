@@ -1,6 +1,7 @@
 """The samples in deploy/ for Kubernetes and Compose: known fields of the right types, names that fit together, and
 commands that the programs take."""
 
+import glob
 import os
 import re
 import subprocess
@@ -111,6 +112,13 @@ def test_nothing_kills_a_daemon_that_is_still_loading():
     probes = [container["startupProbe"] for part in sample("kubernetes/gfs.yaml") if part["kind"] == "StatefulSet"
               for container in part["spec"]["template"]["spec"]["containers"]]
     assert probes and all(probe["periodSeconds"] * probe["failureThreshold"] >= 86400 for probe in probes)
+
+
+def test_no_unit_delays_logins():
+    """They wait for remote-fs.target, and a daemon may load for a long time."""
+    for path in glob.glob(os.path.join(ROOT, "deploy", "*.service")):
+        with open(path) as file:
+            assert not re.search(r"^Before=.*(remote-fs|user-sessions)", file.read(), re.M), path
 
 
 def test_the_sample_for_compose(tmp_path):
