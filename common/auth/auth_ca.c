@@ -1,6 +1,7 @@
 /* auth_ca: what a master does with the authority's key, which it decrypts for each use. Layer 3. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "auth_int.h"
@@ -46,6 +47,14 @@ enum gfs_err auth_ca_import(struct auth *auth, ProtobufCBinaryData certificate,
     return GFS_OK;
 }
 
+int64_t auth_ca_until_s(const Gfs__CaAuthority *authority)
+{
+    X509 *cert = auth_cert_decode(authority->certificate);
+    int64_t until_s = cert != NULL ? auth_time_s(X509_get0_notAfter(cert)) : INT64_MAX;
+    X509_free(cert);
+    return until_s;
+}
+
 bool auth_ca_make_successor(struct auth *auth, const Gfs__CaAuthority *authority,
                             Gfs__CaAuthority *ret_next)
 {
@@ -58,7 +67,11 @@ bool auth_ca_make_successor(struct auth *auth, const Gfs__CaAuthority *authority
     /* A revocation list is matched to its authority by name. */
     snprintf(self.subject.name, sizeof(self.subject.name), "authority-%s", self.serial);
     gfs__ca_authority__init(ret_next);
-    if (unwrap(auth, authority, &old) && auth_make_pair(&self, NULL, &next, detail) == GFS_OK) {
+    bool is_unwrapped = unwrap(auth, authority, &old);
+    if (is_unwrapped) { /* older releases check the start, and this clock may be ahead */
+        self.from_s = MIN(self.from_s, auth_time_s(X509_get0_notBefore(old.cert)));
+    }
+    if (is_unwrapped && auth_make_pair(&self, NULL, &next, detail) == GFS_OK) {
         ret_next->certificate = auth_cert_encode(next.cert);
         ret_next->encrypted_key = auth_wrap_key(loaded->masters_key, next.key);
         ret_next->endorsement = auth_sign(old.key, AUTH_FOR_ENDORSEMENT, ret_next->certificate.data,

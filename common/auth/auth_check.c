@@ -117,6 +117,11 @@ enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *
         err = X509_verify_cert(context) == 1 ? GFS_OK : GFS_ERR_CREDENTIAL;
         if (err && !explain_above(context, whose, ret_detail))
             explain(X509_STORE_CTX_get_error(context), cert, whose, ret_detail);
+        /* The store may ignore dates. */
+        if (err == GFS_OK && auth_time_s(X509_get0_notAfter(cert)) <= (int64_t)time(NULL)) {
+            err = GFS_ERR_CREDENTIAL;
+            explain(X509_V_ERR_CERT_HAS_EXPIRED, cert, whose, ret_detail);
+        }
     } else {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
     }

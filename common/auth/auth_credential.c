@@ -61,6 +61,13 @@ static int let_through(X509_STORE_CTX *context, void *arg)
     return 1;
 }
 
+/* Under a CA that the masters hold, only the end of the peer's own certificate counts (auth_check).
+ * Every other date would let one moment with a wrong clock lock the cluster out for good. */
+static void ignore_dates(SSL_CTX *context)
+{
+    (void)X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_NO_CHECK_TIME);
+}
+
 static bool set_trust(SSL_CTX *context, const struct auth_pem *pem)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(context);
@@ -116,6 +123,9 @@ static void find_end(const struct auth_pem *pem, struct auth_loaded *loaded)
 {
     loaded->until_s = auth_time_s(X509_get0_notAfter(pem->cert));
     loaded->ends_first = AUTH_PART_CERTIFICATE;
+    if (pem->renewal != NULL) {
+        return;
+    }
     for (int i = 0; i < sk_X509_num(pem->authority); i++)
         end_with(loaded, X509_get0_notAfter(sk_X509_value(pem->authority, i)), AUTH_PART_AUTHORITY);
     for (int i = 0; i < sk_X509_CRL_num(pem->revoked); i++)
@@ -185,6 +195,9 @@ static struct auth_loaded *make_loaded(struct auth_pem *pem)
     if (loaded->context == NULL || !find_revoked_users(pem, loaded)) {
         auth_loaded_unref(loaded);
         return NULL;
+    }
+    if (pem->renewal != NULL) {
+        ignore_dates(loaded->context);
     }
     return loaded;
 }
@@ -261,6 +274,7 @@ struct auth *auth_new_guest(struct auth_pem *pem, const struct auth_subject *sub
         auth_loaded_unref(loaded);
         return NULL;
     }
+    ignore_dates(loaded->context);
     loaded->subject = *subject;
     loaded->trusts_any = sk_X509_num(pem->authority) == 0;
     auth->loaded = loaded;

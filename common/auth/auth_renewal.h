@@ -124,6 +124,7 @@ enum gfs_err auth_ca_read(const char *dir, ProtobufCBinaryData *ret_certificate,
 enum gfs_err auth_ca_import(struct auth *auth, ProtobufCBinaryData certificate,
                             ProtobufCBinaryData key, ProtobufCBinaryData *ret_encrypted,
                             char *ret_detail) GFS_MUST_CHECK;
+int64_t auth_ca_until_s(const struct Gfs__CaAuthority *authority);
 /* Free the three fields, also after a failure. */
 bool auth_ca_make_successor(struct auth *auth, const struct Gfs__CaAuthority *authority,
                             struct Gfs__CaAuthority *ret_next);

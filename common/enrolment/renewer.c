@@ -172,7 +172,9 @@ static enum gfs_err turn(struct renewer *renewer, uint32_t timeout_ms, char *ret
     }
     const struct auth_schedule schedule = auth_schedule(renewer->auth);
     uint64_t heard = hints->version;
-    bool extends = left_s(schedule) <= schedule.lifetime_s * 2 / 3 &&
+    /* One that was issued under a clock that was ahead gets its proper dates. */
+    bool extends = (left_s(schedule) <= schedule.lifetime_s * 2 / 3 ||
+                    left_s(schedule) > schedule.lifetime_s + AUTH_BACKDATE_S) &&
                    loop_now_ms() >= renewer->next_extension_ms;
     bool reports = schedule.is_rotating && renewer->role != AUTH_ROLE_USER &&
                    renewer->reported_version != schedule.version;

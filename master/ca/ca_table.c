@@ -173,9 +173,14 @@ enum gfs_err ca_publish(const struct ca_step *step, Gfs__CaState state)
     return ca_put(step, CA_STATE, &state);
 }
 
+#define RESET_CLOCK_S 1600000000 /* September 2020, years before the first release */
+
 bool ca_has_lapsed(const struct ca_step *step, const Gfs__CaCredential *credential)
 {
+    /* It was issued under a clock that had been reset, so its age is unknown. */
+    bool is_undated = credential->until_s < RESET_CLOCK_S && step->now_s >= RESET_CLOCK_S;
     return credential->subject->role != AUTH_ROLE_MASTER &&
+           !(is_undated && credential->key_hash.len > 0) &&
            credential->until_s < step->now_s - step->grace_s;
 }
 

@@ -58,26 +58,9 @@ static void parse_rotate(struct request *request)
 static enum gfs_err apply_rotate(struct op *op, struct request *request)
 {
     const Gfs__CaRotateRequest *msg = request->msg;
-    Gfs__CaAuthority next = GFS__CA_AUTHORITY__INIT;
     struct ca_step step;
     enum gfs_err err = service_ca_begin(op, &step);
-    if (err != GFS_OK) {
-        return err;
-    }
-    bool begins = ca_state(step.ca)->phase == GFS__CA_PHASE__CA_STEADY;
-    if (begins &&
-        !auth_ca_make_successor(op->service->parts.options->auth, ca_signer(step.ca), &next)) {
-        err = service_ca_refuse(op, GFS_ERR_INVAL, "the leader cannot decrypt the CA's key");
-    } else {
-        err = ca_rotate(&step, &next, msg->force);
-    }
-    if (err == GFS_OK && begins) {
-        service_event(op->service, EVENT_CA_ROTATION, "phase=trust");
-    }
-    free(next.certificate.data);
-    free(next.endorsement.data);
-    free(next.encrypted_key.data);
-    return err;
+    return err == GFS_OK ? service_ca_rotate(op->service, &step, msg->force) : err;
 }
 
 const struct request_type request_ca_rotate = {.parse = parse_rotate, .apply = apply_rotate};

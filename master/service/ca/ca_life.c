@@ -6,6 +6,9 @@
 #include "common/kv/kv.h"
 #include "service_ca_impl.h"
 
+#define ROTATE_BEFORE_S (365 * INT64_C(86400))
+#define EXPIRY_CHECK_MS 60000U
+
 enum gfs_err service_ca_init(struct service *service)
 {
     const uint8_t kind = RECORD_KIND_CA;
@@ -99,6 +102,38 @@ enum gfs_err service_ca_reply(struct op *op, const ProtobufCMessage *reply)
     return op->reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
+enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *step, bool force)
+{
+    Gfs__CaAuthority next = GFS__CA_AUTHORITY__INIT;
+    bool begins = ca_state(step->ca)->phase == GFS__CA_PHASE__CA_STEADY;
+    enum gfs_err err = GFS_ERR_INVAL;
+    if (begins &&
+        !auth_ca_make_successor(service->parts.options->auth, ca_signer(step->ca), &next)) {
+        snprintf(step->detail, AUTH_DETAIL_BYTES, "the leader cannot decrypt the CA's key");
+    } else {
+        err = ca_rotate(step, &next, force);
+    }
+    if (err == GFS_OK && begins) {
+        service_event(service, EVENT_CA_ROTATION, "phase=trust");
+    }
+    free(next.certificate.data);
+    free(next.endorsement.data);
+    free(next.encrypted_key.data);
+    return err;
+}
+
+static enum gfs_err rotate_if_due(struct service *service, const struct ca_step *step)
+{
+    if (step->uptime_ms < service->ca->next_expiry_check_ms ||
+        service->parts.options->auth == NULL ||
+        ca_state(step->ca)->phase != GFS__CA_PHASE__CA_STEADY) {
+        return GFS_OK;
+    }
+    service->ca->next_expiry_check_ms = step->uptime_ms + EXPIRY_CHECK_MS;
+    bool is_due = auth_ca_until_s(ca_signer(step->ca)) - ROTATE_BEFORE_S <= step->now_s;
+    return is_due ? service_ca_rotate(service, step, false) : GFS_OK;
+}
+
 void service_ca_tick(struct service *service)
 {
     char detail[AUTH_DETAIL_BYTES];
@@ -110,6 +145,7 @@ void service_ca_tick(struct service *service)
     Gfs__CaPhase phase = ca_state(step.ca)->phase;
     bool has_advanced = service_ca_configure(service, &step) == GFS_OK &&
                         ca_advance(&step) == GFS_OK && ca_state(step.ca)->phase != phase;
+    (void)rotate_if_due(service, &step); /* after a failure it tries again */
     if (!changes_empty(&service->changes)) {
         journal_append(service->parts.journal, &service->changes, NULL);
     }

@@ -9,7 +9,7 @@
 
 enum gfs_err service_ca_init(struct service *service) GFS_MUST_CHECK;
 void service_ca_free(struct service *service);
-/* Advances a rotation, and follows the lifetime option and the members of the group. */
+/* Begins and advances a rotation, and follows the lifetime option and the members of the group. */
 void service_ca_tick(struct service *service);
 
 #endif

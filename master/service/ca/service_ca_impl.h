@@ -9,6 +9,7 @@ struct service_ca {
     struct ca ca;
     struct per_second proofs;
     uint64_t noted_version; /* that this master's renewer was told of */
+    uint64_t next_expiry_check_ms;
     /* Of the trusted authorities. */
     ProtobufCBinaryData revocations[2];
     uint64_t revocations_version;
@@ -20,6 +21,8 @@ enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
 /* Brings the lifetime and the masters' addresses up to date. */
 enum gfs_err service_ca_configure(struct service *service,
                                   const struct ca_step *step) GFS_MUST_CHECK;
+enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *step,
+                               bool force) GFS_MUST_CHECK;
 /* Replies with a copy: the records may change while the reply waits for the journal. */
 enum gfs_err service_ca_reply(struct op *op, const ProtobufCMessage *reply) GFS_MUST_CHECK;
 
