@@ -426,7 +426,7 @@ static void release_options(struct program *program)
 
 int main(int argc, char **argv)
 {
-    group_restore_name(argv);
+    group_restore_process(argv);
     daemon_log();
     struct config_program checked = master_options_program;
     checked.check_here = check_here;

@@ -11,6 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "known_hosts.h"
+
 #define ADDR_HOST_MAX_BYTES 256
 
 static bool addr_is_number(const char *text)
@@ -113,7 +115,6 @@ static bool addr_is_among(const char *addr, char (*addrs)[ADDR_TEXT_MAX_BYTES], 
 enum gfs_err addr_resolve_all(const char *text, int default_port,
                               char (*ret_addrs)[ADDR_TEXT_MAX_BYTES], size_t max, size_t *ret_count)
 {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     char host[ADDR_HOST_MAX_BYTES], addr[ADDR_TEXT_MAX_BYTES];
     struct addrinfo *found = NULL;
     enum gfs_err err;
@@ -123,7 +124,7 @@ enum gfs_err addr_resolve_all(const char *text, int default_port,
     err = addr_parse(text ? text : "", default_port, host, &port);
     if (err)
         return err;
-    if (getaddrinfo(host, NULL, &hints, &found) || !found)
+    if (known_hosts_resolve(host, &found) || !found)
         return GFS_ERR_CONN;
     for (const struct addrinfo *info = found; info && count < max; info = info->ai_next) {
         err = addr_format(info, port, addr);

@@ -146,9 +146,9 @@ enum gfs_err group_begin_alone(const char *data_dir, const char *listen, uint32_
 void group_begin_anew(char *const *argv) __attribute__((noreturn));
 /* True after group_begin_anew: one-time startup work has been done already. */
 bool group_has_begun_anew(void);
-/* After group_begin_anew the kernel names the process "exe"; this gives it its name back. Call it
- * first in main: threads inherit the name. */
-void group_restore_name(char *const *argv);
+/* After group_begin_anew the kernel names the process "exe"; this gives it its name back, and the
+ * addresses that it knew. Call it first in main: threads inherit the name. */
+void group_restore_process(char *const *argv);
 /* On a follower: memory has every change acknowledged before this time (loop_now_ms), provided that
  * on_news applied it. 0: not known. Any thread. */
 uint64_t group_as_of_ms(const void *group);

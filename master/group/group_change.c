@@ -366,6 +366,8 @@ void group_change_end(struct group *group)
 }
 
 /* ---- the end of a leader ------------------------------------------------------------------- */
+#define STALLED_MS 5000U
+
 static void hand_over_done(void *arg, enum gfs_err err)
 {
     struct group *group = arg;
@@ -390,6 +392,35 @@ void group_hand_over(struct group *group)
     if (group != NULL && !atomic_exchange(&group->handing_over, true)) {
         group->hand_over.fn = hand_over_task;
         loop_post(group->loop, &group->hand_over);
+    }
+}
+
+/* The other masters have written all that this one cannot, and are a majority. */
+static bool is_only_obstacle(const struct raft_node_stat *stat)
+{
+    size_t voters = 0;
+    size_t writers = 0;
+    for (size_t i = 0; i < stat->peer_count; i++) {
+        const struct raft_node_peer_stat *peer = &stat->peers[i];
+        voters += peer->member.voter;
+        writers += peer->member.voter && peer->member.id != stat->self_id &&
+                   peer->match_index >= stat->last_index && peer->heard_ms < STALLED_MS;
+    }
+    return 2 * writers > voters;
+}
+
+void group_stall_tick(struct group *group, uint64_t now_ms)
+{
+    struct raft_node_stat stat;
+    raft_node_stat(group->node, &stat);
+    if (stat.role != RAFT_NODE_LEADER || stat.applied_index == stat.last_index ||
+        stat.applied_index != group->progress_index || !is_only_obstacle(&stat)) {
+        group->progress_index = stat.applied_index;
+        group->progress_ms = now_ms;
+    } else if (now_ms - group->progress_ms >= STALLED_MS) {
+        log_event(LOG_WARN, "leader_stalled", "hint=\"is its disk full, or does it hang?\"");
+        group->progress_ms = now_ms;
+        group_hand_over(group);
     }
 }
 

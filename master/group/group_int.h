@@ -108,6 +108,7 @@ struct group {
     struct backup_giver giver; /* of the database, to members that are behind */
     struct loop_task hand_over;
     atomic_bool handing_over;
+    uint64_t progress_index, progress_ms; /* when a leader last applied an entry, or had none */
     struct loop_timer tick;
     enum raft_node_role role;
     uint64_t term;
@@ -230,6 +231,8 @@ void group_point_answer(struct group *group, struct rpc_request *take_request);
 void group_change(struct group *group, struct rpc_request *take_request);
 /* Tries the waiting change again. */
 void group_change_tick(struct group *group);
+/* A leader whose own disk holds up the group hands over. */
+void group_stall_tick(struct group *group, uint64_t now_ms);
 /* Answers it with STOPPING. Call after the node is freed. */
 void group_change_end(struct group *group);
 /* Handles INVITE on a new master. */

@@ -184,6 +184,7 @@ static void on_tick(struct loop_timer *timer)
     }
     group_follow_tick(group);
     group_change_tick(group);
+    group_stall_tick(group, now_ms);
     group_behind_tick(group, now_ms);
     if (group->leader.id == 0) {
         raft_node_stat(group->node, &stat);

@@ -8,6 +8,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "common/base/known_hosts.h"
 #include "common/process/process.h"
 #include "group_int.h"
 #include "state.h"
@@ -63,11 +64,12 @@ bool group_has_begun_anew(void)
     return said != NULL && strcmp(said, name) == 0;
 }
 
-void group_restore_name(char *const *argv)
+void group_restore_process(char *const *argv)
 {
     const char *slash = strrchr(argv[0], '/');
     if (group_has_begun_anew()) {
         (void)prctl(PR_SET_NAME, slash != NULL ? slash + 1 : argv[0]);
+        known_hosts_import();
     }
 }
 
@@ -75,7 +77,7 @@ void group_begin_anew(char *const *argv)
 {
     char name[24];
     life_name(name);
-    if (setenv(ANEW_ENV, name, 1) != 0) {
+    if (setenv(ANEW_ENV, name, 1) != 0 || !known_hosts_export()) {
         log_event(LOG_WARN, "no_memory", "what=environment");
     }
     /* Locks, sockets and files of this life end with it. */

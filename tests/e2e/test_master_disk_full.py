@@ -7,7 +7,7 @@ import urllib.request
 import pytest
 
 from cluster import Cluster
-from masters import GroupCluster, wait_refusal
+from masters import GroupCluster, in_use, wait_refusal
 from waiting import wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.timing]
@@ -115,7 +115,7 @@ def test_a_chunkserver_restart_leaves_files_readable(folder, small_disk):
         cluster.kill_all()
 
 
-@pytest.mark.parametrize("full", ["leader", "followers"])
+@pytest.mark.parametrize("full", ["all", "followers"])
 def test_a_group(folder, small_disk, full):
     group = GroupCluster(os.path.join(folder, "group"), servers=1,
                          master_options=["--goal", "1", *PATIENT])
@@ -126,7 +126,7 @@ def test_a_group(folder, small_disk, full):
         prepare(group.start())
         group.wait_whole()
         leader = group.wait_leader()
-        filled = [master for master in group.masters if (master is leader) == (full == "leader")]
+        filled = [master for master in group.masters if master is not leader or full == "all"]
         for master in filled:
             fill(disks[master])
         change = begin_large_change(group)
@@ -146,6 +146,48 @@ def test_a_group(folder, small_disk, full):
         assert not group.finish()
     finally:
         group.kill_all()
+
+
+def test_a_leader_with_a_full_disk_hands_over(folder, small_disk):
+    group = GroupCluster(os.path.join(folder, "group"), servers=0)
+    for master in group.masters:
+        master.data = os.path.join(small_disk("24m"), "master")
+    for _ in in_use(group):
+        group.wait_whole()
+        leader = group.wait_leader()
+        fill(os.path.dirname(leader.data))
+        change = begin_large_change(group)
+        assert change.communicate(timeout=120)[1] == b"" and change.returncode == 0
+        assert group.wait_leader([m for m in group.masters if m is not leader]) is not leader
+        free(os.path.dirname(leader.data))
+        group.wait_whole()
+
+
+@pytest.fixture
+def ext4(folder):
+    disk, image = os.path.join(folder, "ext4"), os.path.join(folder, "image")
+    os.mkdir(disk)
+    subprocess.run(["mkfs.ext4", "-q", image, "128M"], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["mount", "-o", "loop", image, disk], check=True)
+    yield disk
+    subprocess.run(["umount", "-l", disk], check=True)
+
+
+def test_a_leader_whose_disk_hangs_hands_over(folder, ext4):
+    group = GroupCluster(os.path.join(folder, "group"), servers=0)
+    hung = group.masters[0]
+    hung.data = os.path.join(ext4, "master")
+    for _ in in_use(group):
+        group.wait_whole()
+        if group.wait_leader() is not hung:
+            group.ok("masters", "transfer", hung.addr)
+            group.wait_whole()
+        subprocess.run(["fsfreeze", "--freeze", ext4], check=True)
+        try:
+            group.ok("--timeout", "50", "mkdir", "/meanwhile")
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", ext4], check=True)
+        group.wait_whole()
 
 
 def test_a_denial_is_not_shown_before_the_permissions_are_durable(folder, small_disk, authority):

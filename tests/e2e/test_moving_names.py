@@ -90,7 +90,7 @@ def test_running_masters_swap_addresses(group, hosts):
 
 def test_a_failed_lookup_keeps_the_address(group, hosts):
     unknown, moved, survivor = group.masters  # the last has known all addresses since its start
-    if group.wait_leader() is survivor:  # a leader would restart itself, and forget them
+    if group.wait_leader() is survivor:  # a leader would restart itself
         group.ok("masters", "transfer")
         group.wait_leader([unknown, moved])
         group.wait_whole()
@@ -104,6 +104,18 @@ def test_a_failed_lookup_keeps_the_address(group, hosts):
     unknown.prefix = own.prefix
     unknown.spawn()
     group.wait_leader([survivor])
+
+
+def test_a_deposed_leader_rejoins_while_no_name_resolves(group, hosts):
+    leader = group.wait_leader()
+    ips = dict(hosts.ips)
+    numeric = ",".join(f"{ip}:{PORT}" for ip in ips.values())
+    hosts.set(dict.fromkeys(NAMES))
+    group.ok("--master", numeric, "masters", "transfer")
+    wait_until(lambda: "event=loaded" in leader.log(200).partition("leads_no_more")[2],
+               "it has caught up after its restart", 30)
+    hosts.set(ips)
+    group.wait_whole()
 
 
 def test_a_client_leaves_an_address_that_is_silent(hosts, folder):
