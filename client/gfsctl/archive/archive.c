@@ -112,7 +112,9 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
         (ctl->json ? print_json : print_text)(&run);
     }
     is_done = is_done && run.counts[RUN_FAILED] == 0;
-    if (is_done && !run.is_dry && !source.is_local) {
+    /* A copy within the cluster would be lost with it. */
+    if (is_done && !run.is_dry && !source.is_local &&
+        strcmp(run.source.cluster, run.target.cluster) != 0) {
         (void)status_record_backup(ctl->fs, GFS__BACKUP_KIND__BACKUP_ARCHIVE, source.path);
     }
     tree_close(&run.source);

@@ -14,6 +14,7 @@
 #define MAGIC_ENCRYPTED "gfs archive 2\n"
 #define MAGIC_BYTES     (sizeof(MAGIC) - 1)
 #define NEW_SUFFIX      ".new"
+#define COPY_SUFFIX     ".copy"
 
 static const char *magic_of(const struct manifest *manifest)
 {
@@ -94,27 +95,62 @@ static void *read_message(const struct manifest *manifest, uint64_t offset,
     return msg;
 }
 
-Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
-                                const char *dir)
+/* NULL: it is damaged. */
+static Gfs__ArchiveHead *read_head(struct manifest *manifest)
 {
     struct stat st;
-    *manifest = (struct manifest){.ctl = ctl, .seal = seal, .path = ctl_join(dir, MANIFEST_NAME)};
-    manifest->file = fopen(manifest->path, "re");
-    if (manifest->file == NULL || fstat(fileno(manifest->file), &st) != 0) {
-        (void)fail(manifest);
-        return NULL;
-    }
-    manifest->size_bytes = (uint64_t)st.st_size;
     char magic[MAGIC_BYTES];
     uint64_t offset = 0;
     Gfs__ArchiveHead *head = NULL;
+    manifest->size_bytes = fstat(fileno(manifest->file), &st) == 0 ? (uint64_t)st.st_size : 0;
     if (read_at(manifest, 0, magic, sizeof magic) &&
         memcmp(magic, magic_of(manifest), sizeof magic) == 0 &&
         read_at(manifest, manifest->size_bytes - sizeof offset, &offset, sizeof offset)) {
         head = read_message(manifest, le64toh(offset), &gfs__archive_head__descriptor);
     }
-    bool is_valid = head && head->top && head->top->attrs && entry_is_dir(head->top);
-    return is_valid ? head : refuse(manifest, head);
+    if (head != NULL && !(head->top && head->top->attrs && entry_is_dir(head->top))) {
+        entry_free(head);
+        return NULL;
+    }
+    return head;
+}
+
+static void warn_of_damage(const struct manifest *manifest)
+{
+    (void)ctl_fail(manifest->ctl, "warning: %s is damaged, so its copy is used; check the disk",
+                   manifest->path);
+}
+
+Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
+                                const char *dir)
+{
+    *manifest = (struct manifest){.ctl = ctl, .seal = seal, .path = ctl_join(dir, MANIFEST_NAME)};
+    struct manifest copy = *manifest;
+    manifest->file = fopen(manifest->path, "re");
+    if (manifest->file == NULL) {
+        (void)fail(manifest);
+        return NULL;
+    }
+    char *copy_path = ctl_format("%s" COPY_SUFFIX, manifest->path);
+    copy.file = fopen(copy_path, "re");
+    free(copy_path);
+    Gfs__ArchiveHead *head = read_head(manifest);
+    Gfs__ArchiveHead *copied = copy.file != NULL ? read_head(&copy) : NULL;
+    if (head == NULL && copied != NULL) {
+        warn_of_damage(manifest);
+        (void)fclose(manifest->file);
+        *manifest = copy;
+        return copied;
+    }
+    /* An older release leaves the copy of an earlier run behind. */
+    if (head != NULL && copied != NULL && copied->time_ms == head->time_ms &&
+        copy.size_bytes == manifest->size_bytes) {
+        manifest->copy = copy.file;
+    } else if (copy.file != NULL) {
+        (void)fclose(copy.file);
+    }
+    entry_free(copied);
+    return head != NULL ? head : refuse(manifest, NULL);
 }
 
 static bool is_valid_name(ProtobufCBinaryData name)
@@ -139,6 +175,14 @@ Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__A
 {
     Gfs__ArchiveListing *listing =
         read_message(manifest, dir->inode, &gfs__archive_listing__descriptor);
+    if (listing == NULL && manifest->copy != NULL) {
+        struct manifest copy = *manifest;
+        copy.file = manifest->copy;
+        listing = read_message(&copy, dir->inode, &gfs__archive_listing__descriptor);
+        if (listing != NULL) {
+            warn_of_damage(manifest);
+        }
+    }
     bool is_valid = listing != NULL;
     for (size_t i = 0; is_valid && i < listing->n_entries; i++) {
         const Gfs__ArchiveEntry *entry = listing->entries[i];
@@ -153,7 +197,15 @@ Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__A
 static bool append(struct manifest *manifest, const void *data, size_t len_bytes)
 {
     manifest->size_bytes += len_bytes;
-    return fwrite(data, 1, len_bytes, manifest->file) == len_bytes || fail(manifest);
+    return (fwrite(data, 1, len_bytes, manifest->file) == len_bytes &&
+            fwrite(data, 1, len_bytes, manifest->copy) == len_bytes) ||
+           fail(manifest);
+}
+
+static FILE *create_anew(const char *path)
+{
+    (void)unlink(path); /* a copy of the archive may share it */
+    return fopen(path, "w+xe");
 }
 
 bool manifest_create(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
@@ -162,9 +214,13 @@ bool manifest_create(struct manifest *manifest, const struct ctl *ctl, struct se
     *manifest = (struct manifest){.ctl = ctl,
                                   .seal = seal,
                                   .path = ctl_join(dir, MANIFEST_NAME NEW_SUFFIX)};
-    (void)unlink(manifest->path); /* a copy of the archive may share it */
-    manifest->file = fopen(manifest->path, "w+xe");
-    return manifest->file != NULL ? append(manifest, magic_of(manifest), MAGIC_BYTES)
+    manifest->file = create_anew(manifest->path);
+    if (manifest->file != NULL) {
+        char *copy_path = ctl_format("%s" COPY_SUFFIX, manifest->path);
+        manifest->copy = create_anew(copy_path);
+        free(copy_path);
+    }
+    return manifest->copy != NULL ? append(manifest, magic_of(manifest), MAGIC_BYTES)
                                   : fail(manifest);
 }
 
@@ -189,8 +245,14 @@ bool manifest_commit(struct manifest *manifest, const Gfs__ArchiveHead *head)
     int fd = fileno(manifest->file);
     char *path = ctl_escape(manifest->path, false);
     path[strlen(path) - strlen(NEW_SUFFIX)] = '\0';
-    bool is_done = fflush(manifest->file) == 0 && syncfs(fd) == 0 && fsync(fd) == 0 &&
-                   rename(manifest->path, path) == 0 && whole_file_sync_name(path);
+    char *copy_from = ctl_format("%s" COPY_SUFFIX, manifest->path);
+    char *copy_to = ctl_format("%s" COPY_SUFFIX, path);
+    bool is_done = fflush(manifest->file) == 0 && fflush(manifest->copy) == 0 && syncfs(fd) == 0 &&
+                   fsync(fd) == 0 && fsync(fileno(manifest->copy)) == 0 &&
+                   rename(manifest->path, path) == 0 && rename(copy_from, copy_to) == 0 &&
+                   whole_file_sync_name(path);
+    free(copy_to);
+    free(copy_from);
     free(path);
     return is_done || fail(manifest);
 }
@@ -199,6 +261,9 @@ void manifest_close(struct manifest *manifest)
 {
     if (manifest->file != NULL) {
         (void)fclose(manifest->file);
+    }
+    if (manifest->copy != NULL) {
+        (void)fclose(manifest->copy);
     }
     free(manifest->path);
 }

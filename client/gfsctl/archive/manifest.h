@@ -22,6 +22,7 @@ struct manifest {
     const struct ctl *ctl;
     char *path;
     FILE *file;
+    FILE *copy;        /* has the same bytes; NULL: there is none */
     struct seal *seal; /* borrowed; NULL: it is not encrypted */
     uint64_t size_bytes;
 };

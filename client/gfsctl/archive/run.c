@@ -12,6 +12,11 @@ static Gfs__ArchiveEntry *entry_at(const Gfs__ArchiveListing *listing, size_t in
 void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir)
 {
     *level = (struct run_level){.source = tree_list(&run->source, dir->from, dir->source)};
+    if (level->source == NULL && run->source.store != NULL) { /* the rest may be intact */
+        (void)ctl_fail(run->ctl, "%s: its entries are not restored", dir->from);
+        run_count(run, RUN_FAILED, dir->to);
+        return;
+    }
     level->target = level->source != NULL ? tree_list(&run->target, dir->to, dir->target) : NULL;
     if (level->target == NULL) {
         ctl_give_up(run->ctl);

@@ -1,5 +1,6 @@
 #include "tree.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -119,6 +120,19 @@ Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t i
     return entry;
 }
 
+static bool is_staging(const Gfs__ArchiveEntry *entry)
+{
+    size_t at = strlen(TREE_STAGING_PREFIX);
+    if (!entry_is_dir(entry) || entry->name.len != at + ENTRY_ID_TEXT_BYTES - 1 ||
+        !begins_with(entry->name, TREE_STAGING_PREFIX)) {
+        return false;
+    }
+    while (at < entry->name.len && isxdigit(entry->name.data[at])) {
+        at++;
+    }
+    return at == entry->name.len;
+}
+
 static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
                                          const Gfs__ArchiveEntry *dir)
 {
@@ -140,7 +154,7 @@ static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
         }
         for (size_t i = 0; i < page->n_entries; i++) {
             Gfs__ArchiveEntry *entry = page->entries[i];
-            if (dir->origin == TREE_ROOT_INODE && begins_with(entry->name, TREE_STAGING_PREFIX)) {
+            if (dir->origin == TREE_ROOT_INODE && is_staging(entry)) {
                 continue;
             }
             if (has_objects && entry_is_file(entry)) {
@@ -264,8 +278,20 @@ bool tree_lock(struct tree *tree, int operation)
     if (tree->lock == NULL) {
         return operation != LOCK_EX || data_give_up(tree->ctl, tree->store);
     }
-    return flock(fileno(tree->lock), operation | LOCK_NB) == 0 || errno != EWOULDBLOCK ||
-           ctl_fail(tree->ctl, "%s: another gfsctl mirror is using it", tree->path) == CTL_OK;
+    /* A copy with hard links shares the lock file, but not the directory. NFS locks no directory,
+     * and older releases only the file. */
+    struct stat st;
+    tree->locked_dir = opendir(tree->store);
+    bool has_dir =
+        tree->locked_dir != NULL && flock(dirfd(tree->locked_dir), operation | LOCK_NB) == 0;
+    bool is_busy = !has_dir && errno == EWOULDBLOCK;
+    if (flock(fileno(tree->lock), operation | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        is_busy = !has_dir || fstat(fileno(tree->lock), &st) != 0 || st.st_nlink == 1;
+    }
+    if (is_busy) {
+        (void)ctl_fail(tree->ctl, "%s: another gfsctl mirror is using it", tree->path);
+    }
+    return !is_busy;
 }
 
 bool tree_read_head(struct tree *tree)
@@ -370,6 +396,9 @@ void tree_close(struct tree *tree)
     }
     if (tree->lock != NULL) {
         (void)fclose(tree->lock);
+    }
+    if (tree->locked_dir != NULL) {
+        (void)closedir(tree->locked_dir);
     }
     manifest_close(&tree->manifest);
     seal_free(tree->seal);

@@ -2,11 +2,13 @@
 #ifndef GFSCTL_ARCHIVE_TREE_H
 #define GFSCTL_ARCHIVE_TREE_H
 
+#include <dirent.h>
+
 #include "data.h"
 #include "manifest.h"
 
 #define TREE_ROOT_INODE     1U
-#define TREE_STAGING_PREFIX ".gfs-partial-" /* in a cluster's root; such names are not listed */
+#define TREE_STAGING_PREFIX ".gfs-partial-" /* in a cluster's root, before an id; not listed */
 #define TREE_BUCKETS_DIR    "/buckets"      /* the default root of a gateway */
 #define TREE_DATA_DIR       "data"          /* in ARCHIVE_DIR */
 
@@ -27,6 +29,7 @@ struct tree {
     char *store;  /* its ARCHIVE_DIR */
     char *inside; /* the path of `top` in the archive; "": all of it */
     FILE *lock;
+    DIR *locked_dir;
     struct seal *seal; /* NULL: it is not encrypted */
     struct manifest manifest;
     Gfs__ArchiveHead *head;
