@@ -163,6 +163,19 @@ def test_gateways_mounts_and_backups(make_cluster, make_mount, start_gateway, fo
     wait_status(cluster)
 
 
+def test_a_recent_metadata_backup_does_not_hide_an_old_archive(make_cluster, tmp_path):
+    cluster = make_cluster(servers=1, master_options=["--goal", "1"])
+    cluster.ok("mkdir", "/.gfs-partial-notes")
+    cluster.ok("mirror", "--archive", "gfs:/", tmp_path / "archive")
+    assert (tmp_path / "archive/.gfs-partial-notes").is_dir()
+    cluster.ok("set", "backup_max_age_s", "2")
+
+    def problems():
+        cluster.ok("backup", tmp_path)
+        return [problem["check"] for problem in status(cluster)["problems"]]
+    wait_until(lambda: problems() == ["archive_old"], "status warns", 30)
+
+
 @pytest.mark.usefixtures("no_credentials")
 def test_failover_and_loss_of_the_majority(folder, start_gateway):
     for group in in_use(GroupCluster(folder, servers=2, master_options=HTTP + QUICK)):
