@@ -19,6 +19,7 @@
 #include "escape.h"
 #include "ip.h"
 #include "json_text.h"
+#include "known_hosts.h"
 #include "label.h"
 #include "machine.h"
 #include "nearest.h"

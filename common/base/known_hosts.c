@@ -1,5 +1,6 @@
 #include "known_hosts.h"
 
+#include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,8 +5,9 @@
 #ifndef COMMON_KNOWN_HOSTS_H
 #define COMMON_KNOWN_HOSTS_H
 
-#include <netdb.h>
 #include <stdbool.h>
+
+struct addrinfo;
 
 /* getaddrinfo for TCP. A name that has not resolved since the restart gets its earlier address. */
 int known_hosts_resolve(const char *host, struct addrinfo **ret_found);

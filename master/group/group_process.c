@@ -8,7 +8,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "common/base/known_hosts.h"
+#include "common/base/base.h"
 #include "common/process/process.h"
 #include "group_int.h"
 #include "state.h"
