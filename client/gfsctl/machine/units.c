@@ -89,6 +89,9 @@ static void print_drop_in(FILE *to, const struct drop_in *drop_in)
     print_words(to, "RequiresMountsFor=", drop_in->paths);
     print_words(to, "\n[Service]\nExecStart=\nExecStart=", argv);
     if (drop_in->mount_point != NULL) {
+        /* Programs that start earlier cannot write files that the mount would hide. */
+        print_words(to, "ExecStartPre=-:/usr/bin/chattr -f +i",
+                    (const char *const[]){drop_in->mount_point, NULL});
         print_words(to,
                     "ExecStopPost=-:/bin/umount --quiet --lazy --internal-only --types fuse.gfs",
                     (const char *const[]){drop_in->mount_point, NULL});
