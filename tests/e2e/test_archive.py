@@ -377,6 +377,21 @@ def test_what_was_written_on_a_standby_needs_force(sites, folder):
     route.check()
 
 
+def test_a_refused_run_leaves_the_keys_of_a_standby_that_is_only_partly_marked(sites, folder):
+    route = Route(sites, folder, True)
+    a, b, top = route.a, route.b, route.top
+    a.fs.write(f"{top}/f", b"copied")
+    route.copy()
+    b.ok("setfattr", "-x", "trusted.gfs.backup-of", top)  # as one from an older release
+    key = b.json("s3", "key", "add", "zoe", "--uid", "1500", "--directory", top)["access_key"]
+    with b.fs.open(f"{top}/f", "ab") as file:
+        file.write(b"after a failover")
+    run = a.ctl(*route.command, "--delete")
+    assert run.code == 1 and "was written on the standby" in run.err
+    assert key in b.ok("s3", "key", "ls").text
+    b.ok("s3", "key", "rm", key)
+
+
 def test_a_plain_mirror_notices_a_replacement_of_the_same_size_and_time(route):
     a, path = route.a, f"{route.top}/f"
     for data in (b"old", b"new"):

@@ -11,8 +11,6 @@ from patient import patient_daemons  # noqa: F401
 from test_archive import BLOCK, sites  # noqa: F401
 from test_encryption import new_key
 
-pytestmark = pytest.mark.timing
-
 
 def test_an_encrypted_cluster_is_archived_in_clear_only_on_request(sites, folder):  # noqa: F811
     route = Route(sites, folder, False, True)
@@ -56,3 +54,18 @@ def test_a_cluster_that_encrypts_only_some_files(sites, folder, make_cluster):  
     assert (backup / "open").read_bytes() == b"open" and not os.listdir(backup / "salaries")
     standby = ("mirror", "-a", "--target-credential", "", "gfs:/", f"gfs://{cluster.master.addr}/s")
     assert "this one is not" in sites[0].fails(*standby).err
+
+
+@pytest.mark.usefixtures("no_credentials")
+def test_a_converted_cluster_counts_as_encrypted_once_its_old_servers_are_drained(folder, make_cluster):
+    cluster, backup = make_cluster(servers=1, master_options=["--goal", "1"]), Path(folder, "backup")
+    cluster.put_bytes(b"secret", "/f")
+    cluster.add_server("--data-key", new_key(os.path.join(folder, "key")))
+    cluster.ok("drain", "--wait", cluster.servers[0].addr)
+    assert "give --passphrase-file" in cluster.fails("mirror", "-a", "gfs:/", backup).err
+    Path(folder, "words").write_text("correct horse")
+    mirror = ("mirror", "-a", "--passphrase-file", Path(folder, "words"))
+    cluster.ok(*mirror, "gfs:/", backup)
+    plain = make_cluster(servers=1, master_options=["--goal", "1"])
+    assert "this cluster is not" in plain.fails(*mirror, backup, "gfs:/").err
+    plain.ok(*mirror, "--unencrypted", backup, "gfs:/")

@@ -76,11 +76,15 @@ enum coverage { COVERS_NONE, COVERS_SOME, COVERS_ALL };
 static bool find_coverage(const struct tree *tree, enum coverage *ret_coverage)
 {
     struct gfs_server_info *servers = NULL;
-    size_t count = 0, encrypting = 0;
+    size_t count = 0, holding = 0, encrypting = 0;
     if (!data_check(tree->ctl, gfs_servers(tree->ctl->fs, &servers, &count))) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {
+        if (servers[i].duty == GFS_SERVER_DRAINING && servers[i].drain.drained) {
+            continue;
+        }
+        holding++;
         /* It comes first, and the list may be cut off. */
         size_t len = strcspn(servers[i].labels, ",");
         uint64_t label = 0;
@@ -89,7 +93,7 @@ static bool find_coverage(const struct tree *tree, enum coverage *ret_coverage)
     gfs_free(servers);
     *ret_coverage = COVERS_NONE;
     if (encrypting > 0) {
-        *ret_coverage = encrypting == count ? COVERS_ALL : COVERS_SOME;
+        *ret_coverage = encrypting == holding ? COVERS_ALL : COVERS_SOME;
     }
     return true;
 }
@@ -121,8 +125,15 @@ bool cipher_prepare_target(struct run *run, bool is_new)
 bool cipher_check_cluster(const struct run *run)
 {
     enum coverage from = COVERS_NONE, to = COVERS_NONE;
-    if (run->source.store != NULL || ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
+    if (ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
         return true;
+    }
+    if (run->source.store != NULL) {
+        return run->source.seal == NULL ||
+               (find_coverage(&run->target, &to) &&
+                (to != COVERS_NONE ||
+                 refuse(&run->target, "the archive is encrypted, but this cluster is not; give its "
+                                      "chunkservers a data key, or add --unencrypted")));
     }
     return find_coverage(&run->source, &from) && find_coverage(&run->target, &to) &&
            (from != COVERS_ALL || to == COVERS_ALL ||

@@ -47,12 +47,12 @@ bool marks_match(const struct run_pair *pair)
             entry_compare_bytes(wanted, entry_xattr(pair->target, MARKS_XATTR)) == 0);
 }
 
-static bool is_written_here(const Gfs__ArchiveEntry *file)
+static bool is_written_here(const struct run *run, const Gfs__ArchiveEntry *file)
 {
     const ProtobufCBinaryData mark = entry_xattr(file, MARKS_XATTR);
     uint8_t state[ENTRY_ID_BYTES];
     if (mark.len != sizeof state) {
-        return has_room(file->attrs);
+        return run->has_marks && has_room(file->attrs);
     }
     hash_state(file, state);
     return memcmp(mark.data, state, HALF_BYTES) != 0;
@@ -60,7 +60,7 @@ static bool is_written_here(const Gfs__ArchiveEntry *file)
 
 static bool check(struct run *run, const char *path, const Gfs__ArchiveEntry *entry)
 {
-    if (entry_is_file(entry) && entry->size > 0 && is_written_here(entry)) {
+    if (entry_is_file(entry) && entry->size > 0 && is_written_here(run, entry)) {
         (void)ctl_fail(run->ctl,
                        "%s: was written on the standby; unless that has taken over, discard the "
                        "change with --force",
@@ -80,6 +80,6 @@ static bool check(struct run *run, const char *path, const Gfs__ArchiveEntry *en
 
 bool marks_check_target(struct run *run, const struct run_pair *pair)
 {
-    return !run->has_marks || ctl_has(run->ctl, CTL_OPTION_OVERWRITE) || pair->target == NULL ||
-           check(run, pair->to, pair->target);
+    return !run->updates_standby || ctl_has(run->ctl, CTL_OPTION_OVERWRITE) ||
+           pair->target == NULL || check(run, pair->to, pair->target);
 }

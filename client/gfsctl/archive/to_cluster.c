@@ -324,7 +324,7 @@ static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
     if (has_failed && run->deletes) {
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
-    bool removes = run->updates_standby && run->deletes;
+    bool removes = run->updates_standby && run->deletes && !has_failed;
     return (keys == NULL || keys_store(run, keys, removes)) && accounts_store(run, removes) &&
            (has_failed || staging_remove(&walk->staging)) && set_top(run, true);
 }
