@@ -29,6 +29,7 @@ struct form_said {
     uint64_t group; /* 0: it is new */
     bool leads;     /* for certain */
     bool same_list;
+    uint64_t applied_index;
     uint32_t member_count; /* of its group */
     uint64_t member_id[MEMBERS_MAX];
     char member_addr[MEMBERS_MAX][ADDR_TEXT_MAX_BYTES];

@@ -395,16 +395,19 @@ void group_hand_over(struct group *group)
     }
 }
 
-/* The other masters have written all that this one cannot, and are a majority. */
-static bool is_only_obstacle(const struct raft_node_stat *stat)
+/* A majority of the others has logged all entries, and applied all that are committed. */
+static bool is_only_obstacle(const struct group *group, const struct raft_node_stat *stat)
 {
+    const struct form *form = &group->form;
     size_t voters = 0;
     size_t writers = 0;
     for (size_t i = 0; i < stat->peer_count; i++) {
         const struct raft_node_peer_stat *peer = &stat->peers[i];
+        uint32_t at = members_find(&form->members, peer->member.address);
         voters += peer->member.voter;
         writers += peer->member.voter && peer->member.id != stat->self_id &&
-                   peer->match_index >= stat->last_index && peer->heard_ms < STALLED_MS;
+                   peer->match_index >= stat->last_index && peer->heard_ms < STALLED_MS &&
+                   at < form->members.count && form->said[at].applied_index >= stat->commit_index;
     }
     return 2 * writers > voters;
 }
@@ -414,7 +417,7 @@ void group_stall_tick(struct group *group, uint64_t now_ms)
     struct raft_node_stat stat;
     raft_node_stat(group->node, &stat);
     if (stat.role != RAFT_NODE_LEADER || stat.applied_index == stat.last_index ||
-        stat.applied_index != group->progress_index || !is_only_obstacle(&stat)) {
+        stat.applied_index != group->progress_index || !is_only_obstacle(group, &stat)) {
         group->progress_index = stat.applied_index;
         group->progress_ms = now_ms;
     } else if (now_ms - group->progress_ms >= STALLED_MS) {

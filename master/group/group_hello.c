@@ -85,6 +85,7 @@ static void note_said(struct group *group, uint32_t at, const Gfs__MasterHello *
     said->id = hello->id;
     said->group = hello->group;
     said->leads = hello->leads;
+    said->applied_index = hello->applied_index;
     said->same_list = members_equal(&group->form.members, hello->peers, hello->n_peers);
     for (size_t i = 0; i < hello->n_members && said->member_count < MEMBERS_MAX; i++) {
         if (strlen(hello->members[i]->addr) < ADDR_TEXT_MAX_BYTES) {
