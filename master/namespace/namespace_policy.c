@@ -234,23 +234,6 @@ uint64_t ns_policy_highest_below(const struct namespace *ns, const struct inode 
     return highest;
 }
 
-size_t ns_codes_in_use(const struct namespace *ns, uint32_t *ret_codes, size_t most)
-{
-    size_t count = 0;
-    for (const struct policy *policy = ns->policies; policy != NULL && count < most;
-         policy = policy->hh.next) {
-        if (policy->set & 1U << POLICY_CODE) {
-            size_t at = 0;
-            ret_codes[count] = (uint32_t)policy->values[POLICY_CODE];
-            while (ret_codes[at] != ret_codes[count]) {
-                at++;
-            }
-            count += at == count;
-        }
-    }
-    return count;
-}
-
 uint32_t policy_goal(const struct namespace *ns, const struct inode *dir)
 {
     struct policy_value value;

@@ -73,8 +73,6 @@ const char *ns_label_word(const struct namespace *ns, const struct inode *dir);
 bool ns_says_label(const struct namespace *ns);
 /* Whether any directory sets `code`, be it to none. */
 bool ns_says_code(const struct namespace *ns);
-/* The different values of `code` that directories set, up to `most`. Returns their number. */
-size_t ns_codes_in_use(const struct namespace *ns, uint32_t *ret_codes, size_t most);
 
 /* ---- quotas (namespace_quota.c) ------------------------------------------------------------ */
 /* What is below a directory, all the way down: the sum of the files' lengths, and how many files

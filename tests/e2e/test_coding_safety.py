@@ -142,6 +142,18 @@ def test_a_file_in_the_trash_does_not_block_a_drain(make_cluster):
     assert cluster.get_bytes(FILE) == DATA
 
 
+def test_an_overlay_in_the_trash_does_not_block_a_drain(make_cluster):
+    cluster = make_coded(make_cluster, "2+1", 3)
+    cluster.ok("policy", "set", DIR, "goal=2")
+    put_coded(cluster, DATA * 4, FILE, "2+1", "4M")
+    keep_layouts(cluster, "2+1")
+    overwrite(cluster, FILE, b"x")
+    cluster.ok("rm", FILE)
+    cluster.ok("drain", "--force", cluster.servers[0].addr)
+    wait_until(lambda: cluster.json("df")["coding"]["done_chunks"] > 0, "it is decoded", 60)
+    cluster.ok("drain", "--wait", cluster.servers[0].addr)
+
+
 def test_a_copy_in_the_trash_does_not_keep_a_file_in_a_code_that_no_longer_fits(make_cluster):
     cluster = make_cluster(servers=0, master_options=MASTER_OPTIONS)
     add_machines(cluster, [0, 0, 0, 0, 0, 1])
@@ -266,3 +278,20 @@ def test_a_drain_does_not_crowd_files_onto_fewer_machines(make_cluster, code, ma
     with gfs.connect(cluster.master.addr) as fs:
         fs.drain("host:machine1", force=True)
     cluster.ok("drain", "--wait", "host:machine1")
+
+
+@pytest.mark.parametrize("policy", ["goal=4", "goal=3 label=ssd"])
+def test_a_drain_considers_the_policies_of_every_file(make_cluster, policy):
+    cluster = make_cluster(servers=0, master_options=["--goal", "1"])
+    for machine in (0, 0, 1, 2):
+        cluster.add_server("--host", f"machine{machine}", "--labels", "ssd")
+    cluster.add_server("--host", "machine3")
+    cluster.wait_servers_up(5)
+    cluster.ok("mkdir", DIR)
+    cluster.ok("policy", "set", DIR, *policy.split())
+    cluster.put_bytes(DATA, FILE)
+
+    def is_refused():
+        return cluster.ctl("drain", "host:machine1").code or not cluster.ok("undrain", "host:machine1")
+    wait_until(is_refused, "the master has seen the file")
+    assert "would survive only" in cluster.fails("drain", "host:machine1").err

@@ -110,6 +110,10 @@ enum convert_holder {
 void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder);
 /* Call when a file may have to survive more than before. */
 void service_convert_policies_changed(struct service *service);
+#define SERVICE_POLICIES_MAX 64U
+/* The different policies of the files with chunks, as far as the last walk has found them. */
+uint32_t service_policies_in_use(const struct service *service,
+                                 struct safety_policy ret_policies[SERVICE_POLICIES_MAX]);
 const struct convert_status *service_convert_status(const struct service *service);
 /* What the file's policy asks of this chunk, and what is in the way. */
 struct convert_verdict service_convert_verdict(struct service *service, const struct inode *file,

@@ -121,8 +121,8 @@ static void share(const struct planner *planner, const struct chunk *chunk, stru
     target->stays |= target->is_foreign || target->is_too_weak;
 }
 
-/* A file with a low goal may have been moved here from a code that made up for it. Only setgoal
- * takes it below its directory's goal. */
+/* A file with a low goal may have been moved here from a code that made up for it. So conversion
+ * takes no chunk below its directory's goal; setgoal does that itself, unless it is shared. */
 static uint32_t least_copies(const struct planner *planner, const struct chunk *chunk,
                              struct code code)
 {

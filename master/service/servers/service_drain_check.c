@@ -2,16 +2,15 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "master/service/chunks/chunks.h"
 #include "servers.h"
 
-#define CODES_MAX 32U /* more than the policy has values */
-
-static uint32_t highest_anywhere(const struct namespace *ns, const struct inode *root,
-                                 enum policy_key key)
+/* The highest value of the policy `racks` anywhere; 0: none. */
+static uint32_t racks_asked(const struct namespace *ns, const struct inode *root)
 {
     struct policy_value value = {0};
-    uint64_t below = ns_policy_highest_below(ns, root, key);
-    return (uint32_t)(ns_policy(ns, root, key, &value) ? MAX(below, value.value) : below);
+    uint64_t below = ns_policy_highest_below(ns, root, POLICY_RACKS);
+    return (uint32_t)(ns_policy(ns, root, POLICY_RACKS, &value) ? MAX(below, value.value) : below);
 }
 
 static bool holds_chunks(const struct registry *registry, const struct registry_selection *drained)
@@ -32,7 +31,11 @@ static bool is_weakened(const struct registry *registry, const struct registry *
     const struct safety_plan now = safety_plan(registry, policy);
     const struct safety_plan then = safety_plan(rest, policy);
     uint32_t needed = then.code.data != 0 ? code_parts(then.code) : then.copies;
-    if (rest->count < needed || safety_meets(then.safety, now.safety)) {
+    uint32_t labelled = 0;
+    for (size_t i = 0; i < rest->count; i++) {
+        labelled += registry_has_label(rest->servers[i], policy->label);
+    }
+    if (labelled < needed || safety_meets(then.safety, now.safety)) {
         return false;
     }
     char before[SAFETY_TEXT_BYTES];
@@ -57,7 +60,7 @@ enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text, size
         return err;
     }
     const struct registry rest = safety_without(registry, drained, servers);
-    uint32_t racks = highest_anywhere(ns, root, POLICY_RACKS);
+    uint32_t racks = racks_asked(ns, root);
     if (racks > 1 && safety_loses_rack(registry, &rest, racks)) {
         (void)snprintf(
             ret_text, text_bytes,
@@ -69,20 +72,12 @@ enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text, size
     if (force || !holds_chunks(registry, drained)) {
         return GFS_OK;
     }
-    struct safety_policy policy = service_safety_policy(op->service, root);
-    uint32_t codes[CODES_MAX];
-    size_t count = ns_codes_in_use(ns, codes, CODES_MAX);
-    for (size_t i = 0; i < count; i++) {
-        policy.code = codes[i];
-        if (is_weakened(registry, &rest, &policy, ret_text, text_bytes)) {
-            return GFS_ERR_UNSAFE;
-        }
-    }
-    policy.code = CODE_NUMBER_NONE;
-    const uint32_t goals[] = {policy.goal, highest_anywhere(ns, root, POLICY_GOAL)};
-    for (size_t i = 0; i < sizeof(goals) / sizeof(goals[0]); i++) {
-        policy.goal = goals[i];
-        if (is_weakened(registry, &rest, &policy, ret_text, text_bytes)) {
+    struct safety_policy policies[SERVICE_POLICIES_MAX + 1];
+    uint32_t count = service_policies_in_use(op->service, policies);
+    policies[count++] =
+        service_safety_policy(op->service, root); /* a walk may not have ended yet */
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_weakened(registry, &rest, &policies[i], ret_text, text_bytes)) {
             return GFS_ERR_UNSAFE;
         }
     }
