@@ -21,6 +21,11 @@ enum gfs_err auth_ca_import(struct auth *auth, ProtobufCBinaryData certificate,
     return GFS_OK;
 }
 
+int64_t auth_ca_until_s(const Gfs__CaAuthority *authority)
+{
+    return INT64_MAX;
+}
+
 bool auth_ca_make_successor(struct auth *auth, const Gfs__CaAuthority *authority,
                             Gfs__CaAuthority *ret_next)
 {
