@@ -67,29 +67,26 @@ static void set_version_done(struct loop_task *task)
     free(order);
 }
 
-/* Picks the version that the store must find; see control.proto for what is accepted. */
+/* See control.proto for what is accepted. */
 static enum gfs_err set_version_check(struct chunkserver *cs, const Gfs__SetVersionRequest *msg,
-                                      uint32_t *ret_from_version, bool *ret_join)
+                                      bool *ret_join)
 {
     struct store_chunk chunk;
 
     if (msg->handle == 0 || msg->version == 0 || msg->from_version > msg->version ||
         msg->length > GFS_CHUNK_SIZE_MAX_BYTES)
         return GFS_ERR_INVAL;
-    *ret_from_version = msg->from_version;
     *ret_join = msg->join;
     if (store_chunk_get(cs->store, msg->handle, &chunk) != GFS_OK)
         return *ret_join || msg->create ? GFS_OK : GFS_ERR_NO_CHUNK;
     *ret_join = msg->join && chunk.version < msg->from_version;
     if ((chunk.version < msg->from_version && !*ret_join) || chunk.version > msg->version)
         return GFS_ERR_STALE_VERSION;
-    *ret_from_version = chunk.version;
     return GFS_OK;
 }
 
 static struct order *set_version_make(struct chunkserver *cs, struct rpc_request *request,
-                                      const Gfs__SetVersionRequest *msg, uint32_t from_version,
-                                      bool join)
+                                      const Gfs__SetVersionRequest *msg, bool join)
 {
     struct order *order = calloc(1, sizeof *order);
 
@@ -101,7 +98,7 @@ static struct order *set_version_make(struct chunkserver *cs, struct rpc_request
     order->mutation.op = STORE_OP_SET_VERSION;
     order->mutation.handle = msg->handle;
     order->mutation.version = msg->version;
-    order->mutation.from_version = from_version;
+    order->mutation.from_version = msg->from_version;
     order->mutation.create = msg->create || join;
     order->mutation.join = join;
     order->mutation.truncate = msg->truncate;
@@ -115,14 +112,14 @@ void set_version_serve(struct chunkserver *cs, struct rpc_request *take_request)
 {
     const Gfs__SetVersionRequest *msg = (const Gfs__SetVersionRequest *)take_request->msg;
     uint64_t handle = msg->handle;
-    uint32_t version = msg->version, from_version = 0;
+    uint32_t version = msg->version;
     struct order *order = NULL;
     bool join = false;
-    enum gfs_err err = set_version_check(cs, msg, &from_version, &join);
+    enum gfs_err err = set_version_check(cs, msg, &join);
 
     if (err == GFS_OK) {
         cs_mark_take(cs, msg->mark);
-        order = set_version_make(cs, take_request, msg, from_version, join);
+        order = set_version_make(cs, take_request, msg, join);
         err = order ? store_submit(cs->store, &order->mutation) : GFS_ERR_NO_MEMORY;
     }
     if (err != GFS_OK) {

@@ -195,7 +195,7 @@ struct store_mutation {
     enum store_op op;
     uint64_t handle;
     uint32_t version;      /* WRITE: must equal the chunk's version, else STALE_VERSION */
-    uint32_t from_version; /* SET_VERSION: the version it must have (or already `version`) */
+    uint32_t from_version; /* SET_VERSION: it must have this, `version`, or one between */
     uint64_t serial;       /* WRITE, SEAL, ADOPT */
     uint64_t
         producer; /* WRITE: of an append, 0: none. Kept in the chunk's append window with the */

@@ -228,7 +228,7 @@ static enum gfs_err stage_set_version(struct store *store, struct store_item *it
     bool older = mutation->join && now < mutation->version;
     if (!chunk->exists && !mutation->create)
         item->err = GFS_ERR_NO_CHUNK;
-    else if (chunk->exists && now != mutation->from_version && now != mutation->version && !older)
+    else if (chunk->exists && (now < mutation->from_version || now > mutation->version) && !older)
         item->err = GFS_ERR_STALE_VERSION;
     if (item->err != GFS_OK)
         return GFS_OK;

@@ -70,8 +70,10 @@ static void versions_decide_who_may_write(void **state)
     assert_int_equal(rig_write(rig, 1, 0, data_a, 10), GFS_OK);
     assert_int_equal(rig_write_at(rig, 1, 2, 0, data_b, 10), GFS_ERR_STALE_VERSION);
     assert_int_equal(rig_set_version(rig, 1, 3, 4), GFS_ERR_STALE_VERSION);
+    assert_int_equal(rig_set_version(rig, 1, 1, 4), GFS_OK); /* a round that has timed out */
     assert_int_equal(rig_set_version(rig, 1, 1, 5), GFS_OK);
     assert_int_equal(rig_set_version(rig, 1, 1, 5), GFS_OK);
+    assert_int_equal(rig_set_version(rig, 1, 1, 4), GFS_ERR_STALE_VERSION);
     assert_int_equal(rig_write(rig, 1, 0, data_b, 10), GFS_ERR_STALE_VERSION);
     rig_reopen(rig);
     assert_int_equal(rig_write(rig, 1, 0, data_b, 10), GFS_ERR_STALE_VERSION);
