@@ -27,6 +27,7 @@ struct node_name {
     uint64_t repeat_ms; /* 0: it is not repeated again */
     struct node *lost;  /* whose lost_names count it; held */
     bool was_valid;     /* when it became stale */
+    bool leads_on;      /* it is not a regular file's, so a path may pass through it */
     void *copy;
     struct node_name *prev, *next;
     UT_hash_handle hh;
@@ -93,7 +94,10 @@ static void note_lost(struct node_name *entry, struct node *lost)
 static struct node *lost_by(struct node_table *table, const struct node_name *entry)
 {
     struct node *node = node_find(table, entry->inode);
-    return node == NULL || node_is_file(node) ? node : table->root;
+    if (node == NULL) { /* the kernel may have forgotten it after a caller passed through it */
+        return entry->leads_on ? table->root : NULL;
+    }
+    return node_is_file(node) ? node : table->root;
 }
 
 void nodes_spare_names(struct node_table *table)
@@ -189,6 +193,7 @@ uint32_t node_give_name(struct node_table *table, const struct node_task *task, 
         make_stale(table, untrack(table, table->names), NULL, false);
     }
     entry->inode = attr != NULL ? attr->inode : 0;
+    entry->leads_on = attr != NULL && !node_mode_is_file(attr->mode);
     entry->given_ms = nodes_kernel_ms(table);
     HASH_ADD_KEYPTR(hh, table->names, &entry->key, key_bytes(entry), entry);
     DL_APPEND(dir->names, entry);
@@ -224,6 +229,7 @@ static struct node_name *moved_name(struct node_table *table, const struct node 
         for (const struct node_name *stale = lists[i]; stale != NULL; stale = stale->next) {
             if (strcmp(stale->name, from) == 0) {
                 entry->inode = stale->inode;
+                entry->leads_on = stale->leads_on;
                 entry->given_ms = node_max(entry->given_ms, stale->given_ms);
                 note_lost(entry, stale->lost != NULL ? table->root : NULL);
             }
@@ -232,6 +238,7 @@ static struct node_name *moved_name(struct node_table *table, const struct node 
     struct node_name *source = take(table, from_dir, from);
     if (source != NULL) {
         entry->inode = source->inode;
+        entry->leads_on = source->leads_on;
         entry->given_ms = source->given_ms;
     }
     name_free(table, source);

@@ -121,9 +121,14 @@ void node_unref(struct node_table *table, struct node *node)
     node_touch(table, node);
 }
 
+bool node_mode_is_file(uint32_t mode)
+{
+    return (mode & FORMAT_MASK) == FORMAT_FILE || mode == 0;
+}
+
 bool node_is_file(const struct node *node)
 {
-    return (node->attr.mode & FORMAT_MASK) == FORMAT_FILE || node->attr.mode == 0;
+    return node_mode_is_file(node->attr.mode);
 }
 
 void node_touch(struct node_table *table, struct node *node)

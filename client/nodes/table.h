@@ -29,6 +29,7 @@ struct node *node_find(struct node_table *table, uint64_t inode);
 struct node *node_add(struct node_table *table, uint64_t inode);
 /* Frees the node, of which node_find makes another. */
 void node_pack(struct node_table *table, struct node *take_node);
+bool node_mode_is_file(uint32_t mode);
 bool node_is_file(const struct node *node);
 /* nodes_next must look at it: now, or at that time. The latter is true if the time has come. */
 void node_touch(struct node_table *table, struct node *node);

@@ -265,6 +265,20 @@ static void a_name_that_this_mount_removes_may_have_been_outdated(void **state)
     }
 }
 
+static void a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it(void **state)
+{
+    struct gfs_inode_attr link = {.inode = 7, .mode = S_IFLNK, .change = 1};
+    struct node_task task;
+    node_task_begin(table, &task, ROOT, 1);
+    assert_int_equal(node_give_attr(table, &task, &link, 1), NODE_CACHE_S);
+    assert_int_equal(node_give_name(table, &task, task.node, "current", &link), NODE_CACHE_S);
+    node_forget(table, 7, 1);
+    expect_nothing();
+    nodes_invalidate(table, &(struct gfs_invalidation){.inode = ROOT, .name = "current"});
+    assert_true(node_is_path_outdated(table, &task));
+    node_task_end(table, &task);
+}
+
 static void an_inode_that_the_kernel_builds_again_has_an_unknown_size(void **state)
 {
     look_up("a", 7);
@@ -524,6 +538,7 @@ int main(void)
         TEST(the_name_of_a_repeated_call_is_cached_for_no_caller),
         TEST(a_name_that_this_mount_moves_twice_outdates_no_path),
         TEST(a_name_that_this_mount_removes_may_have_been_outdated),
+        TEST(a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it),
         TEST(an_inode_that_the_kernel_builds_again_has_an_unknown_size),
         TEST(the_kernel_gets_to_accept_the_first_attributes_of_the_root),
         TEST(a_write_waits_for_a_thread_that_changes_the_size),
