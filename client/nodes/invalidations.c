@@ -197,11 +197,9 @@ bool node_next_invalidation(struct node_table *table, struct node *node,
     cache->dropped_at = drops_pages ? ++table->clock : 0;
     cache->old_size_end_ms = 0;
     cache->is_unfilled_anew = cache->is_size_given = false;
-    *ret_effect =
-        (struct node_effect){.kind = NODE_INVALIDATE_INODE,
-                             .node = node,
-                             .offset = drops_pages ? self->offset : NODE_NO_PAGES,
-                             .awaits_readers = drops_pages && cache->size_limit != UINT64_MAX};
+    *ret_effect = (struct node_effect){.kind = NODE_INVALIDATE_INODE,
+                                       .node = node,
+                                       .offset = drops_pages ? self->offset : NODE_NO_PAGES};
     return true;
 }
 

@@ -27,7 +27,6 @@ struct node_effect {
     const char *name;
     void *pin;
     uint32_t thread;
-    bool awaits_readers; /* the invalidation lasts until no reader still has a dropped page */
 };
 
 struct node_table *nodes_new(const struct gfs_inode_attr *root, uint32_t names_max,

@@ -368,9 +368,12 @@ static enum gfs_err invalidate_inode(struct op *op)
 {
     const struct vfs_host *host = &op->vfs->host;
     op->was_cached = host->invalidate_inode(host->arg, op->task.node->inode, op->offset);
-    if (op->awaits_readers) {
+    if (op->offset != NODE_NO_PAGES) {
         vfs_lock(op->vfs);
-        op_list_readers(op);
+        /* Asked only now: a read may have filled the last page with zeros during the drop. */
+        if (op->task.node->cache.size_limit != UINT64_MAX) {
+            op_list_readers(op);
+        }
         vfs_unlock_quietly(op->vfs);
         op_await_readers(op);
     }
@@ -401,7 +404,6 @@ static void begin_invalidation(struct vfs *vfs, const struct node_effect *effect
     op->name = effect->name;
     op->offset = effect->offset;
     op->was_cached = true;
-    op->awaits_readers = effect->awaits_readers;
     vfs->invalidation_count++;
     if (vfs->is_stopped) {
         invalidated(op);

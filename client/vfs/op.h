@@ -141,7 +141,7 @@ struct op {
     int pin_flags;
     uint32_t rounds, parts;
     enum gfs_err lock_err;
-    bool was_cached, awaits_readers;
+    bool was_cached;
     bool has_no_xattrs; /* of its inode */
     bool has_lock;      /* work has taken one of the mount's own */
     bool keeps_lock;    /* its owner still has a range after this unlock */

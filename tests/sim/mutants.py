@@ -325,7 +325,7 @@ MUTANTS = [
     ("mounts: a drop does not wait for a thread that zeroes the last page",
      "client/nodes/invalidations.c", "!is_partial && node->resizers != NULL;", "false;"),
     ("mounts: a drop does not wait for readers", "client/vfs/op.c",
-     "    if (op->awaits_readers) {", "    if (false) {"),
+     "op->task.node->cache.size_limit != UINT64_MAX", "false"),
     ("mounts: a lock leaves the old size", "client/vfs/locks.c",
      "op_revalidate_lock(op);", "op_revalidate(op, op->handle->file, op_complete);"),
     ("mounts: hidden callers use the pages", "client/vfs/open.c", "& VFS_UNCACHED", "& 0"),
