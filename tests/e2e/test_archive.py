@@ -438,45 +438,6 @@ def test_a_local_archive_is_checked(local, folder):
     assert "new directory" in a.fails(*local.command, "--checksum").err
 
 
-def test_a_damaged_manifest_costs_only_what_both_copies_have_lost(local):
-    a, top = local.a, local.top
-    manifest, copy = (Path(local.local, ".gfs-archive", name) for name in ("manifest", "manifest.copy"))
-    for name in ("first", "second"):
-        a.fs.mkdir(f"{top}/{name}")
-        a.fs.write(f"{top}/{name}/in-{name}", b"data")
-    for number, damage in enumerate([lambda data: data[:-1], lambda data: data.replace(b"in-first", b"in-f1rst")]):
-        a.ok(*local.command)
-        manifest.write_bytes(damage(manifest.read_bytes()))
-        assert "its copy is used" in a.ok("mirror", "-a", local.local, f"gfs:{top}-{number}").err
-        assert a.inventory(f"{top}-{number}") == a.inventory(top)
-    copy.write_bytes(manifest.read_bytes())
-    done = a.ctl("mirror", "-a", local.local, f"gfs:{top}-rest")
-    assert done.code == 1 and "first: its entries are not restored" in done.err, done
-    assert a.fs.read(f"{top}-rest/second/in-second") == b"data"
-
-
-def test_a_restore_blocks_a_backup_into_its_own_directory_only(local):
-    a, top = local.a, local.top
-    a.fs.write(f"{top}/f", DATA)
-    a.ok(*local.command)
-    monday = f"{local.local}-monday"
-    subprocess.run(["cp", "-al", local.local, monday], check=True)
-    with a.popen("mirror", "-a", "--bwlimit", "1K", monday, f"gfs:{top}-restored") as restore:
-        try:
-            wait_until(lambda: a.exists(f"{top}-restored"), "the restore has begun")
-            a.ok(*local.command)
-            assert "is using it" in a.fails("mirror", "-a", f"gfs:{top}", monday).err
-        finally:
-            restore.kill()
-
-
-def test_a_copy_within_the_cluster_is_no_backup(local):
-    a = local.a
-    before = a.ctl("--json", "status").json()["backups"]
-    a.ok("mirror", "-a", f"gfs:{local.top}", f"gfs:{local.top}-inside")
-    assert [each["path"] for each in a.ctl("--json", "status").json()["backups"]] == [each["path"] for each in before]
-
-
 def test_a_file_does_not_make_a_plain_mirror_an_archive(local):
     local.a.fs.write(f"{local.top}/.gfs-archive", b"any user can make it")
     for _ in range(2):

@@ -57,8 +57,9 @@ def test_a_cluster_that_encrypts_only_some_files(sites, folder, make_cluster):  
 
 
 @pytest.mark.usefixtures("no_credentials")
-def test_a_converted_cluster_counts_as_encrypted_once_its_old_servers_are_drained(folder, make_cluster):
-    cluster, backup = make_cluster(servers=1, master_options=["--goal", "1"]), Path(folder, "backup")
+def test_a_converted_cluster_is_encrypted_once_its_old_servers_are_drained(folder, make_cluster):
+    cluster = make_cluster(servers=1, master_options=["--goal", "1"])
+    backup = Path(folder, "backup")
     cluster.put_bytes(b"secret", "/f")
     cluster.add_server("--data-key", new_key(os.path.join(folder, "key")))
     cluster.ok("drain", "--wait", cluster.servers[0].addr)

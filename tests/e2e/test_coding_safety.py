@@ -292,6 +292,9 @@ def test_a_drain_considers_the_policies_of_every_file(make_cluster, policy):
     cluster.put_bytes(DATA, FILE)
 
     def is_refused():
-        return cluster.ctl("drain", "host:machine1").code or not cluster.ok("undrain", "host:machine1")
+        code = cluster.ctl("drain", "host:machine1").code
+        if code == 0:
+            cluster.ok("undrain", "host:machine1")
+        return code != 0
     wait_until(is_refused, "the master has seen the file")
     assert "would survive only" in cluster.fails("drain", "host:machine1").err

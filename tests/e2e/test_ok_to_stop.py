@@ -60,7 +60,8 @@ def test_a_server_that_has_just_hung_does_not_count(make_cluster):
     cluster.put_bytes(b"x", "/f", "--goal", "2")
     hung, other = cluster.servers
     hung.signal(signal.SIGSTOP)
-    assert f"{hung.addr} sends no heartbeats" in cluster.fails("--timeout", "3", "ok-to-stop", other.addr).err
+    refusal = cluster.fails("--timeout", "3", "ok-to-stop", other.addr).err
+    assert f"{hung.addr} sends no heartbeats" in refusal
     hung.signal(signal.SIGCONT)
     assert may_stop(cluster, other.addr)
 

@@ -48,7 +48,8 @@ def site(folder):
     made.stop()
 
 
-@pytest.mark.parametrize("clocks", [["+0", "+40d"], ["+0", "-400d"], ["+400d"], ["-50y"]], ids=" ".join)
+@pytest.mark.parametrize("clocks", [["+0", "+40d"], ["+0", "-400d"], ["+400d"], ["-50y"]],
+                         ids=" ".join)
 def test_the_cluster_works_once_its_clock_is_right(site, clocks):
     for offset in clocks:
         site.start(offset)

@@ -1,0 +1,51 @@
+"""An archive stays usable when it is damaged or copied, and only a real one counts as a backup."""
+
+import subprocess
+from pathlib import Path
+
+from patient import patient_daemons  # noqa: F401
+from test_archive import DATA, local, sites  # noqa: F401
+from waiting import wait_until
+
+
+def test_a_damaged_manifest_costs_only_what_both_copies_have_lost(local):  # noqa: F811
+    a, top = local.a, local.top
+    manifest = Path(local.local, ".gfs-archive/manifest")
+    for name in ("first", "second"):
+        a.fs.mkdir(f"{top}/{name}")
+        a.fs.write(f"{top}/{name}/in-{name}", b"data")
+    damages = [lambda data: data[:-1], lambda data: data.replace(b"in-first", b"in-f1rst")]
+    for number, damage in enumerate(damages):
+        a.ok(*local.command)
+        manifest.write_bytes(damage(manifest.read_bytes()))
+        assert "its copy is used" in a.ok("mirror", "-a", local.local, f"gfs:{top}-{number}").err
+        assert a.inventory(f"{top}-{number}") == a.inventory(top)
+    manifest.with_suffix(".copy").write_bytes(manifest.read_bytes())
+    done = a.ctl("mirror", "-a", local.local, f"gfs:{top}-rest")
+    assert done.code == 1 and "first: its entries are not restored" in done.err, done
+    assert a.fs.read(f"{top}-rest/second/in-second") == b"data"
+
+
+def test_a_restore_blocks_a_backup_into_its_own_directory_only(local):  # noqa: F811
+    a, top = local.a, local.top
+    a.fs.write(f"{top}/f", DATA)
+    a.ok(*local.command)
+    monday = f"{local.local}-monday"
+    subprocess.run(["cp", "-al", local.local, monday], check=True)
+    with a.popen("mirror", "-a", "--bwlimit", "1K", monday, f"gfs:{top}-restored") as restore:
+        try:
+            wait_until(lambda: a.exists(f"{top}-restored"), "the restore has begun")
+            a.ok(*local.command)
+            assert "is using it" in a.fails("mirror", "-a", f"gfs:{top}", monday).err
+        finally:
+            restore.kill()
+
+
+def test_a_copy_within_the_cluster_is_no_backup(local):  # noqa: F811
+    a = local.a
+
+    def recorded():
+        return [backup["path"] for backup in a.ctl("--json", "status").json()["backups"]]
+    before = recorded()
+    a.ok("mirror", "-a", f"gfs:{local.top}", f"gfs:{local.top}-inside")
+    assert recorded() == before
