@@ -110,8 +110,10 @@ def test_overlays_and_small_chunks_have_one_replica_more_than_the_parity(make_cl
     assert fact(cluster, FILE, "survives").startswith("2 chunkservers, 2 machines")
     cluster.ok("mv", "/moved", DIR)
     wait_until(lambda: counts(f"{DIR}/moved") == [3], "a moved file gets its replicas")
-    cluster.ok("mv", f"{DIR}/small", "/")
-    wait_until(lambda: counts("/small") == [1], "and loses them with the code")
+    cluster.ok("mkdir", "/scratch")
+    cluster.ok("policy", "set", "/scratch", "goal=1")
+    cluster.ok("mv", f"{DIR}/small", "/scratch")
+    wait_until(lambda: counts("/scratch/small") == [1], "and loses them with the code")
     for server in cluster.servers[:2]:
         server.kill()
     assert cluster.get_bytes(FILE) == b"x" + DATA[1:] + b"tail"
@@ -148,10 +150,11 @@ def test_an_overlay_in_the_trash_does_not_block_a_drain(make_cluster):
     put_coded(cluster, DATA * 4, FILE, "2+1", "4M")
     keep_layouts(cluster, "2+1")
     overwrite(cluster, FILE, b"x")
+    leaving = chunks(cluster, FILE)[0]["replicas"][0]["addr"]
     cluster.ok("rm", FILE)
-    cluster.ok("drain", "--force", cluster.servers[0].addr)
-    wait_until(lambda: cluster.json("df")["coding"]["done_chunks"] > 0, "it is decoded", 60)
-    cluster.ok("drain", "--wait", cluster.servers[0].addr)
+    cluster.ok("drain", "--wait", leaving)
+    cluster.ok("undelete", FILE)
+    assert cluster.get_bytes(FILE) == b"x" + (DATA * 4)[1:]
 
 
 def test_a_copy_in_the_trash_does_not_keep_a_file_in_a_code_that_no_longer_fits(make_cluster):

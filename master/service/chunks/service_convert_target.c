@@ -45,9 +45,13 @@ static struct target of_trash(struct planner *planner, const struct chunk *chunk
     if (code.data == 0 || can_reach(planner, code, (struct safety){0})) {
         return (struct target){.code = code, .copies = chunk->goal, .stays = true};
     }
-    const struct safety_policy policy = {.label = chunk->encrypted ? LABEL_ENCRYPTED : 0,
-                                         .code = CODE_NUMBER_AUTO,
-                                         .goal = MAX(chunk->goal, code.parity + 1U)};
+    struct safety_policy policy = {.label = chunk->encrypted ? LABEL_ENCRYPTED : 0,
+                                   .code = CODE_NUMBER_AUTO,
+                                   .goal = MAX(chunk->goal, code.parity + 1U)};
+    /* `auto` would fall back to three replicas, which those servers may not hold either. */
+    if (of_policy(planner, &policy).code.data == 0) {
+        policy.code = CODE_NUMBER_NONE;
+    }
     return of_policy(planner, &policy);
 }
 
