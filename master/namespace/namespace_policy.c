@@ -259,6 +259,13 @@ static struct ns_placement placement_of_unnamed(const struct namespace *ns,
     return at != 0 ? ns->placements[at - 1] : (struct ns_placement){0};
 }
 
+/* Release 0.1.0, which recorded no time for a name, gave each new directory a copy of the goal. */
+static bool has_copied_goal(const struct namespace *ns, const struct inode *dir)
+{
+    return dir->goal != 0 && inode_dentry(ns, dir)->since_ms == 0 &&
+           dir->goal == policy_goal(ns, inode_parent(ns, dir));
+}
+
 struct ns_placement ns_placement(const struct namespace *ns, const struct inode *inode)
 {
     struct ns_placement placement = {0};
@@ -271,7 +278,7 @@ struct ns_placement ns_placement(const struct namespace *ns, const struct inode 
         if (ns->code_count > 0 && policy_search(ns, dir, POLICY_CODE, &value)) {
             placement.code = (uint16_t)value.value;
             for (; dir != value.from && placement.nearer_goal == 0; dir = inode_parent(ns, dir)) {
-                placement.nearer_goal = dir->goal;
+                placement.nearer_goal = has_copied_goal(ns, dir) ? 0 : dir->goal;
             }
         }
     }
