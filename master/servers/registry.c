@@ -112,7 +112,7 @@ static bool is_silent(const struct registry *registry, const struct registry_ser
 /* A server not met since the master started may have any number of chunks, and recent placements
  * are not in its last heartbeat yet. One that was only heard has none: a leader journals a server's
  * record before placing a chunk on it. */
-static bool may_have_chunks(const struct registry_server *server)
+bool registry_may_have_chunks(const struct registry_server *server)
 {
     bool drained = server->duty == REGISTRY_DRAINING && server->drain.drained;
     return !server->forgotten && !server->only_heard && !drained &&
@@ -128,7 +128,7 @@ struct registry_server *registry_holder(const struct registry *registry,
     }
     for (size_t i = 0; i < registry->count; i++) {
         struct registry_server *server = registry->servers[i];
-        if (may_have_chunks(server) && strcmp(server->addr, claim->addr) == 0) {
+        if (registry_may_have_chunks(server) && strcmp(server->addr, claim->addr) == 0) {
             return server;
         }
     }

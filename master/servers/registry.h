@@ -164,6 +164,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
  * chunks, may take over another's address. */
 struct registry_server *registry_holder(const struct registry *registry,
                                         const struct registry_claim *claim);
+bool registry_may_have_chunks(const struct registry_server *server);
 /* What is kept of a server over restarts of the master. */
 struct registry_record {
     const uint8_t *uuid;

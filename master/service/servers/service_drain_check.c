@@ -17,7 +17,7 @@ static bool holds_chunks(const struct registry *registry, const struct registry_
 {
     const struct registry_server *server = NULL;
     for (size_t at = 0; (server = registry_next_selected(registry, drained, &at)) != NULL;) {
-        if (server->load.chunk_count > 0 || server->recent > 0) {
+        if (registry_may_have_chunks(server)) {
             return true;
         }
     }
@@ -74,6 +74,11 @@ enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text, size
     }
     struct safety_policy policies[SERVICE_POLICIES_MAX + 1];
     uint32_t count = service_policies_in_use(op->service, policies);
+    if (count == SERVICE_POLICIES_MAX) {
+        (void)snprintf(ret_text, text_bytes,
+                       "files have too many different policies to check them all; use --force");
+        return GFS_ERR_UNSAFE;
+    }
     policies[count++] =
         service_safety_policy(op->service, root); /* a walk may not have ended yet */
     for (uint32_t i = 0; i < count; i++) {
