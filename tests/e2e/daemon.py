@@ -6,8 +6,10 @@ import itertools
 import os
 import re
 import signal
+import socket
 import subprocess
 import time
+import weakref
 
 from waiting import SLOW, pause, wait_until
 
@@ -96,6 +98,7 @@ class Daemon:
         self.proc = None
         self.addr = None  # kept over restarts
         self.listen = "127.0.0.1:0"  # when it starts first
+        self._port_holder = None
         self.may_be_dead = True
         self.env = dict(os.environ)
         self.prefix = []  # a command under which it runs, prlimit for instance
@@ -187,6 +190,17 @@ class Daemon:
             self.proc.kill()
         if self.proc is not None:
             self.proc.wait()
+            self._hold_port()
+
+    def _hold_port(self):
+        """A bound socket that does not listen refuses connections and lets the daemon bind again,
+        but keeps the kernel from giving the port to another test."""
+        if self._port_holder is None and self.addr and self.addr.startswith("127.0.0.1:"):
+            holder = socket.socket()
+            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            self._port_holder = weakref.finalize(self, holder.close)
+            with contextlib.suppress(OSError):
+                holder.bind(("127.0.0.1", self.port))
 
     def terminate(self):
         """SIGTERM; returns the exit code."""
@@ -199,7 +213,9 @@ class Daemon:
     def wait(self):
         self.may_be_dead = True
         try:
-            return self.proc.wait(STOP_TIMEOUT_S * SLOW)
+            code = self.proc.wait(STOP_TIMEOUT_S * SLOW)
+            self._hold_port()
+            return code
         except subprocess.TimeoutExpired:
             where = stacks(self.pid)
             self.proc.kill()
