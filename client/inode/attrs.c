@@ -13,7 +13,8 @@
 #include "xattrs.h"
 
 /* The size of the struct in the first release that had it. */
-#define ATTR_FIRST_BYTES offsetof(struct gfs_inode_attr, allocated_bytes)
+#define ATTR_FIRST_BYTES     offsetof(struct gfs_inode_attr, allocated_bytes)
+#define ATTR_RETENTION_BYTES offsetof(struct gfs_inode_attr, retention_in_grace)
 
 /* The cache through which this client writes the inode, or NULL. Release *ret_shared afterwards. */
 static struct file_cache *find_cache(struct operation *op, uint64_t inode,
@@ -280,7 +281,7 @@ uint64_t attrs_make_changes(struct operation *op, const struct gfs_inode_attr *g
     struct gfs_inode_attr attr = {0};
     bool protects = (which & ATTR_SET_PROTECTION) != 0;
     size_t given_bytes = given != NULL ? MIN(given->struct_size, sizeof(attr)) : 0;
-    given_bytes = protects ? sizeof(attr) : MAX(given_bytes, ATTR_FIRST_BYTES);
+    given_bytes = MAX(given_bytes, protects ? ATTR_RETENTION_BYTES : ATTR_FIRST_BYTES);
     gfs__setattr_request__init(msg);
     operation_check_flags(op, which, attr_settable());
     if ((which & ~(uint32_t)(GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW)) != 0 &&
