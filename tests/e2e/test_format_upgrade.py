@@ -20,7 +20,7 @@ from authority import Authority, credentials
 from cluster import Cluster
 from daemon import BIN, Daemon
 from gateways import error_of
-from masters import GroupCluster, new_addr
+from masters import new_addr
 from released import FORMAT_1, unpack
 from session_wire import message
 from test_rebuild import lose_master, rebuild, wait_told
@@ -167,7 +167,18 @@ def test_a_crash_after_any_part_of_the_journal(folder, release):
     assert counts == sorted(counts) and set(counts) == set(range(len(FIRST_RECORDS) + 1))
 
 
-def test_backups_and_rebuilds_carry_the_format(cluster, folder):
+@pytest.fixture
+def upgraded(folder):
+    """A cluster that runs this release and still has format 1."""
+    with running(folder, OLD, servers=3, group=False) as cluster:
+        for daemon in cluster.daemons():
+            restart(daemon, BIN)
+        cluster.wait_servers_up(3)
+        yield cluster
+
+
+def test_backups_and_rebuilds_carry_the_format(upgraded, folder):
+    cluster = upgraded
     add_original(cluster)
     for number in (1, 2):
         backup, data = (os.path.join(folder, f"{name}{number}") for name in ("backup", "data"))
@@ -248,9 +259,10 @@ def test_a_group_waits_for_its_last_old_master(folder):
 
 
 def test_a_member_that_is_down_does_not_block_and_cannot_come_back_old(folder):
-    group = GroupCluster(os.path.join(folder, "group"))
-    try:
-        group.start()
+    with running(folder, OLD, servers=3) as group:
+        for master in group.masters:
+            restart(master, BIN)
+            group.wait_whole()
         add_original(group)
         absent = group.follower()
         absent_id = struct.pack("<Q", int(next(master["id"] for master in group.wait_list()
@@ -273,8 +285,6 @@ def test_a_member_that_is_down_does_not_block_and_cannot_come_back_old(folder):
         group.wait_whole()
         group.ok("masters", "transfer", absent.addr)
         assert Client(absent).done() == ALL_DONE
-    finally:
-        group.kill_all()
 
 
 def test_the_old_gfsctl_sees_new_file_types(cluster, folder, monkeypatch):

@@ -402,15 +402,22 @@ def test_this_python_with_released_daemons(folder, release):
         released.check_python(cluster, os.path.join(ROOT, "python"), os.path.join(BUILD, "lib"))
 
 
+BEFORE_ARCHIVES = RELEASES[:3]
+
+
 @pytest.mark.parametrize("release", LATER)
 def test_released_gfsctl_linked_with_its_shared_library_runs_with_this_one(cluster, folder,
                                                                            monkeypatch, release):
     """gfsctl uses nearly every function and struct of the library."""
     objects = glob.glob(built(release, "obj", "client", "gfsctl", "**", "*.o"), recursive=True)
     needs = subprocess.check_output(["pkg-config", "--libs", "libssl", "libcrypto", "libisal",
-                                     "libcjson", "libprotobuf-c", "libevent_core"], text=True)
+                                     "libcjson", "libprotobuf-c", "libevent_core", "libsystemd"],
+                                    text=True)
+    # From 0.4.0 on it also calls private functions that look into the library's opaque structs.
+    # Those must be of the same release as the shared library.
+    private = built(release, "lib") if release in BEFORE_ARCHIVES else os.path.join(BUILD, "lib")
     subprocess.run(["gcc", "-o", os.path.join(folder, "gfsctl"), *objects,
-                    built(release, "lib", "libgfs.so"), built(release, "lib", "libgfs.a"),
+                    built(release, "lib", "libgfs.so"), os.path.join(private, "libgfs.a"),
                     *needs.split(), "-ledit", "-lm"], check=True)
     monkeypatch.setenv("LD_LIBRARY_PATH", os.path.join(BUILD, "lib"))
     monkeypatch.setattr("cluster.BIN", folder)
