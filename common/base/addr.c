@@ -236,6 +236,17 @@ static bool addr_accept_both_versions(int fd, const struct addrinfo *info)
            setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) == 0;
 }
 
+static bool addr_lacks_ipv6(void)
+{
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (fd < 0) {
+        return errno == EAFNOSUPPORT;
+    }
+    close(fd);
+    return false;
+}
+
 enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
                          char ret_addr[ADDR_TEXT_MAX_BYTES])
 {
@@ -244,6 +255,10 @@ enum gfs_err addr_listen(const char *text, int backlog, int *ret_fd,
     enum gfs_err err = addr_resolve(text, 0, addr);
     int fd, one = 1, saved_errno;
 
+    if (!err && addr[0] == '[' && addr_is_wildcard(addr) && addr_lacks_ipv6()) {
+        int port = addr_port(addr);
+        snprintf(addr, sizeof(addr), "0.0.0.0:%d", port);
+    }
     if (!err)
         err = addr_numeric(addr, &info);
     if (err)

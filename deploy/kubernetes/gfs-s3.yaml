@@ -24,8 +24,8 @@ spec:
         - name: s3
           image: gfs:latest
           imagePullPolicy: IfNotPresent
-          args: [gfs-s3, --master, "gfs-master:7400", --listen, "0.0.0.0:7490", --insecure,
-                 --http, "0.0.0.0:7491"]
+          args: [gfs-s3, --master, "gfs-master:7400", --listen, "[::]:7490", --insecure,
+                 --http, "[::]:7491"]
           ports:
             - {name: s3, containerPort: 7490}
             - {name: http, containerPort: 7491}

@@ -41,8 +41,8 @@ spec:
         - name: master
           image: gfs:latest
           imagePullPolicy: IfNotPresent
-          args: [gfs-master, --data, /var/lib/gfs/data, --listen, "0.0.0.0:7400", --insecure,
-                 --http, "0.0.0.0:7480"]
+          args: [gfs-master, --data, /var/lib/gfs/data, --listen, "[::]:7400", --insecure,
+                 --http, "[::]:7480"]
           ports:
             - {name: gfs, containerPort: 7400}
             - {name: http, containerPort: 7480}
@@ -98,7 +98,7 @@ spec:
           imagePullPolicy: IfNotPresent
           # Each pod has its own address: --host says which of them share a node, and so fail together.
           args: [gfs-chunkserver, --data, /var/lib/gfs/data, --master, "gfs-master:7400",
-                 --listen, "0.0.0.0:7401", --insecure, --http, "0.0.0.0:7481", --host, $(NODE)]
+                 --listen, "[::]:7401", --insecure, --http, "[::]:7481", --host, $(NODE)]
           env:
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}

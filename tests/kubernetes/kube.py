@@ -99,7 +99,7 @@ def to_loopback(spec):
                             {"name": "POD_IP", "valueFrom": field},
                             {"name": "KUBERNETES_SERVICE_HOST", "value": "127.0.0.1"},
                             {"name": "KUBERNETES_SERVICE_PORT", "value": "6443"}]
-        container["command"] = [word.replace("0.0.0.0", "$(POD_IP)")
+        container["command"] = [word.replace("[::]", "$(POD_IP)")
                                 for word in container.get("command", [])]
         ports = {port["name"]: port["containerPort"] for port in container.pop("ports", [])}
         for probe in (value for key, value in container.items() if key.endswith("Probe")):

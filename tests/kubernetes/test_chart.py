@@ -14,6 +14,13 @@ def render(values):
     return subprocess.run([*command, "--set", values], capture_output=True, text=True, check=False)
 
 
+def objects(values):
+    result = render(values)
+    assert result.returncode == 0, result.stderr
+    return {(part["kind"], part["metadata"]["name"]): part
+            for part in yaml.safe_load_all(result.stdout) if part}
+
+
 @pytest.mark.parametrize("values, cause", [
     ("chunkservers.replicas=5", "chunkservers"),
     ("master.storageClassName=local", "storageClassName"),
@@ -52,9 +59,7 @@ def test_ordinary_values_are_accepted(values):
 
 
 def test_the_sidecars_get_resources_and_the_pull_policy():
-    text = render("controller.resources.limits.memory=1Gi,imagePullPolicy=Never").stdout
-    parts = {(part["kind"], part["metadata"]["name"]): part
-             for part in yaml.safe_load_all(text) if part}
+    parts = objects("controller.resources.limits.memory=1Gi,imagePullPolicy=Never")
     containers = parts["Deployment", "gfs-controller"]["spec"]["template"]["spec"]["containers"]
     assert [(one["resources"]["limits"]["memory"], one["imagePullPolicy"])
             for one in containers] == [("1Gi", "Never")] * 4
@@ -67,3 +72,9 @@ def test_the_alerts_see_only_their_own_release():
     for text in expressions:
         assert text.count("gfs_") == text.count('{job="') > 0 and "}{" not in text
     assert any('/gfs",state="down"}' in text for text in expressions)
+
+
+def test_no_daemon_listens_on_ipv4_alone():
+    plain = [path.read_text() for path in (CHART / "../../kubernetes").iterdir()]
+    for text in [render("s3.replicas=1").stdout, *plain]:
+        assert "[::]:" in text and "0.0.0.0" not in text

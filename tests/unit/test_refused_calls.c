@@ -1,6 +1,7 @@
 /* System calls that hardly ever fail do so here: this program's take the place of the C library's.
  */
 #include <errno.h>
+#include <netinet/in.h>
 #include <sys/epoll.h>
 #include <sys/random.h>
 #include <sys/socket.h>
@@ -10,7 +11,8 @@
 #include "common/process/uuid.h"
 #include "rpc_rig.h"
 
-static atomic_bool refuses_watch, refuses_name, refuses_random;
+static atomic_bool refuses_watch, refuses_name, refuses_random, lacks_ipv6;
+static struct sockaddr_in refused_addr;
 
 static bool refused(atomic_bool *once, int error)
 {
@@ -32,6 +34,26 @@ __attribute__((visibility("default"))) int epoll_ctl(int epoll, int op, int fd,
 int getsockname(int fd, struct sockaddr *addr, socklen_t *len)
 {
     return refused(&refuses_name, ENOBUFS) ? -1 : (int)syscall(SYS_getsockname, fd, addr, len);
+}
+
+int socket(int domain, int type, int protocol)
+{
+    if (domain == AF_INET6 && atomic_load(&lacks_ipv6)) {
+        errno = EAFNOSUPPORT;
+        return -1;
+    }
+    return (int)syscall(SYS_socket, domain, type, protocol);
+}
+
+/* No listener leaves loopback: the test sees only where it would have been. */
+int bind(int fd, const struct sockaddr *addr, socklen_t len)
+{
+    if (atomic_load(&lacks_ipv6)) {
+        memcpy(&refused_addr, addr, sizeof(refused_addr));
+        errno = EADDRINUSE;
+        return -1;
+    }
+    return (int)syscall(SYS_bind, fd, addr, len);
 }
 
 ssize_t getrandom(void *buf, size_t len, unsigned flags)
@@ -79,6 +101,21 @@ static void nobody_listens_without_knowing_where(void **state)
     assert_int_equal(errno, ENOBUFS);
 }
 
+static void without_ipv6_only_its_wildcard_falls_back_to_ipv4(void **state)
+{
+    char addr[ADDR_TEXT_MAX_BYTES];
+    int fd;
+
+    atomic_store(&lacks_ipv6, true);
+    assert_int_equal(addr_listen("[::1]:7400", 1, &fd, addr), GFS_ERR_LOCAL);
+    assert_int_equal(errno, EAFNOSUPPORT);
+    assert_int_equal(addr_listen("[::]:7400", 1, &fd, addr), GFS_ERR_LOCAL);
+    atomic_store(&lacks_ipv6, false);
+    assert_int_equal(refused_addr.sin_family, AF_INET);
+    assert_int_equal(refused_addr.sin_addr.s_addr, INADDR_ANY);
+    assert_int_equal(ntohs(refused_addr.sin_port), 7400);
+}
+
 static void a_signal_does_not_end_the_wait_for_a_uuid(void **state)
 {
     uint8_t uuid[GFS_UUID_BYTES];
@@ -94,6 +131,7 @@ int main(void)
         RPC_TEST(a_listener_that_cannot_be_watched_is_watched_later),
         RPC_TEST(a_connection_that_cannot_be_watched_ends_and_says_why),
         cmocka_unit_test(nobody_listens_without_knowing_where),
+        cmocka_unit_test(without_ipv6_only_its_wildcard_falls_back_to_ipv4),
         cmocka_unit_test(a_signal_does_not_end_the_wait_for_a_uuid),
     };
 

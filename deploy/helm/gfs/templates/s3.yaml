@@ -26,8 +26,8 @@ spec:
           {{- include "gfs.container" $this | nindent 10 }}
           command:
             - gfs-s3
-            - --listen=0.0.0.0:7490
-            - --http=0.0.0.0:7491
+            - --listen=[::]:7490
+            - --http=[::]:7491
             {{- if .Values.s3.tlsSecret }}
             - --tls-certificate=/tls/tls.crt
             - --tls-key=/tls/tls.key

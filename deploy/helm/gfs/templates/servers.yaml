@@ -45,12 +45,12 @@ spec:
           command:
             - gfs-{{ $component }}
             - --data=/var/lib/gfs/data
-            - --http=0.0.0.0:{{ $http }}
+            - --http=[::]:{{ $http }}
             {{- if eq $component "master" }}
             - --listen=$(POD).{{ include "gfs.masterDomain" $ }}:{{ $port }}
             - --peers=$(GFS_MASTER)
             {{- else }}
-            - --listen=0.0.0.0:{{ $port }}
+            - --listen=[::]:{{ $port }}
             - --master=$(GFS_MASTER)
             - --host=$(NODE)
             {{- end }}
