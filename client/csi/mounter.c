@@ -140,7 +140,7 @@ static bool can_run(int program)
         return true;
     }
     log_event(LOG_WARN, "csi_mounter_outdated", "advice=\"%s\"",
-              "drain the node and delete this pod");
+              "set the chart's mounter.image, drain the node and delete this pod");
     return false;
 }
 

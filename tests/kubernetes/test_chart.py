@@ -10,7 +10,8 @@ CHART = Path(__file__).resolve().parents[2] / "deploy/helm/gfs"
 
 
 def render(values):
-    command = ["helm", "template", "gfs", CHART, "-a", "snapshot.storage.k8s.io/v1"]
+    command = ["helm", "template", "gfs", CHART, "-a", "snapshot.storage.k8s.io/v1",
+               "--set", "image=registry.example.com/gfs:1"]
     return subprocess.run([*command, "--set", values], capture_output=True, text=True, check=False)
 
 
@@ -22,6 +23,8 @@ def objects(values):
 
 
 @pytest.mark.parametrize("values, cause", [
+    ("image=", "image must name"),
+    ("node.image=other", "image"),
     ("chunkservers.replicas=5", "chunkservers"),
     ("master.storageClassName=local", "storageClassName"),
     ("node.affinity.a=b", "affinity"),
@@ -78,3 +81,9 @@ def test_no_daemon_listens_on_ipv4_alone():
     plain = [path.read_text() for path in (CHART / "../../kubernetes").iterdir()]
     for text in [render("s3.replicas=1").stdout, *plain]:
         assert "[::]:" in text and "0.0.0.0" not in text
+
+
+def test_only_the_mounter_takes_its_own_image():
+    parts = objects("mounter.image=other")
+    assert [parts["DaemonSet", name]["spec"]["template"]["spec"]["containers"][0]["image"]
+            for name in ("gfs-mounter", "gfs-node")] == ["other", "registry.example.com/gfs:1"]

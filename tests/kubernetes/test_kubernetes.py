@@ -3,6 +3,7 @@
 docs/internals/csi.md describes IMAGE and SIDECARS.
 """
 
+import concurrent.futures
 import http.client
 import json
 import os
@@ -28,7 +29,7 @@ SIDECAR_IMAGES = {name: f"localhost/{name}:1" for name in ("provisioner", "resiz
 SNAPSHOT_API = "snapshot.storage.k8s.io"
 MIB = 1 << 20
 TOOLS = "sh bash sleep test curl jq base64 tar gzip mktemp getent grep cat dd rm stat install ln"
-VALUES = {"antiAffinity": "preferred", "controller": {"replicas": 1},
+VALUES = {"image": OLD, "antiAffinity": "preferred", "controller": {"replicas": 1},
           "master": {"minReadySeconds": 0, "args": ["--election-ms", 2000, "--dead-missed", 30]},
           "chunkserver": {"minReadySeconds": 0, "args": ["--free-min", 16 * MIB]},
           "csi": {f"{name}Image": tag for name, tag in SIDECAR_IMAGES.items()},
@@ -56,6 +57,11 @@ def render(*options):
 def install(image, *options, release="gfs"):
     run("helm", "install", release, CHART, "--wait", "--timeout=10m", "-f-", "--set",
         f"image={image}", *options, stdin=json.dumps(VALUES))
+
+
+def upgrade(values, *options):
+    run("helm", "upgrade", "gfs", CHART, "--reset-then-reuse-values", "--timeout=10m", "--set",
+        values, *options)
 
 
 def adapt_pod(spec):
@@ -234,7 +240,7 @@ def kube():
 
 
 def test_the_api_server_accepts_the_chart_and_the_plain_manifests(kube):
-    run("helm", "lint", "--strict", CHART)
+    run("helm", "lint", "--strict", CHART, "--set", f"image={OLD}")
     run("kubectl", "apply", "--dry-run=server", "-f", f"{ROOT}/deploy/kubernetes")
     for values in ("antiAffinity=required,s3.tlsSecret=tls,csi.cacheDir=/cache,master.replicas=5",
                    "external.masters={127.0.0.1:7400},external.insecure=true",
@@ -248,9 +254,15 @@ def test_the_api_server_accepts_the_chart_and_the_plain_manifests(kube):
         render("--set", "master.replicas=2")
 
 
-def test_the_chart_installs_a_secure_cluster(kube):
+def test_the_chart_installs_a_secure_cluster_after_a_wrong_image(kube):
     apply(*(disk(f"disk{i}") for i in range(6)))
-    install(OLD)
+    run("helm", "install", "gfs", CHART, "-f-", "--set", "image=localhost/typo:1",
+        stdin=json.dumps(VALUES))
+    wait(lambda: kube.pods("master") and kube.pods("mounter"), "the pods exist")
+    with pytest.raises(AssertionError, match="statefulset/gfs-master daemonset/gfs-mounter") as said:
+        upgrade(f"image={OLD}")
+    run(*re.search("kubectl .*", str(said.value))[0].split())
+    upgrade(f"image={OLD}", "--wait")
     wait(lambda: has_rolled_out(kube, OLD), "all pods are ready")
     run("kubectl", "wait", "--for=condition=Complete", "--timeout=5m", "job", "--all")
     assert [server["state"] for server in json.loads(gfsctl("servers --json"))] == ["up"] * 3
@@ -266,6 +278,13 @@ def test_two_pods_share_a_volume(kube):
     assert shell("reader", "stat -c %u:%g /data/log") == "1000:2000"
     with pytest.raises(AssertionError, match="Read-only file system"):
         shell("reader", "rm -f /data/log")
+
+
+def test_a_chunkserver_in_use_is_not_scaled_away(kube):
+    last, = (pod for pod in kube.pods("chunkserver") if pod["metadata"]["name"].endswith("-2"))
+    with pytest.raises(AssertionError, match=f"gfsctl drain --wait {address(last)}:7401"):
+        upgrade("chunkserver.replicas=2")
+    assert has_rolled_out(kube, OLD)
 
 
 def test_the_driver_is_restarted(kube):
@@ -300,8 +319,10 @@ def test_an_upgrade_replaces_all_but_the_mounter_and_refuses_no_s3_connection(ku
         endpoints[:] = current
         return has_rolled_out(kube, NEW)
 
-    run("helm", "upgrade", "gfs", CHART, "--reset-then-reuse-values", "--set", f"image={NEW}")
-    wait(probe_gateways, "all pods are upgraded")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        helm = pool.submit(upgrade, f"image={NEW}", "--wait")
+        wait(probe_gateways, "all pods are upgraded")
+        helm.result()
     wait(lambda: "event=upgraded" in run("kubectl", "logs", "daemonset/gfs-mounter"),
          "the mount is upgraded")
     assert kube.pods("mounter")[0]["spec"]["containers"][0]["image"] == OLD

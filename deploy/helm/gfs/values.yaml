@@ -1,5 +1,5 @@
-# The image of `make image`, in a registry that the nodes can reach.
-image: gfs:latest
+# Required: the image of `make image`, in a registry that the nodes can reach.
+image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -28,7 +28,6 @@ master:
   resources: {requests: {cpu: 250m, memory: 1Gi}}
 
 chunkserver:
-  # Drain the last server before you lower this.
   replicas: 3
   storageClass: ""
   size: 100Gi
@@ -82,6 +81,8 @@ node:
   tolerations: [{operator: Exists}]
 
 mounter:
+  # "": the mounters keep the image that they were installed with. See docs/guide/kubernetes.md.
+  image: ""
   priorityClassName: system-node-critical
   tolerations: [{operator: Exists}]
   # Set no memory limit: reaching it would end all mounts of the node.

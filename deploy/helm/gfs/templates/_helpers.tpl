@@ -67,7 +67,7 @@ affinity:
 
 {{- define "gfs.container" -}}
 {{- $values := (first .).Values -}}
-image: {{ $values.image | quote }}
+image: {{ (get $values (last .)).image | default $values.image | quote }}
 imagePullPolicy: {{ $values.imagePullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 resources: {{ (get $values (last .)).resources | default dict | toJson }}

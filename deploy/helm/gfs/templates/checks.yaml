@@ -10,8 +10,8 @@
 {{- if has .Release.Name (list .Values.master.storageClass .Values.chunkserver.storageClass) }}
 {{- fail "the servers cannot store their data on this release's own storageClass" }}
 {{- end }}
-{{- if not (kindIs "string" .Values.image) }}
-{{- fail "image must be one string, such as registry.example.com/gfs:1" }}
+{{- if not (and (kindIs "string" .Values.image) .Values.image) }}
+{{- fail "image must name the image of `make image` in one string, such as registry.example.com/gfs:1" }}
 {{- end }}
 {{- if not (kindIs "string" ((.Values.storageClass.parameters).mode | default "")) }}
 {{- fail "quote storageClass.parameters.mode, or YAML converts it to decimal" }}
@@ -27,4 +27,32 @@
 {{- $first := include "gfs.masters" . | splitList "," | first }}
 {{- if and (not .Values.external.masters) (gt (len $first) 63) }}
 {{- fail (print $first " exceeds 63 characters; choose a shorter release name or namespace") }}
+{{- end }}
+{{- /*
+Kubernetes replaces no mounter, and a master only when the one before is ready, which takes a group.
+An upgrade therefore cannot repair pods that never start, as after a wrong first image.
+*/}}
+{{- $pods := (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- $longAgo := dateInZone "2006-01-02T15:04:05Z" (dateModify "-2m" now) "UTC" }}
+{{- $stuck := list }}
+{{- range $component, $kind := dict "master" "statefulset" "mounter" "daemonset" }}
+{{- $labels := include "gfs.labels" (list $ $component) | fromYaml }}
+{{- $image := (get $.Values $component).image | default $.Values.image }}
+{{- $isStuck := false }}
+{{- $isInUse := false }}
+{{- range $pod := $pods }}
+{{- if deepEqual $labels (pick ($pod.metadata.labels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component") }}
+{{- if eq $pod.status.phase "Pending" }}
+{{- $isStuck = or $isStuck (ne (first $pod.spec.containers).image $image) (lt $pod.metadata.creationTimestamp $longAgo) }}
+{{- else }}
+{{- $isInUse = or $isInUse (eq $component "mounter") (dig "ready" false (first ($pod.status.containerStatuses | default (list dict)))) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and $.Release.IsUpgrade $isStuck (not $isInUse) }}
+{{- $stuck = append $stuck (printf "%s/%s-%s" $kind $.Release.Name $component) }}
+{{- end }}
+{{- end }}
+{{- with $stuck }}
+{{- fail (printf "an upgrade would not replace the pods that have not started; this keeps all data, so run it first: kubectl -n %s delete --cascade=foreground %s" $.Release.Namespace (join " " .)) }}
 {{- end }}

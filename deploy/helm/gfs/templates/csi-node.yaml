@@ -2,19 +2,36 @@
 {{- $csi := .Values.csi }}
 {{- $kubelet := clean $csi.kubeletDir }}
 {{- $sockets := dict "node" (printf "%s/plugins_registry/%s.sock" $kubelet $csi.name) "mounter" (printf "%s/plugins/%s/mounter.sock" $kubelet $csi.name) }}
+{{- /*
+Only the operator replaces a mounter, and `helm upgrade --wait` waits while any pod differs from its
+template. So a template that works is kept, until one of the mounter's own settings changes.
+*/}}
+{{- $settings := list .Values.mounter .Values.external .Values.imagePullSecrets $sockets $csi.cacheDir | toJson | sha256sum }}
+{{- $live := lookup "apps/v1" "DaemonSet" .Release.Namespace (print .Release.Name "-mounter") }}
+{{- $liveSettings := dig "metadata" "annotations" "checksum/settings" (.Values.mounter.image | default $settings) $live }}
+{{- $isKept := and (dig "status" "numberReady" 0 $live) (eq $liveSettings $settings) }}
 {{- range $component, $directory := dict "node" $kubelet "mounter" (print $kubelet "/plugins") }}
 {{- $this := list $ $component }}
 {{- $isMounter := eq $component "mounter" }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: {{ include "gfs.metadata" $this }}
+metadata:
+  name: {{ $.Release.Name }}-{{ $component }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{ include "gfs.labels" $this }}
+  {{- if $isMounter }}
+  annotations: {checksum/settings: {{ quote $settings }}}
+  {{- end }}
 spec:
   {{- if $isMounter }}
   # The node's mounts end with this pod. The driver upgrades them in place instead.
   updateStrategy: {type: OnDelete}
   {{- end }}
   selector: {matchLabels: {{ include "gfs.labels" $this }}}
+  {{- if and $isMounter $isKept }}
+  template: {{ toJson $live.spec.template }}
+  {{- else }}
   template:
     metadata:
       labels: {{ include "gfs.labels" $this }}
@@ -54,5 +71,6 @@ spec:
         {{- if and $isMounter $csi.cacheDir }}
         - {name: cache, hostPath: {path: {{ quote $csi.cacheDir }}, type: DirectoryOrCreate}}
         {{- end }}
+  {{- end }}
 {{- end }}
 {{- end }}
