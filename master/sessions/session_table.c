@@ -175,6 +175,18 @@ static bool reserve_slot(struct sessions *table)
     return true;
 }
 
+/* Many machines may share a gateway's credential, as the nodes of Kubernetes do, so each address
+ * has its own totals. The role shows only in `owner`, which hashes it with the name. */
+static uint64_t owner_id(const struct session_record *record)
+{
+    uint64_t gateway = index_hash_bytes(AUTH_ROLE_GATEWAY, record->user, strlen(record->user)) | 1;
+    const char *port = strrchr(record->addr, ':');
+    if (record->owner != gateway || port == NULL) {
+        return record->owner;
+    }
+    return index_hash_bytes(gateway, record->addr, (size_t)(port - record->addr)) | 1;
+}
+
 static struct session_owner *find_owner(const struct sessions *table, uint64_t id)
 {
     struct session_owner *owner = NULL;
@@ -189,14 +201,14 @@ static struct session *add(struct sessions *table, const struct session_record *
     if (session == NULL) {
         return NULL;
     }
-    struct session_owner *owner = find_owner(table, record->owner);
+    struct session_owner *owner = find_owner(table, owner_id(record));
     if (owner == NULL) {
         owner = calloc(1, sizeof(*owner));
         if (owner == NULL) {
             free(session);
             return NULL;
         }
-        owner->id = record->owner;
+        owner->id = owner_id(record);
         HASH_ADD(hh, table->owners, id, sizeof(owner->id), owner);
     }
     owner->sessions++;
@@ -214,7 +226,7 @@ static struct session *add(struct sessions *table, const struct session_record *
 enum gfs_err sessions_open(struct sessions *table, const struct session_record *record,
                            bool *ret_of_user, struct session **ret_session)
 {
-    const struct session_owner *owner = find_owner(table, record->owner);
+    const struct session_owner *owner = find_owner(table, owner_id(record));
     *ret_of_user =
         record->owner != 0 && owner != NULL && owner->sessions >= table->limits.user_sessions;
     if (*ret_of_user || table->counters.sessions >= table->limits.sessions) {
