@@ -96,8 +96,8 @@ enum gfs_err frontends_restore(struct frontends *frontends, const Gfs__Frontend 
 
 static bool is_same_place(const struct frontend *one, const struct frontend *other)
 {
-    return one->info.kind == other->info.kind && strcmp(one->ip, other->ip) == 0 &&
-           strcmp(one->host, other->host) == 0 && strcmp(one->name, other->name) == 0;
+    return one->info.kind == other->info.kind && strcmp(one->host, other->host) == 0 &&
+           strcmp(one->name, other->name) == 0;
 }
 
 /* Two containers may look alike. The one that is replaced although it runs returns with its next
@@ -109,9 +109,12 @@ static enum gfs_err make_room(struct frontends *frontends, const struct frontend
     for (struct frontend *at = frontends->by_id, *next; at != NULL; at = next) {
         next = at->hh.next;
         bool is_same_user = strcmp(at->user, newcomer->user) == 0;
-        bool may_replace = is_first && (is_same_user || at->info.down_since_s != 0);
-        if (!may_replace || !is_same_place(at, newcomer)) {
-            of_user += is_same_user && at->user[0] != '\0';
+        bool is_same_credential = is_same_user && at->user[0] != '\0';
+        bool may_replace = strcmp(at->ip, newcomer->ip) == 0
+                               ? is_same_user || at->info.down_since_s != 0
+                               : is_same_credential; /* its machine has a new address */
+        if (!is_first || !may_replace || !is_same_place(at, newcomer)) {
+            of_user += is_same_credential;
         } else if (!drop(frontends, at, changes)) {
             return GFS_ERR_NO_MEMORY;
         }
@@ -123,7 +126,7 @@ static enum gfs_err make_room(struct frontends *frontends, const struct frontend
 static bool is_unchanged(const struct frontend *known, const struct frontend *heard)
 {
     return known->info.down_since_s == 0 && is_same_place(known, heard) &&
-           known->info.timeout_s == heard->info.timeout_s &&
+           strcmp(known->ip, heard->ip) == 0 && known->info.timeout_s == heard->info.timeout_s &&
            known->info.credential_until_s == heard->info.credential_until_s &&
            known->info.credential_renews == heard->info.credential_renews;
 }

@@ -79,6 +79,28 @@ static void test_twins_and_other_users_stay(void **state)
     }
 }
 
+static void test_a_machine_that_returns_at_a_new_address_replaces_its_entry(void **state)
+{
+    static const struct {
+        const char *user, *host, *ip;
+        unsigned entries;
+    } STARTS[] = {
+        {"ann", "a", "10.0.0.1", 1}, {"ann", "a", "10.0.0.2", 1}, {"ann", "b", "10.0.0.3", 2},
+        {"bob", "a", "10.0.0.4", 3}, {"", "a", "10.0.0.5", 4},    {"", "a", "10.0.0.6", 5},
+    };
+    for (size_t i = 0; i < sizeof(STARTS) / sizeof(*STARTS); i++) {
+        Gfs__Frontend info = GFS__FRONTEND__INIT;
+        info.id = i + 1;
+        info.timeout_s = TIMEOUT_S;
+        info.user = (char *)STARTS[i].user;
+        info.host = (char *)STARTS[i].host;
+        info.ip = (char *)STARTS[i].ip;
+        assert_int_equal(frontends_heartbeat(&table, &info, true, &changes), GFS_OK);
+        assert_int_equal(HASH_COUNT(table.by_id), STARTS[i].entries);
+        assert_int_equal(tick(2 * TIMEOUT_S, NOW_S), 1);
+    }
+}
+
 static void test_one_user_cannot_fill_the_table(void **state)
 {
     Gfs__Frontend info = GFS__FRONTEND__INIT;
@@ -145,6 +167,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_silence_is_counted_in_ticks, release),
         cmocka_unit_test_teardown(test_twins_and_other_users_stay, release),
+        cmocka_unit_test_teardown(test_a_machine_that_returns_at_a_new_address_replaces_its_entry,
+                                  release),
         cmocka_unit_test_teardown(test_one_user_cannot_fill_the_table, release),
         cmocka_unit_test(test_health_of_credentials_and_versions),
         cmocka_unit_test(test_a_place_has_the_address_of_the_machine),
