@@ -359,7 +359,7 @@ static int64_t reread_from_s(struct auth *auth)
 {
     pthread_mutex_lock(&auth->lock);
     bool is_gateway = auth->loaded->subject.role == AUTH_ROLE_GATEWAY;
-    int64_t from_s = auth->loaded->until_s - (is_gateway ? AUTH_WARNING_S : 0);
+    int64_t from_s = is_gateway ? 0 : auth->loaded->until_s;
     pthread_mutex_unlock(&auth->lock);
     return from_s;
 }
