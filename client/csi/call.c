@@ -1,10 +1,12 @@
 #include "call.h"
 
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "common/base/base.h"
@@ -116,8 +118,19 @@ static enum grpc_status status_of(enum gfs_err err)
     }
 }
 
+void call_end_driver(struct csi_call *call)
+{
+    call->driver->has_failed = true;
+    kill(getpid(), SIGTERM);
+}
+
 bool call_check(struct csi_call *call, enum gfs_err err)
 {
+    /* libgfs keeps a user's credential that was revoked, even if its file has a new one. */
+    if (err == GFS_ERR_CREDENTIAL && call->fs != NULL) {
+        log_event(LOG_ERROR, "csi_credential_refused", "why=\"%s\"", gfs_last_error());
+        call_end_driver(call);
+    }
     return err == GFS_OK || call_fail(call, status_of(err), "%s", gfs_last_error());
 }
 

@@ -70,6 +70,8 @@ char *call_format(struct csi_call *call, const char *format, ...)
 /* Returns false. */
 bool call_fail(struct csi_call *call, enum grpc_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* The driver exits with status 1, so that Kubernetes restarts it. */
+void call_end_driver(struct csi_call *call);
 /* Checks the result of this thread's last libgfs function. */
 bool call_check(struct csi_call *call, enum gfs_err err);
 bool call_require(struct csi_call *call, const char *value, const char *field);

@@ -1,7 +1,4 @@
 /* What the driver says about itself. None of it needs the cluster. Layer 7. */
-#include <signal.h>
-#include <unistd.h>
-
 #include "handlers.h"
 
 #define CONTROLLER_SERVICE 1
@@ -92,8 +89,7 @@ bool identity_registered(struct csi_call *call)
     const Csi__RegistrationStatus *request = call->request;
     if (!request->registered) {
         log_event(LOG_ERROR, "csi_registration_failed", "why=\"%s\"", request->error);
-        call->driver->has_failed = true;
-        kill(getpid(), SIGTERM);
+        call_end_driver(call);
     }
     return true;
 }

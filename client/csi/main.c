@@ -88,8 +88,7 @@ static int open_stop_fd(void)
 static bool serve(struct driver *driver, int listener, int stop_fd)
 {
     if (driver->options.role == ROLE_MOUNTER) {
-        mounter_run(driver, listener, stop_fd);
-        return true;
+        return mounter_run(driver, listener, stop_fd);
     }
     if (driver->options.role != ROLE_CONTROLLER) {
         /* A mounter that is not running has no mounts to upgrade. */
@@ -97,11 +96,7 @@ static bool serve(struct driver *driver, int listener, int stop_fd)
         struct mounter_reply reply;
         mounter_ask(driver->options.mounter, driver->mount_program, words, &reply);
     }
-    if (!server_run(driver, listener, stop_fd)) {
-        log_plain("gfs-csi: cannot serve: %s", strerror(errno));
-        return false;
-    }
-    return true;
+    return server_run(driver, listener, stop_fd);
 }
 
 int main(int argc, char **argv)
@@ -134,6 +129,9 @@ int main(int argc, char **argv)
     log_start_writer();
     log_event(LOG_INFO, "csi_listening", "socket=\"%s\" version=%s", path, gfs_version());
     bool is_served = serve(&driver, listener, stop_fd);
+    if (!is_served) {
+        log_plain("gfs-csi: cannot serve: %s", strerror(errno));
+    }
     unlink(path);
     log_flush();
     /* Exit handlers would free what running calls use. */

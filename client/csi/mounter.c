@@ -3,13 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -46,6 +49,7 @@ struct mount {
 static struct {
     const struct driver *driver;
     int stop_fd;
+    int end_fd; /* readable from the end of the grace period on */
     atomic_int threads;
     atomic_uint upgrades; /* requests so far; only the last one is carried on */
     pthread_mutex_t upgrade_lock;
@@ -114,11 +118,11 @@ static bool relay(struct process *process)
 /* Waits for its end, which the mounter's own brings about. Returns the exit status. */
 static int finish(struct process *process)
 {
-    int stop_fd = mounter.stop_fd, status = -1;
-    while (!wait_readable(process->output, stop_fd, -1) || relay(process)) {
-        if (stop_fd >= 0 && is_stopping()) {
+    int end_fd = mounter.end_fd, status = -1;
+    while (!wait_readable(process->output, end_fd, -1) || relay(process)) {
+        if (end_fd >= 0 && wait_readable(end_fd, -1, 0)) {
             kill(process->pid, SIGTERM);
-            stop_fd = -1;
+            end_fd = -1;
         }
     }
     close(process->output);
@@ -305,8 +309,10 @@ static void *serve(void *take_client)
     int client = *(int *)take_client;
     struct mounter_request request;
     free(take_client);
-    if (wait_readable(client, mounter.stop_fd, -1) && mounter_receive(client, &request)) {
-        if (strcmp(request.words[0], MOUNTER_MOUNT) == 0) {
+    if (wait_readable(client, mounter.end_fd, -1) && mounter_receive(client, &request)) {
+        if (is_stopping()) {
+            mounter_answer(client, MOUNTER_FAILED, "this node's mounter is stopping");
+        } else if (strcmp(request.words[0], MOUNTER_MOUNT) == 0) {
             serve_mount(client, &request);
         } else if (strcmp(request.words[0], MOUNTER_UPGRADE) == 0) {
             serve_upgrade(client, request.program);
@@ -324,7 +330,7 @@ static void accept_client(int listener)
 {
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     if (client < 0) {
-        wait_readable(mounter.stop_fd, -1, POLL_MS); /* for descriptors to be closed */
+        clock_sleep_us(UINT64_C(1000) * POLL_MS); /* for descriptors to be closed */
         return;
     }
     int *arg = need_memory(sizeof(*arg));
@@ -340,16 +346,39 @@ static void accept_client(int listener)
     free(arg);
 }
 
-void mounter_run(const struct driver *driver, int listener, int stop_fd)
+/* The cluster knows a mount by its host name. A pod's changes with each pod, and says little. */
+static void take_node_name(const char *node)
+{
+    if (unshare(CLONE_NEWUTS) == 0) {
+        (void)!sethostname(node, strnlen(node, HOST_NAME_MAX));
+    }
+}
+
+bool mounter_run(const struct driver *driver, int listener, int stop_fd)
 {
     mounter.driver = driver;
     mounter.stop_fd = stop_fd;
+    mounter.end_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    if (mounter.end_fd < 0) {
+        return false;
+    }
+    take_node_name(driver->options.node);
     while (!is_stopping()) {
         if (wait_readable(listener, stop_fd, -1)) {
             accept_client(listener);
         }
     }
-    while (mounter.threads > 0) {
-        clock_sleep_us(UINT64_C(1000) * POLL_MS);
+    /* The node's pods may be ending at the same time, and still need their volumes. */
+    uint64_t grace_s = driver->options.grace_s;
+    const struct itimerspec end = {.it_value = {.tv_sec = (time_t)grace_s, .tv_nsec = 1}};
+    log_event(LOG_INFO, "csi_mounter_stopping", "grace_s=%" PRIu64, grace_s);
+    if (timerfd_settime(mounter.end_fd, 0, &end, NULL) != 0) {
+        return false;
     }
+    while (mounter.threads > 0) {
+        if (wait_readable(listener, -1, POLL_MS)) {
+            accept_client(listener);
+        }
+    }
+    return true;
 }

@@ -9,7 +9,8 @@
 
 #include "call.h"
 
-/* Once stop_fd is readable, it ends all mounts, waits for them and returns. */
-void mounter_run(const struct driver *driver, int listener, int stop_fd);
+/* Once stop_fd is readable, it starts no mounts, ends those that outlast --grace-s, and returns
+ * when none is left. False: see errno. */
+bool mounter_run(const struct driver *driver, int listener, int stop_fd);
 
 #endif

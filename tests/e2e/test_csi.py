@@ -52,7 +52,7 @@ class Driver(Client):
 class Node(Driver):
     def __init__(self, folder, *args):
         self.folder = folder
-        self.mounter = Driver(folder, "mounter", *args)
+        self.mounter = Driver(folder, "mounter", "--grace-s", "0", *args)
         super().__init__(folder, "node", *args)
         self.staging = folder / "staging"
         self.staging.mkdir()
@@ -92,6 +92,7 @@ def site():
         options = credentials(authority)
         options["master_options"] += ["--min-replicas", "1"]
         cluster = Cluster(folder, servers=1, **options)
+        cluster.authority = authority
         cluster.gateway = authority.issue("gateway", "node", "--caller-uids", "1-65535",
                                           "--directory", "/kubernetes", "--no-root-squash")
         try:

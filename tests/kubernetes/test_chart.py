@@ -87,3 +87,9 @@ def test_only_the_mounter_takes_its_own_image():
     parts = objects("mounter.image=other")
     assert [parts["DaemonSet", name]["spec"]["template"]["spec"]["containers"][0]["image"]
             for name in ("gfs-mounter", "gfs-node")] == ["other", "registry.example.com/gfs:1"]
+
+
+def test_without_a_rack_label_the_servers_need_nothing_outside_their_namespace():
+    for label, expected in (("rack", True), ("", False)):
+        kinds = {kind for kind, _ in objects(f"csi.enabled=false,rackLabel={label}")}
+        assert ("ClusterRole" in kinds) == expected

@@ -32,6 +32,7 @@ TOOLS = "sh bash sleep test curl jq base64 tar gzip mktemp getent grep cat dd rm
 VALUES = {"image": OLD, "antiAffinity": "preferred", "controller": {"replicas": 1},
           "master": {"minReadySeconds": 0, "args": ["--election-ms", 2000, "--dead-missed", 30]},
           "chunkserver": {"minReadySeconds": 0, "args": ["--free-min", 16 * MIB]},
+          "mounter": {"graceSeconds": 2},
           "csi": {f"{name}Image": tag for name, tag in SIDECAR_IMAGES.items()},
           "storageClass": {"parameters": {"mode": "0750"}, "mountOptions": ["nobusy_poll"]}}
 # It never reopens its file. A crash of the mount loses unsynced writes by design, so the test can
@@ -124,9 +125,9 @@ def volume_of(kube, name):
     return kube.request(f"persistentvolumeclaims/{name}")["spec"]["volumeName"]
 
 
-def start_pod(kube, name, claimed, script="sleep infinity", uid=1000, **source):
+def start_pod(kube, name, claimed, script="sleep infinity", uid=1000, restart="Never", **source):
     pod = make(
-        "Pod", name, restartPolicy="Never", terminationGracePeriodSeconds=1, securityContext={
+        "Pod", name, restartPolicy=restart, terminationGracePeriodSeconds=1, securityContext={
             "runAsUser": uid,
             "fsGroup": 2000
         }, containers=[{
@@ -230,6 +231,7 @@ def kube():
     shutil.rmtree(logs, ignore_errors=True)
     logs.mkdir()
     kube = Kubernetes(logs)
+    run("kubectl", "label", "node", "localhost", "topology.kubernetes.io/zone=east")
     admission.change_pods(adapt_pod)
     load_images()
     if SIDECARS:
@@ -259,13 +261,14 @@ def test_the_chart_installs_a_secure_cluster_after_a_wrong_image(kube):
     run("helm", "install", "gfs", CHART, "-f-", "--set", "image=localhost/typo:1",
         stdin=json.dumps(VALUES))
     wait(lambda: kube.pods("master") and kube.pods("mounter"), "the pods exist")
-    with pytest.raises(AssertionError, match="statefulset/gfs-master daemonset/gfs-mounter") as said:
+    with pytest.raises(AssertionError, match="statefulset/gfs-master daemonset/gfs-m") as said:
         upgrade(f"image={OLD}")
     run(*re.search("kubectl .*", str(said.value))[0].split())
     upgrade(f"image={OLD}", "--wait")
     wait(lambda: has_rolled_out(kube, OLD), "all pods are ready")
     run("kubectl", "wait", "--for=condition=Complete", "--timeout=5m", "job", "--all")
-    assert [server["state"] for server in json.loads(gfsctl("servers --json"))] == ["up"] * 3
+    assert [(server["state"], server["rack"])
+            for server in json.loads(gfsctl("servers --json"))] == [("up", "east")] * 3
     with pytest.raises(AssertionError, match="authentication"):
         shell("deploy/gfs-admin", "GFS_CREDENTIAL= gfsctl ls /")
 
@@ -363,6 +366,20 @@ def test_a_clone_is_independent_of_its_source(kube):
     assert_writer_goes_on()
 
 
+def test_a_restarted_container_gets_its_volume_from_an_updated_mounter(kube):
+    def last_start():
+        return gfsctl(f"cat /kubernetes/volumes/{volume_of(kube, 'clone')}/starts").split()[-1]
+
+    start_pod(kube, "restarts", "clone", restart="Always",
+              script="echo $SRANDOM >>/data/starts; while :; do : >/data/alive; sleep 1; done")
+    wait(lambda: shell("clone", "test ! -e /data/alive || echo yes"), "it has started")
+    first = last_start()
+    upgrade(f"mounter.image={NEW}")
+    run("kubectl", "delete", "pod", "-l", "app.kubernetes.io/component=mounter")
+    wait(lambda: last_start() != first, "the next container writes")
+    assert kube.pods("mounter")[0]["spec"]["containers"][0]["image"] == NEW
+
+
 def test_deleting_the_pods_unmounts_and_keeps_the_data(kube):
     volume = volume_of(kube, "shared")
     run("kubectl", "delete", "pod", "-l", "!app.kubernetes.io/name")
@@ -373,6 +390,19 @@ def test_deleting_the_pods_unmounts_and_keeps_the_data(kube):
     if not SIDECARS:
         controller(kube)("DeleteVolume", id=volume)
     wait(lambda: volume in gfsctl("trash ls /kubernetes"), "the volume is in the trash")
+
+
+def test_revoked_credentials_of_the_chart_are_replaced(kube, tmp_path):
+    shell("deploy/gfs-admin", "install -m 600 /credential/credential /tmp/old")
+    reference = Path(ROOT, "docs/reference/csi.md").read_text()
+    steps = re.search("(?s)kubectl -n gfs get secret gfs-authority.*?```", reference)[0][:-3]
+    steps = re.sub("gfsctl security user add .*", "for name in admin node; do "
+                   f"{BIN}/gfsctl security revoke authority $name; done", steps)
+    run("bash", "-ec", f"cd {tmp_path}\n{steps}")
+    script = ("gfsctl --timeout 5s ls / >/dev/null && "
+              "gfsctl --timeout 5s --credential /tmp/old ls / 2>&1 || true")
+    wait(lambda: "revoked" in shell("deploy/gfs-admin", script), "only the new one is accepted")
+    run("kubectl", "delete", "job", "renew-now")
 
 
 def test_installing_again_after_an_uninstall_finds_the_volumes(kube):

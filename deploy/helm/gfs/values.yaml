@@ -17,6 +17,9 @@ external:
 # required: no two masters, and no two chunkservers, share a node. preferred: they may, for a trial.
 antiAffinity: required
 
+# The node label that becomes a chunkserver's rack. Servers are spread over its values. "": none.
+rackLabel: topology.kubernetes.io/zone
+
 master:
   # 3, 5, 7 or 9. To change this, or the disks, later: see docs/reference/csi.md.
   replicas: 3
@@ -83,6 +86,8 @@ node:
 mounter:
   # "": the mounters keep the image that they were installed with. See docs/guide/kubernetes.md.
   image: ""
+  # How long a terminating mounter serves pods that still run. Make it exceed their grace period.
+  graceSeconds: 60
   priorityClassName: system-node-critical
   tolerations: [{operator: Exists}]
   # Set no memory limit: reaching it would end all mounts of the node.

@@ -40,25 +40,35 @@ store() {
         --data-binary @secret.json
 }
 
+# is_renewable ROLE NAME: false for a credential that was never issued, or is revoked.
+is_renewable() {
+    jq -e --arg role "$1" --arg name "$2" \
+        'map(select(.role == $role and .name == $name)) | last | . and .state != "revoked"' \
+        issued.json >/dev/null
+}
+
 overwrite='fieldManager=gfs&force=true'
 if request authority; then
     version=$(jq -r .metadata.resourceVersion reply.json)
     query=$overwrite
     jq -r '.data["authority.tar.gz"]' reply.json | base64 -d | tar -xz
-    gfsctl security renew authority
 elif request master; then
     fail "the Secret $RELEASE-authority is missing; restore it, because a new CA would lock out the cluster"
 else
     version=""
     query=fieldManager=gfs-$SRANDOM # without force, so that a concurrent run gets a conflict
     gfsctl security init authority "$RELEASE"
-    gfsctl security issue authority --role master pods
-    gfsctl security issue authority --role chunkserver pods
+fi
+gfsctl security list authority --json >issued.json
+is_renewable master pods || gfsctl security issue authority --role master pods
+is_renewable chunkserver pods || gfsctl security issue authority --role chunkserver pods
+is_renewable gateway s3 ||
     gfsctl security issue authority --role gateway s3 --caller-uids 1-2147483647 --directory /buckets
+is_renewable gateway node ||
     gfsctl security issue authority --role gateway node --caller-uids 1-2147483647 --directory / \
         --no-root-squash
-    gfsctl security user add authority admin --groups admin
-fi
+is_renewable user admin || gfsctl security user add authority admin --groups admin
+gfsctl security renew authority
 tar -czf authority.tar.gz authority
 store authority authority.tar.gz authority.tar.gz "$query" "$version"
 for pair in master:master-pods chunkserver:chunkserver-pods s3:gateway-s3 node:gateway-node admin:admin; do

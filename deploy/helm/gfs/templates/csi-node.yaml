@@ -1,5 +1,6 @@
 {{- if .Values.csi.enabled }}
 {{- $csi := .Values.csi }}
+{{- $grace := dig "graceSeconds" 60 .Values.mounter | int }}
 {{- $kubelet := clean $csi.kubeletDir }}
 {{- $sockets := dict "node" (printf "%s/plugins_registry/%s.sock" $kubelet $csi.name) "mounter" (printf "%s/plugins/%s/mounter.sock" $kubelet $csi.name) }}
 {{- /*
@@ -42,7 +43,8 @@ spec:
       {{- if $isMounter }}
       # A mount reads the groups of its callers from /proc.
       hostPID: true
-      terminationGracePeriodSeconds: 60
+      # The mounts then get time to store their data.
+      terminationGracePeriodSeconds: {{ add $grace 30 }}
       {{- end }}
       containers:
         - name: {{ $component }}
@@ -51,10 +53,12 @@ spec:
             - gfs-csi
             - --role={{ $component }}
             - --mounter={{ $sockets.mounter }}
-            {{- if not $isMounter }}
+            - --node=$(NODE)
+            {{- if $isMounter }}
+            - --grace-s={{ $grace }}
+            {{- else }}
             - --endpoint={{ $sockets.node }}
             - --name={{ $csi.name }}
-            - --node=$(NODE)
             - {{ print "--root=" (clean $csi.root) | quote }}
             {{- end }}
             {{- include "gfs.args" (get $.Values $component) | nindent 12 }}

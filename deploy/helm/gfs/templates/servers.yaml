@@ -3,6 +3,7 @@
 {{- $this := list $ $component }}
 {{- $values := get $.Values $component }}
 {{- $http := add $port 80 }}
+{{- $hasRack := and (eq $component "chunkserver") $.Values.rackLabel }}
 ---
 apiVersion: v1
 kind: Service
@@ -28,6 +29,28 @@ spec:
     spec:
       {{- include "gfs.pod" $this | nindent 6 }}
       {{- include "gfs.antiAffinity" (append $this $.Values.antiAffinity) | nindent 6 }}
+      {{- with $.Values.rackLabel }}
+      topologySpreadConstraints:
+        - topologyKey: {{ quote . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {{ include "gfs.labels" $this }}}
+      {{- end }}
+      {{- if $hasRack }}
+      # A pod cannot see its node's labels without the API. Only this container gets a token.
+      serviceAccountName: {{ $.Release.Name }}-chunkserver
+      initContainers:
+        - name: rack
+          {{- include "gfs.container" $this | nindent 10 }}
+          command:
+            - bash
+            - -c
+            - |
+              {{- $.Files.Get "files/rack.sh" | trim | nindent 14 }}
+            - rack
+            - {{ quote $.Values.rackLabel }}
+          volumeMounts: [{name: account, mountPath: /account}, {name: rack, mountPath: /rack}]
+      {{- end }}
       {{- if eq $component "master" }}
       # A master listens on its name, which DNS may still resolve to the previous pod.
       initContainers:
@@ -54,14 +77,25 @@ spec:
             - --master=$(GFS_MASTER)
             - --host=$(NODE)
             {{- end }}
+            {{- if $hasRack }}
+            - --config=/rack/conf
+            {{- end }}
             {{- include "gfs.args" $values | nindent 12 }}
           ports: [{name: gfs, containerPort: {{ $port }}}, {name: http, containerPort: {{ $http }}}]
           {{- include "gfs.probes" $component | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/gfs}
             - {name: credential, mountPath: /credential}
+            {{- if $hasRack }}
+            - {name: rack, mountPath: /rack}
+            {{- end }}
       volumes:
         - {name: credential, {{ include "gfs.secret" $this }}}
+        {{- if $hasRack }}
+        - {name: rack, emptyDir: {}}
+        - name: account
+          projected: {sources: [{serviceAccountToken: {path: token}}, {configMap: {name: kube-root-ca.crt}}]}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -72,5 +106,23 @@ spec:
         {{- end }}
 ---
 {{ include "gfs.disruptionBudget" $this }}
+{{- if $hasRack }}
+{{- $role := printf "%s:%s-chunkserver" $.Release.Namespace $.Release.Name | quote }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{ include "gfs.metadata" $this }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: {{ $role }}}
+rules: [{apiGroups: [""], resources: [nodes], verbs: [get]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: {{ $role }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
+subjects: [{kind: ServiceAccount, name: {{ $.Release.Name }}-chunkserver, namespace: {{ quote $.Release.Namespace }}}]
+{{- end }}
 {{- end }}
 {{- end }}
