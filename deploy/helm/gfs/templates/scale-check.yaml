@@ -22,7 +22,8 @@ metadata:
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: 900
-  ttlSecondsAfterFinished: 3600
+  # Helm does not uninstall a hook. Older versions do not print its log, so it stays for a moment.
+  ttlSecondsAfterFinished: 120
   template:
     metadata: {labels: {{ $labels }}}
     spec:
