@@ -45,7 +45,7 @@ struct event {
 /* False: no memory, or too many. */
 static bool configs_add(struct configs *configs, const struct config *config)
 {
-    if (configs->count >= NAMES_CONFIGS_MAX)
+    if (configs->count >= 2 * NAMES_CONFIGS_MAX)
         return false;
     if (configs->count == configs->cap) {
         size_t cap = configs->cap ? 2 * configs->cap : 64;
@@ -137,9 +137,11 @@ static bool extend(struct names *names, const struct config *config)
         if (!configs_add(&names->longer, &then))
             return false;
     }
-    if (names->longer.count > NAMES_CONFIGS_MAX / 2)
-        configs_unique(&names->longer);
-    return true;
+    /* Each sort frees about half of the array, so the time stays linear. */
+    if (names->longer.count + NAMES_UNDER_WAY_MAX < 2 * NAMES_CONFIGS_MAX)
+        return true;
+    configs_unique(&names->longer);
+    return names->longer.count <= NAMES_CONFIGS_MAX;
 }
 
 static void swap(struct configs *a, struct configs *b)
