@@ -67,6 +67,9 @@ void notify_caches(struct open_inode *inode)
 {
     for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
         reader_invalidate(&shared->cache->reader);
+        if (shared->cache->writer != NULL) {
+            writer_doubt_leases(shared->cache->writer);
+        }
     }
 }
 

@@ -74,6 +74,7 @@ struct writer {
     uint64_t committed_end_bytes; /* how much of that the master knows */
     uint64_t room_bytes;          /* writing beyond it fails */
     uint64_t unsynced_bytes;      /* written since the last sync */
+    bool doubts_leases;           /* atomic */
     uint64_t wait_end_ms;         /* of a call that limits its wait; 0: it has no limit */
 
     /* under lock */
@@ -156,6 +157,9 @@ enum gfs_err writer_sync_setattr(struct writer *writer,
 enum gfs_err writer_call_if_synced(struct writer *writer, const struct call *call) GFS_MUST_CHECK;
 /* Call after a sync and a truncation, so that later writes and commits build on the new length. */
 void writer_note_truncation(struct writer *writer, uint64_t size_bytes);
+/* Another client may have truncated the file: the next write asks for its lease again. Any thread.
+ */
+void writer_doubt_leases(struct writer *writer);
 struct writer_published {
     struct gfs_inode_attr attr;
     struct gfs_version version; /* only with publish->as_version */

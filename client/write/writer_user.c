@@ -224,6 +224,19 @@ static void end_call(struct writer *writer)
     pthread_mutex_unlock(&writer->user_lock);
 }
 
+/* The primary of a dropped chunk may go on accepting writes, and they would be lost. Lock held. */
+static void end_leases(struct writer *writer)
+{
+    for (struct write_chunk *chunk = writer->window.chunks; chunk != NULL; chunk = chunk->next) {
+        chunk->lease.expires_ms = 0;
+    }
+}
+
+void writer_doubt_leases(struct writer *writer)
+{
+    __atomic_store_n(&writer->doubts_leases, true, __ATOMIC_RELEASE);
+}
+
 enum gfs_err writer_write_within(struct writer *writer, uint64_t offset, const void *data,
                                  size_t len_bytes, uint32_t wait_ms, size_t *ret_taken_bytes)
 {
@@ -235,6 +248,11 @@ enum gfs_err writer_write_within(struct writer *writer, uint64_t offset, const v
     const uint8_t *bytes = data;
     if (!begin_call(writer, wait_ms)) {
         return GFS_ERR_WOULD_BLOCK;
+    }
+    if (__atomic_exchange_n(&writer->doubts_leases, false, __ATOMIC_ACQUIRE)) {
+        pthread_mutex_lock(&writer->lock);
+        end_leases(writer);
+        pthread_mutex_unlock(&writer->lock);
     }
     enum gfs_err err = writer_reserve(writer, offset + len_bytes, len_bytes, wait_ms > 0);
     if (err != GFS_OK) {
@@ -320,10 +338,7 @@ void writer_note_truncation(struct writer *writer, uint64_t size_bytes)
     writer->end_bytes = MIN(writer->end_bytes, size_bytes);
     writer->committed_end_bytes = MIN(writer->committed_end_bytes, size_bytes);
     pthread_mutex_lock(&writer->lock);
-    /* The primary of a dropped chunk would go on accepting writes, and they would be lost. */
-    for (struct write_chunk *chunk = writer->window.chunks; chunk != NULL; chunk = chunk->next) {
-        chunk->lease.expires_ms = 0;
-    }
+    end_leases(writer);
     writer->quota.allowed_bytes = MIN(writer->quota.allowed_bytes, size_bytes);
     writer->generation++;
     pthread_mutex_unlock(&writer->lock);

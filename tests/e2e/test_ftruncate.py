@@ -1,7 +1,9 @@
 """An open file sees its own truncation, does not undo it, and loses no later write."""
 
 import os
+import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -81,3 +83,22 @@ def test_records_appended_after_a_truncation_are_kept(fs, size):
         fs.truncate("/log", size)
         file.append(b"later")
     assert b"later" in content(fs, "/log")
+
+
+def test_a_truncation_waits_for_a_lease_that_the_master_cannot_revoke(make_cluster):
+    cluster = make_cluster(master_options=["--lease-ms", "120000"])
+    with gfs.connect(cluster.master.addr) as fs, fs.open_raw("/f", FLAGS) as file:
+        file.pwrite(DATA, 0)
+        file.sync()
+        for server in cluster.servers:
+            server.signal(signal.SIGSTOP)
+        cluster.wait_servers_up(0)
+        with ThreadPoolExecutor() as pool:
+            truncation = pool.submit(fs.truncate, "/f", 0)
+            wait([truncation], timeout=0.5)
+            for server in cluster.servers:
+                server.signal(signal.SIGCONT)
+            truncation.result()
+        file.pwrite(b"later", 0)
+        file.sync()
+        assert content(fs, "/f") == b"later"

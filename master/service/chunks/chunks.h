@@ -224,7 +224,7 @@ struct service_revocation {
     uint32_t pending;            /* replies, and what the caller adds */
     void (*done)(struct op *op); /* when a reply takes `pending` to 0; never within the call */
 };
-/* True if a truncation to this length should wait: the primaries may not have reported yet. */
+/* True if a truncation to this length should wait: its leases cannot be revoked yet. */
 bool service_revoke_awaits_reports(const struct service *service, const struct inode *inode,
                                    uint64_t length_bytes);
 /* Call before a truncation to this length, in the same turn of the loop. Harmless if it fails. */

@@ -7,6 +7,7 @@
  * its writes, and a write needs all replicas.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chunks.h"
 
@@ -194,7 +195,10 @@ static struct dropped find_dropped(const struct namespace *ns, const struct inod
 bool service_revoke_range_awaits_reports(const struct service *service, const struct inode *inode,
                                          uint32_t first, uint32_t count)
 {
-    if (!is_young(service) || !service_is_starting(service)) {
+    bool is_starting = is_young(service) && service_is_starting(service);
+    bool has_lost_lease = service->doubted_ms != 0 &&
+                          loop_now_ms() < service->doubted_ms + service->parts.options->lease_ms;
+    if (!is_starting && !has_lost_lease) {
         return false;
     }
     for (uint32_t i = first; i < first + count; i++) {
@@ -204,7 +208,12 @@ bool service_revoke_range_awaits_reports(const struct service *service, const st
         }
         struct lease_chunk state;
         service_lease_chunk(service, chunk, NULL, 0, &state);
-        if (service_awaits_replicas(service, &state, chunk->goal)) {
+        if (is_starting && service_awaits_replicas(service, &state, chunk->goal)) {
+            return true;
+        }
+        /* No round can fence its lease, so that must expire, or the replicas return. */
+        if (has_lost_lease && chunk->doubted &&
+            state.count < MIN(chunk->goal, service->parts.options->min_replicas)) {
             return true;
         }
     }
