@@ -37,6 +37,7 @@ void nodes_free(struct node_table *table)
     for (struct node *next; node != NULL; node = next) {
         assert(node->refs == (node == table->root));
         next = node->hh.next;
+        free(node->target);
         free(node);
     }
     struct node_packed *packed = table->packed;
@@ -181,6 +182,7 @@ static void put_away(struct node_table *table, struct node *node)
         node_clear_error(table, node);
         nodes_drop_copy(table, &node->copy);
         nodes_drop_copy(table, &node->attr_copy);
+        free(node->target);
         free(node);
     } else if (node->due_ms != UINT64_MAX) {
         DL_APPEND(table->timed, node);

@@ -208,6 +208,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
     struct node_invalidation *self = &node->invalidation;
     assert(self->is_running);
     self->ended_ms = node->cache.touched_ms = nodes_kernel_ms(table);
+    node->cache.is_touched_anew = false;
     if (self->offset != NODE_NO_PAGES && !node->cache.is_unfilled_anew) {
         uint64_t end = node_min(node->cache.unfilled_end, (uint64_t)self->offset);
         node->cache.unfilled_end = end > node->cache.unfilled_from ? end : 0;

@@ -98,6 +98,7 @@ struct node_cache {
     bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */
     bool is_size_given;    /* while it was not known, since the last invalidation began */
     bool is_unfilled_anew; /* since the last invalidation began */
+    bool is_touched_anew;  /* since the last invalidation ended */
     uint32_t holds;        /* callers that are fetching the size */
     uint64_t holds_end_ms;
 };
@@ -134,11 +135,14 @@ struct node_page_write {
     const struct node_task *task; /* NULL: it has ended */
     uint64_t offset, end;
     uint64_t ended_at;
+    bool is_overwritten; /* by a read, in the kernel's pages */
 
     /* The next one, which the kernel may have copied into its pages already. */
-    uint64_t next_ms; /* when its thread got the last reply */
+    uint64_t next_ms; /* when its thread got the last reply, or may have got a page */
+    uint64_t next_at; /* when it got that reply; 0: no write is announced */
     uint32_t next_thread;
-    bool is_next_dropped; /* pages have been dropped since then */
+    bool is_next_dropped;   /* pages have been dropped since that reply */
+    uint64_t refilled_page; /* the first that has been read since such a drop */
 };
 
 /* Changes of mode, owner and times that go to the master with the next sync. */
@@ -183,6 +187,7 @@ struct node {
     uint64_t attr_ticket, learned_at;
     uint64_t no_xattrs_ticket; /* of a reply that showed none; 0: there was no such reply */
     struct node_deferred *deferred;
+    char *target; /* of a symbolic link; may be NULL */
 
     struct node_cache cache;
     struct node_invalidation invalidation;

@@ -220,7 +220,8 @@ enum node_read_result {
 enum node_read_result node_end_read(struct node_table *table, struct node_task *task,
                                     uint64_t offset, uint64_t end, uint64_t got_end,
                                     enum node_read_kind kind);
-void node_fail_read(const struct node_task *task, uint64_t offset, uint64_t end);
+void node_fail_read(struct node_table *table, const struct node_task *task, uint64_t offset,
+                    uint64_t end);
 
 /* After this reply, the task's thread may copy a write into the pages. */
 void node_announce_write(struct node_table *table, const struct node_task *task);
@@ -292,11 +293,12 @@ bool node_may_refuse(const struct node_table *table, const struct node_task *tas
 /* The task ends with ESTALE. open_flags: enum gfs_open_flags, or 0. */
 void node_refuse(struct node_table *table, const struct node_task *task, int open_flags);
 /* A repeated lookup has found the inode, or nothing (0). `pin` keeps it from being deleted, and may
- * be NULL. So may the target of a symbolic link. Returns the pin that is no longer needed. */
-void *node_found(struct node_table *table, const struct node_task *task, uint64_t inode, void *pin,
-                 char *take_target);
-/* For a repeated readlink: that target, which the caller frees, or NULL. */
-char *node_take_target(struct node_table *table, const struct node_task *task);
+ * be NULL. Returns the pin that is no longer needed. */
+void *node_found(struct node_table *table, const struct node_task *task, uint64_t inode, void *pin);
+/* Some call has been refused lately. Its repetition may share the lookup of any other thread. */
+bool nodes_has_retries(const struct node_table *table);
+/* For a repeated readlink, which must not find the symbolic link removed. May take the target. */
+void node_keep_target(struct node_table *table, uint64_t inode, char **inout_target);
 /* For a repeated open: the pin of its inode, or NULL. */
 void *node_take_pin(struct node_table *table, const struct node_task *task);
 /* Ends all repetitions, so that their pins are closed. */

@@ -29,6 +29,13 @@ static void set_size(struct node_table *table, struct node_cache *cache, uint64_
     cache->next_limit = node_max(cache->next_limit, size_bytes);
 }
 
+/* The kernel ignores the replies to all requests that it has made before it handles this one. */
+static void note_touch(const struct node_table *table, struct node_cache *cache)
+{
+    cache->touched_ms = nodes_kernel_ms(table);
+    cache->is_touched_anew = true;
+}
+
 /* The reply to the thread may change the size. */
 static void note_reply(struct node_table *table, struct node_cache *cache, uint32_t thread)
 {
@@ -72,11 +79,13 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
     if (node != task->node) {
         node_confirm_replies(table, node, task->thread); /* as the task's beginning did for that */
     }
-    uint64_t touched_ms = cache->touched_ms;
+    uint64_t old_size_end_ms =
+        cache->is_touched_anew ? cache->touched_ms + NODE_REPLY_MS : cache->old_size_end_ms;
     bool is_alone = nodes_kernel_ms(table) >= cache->given_ms + NODE_REPLY_MS ||
                     cache->given_thread == task->thread;
     cache->given_thread = is_alone ? task->thread : 0;
-    cache->touched_ms = cache->given_ms = nodes_kernel_ms(table);
+    cache->given_ms = nodes_kernel_ms(table);
+    note_touch(table, cache);
     cache->dropped_at = 0;
     if (is_own(node, task, size_bytes)) {
         size_bytes = cache->size;
@@ -88,9 +97,7 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
     if (size_bytes != cache->size) {
         set_size(table, cache, size_bytes);
         cache->has_size = cache->is_size_sent = false;
-        if (touched_ms > node->invalidation.ended_ms) {
-            cache->old_size_end_ms = touched_ms + NODE_REPLY_MS;
-        }
+        cache->old_size_end_ms = old_size_end_ms;
     }
     if (!cache->has_size && !cache->is_size_given && !is_ignored(node, task)) {
         /* A hold that has run out lasts until the kernel has handled this reply. */
@@ -264,8 +271,24 @@ void node_begin_read(struct node_task *task, uint64_t offset, enum node_read_kin
     }
 }
 
-void node_fail_read(const struct node_task *task, uint64_t offset, uint64_t end)
+/* The thread of the next write may have waited for one of these pages, and goes on now. */
+static void unlock_pages(struct node_table *table, const struct node_task *task, uint64_t offset)
 {
+    struct node_page_write *write = &task->node->page_write;
+    if (!nodes_is_in_call(table, write->next_thread, write->next_at)) {
+        return;
+    }
+    nodes_replied(table, write->next_thread);
+    write->next_ms = nodes_kernel_ms(table);
+    if (write->is_next_dropped) {
+        write->refilled_page = node_min(write->refilled_page, offset / PAGE_MIN_BYTES);
+    }
+}
+
+void node_fail_read(struct node_table *table, const struct node_task *task, uint64_t offset,
+                    uint64_t end)
+{
+    unlock_pages(table, task, offset);
     task->node->cache.has_pages = true;
     task->node->cache.refused_ms = task->began_ms;
     note_unfilled(&task->node->cache, offset, end);
@@ -282,15 +305,15 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
         return kind == NODE_READ_AHEAD;
     }
     /* The kernel may have ignored a reply with the smaller size. */
-    bool is_repeated = is_unfilled(cache, offset);
-    uint64_t made_ms = is_repeated ? node_min(cache->refused_ms, task->began_ms) : task->began_ms;
-    bool has_shrunk = got_end < cache->size || (cache->shrunk_ms > made_ms && !cache->is_size_sent);
-    if (is_repeated) {
-        bool may_be_unhandled =
-            cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
-        return has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled);
+    if (!is_unfilled(cache, offset)) {
+        return !cache->has_written_pages || got_end < cache->size ||
+               (!cache->has_size && !cache->is_size_sent);
     }
-    return !cache->has_written_pages || has_shrunk;
+    uint64_t made_ms = node_min(cache->refused_ms, task->began_ms);
+    bool has_shrunk = got_end < cache->size || (cache->shrunk_ms > made_ms && !cache->is_size_sent);
+    bool may_be_unhandled =
+        cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
+    return has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled);
 }
 
 /* The kernel may ignore the end of the file in the reply. A request does not tell when it was made.
@@ -303,11 +326,11 @@ static bool is_crossed(const struct node *node, uint64_t offset)
     return last->is_running || node->writes > 0 || !follows_drop;
 }
 
-/* The kernel keeps its size until it has handled the reply to its own truncation. */
+/* The kernel keeps its size until it has handled the reply with the smaller one. */
 static bool is_truncating(const struct node_table *table, const struct node *node)
 {
-    return node->truncations > 0 ||
-           nodes_kernel_ms(table) < node->cache.truncated_ms + NODE_REPLY_MS;
+    uint64_t replied_ms = node_max(node->cache.truncated_ms, node->cache.shrunk_ms);
+    return node->truncations > 0 || nodes_kernel_ms(table) < replied_ms + NODE_REPLY_MS;
 }
 
 /* A read that lowers the size makes the kernel ignore the end of the others, so the one with the
@@ -338,7 +361,7 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     }
     note_reply(table, &node->cache, 0);
     if (!is_crossed(node, offset) || !may_refuse(task, offset, got_end, kind)) {
-        node->cache.touched_ms = nodes_kernel_ms(table);
+        note_touch(table, &node->cache);
         node->cache.dropped_at = 0;
         return NODE_READ_GOOD;
     }
@@ -353,9 +376,9 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     return NODE_READ_REFUSE;
 }
 
-enum node_read_result node_end_read(struct node_table *table, struct node_task *task,
-                                    uint64_t offset, uint64_t end, uint64_t got_end,
-                                    enum node_read_kind kind)
+static enum node_read_result end_read(struct node_table *table, struct node_task *task,
+                                      uint64_t offset, uint64_t end, uint64_t got_end,
+                                      enum node_read_kind kind)
 {
     struct node_cache *cache = &task->node->cache;
     const struct node_page_write *write = &task->node->page_write;
@@ -397,6 +420,17 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
     return NODE_READ_GOOD;
 }
 
+enum node_read_result node_end_read(struct node_table *table, struct node_task *task,
+                                    uint64_t offset, uint64_t end, uint64_t got_end,
+                                    enum node_read_kind kind)
+{
+    enum node_read_result result = end_read(table, task, offset, end, got_end, kind);
+    if (kind != NODE_READ_DIRECT && (result == NODE_READ_GOOD || result == NODE_READ_REFUSE)) {
+        unlock_pages(table, task, offset);
+    }
+    return result;
+}
+
 /* ---- writes ---- */
 
 void node_announce_write(struct node_table *table, const struct node_task *task)
@@ -405,12 +439,22 @@ void node_announce_write(struct node_table *table, const struct node_task *task)
     struct node_page_write *write = &task->node->page_write;
     write->next_ms = nodes_kernel_ms(table);
     write->next_thread = task->thread;
+    nodes_replied(table, task->thread);
+    write->next_at = table->clock;
+    write->refilled_page = UINT64_MAX;
     write->is_next_dropped = invalidation->is_running && invalidation->offset != NODE_NO_PAGES;
 }
 
 void node_expect_page_write(const struct node_task *task, uint64_t offset, uint64_t end)
 {
-    task->node->page_write = (struct node_page_write){.task = task, .offset = offset, .end = end};
+    struct node_page_write *write = &task->node->page_write;
+    /* While it waited for a later page, an earlier one may have been dropped and read again. */
+    bool is_overwritten = write->next_at != 0 && write->next_thread == task->thread &&
+                          write->refilled_page < (end - 1) / PAGE_MIN_BYTES;
+    *write = (struct node_page_write){.task = task,
+                                      .offset = offset,
+                                      .end = end,
+                                      .is_overwritten = is_overwritten};
 }
 
 void node_begin_write(struct node_task *task, uint64_t end, bool fills_pages)
@@ -468,6 +512,9 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     if (task->fills_pages) {
         node->cache.has_pages = node->cache.has_written_pages = true;
         node->cache.is_unfilled_anew = true;
+        if (node->page_write.task == task && node->page_write.is_overwritten) {
+            node_drop_pages(table, node, node->page_write.offset);
+        }
         if (end % PAGE_MIN_BYTES == 0) { /* the system call may go on */
             node_announce_write(table, task);
         }
@@ -481,7 +528,7 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
         node->write_end = 0;
     }
     set_size(table, &node->cache, node_max(node->cache.size, end));
-    node->cache.touched_ms = nodes_kernel_ms(table);
+    note_touch(table, &node->cache);
     if (task->keeps_attr) {
         nodes_stamp_version(table, node->inode, 0);
     } else {

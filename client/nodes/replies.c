@@ -16,7 +16,7 @@
 
 struct node_caller {
     uint32_t thread;
-    uint64_t replied_at;
+    uint64_t first_replied_at, replied_at;
     uint64_t replied_ms; /* by the kernel's clock; 0: it is not in `runnable` */
     uint64_t check_ms;   /* 0: it is not in `unchecked` */
     uint64_t cpu_ms;     /* at the first check that told */
@@ -68,7 +68,7 @@ static struct node_caller *note_reply(struct node_table *table, uint32_t thread)
     struct node_caller *caller = find(table, thread);
     if (caller == NULL) {
         caller = need_memory(sizeof(*caller));
-        *caller = (struct node_caller){.thread = thread};
+        *caller = (struct node_caller){.thread = thread, .first_replied_at = table->clock + 1};
         HASH_ADD(hh, table->callers, thread, sizeof(caller->thread), caller);
     }
     caller->replied_at = ++table->clock;
@@ -83,6 +83,12 @@ void nodes_replied(struct node_table *table, uint32_t thread)
     if (thread != 0) {
         note_reply(table, thread);
     }
+}
+
+bool nodes_is_in_call(const struct node_table *table, uint32_t thread, uint64_t replied_at)
+{
+    const struct node_caller *caller = find(table, thread);
+    return caller != NULL && caller->first_replied_at <= replied_at;
 }
 
 void node_add_resizer(struct node_table *table, struct node *node, uint32_t thread)

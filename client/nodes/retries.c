@@ -34,9 +34,8 @@ struct node_retry {
     bool is_refusal_last; /* that request got ESTALE */
     bool is_restored;     /* so the refused one is not known */
     int open_flags;
-    void *copy;   /* until its call has ended */
-    void *pin;    /* of the found one */
-    char *target; /* likewise */
+    void *copy; /* until its call has ended */
+    void *pin;  /* of the found one */
     struct node_retry *prev, *next;
     UT_hash_handle hh;
 };
@@ -54,7 +53,6 @@ static void drop(struct node_table *table, struct node_retry *take_retry)
     assert((take_retry->hh.prev == NULL) == (take_retry == table->retries));
     HASH_DEL(table->retries, take_retry);
     nodes_drop_copy(table, &take_retry->copy);
-    free(take_retry->target);
     free(take_retry);
 }
 
@@ -228,22 +226,18 @@ void node_refuse(struct node_table *table, const struct node_task *task, int ope
     }
 }
 
-void *node_found(struct node_table *table, const struct node_task *task, uint64_t inode, void *pin,
-                 char *take_target)
+void *node_found(struct node_table *table, const struct node_task *task, uint64_t inode, void *pin)
 {
     /* The master may have been slow. Any other lookup may belong to a later call. */
     bool was_slow = nodes_kernel_ms(table) > task->began_ms + NODE_HOLD_MS;
     struct node_retry *retry = was_slow ? repeat(table, task->thread) : find(table, task->thread);
     if (retry == NULL) {
-        free(take_target);
         return pin;
     }
     if (retry->end_ms == 0) {
         prolong(table, retry);
     }
     retry->found = inode;
-    free(retry->target);
-    retry->target = take_target;
     if (inode == 0) {
         end_call(table, retry, MISSED);
     }
@@ -267,15 +261,19 @@ void *node_take_pin(struct node_table *table, const struct node_task *task)
     return pin;
 }
 
-char *node_take_target(struct node_table *table, const struct node_task *task)
+bool nodes_has_retries(const struct node_table *table)
 {
-    struct node_retry *retry = find(table, task->thread);
-    if (retry == NULL || retry->found != task->node->inode) {
-        return NULL;
+    return table->timed_retries != NULL;
+}
+
+void node_keep_target(struct node_table *table, uint64_t inode, char **inout_target)
+{
+    struct node *node = node_find(table, inode);
+    assert(node != NULL);
+    if (node->target == NULL) {
+        node->target = *inout_target;
+        *inout_target = NULL;
     }
-    char *target = retry->target;
-    retry->target = NULL;
-    return target;
 }
 
 void nodes_end_retries(struct node_table *table)

@@ -91,6 +91,8 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
 /* The thread's reply may change the size that the kernel has. */
 void node_add_resizer(struct node_table *table, struct node *node, uint32_t thread);
 bool nodes_next_check(struct node_table *table, struct node_effect *ret_effect);
+/* The thread is not known to have returned since that reply. */
+bool nodes_is_in_call(const struct node_table *table, uint32_t thread, uint64_t replied_at);
 void nodes_free_callers(struct node_table *table);
 
 /* names.c */

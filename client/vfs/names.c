@@ -49,7 +49,7 @@ static enum gfs_err look_up(struct op *op)
         if (err == GFS_OK && is_dots(req->name) && strcmp(options->root_path, "/") != 0) {
             err = inode_check_within(op->vfs->fs, op->attr.inode, options->root.inode, call);
         }
-        if (err != GFS_OK || !op->task.is_retry) {
+        if (err != GFS_OK || !(S_ISLNK(op->attr.mode) ? op->wants_target : op->task.is_retry)) {
             return err;
         }
         /* The open or readlink that may follow must not find the inode removed. It reports other
@@ -73,8 +73,7 @@ static void note_found(struct op *op, uint64_t inode)
         pin->uid = op->req->uid;
         op->new_file = NULL;
     }
-    vfs_handle_unref(node_found(op->vfs->nodes, &op->task, inode, pin, op->target));
-    op->target = NULL;
+    vfs_handle_unref(node_found(op->vfs->nodes, &op->task, inode, pin));
 }
 
 static void found_nothing(struct op *op)
@@ -113,7 +112,11 @@ static void looked_up(struct op *op)
         return;
     }
     bool is_cached = !op->task.is_retry && !is_dots(name);
-    if (op_give_entry(op, op->task.node, is_cached ? name : NULL) && op->task.is_retry) {
+    bool is_given = op_give_entry(op, op->task.node, is_cached ? name : NULL);
+    if (is_given && op->target != NULL) {
+        node_keep_target(op->vfs->nodes, op->attr.inode, &op->target);
+    }
+    if (is_given && op->task.is_retry) {
         note_found(op, op->attr.inode);
     }
     op_complete(op);
@@ -136,6 +139,7 @@ void op_lookup(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     const char *name = op->req->name;
+    op->wants_target = op->task.is_retry || nodes_has_retries(nodes);
     op->wants_lease = !is_dots(name) && node_lacks_name(nodes, &op->task, name) && may_search(op);
     if (op->wants_lease && node_has_lease(nodes, &op->task)) {
         op->err = GFS_ERR_NOT_FOUND;
@@ -159,7 +163,8 @@ static enum gfs_err read_link(struct op *op)
 
 void op_readlink(struct op *op)
 {
-    op->req->result = node_take_target(op->vfs->nodes, &op->task);
+    const char *target = op->task.is_retry ? op->task.node->target : NULL;
+    op->req->result = target != NULL ? strdup(target) : NULL;
     if (op->req->result != NULL) {
         op_end(op, GFS_OK);
     } else {

@@ -128,6 +128,7 @@ struct op {
     struct node_deferred deferred;
     struct vfs_handle *synced, *append_holder, *close_holder; /* held */
     const char *name;
+    bool wants_target;
     char *target;      /* of a symbolic link; freed at the end, unless a step takes it */
     uint32_t *openers; /* of the readers that work awaits; freed at the end */
     size_t opener_count;

@@ -52,7 +52,7 @@ static void was_read(struct op *op)
         return;
     }
     if (op->err != GFS_OK || req->is_abandoned) {
-        node_fail_read(&op->task, req->offset, req->offset + req->len_bytes);
+        node_fail_read(op->vfs->nodes, &op->task, req->offset, req->offset + req->len_bytes);
         op_complete(op);
         return;
     }

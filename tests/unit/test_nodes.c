@@ -1,37 +1,5 @@
 /* The core of a mount, where the simulator rarely gets: limits, long times and a slow kernel. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <string.h>
-#include <sys/stat.h>
-
-#include <cmocka.h>
-
-#include "client/nodes/nodes.h"
-
-#define ROOT         1U
-#define NAMES_MAX    4U
-#define MEMORY_BYTES (2U << 20)
-#define MIB          (1U << 20)
-
-static struct node_table *table;
-static struct node_effect effect;
-
-static int setup(void **state)
-{
-    const struct gfs_inode_attr root = {.inode = ROOT, .mode = S_IFDIR, .change = 1};
-    table = nodes_new(&root, NAMES_MAX, MEMORY_BYTES);
-    table->now_ms = 1000000;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    nodes_free(table);
-    return 0;
-}
+#include "nodes_fixture.h"
 
 static void expect(enum node_effect_kind kind)
 {
@@ -48,16 +16,6 @@ static void wait_until_due(void)
 {
     assert_true(table->due_ms > table->now_ms && table->due_ms != UINT64_MAX);
     table->now_ms = table->due_ms;
-}
-
-static void look_up(const char *name, uint64_t inode)
-{
-    struct gfs_inode_attr attr = {.inode = inode, .mode = S_IFREG, .change = 1};
-    struct node_task task;
-    node_task_begin(table, &task, ROOT, 1);
-    assert_int_equal(node_give_attr(table, &task, &attr, 1), NODE_CACHE_S);
-    assert_int_equal(node_give_name(table, &task, task.node, name, &attr), NODE_CACHE_S);
-    node_task_end(table, &task);
 }
 
 static void invalidate(uint64_t inode)
@@ -98,24 +56,6 @@ static void a_reply_that_an_invalidation_overtook_is_not_cached(void **state)
     assert_int_equal(node_give_name(table, &task, task.node, "a", &attr), 0);
     assert_int_equal(node_give_name(table, &task, task.node, "b", &attr), NODE_CACHE_S);
     node_task_end(table, &task);
-}
-
-static void send_size(uint32_t thread, uint64_t size_bytes)
-{
-    struct gfs_inode_attr attr = {.inode = 7,
-                                  .mode = S_IFREG,
-                                  .change = 1 + size_bytes,
-                                  .size_bytes = size_bytes};
-    struct node_task task;
-    node_task_begin(table, &task, 7, thread);
-    node_give_attr(table, &task, &attr, 0);
-    node_task_end(table, &task);
-}
-
-static void show_size(uint32_t thread, uint64_t size_bytes)
-{
-    send_size(thread, size_bytes);
-    nodes_thread_returned(table, thread);
 }
 
 /* If the kernel handles the earlier reply first, it ignores the later one. */
@@ -177,7 +117,7 @@ static void a_repeated_read_shows_no_zeros_just_after_a_reply_to_another_thread(
         show_size(thread, 100);
         table->now_ms++;
         node_task_begin(table, &read, 7, 1);
-        node_fail_read(&read, 0, page_bytes);
+        node_fail_read(table, &read, 0, page_bytes);
         assert_int_equal(node_end_read(table, &read, 0, page_bytes, 0, NODE_READ_PAGE),
                          thread == 1 ? NODE_READ_GOOD : NODE_READ_LATER);
         node_task_end(table, &read);
@@ -319,18 +259,6 @@ static void a_write_waits_for_a_thread_that_changes_the_size(void **state)
     nodes_thread_returned(table, 2);
     expect(NODE_RESUME);
     node_task_end(table, &write);
-}
-
-static void check_thread(enum node_thread_state state, uint64_t cpu_ms)
-{
-    struct node_task check;
-    while (!nodes_next(table, &effect)) {
-        nodes_set_time(table, table->due_ms);
-    }
-    assert_int_equal(effect.kind, NODE_CHECK_THREAD);
-    node_task_begin(table, &check, ROOT, effect.thread);
-    nodes_thread_checked(table, &check, state, cpu_ms);
-    node_task_end(table, &check);
 }
 
 static void the_size_grows_only_after_the_thread_with_the_earlier_one_has_returned(void **state)
@@ -527,7 +455,6 @@ static void an_error_outlives_the_file_in_the_kernel(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(an_invalidation_is_repeated_until_the_kernel_has_the_inode_or_forgets_it),
         TEST(a_reply_that_an_invalidation_overtook_is_not_cached),

@@ -1,0 +1,122 @@
+/* The pages of a mount's file, while threads are late in the kernel. */
+#include "nodes_fixture.h"
+
+#define PAGE UINT64_C(4096)
+
+static enum node_read_result read_page(uint32_t thread, uint64_t offset, uint64_t got_end)
+{
+    struct node_task read;
+    node_task_begin(table, &read, 7, thread);
+    enum node_read_result result =
+        node_end_read(table, &read, offset, offset + PAGE, got_end, NODE_READ_PAGE);
+    node_task_end(table, &read);
+    return result;
+}
+
+static void begin_drop(struct node *node)
+{
+    const struct gfs_invalidation what = {.inode = 7, .data = true};
+    nodes_invalidate(table, &what);
+    while (!node->invalidation.is_running) {
+        if (!nodes_next(table, &effect)) {
+            nodes_set_time(table, table->due_ms);
+        }
+    }
+}
+
+static void write_pages(uint32_t thread, uint64_t offset, uint64_t end)
+{
+    struct node_task write;
+    nodes_thread_returned(table, thread);
+    node_task_begin(table, &write, 7, thread);
+    node_expect_page_write(&write, offset, end);
+    node_begin_write(&write, end, true);
+    node_end_write(table, &write, end);
+    node_task_end(table, &write);
+}
+
+/* Inode 7 is open, and the kernel has its size and its pages. */
+static struct node *open_cached(struct node_handle *ret_handle, uint64_t size_bytes)
+{
+    *ret_handle = (struct node_handle){0};
+    look_up("a", 7);
+    node_add_handle(table, ret_handle, 7);
+    write_pages(1, 0, size_bytes);
+    table->now_ms += NODE_HOLD_MS;
+    return ret_handle->node;
+}
+
+/* Thread 2 is about to write, but waits for the second page during a drop. */
+static void block_writer(struct node *node)
+{
+    struct node_task getxattr;
+    begin_drop(node);
+    node_task_begin(table, &getxattr, 7, 2);
+    node_announce_write(table, &getxattr);
+    node_task_end(table, &getxattr);
+    for (unsigned i = 0; i < 100; i++) {
+        check_thread(NODE_THREAD_BLOCKED, 0);
+    }
+}
+
+static void a_page_is_not_read_again_before_the_write_that_waited_for_it(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 2 * PAGE + 1);
+    block_writer(node);
+    assert_int_equal(read_page(3, PAGE, 2 * PAGE), NODE_READ_GOOD);
+    node_invalidated(table, node, true);
+    assert_int_equal(read_page(3, PAGE, 2 * PAGE), NODE_READ_LATER);
+    write_pages(2, PAGE, PAGE + 1);
+    assert_int_equal(read_page(3, PAGE, 2 * PAGE), NODE_READ_GOOD);
+    node_remove_handle(table, &handle);
+}
+
+static void a_page_that_was_read_again_during_a_write_is_dropped(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 2 * PAGE + 1);
+    block_writer(node);
+    assert_int_equal(read_page(3, 0, PAGE), NODE_READ_GOOD);
+    node_invalidated(table, node, true);
+    write_pages(2, 10, PAGE + 1);
+    assert_int_equal(node->invalidation.wanted_offset, 10);
+    node_remove_handle(table, &handle);
+}
+
+/* The kernel made the read before the drop, and so ignores its end. */
+static void a_read_that_arrives_after_a_smaller_size_shows_no_zeros(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 2 * PAGE + 1);
+    begin_drop(node);
+    show_size(2, 100);
+    for (unsigned i = 0; i < 3; i++) {
+        table->now_ms += NODE_REPLY_MS;
+        assert_int_not_equal(read_page(3, 2 * PAGE, 2 * PAGE), NODE_READ_GOOD);
+    }
+    node_remove_handle(table, &handle);
+}
+
+static void a_write_just_after_an_invalidation_puts_the_next_size_in_doubt(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 100);
+    begin_drop(node);
+    node_invalidated(table, node, true);
+    write_pages(1, 100, 200);
+    show_size(2, 0);
+    assert_true(node->cache.old_size_end_ms >= table->now_ms + NODE_REPLY_MS);
+    node_remove_handle(table, &handle);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_page_is_not_read_again_before_the_write_that_waited_for_it),
+        TEST(a_page_that_was_read_again_during_a_write_is_dropped),
+        TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
+        TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
