@@ -16,7 +16,7 @@ CODING_MUTANTS = [
      "    service_raise_goal(service, file, overlay);\n", ""),
     ("coding: a conversion outlives the policy that asked for it",
      "master/service/chunks/service_convert_commit.c",
-     "!job->is_for_writer && !planner_allows(job, chunk)", "false"),
+     "!job->is_for_writer && !planner_allows(job, file, chunk)", "false"),
     ("coding: a chunk that was written meanwhile is switched to its parts", RUN,
      "    return convert_is_current(&job->core, &now) &&\n",
      "    return reads_replicas || convert_is_current(&job->core, &now) &&\n"),
