@@ -190,9 +190,8 @@ void auth_free(struct auth *auth);
 enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* Since it was last read, with success or not. */
 bool auth_file_has_changed(struct auth *auth);
-/* For programs that never call auth_reload: once the credential has expired, or a gateway's is
- * about to, a new connection rereads the file if it has changed. Call before the first connection.
- */
+/* For programs that never call auth_reload: a new connection rereads the file if it has changed,
+ * and the credential has expired or is a gateway's. Call before the first connection. */
 void auth_follow_file(struct auth *auth);
 void auth_renew_if_ended(struct auth *auth); /* does so now */
 /* The steps for switching a running cluster to credentials. In ACCEPT and CONNECT, peers without
