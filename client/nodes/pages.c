@@ -305,15 +305,19 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
         return kind == NODE_READ_AHEAD;
     }
     /* The kernel may have ignored a reply with the smaller size. */
-    if (!is_unfilled(cache, offset)) {
-        return !cache->has_written_pages || got_end < cache->size ||
-               (!cache->has_size && !cache->is_size_sent);
+    bool is_repeated = is_unfilled(cache, offset);
+    uint64_t made_ms = is_repeated ? node_min(cache->refused_ms, task->began_ms) : task->began_ms;
+    const struct node_invalidation *drop = &task->node->invalidation;
+    bool may_precede_drop = drop->is_running && (uint64_t)drop->offset <= offset;
+    bool is_smaller =
+        cache->shrunk_ms > made_ms || (may_precede_drop && cache->shrunk_ms >= drop->began_ms);
+    bool has_shrunk = got_end < cache->size || (is_smaller && !cache->is_size_sent);
+    if (is_repeated) {
+        bool may_be_unhandled =
+            cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
+        return has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled);
     }
-    uint64_t made_ms = node_min(cache->refused_ms, task->began_ms);
-    bool has_shrunk = got_end < cache->size || (cache->shrunk_ms > made_ms && !cache->is_size_sent);
-    bool may_be_unhandled =
-        cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
-    return has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled);
+    return !cache->has_written_pages || has_shrunk;
 }
 
 /* The kernel may ignore the end of the file in the reply. A request does not tell when it was made.
