@@ -1,9 +1,16 @@
 #include "ends.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "common/process/process.h"
 #include "master/backup/backup.h"
+#include "master/group/group.h"
 #include "master/rebuild/rebuild.h"
 #include "master/service/service.h"
 
@@ -55,15 +62,59 @@ bool ends_restore(const struct master_options *options)
     return true;
 }
 
+/* Of the file DAEMON_RECOVER_NAME; 0: there is none. */
+static uint32_t recovery_term(const struct master_options *options, char ret_path[PATH_MAX])
+{
+    char line[16] = "";
+    snprintf(ret_path, PATH_MAX, "%.4000s/" DAEMON_RECOVER_NAME, options->data);
+    FILE *file = fopen(ret_path, "re");
+    if (file == NULL) {
+        return 0;
+    }
+    bool is_read = fgets(line, sizeof(line), file) != NULL;
+    fclose(file);
+    return is_read ? (uint32_t)strtoul(line, NULL, 10) : 0;
+}
+
+bool ends_wants_rebuild(const struct master_options *options)
+{
+    char path[PATH_MAX];
+    return (options->rebuild_from_chunkservers && !group_has_begun_anew()) ||
+           (recovery_term(options, path) != 0 && !fresh_meta_exists(options->data));
+}
+
+bool ends_recover(const struct master_options *options)
+{
+    char path[PATH_MAX], detail[GROUP_DETAIL_BYTES] = "";
+    uint32_t term = recovery_term(options, path);
+    if (term == 0) {
+        return true;
+    }
+    enum gfs_err err = group_recover(options->data, options->listen, term, detail);
+    if (err == GFS_OK && (unlink(path) != 0 || !whole_file_sync_name(path))) {
+        err = GFS_ERR_LOCAL;
+        snprintf(detail, sizeof(detail), "%.150s: %s", path, strerror(errno));
+    }
+    if (err != GFS_OK) {
+        log_plain("gfs-master: recovery: %s", detail[0] != '\0' ? detail : gfs_err_text(err));
+        return false;
+    }
+    log_event(LOG_WARN, "group_recovered", "addr=%s term=%u", options->listen, term);
+    return true;
+}
+
 bool ends_rebuild(const struct master_options *options)
 {
+    char path[PATH_MAX];
+    uint32_t term = recovery_term(options, path);
     struct rebuild_options rebuild_options = {
         .data_dir = options->data,
         .listen = options->listen,
         .wait_ms = options->rebuild_wait_s * 1000,
         .goal = (uint32_t)options->goal,
         .conn_max = (uint32_t)options->conn_max,
-        .term = (uint32_t)options->term,
+        .waits_for_go = term != 0,
+        .term = term != 0 ? term : (uint32_t)options->term,
         .auth = options->auth,
     };
     char detail[REBUILD_DETAIL_BYTES] = "";

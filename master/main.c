@@ -372,8 +372,9 @@ static bool run(struct program *program)
     program->master.slow.tell = metrics_log_slow;
     take_options(program);
     if (!plan_descriptors(program, &at_start) || !start_loop(program) || !open_dir(program) ||
-        !open_audit(program) || !master_open(master) || !limit_descriptors(program) ||
-        !open_http(program) || !master_serve(master) || !start_renewer(program)) {
+        !ends_recover(&program->options) || !open_audit(program) || !master_open(master) ||
+        !limit_descriptors(program) || !open_http(program) || !master_serve(master) ||
+        !start_renewer(program)) {
         return false;
     }
     malloc_trim(0); /* what LevelDB needed to replay its log */
@@ -455,7 +456,7 @@ int main(int argc, char **argv)
     /* Metadata grows and shrinks in small pieces: few arenas, no trimming on every free. */
     mallopt(M_ARENA_MAX, 4);
     mallopt(M_TRIM_THRESHOLD, 256 << 20);
-    bool rebuild = options->rebuild_from_chunkservers && !group_has_begun_anew();
+    bool rebuild = ends_wants_rebuild(options);
     bool ok = options->backup[0] != '\0'          ? ends_backup(options)
               : options->restore[0] != '\0'       ? ends_restore(options)
               : rebuild && !ends_rebuild(options) ? false

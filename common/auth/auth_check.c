@@ -89,7 +89,7 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
                  now);
         return;
     case X509_V_ERR_CERT_REVOKED:
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s was revoked", whose);
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s" AUTH_REVOKED, whose);
         return;
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:

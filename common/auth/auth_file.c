@@ -317,3 +317,34 @@ enum gfs_err auth_file_extend(struct auth_file *file, char *ret_detail)
     auth_pem_release(&by);
     return err;
 }
+
+enum gfs_err auth_file_derive(const struct auth_file *file, const char *name, const char *masters,
+                              const char *path, char *ret_detail)
+{
+    const Gfs__CaRenewal *old = file->pem.renewal;
+    struct auth_pem by = {0}, made = {0};
+    if (old == NULL || old->issuer == NULL ||
+        !auth_unwrap_key(file->pem.masters_key, old->issuer, &by)) {
+        auth_pem_release(&by);
+        fail(file->path, "it is not the self-renewing credential of a master", ret_detail);
+        return GFS_ERR_CREDENTIAL;
+    }
+    struct auth_issued issued = {.subject = file->subject,
+                                 .from_s = (int64_t)time(NULL) - AUTH_BACKDATE_S,
+                                 .until_s = (int64_t)time(NULL) + (int64_t)old->lifetime_s};
+    snprintf(issued.subject.name, sizeof(issued.subject.name), "%s", name);
+    auth_make_serial(issued.serial);
+    enum gfs_err err = auth_make_pair(&issued, &by, &made, ret_detail);
+    if (err == GFS_OK) {
+        Gfs__CaRenewal renewal = *old;
+        struct auth_pem pem = file->pem;
+        renewal.masters = (char *)masters;
+        pem.key = made.key;
+        pem.cert = made.cert;
+        pem.renewal = &renewal;
+        err = auth_pem_write(path, &pem, ret_detail);
+    }
+    auth_pem_release(&made);
+    auth_pem_release(&by);
+    return err;
+}

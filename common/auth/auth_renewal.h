@@ -58,11 +58,15 @@ int64_t auth_warning_s(struct auth *auth);
 /* Whether it renews itself, and has at least that much time left. NULL is fine. */
 bool auth_renews_on_schedule(struct auth *auth);
 
+/* In the detail of a refusal. All releases say so, and no code tells it from other refusals. */
+#define AUTH_REVOKED " was revoked"
+
 /* What the program's connections and its renewer tell each other. */
 struct auth_hints {
     _Atomic uint64_t version;       /* a server has this one, which is newer */
     _Atomic bool was_refused;       /* a certificate was, ours or a server's */
     _Atomic int64_t retries_from_s; /* a refusal before then is final; 0: always */
+    _Atomic uint64_t revoked_ms;    /* loop_now_ms when a master last said that ours is; 0: never */
 };
 struct auth_hints *auth_hints(struct auth *auth);
 /* Reports such a refusal. True: a renewal may cure it, so try again. */
@@ -115,6 +119,10 @@ enum gfs_err auth_file_store(struct auth_file *file, const struct Gfs__CaGrant *
                              char *ret_detail) GFS_MUST_CHECK;
 /* Likewise, with a certificate that a master signs itself. */
 enum gfs_err auth_file_extend(struct auth_file *file, char *ret_detail) GFS_MUST_CHECK;
+/* Writes the credential of another master, with a new key, under the CA in a master's file. The
+ * cluster has no record of it yet. CREDENTIAL: the file has no CA. */
+enum gfs_err auth_file_derive(const struct auth_file *file, const char *name, const char *masters,
+                              const char *path, char *ret_detail) GFS_MUST_CHECK;
 
 /* ---- the authority in a master, whose credential is `auth` ---- */
 /* Reads it from a directory of auth_authority_make. */

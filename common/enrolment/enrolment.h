@@ -59,6 +59,10 @@ bool enrolment_masters(const char *path, char ret_masters[AUTH_MASTERS_BYTES]);
 /* Renews the file now. UNSUPPORTED: it is not self-renewing. LOCAL: it cannot be replaced. */
 enum gfs_err renewal_run(const char *path, const char *masters, uint32_t timeout_ms,
                          char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
+/* Likewise, but asks only these masters, and makes the file list them. */
+enum gfs_err renewal_redirect(const char *path, const char *masters, uint32_t timeout_ms,
+                              char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
+bool renewal_is_revoked(enum gfs_err err, const char *detail);
 /* Masters with expired certificates could elect no leader to renew them. So a master whose renewal
  * is overdue signs its own certificate. True: it did. NULL is fine. */
 bool renewal_extend_master(struct auth *auth);

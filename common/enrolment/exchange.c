@@ -35,8 +35,7 @@ static enum gfs_err check_chain(const struct exchange *exchange, struct master_c
         const struct auth_file *file = exchange->existing[i];
         if (file != NULL && !auth_file_find(file, chain, &unused)) {
             snprintf(call->detail, sizeof(call->detail),
-                     "%.200s is a credential of another cluster; move it away first",
-                     auth_file_path(file));
+                     "%.200s is a credential of another cluster", auth_file_path(file));
             return GFS_ERR_OTHER_CLUSTER;
         }
     }

@@ -25,6 +25,7 @@ struct exchange {
     size_t count;
     enum gfs_msg type;
     const ProtobufCMessage *msg;
+    bool redirects;           /* of a renewal: masters[0] replaces the list in the file */
     uint32_t timeout_ms;      /* 0: one attempt */
     const atomic_bool *stops; /* may be NULL */
 };

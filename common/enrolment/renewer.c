@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "common/loop/loop.h"
@@ -54,7 +55,8 @@ static enum gfs_err renew_opened(struct auth_file *file, struct exchange how, bo
     request.proof = &proof;
     request.version = renewal->version;
     request.extend = extends;
-    how.masters[2] = renewal->masters;
+    const char *known_masters = how.redirects ? how.masters[0] : renewal->masters;
+    how.masters[2] = known_masters;
     how.files[0] = file;
     how.proofs[0] = &proof;
     how.count = 1;
@@ -70,7 +72,7 @@ static enum gfs_err renew_opened(struct auth_file *file, struct exchange how, bo
                  auth_file_path(file));
     }
     if (err == GFS_OK && grant->n_certificates > 0) {
-        err = exchange_store(file, grant, 0, renewal->masters, ret_detail);
+        err = exchange_store(file, grant, 0, known_masters, ret_detail);
     }
     exchange_free_grant(grant);
     return err;
@@ -99,6 +101,18 @@ enum gfs_err renewal_run(const char *path, const char *masters, uint32_t timeout
 {
     const struct exchange how = {.masters = {masters}, .timeout_ms = timeout_ms};
     return renew(path, &how, true, ret_detail);
+}
+
+enum gfs_err renewal_redirect(const char *path, const char *masters, uint32_t timeout_ms,
+                              char ret_detail[AUTH_DETAIL_BYTES])
+{
+    const struct exchange how = {.masters = {masters}, .timeout_ms = timeout_ms, .redirects = true};
+    return renew(path, &how, true, ret_detail);
+}
+
+bool renewal_is_revoked(enum gfs_err err, const char *detail)
+{
+    return err == GFS_ERR_ACCESS && strstr(detail, AUTH_REVOKED) != NULL;
 }
 
 /* ---- a turn ---- */

@@ -100,6 +100,7 @@ static bool daemon_is_foreign(const char *path)
                                        DAEMON_LOCK_NAME,
                                        DAEMON_STAMP_NAME,
                                        DAEMON_STAMP_TMP,
+                                       DAEMON_RECOVER_NAME,
                                        DAEMON_KEY_NAME};
     DIR *entries = opendir(path);
     enum gfs_err err = GFS_OK;

@@ -19,6 +19,10 @@
 #define DAEMON_FORMAT_MASTER_MAX 4u
 #define DAEMON_KEY_NAME          "KEY" /* the key file, see data_key.h */
 
+/* In a master's directory, with a term: at its next start it becomes the only member of a new
+ * group, at that term. If it has no metadata, it first rebuilds them. */
+#define DAEMON_RECOVER_NAME "RECOVER"
+
 struct daemon_dir {
     int lock_fd; /* -1 when not held */
     char path[4096];

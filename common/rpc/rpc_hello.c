@@ -230,9 +230,14 @@ static enum gfs_err rpc_hello_check_ok(struct rpc_conn *conn, const Gfs__HelloOk
 static enum gfs_err rpc_hello_on_refusal(struct rpc_conn *conn, const Gfs__ErrorReply *reply)
 {
     enum gfs_err err = gfs_err_from_wire(reply->code);
+    char detail[AUTH_DETAIL_BYTES];
 
     if (err == GFS_OK)
         err = GFS_ERR_PROTO;
+    if (conn->secure && strstr(reply->detail, AUTH_REVOKED) != NULL &&
+        rpc_secure_check(conn, GFS_ROLE_MASTER, detail) == GFS_OK) {
+        auth_hints(conn->owner->identity.auth)->revoked_ms = loop_now_ms();
+    }
     rpc_conn_fail(conn, rpc_secure_refusal(conn, err), "%s rejected the connection: %.350s",
                   conn->peer_addr, reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));
     return err;

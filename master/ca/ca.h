@@ -90,6 +90,9 @@ struct ca_applicant {
 };
 enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
                       struct ca_applicant *applicants, size_t count) GFS_MUST_CHECK;
+/* Adds what was issued without these records. It replaces earlier credentials of the same daemons.
+ * Needs no authority in step->ca. */
+enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later) GFS_MUST_CHECK;
 /* version: of its file. *ret_granted NULL: that is up to date. */
 enum gfs_err ca_renew(const struct ca_step *step, const uint8_t *key_hash, uint64_t version,
                       bool extends, const Gfs__CaCredential **ret_granted) GFS_MUST_CHECK;

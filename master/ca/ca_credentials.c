@@ -43,7 +43,7 @@ static const Gfs__CaCredential *find_key(const struct ca *ca, const uint8_t *key
 static enum gfs_err refuse_revoked(const struct ca_step *step, const Gfs__CaCredential *credential)
 {
     return ca_refuse(step, GFS_ERR_ACCESS,
-                     "the credential of %s %s was revoked; delete its file, and use a new token",
+                     "the credential of %s %s" AUTH_REVOKED "; join or log in with a new token",
                      role_of(credential->subject), credential->subject->name);
 }
 
@@ -99,6 +99,7 @@ enum gfs_err ca_token_create(const struct ca_step *step, const Gfs__CaTokenReque
     token.until_s = step->now_s + (int64_t)request->valid_s;
     token.uses_max = request->uses_max;
     token.masters_max = request->masters_max;
+    token.replaces = request->replaces;
     enum gfs_err err = ca_make_room(step, CA_TOKENS, 1);
     return err == GFS_OK ? ca_put(step, CA_TOKENS, &token) : err;
 }
@@ -187,6 +188,8 @@ static enum gfs_err plan_one(const struct ca_step *step, struct enrol_plan *plan
     applicant->is_new = known == NULL || ca_has_lapsed(step, known);
     if (known != NULL && plan->token != NULL && strcmp(known->token, plan->token->id) == 0) {
         plan->has_paid = true;
+    } else if (plan->token != NULL && plan->token->replaces) {
+        applicant->is_new = true; /* a recovery spares the masters that have used its token */
     }
     if (known == NULL) {
         known = ca_find(step->ca, CA_CREDENTIALS, applicant->serial);
@@ -236,13 +239,13 @@ static enum gfs_err check_new(const struct ca_step *step, const Gfs__CaToken *to
         return ca_refuse(step, GFS_ERR_ACCESS,
                          "a user logs in with a new key; delete the old file");
     }
-    for (size_t i = 0; i < table->count; i++) {
+    for (size_t i = 0; i < table->count && !token->replaces; i++) {
         const Gfs__CaCredential *other = table->list[i];
         bool is_own = strcmp(other->serial, record->serial) == 0 || other->replaced ||
                       (is_certified && other->key_hash.len == 0);
         if (!is_own && other->revoked_s == 0 && is_same_daemon(other->subject, subject)) {
             return ca_refuse(step, GFS_ERR_EXISTS,
-                             "another machine is %s %s; use another name, or if that machine is "
+                             "another machine is %s %s; use another --name, or if that machine is "
                              "gone, run gfsctl ca revoke %s",
                              role_of(subject), subject->name, machine_of(subject));
         }
@@ -307,6 +310,23 @@ static enum gfs_err mark_replaced(const struct ca_step *step, const Gfs__CaSubje
     return err;
 }
 
+/* Revokes the other credentials of that daemon. */
+static enum gfs_err revoke_others(const struct ca_step *step, const Gfs__CaCredential *credential)
+{
+    const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < table->count; i++) {
+        Gfs__CaCredential other = *(Gfs__CaCredential *)table->list[i];
+        if (other.revoked_s == 0 && is_same_daemon(other.subject, credential->subject) &&
+            strcmp(other.serial, credential->serial) != 0) {
+            other.revoked_s = step->now_s;
+            err = ca_put(step, CA_CREDENTIALS, &other);
+            err = err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
+        }
+    }
+    return err;
+}
+
 enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
                       struct ca_applicant *applicants, size_t count)
 {
@@ -329,7 +349,8 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
             err = grant(step, plan.records[i], &applicants[i].granted);
         }
         if (err == GFS_OK && applicants[i].is_new) {
-            err = mark_replaced(step, applicants[i].granted->subject);
+            err = plan.token->replaces ? revoke_others(step, applicants[i].granted)
+                                       : mark_replaced(step, applicants[i].granted->subject);
         }
     }
     if (err != GFS_OK || !plan.needs_token || plan.has_paid) {
@@ -339,6 +360,36 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
     token.uses++;
     assert(token.uses_max == 0 || token.uses <= token.uses_max);
     return ca_put(step, CA_TOKENS, &token);
+}
+
+enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later)
+{
+    const struct ca_table *tokens = &later->tables[CA_TOKENS];
+    const struct ca_table *credentials = &later->tables[CA_CREDENTIALS];
+    enum gfs_err err = ca_import(step, ca_signer(later), NULL, 0);
+    for (size_t i = 0; err == GFS_OK && i < tokens->count; i++) {
+        err = ca_put(step, CA_TOKENS, tokens->list[i]);
+    }
+    for (size_t i = 0; err == GFS_OK && i < credentials->count; i++) {
+        const Gfs__CaCredential *credential = credentials->list[i];
+        const Gfs__CaCredential *known = ca_find(step->ca, CA_CREDENTIALS, credential->serial);
+        if (known != NULL && known->revoked_s != 0) {
+            continue;
+        }
+        err = ca_put(step, CA_CREDENTIALS, credential);
+        if (err == GFS_OK && credential->revoked_s == 0) {
+            err = revoke_others(step, credential);
+        }
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    /* The files that `later` has written lack the revocations, so they must be outdated. */
+    Gfs__CaState state = *ca_state(step->ca);
+    if (state.version < ca_state(later)->version) {
+        state.version = ca_state(later)->version;
+    }
+    return ca_publish(step, state);
 }
 
 /* ---- renewal and revocation ---- */

@@ -137,6 +137,10 @@ bool group_hands_over(const struct group *group);
 bool group_was_here(const char *data_dir);
 /* The request is to add a master. */
 bool group_adds(const struct rpc_request *request);
+/* Makes a single master, or one member of a group, the only member of a new group at `listen`. It
+ * keeps its log, and leads at a term above `term`. Otherwise as group_begin_alone. */
+enum gfs_err group_recover(const char *data_dir, const char *listen, uint32_t term,
+                           char *ret_detail) GFS_MUST_CHECK;
 /* Turns a single master into a group of one, to which others can be added. Takes effect at the
  * restart, with the database as it is then. term: the highest it has had. Blocks on the disk;
  * atomic if killed. INVAL: others cannot reach it at `listen`. */

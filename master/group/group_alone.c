@@ -58,3 +58,13 @@ enum gfs_err group_begin_alone(const char *data_dir, const char *listen, uint32_
     }
     return err;
 }
+
+enum gfs_err group_recover(const char *data_dir, const char *listen, uint32_t term,
+                           char *ret_detail)
+{
+    char log[ALONE_PATH_BYTES];
+    snprintf(log, sizeof(log), "%.4000s/raft", data_dir);
+    return group_was_here(data_dir) ? raft_node_recover(log, group_id_new(), listen, term,
+                                                        ret_detail, GROUP_DETAIL_BYTES)
+                                    : group_begin_alone(data_dir, listen, term, ret_detail);
+}

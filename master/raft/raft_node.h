@@ -150,6 +150,10 @@ enum gfs_err raft_node_begin_at(const char *dir, uint64_t group_id, struct raft_
 /* A new log, of a group of one: this member, whose state is at index 1. */
 enum gfs_err raft_node_begin_alone(const char *dir, uint64_t group_id, const char *address,
                                    uint64_t term, char *ret_text, size_t text_bytes) GFS_MUST_CHECK;
+/* Appends a configuration with only this member to a closed log, in a new group and at a term above
+ * `term`. All its entries will be committed. The other members must never lead again. */
+enum gfs_err raft_node_recover(const char *dir, uint64_t group_id, const char *address,
+                               uint64_t term, char *ret_text, size_t text_bytes) GFS_MUST_CHECK;
 
 /* Why the log cannot be written for now, such as NO_SPACE; OK if it can. */
 enum gfs_err raft_node_lacks(struct raft_node *node);

@@ -214,3 +214,39 @@ enum gfs_err raft_node_begin_alone(const char *dir, uint64_t group_id, const cha
     raft_point_release(&point);
     return err;
 }
+
+static enum gfs_err node_recover(struct raft_store *store, uint64_t group_id, const char *address,
+                                 uint64_t term)
+{
+    struct raft_node_member self = {.id = raft_store_member(store), .voter = true};
+    struct raft_entry entry = {.type = RAFT_CHANGE};
+    struct raft_loaded loaded;
+    snprintf(self.address, sizeof(self.address), "%s", address);
+    enum gfs_err err = raft_store_load(store, &loaded);
+    if (err != GFS_OK) {
+        return err;
+    }
+    entry.term = (loaded.term > term ? loaded.term : term) + 1;
+    err = raft_conf_encode(&self, 1, &entry.buf.base, &entry.buf.len);
+    if (err == GFS_OK) {
+        err = raft_store_regroup(store, group_id, loaded.first_index + loaded.count, &entry);
+        raft_free(entry.buf.base);
+    }
+    raft_loaded_release(&loaded);
+    return err;
+}
+
+enum gfs_err raft_node_recover(const char *dir, uint64_t group_id, const char *address,
+                               uint64_t term, char *ret_text, size_t text_bytes)
+{
+    struct raft_store *store = NULL;
+    enum gfs_err err = raft_store_open(dir, &store, ret_text, text_bytes);
+    if (err == GFS_OK) {
+        err = node_recover(store, group_id, address, term);
+        if (err != GFS_OK) {
+            snprintf(ret_text, text_bytes, "%s: %s", dir, gfs_err_text(err));
+        }
+    }
+    raft_store_close(store);
+    return err;
+}

@@ -250,15 +250,24 @@ enum gfs_err raft_store_replace(struct raft_store *store, const struct raft_load
 enum gfs_err raft_store_enter(struct raft_store *store, uint64_t group, const void *first,
                               size_t first_bytes)
 {
+    const struct raft_entry entry = {.term = 1,
+                                     .type = RAFT_CHANGE,
+                                     .buf = {.base = (void *)first, .len = first_bytes}};
+    return raft_store_regroup(store, group, 1, first != NULL ? &entry : NULL);
+}
+
+enum gfs_err raft_store_regroup(struct raft_store *store, uint64_t group, uint64_t index,
+                                const struct raft_entry *entry)
+{
     struct kv_batch *batch = kv_batch_new();
     if (batch == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     enum gfs_err err = kv_mend(store->kv);
     batch_identity(batch, store->member, group);
-    if (first != NULL && err == GFS_OK) {
-        batch_term(batch, 1, 0);
-        err = batch_entry(batch, 1, 1, RAFT_CHANGE, first, first_bytes);
+    if (entry != NULL && err == GFS_OK) {
+        batch_term(batch, entry->term, 0);
+        err = batch_entry(batch, index, entry->term, entry->type, entry->buf.base, entry->buf.len);
     }
     if (err == GFS_OK) {
         err = write_synced(store, batch);

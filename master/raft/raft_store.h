@@ -36,5 +36,8 @@ enum gfs_err raft_store_replace(struct raft_store *store,
  * and will be told. */
 enum gfs_err raft_store_enter(struct raft_store *store, uint64_t group, const void *first,
                               size_t first_bytes) GFS_MUST_CHECK;
+/* Enters that group, with this entry, if any, at `index` and in its term. */
+enum gfs_err raft_store_regroup(struct raft_store *store, uint64_t group, uint64_t index,
+                                const struct raft_entry *entry) GFS_MUST_CHECK;
 
 #endif

@@ -22,8 +22,9 @@
 struct rebuild_options {
     const char *data_dir;
     const char *listen;
-    uint64_t wait_ms; /* stop waiting this long after the last new server */
-    uint32_t goal;    /* for inodes and chunks whose goal is unknown */
+    uint64_t wait_ms;  /* stop waiting this long after the last new server */
+    bool waits_for_go; /* only the operator ends that wait */
+    uint32_t goal;     /* for inodes and chunks whose goal is unknown */
     uint32_t conn_max;
     struct auth *auth; /* as in rpc_identity */
     uint32_t

@@ -17,6 +17,7 @@
 #include "control.pb-c.h"
 #include "master/backup/backup.h"
 #include "rebuild.h"
+#include "rebuild_ca.h"
 #include "rebuild_write.h"
 #include "rpc.pb-c.h"
 
@@ -53,6 +54,7 @@ struct rebuild {
     struct rebuild_facts *facts;
     struct seal *seal; /* of facts; NULL: they have none */
     struct rebuild_chunks *chunks;
+    struct issuer issuer;
     uint8_t cluster_id[GFS_UUID_BYTES]; /* zeros: nobody has come */
     struct server *servers[SERVERS_MAX];
     size_t server_count;
@@ -299,6 +301,9 @@ static void on_request(void *arg, struct rpc_request *take_request)
     struct rebuild *rebuild = arg;
     struct server *server = find(rebuild, take_request->peer_id);
     bool known = server != NULL && server->conn == take_request->conn;
+    if (rebuild_ca_takes(&rebuild->issuer, take_request)) {
+        return;
+    }
     if (take_request->type == GFS_MSG_REGISTER) {
         serve_register(rebuild, take_request);
     } else if (take_request->type == GFS_MSG_REBUILD) {
@@ -351,8 +356,9 @@ static bool is_ready(const struct rebuild *rebuild, uint64_t now_ms)
             return false;
         }
     }
+    bool is_quiet = now_ms - rebuild->last_came_ms >= rebuild->options->wait_ms;
     return count_done(rebuild) > 0 &&
-           (rebuild->go || now_ms - rebuild->last_came_ms >= rebuild->options->wait_ms);
+           (rebuild->go || (!rebuild->options->waits_for_go && is_quiet));
 }
 
 static void tell_given_up(const struct rebuild *rebuild)
@@ -476,6 +482,9 @@ static enum gfs_err finish(struct rebuild *rebuild, char *ret_detail)
     enum gfs_err err = outcome != NULL ? rebuild_write(&input, &rebuild->fresh, outcome, &epoch)
                                        : GFS_ERR_NO_MEMORY;
     if (err == GFS_OK) {
+        err = rebuild_ca_save(&rebuild->issuer, rebuild->fresh.kv);
+    }
+    if (err == GFS_OK) {
         err = rebuild_report_write(rebuild->options->data_dir, outcome);
     }
     if (err == GFS_OK) {
@@ -509,6 +518,9 @@ static enum gfs_err prepare(struct rebuild *rebuild, char *ret_detail)
     if (err == GFS_OK) {
         err = tell_seal_new(rebuild->options->auth, &rebuild->seal);
     }
+    if (err == GFS_OK) {
+        err = rebuild_ca_init(&rebuild->issuer, rebuild->options->auth);
+    }
     return err == GFS_OK ? rebuild_chunks_new(&rebuild->chunks) : err;
 }
 
@@ -518,6 +530,7 @@ static void release(struct rebuild *rebuild)
         free(rebuild->servers[i]);
     }
     rebuild_chunks_free(rebuild->chunks);
+    issuer_release(&rebuild->issuer);
     seal_free(rebuild->seal);
     rebuild_facts_free(rebuild->facts);
     fresh_meta_release(&rebuild->fresh);

@@ -24,9 +24,9 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
 {
     const Gfs__CaImportRequest *msg = request->msg;
     Gfs__CaAuthority authority = GFS__CA_AUTHORITY__INIT;
-    struct ca_step step;
+    struct issuer_call call;
     authority.certificate = msg->certificate;
-    enum gfs_err err = service_ca_begin(op, &step);
+    enum gfs_err err = service_ca_begin(op, &call);
     for (size_t i = 0; err == GFS_OK && i < msg->n_credentials; i++) {
         err = check_issued(op, msg->credentials[i]);
     }
@@ -38,14 +38,14 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
         err = request_need_format(op, request, RECORD_FORMAT_CODING);
     }
     if (err == GFS_OK) {
-        err = ca_import(&step, &authority, msg->credentials, msg->n_credentials);
+        err = ca_import(&call.step, &authority, msg->credentials, msg->n_credentials);
     }
     free(authority.encrypted_key.data);
     if (err != GFS_OK) {
         return err;
     }
     service_event(op->service, EVENT_CA_IMPORTED, "credentials=%zu", msg->n_credentials);
-    return service_ca_configure(op->service, &step);
+    return service_ca_configure(op->service, &call.step);
 }
 
 const struct request_type request_ca_import = {.apply = apply_import};
@@ -58,31 +58,14 @@ static void parse_rotate(struct request *request)
 static enum gfs_err apply_rotate(struct op *op, struct request *request)
 {
     const Gfs__CaRotateRequest *msg = request->msg;
-    struct ca_step step;
-    enum gfs_err err = service_ca_begin(op, &step);
-    return err == GFS_OK ? service_ca_rotate(op->service, &step, msg->force) : err;
+    struct issuer_call call;
+    enum gfs_err err = service_ca_begin(op, &call);
+    return err == GFS_OK ? service_ca_rotate(op->service, &call.step, msg->force) : err;
 }
 
 const struct request_type request_ca_rotate = {.parse = parse_rotate, .apply = apply_rotate};
 
 /* ---- listings ---- */
-
-static enum gfs_err reply_with_status(struct op *op, const struct ca_step *step,
-                                      Gfs__CaStatus status)
-{
-    const Gfs__CaState *state = ca_state(step->ca);
-    const ProtobufCBinaryData oldest = state->authorities[ca_first_trusted(step->ca)]->certificate;
-    uint8_t fingerprint[AUTH_SHA256_BYTES];
-    if (!auth_sha256(oldest.data, oldest.len, fingerprint)) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    status.fingerprint = (ProtobufCBinaryData){sizeof(fingerprint), fingerprint};
-    status.phase = state->phase;
-    status.lifetime_s = state->lifetime_s;
-    status.names_version = state->names_version;
-    status.now_s = step->now_s;
-    return service_ca_reply(op, &status.base);
-}
 
 static void **page_of(const struct ca *ca, enum ca_kind kind, const char *after, size_t *ret_count,
                       char **ret_next)
@@ -101,25 +84,26 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
 {
     const char *after = ((const Gfs__CaListRequest *)request->msg)->after;
     Gfs__CaStatus status = GFS__CA_STATUS__INIT;
-    struct ca_step step;
-    enum gfs_err err = service_ca_begin(op, &step);
+    struct issuer_call call;
+    enum gfs_err err = service_ca_begin(op, &call);
     if (err != GFS_OK) {
         return err;
     }
     if (op->request->type == GFS_MSG_CA_TOKENS) {
-        status.tokens =
-            (Gfs__CaToken **)page_of(step.ca, CA_TOKENS, after, &status.n_tokens, &status.next);
+        status.tokens = (Gfs__CaToken **)page_of(call.step.ca, CA_TOKENS, after, &status.n_tokens,
+                                                 &status.next);
     } else if (op->request->type == GFS_MSG_CA_NAMES) {
         status.names =
-            (Gfs__CaName **)page_of(step.ca, CA_NAMES, after, &status.n_names, &status.next);
+            (Gfs__CaName **)page_of(call.step.ca, CA_NAMES, after, &status.n_names, &status.next);
     } else {
-        status.credentials = (Gfs__CaCredential **)page_of(step.ca, CA_CREDENTIALS, after,
+        status.credentials = (Gfs__CaCredential **)page_of(call.step.ca, CA_CREDENTIALS, after,
                                                            &status.n_credentials, &status.next);
     }
-    err = reply_with_status(op, &step, status);
+    err = issuer_reply_with_status(&call, status);
+    op->reply = call.reply;
     for (size_t i = 0; err == GFS_OK && i < status.n_credentials; i++) {
         Gfs__CaCredential *copy = ((const Gfs__CaStatus *)op->reply)->credentials[i];
-        copy->awaited = ca_awaits(&step, copy);
+        copy->awaited = ca_awaits(&call.step, copy);
     }
     return err;
 }
@@ -134,23 +118,20 @@ static enum gfs_err apply_token_create(struct op *op, struct request *request)
 {
     const Gfs__CaTokenRequest *msg = request->msg;
     char id[AUTH_TOKEN_ID_CHARS + 1];
-    struct auth_subject subject = {0};
-    struct ca_step step;
-    enum gfs_err err = service_ca_begin(op, &step);
+    struct issuer_call call;
+    enum gfs_err err = service_ca_begin(op, &call);
     if (err == GFS_OK) {
-        err = auth_subject_from_wire(msg->subject, &subject, op->detail);
-    }
-    if (err == GFS_OK) {
-        err = ca_token_create(&step, msg);
+        err = issuer_create_token(&call);
     }
     if (err != GFS_OK) {
         return err;
     }
     ca_token_id(msg->secret_hash.data, id);
     service_event(op->service, EVENT_TOKEN_CREATED, "token=%s role=%s name=%s by=%s", id,
-                  auth_role_name(subject.role), subject.name,
+                  auth_role_name((enum auth_role)msg->subject->role), msg->subject->name,
                   rpc_conn_subject(op->request->conn)->name);
-    return reply_with_status(op, &step, (Gfs__CaStatus)GFS__CA_STATUS__INIT);
+    op->reply = call.reply;
+    return GFS_OK;
 }
 
 const struct request_type request_ca_token_create = {.apply = apply_token_create};
@@ -162,9 +143,9 @@ static void parse_set_names(struct request *request)
 
 static enum gfs_err apply_set_names(struct op *op, struct request *request)
 {
-    struct ca_step step;
-    enum gfs_err err = service_ca_begin(op, &step);
-    return err == GFS_OK ? ca_set_names(&step, request->msg) : err;
+    struct issuer_call call;
+    enum gfs_err err = service_ca_begin(op, &call);
+    return err == GFS_OK ? ca_set_names(&call.step, request->msg) : err;
 }
 
 const struct request_type request_ca_set_names = {.parse = parse_set_names,
@@ -199,8 +180,8 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     const Gfs__CaRevokeRequest *msg = request->msg;
     bool is_token = op->request->type == GFS_MSG_CA_TOKEN_REVOKE;
     struct auth_subject leader = {0};
-    struct ca_step step;
-    enum gfs_err err = service_ca_begin(op, &step);
+    struct issuer_call call;
+    enum gfs_err err = service_ca_begin(op, &call);
     if (err != GFS_OK) {
         return err;
     }
@@ -210,13 +191,14 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     if (!is_token && key_table_count_of_user(op->service, msg->name) > 0) {
         struct auth_issued issued;
         auth_make_serial(issued.serial);
-        err = ca_add_key_user(&step, msg->name, issued.serial);
+        err = ca_add_key_user(&call.step, msg->name, issued.serial);
     }
     if (err != GFS_OK) {
         return err;
     }
-    err = is_token ? ca_token_revoke(&step, msg->name) : ca_revoke(&step, msg->name, leader.name);
-    if (err == GFS_OK && !is_token && is_user(step.ca, msg->name)) {
+    err = is_token ? ca_token_revoke(&call.step, msg->name)
+                   : ca_revoke(&call.step, msg->name, leader.name);
+    if (err == GFS_OK && !is_token && is_user(call.step.ca, msg->name)) {
         err = key_table_revoke(op->service, msg->name, INT64_MAX);
     }
     if (err == GFS_OK) {

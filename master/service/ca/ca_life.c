@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/kv/kv.h"
 #include "service_ca_impl.h"
 
 #define ROTATE_BEFORE_S (365 * INT64_C(86400))
@@ -11,49 +10,27 @@
 
 enum gfs_err service_ca_init(struct service *service)
 {
-    const uint8_t kind = RECORD_KIND_CA;
     service->ca = service_alloc(service, sizeof(*service->ca));
     if (service->ca == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    service->ca->ca.quiet_since_ms = loop_now_ms();
-    if (service->parts.kv == NULL) {
-        return GFS_OK;
-    }
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, &kind, 1); err == GFS_OK && kv_iter_valid(iter); kv_iter_next(iter)) {
-        struct change record = {.put = true};
-        record.key = kv_iter_key(iter, &record.key_bytes);
-        if (record.key_bytes == 0 || record.key[0] != kind) {
-            break;
-        }
-        record.value = kv_iter_value(iter, &record.value_bytes);
-        err = kv_iter_judge(iter, ca_load(&service->ca->ca, &record));
-    }
-    if (err == GFS_OK) {
-        err = kv_iter_err(iter);
-    }
-    kv_iter_free(iter);
-    return err;
+    struct issuer *issuer = &service->ca->issuer;
+    issuer->auth = service->parts.options->auth;
+    issuer->ca.quiet_since_ms = loop_now_ms();
+    return service->parts.kv != NULL ? issuer_load(issuer, service->parts.kv) : GFS_OK;
 }
 
 void service_ca_free(struct service *service)
 {
     if (service->ca != NULL) {
-        ca_release(&service->ca->ca);
-        free(service->ca->revocations[0].data);
-        free(service->ca->revocations[1].data);
+        issuer_release(&service->ca->issuer);
     }
 }
 
 static struct ca_step step_of(struct service *service, char *ret_detail)
 {
     return (struct ca_step){
-        .ca = &service->ca->ca,
+        .ca = &service->ca->issuer.ca,
         .now_s = service_wall_ms() / 1000,
         .uptime_ms = loop_now_ms(),
         .grace_s = (int64_t)service->parts.options->credential_grace_s,
@@ -68,14 +45,17 @@ enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
     return err;
 }
 
-enum gfs_err service_ca_begin(struct op *op, struct ca_step *ret_step)
+enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
 {
-    *ret_step = step_of(op->service, op->detail);
+    *ret_call = (struct issuer_call){.issuer = &op->service->ca->issuer,
+                                     .step = step_of(op->service, op->detail),
+                                     .request = op->request,
+                                     .allocator = &op->arena.allocator};
     if (rpc_conn_subject(op->request->conn) == NULL) {
         return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
                                  "this needs credentials; see gfsctl help security");
     }
-    if (ca_state(ret_step->ca) == NULL && op->request->type != GFS_MSG_CA_IMPORT) {
+    if (ca_state(ret_call->step.ca) == NULL && op->request->type != GFS_MSG_CA_IMPORT) {
         return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
                                  "the masters do not hold the CA; run gfsctl ca import DIR");
     }
@@ -87,19 +67,6 @@ enum gfs_err service_ca_configure(struct service *service, const struct ca_step 
     char masters[AUTH_MASTERS_BYTES];
     auth_get_group(service->parts.options->auth, masters);
     return ca_configure(step, service->parts.options->credential_lifetime_s, masters);
-}
-
-enum gfs_err service_ca_reply(struct op *op, const ProtobufCMessage *reply)
-{
-    uint8_t *packed = malloc(protobuf_c_message_get_packed_size(reply) + 1);
-    if (packed == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    size_t bytes = protobuf_c_message_pack(reply, packed);
-    op->reply = protobuf_c_message_unpack(reply->descriptor, &op->arena.allocator, bytes, packed);
-    explicit_bzero(packed, bytes);
-    free(packed);
-    return op->reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
 enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *step, bool force)
@@ -138,7 +105,7 @@ void service_ca_tick(struct service *service)
 {
     char detail[AUTH_DETAIL_BYTES];
     struct auth *auth = service->parts.options->auth;
-    if (ca_state(&service->ca->ca) == NULL || journal_full(service->parts.journal)) {
+    if (ca_state(&service->ca->issuer.ca) == NULL || journal_full(service->parts.journal)) {
         return;
     }
     const struct ca_step step = step_of(service, detail);

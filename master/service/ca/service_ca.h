@@ -1,6 +1,6 @@
 /*
  * service_ca: the requests to the cluster's certificate authority. Public header of
- * master/service/ca. Layer 6. master/ca decides; this module verifies, signs and journals.
+ * master/service/ca. Layer 6. master/ca decides, master/issuer signs, and this module journals.
  */
 #ifndef MASTER_SERVICE_CA_H
 #define MASTER_SERVICE_CA_H

@@ -2,28 +2,22 @@
 #ifndef MASTER_SERVICE_CA_IMPL_H
 #define MASTER_SERVICE_CA_IMPL_H
 
-#include "master/ca/ca.h"
+#include "master/issuer/issuer.h"
 #include "service_ca.h"
 
 struct service_ca {
-    struct ca ca;
-    struct per_second proofs;
+    struct issuer issuer;
     uint64_t noted_version; /* that this master's renewer was told of */
     uint64_t next_expiry_check_ms;
-    /* Of the trusted authorities. */
-    ProtobufCBinaryData revocations[2];
-    uint64_t revocations_version;
 };
 
 /* Fails for a peer without a credential, and unless the cluster has a CA or gets one now. */
-enum gfs_err service_ca_begin(struct op *op, struct ca_step *ret_step) GFS_MUST_CHECK;
+enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
 enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why);
 /* Brings the lifetime and the masters' addresses up to date. */
 enum gfs_err service_ca_configure(struct service *service,
                                   const struct ca_step *step) GFS_MUST_CHECK;
 enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *step,
                                bool force) GFS_MUST_CHECK;
-/* Replies with a copy: the records may change while the reply waits for the journal. */
-enum gfs_err service_ca_reply(struct op *op, const ProtobufCMessage *reply) GFS_MUST_CHECK;
 
 #endif
