@@ -39,7 +39,8 @@ WORKERS_MAX = 2 * WORKERS
 IDLE_SHARE = 0.2
 IDLE_LOOK_S = 0.5
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
-E2E_LONG = {"walk_through": 2, "ca_renewal": 2, "init_join": 1, "archive": 1, "health": 1, "tenants": 1,
+E2E_LONG = {"machine_procedures": 2,
+            "walk_through": 2, "ca_renewal": 2, "init_join": 1, "archive": 1, "health": 1, "tenants": 1,
             "server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
             "snapshot": 1, "namespace": 1, "credentials_change": 2, "masters_change": 2, "stolen_server": 1,

@@ -22,7 +22,7 @@ static const struct {
     {"Monitor and diagnose",
      {"status", "df", "servers", "top", "events", "repair", "fsck", "scrub", "why", "whatif",
       "locks", "drill"}},
-    {"Set up a cluster", {"serve", "init", "join"}},
+    {"Set up a cluster", {"serve", "init", "join", "leave", "recover"}},
     {"Administer the cluster",
      {"ok-to-stop", "drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions",
       "options", "set", "unset"}},

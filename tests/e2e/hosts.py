@@ -41,6 +41,11 @@ class Host:
         run("ip", "-n", self.space, "link", "set", self.inner, "up")
         run("ip", "-n", self.space, "link", "set", "lo", "up")
 
+    def renumber(self):
+        run("ip", "-n", self.space, "addr", "del", f"{self.ip}/24", "dev", self.inner)
+        self.ip = f"{PREFIX}{next(self.switch.numbers)}"
+        run("ip", "-n", self.space, "addr", "add", f"{self.ip}/24", "dev", self.inner)
+
     def set_rate(self, mbit):
         shape = ["tbf", "rate", f"{mbit}mbit", "burst", str(BURST_BYTES), "latency",
                  f"{QUEUE_MS}ms"]

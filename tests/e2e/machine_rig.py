@@ -41,6 +41,10 @@ class Machine:
         self.host.stand_still()
         self.kill()
 
+    def renumber(self):
+        self.host.renumber()
+        self.ip = self.host.ip
+
     def wipe(self):
         shutil.rmtree(self.folder)
         self.folder.mkdir()

@@ -129,7 +129,7 @@ def test_credentials_expire_under_load_and_the_first_machine_is_replaced(site):
     first.wipe()
     wait_until(lambda: " down" in second.run("gfsctl servers"), "its chunkserver is down", 40)
     reference = (Path(ROOT) / "docs/reference/machines.md").read_text()
-    [steps] = re.findall(r"```sh\n(.*?)```", reference, re.S)
+    [steps] = re.findall(r"```sh\n(.*?)```", reference.split("## Replacing a machine")[1], re.S)
     token = second.run(steps.replace("10.0.0.1", first.ip)).split()[-1]
     first.switch_on()
     for block in (INSTALL, JOIN):

@@ -25,6 +25,8 @@ void rollback_show(const struct ctl *ctl, cJSON *object);
 enum ctl_exit cluster_df(struct ctl *ctl);
 enum ctl_exit masters_check(struct ctl *ctl);
 enum ctl_exit masters_run(struct ctl *ctl);
+/* A leader hands over first. */
+enum gfs_err masters_remove(struct gfs *fs, const char *master) GFS_MUST_CHECK;
 enum ctl_exit sessions_check(struct ctl *ctl);
 enum ctl_exit sessions_run(struct ctl *ctl);
 enum ctl_exit servers_list(struct ctl *ctl);

@@ -131,7 +131,7 @@ static bool masters_leads(struct gfs *fs, const char *master)
 
 /* Removing the leader fails with INVAL: transfer leadership, then try again. Meanwhile the master
  * may lose or win an election. */
-static enum gfs_err masters_remove(struct gfs *fs, const char *master)
+enum gfs_err masters_remove(struct gfs *fs, const char *master)
 {
     enum gfs_err err = gfs_master_remove(fs, master);
     for (unsigned i = 0; i < REMOVE_RETRIES && err == GFS_ERR_INVAL; i++) {

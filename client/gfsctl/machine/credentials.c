@@ -6,9 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/ca/ca.h"
 #include "client/gfsctl/users/users.h"
+#include "common/masters/masters.h"
 #include "common/process/process.h"
-#include "gfs_limits.h"
 #include "local_files.h"
 
 #define CA_DIR        "authority"
@@ -37,24 +38,18 @@ int credentials_count_masters(const char *masters)
     return count;
 }
 
-/* Host names are often equal on cloned machines, so the address is the name. */
 static struct auth_subject subject_of(const struct plan *plan, enum plan_role role)
 {
     static const enum auth_role roles[PLAN_ROLES] = {AUTH_ROLE_MASTER, AUTH_ROLE_CHUNKSERVER,
                                                      AUTH_ROLE_GATEWAY, AUTH_ROLE_GATEWAY,
                                                      AUTH_ROLE_USER};
     const struct auth_ranges everyone = {.count = 1, .list = {{1, UINT32_MAX - 1}}};
-    const char *listen = plan_get(plan, SETTING_LISTEN);
     struct auth_subject subject = {.role = roles[role]};
-    char service[16] = "", ip[ADDR_TEXT_MAX_BYTES], port[8] = "";
-    ports_strip(listen, ip);
+    char service[16] = "";
     if (role != PLAN_MASTER && role != PLAN_CHUNKSERVER) {
         snprintf(service, sizeof service, "%s@", plan_role_names[role]);
     }
-    if (addr_port(listen) != GFS_PORT_MASTER_DEFAULT) {
-        snprintf(port, sizeof port, "-%d", (uint16_t)addr_port(listen));
-    }
-    snprintf(subject.name, sizeof subject.name, "%.8s%.45s%s", service, ip, port);
+    snprintf(subject.name, sizeof subject.name, "%.8s%.56s", service, plan->name);
     if (subject.role == AUTH_ROLE_GATEWAY) {
         subject.delegation = (struct auth_delegation){everyone, everyone, role == PLAN_MOUNT, "/"};
     }
@@ -120,13 +115,15 @@ static unsigned planned_roles(const struct plan *plan)
            (unsigned)plan_shares_mount(plan) << PLAN_MOUNT;
 }
 
+static uint32_t timeout_of(const struct plan *plan)
+{
+    return plan->ctl->timeout_ms != 0 ? plan->ctl->timeout_ms : ENROL_MS;
+}
+
 static enum ctl_exit enrol(const struct plan *plan, const struct join_token *token, unsigned roles)
 {
     struct enrolment_file files[PLAN_ROLES];
-    struct enrolment enrolment = {.token = token,
-                                  .files = files,
-                                  .timeout_ms = plan->ctl->timeout_ms != 0 ? plan->ctl->timeout_ms
-                                                                           : ENROL_MS};
+    struct enrolment enrolment = {.token = token, .files = files, .timeout_ms = timeout_of(plan)};
     char detail[AUTH_DETAIL_BYTES];
     for (int role = 0; role < PLAN_ROLES; role++) {
         if ((roles >> role & 1) == 0) {
@@ -138,9 +135,12 @@ static enum ctl_exit enrol(const struct plan *plan, const struct join_token *tok
         files[enrolment.count++] =
             (struct enrolment_file){plan->credentials[role], subject_of(plan, role)};
     }
-    return enrolment_run(&enrolment, detail) == GFS_OK
-               ? CTL_OK
-               : ctl_fail(plan->ctl, "%s", OUT_SAFE(detail));
+    enum gfs_err err = enrolment_run(&enrolment, detail);
+    if (err == GFS_ERR_OTHER_CLUSTER && credentials_any(plan) != NULL) {
+        return ctl_fail(plan->ctl, "%s; to change this machine's cluster, run gfsctl leave first",
+                        OUT_SAFE(detail));
+    }
+    return err == GFS_OK ? CTL_OK : ctl_fail(plan->ctl, "%s", OUT_SAFE(detail));
 }
 
 /* Returns whether the last run had another token. */
@@ -158,12 +158,89 @@ static bool remember_token(struct plan *plan, const struct join_token *token)
     return is_new;
 }
 
+/* The master's comes last: while it lists other masters, this is unfinished. */
+enum gfs_err credentials_redirect(const struct plan *plan, const char *masters,
+                                  char ret_detail[AUTH_DETAIL_BYTES])
+{
+    enum gfs_err err = GFS_OK;
+    for (int role = PLAN_ROLES - 1; err == GFS_OK && role >= 0; role--) {
+        if (plan_has_credential(plan, role)) {
+            err = renewal_redirect(plan->credentials[role], masters, timeout_of(plan), ret_detail);
+        }
+        if (role == PLAN_ADMIN && err == GFS_ERR_ACCESS) { /* the daemons do not depend on it */
+            err = GFS_OK;
+        }
+    }
+    return err;
+}
+
+static enum ctl_exit discard(const struct plan *plan, enum plan_role role)
+{
+    return LOCAL_FILES_RUN(plan->ctl, "rm", "-rf", plan->credential_dirs[role]) ? CTL_OK
+                                                                                : CTL_FAILED;
+}
+
+/* Deletes the revoked ones, and points the others at the token's masters if they know none of
+ * them. Other failures are left to the enrolment, which explains them. */
+static enum ctl_exit prepare_for_token(struct plan *plan, const struct join_token *token)
+{
+    char detail[AUTH_DETAIL_BYTES], known[AUTH_MASTERS_BYTES];
+    for (int role = 0; role < PLAN_ROLES; role++) {
+        if (!enrolment_masters(plan->credentials[role], known)) {
+            continue;
+        }
+        bool has_moved = !connect_is_same_cluster(known, token->masters);
+        enum gfs_err err = has_moved ? renewal_redirect(plan->credentials[role], token->masters,
+                                                        timeout_of(plan), detail)
+                                     : renewal_run(plan->credentials[role], token->masters,
+                                                   timeout_of(plan), detail);
+        bool is_useless =
+            renewal_is_revoked(err, detail) || (role == PLAN_ADMIN && err == GFS_ERR_ACCESS);
+        if (connect_is_silence(err)) {
+            return ctl_fail(plan->ctl, "%s; if that master is down, name another with --master",
+                            OUT_SAFE(detail));
+        }
+        if (is_useless && discard(plan, role) != CTL_OK) {
+            return CTL_FAILED;
+        }
+        plan->restarts |= (is_useless && role != PLAN_ADMIN) || (has_moved && err == GFS_OK);
+    }
+    return CTL_OK;
+}
+
+static enum ctl_exit follow_masters(struct plan *plan, const char *masters)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    if (!masters_is_valid(masters) || strlen(masters) >= AUTH_MASTERS_BYTES) {
+        return ctl_usage(plan->ctl, "--master: invalid list; write it as HOST:PORT,HOST:PORT");
+    }
+    char known[AUTH_MASTERS_BYTES];
+    const char *any = credentials_any(plan);
+    if (any == NULL || (enrolment_masters(any, known) && connect_is_same_cluster(known, masters))) {
+        return CTL_OK; /* a start must not depend on the other machines */
+    }
+    plan->restarts = true;
+    return credentials_redirect(plan, masters, detail) == GFS_OK
+               ? CTL_OK
+               : ctl_fail(plan->ctl, "%s", OUT_SAFE(detail));
+}
+
 enum ctl_exit credentials_join(struct plan *plan, const struct join_token *token)
 {
     const struct ctl *ctl = plan->ctl;
-    bool has_master = plan_has_credential(plan, PLAN_MASTER);
     bool is_new = token != NULL && remember_token(plan, token);
+    if (token != NULL && token->role == AUTH_ROLE_USER) {
+        return ctl_fail(ctl, "this token is for a user; use it with gfsctl login");
+    }
+    enum ctl_exit result = is_new                ? prepare_for_token(plan, token)
+                           : ctl->master != NULL ? follow_masters(plan, ctl->master)
+                                                 : CTL_OK;
+    if (result != CTL_OK) {
+        return result;
+    }
+    bool has_master = plan_has_credential(plan, PLAN_MASTER);
     unsigned held = held_roles(plan), roles = held | planned_roles(plan);
+    plan->has_master_token = is_new && token->role == AUTH_ROLE_MASTER;
     if (has_master && ctl_has(ctl, CTL_OPTION_NO_MASTER)) {
         return ctl_fail(
             ctl, "this machine has a master; docs/reference/machines.md says how to remove it");
@@ -176,10 +253,7 @@ enum ctl_exit credentials_join(struct plan *plan, const struct join_token *token
         return ctl_fail(ctl,
                         "a new kind of daemon needs a token; get one with gfsctl token create");
     }
-    if (token->role == AUTH_ROLE_USER) {
-        return ctl_fail(ctl, "this token is for a user; use it with gfsctl login");
-    }
-    if (is_new && token->role == AUTH_ROLE_MASTER && !ctl_has(ctl, CTL_OPTION_NO_MASTER)) {
+    if (plan->has_master_token && !ctl_has(ctl, CTL_OPTION_NO_MASTER)) {
         if (child_check_program(ctl, plan->layout.bin, "gfs-master") != CTL_OK) {
             return CTL_FAILED;
         }
@@ -193,17 +267,24 @@ enum ctl_exit credentials_join(struct plan *plan, const struct join_token *token
                : ctl_usage(ctl, "this machine would run nothing; name a DIR, --s3 or --mount");
 }
 
+static enum ctl_exit make_own_token(const struct plan *plan, struct tokens_wanted wanted,
+                                    struct join_token *ret_token)
+{
+    char text[JOIN_TOKEN_TEXT_BYTES];
+    wanted.valid_s = OWN_TOKEN_S;
+    wanted.uses = 1;
+    return tokens_create(plan->ctl, &wanted, text) == CTL_OK
+               ? tokens_read(plan->ctl, text, ret_token)
+               : CTL_FAILED;
+}
+
 static enum ctl_exit enrol_self(const struct plan *plan, struct auth_subject subject,
                                 unsigned roles)
 {
-    const struct tokens_wanted wanted = {.subject = subject, .valid_s = OWN_TOKEN_S, .uses = 1};
-    char text[JOIN_TOKEN_TEXT_BYTES];
     struct join_token token;
-    if (tokens_create(plan->ctl, &wanted, text) != CTL_OK ||
-        tokens_read(plan->ctl, text, &token) != CTL_OK) {
-        return CTL_FAILED;
-    }
-    return enrol(plan, &token, roles);
+    return make_own_token(plan, (struct tokens_wanted){.subject = subject}, &token) == CTL_OK
+               ? enrol(plan, &token, roles)
+               : CTL_FAILED;
 }
 
 enum ctl_exit credentials_complete(const struct plan *plan)
@@ -228,32 +309,126 @@ enum ctl_exit credentials_complete(const struct plan *plan)
     return enrol_self(plan, subject_of(plan, PLAN_ADMIN), 1U << PLAN_ADMIN);
 }
 
-enum ctl_exit credentials_invite(const struct plan *plan, int missing_masters,
+static int missing_masters(const struct plan *plan, int present)
+{
+    const char *planned = plan_get(plan, SETTING_MASTERS);
+    int missing = (planned != NULL ? (int)strtol(planned, NULL, 10) : 0) - present;
+    return missing > 0 ? missing : 0;
+}
+
+/* The limit counts only masters that this token has admitted. */
+static enum ctl_exit save_new_token(const struct plan *plan, int masters, bool replaces,
+                                    char ret_token[JOIN_TOKEN_TEXT_BYTES])
+{
+    const struct tokens_wanted wanted = {
+        .subject.role = AUTH_ROLE_MASTER,
+        .valid_s = CREDENTIALS_INVITATION_S,
+        .masters_max = masters > 0 ? (uint32_t)masters : JOIN_TOKEN_NO_MASTERS,
+        .replaces = replaces,
+    };
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/token", plan->layout.home);
+    return tokens_create(plan->ctl, &wanted, ret_token) == CTL_OK
+               ? local_files_write(plan->ctl, path, 0600, ret_token)
+               : CTL_FAILED;
+}
+
+enum ctl_exit credentials_invite(const struct plan *plan, const char *masters,
                                  char ret_token[JOIN_TOKEN_TEXT_BYTES])
 {
+    int missing = missing_masters(plan, credentials_count_masters(masters));
     char path[PATH_MAX];
     struct stat st;
     snprintf(path, sizeof path, "%s/token", plan->layout.home);
     ret_token[0] = '\0';
     FILE *file = fopen(path, "re");
     if (file != NULL) {
-        bool lasts = fstat(fileno(file), &st) == 0 && time(NULL) - st.st_mtime < DAY_S &&
+        bool lasts = fstat(fileno(file), &st) == 0 &&
+                     time(NULL) - st.st_mtime < CREDENTIALS_INVITATION_S &&
                      fgets(ret_token, JOIN_TOKEN_TEXT_BYTES, file) != NULL;
         fclose(file);
-        if (lasts || missing_masters == 0) {
+        if (lasts || missing == 0) {
             return CTL_OK;
         }
     }
-    /* The limit counts only masters that this token has admitted. */
-    const struct tokens_wanted wanted = {
-        .subject.role = AUTH_ROLE_MASTER,
-        .valid_s = DAY_S,
-        .masters_max = missing_masters > 0 ? (uint32_t)missing_masters : JOIN_TOKEN_NO_MASTERS,
-    };
-    if (tokens_create(plan->ctl, &wanted, ret_token) != CTL_OK) {
-        return CTL_FAILED;
+    return save_new_token(plan, missing, false, ret_token);
+}
+
+/* ---- recovery ---- */
+static enum ctl_exit open_master_file(const struct plan *plan, const char *path,
+                                      struct auth_file **ret_file)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    if (auth_file_open(path, ret_file, detail) != GFS_OK) {
+        return ctl_fail(plan->ctl, "%s", OUT_SAFE(detail));
     }
-    return local_files_write(plan->ctl, path, 0600, ret_token);
+    const Gfs__CaRenewal *renewal = auth_file_renewal(*ret_file);
+    if (renewal == NULL || renewal->issuer == NULL) {
+        return ctl_fail(plan->ctl,
+                        "%s is not the self-renewing credential of a master, such as "
+                        "credentials/master/credential in a state directory",
+                        OUT_SAFE(path));
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit credentials_check_saved(const struct plan *plan, const char *path)
+{
+    struct auth_file *saved = NULL, *own = NULL;
+    char detail[AUTH_DETAIL_BYTES];
+    const char *own_path = credentials_any(plan);
+    enum ctl_exit result = open_master_file(plan, path, &saved);
+    if (result == CTL_OK && own_path != NULL && auth_file_open(own_path, &own, detail) == GFS_OK &&
+        strcmp(auth_file_subject(own)->cluster, auth_file_subject(saved)->cluster) != 0) {
+        result =
+            ctl_fail(plan->ctl, "%s and %s belong to different clusters", OUT_SAFE(path), own_path);
+    }
+    auth_file_free(own);
+    auth_file_free(saved);
+    return result;
+}
+
+/* The saved credential itself may have been revoked, or belong to a machine that comes back. */
+enum ctl_exit credentials_start_over(const struct plan *plan, const char *path)
+{
+    struct auth_file *saved = NULL;
+    char detail[AUTH_DETAIL_BYTES];
+    enum ctl_exit result = open_master_file(plan, path, &saved);
+    if (result == CTL_OK) {
+        result = make_directory(plan, PLAN_MASTER);
+    }
+    if (result == CTL_OK && auth_file_derive(saved, plan->name, plan_get(plan, SETTING_LISTEN),
+                                             plan->credentials[PLAN_MASTER], detail) != GFS_OK) {
+        result = ctl_fail(plan->ctl, "%s", OUT_SAFE(detail));
+    }
+    for (int role = PLAN_MASTER + 1; result == CTL_OK && role < PLAN_ROLES; role++) {
+        result = discard(plan, role);
+    }
+    auth_file_free(saved);
+    return result;
+}
+
+enum ctl_exit credentials_reissue(const struct plan *plan, char ret_token[JOIN_TOKEN_TEXT_BYTES])
+{
+    const struct tokens_wanted wanted = {.subject.role = AUTH_ROLE_MASTER, .replaces = true};
+    struct auth_file *file = NULL;
+    struct join_token token;
+    enum ctl_exit result = open_master_file(plan, plan->credentials[PLAN_MASTER], &file);
+    if (result == CTL_OK) {
+        result = save_new_token(plan, missing_masters(plan, 1), true, ret_token);
+    }
+    if (result == CTL_OK) {
+        result = make_own_token(plan, wanted, &token);
+    }
+    if (result == CTL_OK) {
+        /* The master's certificate may be from a CA that has been retired since. */
+        const ProtobufCBinaryData ca = auth_file_renewal(file)->issuer->certificate;
+        result = auth_sha256(ca.data, ca.len, token.pin)
+                     ? enrol(plan, &token, held_roles(plan) | planned_roles(plan))
+                     : ctl_fail(plan->ctl, "out of memory");
+    }
+    auth_file_free(file);
+    return result;
 }
 
 bool credentials_make_default(const struct plan *plan)

@@ -1,14 +1,17 @@
 #include "daemons.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/process/process.h"
 #include "gfs_limits.h"
 #include "local_files.h"
 #include "units.h"
 
 #define SYSTEM_CONFIG_DIR "/etc/gfs"
+#define SERVER_UNIT       "gfs-chunkserver@disk%d"
 #define S3_METRICS_OFFSET (PORTS_S3 + 1 - GFS_PORT_MASTER_DEFAULT)
 
 static void choose_options(struct daemons *daemons, enum plan_role role)
@@ -30,6 +33,11 @@ static void choose_options(struct daemons *daemons, enum plan_role role)
     *option++ = plan->credentials[role];
     if (role == PLAN_S3) {
         *option++ = "--master="; /* overrides the sample file */
+    }
+    if (role == PLAN_CHUNKSERVER && isalpha((unsigned char)plan->name[0]) &&
+        strchr(plan->name, ':') == NULL) { /* an address may be an earlier one */
+        *option++ = "--host";
+        *option++ = plan->name;
     }
     if (role == PLAN_MASTER && plan_get(plan, SETTING_JOIN) != NULL) {
         *option++ = "--join";
@@ -87,6 +95,7 @@ enum ctl_exit daemons_start_master(struct daemons *daemons)
         ports_replace(child->http, 0, child->http);
     }
     daemons->page = child->http;
+    child->may_rebuild = local_files_exist(child->data, DAEMON_RECOVER_NAME);
     if (local_files_mkdir(plan->ctl, child->data, 0700) != CTL_OK) {
         return CTL_FAILED;
     }
@@ -98,7 +107,7 @@ static enum ctl_exit start_server(struct daemons *daemons, int number)
     const struct plan *plan = daemons->plan;
     const char *dir = plan_get(plan, SETTING_DISK + number - 1);
     char unit[2 * CHILD_NAME_BYTES];
-    snprintf(unit, sizeof unit, "gfs-chunkserver@disk%d", number);
+    snprintf(unit, sizeof unit, SERVER_UNIT, number);
     if (dir == NULL) {
         return leave_out(plan, unit);
     }
@@ -118,11 +127,12 @@ static enum ctl_exit start_server(struct daemons *daemons, int number)
 
 enum ctl_exit daemons_start_servers(struct daemons *daemons)
 {
-    for (int number = 1; number <= SETTINGS_DISKS_MAX; number++) {
+    for (int number = 1; number <= SETTINGS_DISKS_MAX && !daemons->has_started_servers; number++) {
         if (start_server(daemons, number) != CTL_OK) {
             return CTL_FAILED;
         }
     }
+    daemons->has_started_servers = true;
     return CTL_OK;
 }
 
@@ -180,4 +190,68 @@ void daemons_stop(struct daemons *daemons)
     supervisor_stop(plan->ctl, layout->children + gateway, layout->child_count - gateway);
     supervisor_stop(plan->ctl, layout->children + layout->master_count, daemons->server_count);
     supervisor_stop(plan->ctl, layout->children, layout->master_count);
+}
+
+static enum ctl_exit for_each_unit(const struct plan *plan,
+                                   enum ctl_exit (*act)(const struct ctl *ctl, const char *unit))
+{
+    if (!plan->installs) {
+        return CTL_OK;
+    }
+    bool is_done = act(plan->ctl, "gfs-mount") == CTL_OK && act(plan->ctl, "gfs-s3") == CTL_OK;
+    for (int number = 1; is_done && number <= SETTINGS_DISKS_MAX; number++) {
+        char unit[2 * CHILD_NAME_BYTES];
+        snprintf(unit, sizeof unit, SERVER_UNIT, number);
+        is_done = act(plan->ctl, unit) == CTL_OK;
+    }
+    return is_done ? act(plan->ctl, "gfs-master") : CTL_FAILED;
+}
+
+enum ctl_exit daemons_stop_units(const struct plan *plan)
+{
+    return for_each_unit(plan, units_stop);
+}
+
+enum ctl_exit daemons_remove_units(const struct plan *plan)
+{
+    const char *mount = plan_get(plan, SETTING_MOUNT);
+    enum ctl_exit result = for_each_unit(plan, units_remove);
+    if (result == CTL_OK && plan->installs && mount != NULL) {
+        (void)LOCAL_FILES_RUN(plan->ctl, "chattr", "-f", "-i", mount);
+    }
+    return result;
+}
+
+enum ctl_exit daemons_set_master_aside(const struct plan *plan)
+{
+    const char *home = plan->layout.home;
+    char name[LOCAL_FILES_NAME_BYTES];
+    if (plan->installs && units_stop(plan->ctl, "gfs-master") != CTL_OK) {
+        return CTL_FAILED;
+    }
+    if (!local_files_exist(home, "master/STAMP")) {
+        return CTL_OK;
+    }
+    local_files_dated_name("master.old", name);
+    while (local_files_exist(home, name)) {
+        sleep(1);
+        local_files_dated_name("master.old", name);
+    }
+    if (local_files_move(plan->ctl, home, "master", name) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    ctl_fail(plan->ctl, "the master's earlier directory is now %s/%s", home, name);
+    return CTL_OK;
+}
+
+enum ctl_exit daemons_restore(struct daemons *daemons, const char *backup, const char *dir)
+{
+    const struct plan *plan = daemons->plan;
+    char *program = ctl_join(plan->layout.bin, "gfs-master");
+    choose_options(daemons, PLAN_MASTER);
+    const char *config = daemons->configs[PLAN_MASTER]; /* it may have the data key */
+    bool is_done = LOCAL_FILES_RUN(plan->ctl, program, "--data", dir, "--restore", backup,
+                                   "--credential=", config[0] != '\0' ? "--config" : NULL, config);
+    free(program);
+    return is_done ? CTL_OK : CTL_FAILED;
 }

@@ -13,11 +13,13 @@ struct daemons {
     struct plan *plan;
     char configs[PLAN_MOUNT][CHILD_PATH_BYTES]; /* empty: the role has no file */
     const char *options[PLAN_MOUNT][CHILD_OPTIONS_MAX];
+    bool has_started_servers;
     int server_count;
     const char *page; /* the address of the status page; NULL: there is no master */
 };
 
-/* Call them in this order. Each removes the units of its role that the plan lacks. */
+/* Call them in this order. Each removes the units of its role that the plan lacks. The servers
+ * start only once. */
 enum ctl_exit daemons_start_master(struct daemons *daemons);
 enum ctl_exit daemons_start_servers(struct daemons *daemons);
 /* admin creates the directory of the buckets; it may be NULL. */
@@ -28,5 +30,13 @@ enum ctl_exit daemons_start_mount(struct daemons *daemons);
 enum ctl_exit daemons_check(struct daemons *daemons);
 /* Stops the children; units keep running. */
 void daemons_stop(struct daemons *daemons);
+/* Both do nothing in the foreground. */
+enum ctl_exit daemons_stop_units(const struct plan *plan);
+enum ctl_exit daemons_remove_units(const struct plan *plan);
+
+/* Stops the master's unit, and renames its directory, if that has data. */
+enum ctl_exit daemons_set_master_aside(const struct plan *plan);
+/* Has the master's program fill a new directory from a backup. */
+enum ctl_exit daemons_restore(struct daemons *daemons, const char *backup, const char *dir);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
@@ -46,6 +47,28 @@ enum ctl_exit local_files_mkdir(const struct ctl *ctl, const char *path, mode_t 
         return CTL_OK;
     }
     return ctl_fail(ctl, "cannot create %s: %s", path, strerror(errno));
+}
+
+enum ctl_exit local_files_move(const struct ctl *ctl, const char *dir, const char *from,
+                               const char *to)
+{
+    char *old = ctl_join(dir, from), *new = ctl_join(dir, to);
+    enum ctl_exit result =
+        rename(old, new) == 0 && whole_file_sync_name(new) && whole_file_sync_name(old)
+            ? CTL_OK
+            : ctl_fail(ctl, "cannot rename %s to %s: %s", old, new, strerror(errno));
+    free(old);
+    free(new);
+    return result;
+}
+
+void local_files_dated_name(const char *prefix, char ret_name[LOCAL_FILES_NAME_BYTES])
+{
+    time_t now = time(NULL);
+    struct tm parts = {0};
+    gmtime_r(&now, &parts);
+    char *end = stpcpy(ret_name, prefix);
+    strftime(end, LOCAL_FILES_NAME_BYTES - (size_t)(end - ret_name), "-%Y%m%d-%H%M%S", &parts);
 }
 
 bool local_files_run(const struct ctl *ctl, const char *const *argv)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/mounts/mounts.h"
+#include "common/process/process.h"
 #include "gfs_limits.h"
 #include "local_files.h"
 #include "own_address.h"
@@ -25,6 +26,17 @@ bool plan_has_disks(const struct plan *plan)
         }
     }
     return false;
+}
+
+bool plan_inspect_disk(const struct plan *plan, int disk, struct daemon_dir *ret_dir)
+{
+    const char *dir = plan_get(plan, SETTING_DISK + disk);
+    char path[PATH_MAX], detail[AUTH_DETAIL_BYTES];
+    if (dir == NULL || !local_files_exist(dir, "chunkserver/STAMP")) {
+        return false;
+    }
+    snprintf(path, sizeof path, "%s/chunkserver", dir);
+    return daemon_dir_inspect(ret_dir, path, "chunkserver", detail) == GFS_OK;
 }
 
 bool plan_shares_mount(const struct plan *plan)
@@ -63,7 +75,9 @@ static const char *choose_state(const struct ctl *ctl)
 bool plan_exists(const struct ctl *ctl)
 {
     const char *state = choose_state(ctl);
-    return state != NULL && local_files_exist(state, SETTINGS_FILE);
+    return state != NULL && (local_files_exist(state, SETTINGS_FILE) ||
+                             local_files_exist(state, "credentials/master/credential") ||
+                             local_files_exist(state, "credentials/chunkserver/credential"));
 }
 
 static bool is_same_dir(const char *path, const char *absolute)
@@ -113,10 +127,9 @@ static enum ctl_exit open_dir(struct plan *plan, const char *given, const char *
     return check_path(plan->ctl, path);
 }
 
-static enum ctl_exit open_state(struct plan *plan)
+static enum ctl_exit open_state(struct plan *plan, const char *state)
 {
     const struct ctl *ctl = plan->ctl;
-    const char *state = choose_state(ctl);
     if (state == NULL) {
         return ctl_usage(
             ctl, "name a DIR on each disk; a machine without disks needs --install or --state DIR");
@@ -196,15 +209,34 @@ static enum ctl_exit choose_mount(struct plan *plan)
 }
 
 /* ---- addresses ---- */
+static bool has_same_ip(const char *one, const char *other)
+{
+    char one_ip[ADDR_TEXT_MAX_BYTES], other_ip[ADDR_TEXT_MAX_BYTES];
+    ports_strip(one, one_ip);
+    ports_strip(other, other_ip);
+    return strcmp(one_ip, other_ip) == 0;
+}
+
 /* Resolves the option, or else the remembered value. */
 static enum ctl_exit choose_address(struct plan *plan, enum setting setting, enum ctl_option option,
                                     int default_port)
 {
     const char *before = plan_get(plan, setting);
     const char *text = plan->ctl->values[option] != NULL ? plan->ctl->values[option] : before;
-    char addr[ADDR_TEXT_MAX_BYTES];
+    char addr[ADDR_TEXT_MAX_BYTES], moved[ADDR_TEXT_MAX_BYTES];
     if (text == NULL) {
         return CTL_OK;
+    }
+    if (text == before && setting == SETTING_LISTEN && addr_is_valid(text) &&
+        !addr_is_local(text)) {
+        return ctl_fail(plan->ctl,
+                        "this machine does not have its address, %s; if it has a new one, pass "
+                        "--listen ADDR",
+                        OUT_SAFE(text));
+    }
+    if (text == before && plan_has_moved(plan) && has_same_ip(before, plan->old_listen)) {
+        ports_replace(plan_get(plan, SETTING_LISTEN), addr_port(before), moved);
+        text = moved;
     }
     if (addr_resolve(text, default_port, addr) != GFS_OK || addr_port(addr) == 0 ||
         !addr_is_local(addr)) {
@@ -214,8 +246,13 @@ static enum ctl_exit choose_address(struct plan *plan, enum setting setting, enu
             args_options[option].name, OUT_SAFE(text), default_port);
     }
     if (setting == SETTING_LISTEN && !plan->is_new && before != NULL && strcmp(addr, before) != 0) {
-        return ctl_fail(plan->ctl, "this machine keeps its address, %s; leave out --listen",
-                        before);
+        if (addr_is_loopback(addr) && !addr_is_loopback(before)) {
+            return ctl_fail(plan->ctl,
+                            "other machines cannot reach %s, so this one keeps its address, %s",
+                            addr, before);
+        }
+        snprintf(plan->old_listen, sizeof plan->old_listen, "%s", before);
+        plan->restarts = true;
     }
     settings_set(&plan->settings, setting, addr);
     return CTL_OK;
@@ -234,9 +271,12 @@ static enum ctl_exit choose_addresses(struct plan *plan, const char *masters)
         }
         settings_set(&plan->settings, SETTING_LISTEN, found);
     }
-    if (choose_address(plan, SETTING_LISTEN, CTL_OPTION_ADDRESS, GFS_PORT_MASTER_DEFAULT) !=
-        CTL_OK) {
-        return CTL_USAGE;
+    const char *before = plan_get(plan, SETTING_LISTEN);
+    enum ctl_exit result =
+        choose_address(plan, SETTING_LISTEN, CTL_OPTION_ADDRESS,
+                       before != NULL ? addr_port(before) : GFS_PORT_MASTER_DEFAULT);
+    if (result != CTL_OK) {
+        return result;
     }
     const char *listen = plan_get(plan, SETTING_LISTEN);
     if (addr_is_wildcard(listen) || addr_port(listen) > PORT_MAX) {
@@ -289,6 +329,94 @@ static enum ctl_exit check_machine(const struct plan *plan)
     return check_ports(plan);
 }
 
+/* ---- the name ---- */
+static bool read_disk_name(const char *disk, char ret_name[AUTH_NAME_BYTES])
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/" PLAN_NAME_FILE, disk);
+    FILE *file = local_files_exist(disk, "chunkserver/STAMP") ? fopen(path, "re") : NULL;
+    if (file == NULL) {
+        return false;
+    }
+    bool is_read = fscanf(file, "%56s", ret_name) == 1 && auth_name_is_valid(ret_name);
+    fclose(file);
+    return is_read;
+}
+
+static bool read_credential_name(const struct plan *plan, char ret_name[AUTH_NAME_BYTES])
+{
+    char detail[AUTH_DETAIL_BYTES];
+    for (int role = 0; role < PLAN_ADMIN; role++) {
+        struct auth_file *file = NULL;
+        if (auth_file_open(plan->credentials[role], &file, detail) == GFS_OK) {
+            const char *name = auth_file_subject(file)->name, *at = strrchr(name, '@');
+            snprintf(ret_name, AUTH_NAME_BYTES, "%s", at != NULL ? at + 1 : name);
+            auth_file_free(file);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The master believes only the machine that was given a replica, so a disk brings that name along.
+ * Host names are often equal on cloned machines, so the default is the first address. */
+static enum ctl_exit choose_name(struct plan *plan)
+{
+    const char *given = plan->ctl->values[CTL_OPTION_MACHINE_NAME];
+    const char *listen = plan_get(plan, SETTING_LISTEN);
+    char name[AUTH_NAME_BYTES], ip[ADDR_TEXT_MAX_BYTES];
+    if (given != NULL && (!auth_name_is_valid(given) || strchr(given, '@') != NULL ||
+                          strlen(given) > PLAN_NAME_MAX)) {
+        return ctl_usage(plan->ctl,
+                         "--name: use up to %d letters, digits and . _ - :", PLAN_NAME_MAX);
+    }
+    if (read_credential_name(plan, plan->name) && given != NULL && strcmp(given, plan->name) != 0) {
+        return ctl_fail(plan->ctl, "this machine keeps its name, %s; leave out --name", plan->name);
+    }
+    if (given != NULL) {
+        snprintf(plan->name, sizeof plan->name, "%s", given);
+    }
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        const char *disk = plan_get(plan, SETTING_DISK + i);
+        if (disk == NULL || !read_disk_name(disk, name)) {
+            continue;
+        }
+        if (plan->name[0] == '\0') {
+            memcpy(plan->name, name, sizeof name);
+        } else if (plan->is_new_disk[i] && strcmp(name, plan->name) != 0) {
+            return ctl_fail(plan->ctl,
+                            "%s holds replicas of the machine %s, which %s cannot take over; empty "
+                            "it, or join it apart, with another --state and --listen port",
+                            disk, name, plan->name);
+        }
+    }
+    if (plan->name[0] == '\0') {
+        ports_strip(listen, ip);
+        snprintf(plan->name, sizeof plan->name,
+                 addr_port(listen) != GFS_PORT_MASTER_DEFAULT ? "%.45s-%d" : "%.45s", ip,
+                 (uint16_t)addr_port(listen));
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit plan_load(struct plan *plan, struct ctl *ctl)
+{
+    const char *state = choose_state(ctl) != NULL ? choose_state(ctl) : SYSTEM_STATE;
+    char resolved[PATH_MAX];
+    plan->ctl = ctl;
+    if (!local_files_exist(state, SETTINGS_FILE)) {
+        return ctl_fail(
+            ctl, "%s belongs to no machine; name the first DIR of init or join, or its --state",
+            state);
+    }
+    plan->installs = realpath(state, resolved) != NULL && is_same_dir(SYSTEM_STATE, resolved);
+    if ((plan->installs && units_check_system(ctl) != CTL_OK) ||
+        child_find_bin(ctl, plan->layout.bin) != CTL_OK || open_state(plan, state) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return choose_name(plan);
+}
+
 enum ctl_exit plan_open(struct plan *plan, struct ctl *ctl, const char *masters)
 {
     plan->ctl = ctl;
@@ -301,12 +429,15 @@ enum ctl_exit plan_open(struct plan *plan, struct ctl *ctl, const char *masters)
         return CTL_FAILED;
     }
     umask(022); /* the daemons' accounts pass through these directories */
-    enum ctl_exit result = open_state(plan);
+    enum ctl_exit result = open_state(plan, choose_state(ctl));
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
         result = add_disk(plan, ctl->args[i]);
     }
     if (result == CTL_OK) {
         result = choose_addresses(plan, masters);
+    }
+    if (result == CTL_OK) {
+        result = choose_name(plan);
     }
     if (result == CTL_OK) {
         result = check_machine(plan);
@@ -328,6 +459,23 @@ static enum ctl_exit link_state(const struct plan *plan)
     return CTL_OK;
 }
 
+/* A disk that has come with data and without a name may be another machine's. The name is not
+ * needed for a start, so a full disk is no error. */
+static void name_disk(const struct plan *plan, int number)
+{
+    const char *disk = plan_get(plan, SETTING_DISK + number);
+    char path[PATH_MAX], line[AUTH_NAME_BYTES + 1];
+    if (disk == NULL || !local_files_exist(disk, "chunkserver") ||
+        (plan->is_new_disk[number] && local_files_exist(disk, "chunkserver/STAMP"))) {
+        return;
+    }
+    snprintf(path, sizeof path, "%s/" PLAN_NAME_FILE, disk);
+    snprintf(line, sizeof line, "%s\n", plan->name);
+    if (!local_files_equal(path, line)) {
+        (void)whole_file_replace(path, 0644, line, strlen(line));
+    }
+}
+
 /* The data directories come first: a remembered disk without one counts as not mounted. */
 enum ctl_exit plan_save(struct plan *plan)
 {
@@ -340,6 +488,9 @@ enum ctl_exit plan_save(struct plan *plan)
         if (local_files_mkdir(plan->ctl, data, 0700) != CTL_OK) {
             return CTL_FAILED;
         }
+    }
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        name_disk(plan, i);
     }
     if (link_state(plan) != CTL_OK) {
         return CTL_FAILED;

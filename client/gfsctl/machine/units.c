@@ -202,6 +202,16 @@ enum ctl_exit units_disable(const struct ctl *ctl, const char *unit)
     return CTL_OK;
 }
 
+enum ctl_exit units_stop(const struct ctl *ctl, const char *unit)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, DROP_IN, unit);
+    if (access(path, F_OK) == 0 && !SYSTEMCTL(ctl, "stop", unit)) {
+        return ctl_fail(ctl, "cannot stop the unit %s", unit);
+    }
+    return CTL_OK;
+}
+
 enum ctl_exit units_remove(const struct ctl *ctl, const char *unit)
 {
     char path[PATH_MAX];

@@ -22,6 +22,8 @@ enum ctl_exit units_start_mount(const struct ctl *ctl, const struct served_mount
                                 const char *credential);
 /* Stops and disables it, if it runs. */
 enum ctl_exit units_disable(const struct ctl *ctl, const char *unit);
+/* Stops it, if this module has installed it. */
+enum ctl_exit units_stop(const struct ctl *ctl, const char *unit);
 /* Stops and removes what this module has installed for this unit, if anything. */
 enum ctl_exit units_remove(const struct ctl *ctl, const char *unit);
 

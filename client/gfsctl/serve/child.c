@@ -160,7 +160,8 @@ bool child_is_listening(struct child *child)
     char output[512] = "";
     return child->pid != 0 && pread(child->output_fd, output, sizeof output - 1, 0) > 0 &&
            find_addr(output, "listening on ", child->addr) &&
-           (child->http[0] == '\0' || find_addr(output, "http on ", child->http));
+           (child->http[0] == '\0' || find_addr(output, "http on ", child->http) ||
+            child->may_rebuild);
 }
 
 bool child_find_console(const struct child *child, char ret_url[CHILD_LINE_BYTES])

@@ -77,6 +77,7 @@ static enum ctl_exit send_token(const struct ctl *ctl, const struct tokens_wante
     request.valid_s = wanted->valid_s;
     request.uses_max = wanted->uses;
     request.masters_max = wanted->masters_max;
+    request.replaces = wanted->replaces;
     enum gfs_err err = ca_call(ctl->fs, GFS_MSG_CA_TOKEN_CREATE, &request.base, &status);
     if (err == GFS_OK && status->fingerprint.len == sizeof(token->pin)) {
         memcpy(token->pin, status->fingerprint.data, sizeof(token->pin));

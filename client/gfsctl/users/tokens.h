@@ -11,6 +11,7 @@ struct tokens_wanted {
     uint64_t valid_s;
     uint32_t uses;        /* 0: any number */
     uint32_t masters_max; /* how many of the machines get a master's credential; 0: all */
+    bool replaces;        /* a daemon may take the name of another, which is revoked */
     const char *masters;  /* NULL: ask the cluster */
 };
 enum ctl_exit tokens_create(const struct ctl *ctl, const struct tokens_wanted *wanted,

@@ -1,0 +1,360 @@
+#include "recovery.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "client/ca/ca.h"
+#include "client/gfsctl/users/users.h"
+#include "common/loop/loop.h"
+#include "common/process/process.h"
+#include "credentials.h"
+#include "local_files.h"
+
+#define RESTORED     "master.restored"
+#define TERM_START_S 1577836800 /* 2020 */
+#define TERM_MAX     4000000000
+#define TERMS_AHEAD  1000
+#define POLL_US      250000
+
+bool recovery_is_unfinished(const struct plan *plan)
+{
+    return local_files_exist(plan->layout.home, RECOVERY_FILE);
+}
+
+/* ---- before the master starts ---- */
+static bool has_metadata(const struct plan *plan)
+{
+    return local_files_exist(plan->layout.home, "master/meta");
+}
+
+static enum ctl_exit check_may_begin(const struct plan *plan, const char *credential)
+{
+    const struct ctl *ctl = plan->ctl;
+    char detail[AUTH_DETAIL_BYTES];
+    bool replaces = ctl_has(ctl, CTL_OPTION_BACKUP) || ctl_has(ctl, CTL_OPTION_REBUILD);
+    bool is_again = recovery_is_unfinished(plan);
+    if (is_again && daemons_stop_units(plan) != CTL_OK) { /* its own master must not answer */
+        return CTL_FAILED;
+    }
+    const char *own = credentials_any(plan);
+    enum gfs_err err = renewal_run(own != NULL ? own : credential, "", STEPS_CALL_MS, detail);
+    if (err == GFS_OK || err == GFS_ERR_ACCESS) {
+        return ctl_fail(ctl, "the cluster has a leader, so use gfsctl join; to replace its "
+                             "metadata, stop all masters first");
+    }
+    if (replaces && !is_again && has_metadata(plan) && !ctl_has(ctl, CTL_OPTION_MACHINE_ANYWAY)) {
+        return ctl_fail(ctl,
+                        "%s/master has metadata, which may be newer; leave out --backup and "
+                        "--rebuild to use it, or pass --force to set it aside",
+                        plan->layout.home);
+    }
+    if (!has_metadata(plan) && !ctl_has(ctl, CTL_OPTION_BACKUP) && !plan_has_disks(plan)) {
+        return ctl_fail(ctl, "this machine has neither metadata nor disks; name its DIRs, or pass "
+                             "--backup");
+    }
+    return CTL_OK;
+}
+
+/* The old group's last term is unknown. It held less than an election a second, so the time is
+ * above it; the disks tell if the clock is behind. */
+static uint32_t choose_term(const struct plan *plan)
+{
+    int64_t term = MAX((int64_t)time(NULL) - TERM_START_S, TERMS_AHEAD);
+    term = term < TERM_MAX ? term : TERMS_AHEAD;
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        struct daemon_dir dir;
+        if (plan_inspect_disk(plan, i, &dir)) {
+            term = MAX(term, (int64_t)dir.term + TERMS_AHEAD);
+        }
+    }
+    return (uint32_t)term;
+}
+
+static enum ctl_exit mark_directory(const struct plan *plan, const char *name)
+{
+    char path[PATH_MAX], term[16];
+    snprintf(path, sizeof path, "%s/%s", plan->layout.home, name);
+    if (local_files_mkdir(plan->ctl, path, 0700) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    snprintf(path, sizeof path, "%s/%s/" DAEMON_RECOVER_NAME, plan->layout.home, name);
+    snprintf(term, sizeof term, "%u\n", choose_term(plan));
+    return local_files_write(plan->ctl, path, 0644, term);
+}
+
+/* A backup that cannot be read changes nothing. */
+static enum ctl_exit restore(struct machine *machine, const char *backup)
+{
+    const struct plan *plan = &machine->plan;
+    char *restored = ctl_join(plan->layout.home, RESTORED);
+    bool is_done = LOCAL_FILES_RUN(plan->ctl, "rm", "-rf", restored) &&
+                   daemons_restore(&machine->daemons, backup, restored) == CTL_OK &&
+                   daemons_stop_units(plan) == CTL_OK && mark_directory(plan, RESTORED) == CTL_OK &&
+                   daemons_set_master_aside(plan) == CTL_OK &&
+                   local_files_move(plan->ctl, plan->layout.home, RESTORED, "master") == CTL_OK;
+    free(restored);
+    return is_done ? CTL_OK : CTL_FAILED;
+}
+
+static enum ctl_exit prepare_data(struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    if (ctl_has(plan->ctl, CTL_OPTION_BACKUP)) {
+        return restore(machine, plan->ctl->values[CTL_OPTION_BACKUP]);
+    }
+    bool rebuilds = ctl_has(plan->ctl, CTL_OPTION_REBUILD) || !has_metadata(plan);
+    if (daemons_stop_units(plan) != CTL_OK ||
+        (rebuilds && daemons_set_master_aside(plan) != CTL_OK)) {
+        return CTL_FAILED;
+    }
+    return mark_directory(plan, "master");
+}
+
+static void remember_group_size(struct plan *plan, const char *credential)
+{
+    const char *given = plan->ctl->values[CTL_OPTION_GROUP_SIZE];
+    char masters[AUTH_MASTERS_BYTES], count[16];
+    if (given != NULL) {
+        settings_set(&plan->settings, SETTING_MASTERS, given);
+    } else if (plan_get(plan, SETTING_MASTERS) == NULL && enrolment_masters(credential, masters)) {
+        snprintf(count, sizeof count, "%d", credentials_count_masters(masters) | 1);
+        settings_set(&plan->settings, SETTING_MASTERS, count);
+    }
+    settings_set(&plan->settings, SETTING_JOIN, NULL);
+    settings_set(&plan->settings, SETTING_MEMBER, NULL);
+}
+
+static enum ctl_exit begin(struct machine *machine)
+{
+    struct plan *plan = &machine->plan;
+    const struct ctl *ctl = plan->ctl;
+    const char *credential =
+        ctl->credential != NULL ? ctl->credential : plan->credentials[PLAN_MASTER];
+    if (ctl->credential == NULL && !plan_has_credential(plan, PLAN_MASTER)) {
+        return ctl_fail(ctl, "this machine has no master's credential; pass the saved copy of one "
+                             "with --credential FILE");
+    }
+    if (child_check_program(ctl, plan->layout.bin, "gfs-master") != CTL_OK ||
+        credentials_check_saved(plan, credential) != CTL_OK ||
+        check_may_begin(plan, credential) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    remember_group_size(plan, credential);
+    return prepare_data(machine) == CTL_OK && plan_save(plan) == CTL_OK
+               ? credentials_start_over(plan, credential)
+               : CTL_FAILED;
+}
+
+/* Repeating the command must not found yet another group: masters may have joined the last one. */
+enum ctl_exit recovery_begin(struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    const struct ctl *ctl = plan->ctl;
+    const char *source = ctl_has(ctl, CTL_OPTION_BACKUP)    ? ctl->values[CTL_OPTION_BACKUP]
+                         : ctl_has(ctl, CTL_OPTION_REBUILD) ? "--rebuild"
+                                                            : NULL;
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/" RECOVERY_FILE, plan->layout.home);
+    if (recovery_is_unfinished(plan) && !plan_has_moved(plan) &&
+        (source == NULL || local_files_equal(path, source))) {
+        return CTL_OK;
+    }
+    return begin(machine) == CTL_OK
+               ? local_files_write(ctl, path, 0644, source != NULL ? source : "")
+               : CTL_FAILED;
+}
+
+enum ctl_exit recovery_check_not_begun(const struct plan *plan)
+{
+    if (local_files_exist(plan->layout.home, "master/" DAEMON_RECOVER_NAME)) {
+        return ctl_fail(plan->ctl, "gfsctl recover was interrupted on this machine; repeat it");
+    }
+    return CTL_OK;
+}
+
+/* ---- once it runs ---- */
+enum gfs_err recovery_ask(struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    enum plan_role role = plan_has_credential(plan, PLAN_MASTER) ? PLAN_MASTER
+                          : plan_has_credential(plan, PLAN_S3)   ? PLAN_S3
+                                                                 : PLAN_MOUNT;
+    struct gfs_master *masters = NULL;
+    size_t count = 0;
+    if (!plan_has_credential(plan, role)) {
+        return GFS_OK;
+    }
+    enum gfs_err err = steps_connect(machine, role, &machine->ctl->fs);
+    if (err == GFS_OK) {
+        err = steps_note(machine, gfs_masters(machine->ctl->fs, &masters, &count));
+    }
+    if (err == GFS_OK) {
+        machine->is_rebuilding = count == 1 && strcmp(masters[0].state, "rebuilding") == 0;
+    }
+    gfs_free(masters);
+    return err;
+}
+
+/* What was issued during a rebuild may come from a retired CA. The master's credential and this
+ * machine's then change, in any order. */
+static enum gfs_err catch_up(struct machine *machine)
+{
+    enum gfs_err err = GFS_OK;
+    steps_disconnect(machine);
+    for (int role = 0; err == GFS_OK && role < PLAN_ADMIN; role++) {
+        if (plan_has_credential(&machine->plan, role)) {
+            err = renewal_run(machine->plan.credentials[role], "", STEPS_CALL_MS, machine->why);
+        }
+    }
+    if (err == GFS_ERR_ACCESS) {
+        return err;
+    }
+    return err == GFS_OK && recovery_ask(machine) == GFS_OK ? GFS_OK : GFS_ERR_BUSY;
+}
+
+/* Only the operator knows how many machines can still come, so it has no time limit. */
+enum ctl_exit recovery_await_rebuild(struct machine *machine)
+{
+    while (machine->is_rebuilding) {
+        clock_sleep_us(POLL_US);
+        if (daemons_check(&machine->daemons) != CTL_OK ||
+            (recovery_ask(machine) != GFS_OK && steps_retry(machine, catch_up) != CTL_OK)) {
+            return CTL_FAILED;
+        }
+    }
+    machine->follows_rebuild = true;
+    return steps_retry(machine, catch_up);
+}
+
+static enum ctl_exit lead_rebuild(struct machine *machine, const char *token)
+{
+    const struct plan *plan = &machine->plan;
+    fprintf(stderr,
+            "The master is collecting its metadata from the chunkservers. On each other machine "
+            "that has disks, run:\n  gfsctl join %s%s DIR...\nWhen all are back, run here:\n"
+            "  gfsctl --credential %s rebuild go\n",
+            plan->installs ? "--install " : "", token, plan->credentials[PLAN_MASTER]);
+    return recovery_await_rebuild(machine);
+}
+
+static enum gfs_err check_current(struct machine *machine)
+{
+    char text[GFS_ROLLBACK_TEXT_BYTES];
+    uint32_t state = 0;
+    enum gfs_err err =
+        steps_note(machine, gfs_rollback(machine->ctl->fs, false, &state, text, sizeof text));
+    if (err != GFS_OK || state != GFS_METADATA_OUTDATED) {
+        return err;
+    }
+    if (ctl_has(machine->ctl, CTL_OPTION_MACHINE_ANYWAY)) {
+        return steps_note(machine, gfs_rollback(machine->ctl->fs, true, &state, text, sizeof text));
+    }
+    snprintf(machine->why, sizeof machine->why,
+             "this master lacks changes that the chunkservers have seen; run gfsctl recover on "
+             "another master's machine, or here with --rebuild, or with --force to give them up");
+    (void)daemons_stop_units(&machine->plan);
+    return GFS_ERR_OUTDATED;
+}
+
+static bool is_from_this_recovery(const Gfs__CaStatus *tokens, const char *id, int64_t began_s)
+{
+    for (size_t i = 0; i < tokens->n_tokens; i++) {
+        const Gfs__CaToken *token = tokens->tokens[i];
+        if (strcmp(token->id, id) == 0) {
+            return token->replaces && token->until_s >= began_s + CREDENTIALS_INVITATION_S;
+        }
+    }
+    return false;
+}
+
+/* Machines that have joined during a rebuild keep theirs. */
+static enum ctl_exit revoke_other_masters(const struct plan *plan, int64_t began_s)
+{
+    struct gfs *fs = plan->ctl->fs;
+    Gfs__CaStatus *credentials = NULL, *tokens = NULL;
+    enum gfs_err err = ca_list(fs, GFS_MSG_CA_CREDENTIALS, &credentials);
+    if (err == GFS_OK) {
+        err = ca_list(fs, GFS_MSG_CA_TOKENS, &tokens);
+    }
+    for (size_t i = 0; err == GFS_OK && i < credentials->n_credentials; i++) {
+        const Gfs__CaCredential *one = credentials->credentials[i];
+        if (one->subject->role == AUTH_ROLE_MASTER && one->revoked_s == 0 &&
+            strcmp(one->subject->name, plan->name) != 0 &&
+            !is_from_this_recovery(tokens, one->token, began_s)) {
+            err = ca_call_revoke(fs, GFS_MSG_CA_REVOKE, one->serial);
+        }
+    }
+    gfs__ca_status__free_unpacked(credentials, NULL);
+    gfs__ca_status__free_unpacked(tokens, NULL);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(plan->ctl, err, NULL);
+}
+
+static enum ctl_exit bring_up(struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    char token[JOIN_TOKEN_TEXT_BYTES];
+    plan_address(plan, 0, machine->masters);
+    if (steps_retry(machine, recovery_ask) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    bool is_rebuilding = machine->is_rebuilding;
+    /* A backup may be older than the last rotation of the CA. */
+    if (!is_rebuilding &&
+        (steps_retry(machine, check_current) != CTL_OK ||
+         ca_import_directory(plan->ctl, plan->credentials[PLAN_MASTER]) != CTL_OK)) {
+        return CTL_FAILED;
+    }
+    if (credentials_reissue(plan, token) != CTL_OK ||
+        daemons_start_servers(&machine->daemons) != CTL_OK ||
+        (is_rebuilding && lead_rebuild(machine, token) != CTL_OK)) {
+        return CTL_FAILED;
+    }
+    steps_disconnect(machine);
+    /* An outdated master renews nothing, and the chunkservers tell whether it is one. */
+    if (steps_retry(machine, steps_connect_as_master) != CTL_OK ||
+        steps_retry(machine, steps_find_servers) != CTL_OK ||
+        steps_retry(machine, check_current) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    return steps_retry(machine, steps_reach_cluster);
+}
+
+static enum ctl_exit mark_finished(const struct plan *plan)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/" RECOVERY_FILE, plan->layout.home);
+    return unlink(path) == 0 && whole_file_sync_name(path)
+               ? CTL_OK
+               : ctl_fail(plan->ctl, "cannot remove %s: %s", path, strerror(errno));
+}
+
+enum ctl_exit recovery_finish(struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    char path[PATH_MAX];
+    struct stat st;
+    snprintf(path, sizeof path, "%s/" RECOVERY_FILE, plan->layout.home);
+    if (stat(path, &st) != 0) {
+        return ctl_fail(plan->ctl, "%s: %s", path, strerror(errno));
+    }
+    return bring_up(machine) == CTL_OK && revoke_other_masters(plan, st.st_mtime) == CTL_OK
+               ? mark_finished(plan)
+               : CTL_FAILED;
+}
+
+enum ctl_exit recovery_give_up(struct plan *plan, const struct join_token *token)
+{
+    if (connect_is_same_cluster(token->masters, plan_get(plan, SETTING_LISTEN))) {
+        return ctl_fail(plan->ctl, "that token is for the other machines; repeat gfsctl recover");
+    }
+    if (daemons_stop_units(plan) != CTL_OK || credentials_join(plan, token) != CTL_OK ||
+        daemons_set_master_aside(plan) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    settings_set(&plan->settings, SETTING_MASTERS, NULL);
+    return mark_finished(plan);
+}
