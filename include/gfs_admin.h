@@ -184,7 +184,7 @@ GFS_API enum gfs_err gfs_policy_set(struct gfs *fs, const char *path,
 /*
  * `server` is an id, a unique prefix of an id, or an address. Errors: NO_SUCH_SERVER; AMBIGUOUS if
  * several match (gfs_last_error lists them). ret_server, the server that matched, may be NULL.
- * All but gfs_forget may be repeated, and accept "host:NAME" for all servers of a machine;
+ * All but gfs_forget may be repeated, and accept "host:NAME" or "rack:NAME" for all its servers;
  * ret_server is then the first of them. Their effect survives restarts of the master.
  */
 struct gfs_server_ref {

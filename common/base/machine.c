@@ -28,3 +28,9 @@ const char *machine_of_argument(const char *argument)
     size_t len = strlen(MACHINE_PREFIX);
     return strncmp(argument, MACHINE_PREFIX, len) == 0 ? argument + len : NULL;
 }
+
+const char *rack_of_argument(const char *argument)
+{
+    size_t len = strlen(RACK_PREFIX);
+    return strncmp(argument, RACK_PREFIX, len) == 0 ? argument + len : NULL;
+}

@@ -8,6 +8,7 @@
 #define MACHINE_NAME_RULE  "at most 253 printable ASCII characters without spaces"
 /* Starts an argument that means all chunkservers of a machine. */
 #define MACHINE_PREFIX "host:"
+#define RACK_PREFIX    "rack:" /* likewise */
 
 /* "" is valid and stands for the default. */
 bool machine_name_is_valid(const char *name);
@@ -15,5 +16,7 @@ bool machine_name_is_valid(const char *name);
 void machine_name(const char *name, const char *addr, char ret_name[MACHINE_NAME_BYTES]);
 /* NAME if the argument is "host:NAME", else NULL. */
 const char *machine_of_argument(const char *argument);
+/* Likewise for "rack:NAME". */
+const char *rack_of_argument(const char *argument);
 
 #endif

@@ -110,8 +110,8 @@ struct repair_view {
     const bool *assumed_down;    /* by slot; NULL: none */
     const struct heat *heat;     /* NULL: nothing is hot */
     const struct voters *voters; /* NULL: no replicas are known to differ */
-    /* The label that the chunk's servers are to have, 0: none. NULL: nobody asks for any. */
-    uint64_t (*label_of)(const void *arg, const struct chunk *chunk);
+    /* NULL: nobody asks for any label. */
+    struct spread_policy (*label_of)(const void *arg, const struct chunk *chunk);
     const void *label_arg;
     struct repair_pool pools[REPAIR_POOLS_MAX];
     uint32_t pool_count;

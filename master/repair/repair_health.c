@@ -108,18 +108,15 @@ static bool adds_domain(const struct spread *spread, const struct registry_serve
     }
 }
 
-/* Whether the pool has a server to which a move would cure that kind of misplacement. */
-static bool has_better_server(const struct repair_view *view, const struct repair_pool *pool,
+/* Whether the sample has a server to which a move would cure that kind of misplacement. */
+static bool has_better_server(const struct repair_view *view, const struct repair_sample *sample,
                               const struct chunk *chunk, const struct spread *spread,
-                              uint64_t label, enum repair_misplaced kind)
+                              struct spread_policy policy, enum repair_misplaced kind)
 {
-    const struct repair_sample *sample = kind == REPAIR_MISPLACED_RACKS      ? &pool->racks
-                                         : kind == REPAIR_MISPLACED_MACHINES ? &pool->machines
-                                                                             : &pool->emptiest;
     for (uint32_t i = 0; i < sample->count; i++) {
         const struct registry_server *server = view->registry->servers[sample->slots[i]];
         if (adds_domain(spread, server, kind) && !server->slow && repair_has_room(server, chunk) &&
-            spread_improves(spread, label, server)) {
+            spread_improves(spread, policy, server)) {
             return true;
         }
     }
@@ -137,24 +134,32 @@ enum repair_misplaced repair_misplaced(const struct repair_view *view, const str
     if (wanted >= GFS_GOAL_MAX) {
         return REPAIR_WELL_PLACED; /* a move needs one replica more than a lease can have */
     }
-    uint64_t label = repair_label_asked(view, chunk);
-    struct spread_score score = spread_score(spread, label, NULL, NULL);
+    const struct spread_policy policy = repair_policy_of(view, chunk);
+    const struct spread_score score = spread_score(spread, policy.label, NULL, NULL);
     const bool is_short[] = {
-        [REPAIR_MISPLACED_LABEL] = label != 0 && score.labelled < wanted,
+        [REPAIR_MISPLACED_LABEL] = policy.label != 0 && score.labelled < wanted,
         [REPAIR_MISPLACED_RACKS] = score.racks < wanted,
         [REPAIR_MISPLACED_MACHINES] = score.machines < wanted,
     };
-    /* Only a replica on a server without the label may move to another such server. */
-    bool anywhere = label != 0 && label != LABEL_ENCRYPTED && score.labelled < spread->count;
-    for (enum repair_misplaced kind = REPAIR_MISPLACED_LABEL; kind <= REPAIR_MISPLACED_MACHINES;
-         kind++) {
-        if (!is_short[kind]) {
-            continue;
-        }
-        if (has_better_server(view, repair_pool_of(view, label), chunk, spread, label, kind) ||
-            (anywhere && kind != REPAIR_MISPLACED_LABEL &&
-             has_better_server(view, repair_pool_of(view, 0), chunk, spread, label, kind))) {
-            return kind;
+    const struct repair_pool *pool = repair_pool_of(view, policy.label);
+    const struct repair_pool *any = repair_pool_of(view, spread_strict_label(policy.label));
+    /* The emptiest servers with the label may all be on machines, or in a rack, that it has. */
+    const struct {
+        enum repair_misplaced kind;
+        const struct repair_sample *sample;
+    } searches[] = {
+        {REPAIR_MISPLACED_LABEL, &pool->emptiest},
+        {REPAIR_MISPLACED_LABEL, &pool->machines},
+        {REPAIR_MISPLACED_LABEL, &pool->racks},
+        {REPAIR_MISPLACED_RACKS, &pool->racks},
+        {REPAIR_MISPLACED_RACKS, any != pool ? &any->racks : NULL},
+        {REPAIR_MISPLACED_MACHINES, &pool->machines},
+        {REPAIR_MISPLACED_MACHINES, any != pool ? &any->machines : NULL},
+    };
+    for (size_t i = 0; i < sizeof(searches) / sizeof(searches[0]); i++) {
+        if (is_short[searches[i].kind] && searches[i].sample != NULL &&
+            has_better_server(view, searches[i].sample, chunk, spread, policy, searches[i].kind)) {
+            return searches[i].kind;
         }
     }
     return REPAIR_WELL_PLACED;
@@ -234,7 +239,7 @@ struct repair_outlook repair_outlook(const struct repair_view *view, const struc
         return (struct repair_outlook){shortage == SHORTAGE_NONE, shortage};
     }
     const struct repair_pool *all = repair_pool_of(view, 0);
-    const struct repair_pool *pool = repair_label_asked(view, chunk) == LABEL_ENCRYPTED
+    const struct repair_pool *pool = repair_policy_of(view, chunk).label == LABEL_ENCRYPTED
                                          ? repair_pool_of(view, LABEL_ENCRYPTED)
                                          : all;
     struct spread targets;

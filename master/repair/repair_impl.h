@@ -139,8 +139,8 @@ uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view
 
 /* Never NULL. */
 const struct repair_pool *repair_pool_of(const struct repair_view *view, uint64_t label);
-/* Its label, whether any server has it or not. 0: none. */
-uint64_t repair_label_asked(const struct repair_view *view, const struct chunk *chunk);
+/* With its label, whether any server has it or not. */
+struct spread_policy repair_policy_of(const struct repair_view *view, const struct chunk *chunk);
 uint64_t repair_free_bytes(const struct registry_server *server);
 bool repair_has_room(const struct registry_server *server, const struct chunk *chunk);
 static inline bool repair_is_up(const struct repair_view *view,

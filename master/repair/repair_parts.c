@@ -55,11 +55,11 @@ void repair_count_parts(const struct repair_view *view, const struct chunk *chun
 
 static bool has_cheaper_server(const struct repair_view *view, const struct repair_sample *sample,
                                const struct chunk *part, const struct repair_parts *parts,
-                               uint64_t label, uint32_t cost)
+                               struct spread_policy policy, uint32_t cost)
 {
     for (uint32_t i = 0; i < sample->count; i++) {
         const struct registry_server *server = view->registry->servers[sample->slots[i]];
-        uint32_t then = part_cost(&parts->servers, parts->code, label, server);
+        uint32_t then = part_cost(&parts->servers, parts->code, policy, server);
         if (then < cost && then < PART_BARRED && !server->slow && repair_has_room(server, part)) {
             return true;
         }
@@ -76,19 +76,24 @@ enum repair_misplaced repair_part_misplaced(const struct repair_view *view,
         return REPAIR_WELL_PLACED;
     }
     const struct registry_server *server = health->staying.servers[0];
-    uint64_t label = repair_label_asked(view, part);
-    const struct repair_pool *pool = repair_pool_of(view, label);
-    uint32_t cost = part_cost(&parts->servers, parts->code, label, server);
-    if (cost >= PART_OFF_LABEL &&
-        has_cheaper_server(view, &pool->emptiest, part, parts, label, cost)) {
-        return cost & PART_OFF_LABEL ? REPAIR_MISPLACED_LABEL : REPAIR_MISPLACED_MACHINES;
+    const struct spread_policy policy = repair_policy_of(view, part);
+    const struct repair_pool *pool = repair_pool_of(view, policy.label);
+    const struct repair_pool *any = repair_pool_of(view, spread_strict_label(policy.label));
+    uint32_t cost = part_cost(&parts->servers, parts->code, policy, server);
+    bool is_off_label = !registry_has_label(server, policy.label);
+    if ((cost >= PART_BARRED || is_off_label) &&
+        (has_cheaper_server(view, &pool->emptiest, part, parts, policy, cost) ||
+         has_cheaper_server(view, &pool->machines, part, parts, policy, cost))) {
+        return is_off_label ? REPAIR_MISPLACED_LABEL : REPAIR_MISPLACED_MACHINES;
     }
     if (spread_machine_uses(&parts->servers, server) > 0 &&
-        has_cheaper_server(view, &pool->machines, part, parts, label, cost)) {
+        (has_cheaper_server(view, &pool->machines, part, parts, policy, cost) ||
+         (any != pool && has_cheaper_server(view, &any->machines, part, parts, policy, cost)))) {
         return REPAIR_MISPLACED_MACHINES;
     }
     if (spread_rack_uses(&parts->servers, server) > 0 &&
-        has_cheaper_server(view, &pool->racks, part, parts, label, cost)) {
+        (has_cheaper_server(view, &pool->racks, part, parts, policy, cost) ||
+         (any != pool && has_cheaper_server(view, &any->racks, part, parts, policy, cost)))) {
         return REPAIR_MISPLACED_RACKS;
     }
     return REPAIR_WELL_PLACED;
@@ -98,13 +103,13 @@ enum repair_misplaced repair_part_misplaced(const struct repair_view *view,
 enum shortage repair_part_shortage(const struct repair_view *view, const struct chunk *part,
                                    const struct repair_health *health)
 {
-    uint64_t label = repair_label_asked(view, part);
+    uint64_t label = repair_policy_of(view, part).label;
     enum shortage shortage = SHORTAGE_PARTS;
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *server = view->registry->servers[i];
         if (!repair_is_up(view, server) || server->duty != REGISTRY_IN_SERVICE ||
             registry_is_failing(server) || !server->knows_coding ||
-            part_cost(&health->parts.servers, health->parts.code, 0, server) >= PART_BARRED) {
+            part_is_barred(&health->parts.servers, health->parts.code, server)) {
             continue;
         }
         if (!registry_may_hold(server, label)) {

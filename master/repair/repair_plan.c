@@ -6,7 +6,7 @@
 /* What is computed once for a chunk, before its candidates are compared. */
 struct subject {
     const struct chunk *chunk;
-    uint64_t label;
+    struct spread_policy policy;
     struct repair_verdict verdict;
 };
 
@@ -14,7 +14,7 @@ static void subject_init(struct subject *subject, const struct repair_view *view
                          const struct chunk *chunk)
 {
     subject->chunk = chunk;
-    subject->label = repair_label_asked(view, chunk);
+    subject->policy = repair_policy_of(view, chunk);
     repair_judge(view, chunk, &subject->verdict);
 }
 
@@ -22,7 +22,7 @@ static void subject_init(struct subject *subject, const struct repair_view *view
 static uint32_t cost_of_part(const struct subject *subject, const struct registry_server *server)
 {
     const struct repair_parts *parts = &subject->verdict.health.parts;
-    return part_cost(&parts->servers, parts->code, subject->label, server);
+    return part_cost(&parts->servers, parts->code, subject->policy, server);
 }
 
 static uint64_t share_of(const struct registry_server *server, uint64_t bytes)
@@ -40,7 +40,6 @@ uint64_t repair_fill(const struct repair_slot *slot, const struct registry_serve
 struct rank {
     uint32_t part_flags; /* of part_cost */
     uint32_t bad;        /* slow, or a copy failed there */
-    uint32_t off_label;  /* another label than the chunk's */
     uint32_t spread_cost;
     uint32_t fresh;   /* has nothing of the chunk yet */
     bool full;        /* has as many copies as may be */
@@ -57,9 +56,6 @@ static bool is_below(const struct rank *one, const struct rank *other)
     }
     if (one->bad != other->bad) {
         return one->bad < other->bad;
-    }
-    if (one->off_label != other->off_label) {
-        return one->off_label < other->off_label;
     }
     if (one->spread_cost != other->spread_cost) {
         return one->spread_cost < other->spread_cost;
@@ -102,14 +98,13 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
     const struct chunk *chunk = subject->chunk;
     bool has = chunk_find_location(view->map, chunk, server->slot, &state);
     if (!registry_takes_chunks(server) || (has && state == CHUNK_LOCATION_OK) ||
-        !repair_has_room(server, chunk) || !registry_may_hold(server, subject->label)) {
+        !repair_has_room(server, chunk) || !registry_may_hold(server, subject->policy.label)) {
         return false;
     }
     uint64_t rate = repair_target_rate(view, server, subject->verdict.cls).bytes;
     *ret_rank = (struct rank){
         .bad = (uint32_t)server->slow + (view->now_ms < slot->avoid_until_ms),
-        .off_label = !registry_has_label(server, subject->label),
-        .spread_cost = spread_cost(&subject->verdict.health.staying, server),
+        .spread_cost = spread_cost(&subject->verdict.health.staying, subject->policy, server),
         .fresh = !has,
         .full = takes_enough(slot, view),
         .writes = slot->writes,
@@ -136,7 +131,7 @@ static bool helps(const struct subject *subject, const struct registry_server *t
         return !target->slow &&
                cost_of_part(subject, target) < cost_of_part(subject, staying->servers[0]);
     }
-    return !target->slow && spread_improves(staying, subject->label, target);
+    return !target->slow && spread_improves(staying, subject->policy, target);
 }
 
 /* The best target, and whether it has a free place; among otherwise equal ones a free one wins. */
@@ -268,7 +263,7 @@ static bool survives_move(const struct subject *subject, const struct registry_s
         return !repair_lacks_parts(&subject->verdict.health.parts) &&
                cost_of_part(subject, to) <= cost_of_part(subject, from);
     }
-    return spread_survives_move(&subject->verdict.health.staying, subject->label, from, to);
+    return spread_survives_move(&subject->verdict.health.staying, subject->policy.label, from, to);
 }
 
 /* The server with a good replica that is fuller than the target by most, where the spread allows
@@ -354,8 +349,9 @@ static bool goes_first(const struct repair_slot *slots, const struct subject *su
     }
     int order = chunk_is_part(subject->chunk)
                     ? (int)cost_of_part(subject, one) - (int)cost_of_part(subject, other)
-                    : spread_compare(spread_score(staying, subject->label, one, NULL),
-                                     spread_score(staying, subject->label, other, NULL));
+                    : spread_compare(subject->policy,
+                                     spread_score(staying, subject->policy.label, one, NULL),
+                                     spread_score(staying, subject->policy.label, other, NULL));
     if (order != 0) {
         return order > 0;
     }

@@ -135,10 +135,10 @@ void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
     repair_view_assume_down(ret_view, NULL);
 }
 
-uint64_t repair_label_asked(const struct repair_view *view, const struct chunk *chunk)
+struct spread_policy repair_policy_of(const struct repair_view *view, const struct chunk *chunk)
 {
-    if (chunk->encrypted) {
-        return LABEL_ENCRYPTED;
+    if (chunk->encrypted || view->label_of == NULL) {
+        return (struct spread_policy){.label = chunk->encrypted ? LABEL_ENCRYPTED : 0};
     }
-    return view->label_of != NULL ? view->label_of(view->label_arg, chunk) : 0;
+    return view->label_of(view->label_arg, chunk);
 }

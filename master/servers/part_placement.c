@@ -2,20 +2,21 @@
 
 #include <stdio.h>
 
-uint32_t part_cost(const struct spread *others, struct code code, uint64_t label,
+uint32_t part_cost(const struct spread *others, struct code code, struct spread_policy policy,
                    const struct registry_server *server)
 {
     uint32_t machine_uses = spread_machine_uses(others, server);
     uint32_t rack_uses = spread_rack_uses(others, server);
-    uint32_t cost = machine_uses << 8 | rack_uses;
+    uint32_t cost = machine_uses << 16 | rack_uses << 1;
     if (machine_uses >= code.parity || spread_has(others, server) ||
-        !registry_may_hold(server, label)) {
+        !registry_may_hold(server, policy.label)) {
         cost |= PART_BARRED;
     }
-    if (!registry_has_label(server, label)) {
-        cost |= PART_OFF_LABEL;
+    if (!registry_has_label(server, policy.label)) {
+        cost |= policy.racks > 2 ? 1U : 1U << 8; /* PART_RACK_LIMIT saves only one rack */
     }
-    return rack_uses >= code.parity ? cost | PART_RACK_LIMIT : cost;
+    bool needs_rack = policy.racks != 1 || policy.label == spread_strict_label(policy.label);
+    return needs_rack && rack_uses >= code.parity ? cost | PART_RACK_LIMIT : cost;
 }
 
 struct places {
@@ -31,10 +32,10 @@ static uint32_t count_places(const struct registry *registry, const struct place
     struct spread taken = {0};
     for (size_t i = 0; i < registry->count && taken.count < code_parts(places->code); i++) {
         const struct registry_server *server = registry->servers[i];
-        uint32_t cost = part_cost(&taken, places->code, places->label, server);
+        uint32_t cost = part_cost(&taken, places->code, (struct spread_policy){0}, server);
         if (!server->forgotten && server->duty != REGISTRY_DRAINING &&
-            (server->up || !places->only_up) &&
-            (cost & (PART_BARRED | PART_OFF_LABEL | places->refused)) == 0) {
+            (server->up || !places->only_up) && registry_has_label(server, places->label) &&
+            (cost & (PART_BARRED | places->refused)) == 0) {
             spread_add(&taken, server);
         }
     }

@@ -16,13 +16,19 @@
 
 /* The flags of a cost, the gravest first. */
 #define PART_BARRED     (1U << 26) /* by the server, the machine or required encryption */
-#define PART_OFF_LABEL  (1U << 25)
 #define PART_RACK_LIMIT (1U << 24) /* the rack has m others */
 
 /* Ranks a server for a part, the lowest first: by the flags, then by the other parts on its
- * machine, then by those in its rack. others: the servers of the other parts. */
-uint32_t part_cost(const struct spread *others, struct code code, uint64_t label,
+ * machine, then by the label and those in its rack. others: the servers of the other parts. */
+uint32_t part_cost(const struct spread *others, struct code code, struct spread_policy policy,
                    const struct registry_server *server);
+
+/* Whether the server is ruled out even without a label. */
+static inline bool part_is_barred(const struct spread *others, struct code code,
+                                  const struct registry_server *server)
+{
+    return part_cost(others, code, (struct spread_policy){0}, server) >= PART_BARRED;
+}
 
 /* The most parts in one rack with which the code survives the loss of so many racks. */
 static inline uint32_t part_rack_limit(struct code code, uint32_t racks)

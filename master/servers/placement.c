@@ -43,7 +43,6 @@ static uint64_t busy_of(const struct registry_server *server)
 struct placement_from {
     bool slow;
     bool doubtful;
-    uint64_t label;   /* 0: all */
     uint32_t refused; /* flags of a part's cost */
 };
 
@@ -66,9 +65,8 @@ static bool eligible(const struct registry_server *server, const struct placemen
 {
     return server->up && server->duty == REGISTRY_IN_SERVICE && !registry_is_failing(server) &&
            placement_has_space(server, want) && (server->knows_coding || !want->builds) &&
-           registry_has_label(server, from->label) && registry_may_hold(server, want->label) &&
-           (from->slow || !server->slow) && (from->doubtful || server->doubts == 0) &&
-           !contains(chosen, count, server->slot) &&
+           registry_may_hold(server, want->label) && (from->slow || !server->slow) &&
+           (from->doubtful || server->doubts == 0) && !contains(chosen, count, server->slot) &&
            !contains(want->exclude, want->exclude_count, server->slot);
 }
 
@@ -77,6 +75,7 @@ static bool choose_one(const struct registry *registry, const struct placement_w
                        const struct placement_from *from, uint64_t *random_state,
                        const uint16_t *chosen, size_t count, uint16_t *ret_slot)
 {
+    const struct spread_policy policy = {want->label, want->racks};
     struct spread spread = {0};
     for (size_t i = 0; i < count; i++) {
         spread_add(&spread, registry->servers[chosen[i]]);
@@ -88,8 +87,8 @@ static bool choose_one(const struct registry *registry, const struct placement_w
         if (!eligible(server, want, from, chosen, count)) {
             continue;
         }
-        uint32_t cost = want->code.data != 0 ? part_cost(&spread, want->code, want->label, server)
-                                             : spread_cost(&spread, server);
+        uint32_t cost = want->code.data != 0 ? part_cost(&spread, want->code, policy, server)
+                                             : spread_cost(&spread, policy, server);
         uint64_t busy = busy_of(server);
         if (want->code.data != 0 &&
             spread_rack_uses(&spread, server) >= part_rack_limit(want->code, want->safety.racks)) {
@@ -131,19 +130,15 @@ static bool is_safe(const struct registry *registry, const struct placement_want
 static size_t choose(const struct registry *registry, const struct placement_want *want,
                      const struct placement_from *from, uint64_t *random_state, uint16_t *ret_slots)
 {
-    struct placement_from labelled = *from;
+    struct placement_from allowed = *from;
     size_t count = 0;
-    labelled.label = want->label;
     if (want->code.data != 0) {
-        bool has_racks = part_placement_has_racks(registry, want->code, want->label);
-        labelled.refused = PART_BARRED | (has_racks ? PART_RACK_LIMIT : 0);
+        bool has_racks =
+            part_placement_has_racks(registry, want->code, spread_strict_label(want->label));
+        allowed.refused = PART_BARRED | (has_racks ? PART_RACK_LIMIT : 0);
     }
-    while (count < want->goal && choose_one(registry, want, &labelled, random_state, ret_slots,
+    while (count < want->goal && choose_one(registry, want, &allowed, random_state, ret_slots,
                                             count, &ret_slots[count])) {
-        count++;
-    }
-    while (count < want->goal && want->code.data == 0 &&
-           choose_one(registry, want, from, random_state, ret_slots, count, &ret_slots[count])) {
         count++;
     }
     return is_safe(registry, want, ret_slots, count) ? count : 0;

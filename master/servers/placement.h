@@ -10,8 +10,8 @@
  * shown that it lives, unless there is no other: one replica fewer is better than a writer that
  * waits for a hanging server. One that has been slow for long gets something only where there would
  * be too few without it, one that is drained or in maintenance nothing at all. Where a label is
- * asked for, servers that do not have it get only what those that have it cannot take, and nothing
- * if it is LABEL_ENCRYPTED.
+ * asked for, servers that do not have it get only what those that have it cannot take as safely,
+ * and nothing if it is LABEL_ENCRYPTED.
  */
 #ifndef MASTER_PLACEMENT_H
 #define MASTER_PLACEMENT_H
@@ -24,10 +24,11 @@ struct placement_want {
     uint32_t goal;  /* at most GFS_GOAL_MAX */
     uint32_t least; /* with fewer the chunk cannot be written: slow servers are taken too */
     uint64_t label; /* 0: any server will do */
+    uint32_t racks; /* as in struct spread_policy */
     const uint16_t *exclude; /* slots */
     size_t exclude_count;
-    /* Not zeroed: the servers are for the parts of this code. All of them then have the label, and
-     * keep to the limits of part_placement.h. */
+    /* Not zeroed: the servers are for the parts of this code. They keep to the limits of
+     * part_placement.h. */
     struct code code;
     struct safety safety; /* no server is chosen unless they survive this together */
     bool builds;          /* they must know BUILD */

@@ -102,8 +102,9 @@ enum gfs_err registry_select(const struct registry *registry, const char *name,
                              char ret_detail[REGISTRY_NAME_DETAIL_BYTES])
 {
     const char *machine = machine_of_argument(name);
+    const char *rack = rack_of_argument(name);
     struct registry_server *server;
-    if (machine == NULL) {
+    if (machine == NULL && rack == NULL) {
         enum gfs_err err = registry_by_name(registry, name, &server, ret_detail);
         if (err == GFS_OK) {
             *ret_selection = (struct registry_selection){.slot = server->slot};
@@ -112,13 +113,19 @@ enum gfs_err registry_select(const struct registry *registry, const char *name,
     }
     for (size_t i = 0; i < registry->count; i++) {
         server = registry->servers[i];
-        if (!server->forgotten && strcmp(server->machine, machine) == 0) {
-            *ret_selection = (struct registry_selection){server->slot, server->machine_id};
+        if (!server->forgotten && machine != NULL && strcmp(server->machine, machine) == 0) {
+            *ret_selection =
+                (struct registry_selection){server->slot, REGISTRY_MACHINE, server->machine_id};
+            return GFS_OK;
+        }
+        if (!server->forgotten && rack != NULL && strcmp(server->rack, rack) == 0) {
+            *ret_selection =
+                (struct registry_selection){server->slot, REGISTRY_RACK, server->rack_id};
             return GFS_OK;
         }
     }
-    snprintf(ret_detail, REGISTRY_NAME_DETAIL_BYTES, "no chunkserver runs on a host \"%.100s\"",
-             machine);
+    snprintf(ret_detail, REGISTRY_NAME_DETAIL_BYTES, "no chunkserver %s \"%.100s\"",
+             rack != NULL ? "is in a rack" : "runs on a host", rack != NULL ? rack : machine);
     return GFS_ERR_NO_SUCH_SERVER;
 }
 
@@ -126,8 +133,9 @@ bool registry_is_selected(const struct registry_selection *selection,
                           const struct registry_server *server)
 {
     return !server->forgotten &&
-           (selection->machine_id != 0 ? server->machine_id == selection->machine_id
-                                       : server->slot == selection->slot);
+           (selection->kind == REGISTRY_MACHINE ? server->machine_id == selection->id
+            : selection->kind == REGISTRY_RACK  ? server->rack_id == selection->id
+                                                : server->slot == selection->slot);
 }
 
 struct registry_server *registry_next_selected(const struct registry *registry,

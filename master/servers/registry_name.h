@@ -3,7 +3,7 @@
  *
  * A server is named by its id, by the beginning of its id, or by its address. Of several that were
  * last seen at one address the one that is up there is meant. host:NAME means all servers of a
- * machine.
+ * machine, and rack:NAME those of a rack.
  */
 #ifndef MASTER_REGISTRY_NAME_H
 #define MASTER_REGISTRY_NAME_H
@@ -17,12 +17,13 @@ enum gfs_err registry_by_name(const struct registry *registry, const char *name,
                               struct registry_server **ret_server,
                               char ret_detail[REGISTRY_NAME_DETAIL_BYTES]) GFS_MUST_CHECK;
 
-/* One server, or all servers of one machine. */
+/* One server, or all servers of one machine or rack. */
 struct registry_selection {
-    uint16_t slot;       /* the server; of a machine, its first one */
-    uint32_t machine_id; /* 0: only that server */
+    uint16_t slot; /* the server; of several, the first one */
+    enum { REGISTRY_SERVER, REGISTRY_MACHINE, REGISTRY_RACK } kind;
+    uint32_t id; /* of the machine or rack */
 };
-/* Like registry_by_name, but also accepts host:NAME. */
+/* Like registry_by_name, but also accepts host:NAME and rack:NAME. */
 enum gfs_err registry_select(const struct registry *registry, const char *name,
                              struct registry_selection *ret_selection,
                              char ret_detail[REGISTRY_NAME_DETAIL_BYTES]) GFS_MUST_CHECK;

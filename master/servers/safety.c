@@ -153,6 +153,7 @@ bool safety_of_code(const struct registry *registry, struct code code, uint64_t 
 
 struct cluster {
     const struct registry *registry;
+    uint64_t label;           /* of the servers that count */
     uint32_t machines, racks; /* at least 1; counted only as far as any plan cares */
 };
 
@@ -165,10 +166,13 @@ static struct safety of_replicas(const struct cluster *cluster, const struct saf
                            (uint8_t)(least(copies, racks) - 1)};
 }
 
+/* The servers with the policy's label decide the width, and those with `label` must hold it. */
 static void plan_auto(const struct cluster *cluster, const struct safety_policy *policy,
-                      struct safety_plan *plan)
+                      uint64_t label, struct safety_plan *plan)
 {
     static const struct code CHEAPEST_FIRST[] = {{8, 3}, {4, 2}, {2, 2}};
+    uint32_t machines =
+        count_domains(cluster->registry, policy->label, spread_machine_uses, GFS_GOAL_MAX);
     plan->copies = most(policy->goal, USUAL_GOAL);
     plan->safety = of_replicas(cluster, policy, plan->copies);
     plan->refusal = plan->copies > CODE_PARITY_MAX + 1 ? SAFETY_BELOW_GOAL : SAFETY_FEW_MACHINES;
@@ -176,10 +180,10 @@ static void plan_auto(const struct cluster *cluster, const struct safety_policy 
         struct code code = CHEAPEST_FIRST[i];
         struct safety best;
         code.parity = most(code.parity, plan->safety.servers);
-        if (code.parity > CODE_PARITY_MAX || cluster->machines < code_parts(code)) {
+        if (code.parity > CODE_PARITY_MAX || machines < code_parts(code)) {
             continue;
         }
-        if (safety_of_code(cluster->registry, code, policy->label, plan->safety.racks, &best) &&
+        if (safety_of_code(cluster->registry, code, label, plan->safety.racks, &best) &&
             safety_meets(best, plan->safety)) {
             plan->code = code;
             plan->copies = code.parity + 1U;
@@ -205,8 +209,8 @@ static void plan_code(const struct cluster *cluster, const struct safety_policy 
     struct safety best = safety_most(firm, (struct safety){0, cluster->machines > 1, 0});
     best = safety_least(best, (struct safety){code.parity, code.parity, code.parity});
     best.servers = code.parity;
-    if (safety_of_code(cluster->registry, code, policy->label, 0, &best) && firm.racks > 0 &&
-        !safety_of_code(cluster->registry, code, policy->label, firm.racks, &best)) {
+    if (safety_of_code(cluster->registry, code, cluster->label, 0, &best) && firm.racks > 0 &&
+        !safety_of_code(cluster->registry, code, cluster->label, firm.racks, &best)) {
         best.racks = 0;
     }
     if (safety_meets(best, firm)) {
@@ -222,15 +226,18 @@ struct safety_plan safety_plan(const struct registry *registry, const struct saf
 {
     assert(policy->goal >= 1);
     uint32_t limit = policy->code == CODE_NUMBER_NONE ? policy->goal : GFS_GOAL_MAX;
-    uint32_t machines = count_domains(registry, policy->label, spread_machine_uses, limit);
-    uint32_t racks =
-        count_domains(registry, policy->label, spread_rack_uses, most(policy->racks, 2));
-    const struct cluster cluster = {registry, most(machines, 1), most(racks, 1)};
+    uint64_t label = spread_strict_label(policy->label);
+    uint32_t machines = count_domains(registry, label, spread_machine_uses, limit);
+    uint32_t racks = count_domains(registry, label, spread_rack_uses, most(policy->racks, 2));
+    const struct cluster cluster = {registry, label, most(machines, 1), most(racks, 1)};
     struct safety_plan plan = {.safety = of_replicas(&cluster, policy, policy->goal),
                                .copies = policy->goal};
     struct code code;
     if (policy->code == CODE_NUMBER_AUTO) {
-        plan_auto(&cluster, policy, &plan);
+        plan_auto(&cluster, policy, policy->label, &plan);
+        if (plan.refusal == SAFETY_BELOW_RACKS && label != policy->label) {
+            plan_auto(&cluster, policy, label, &plan);
+        }
     } else if (code_from_number(policy->code, &code)) {
         plan_code(&cluster, policy, code, &plan);
     }

@@ -36,10 +36,26 @@ uint32_t spread_machine_uses(const struct spread *spread, const struct registry_
     return uses;
 }
 
-uint32_t spread_cost(const struct spread *spread, const struct registry_server *server)
+/* So many racks matter more than the label. */
+static uint32_t racks_first(struct spread_policy policy)
+{
+    if (policy.label == spread_strict_label(policy.label)) {
+        return SPREAD_SERVERS_MAX;
+    }
+    return policy.racks != 0 ? policy.racks : 2;
+}
+
+uint32_t spread_cost(const struct spread *spread, struct spread_policy policy,
+                     const struct registry_server *server)
 {
     uint32_t rack_uses = spread_rack_uses(spread, server);
-    return (uint32_t)(rack_uses > 0) << 16 | spread_machine_uses(spread, server) << 8 | rack_uses;
+    uint32_t machine_uses = spread_machine_uses(spread, server);
+    uint32_t racks = racks_first(policy);
+    bool misses_rack = rack_uses > 0 &&
+                       (spread->count < racks || spread_score(spread, 0, NULL, NULL).racks < racks);
+    return (uint32_t)misses_rack << 19 | (uint32_t)(machine_uses > 0) << 18 |
+           (uint32_t)!registry_has_label(server, policy.label) << 17 |
+           (uint32_t)(rack_uses > 0) << 16 | machine_uses << 8 | rack_uses;
 }
 
 static void add_to_score(struct spread_score *score, const struct spread *earlier, uint64_t label,
@@ -71,28 +87,29 @@ struct spread_score spread_score(const struct spread *spread, uint64_t label,
     return score;
 }
 
-int spread_compare(struct spread_score one, struct spread_score other)
+/* The higher the better. */
+static uint64_t rank(struct spread_policy policy, struct spread_score score)
 {
-    if (one.labelled != other.labelled) {
-        return (int)one.labelled - (int)other.labelled;
-    }
-    if (one.racks != other.racks) {
-        return (int)one.racks - (int)other.racks;
-    }
-    if (one.machines != other.machines) {
-        return (int)one.machines - (int)other.machines;
-    }
-    return (int)other.shared - (int)one.shared;
+    uint64_t strict = spread_strict_label(policy.label) != 0 ? score.labelled : 0;
+    uint64_t needed_racks = score.racks < racks_first(policy) ? score.racks : racks_first(policy);
+    return strict << 48 | needed_racks << 40 | (uint64_t)score.machines << 32 |
+           score.labelled << 24 | score.racks << 16 | (UINT16_MAX - score.shared);
 }
 
-bool spread_improves(const struct spread *spread, uint64_t label, const struct registry_server *to)
+int spread_compare(struct spread_policy policy, struct spread_score one, struct spread_score other)
+{
+    return (rank(policy, one) > rank(policy, other)) - (rank(policy, one) < rank(policy, other));
+}
+
+bool spread_improves(const struct spread *spread, struct spread_policy policy,
+                     const struct registry_server *to)
 {
     if (spread_has(spread, to)) {
         return false;
     }
-    struct spread_score now = spread_score(spread, label, NULL, NULL);
+    uint64_t now = rank(policy, spread_score(spread, policy.label, NULL, NULL));
     for (uint32_t i = 0; i < spread->count; i++) {
-        if (spread_compare(spread_score(spread, label, spread->servers[i], to), now) > 0) {
+        if (rank(policy, spread_score(spread, policy.label, spread->servers[i], to)) > now) {
             return true;
         }
     }

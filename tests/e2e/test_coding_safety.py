@@ -283,11 +283,14 @@ def test_a_drain_does_not_crowd_files_onto_fewer_machines(make_cluster, code, ma
     cluster.ok("drain", "--wait", "host:machine1")
 
 
-@pytest.mark.parametrize("policy", ["goal=4", "goal=3 label=ssd"])
-def test_a_drain_considers_the_policies_of_every_file(make_cluster, policy):
+@pytest.mark.parametrize("policy", ["goal=4", "goal=3 label=encrypted"])
+def test_a_drain_considers_the_policies_of_every_file(make_cluster, policy, tmp_path):
+    key = tmp_path / "key"
+    key.write_text(os.urandom(32).hex())
+    key.chmod(0o600)
     cluster = make_cluster(servers=0, master_options=["--goal", "1"])
     for machine in (0, 0, 1, 2):
-        cluster.add_server("--host", f"machine{machine}", "--labels", "ssd")
+        cluster.add_server("--host", f"machine{machine}", "--data-key", key)
     cluster.add_server("--host", "machine3")
     cluster.wait_servers_up(5)
     cluster.ok("mkdir", DIR)

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "check.h"
 #include "chunkserver/chain/push.h"
@@ -14,6 +15,7 @@
 #include "master/heat/heat.h"
 #include "master/journal/journal.h"
 #include "master/repair/repair_impl.h"
+#include "master/service/chunks/chunks.h"
 #include "master/service/service_impl.h"
 #include "sim_disk.h"
 #include "work.h"
@@ -240,28 +242,6 @@ static bool counts_for_label(const struct registry_server *server, uint64_t labe
     return registry_takes_chunks(server) && !server->slow && registry_has_label(server, label);
 }
 
-/* Promise: replicas are on servers with the label that is asked for, as far as there are any. */
-static void check_label(const struct service *service, const struct chunk *chunk)
-{
-    struct namespace *ns = service->parts.ns;
-    uint64_t label = service_chunk_label(ns, chunk);
-    uint32_t could = 0, count = 0;
-
-    if (!label || sim_disk_rots(sim_server(0)->disk))
-        return;
-    for (size_t i = 0; i < service->registry.count; i++)
-        could += counts_for_label(service->registry.servers[i], label);
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(ns), chunk, i);
-
-        count += location.state == CHUNK_LOCATION_OK &&
-                 counts_for_label(registry_get(&service->registry, location.server), label);
-    }
-    if (count < could && count < chunk->goal)
-        sim_fail("%016llx, of goal %u, has %u replicas on servers with its label, and there are %u",
-                 (unsigned long long)chunk->handle, chunk->goal, count, could);
-}
-
 static uint64_t domain_bit(const struct registry_server *server, bool racks)
 {
     if (!server || !counts_for_label(server, 0))
@@ -269,25 +249,84 @@ static uint64_t domain_bit(const struct registry_server *server, bool racks)
     return 1ull << (racks ? server->rack_id : server->machine_id) % 64;
 }
 
+/* The racks or machines of the good replicas, if the one on `from` were on `to`. */
+static uint32_t count_domains(const struct service *service, const struct chunk *chunk, bool racks,
+                              const struct registry_server *from, const struct registry_server *to)
+{
+    uint64_t used = 0;
+
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
+        const struct registry_server *server = registry_get(&service->registry, location.server);
+
+        if (location.state == CHUNK_LOCATION_OK) {
+            used |= domain_bit(server == from ? to : server, racks);
+        }
+    }
+    return (uint32_t)__builtin_popcountll(used);
+}
+
+/* The racks or machines that a label must not cost the chunk. */
+static uint32_t domains_wanted(const struct service *service, const struct chunk *chunk, bool racks)
+{
+    const struct spread_policy policy = service_spread_policy(service, chunk);
+
+    return racks && policy.label != 0 ? MIN(chunk->goal, policy.racks != 0 ? policy.racks : 2)
+                                      : chunk->goal;
+}
+
+static bool keeps_domains(const struct service *service, const struct chunk *chunk, bool racks,
+                          const struct registry_server *from, const struct registry_server *to)
+{
+    return count_domains(service, chunk, racks, from, to) >=
+           MIN(count_domains(service, chunk, racks, NULL, NULL),
+               domains_wanted(service, chunk, racks));
+}
+
+/* Promise: replicas are on servers with the label that is asked for, as far as that is as safe. */
+static void check_label(const struct service *service, const struct chunk *chunk)
+{
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    uint64_t label = service_chunk_label(service->parts.ns, chunk);
+    enum chunk_location_state state;
+
+    if (!label || sim_disk_rots(sim_server(0)->disk))
+        return;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        const struct registry_server *from = registry_get(&service->registry, location.server);
+
+        if (location.state != CHUNK_LOCATION_OK || !from->up || registry_has_label(from, label)) {
+            continue;
+        }
+        for (size_t k = 0; k < service->registry.count; k++) {
+            const struct registry_server *to = service->registry.servers[k];
+
+            if (counts_for_label(to, label) &&
+                !(chunk_find_location(map, chunk, to->slot, &state) &&
+                  state == CHUNK_LOCATION_OK) &&
+                keeps_domains(service, chunk, true, from, to) &&
+                keeps_domains(service, chunk, false, from, to)) {
+                sim_fail("%016llx has a replica on %s, though %s has its label",
+                         (unsigned long long)chunk->handle, from->addr, to->addr);
+            }
+        }
+    }
+}
+
 /* Promise: replicas are in as many racks, and on as many machines, as there are, and no balance
- * takes one away. */
+ * takes one away. A label may cost the racks that no policy asks for. */
 static void check_spread(const struct service *service, const struct chunk *chunk, bool racks)
 {
-    uint64_t could = 0, used = 0;
-    uint32_t count;
+    uint64_t could = 0;
+    uint32_t count = count_domains(service, chunk, racks, NULL, NULL);
 
-    if (service_chunk_label(service->parts.ns, chunk) || sim_disk_rots(sim_server(0)->disk))
+    if (sim_disk_rots(sim_server(0)->disk))
         return;
     for (size_t i = 0; i < service->registry.count; i++)
         could |= domain_bit(service->registry.servers[i], racks);
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-
-        if (location.state == CHUNK_LOCATION_OK)
-            used |= domain_bit(registry_get(&service->registry, location.server), racks);
-    }
-    count = (uint32_t)__builtin_popcountll(used);
-    if (count < (uint32_t)__builtin_popcountll(could) && count < chunk->goal)
+    if (count < (uint32_t)__builtin_popcountll(could) &&
+        count < domains_wanted(service, chunk, racks))
         sim_fail("%016llx, of goal %u, is in %u %s of %u", (unsigned long long)chunk->handle,
                  chunk->goal, count, racks ? "racks" : "machines",
                  (uint32_t)__builtin_popcountll(could));

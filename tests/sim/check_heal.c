@@ -126,7 +126,7 @@ enum repair_plan __wrap_repair_plan_move(const struct repair_slot *slots,
     return plan;
 }
 
-/* Promise: the replica that goes costs neither the goal nor, but for a label, a rack or machine. */
+/* Promise: the replica that goes costs neither the goal, a machine nor, but for a label, a rack. */
 uint16_t __wrap_repair_victim(const struct repair_slot *slots, const struct repair_view *view,
                               const struct chunk *chunk)
 {
@@ -136,11 +136,10 @@ uint16_t __wrap_repair_victim(const struct repair_slot *slots, const struct repa
 
     if (after.serving < chunk->goal)
         sim_fail("%016llx is trimmed below its goal", (unsigned long long)chunk->handle);
-    if (!repair_label_asked(view, chunk) && after.racks != before.racks &&
+    if (!repair_policy_of(view, chunk).label && after.racks != before.racks &&
         count_bits(after.racks) < chunk->goal)
         sim_fail("%016llx is trimmed into fewer racks", (unsigned long long)chunk->handle);
-    if (!repair_label_asked(view, chunk) && after.machines != before.machines &&
-        count_bits(after.machines) < chunk->goal)
+    if (after.machines != before.machines && count_bits(after.machines) < chunk->goal)
         sim_fail("%016llx is trimmed onto fewer machines", (unsigned long long)chunk->handle);
     return victim;
 }
@@ -206,8 +205,8 @@ static bool should_move(const struct repair_view *view, const struct registry_se
         return false;
     while ((chunk = chunkmap_walk(view->map, &at)) != NULL)
         if (has_good(view, chunk, from->slot) && !has_good(view, chunk, to->slot) &&
-            chunk->length_bytes > 0 && !repair_label_asked(view, chunk) && !chunk_is_part(chunk) &&
-            !costs_spread(view, chunk, from->slot, to->slot))
+            chunk->length_bytes > 0 && !repair_policy_of(view, chunk).label &&
+            !chunk_is_part(chunk) && !costs_spread(view, chunk, from->slot, to->slot))
             return true;
     return false;
 }

@@ -34,15 +34,14 @@ static struct {
     uint32_t life;
 } safety;
 
-static uint32_t count_racks(const struct registry *registry, uint64_t label)
+static uint32_t count_racks(const struct registry *registry)
 {
     uint64_t racks = 0;
 
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
 
-        if (!server->forgotten && server->duty != REGISTRY_DRAINING &&
-            registry_has_label(server, label)) {
+        if (!server->forgotten && server->duty != REGISTRY_DRAINING) {
             racks |= 1ULL << server->rack_id % 64;
         }
     }
@@ -65,7 +64,7 @@ static struct level needs_of(const struct service *service, const struct inode *
         copies = MAX(attr.goal > 3 ? attr.goal : 1, code.parity + 1U);
     }
     copies = MIN(copies, MAX(attr.goal, (uint32_t)registry_known_count(&service->registry)));
-    uint32_t most = count_racks(&service->registry, ns_label(ns, file));
+    uint32_t most = count_racks(&service->registry);
     return (struct level){copies - 1, MIN(MIN(racks.value, most), copies) - 1};
 }
 

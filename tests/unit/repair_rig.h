@@ -27,11 +27,13 @@ struct rig {
     int links[64];
     struct heat *heat;
     uint64_t label; /* that chunks are to have; 0: none */
+    uint32_t racks; /* their policy */
 };
 
-static uint64_t label_of(const void *arg, const struct chunk *chunk)
+static struct spread_policy label_of(const void *arg, const struct chunk *chunk)
 {
-    return ((const struct rig *)arg)->label;
+    const struct rig *rig = arg;
+    return (struct spread_policy){rig->label, rig->racks};
 }
 
 /* machine NULL: one of its own. */

@@ -50,7 +50,7 @@ static unsigned come_to_rest(struct rig *rig)
             const struct chunk *chunk = chunkmap_find(&rig->map, effect.handle);
             struct spread_score now = score_of(rig, chunk);
             now.shared = chunk->location_count > chunk->goal ? 0 : now.shared;
-            assert_true(spread_compare(now, first[effect.handle]) >= 0);
+            assert_true(spread_compare(label_of(rig, NULL), now, first[effect.handle]) >= 0);
             assert_in_range(++steps, 0, 5000);
             look_at_all(rig);
             idle = 0;
@@ -248,6 +248,8 @@ static void spreading_and_balancing_come_to_rest(void **state)
             machines |= 1u << machine;
         }
         assert_true(seed % 4 != 1 || label_parse("x", 1, &rig.label));
+        assert_true(seed % 4 != 2 || label_parse("x", 1, &rig.label));
+        rig.racks = seed / 4 % 4;
         for (uint64_t handle = 1; handle <= 12; handle++) {
             add_random_chunk(&rig, handle, &random);
         }

@@ -118,8 +118,14 @@ static void servers_with_the_label_come_first(void **state)
     /* Others only for what those cannot take, or when it could not be written. */
     registry.servers[0]->duty = REGISTRY_DRAINING;
     assert_int_equal(placement_choose(&registry, &want, &random_state, slots), 3);
+    assert_int_equal(1u << slots[0] | 1u << slots[1] | 1u << slots[2], 0x16);
+    /* The second rack comes before the label, unless one is enough. */
+    want.goal = 2;
+    assert_int_equal(placement_choose(&registry, &want, &random_state, slots), 2);
+    assert_int_equal(slots[1], 1);
+    want.racks = 1;
+    assert_int_equal(placement_choose(&registry, &want, &random_state, slots), 2);
     assert_int_equal(1u << slots[0] | 1u << slots[1], 0x14);
-    assert_int_equal(slots[2] % 2, 1);
 }
 
 static void unfit_servers_get_nothing(void **state)

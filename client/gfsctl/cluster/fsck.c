@@ -338,7 +338,8 @@ enum ctl_exit fsck_run(struct ctl *ctl)
     if (result == CTL_OK && fsck.entries) {
         char counts[256];
         fsck_counts(&fsck, false, counts, sizeof counts);
-        result = ctl_fail(ctl, "%s: not healthy: chunks %s; see gfsctl why", path, counts);
+        result = ctl_fail(ctl, "%s: %s not healthy: %s; see gfsctl why", path,
+                          OUT_COUNT(HASH_COUNT(fsck.entries), "chunk"), counts);
     } else if (result == CTL_OK && fsck.policy->fault_count > 0) {
         result = ctl_fail(ctl, "%s: not healthy: %s cannot be met; see gfsctl policy explain", path,
                           OUT_COUNT(fsck.policy->fault_count, "policy"));

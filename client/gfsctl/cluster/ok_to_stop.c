@@ -13,6 +13,7 @@ struct verdict {
     struct gfs_whatif whatif;
     uint64_t at_risk;
     size_t masters, masters_stopped, masters_left;
+    bool has_maintenance;
 };
 
 static bool is_same_host(const char *addr, const char *other)
@@ -42,7 +43,7 @@ static bool is_stopped(const struct ctl *ctl, const struct gfs_whatif *whatif, c
 
 /* A server that has just hung still counts as up. Waits until each has sent a heartbeat or is down.
  */
-static enum ctl_exit await_heartbeats(const struct ctl *ctl)
+static enum ctl_exit await_heartbeats(const struct ctl *ctl, struct verdict *verdict)
 {
     uint64_t began_ms = progress_now_ms();
     for (;;) {
@@ -55,6 +56,7 @@ static enum ctl_exit await_heartbeats(const struct ctl *ctl)
         }
         size_t at = 0;
         while (at < count && (!servers[at].up || servers[at].heartbeat_age_ms <= waited_ms)) {
+            verdict->has_maintenance |= servers[at].duty == GFS_SERVER_MAINTENANCE;
             at++;
         }
         enum ctl_exit result = CTL_OK;
@@ -118,9 +120,10 @@ static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
     }
     if (verdict->at_risk > 0) {
         bool loses_data = verdict->whatif.lost > 0;
-        (void)ctl_fail(ctl, "not ok to stop: %s would %s; gfsctl whatif names the files",
+        (void)ctl_fail(ctl, "not ok to stop: %s would %s%s; gfsctl whatif names the files",
                        OUT_COUNT(loses_data ? verdict->whatif.lost : verdict->at_risk, "chunk"),
-                       loses_data ? "be unreadable" : "have no copy to spare");
+                       loses_data ? "be unreadable" : "have no copy to spare",
+                       verdict->has_maintenance ? " (servers in maintenance count as down)" : "");
     }
     if (loses_majority) {
         (void)ctl_fail(ctl,
@@ -134,7 +137,7 @@ enum ctl_exit ok_to_stop_run(struct ctl *ctl)
 {
     struct verdict verdict = {0};
     struct gfs_master *masters = NULL;
-    if (await_heartbeats(ctl) != CTL_OK) {
+    if (await_heartbeats(ctl, &verdict) != CTL_OK) {
         return CTL_FAILED;
     }
     enum gfs_err err = gfs_masters(ctl->fs, &masters, &verdict.masters);

@@ -184,6 +184,20 @@ enum ctl_exit servers_list(struct ctl *ctl)
 
 /* ---- duties -------------------------------------------------------------------------------- */
 
+/* The machine or rack that the command names; NULL: it names one server. */
+static const char *group_of(const struct ctl *ctl)
+{
+    const char *rack = rack_of_argument(ctl->args[0]);
+    return rack != NULL ? rack : machine_of_argument(ctl->args[0]);
+}
+
+static bool is_in_group(const struct ctl *ctl, const struct listing *all, size_t index)
+{
+    bool is_rack = rack_of_argument(ctl->args[0]) != NULL;
+    return strcmp(is_rack ? all->servers[index].rack : listing_host(all, index), group_of(ctl)) ==
+           0;
+}
+
 /* Lists the machine's servers with their state, which differs for those that were skipped. */
 static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, const char *what)
 {
@@ -195,7 +209,7 @@ static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, 
     cJSON *object = out_object(), *servers = out_array();
     for (size_t i = 0; i < all.count; i++) {
         const struct gfs_server_info *server = &all.servers[i];
-        if (strcmp(listing_host(&all, i), host) != 0) {
+        if (!is_in_group(ctl, &all, i)) {
             continue;
         }
         const char *state = server->drain.drained                    ? "drained"
@@ -210,7 +224,7 @@ static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, 
             printf("%s at %s: %s\n", server->id, OUT_SAFE(server->addr), state);
         }
     }
-    out_add_text(object, "host", host);
+    out_add_text(object, rack_of_argument(ctl->args[0]) != NULL ? "rack" : "host", host);
     out_add_text(object, "done", what);
     out_add(object, "servers", servers);
     if (ctl->json) {
@@ -228,7 +242,7 @@ static enum ctl_exit servers_done(const struct ctl *ctl, enum gfs_err err,
 {
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    const char *host = machine_of_argument(ctl->args[0]);
+    const char *host = group_of(ctl);
     if (host != NULL) {
         return servers_host_done(ctl, host, what);
     }
@@ -267,7 +281,7 @@ static void add_drain(struct gfs_server_info *sum, const struct gfs_server_info 
 static bool servers_find(const struct ctl *ctl, const struct gfs_server_ref *ref,
                          struct gfs_server_info *ret_sum, enum gfs_err *ret_err)
 {
-    const char *host = machine_of_argument(ctl->args[0]);
+    const char *host = group_of(ctl);
     struct listing all;
     bool found = false;
     *ret_err = listing_load(ctl, &all);
@@ -281,8 +295,7 @@ static bool servers_find(const struct ctl *ctl, const struct gfs_server_ref *ref
     };
     snprintf(ret_sum->addr, sizeof(ret_sum->addr), "%s", host != NULL ? host : ref->addr);
     for (size_t i = 0; i < all.count; i++) {
-        if (host != NULL ? strcmp(listing_host(&all, i), host) == 0
-                         : strcmp(all.servers[i].id, ref->id) == 0) {
+        if (host != NULL ? is_in_group(ctl, &all, i) : strcmp(all.servers[i].id, ref->id) == 0) {
             add_drain(ret_sum, &all.servers[i]);
             found = true;
         }
@@ -315,7 +328,7 @@ static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_serv
 {
     struct gfs_server_info server;
     char told[sizeof server.why] = "";
-    const char *name = machine_of_argument(ctl->args[0]) != NULL ? ctl->args[0] : ref->addr;
+    const char *name = group_of(ctl) != NULL ? ctl->args[0] : ref->addr;
     enum gfs_err err;
     while (servers_find(ctl, ref, &server, &err) && server.duty == GFS_SERVER_DRAINING) {
         if (server.drain.drained) {

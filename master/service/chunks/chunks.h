@@ -110,6 +110,9 @@ enum convert_holder {
 void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder);
 /* Call when a file may have to survive more than before. */
 void service_convert_policies_changed(struct service *service);
+/* The label of the chunk's owner, and the most racks that any of its files needs. */
+struct spread_policy service_spread_policy(const struct service *service,
+                                           const struct chunk *chunk);
 #define SERVICE_POLICIES_MAX 64U
 /* The different policies of the files with chunks, as far as the last walk has found them. */
 uint32_t service_policies_in_use(const struct service *service,

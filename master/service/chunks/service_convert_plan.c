@@ -46,6 +46,7 @@ static struct placement_want want_for(const struct planner *planner, const struc
                                   .least = least_replicas(&layout, target->copies),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : planner->file.policy.label,
+                                  .racks = target->safety.racks + 1U,
                                   .safety = target->safety,
                                   .builds = true,
                                   .bytes = chunk->length_bytes};
@@ -373,6 +374,7 @@ static enum gfs_err plan_for_writer(struct service *service, const struct inode 
                                   .least = least(copies, service->parts.options->min_replicas),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : ns_label(service->parts.ns, file),
+                                  .racks = ns_placement(service->parts.ns, file).racks,
                                   .builds = true,
                                   .reserve_percent = is_cut ? PLACEMENT_ANY_SPACE : 0};
     enum gfs_err err = GFS_ERR_NO_REPLICA;

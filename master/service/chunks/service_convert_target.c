@@ -25,8 +25,8 @@ static struct target of_policy(struct planner *planner, const struct safety_poli
 static bool can_reach(const struct planner *planner, struct code code, struct safety safety)
 {
     struct safety best;
-    return safety_of_code(planner->view.registry, code, planner->file.policy.label, safety.racks,
-                          &best) &&
+    return safety_of_code(planner->view.registry, code,
+                          spread_strict_label(planner->file.policy.label), safety.racks, &best) &&
            safety_meets(best, safety);
 }
 
@@ -88,6 +88,26 @@ static bool add_claim(const struct planner *planner, const struct chunk *chunk,
     claim->current = safety_most(claim->current, *inout_safety);
     *inout_safety = claim->has_last ? safety_most(claim->current, claim->last) : claim->current;
     return claim->has_last && converts->counted_policy_changes == converts->policy_changes;
+}
+
+struct spread_policy service_spread_policy(const struct service *service, const struct chunk *chunk)
+{
+    const struct namespace *ns = service->parts.ns;
+    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct spread_policy policy = {.label = service_chunk_label(ns, chunk)};
+    if (policy.label == spread_strict_label(policy.label)) {
+        return policy;
+    }
+    policy.racks = ns_placement(ns, ns_chunk_owner(ns, chunk)).racks;
+    uint32_t ref =
+        chunk_is_part(chunk) ? chunk_stripe_set(map, chunk)->holder : chunkmap_ref(map, chunk);
+    if (chunkmap_at(map, ref)->references > 1) {
+        const struct claim *claim = &service->converts->claims[ref % CONVERT_CLAIMS];
+        bool is_recent = (uint8_t)(service->converts->census_number - claim->census) <= 1;
+        uint32_t claimed = MAX(claim->current.racks, claim->has_last ? claim->last.racks : 0) + 1U;
+        policy.racks = MAX(policy.racks != 0 ? policy.racks : 2, is_recent ? claimed : 2);
+    }
+    return policy;
 }
 
 bool target_is_foreign(const struct planner *planner, const struct chunk *chunk)

@@ -333,10 +333,12 @@ static void do_place(struct service *service, const struct lease_effect *effect)
         lease_drop(service->leases, effect->grant.handle, GFS_ERR_STALE_HANDLE);
         return;
     }
+    const struct spread_policy policy = service_spread_policy(service, chunk);
     struct placement_want want = {
         .goal = chunk->goal < GFS_GOAL_MAX ? chunk->goal : GFS_GOAL_MAX,
         .least = (uint32_t)service->parts.options->min_replicas,
-        .label = service_chunk_label(service->parts.ns, chunk),
+        .label = policy.label,
+        .racks = policy.racks,
         .exclude = &effect->slot,
         .exclude_count = 1,
     };
@@ -481,6 +483,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
         .goal = copies < GFS_GOAL_MAX ? copies : GFS_GOAL_MAX,
         .least = needed,
         .label = ns_label(service->parts.ns, inode),
+        .racks = ns_placement(service->parts.ns, inode).racks,
         .exclude = exclude,
         .exclude_count = exclude_count,
     };

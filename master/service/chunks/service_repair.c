@@ -47,9 +47,9 @@ static uint64_t least(uint64_t one, uint64_t other)
     return one < other ? one : other;
 }
 
-static uint64_t label_of(const void *arg, const struct chunk *chunk)
+static struct spread_policy label_of(const void *arg, const struct chunk *chunk)
 {
-    return service_chunk_label(arg, chunk);
+    return service_spread_policy(arg, chunk);
 }
 
 static uint64_t most(uint64_t one, uint64_t other)
@@ -105,7 +105,7 @@ void service_repair_view(const struct service *service, struct repair_view *ret_
     ret_view->voters = service->voters;
     if (ns_says_label(service->parts.ns)) {
         ret_view->label_of = label_of;
-        ret_view->label_arg = service->parts.ns;
+        ret_view->label_arg = service;
     }
 }
 

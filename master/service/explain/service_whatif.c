@@ -11,35 +11,17 @@
 
 #define WHATIF_SLICE        10000u
 #define WHATIF_EXAMPLES_MAX 100u /* in a reply */
-#define WHATIF_RACK         "rack:"
 
 struct whatif {
     struct op *op;
     Gfs__WhatifReply *reply;
-    bool down[REGISTRY_SERVERS_MAX];
-    struct repair_view now, then; /* with and without those servers */
+    bool away[REGISTRY_SERVERS_MAX]; /* in maintenance, so about to go down, and not named */
+    bool down[REGISTRY_SERVERS_MAX]; /* those and the named ones */
+    struct repair_view now, then;    /* with and without the named ones */
     struct shortage_count shortages;
 };
 
 /* ---- the servers named ----------------------------------------------------------------------- */
-
-static enum gfs_err mark_rack(struct whatif *whatif, const char *rack)
-{
-    struct service *service = whatif->op->service;
-    bool found = false;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        if (!server->forgotten && strcmp(server->rack, rack) == 0) {
-            whatif->down[i] = true;
-            found = true;
-        }
-    }
-    if (!found) {
-        snprintf(whatif->op->detail, sizeof(whatif->op->detail),
-                 "no chunkserver is in a rack \"%.64s\"", rack);
-    }
-    return found ? GFS_OK : GFS_ERR_NO_SUCH_SERVER;
-}
 
 static enum gfs_err mark_servers(struct whatif *whatif, const char *name)
 {
@@ -66,15 +48,15 @@ static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *m
         return GFS_ERR_INVAL;
     }
     for (size_t i = 0; i < msg->n_down; i++) {
-        enum gfs_err err;
-        if (strncmp(msg->down[i], WHATIF_RACK, strlen(WHATIF_RACK)) == 0) {
-            err = mark_rack(whatif, msg->down[i] + strlen(WHATIF_RACK));
-        } else {
-            err = mark_servers(whatif, msg->down[i]);
-        }
+        enum gfs_err err = mark_servers(whatif, msg->down[i]);
         if (err != GFS_OK) {
             return err;
         }
+    }
+    const struct registry *registry = &whatif->op->service->registry;
+    for (size_t i = 0; i < registry->count; i++) {
+        whatif->away[i] = !whatif->down[i] && registry->servers[i]->duty == REGISTRY_MAINTENANCE;
+        whatif->down[i] |= whatif->away[i];
     }
     return GFS_OK;
 }
@@ -91,7 +73,7 @@ static void fill_servers(struct whatif *whatif)
     whatif->reply->servers = pointers;
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
-        if (whatif->down[i]) {
+        if (whatif->down[i] && !whatif->away[i]) {
             Gfs__Replica *meant = &servers[whatif->reply->n_servers];
             gfs__replica__init(meant);
             meant->server = op_copy(op, server->uuid, GFS_UUID_BYTES);
@@ -141,7 +123,7 @@ static void take_server(const struct whatif *whatif, const struct repair_parts *
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
         if (!whatif->down[i] && registry_takes_chunks(server) &&
-            part_cost(&parts->servers, parts->code, 0, server) < PART_BARRED) {
+            !part_is_barred(&parts->servers, parts->code, server)) {
             spread_add(taken, server);
             return;
         }
@@ -256,6 +238,7 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
         whatif.reply->counts_risk = true;
         fill_servers(&whatif);
         service_repair_view(service, &whatif.now);
+        repair_view_assume_down(&whatif.now, whatif.away);
         whatif.then = whatif.now;
         repair_view_assume_down(&whatif.then, whatif.down);
         whatif.reply->rate_bytes = repair_expected_rate(&whatif.then);

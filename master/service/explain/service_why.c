@@ -179,6 +179,37 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
     }
 }
 
+/* Explains a chunk that is off its label for safety, or less safe for its label. */
+static bool label_fact(struct why *why, const struct repair_view *view, const struct chunk *chunk,
+                       const struct explain_health *judged)
+{
+    const struct namespace *ns = why->op->service->parts.ns;
+    uint64_t label = service_chunk_label(ns, chunk);
+    if (label == 0 || judged->misplaced != REPAIR_WELL_PLACED) {
+        return false;
+    }
+    if (label == LABEL_ENCRYPTED) {
+        bool is_unsafe = (judged->found & 1U << GFS__CHECK_FOUND__FOUND_UNSAFE) != 0;
+        if (is_unsafe) {
+            why_blocked(why,
+                        "%s requires encrypting chunkservers; add some on more machines or racks",
+                        chunk->references > 1 ? "a file that shares the data" : "the file");
+        }
+        return is_unsafe;
+    }
+    struct repair_health health;
+    repair_health(view, chunk, &health);
+    const struct spread *servers = judged->code.data > 0 ? &health.parts.single : &health.good;
+    uint32_t others = servers->count - spread_score(servers, label, NULL, NULL).labelled;
+    if (others > 0) {
+        why_fact(why, "off_label",
+                 "%u of %u %s: too few machines or racks with the label %s can take them", others,
+                 servers->count, judged->code.data > 0 ? "parts" : "replicas",
+                 service_chunk_label_word(ns, chunk));
+    }
+    return others > 0;
+}
+
 static void chunk_facts(struct why *why, const struct chunk *chunk)
 {
     struct service *service = why->op->service;
@@ -241,6 +272,7 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     }
     chunk_verdict(why, chunk, &health);
     chunk_facts(why, chunk);
+    (void)label_fact(why, &view, chunk, &health);
     if (chunk->length_bytes > 0 && !chunk_is_part(chunk)) {
         safety_fact(why, "survives", health.safety);
     }
@@ -255,6 +287,7 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
 {
     struct op *op = why->op;
     uint32_t i = 0;
+    bool has_label_fact = false;
     struct repair_view view;
     const struct safety promised = promised_by(op->service, file);
     struct safety least = {UINT8_MAX, UINT8_MAX, UINT8_MAX};
@@ -268,6 +301,7 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
         explain_health(&view, chunk, promised, &health);
         least = chunk->length_bytes > 0 ? safety_least(least, health.safety) : least;
         cost += health.code.data > 0 ? EXPLAIN_CODED_COST : 0;
+        has_label_fact = has_label_fact || label_fact(why, &view, chunk, &health);
         if (health.found == 0) {
             continue;
         }
@@ -485,7 +519,11 @@ static enum gfs_err explain_what(struct why *why, const struct request *request)
     }
     struct registry_selection selection;
     enum gfs_err err = registry_select(&service->registry, name, &selection, op->detail);
-    if (err == GFS_OK && selection.machine_id != 0) {
+    if (err == GFS_OK && selection.kind == REGISTRY_RACK) {
+        snprintf(op->detail, sizeof(op->detail), "for a rack, use gfsctl whatif --down");
+        return GFS_ERR_INVAL;
+    }
+    if (err == GFS_OK && selection.kind == REGISTRY_MACHINE) {
         why_machine(why, &selection);
     } else if (err == GFS_OK) {
         why_server(why, registry_get(&service->registry, selection.slot));

@@ -58,14 +58,16 @@ static bool is_about_safety(enum policy_key key)
     return key == POLICY_GOAL || key == POLICY_CODE || key == POLICY_RACKS || key == POLICY_LABEL;
 }
 
-/* The code and the label bind each other, so a change of either is checked against both. A higher
- * goal or more racks are never refused: they keep files from being coded. */
-static bool is_code_unmet(struct op *op, const struct inode *dir, const struct policy_change *list,
-                          size_t count)
+/* The label binds the code, and if it is `encrypted` the racks, so a change of either is checked
+ * against both. A code never prevents a higher goal or more racks: files then keep replicas. */
+static bool is_combination_unmet(struct op *op, const struct inode *dir,
+                                 const struct policy_change *list, size_t count)
 {
-    bool is_set = false;
+    bool is_set = false, sets_racks = false;
     for (size_t i = 0; i < count; i++) {
         is_set |= !list[i].unset && (list[i].key == POLICY_CODE || list[i].key == POLICY_LABEL);
+        sets_racks |=
+            !list[i].unset && (list[i].key == POLICY_RACKS || list[i].key == POLICY_LABEL);
     }
     const enum policy_key keys[] = {POLICY_LABEL, POLICY_CODE, POLICY_GOAL, POLICY_RACKS};
     uint64_t after[POLICY_KEYS] = {0};
@@ -78,6 +80,14 @@ static bool is_code_unmet(struct op *op, const struct inode *dir, const struct p
                                          .code = (uint32_t)after[POLICY_CODE],
                                          .goal = (uint32_t)MAX(after[POLICY_GOAL], 1),
                                          .racks = (uint32_t)after[POLICY_RACKS]};
+    const struct safety_plan plan = safety_plan(&op->service->registry, &policy);
+    if (sets_racks && policy.label == LABEL_ENCRYPTED && plan.safety.racks < plan.promised.racks) {
+        (void)
+            snprintf(op->detail, sizeof(op->detail),
+                     "label=encrypted with racks=%u, and fewer racks have encrypting chunkservers",
+                     policy.racks);
+        return true;
+    }
     return is_set && service_code_unmet(op->service, &policy, op->detail, sizeof(op->detail));
 }
 
@@ -104,7 +114,7 @@ static enum gfs_err check_met(struct op *op, const struct inode *dir,
                             op->detail, sizeof(op->detail))) {
         return GFS_ERR_CANNOT_MEET;
     }
-    return is_code_unmet(op, dir, list, count) ? GFS_ERR_CANNOT_MEET : GFS_OK;
+    return is_combination_unmet(op, dir, list, count) ? GFS_ERR_CANNOT_MEET : GFS_OK;
 }
 
 static enum gfs_err read_changes(struct op *op, const Gfs__PolicySetRequest *msg,

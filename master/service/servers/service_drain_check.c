@@ -33,7 +33,7 @@ static bool is_weakened(const struct registry *registry, const struct registry *
     uint32_t needed = then.code.data != 0 ? code_parts(then.code) : then.copies;
     uint32_t labelled = 0;
     for (size_t i = 0; i < rest->count; i++) {
-        labelled += registry_has_label(rest->servers[i], policy->label);
+        labelled += registry_has_label(rest->servers[i], spread_strict_label(policy->label));
     }
     if (labelled < needed || safety_meets(then.safety, now.safety)) {
         return false;

@@ -289,8 +289,8 @@ static void start_forget(struct op *op, struct request *request)
     if (!select_servers(op, msg->server)) {
         return;
     }
-    if (service_duty_of(op)->servers.machine_id != 0) {
-        op_fail(op, GFS_ERR_INVAL, 0, "forget takes one chunkserver at a time, not a host");
+    if (service_duty_of(op)->servers.kind != REGISTRY_SERVER) {
+        op_fail(op, GFS_ERR_INVAL, 0, "forget takes one chunkserver at a time, not a host or rack");
         return;
     }
     const struct registry_server *server =

@@ -1,0 +1,60 @@
+"""What drain, maintenance, whatif and ok-to-stop know before they let a server go."""
+
+from test_python import gfs
+from waiting import wait_until
+
+WAIT_S = 120
+POLICIES_MAX = 64
+
+
+def start(make_cluster, machines):
+    """The first letter of a machine names its rack."""
+    cluster = make_cluster(servers=0)
+    for machine in machines:
+        cluster.add_server("--host", machine, "--rack", machine[0])
+    cluster.wait_servers_up(len(machines))
+    return cluster
+
+
+def test_servers_in_maintenance_count_as_down(make_cluster):
+    cluster = start(make_cluster, ["a1", "b1"])
+    cluster.put_bytes(b"x", "/f", "--goal", "2")
+    done = cluster.json("maintenance", "--for", "1h", "rack:a")
+    assert (done["rack"], [each["addr"] for each in done["servers"]]) == (
+        "a", [cluster.servers[0].addr])
+    assert "in maintenance count as down" in cluster.fails("ok-to-stop", "host:b1").err
+    assert cluster.json("whatif", "--down", "host:b1")["lost"] == 1
+    assert "last replica" in cluster.fails("maintenance", "--for", "1h", "rack:b").err
+    cluster.ok("ok-to-stop", "host:a1")
+    cluster.ok("maintenance", "--end", "rack:a")
+    cluster.ok("ok-to-stop", "host:b1")
+
+
+def test_a_server_that_has_not_registered_may_hold_chunks(make_cluster):
+    cluster = start(make_cluster, ["a1", "a1", "a2", "a3"])
+    cluster.put_bytes(b"x", "/f")
+    cluster.servers[3].kill()
+    cluster.master.restart()
+    cluster.wait_servers_up(3)
+    refusal = cluster.fails("drain", "host:a3").err
+    assert "would survive only" in refusal and "without a replica" not in refusal
+    cluster.ok("drain", "--force", "host:a3")
+
+
+def test_a_drain_is_refused_if_the_policies_are_too_many_to_check(make_cluster):
+    cluster = start(make_cluster, ["a1", "a2", "a3", "a4"])
+    with gfs.connect(cluster.master.addr) as fs:
+        for index in range(POLICIES_MAX):
+            fs.mkdir(f"/{index}")
+            fs.set_policy(f"/{index}", label=f"l{index}", force=True)
+            with fs.open(f"/{index}/f", "wb") as file:
+                file.write(b"x")
+
+    def refusal():
+        result = cluster.ctl("drain", "host:a1")
+        if result.code == 0:
+            cluster.ok("undrain", "host:a1")
+        return result.err
+    assert "too many different policies" in wait_until(refusal, "all files were seen", WAIT_S)
+    cluster.ok("policy", "set", "/0", "label=l1", "--force")
+    wait_until(lambda: refusal() == "", "one policy is out of use", WAIT_S)
