@@ -65,6 +65,7 @@ void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *fr
     attrs_from_record(copy, &record);
     ns_set_owner(ns, copy, from->owner);
     copy->goal = from->goal;
+    copy->goal_is_set = from->goal_is_set;
     copy->encrypted = from->encrypted;
     copy->chunk_shift = from->chunk_shift;
     ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);

@@ -169,6 +169,8 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
         return err;
     }
     inode->goal = stored->goal;
+    inode->goal_is_set = stored->goal_is_set;
+    goal_set_due(ns, inode, stored->goal_due && inode->is_dir);
     inode->encrypted = stored->encrypted;
     inode->unclosed = stored->retention_due;
     retention_set_due(ns, inode, stored->retention_due);

@@ -47,15 +47,17 @@ struct inode {
     uint64_t is_dir : 1;
     uint64_t anonymous : 1;
     uint64_t trash : 1;
-    uint64_t has_table : 1;  /* chunks are in a table, not just one */
-    uint64_t has_policy : 1; /* of a directory: it is in the table of policies */
-    uint64_t cutting : 1;    /* chunks behind its length are being given back: namespace_cut.c */
-    uint64_t encrypted : 1;  /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
-    uint64_t has_links : 1;  /* `dentry` refers to a struct link_table */
-    uint64_t held : 1;       /* open. In this master's memory only */
-    uint64_t orphan : 1;     /* it lost its only name while it was open */
-    uint64_t implied : 1;    /* a directory that was made for an object key: keys.h */
-    uint64_t tmpfile : 1;    /* an orphan that never had a name, and may get one */
+    uint64_t has_table : 1;   /* chunks are in a table, not just one */
+    uint64_t has_policy : 1;  /* of a directory: it is in the table of policies */
+    uint64_t cutting : 1;     /* chunks behind its length are being given back: namespace_cut.c */
+    uint64_t encrypted : 1;   /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
+    uint64_t has_links : 1;   /* `dentry` refers to a struct link_table */
+    uint64_t held : 1;        /* open. In this master's memory only */
+    uint64_t orphan : 1;      /* it lost its only name while it was open */
+    uint64_t implied : 1;     /* a directory that was made for an object key: keys.h */
+    uint64_t tmpfile : 1;     /* an orphan that never had a name, and may get one */
+    uint64_t goal_is_set : 1; /* on this inode itself, so that no code replaces it */
+    uint64_t goal_due : 1;    /* the files below it are to get at least their directory's goal */
     uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_more */
     uint64_t goal : 8;          /* 0, of a directory: as the one above */
     uint64_t chunk_shift : 5;
@@ -269,6 +271,11 @@ struct namespace
     struct ns_placement placements[NS_PLACEMENTS_MAX];
     uint32_t placements_known;
     struct ns_refusal refusal;
+    struct {
+        uint32_t due; /* inodes with goal_due */
+        uint32_t at;  /* of the search for them */
+        struct ns_walk walk;
+    } goals;
     bool is_restoring;   /* see ns_set_restoring */
     bool ignores_quotas; /* while a deletion in a versioned bucket makes its names */
     struct ns_excess excess;

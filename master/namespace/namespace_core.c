@@ -317,6 +317,7 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
     ns_set_owner(ns, inode, 0);
     rare_drop(ns, inode);
     retention_set_due(ns, inode, false);
+    goal_set_due(ns, inode, false);
     uint32_t ref = inode_ref(ns, inode);
     index_remove(&ns->by_id, inode_hash_item(ns, inode), ref);
     slab_free(&ns->dentries, inode->dentry);

@@ -86,6 +86,7 @@ enum gfs_err ns_link(struct namespace *ns, struct inode *file, const struct ns_r
     }
     if (err == GFS_OK) {
         retention_note_name(ns, file, inode_parent(ns, file), to->dir);
+        goal_note_name(ns, file, inode_parent(ns, file), to->dir, NULL);
         ns_give_name(ns, ns_add_link(ns, file, room, changes), to->dir, &to->name, now_ms, changes);
         (void)link_refresh(ns, file);
     }
@@ -143,6 +144,8 @@ enum gfs_err ns_exchange(struct namespace *ns, const struct ns_resolved *a,
     ns_take_name(ns, b_dentry, &b_memo, false, now_ms, changes);
     retention_note_name(ns, a->inode, a->dir, b->dir);
     retention_note_name(ns, b->inode, b->dir, a->dir);
+    goal_note_name(ns, a->inode, a->dir, b->dir, NULL);
+    goal_note_name(ns, b->inode, b->dir, a->dir, NULL);
     ns_give_name(ns, a_dentry, b->dir, &b->name, now_ms, changes);
     ns_give_name(ns, b_dentry, a->dir, &a->name, now_ms, changes);
     return GFS_OK;

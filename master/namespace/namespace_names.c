@@ -310,6 +310,7 @@ enum gfs_err ns_publish_instead(struct namespace *ns, struct inode *inode,
         return err;
     }
     if (there != NULL) {
+        inode->goal_is_set = there->goal_is_set && inode->goal == there->goal;
         ns_displace(ns, at, &memo, now_ms, changes);
     }
     ns_end_anonymous(ns, inode);

@@ -118,6 +118,7 @@ void policy_drop(struct namespace *ns, struct inode *dir)
 
 void policy_release(struct namespace *ns)
 {
+    free(ns->goals.walk.path);
     struct policy *policy, *tmp;
     HASH_ITER (hh, ns->policies, policy, tmp) {
         HASH_DEL(ns->policies, policy);
@@ -240,6 +241,16 @@ uint32_t policy_goal(const struct namespace *ns, const struct inode *dir)
     return ns_policy(ns, dir, POLICY_GOAL, &value) ? (uint32_t)value.value : 0;
 }
 
+void goal_set_due(struct namespace *ns, struct inode *dir, bool is_due)
+{
+    ns->goals.due -= dir->goal_due;
+    dir->goal_due = is_due;
+    ns->goals.due += dir->goal_due;
+    if (ns->goals.walk.top == dir->id) {
+        ns->goals.walk.top = 0; /* its walk ends, or begins again */
+    }
+}
+
 uint32_t ns_goal_of(const struct namespace *ns, const struct inode *inode)
 {
     return inode->goal != 0 ? inode->goal : policy_goal(ns, inode);
@@ -262,7 +273,7 @@ static struct ns_placement placement_of_unnamed(const struct namespace *ns,
 /* Release 0.1.0, which recorded no time for a name, gave each new directory a copy of the goal. */
 static bool has_copied_goal(const struct namespace *ns, const struct inode *dir)
 {
-    return dir->goal != 0 && inode_dentry(ns, dir)->since_ms == 0 &&
+    return dir->goal != 0 && !dir->goal_is_set && inode_dentry(ns, dir)->since_ms == 0 &&
            dir->goal == policy_goal(ns, inode_parent(ns, dir));
 }
 
@@ -277,6 +288,7 @@ struct ns_placement ns_placement(const struct namespace *ns, const struct inode 
         placement.racks = policy_search(ns, dir, POLICY_RACKS, &value) ? (uint8_t)value.value : 0;
         if (ns->code_count > 0 && policy_search(ns, dir, POLICY_CODE, &value)) {
             placement.code = (uint16_t)value.value;
+            placement.nearer_goal = !inode->is_dir && inode->goal_is_set ? inode->goal : 0;
             for (; dir != value.from && placement.nearer_goal == 0; dir = inode_parent(ns, dir)) {
                 placement.nearer_goal = has_copied_goal(ns, dir) ? 0 : dir->goal;
             }

@@ -37,6 +37,7 @@ static void policy_set_one(const struct namespace *ns, struct inode *dir, struct
         bool is_root = inode_ref(ns, dir) == ns->root;
         uint32_t above = is_root ? ns->options.goal_default : 0;
         dir->goal = change->unset ? above : change->value;
+        dir->goal_is_set = !change->unset;
     } else if (change->unset) {
         policy->set &= ~(1u << change->key);
     } else {

@@ -134,6 +134,7 @@ enum gfs_err ns_rename_whiteout(struct namespace *ns, const struct ns_resolved *
         ns_memo_release(&replaced);
         return err;
     }
+    goal_note_name(ns, inode, from->dir, to_dir, there);
     if (there != NULL) {
         ns_displace(ns, to, &replaced, now_ms, changes);
     }

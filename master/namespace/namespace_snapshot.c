@@ -493,15 +493,13 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
                                 struct changes *changes)
 {
     assert(snapshot->built);
-    struct inode *to_dir = to->dir;
+    const struct inode *from = inode_find(ns, snapshot->walk.top);
     struct inode *copy = inode_find(ns, snapshot->copy);
     enum gfs_err err = snapshot_check_target(ns, snapshot->walk.top, to);
     if (err == GFS_OK && !snapshot->ignores_quota) {
-        err = quota_check_move(ns, copy, NULL, to_dir, NULL);
+        err = quota_check_move(ns, copy, NULL, to->dir, NULL);
     }
-    if (err == GFS_OK) {
-        err = entries_reserve(ns, to->name.len_bytes, 1);
-    }
+    err = err == GFS_OK ? entries_reserve(ns, to->name.len_bytes, 1) : err;
     if (err == GFS_OK) {
         err = changes_reserve(changes, 2 * RECORD_INODE_MAX_BYTES + RECORD_NAME_MAX_BYTES);
     }
@@ -512,11 +510,12 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
     link_sweep_request(ns, copy);
     ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, copy, now_ms);
-    retention_note_name(ns, copy, NULL, to_dir);
-    entries_insert(ns, to_dir, &to->name, inode_dentry(ns, copy));
+    retention_note_name(ns, copy, NULL, to->dir);
+    goal_note_name(ns, copy, from != NULL ? inode_parent(ns, from) : NULL, to->dir, NULL);
+    entries_insert(ns, to->dir, &to->name, inode_dentry(ns, copy));
     record_put_inode(ns, copy, changes);
     record_put_name(ns, inode_dentry(ns, copy), changes);
-    ns_dir_changed(ns, to_dir, now_ms, changes);
+    ns_dir_changed(ns, to->dir, now_ms, changes);
     snapshot->copy = 0;
     return GFS_OK;
 }

@@ -55,6 +55,8 @@ uint64_t ns_policy_highest_below(const struct namespace *ns, const struct inode 
 
 /* A file's own goal, or that of a directory's new files. */
 uint32_t ns_goal_of(const struct namespace *ns, const struct inode *inode);
+/* Does a slice of the work of raising the goals in trees that came below a higher goal. */
+void ns_goal_sweep(struct namespace *ns, struct changes *changes);
 /* The policies that decide where a file's chunks go, besides its own goal. */
 struct ns_placement {
     uint64_t label;      /* as by ns_label */

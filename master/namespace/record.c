@@ -136,6 +136,8 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
     }
     record.cutting = inode->cutting;
     record.encrypted = inode->encrypted;
+    record.goal_is_set = inode->goal_is_set;
+    record.goal_due = inode->goal_due;
     record.retention_due = inode->retention_due;
     record.since_ms = inode->orphan ? 0 : (uint64_t)ns_since(ns, inode);
     if (inode->is_dir) {

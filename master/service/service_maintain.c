@@ -203,6 +203,17 @@ static void drop_anonymous(struct service *service)
     }
 }
 
+static void sweep_goals(struct service *service)
+{
+    if (service->saw_impossible || journal_full(service->parts.journal)) {
+        return;
+    }
+    ns_goal_sweep(service->parts.ns, &service->changes);
+    if (!changes_empty(&service->changes)) {
+        journal_append(service->parts.journal, &service->changes, NULL);
+    }
+}
+
 static void reap(struct service *service)
 {
     if (journal_full(service->parts.journal)) {
@@ -243,6 +254,7 @@ static void on_tick(struct loop_timer *timer)
             service_snapshot_drop_unnamed(service);
             reap(service);
             service_cut(service);
+            sweep_goals(service);
             service_trash_tick(service);
             service_yield_tick(service);
             service_format_tick(service);

@@ -567,6 +567,6 @@ def test_without_archive_each_loss_gets_one_warning(route):
         a.fs.chown(path, 1234, 1234)
         a.fs.setxattr(path, "system.s3.versioning", b"Enabled")
         a.ok("s3", "key", "add", "bob", "--uid", "1234", "--directory", path)
-    kinds = ["owners", "policies", "quotas", "retentions", "bucket", "S3", "the"]
+    kinds = ["owners", "policies", "quotas", "retentions", "bucket", "S3"]
     warned = re.findall(r"warning: (\w+).*use --archive", a.ok("mirror", *route.operands).err)
-    assert sorted(warned) == sorted(kinds + ["goals"] * (not route.is_direct))
+    assert sorted(warned) == sorted(kinds + ["goals", "the"] * (not route.is_direct))

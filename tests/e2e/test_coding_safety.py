@@ -261,6 +261,7 @@ def test_a_file_that_leaves_its_code_gets_the_goal_of_its_new_directory(make_clu
     wait_coded(cluster, "/moved/b", "none")
     assert [fact(cluster, f"/moved/{name}", "survives") for name in "ab"] == [
         "2 chunkservers, 2 machines or 0 racks"] * 2
+    wait_until(lambda: cluster.json("stat", "/moved/b")["goal"] == 3, "it has the new goal")
     cluster.ok("setgoal", "1", "/moved/b")
     cluster.wait_replicas_ok("/moved/b", 1)
 

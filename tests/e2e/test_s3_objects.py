@@ -229,7 +229,7 @@ def test_a_copy_shares_chunks_unless_the_goal_differs(site, s3, bucket):
     assert (got["Body"].read(), got["ETag"], got["Metadata"]) == (data, etag, {"m": "1"})
     assert got["TagCount"] == 1
 
-    site.cluster.ok("setgoal", "2", f"/buckets/{other}")
+    site.cluster.ok("setgoal", "-R", "2", f"/buckets/{other}")
     s3.copy_object(Bucket=other, Key="k", CopySource=source, TaggingDirective="REPLACE",
                    ChecksumAlgorithm="SHA1")
     assert not set(handles(site, f"/buckets/{other}/k")) & set(shared)

@@ -163,6 +163,8 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  inode->retention_due, inode_use(ns, inode).retained,
                  rare->retention != NULL ? rare->retention->end_uptime_ms : 0,
                  rare->retention != NULL && rare->retention->legal_hold);
+    follower_say(text, " goal_is_set=%u goal_due=%u", (unsigned)inode->goal_is_set,
+                 (unsigned)inode->goal_due);
     follower_say(text, " forgotten=%" PRId64,
                  inode->is_dir ? dir_more_at(ns, inode)->forgotten_ms : 0);
     follower_say(text, " orphan=%u nlink=%u linked=%" PRIu64, inode->orphan, inode_nlink(ns, inode),

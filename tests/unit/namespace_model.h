@@ -137,6 +137,43 @@ static enum gfs_err model_rename_check(struct model *model, const char *from, co
     return model_children(model, to) > 0 ? GFS_ERR_NOT_EMPTY : GFS_OK;
 }
 
+/* 0: there is no such file. */
+static inline uint32_t model_file_goal(struct model *model, const char *path)
+{
+    const struct model_node *node = model_find(model, path);
+    return node != NULL && !node->is_dir ? node->goal : 0;
+}
+
+/* Files that came to `to` get the goal of a directory that asks for more, or of a replaced file. */
+static inline void model_raise_goals(struct model *model, struct fixture *fx, const char *from,
+                                     const char *to, uint32_t replaced)
+{
+    uint32_t asked = model_goal(model, model_parent(model, to));
+    bool is_higher = asked > model_goal(model, model_parent(model, from));
+    for (int i = 0; i < 2; i++) { /* the search may wrap */
+        ns_goal_sweep(fx->ns, &fx->changes);
+    }
+    for (size_t i = 0; i < model->count; i++) {
+        struct model_node *node = &model->nodes[i];
+        if (node->is_dir || (strcmp(node->path, to) != 0 && !model_below(node, to))) {
+            continue;
+        }
+        const struct model_node *dir = model_parent(model, node->path);
+        while (dir->goal == 0) {
+            dir = model_parent(model, dir->path);
+        }
+        uint32_t goal =
+            is_higher && strlen(dir->path) < strlen(to) && asked > replaced ? asked : replaced;
+        if (goal > node->goal) {
+            struct inode *file;
+            node->goal = goal;
+            assert_int_equal(fixture_lookup(fx, node->path, &file), GFS_OK);
+            /* It has the goal already. This raises its chunks, as conversion would. */
+            assert_int_equal(fixture_set_goal(fx, file, goal, true), 0);
+        }
+    }
+}
+
 /* ---- a tree as text, to compare ------------------------------------------------------------- */
 #define TEXT_BYTES (8u << 20)
 

@@ -202,6 +202,7 @@ static void do_rename(struct world *world, const char *from)
     if (want != GFS_OK || strcmp(from, to) == 0) {
         return;
     }
+    uint32_t replaced = model_file_goal(model, to);
     model_remove(model, to);
     size_t len = strlen(from);
     for (size_t i = 0; i < model->count; i++) {
@@ -213,6 +214,7 @@ static void do_rename(struct world *world, const char *from)
             strcpy(node->path, moved);
         }
     }
+    model_raise_goals(model, &world->fx, from, to, replaced);
 }
 
 static void do_write(struct world *world, const char *path)
@@ -385,6 +387,7 @@ static void do_snapshot(struct world *world, const char *from)
             model->nodes[model->count++] = copy;
         }
     }
+    model_raise_goals(model, &world->fx, from, to, 0);
 }
 
 /* ---- comparing ----------------------------------------------------------------------------- */

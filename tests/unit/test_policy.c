@@ -1,4 +1,6 @@
 /* What directories say of their files: inherited, overridden, taken back, kept over a restart. */
+#include "common/coding/coding.h"
+#include "master/namespace/inode.h"
 #include "namespace_fixture.h"
 
 static struct inode *find(struct fixture *fx, const char *path)
@@ -145,11 +147,32 @@ static void test_a_path_is_written_only_where_it_fits(void **state)
     fixture_close(&fx);
 }
 
+static void test_a_goal_that_is_set_is_no_copy_from_the_first_release(void **state)
+{
+    struct fixture fx;
+    fixture_open(&fx);
+    assert_int_equal(fixture_mkdir(&fx, "/old", false), GFS_OK);
+    assert_int_equal(set(&fx, "/", POLICY_CODE, false, code_number((struct code){2, 1})), GFS_OK);
+    struct inode *old = find(&fx, "/old");
+    old->goal = GFS_GOAL_DEFAULT;
+    ns_set_since(fx.ns, old, 0);
+    assert_int_equal(ns_placement(fx.ns, old).nearer_goal, 0);
+    assert_int_equal(set(&fx, "/old", POLICY_GOAL, false, GFS_GOAL_DEFAULT), GFS_OK);
+    reload(&fx);
+    assert_int_equal(ns_placement(fx.ns, find(&fx, "/old")).nearer_goal, GFS_GOAL_DEFAULT);
+    find(&fx, "/old")->goal_is_set = 0;
+    (void)fixture_set_goal(&fx, find(&fx, "/old"), GFS_GOAL_DEFAULT, false);
+    reload(&fx);
+    assert_int_equal(ns_placement(fx.ns, find(&fx, "/old")).nearer_goal, GFS_GOAL_DEFAULT);
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_nearest_directory_that_says_it_wins),
         cmocka_unit_test(test_what_cannot_be_is_refused_whole),
+        cmocka_unit_test(test_a_goal_that_is_set_is_no_copy_from_the_first_release),
         cmocka_unit_test(test_a_policy_goes_with_its_directory),
         cmocka_unit_test(test_a_path_is_written_only_where_it_fits),
     };

@@ -85,7 +85,7 @@ static bool update_attrs(const struct place *place)
     const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
     enum gfs_err err = GFS_OK;
     if (entry_is_file(source) && source->goal != target->goal) {
-        err = gfs_set_goal(ctl->fs, pair->to, source->goal, false, NULL);
+        err = gfs_set_goal(ctl->fs, pair->to, source->goal, true, NULL);
     }
     if (err == GFS_OK && !entry_equal(source->attrs, target->attrs)) {
         err = place_set_attrs(place, target->inode);

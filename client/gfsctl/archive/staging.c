@@ -166,7 +166,7 @@ static bool open_partial(const struct ctl *ctl, const struct run_pair *pair, con
     }
     ret_data->is_clean = !resumes;
     return attr.goal == source->goal ||
-           data_check(ctl, gfs_set_goal(ctl->fs, path, source->goal, false, NULL));
+           data_check(ctl, gfs_set_goal(ctl->fs, path, source->goal, true, NULL));
 }
 
 static bool make_file(struct run *run, const struct run_pair *pair, const char *path,

@@ -1,5 +1,5 @@
 /* copy: cp within the cluster. The bytes pass through this process; the copy gets its name when it
- * is complete. It has the goal, the chunk size and the permissions of its source. */
+ * is complete. It has its source's chunk size and permissions, and at least its goal. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,7 +18,12 @@ static enum ctl_exit copy_to(struct source *source, const char *path, const stru
         return ctl_fail(ctl, "%s: is a directory; choose another name", path);
     }
     struct put_target target = put_target_for(source, path, old);
-    target.options.goal = source->attr.goal;
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+    enum gfs_err err = gfs_stat_inode(ctl->fs, source->name, NULL, &attr);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    put_match_source(&target, source, attr.goal, attr.is_encrypted);
     target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
     target.replaces = true;
     target.shows_progress = ctl->shows_progress;

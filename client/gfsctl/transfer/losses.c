@@ -61,7 +61,8 @@ static void inspect(struct copies *copies, const char *path, const struct side_e
     if (entry->has_retention) {
         warn(copies, WARNING_RETENTIONS, path);
     }
-    if (entry->is_encrypted) {
+    if (entry->is_encrypted &&
+        (copies->to == &side_local || ctl_has(copies->context.ctl, CTL_OPTION_UNENCRYPTED))) {
         warn(copies, WARNING_ENCRYPTION, path);
     }
     if (entry->kind == SIDE_FILE && copies->to == &side_local &&

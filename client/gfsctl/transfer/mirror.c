@@ -139,9 +139,6 @@ enum ctl_exit mirror_check(struct ctl *ctl)
         (ctl_has(ctl, CTL_OPTION_OVERWRITE) || ctl_has(ctl, CTL_OPTION_PASSPHRASE_FILE))) {
         return ctl_usage(ctl, "--force and --passphrase-file need --archive");
     }
-    if (!archives && ctl_has(ctl, CTL_OPTION_UNENCRYPTED)) {
-        return ctl_usage(ctl, "--unencrypted needs --archive");
-    }
     if (ctl_has(ctl, CTL_OPTION_TARGET_CREDENTIAL) && !(is_from && is_to)) {
         return ctl_usage(ctl, "--target-credential needs two clusters; use --credential");
     }

@@ -1,5 +1,7 @@
 #include "put_file.h"
 
+#include <string.h>
+
 #include "gfs_limits.h"
 
 struct put_target put_target_for(const struct source *source, const char *path,
@@ -24,6 +26,30 @@ struct put_target put_target_for(const struct source *source, const char *path,
     return target;
 }
 
+/* Files that are older than the label do not have the mark. */
+static bool is_labelled_encrypted(const struct source *source)
+{
+    struct gfs_policy *policy = NULL;
+    bool is_found = false;
+    if (gfs_policy_get(source->ctl->fs, source->name, &policy) != GFS_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < policy->value_count; i++) {
+        is_found |= strcmp(policy->values[i].key, "label") == 0 &&
+                    strcmp(policy->values[i].word, LABEL_ENCRYPTED_WORD) == 0;
+    }
+    gfs_free(policy);
+    return is_found;
+}
+
+void put_match_source(struct put_target *target, const struct source *source, uint32_t goal,
+                      bool is_encrypted)
+{
+    target->old.goal = goal > target->old.goal ? goal : target->old.goal;
+    target->is_encrypted = source->file != NULL && !ctl_has(target->ctl, CTL_OPTION_UNENCRYPTED) &&
+                           (is_encrypted || is_labelled_encrypted(source));
+}
+
 /* The master chooses the group and the goal, and may apply a default ACL. So the file is created
  * first, and created again if it turns out more readable or less safe than the old one. */
 static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *target,
@@ -41,11 +67,11 @@ static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *ta
         options.mode = mode ? mode : GFS_MODE_NONE;
         err = flags & GFS_OPEN_ATOMIC ? GFS_OK : gfs_set_mode(ctl->fs, path, mode & ALLPERMS);
     }
-    bool raises_goal = ctl->goal == 0 && attr.goal < target->old.goal;
+    bool raises_goal = options.goal == 0 && attr.goal < target->old.goal;
     if (err == GFS_OK && raises_goal) {
         options.goal = target->old.goal;
         err = flags & GFS_OPEN_ATOMIC ? GFS_OK
-                                      : gfs_set_goal(ctl->fs, path, options.goal, false, NULL);
+                                      : gfs_set_goal(ctl->fs, path, options.goal, true, NULL);
     }
     if (!(flags & GFS_OPEN_ATOMIC) || (mode == attr.mode && !raises_goal)) {
         return err;
@@ -60,6 +86,9 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
 {
     struct gfs_file *file = NULL;
     flags |= GFS_OPEN_WRITE | GFS_OPEN_CREATE;
+    if (target->is_encrypted) {
+        flags |= GFS_OPEN_ENCRYPTED | (flags & GFS_OPEN_ATOMIC ? 0 : GFS_OPEN_EXCLUSIVE);
+    }
     enum gfs_err err = gfs_open(ctl->fs, path, flags, &target->options, &file);
     if (err == GFS_OK && (target->old.exists || target->old.goal != 0)) {
         err = match_old(ctl, target, path, flags, &file);
@@ -114,6 +143,17 @@ enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t ma
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(source->ctl, err, NULL);
 }
 
+enum ctl_exit put_set_goal(const struct put_target *target)
+{
+    const struct ctl *ctl = target->ctl;
+    enum gfs_err err =
+        ctl->goal != 0 ? gfs_set_goal(ctl->fs, target->path, ctl->goal, false, NULL) : GFS_OK;
+    /* A file that is write-once, or gone already, has the goal with which it was made. */
+    return err == GFS_OK || err == GFS_ERR_RETAINED || err == GFS_ERR_NOT_FOUND
+               ? CTL_OK
+               : ctl_fail_gfs(ctl, err, NULL);
+}
+
 enum ctl_exit put_store(struct source *source, const struct put_target *target)
 {
     const struct ctl *ctl = target->ctl;
@@ -139,5 +179,5 @@ enum ctl_exit put_store(struct source *source, const struct put_target *target)
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, err == GFS_ERR_EXISTS ? PUT_HINT_EXISTS : NULL);
     }
-    return CTL_OK;
+    return ctl->goal > 1 ? put_set_goal(target) : CTL_OK;
 }

@@ -15,6 +15,7 @@ struct put_target {
     /* mode: permissions, 0 for the cluster's default, or GFS_MODE_NONE */
     struct gfs_create_options options;
     struct modes_old old; /* limits the mode and the goal */
+    bool is_encrypted;    /* it requires encrypted disks */
     bool replaces;
     bool shows_progress;
 };
@@ -25,12 +26,17 @@ struct put_target {
  * NULL: it does not limit the mode. */
 struct put_target put_target_for(const struct source *source, const char *path,
                                  const struct gfs_attr *old);
+/* Makes the target at least as safe as a source in a cluster with this goal and mark. */
+void put_match_source(struct put_target *target, const struct source *source, uint32_t goal,
+                      bool is_encrypted);
 enum ctl_exit put_store(struct source *source, const struct put_target *target);
 
 /* ---- for put_resume ---- */
 /* Opens `path` for writing, with the target's options. */
 enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, const char *path,
                        int flags, struct gfs_file **ret_file);
+/* Once it has its name: sets a goal of --goal on the file itself, so that no code replaces it. */
+enum ctl_exit put_set_goal(const struct put_target *target);
 /* Copies on until the source ends, or about max_bytes of data were sent. */
 enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t max_bytes,
                        struct progress *progress);

@@ -69,7 +69,7 @@ static enum ctl_exit put_name(const struct source *source, const char *part,
         err = target->replaces ? gfs_rename(ctl->fs, part, target->path)
                                : gfs_rename_new(ctl->fs, part, target->path);
     if (err == GFS_OK)
-        return CTL_OK;
+        return put_set_goal(target);
     return ctl_fail_gfs(ctl, err, err == GFS_ERR_EXISTS ? PUT_HINT_EXISTS : NULL);
 }
 
@@ -80,7 +80,12 @@ enum ctl_exit put_resume(struct source *source, const struct put_target *target)
     source_use_sha256(source);
     enum ctl_exit result = put_find(source, part);
     if (result == CTL_OK) {
-        result = put_open(source->ctl, target, part, 0, &file);
+        struct gfs_inode_attr old = {.struct_size = sizeof old};
+        struct gfs_attr begun;
+        struct put_target first = *target;
+        first.is_encrypted = gfs_stat_inode(source->ctl->fs, target->path, NULL, &old) == GFS_OK &&
+                             old.is_encrypted && gfs_stat(source->ctl->fs, part, &begun) != GFS_OK;
+        result = put_open(source->ctl, &first, part, 0, &file);
     }
     if (result == CTL_OK) {
         struct progress progress;

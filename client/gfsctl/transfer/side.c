@@ -50,5 +50,6 @@ void side_inherit_from_lost(struct side_entry *wanted, const struct side_entry *
         wanted->gid = lost->gid;
     }
     wanted->goal = lost->goal;
+    wanted->has_exact_goal = true;
     wanted->chunk_size_bytes = lost->chunk_size_bytes;
 }

@@ -37,6 +37,7 @@ struct side_entry {
     uint32_t nlink;
     bool has_xattrs, has_retention, is_encrypted;
     bool may_be_lost;          /* the listing did not show a good replica of each chunk */
+    bool has_exact_goal;       /* a copy gets no higher one from its directory */
     uint32_t goal;             /* 0: the side has no replicas */
     uint32_t chunk_size_bytes; /* 0: the side has no chunks */
     uint32_t format;           /* the S_IFMT bits */

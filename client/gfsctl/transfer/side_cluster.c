@@ -188,12 +188,13 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
                                    .mode = file->wanted.mode & ~SIDE_SET_ID_BITS};
     struct put_target target = put_target_for(source, file->path, NULL);
     target.options.mode = now.mode ? now.mode : GFS_MODE_NONE;
-    target.options.goal = file->wanted.goal ? file->wanted.goal : target.options.goal;
+    target.options.goal = file->wanted.has_exact_goal ? file->wanted.goal : target.options.goal;
     if (file->wanted.chunk_size_bytes) {
         target.options.chunk_size_bytes = file->wanted.chunk_size_bytes;
     }
     target.ctl = context->ctl;
     target.old = file->old;
+    put_match_source(&target, source, file->wanted.goal, file->wanted.is_encrypted);
     target.replaces = file->replaces;
     return put_store(source, &target) == CTL_OK ? set_attr(context, file->path, &file->wanted, &now)
                                                 : CTL_FAILED;

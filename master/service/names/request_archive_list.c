@@ -73,6 +73,22 @@ static Gfs__ArchiveRetention *make_retention(struct op *op, const Gfs__Retention
     return retention;
 }
 
+/* A code from above the archived tree is not archived, so the goal must make up for it. */
+static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *snapshot,
+                              const struct inode *inode)
+{
+    struct safety_policy policy = {.goal = ns_goal_of(op->ns, inode)};
+    struct policy_value code;
+    struct inode *top = NULL;
+    if (snapshot == NULL || !ns_says_code(op->ns) || ns_file_format(inode) != NS_FORMAT_REGULAR ||
+        ns_policy(op->ns, inode, POLICY_CODE, &code) ||
+        ns_inode(op->ns, snapshot->walk.top, &top) != GFS_OK) {
+        return policy.goal;
+    }
+    policy.code = ns_placement(op->ns, top).code;
+    return safety_plan(&op->service->registry, &policy).copies;
+}
+
 static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const struct inode *inode,
                        Gfs__ArchiveEntry *entry)
 {
@@ -85,7 +101,7 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     entry->inode = attr.inode;
     entry->origin = original.inode;
     entry->size = attr.length_bytes;
-    entry->goal = attr.goal;
+    entry->goal = archived_goal(op, snapshot, inode);
     entry->chunk_size = attr.chunk_size_bytes;
     entry->encrypted = attr.encrypted;
     entry->has_links = original.has_links;

@@ -52,6 +52,28 @@ static enum gfs_err open_file(struct op *op, const struct request *request, Gfs_
     return GFS_OK;
 }
 
+/* Of the regular file that the new one is to replace; zeroed if there is none. */
+static struct inode_attr replaced_attr(const struct request *request)
+{
+    const struct inode *there = request->paths[0].at.inode;
+    struct inode_attr attr = {0};
+    if (((const Gfs__CreateRequest *)request->msg)->anonymous && there != NULL &&
+        ns_file_format(there) == NS_FORMAT_REGULAR) {
+        ns_attr(request->ns, there, &attr);
+    }
+    return attr;
+}
+
+/* The goal that was asked for, else a higher one of the replaced file; 0: the directory's. */
+static uint32_t goal_of(const struct request *request)
+{
+    const Gfs__CreateRequest *msg = request->msg;
+    uint32_t replaced = msg->goal == 0 ? replaced_attr(request).goal : 0;
+    return replaced != 0 && replaced > ns_goal_of(request->ns, request->paths[0].at.dir)
+               ? replaced
+               : msg->goal;
+}
+
 /* Zeroed unless the client is to write direct stripes. */
 static struct code direct_code(const struct service *service, const struct request *request)
 {
@@ -63,7 +85,7 @@ static struct code direct_code(const struct service *service, const struct reque
         (msg->expected_bytes != 0 && msg->expected_bytes < min_bytes)) {
         return (struct code){0};
     }
-    return service_direct_code(service, dir, msg->goal);
+    return service_direct_code(service, dir, goal_of(request));
 }
 
 static bool wants_first_chunk(const struct service *service, const struct request *request)
@@ -164,7 +186,7 @@ static struct ns_create_args args_of(const struct request *request)
 {
     const Gfs__CreateRequest *msg = request->msg;
     struct ns_create_args args = {
-        .goal = msg->goal,
+        .goal = goal_of(request),
         .expected_bytes = msg->expected_bytes,
         .chunk_size_bytes = msg->chunk_size,
         .mode = msg->mode,
@@ -174,7 +196,9 @@ static struct ns_create_args args_of(const struct request *request)
         .anonymous = msg->anonymous,
         .parents = msg->parents,
         .mode_is_exact = msg->mode_is_exact,
-        .encrypted = msg->encrypted,
+        /* In S3, each upload says how its object is encrypted. */
+        .encrypted = msg->encrypted ||
+                     (msg->follow != GFS__FOLLOW__FOLLOW_KEY && replaced_attr(request).encrypted),
         .scope = ns_confine_scope(request->user.ids),
     };
     request_new_owner(request, &args.uid, &args.gid);
@@ -194,7 +218,7 @@ static bool may_use_spare(const struct service *service, const struct request *r
         return true;
     }
     struct safety_policy policy = service_safety_policy(service, dir);
-    policy.goal = msg->goal != 0 ? MIN(msg->goal, GFS_GOAL_MAX) : policy.goal;
+    policy.goal = goal_of(request) != 0 ? MIN(goal_of(request), GFS_GOAL_MAX) : policy.goal;
     return safety_plan(&service->registry, &policy).copies == policy.goal;
 }
 
