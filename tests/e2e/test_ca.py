@@ -76,6 +76,34 @@ def test_a_further_token_keeps_the_groups_until_a_revocation(site):
     assert identity().endswith("groups=\n")
 
 
+def test_the_users_of_s3_keys_keep_their_uids(site):
+    def uid_of(name, *options):
+        path = site.login(site.token(name, *options), name + ".cred")
+        return site.json("--credential", path, "whoami")["uid"]
+
+    def add_unnamed(name, uid):  # as a gateway or an earlier release does
+        site.ok("--credential", old_admin, "s3", "key", "add", name, "--uid", uid)
+
+    old_admin = site.authority.user("old", "--groups", "admin", "--uid", "3000")
+    first = uid_of("first")
+    site.ok("s3", "key", "add", "removed", "--uid", first + 1)
+    site.ok("s3", "key", "rm", "removed")
+    site.ok("s3", "key", "add", "alias", "--uid", first, "--read-only")
+    add_unnamed("app", first + 2)
+    add_unnamed("twice", 2001)
+    add_unnamed("twice", 2002)
+    site.ok("mkdir", "/app")
+    site.ok("chown", "app", "/app")
+    assert site.json("stat", "/app")["uid"] == first + 2
+    assert [uid_of("newbie"), uid_of("app")] == [first + 3, first + 2]
+    for name in "alias", "twice":
+        assert_refused(site.ctl("token", "create", name), "choose one with --uid")
+    assert uid_of("alias", "--uid", "2003") == 2003
+    assert first not in site.json("--credential", site.path("alias.cred"), "whoami")["gids"]
+    for name in "alias", "app", "twice":
+        site.ok("s3", "key", "rm", name)
+
+
 def test_a_login_loses_no_other_credential(site, tmp_path):
     admin = site.login(site.token("admin@node9", "--groups", "admin"), "node9.cred")
     link = tmp_path / ".gfs/credential"

@@ -105,6 +105,25 @@ static enum ctl_exit fail_unknown(const struct ctl *ctl, const char *kind, const
         kind, name);
 }
 
+/* The roster lacks a user whose key was made through a gateway, or by an earlier release. */
+static bool find_by_key(const char *name, struct auth_ids *ret_ids)
+{
+    struct gfs *own = NULL;
+    struct roster keys = {0};
+    bool is_read = get_known()->is_from_cluster &&
+                   (cluster_ctl->fs || connect_quietly(cluster_ctl, &own) == GFS_OK) &&
+                   cluster_names_of_keys(own ? own : cluster_ctl->fs, &keys) == GFS_OK;
+    const struct roster_entry *key = is_read ? roster_by_name(&keys, ROSTER_USER, name) : NULL;
+    bool is_found = key && !cluster_names_conflict(&keys, name, key->ids.uid) &&
+                    !cluster_names_conflict(&get_known()->roster, name, key->ids.uid);
+    if (is_found) {
+        *ret_ids = key->ids;
+    }
+    roster_release(&keys);
+    gfs_disconnect(own);
+    return is_found;
+}
+
 bool accounts_has_user(const char *name)
 {
     return roster_by_name(&get_known()->roster, ROSTER_USER, name) || getpwnam(name);
@@ -119,7 +138,9 @@ enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct
     const struct roster_entry *entry = roster_by_name(&known->roster, ROSTER_USER, name);
     if (entry)
         *ret_ids = entry->ids;
-    return entry || accounts_find_local(name, ret_ids) ? CTL_OK : fail_unknown(ctl, "user", name);
+    return entry || accounts_find_local(name, ret_ids) || find_by_key(name, ret_ids)
+               ? CTL_OK
+               : fail_unknown(ctl, "user", name);
 }
 
 enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint32_t *ret_gid)

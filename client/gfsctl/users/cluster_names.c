@@ -1,10 +1,12 @@
 #include "cluster_names.h"
 
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/ca/ca.h"
 #include "common/process/process.h"
+#include "gfs_object.h"
 
 enum ctl_exit ca_report(const struct ctl *ctl, enum gfs_err err)
 {
@@ -94,4 +96,60 @@ enum ctl_exit cluster_names_edit(const struct ctl *ctl,
         roster_release(&roster);
     }
     return result == CTL_OK ? ca_report(ctl, err) : result;
+}
+
+/* ---- the users of S3 keys ---- */
+
+static bool add_key(void *keys, const struct gfs_s3_key *key)
+{
+    struct roster_entry *entry = roster_append(keys);
+    *entry = (struct roster_entry){.kind = ROSTER_USER, .ids = {.has_uid = true, .uid = key->uid}};
+    snprintf(entry->name, sizeof(entry->name), "%s", key->user);
+    for (uint32_t i = 0; i < key->gid_count && i < AUTH_GIDS_MAX; i++) {
+        entry->ids.gids[entry->ids.gid_count++] = key->gids[i];
+    }
+    return true;
+}
+
+enum gfs_err cluster_names_of_keys(struct gfs *fs, struct roster *inout_keys)
+{
+    return gfs_s3_keys(fs, NULL, NULL, add_key, inout_keys);
+}
+
+const struct roster_entry *cluster_names_conflict(const struct roster *roster, const char *name,
+                                                  uint32_t uid)
+{
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct roster_entry *other = &roster->entries[i];
+        if (other->kind == ROSTER_USER &&
+            (other->ids.uid == uid) != (strcmp(other->name, name) == 0)) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+/* A key with the uid of another user acts for that user, and makes no new one. */
+static enum ctl_exit add_key_users(void *arg, struct roster *roster)
+{
+    const struct roster *keys = arg;
+    for (size_t i = 0; i < keys->count; i++) {
+        const struct roster_entry *key = &keys->entries[i];
+        if (roster_by_name(roster, ROSTER_USER, key->name) == NULL &&
+            roster_by_id(roster, ROSTER_USER, key->ids.uid) == NULL &&
+            cluster_names_conflict(keys, key->name, key->ids.uid) == NULL &&
+            getpwuid(key->ids.uid) == NULL) {
+            roster_set(roster, ROSTER_USER, key->name, &key->ids);
+        }
+    }
+    return CTL_OK;
+}
+
+void cluster_names_keep_key_users(const struct ctl *ctl)
+{
+    struct roster keys = {0};
+    if (connect_is_enrolled(ctl) && cluster_names_of_keys(ctl->fs, &keys) == GFS_OK) {
+        (void)cluster_names_edit(ctl, add_key_users, &keys);
+    }
+    roster_release(&keys);
 }

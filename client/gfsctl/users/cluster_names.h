@@ -16,4 +16,12 @@ enum ctl_exit cluster_names_edit(const struct ctl *ctl,
                                  enum ctl_exit (*edit)(void *arg, struct roster *roster),
                                  void *arg);
 
+/* Adds an entry for each S3 key, so a name or uid may occur twice. Only administrators may. */
+enum gfs_err cluster_names_of_keys(struct gfs *fs, struct roster *inout_keys) GFS_MUST_CHECK;
+/* An entry that has the user's name or uid, but not both; NULL: there is none. */
+const struct roster_entry *cluster_names_conflict(const struct roster *roster, const char *name,
+                                                  uint32_t uid);
+/* Stores the users who have only S3 keys, so that their ids stay taken when the keys are gone. */
+void cluster_names_keep_key_users(const struct ctl *ctl);
+
 #endif

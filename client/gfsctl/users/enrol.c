@@ -27,6 +27,7 @@ struct enrol {
     struct auth_issued *issued;
     size_t issued_count;
     struct roster roster;
+    struct roster keys; /* of S3; a CA in a directory does not know them */
 };
 
 static bool has_id(const struct auth_ids *ids, uint32_t id)
@@ -215,18 +216,51 @@ static struct auth_subject subject_of(const struct roster *roster, const struct 
     return subject;
 }
 
+/* A new user gets another's files only with --uid. */
+static enum ctl_exit check_uid(const struct enrol *enrol)
+{
+    const char *name = enrol->subject->name;
+    uint32_t uid = enrol->subject->ids.uid;
+    const struct roster_entry *key = roster_by_name(&enrol->keys, ROSTER_USER, name);
+    if (roster_by_name(&enrol->roster, ROSTER_USER, name)) {
+        if (key && key->ids.uid != uid) {
+            (void)ctl_fail(enrol->ctl, "warning: %s has uid %u, but an S3 key with uid %u", name,
+                           uid, key->ids.uid);
+        }
+        return CTL_OK;
+    }
+    const struct roster_entry *other = cluster_names_conflict(&enrol->roster, name, uid);
+    other = other ? other : cluster_names_conflict(&enrol->keys, name, uid);
+    if (other && !enrol->ctl->uid) {
+        return ctl_fail(enrol->ctl, "%s would get uid %u, but %s has uid %u; choose one with --uid",
+                        name, uid, other->name, other->ids.uid);
+    }
+    return CTL_OK;
+}
+
+/* The ids that a name has in the roster come last, so they win over those of its keys. */
 static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
 {
     struct enrol enrol = *(struct enrol *)arg;
     enrol.roster = *roster;
     enrol.subject->ids = (struct auth_ids){0};
-    enrol.issued = ctl_alloc((roster->count + 1) * sizeof *enrol.issued);
+    enrol.issued = ctl_alloc((enrol.keys.count + roster->count + 1) * sizeof *enrol.issued);
+    for (size_t i = 0; i < enrol.keys.count; i++) {
+        struct auth_subject *user = &enrol.issued[enrol.issued_count++].subject;
+        *user = subject_of(roster, &enrol.keys.entries[i]);
+        if (enrol.ctl->uid && strtoul(enrol.ctl->uid, NULL, 10) != user->ids.uid) {
+            user->name[0] = '\0'; /* its groups are those of another user */
+        }
+    }
     for (size_t i = 0; i < roster->count; i++) {
         if (roster->entries[i].kind == ROSTER_USER) {
             enrol.issued[enrol.issued_count++].subject = subject_of(roster, &roster->entries[i]);
         }
     }
     enum ctl_exit result = find_own_ids(&enrol);
+    if (result == CTL_OK) {
+        result = check_uid(&enrol);
+    }
     if (result == CTL_OK) {
         result = add_named_groups(&enrol);
     }
@@ -238,5 +272,11 @@ static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
 
 enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject)
 {
-    return cluster_names_edit(ctl, add_to_cluster, &(struct enrol){.ctl = ctl, .subject = subject});
+    struct enrol enrol = {.ctl = ctl, .subject = subject};
+    enum ctl_exit result = ca_report(ctl, cluster_names_of_keys(ctl->fs, &enrol.keys));
+    if (result == CTL_OK) {
+        result = cluster_names_edit(ctl, add_to_cluster, &enrol);
+    }
+    roster_release(&enrol.keys);
+    return result;
 }

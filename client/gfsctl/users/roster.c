@@ -8,7 +8,7 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 
-static struct roster_entry *append(struct roster *roster)
+struct roster_entry *roster_append(struct roster *roster)
 {
     if (roster->count == roster->room) {
         roster->room = roster->room ? 2 * roster->room : 64;
@@ -51,7 +51,7 @@ void roster_set(struct roster *roster, enum roster_kind kind, const char *name,
     const struct roster_entry *old = roster_by_name(roster, kind, name);
     struct roster_entry entry = {.kind = kind, .ids = *ids, .is_changed = true};
     snprintf(entry.name, sizeof entry.name, "%s", name);
-    *(old ? &roster->entries[old - roster->entries] : append(roster)) = entry;
+    *(old ? &roster->entries[old - roster->entries] : roster_append(roster)) = entry;
 }
 
 /* ---- the file ------------------------------------------------------------------------------ */
@@ -85,7 +85,7 @@ bool roster_read(const char *path, bool is_needed, struct roster *ret_roster,
         return false;
     }
     for (char *line; file.stream && !file.problem && (line = text_file_next(&file));) {
-        if (!parse(line, append(&roster))) {
+        if (!parse(line, roster_append(&roster))) {
             file.problem = "neither \"user NAME UID GID,GID\" nor \"group NAME GID\"";
         }
     }

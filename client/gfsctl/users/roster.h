@@ -43,6 +43,8 @@ const struct roster_entry *roster_by_name(const struct roster *roster, enum rost
                                           const char *name);
 const struct roster_entry *roster_by_id(const struct roster *roster, enum roster_kind kind,
                                         uint32_t id);
+/* For the caller to fill. */
+struct roster_entry *roster_append(struct roster *roster);
 /* Adds the name, or gives it other numbers. */
 void roster_set(struct roster *roster, enum roster_kind kind, const char *name,
                 const struct auth_ids *ids);

@@ -6,6 +6,7 @@
 #include "accounts.h"
 #include "client/admin/admin.h"
 #include "client/gfsctl/core/core.h"
+#include "cluster_names.h"
 #include "common/base/base.h"
 #include "common/iam/iam.h"
 #include "common/objects/objects.h"
@@ -182,6 +183,7 @@ static enum ctl_exit add_key(const struct ctl *ctl, const char *name)
     if (result == CTL_OK) {
         print_added(ctl, &key);
         warn_of_private_bucket(ctl, &key);
+        cluster_names_keep_key_users(ctl);
     }
     gfs_s3_key_release(&draft);
     gfs_s3_key_release(&key);
@@ -248,6 +250,7 @@ static enum ctl_exit remove_keys(const struct ctl *ctl)
 {
     bool is_id = ctl->access_key != NULL;
     const char *name = is_id ? ctl->access_key : ctl->args[2];
+    cluster_names_keep_key_users(ctl);
     enum gfs_err err =
         is_id ? gfs_s3_key_remove(ctl->fs, NULL, name) : gfs_access_key_remove(ctl->fs, name);
     if (err == GFS_ERR_NOT_FOUND) { /* the usual text is about files */
