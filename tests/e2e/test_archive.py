@@ -377,6 +377,20 @@ def test_what_was_written_on_a_standby_needs_force(sites, folder):
     route.check()
 
 
+def test_an_edit_on_a_standby_that_keeps_size_and_time_needs_force(sites, folder):
+    route = Route(sites, folder, True)
+    path = f"{route.top}/f"
+    for side, data in (route.a, b"old"), (route.b, b"NEW"):
+        with side.fs.open(path, "wb" if side is route.a else "r+b") as file:
+            file.write(data)
+        side.fs.utime(path, ns=(0, 0))
+        run = route.a.ctl(*route.command)
+    assert run.code == 1 and f"{path}: was written on the standby" in run.err
+    assert route.b.fs.read(path) == b"NEW"
+    route.copy("--force")
+    route.check()
+
+
 def test_a_refused_run_leaves_the_keys_of_a_standby_that_is_only_partly_marked(sites, folder):
     route = Route(sites, folder, True)
     a, b, top = route.a, route.b, route.top

@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A mark is half of the content id, and half of a hash of the size and time. */
+/* A mark is half of the content id, and half of a hash of the size, the time, and how often the
+ * time was set. */
 #define HALF_BYTES (ENTRY_ID_BYTES / 2)
 /* The master's limits for one inode, less the mark. A file above them stays without one. */
 #define OTHER_XATTRS_MAX       255U
@@ -21,8 +22,8 @@ static bool has_room(const Gfs__ArchiveAttrs *attrs)
 
 static void hash_state(const Gfs__ArchiveEntry *file, uint8_t ret_hash[ENTRY_ID_BYTES])
 {
-    char *text = ctl_format("%" PRIu64 " %" PRId64 " %u", file->size, file->attrs->mtime_ms,
-                            file->attrs->mtime_extra_ns);
+    char *text = ctl_format("%" PRIu64 " %" PRId64 " %u %u", file->size, file->attrs->mtime_ms,
+                            file->attrs->mtime_extra_ns, file->attrs->mtime_sets);
     entry_make_id(text, ret_hash);
     free(text);
 }
