@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/objects/objects.h"
 #include "op.h"
 
 #define OWNER      ((uint32_t)(GFS_SET_UID | GFS_SET_GID))
@@ -303,9 +304,18 @@ static enum gfs_err set_xattr(struct op *op)
     if (req->type == VFS_REMOVEXATTR) {
         return gfs_removexattr_at(op->vfs->fs, req->inode, "", req->name, call);
     }
-    err = clear_setgid(op, &storage);
+    bool is_acl = strcmp(req->name, BUCKET_ACL_XATTR) == 0;
+    err = is_acl ? op_stat(op) : clear_setgid(op, &storage);
     if (err != GFS_OK) {
         return err;
+    }
+    /* cp -a would give a copy the grants of its source. It only stays hidden. */
+    if (is_acl && !S_ISDIR(op->attr.mode)) {
+        const ProtobufCBinaryData acl = {req->len_bytes, (uint8_t *)req->data};
+        return object_acl_hides(acl)
+                   ? gfs_setxattr_at(op->vfs->fs, req->inode, "", req->name, OBJECT_PRIVATE_ACL,
+                                     strlen(OBJECT_PRIVATE_ACL), req->flags, call)
+                   : GFS_ERR_PERM;
     }
     return gfs_setxattr_at(op->vfs->fs, req->inode, "", req->name, req->data, req->len_bytes,
                            req->flags, call);

@@ -8,6 +8,7 @@
 
 #include "compound_key.h"
 #include "identity.h"
+#include "restrictions.h"
 #include "sharing.h"
 #include "version_id.h"
 

@@ -186,11 +186,15 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
     ProtobufCBinaryData xattrs = {0};
     struct ns_bytes value;
     struct sharing sharing;
+    bool narrows = false;
     enum gfs_err err = GFS_OK;
     if (inode->is_dir && xattr_list_find(rare.xattrs, name, &value) &&
         next_sharing(ns, inode, args, value, &sharing)) {
         char text[SHARING_TEXT_BYTES];
-        value = (struct ns_bytes){(const uint8_t *)text, sharing_format(&sharing, text)};
+        size_t len_bytes = sharing_format(&sharing, text);
+        narrows = ns_sets_rights(args) && ns_upgrade_is_finished(ns) &&
+                  !objects_text_is(value.data, value.len_bytes, text);
+        value = (struct ns_bytes){(const uint8_t *)text, len_bytes};
         err = xattr_list_edit(rare.xattrs, name, &value, &xattrs);
         rare.xattrs = xattrs;
         all.rare = &rare;
@@ -201,9 +205,15 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
     }
     if (err == GFS_OK) {
         ns_setattr_apply(ns, inode, &change, now_ms, changes);
+        ns->shares_narrowed += narrows;
     }
     free(xattrs.data);
     return err;
+}
+
+uint64_t ns_shares_narrowed(const struct namespace *ns)
+{
+    return ns->shares_narrowed;
 }
 
 /* ---- links and special files --------------------------------------------------------------- */

@@ -272,25 +272,165 @@ def test_a_restore_names_the_buckets_that_lose_their_sharing(at, tmp_path):
         assert re.findall("gfsctl s3 share (.*)", said) == ["/buckets/unrecorded"]
 
 
+def deny_secrets(at, bucket):
+    """The bucket is public, except for objects with that tag."""
+    everything = {"Principal": "*", "Action": "s3:GetObject",
+                  "Resource": f"arn:aws:s3:::{bucket}/*"}
+    at.ann.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [
+        {"Effect": "Allow", **everything},
+        {"Effect": "Deny", **everything,
+         "Condition": {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}}}]}))
+
+
+def shell(at, line, directory):
+    env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}",
+           "GFS_MASTER": at.cluster.master.addr}
+    return subprocess.run(["sh", "-ec", line], cwd=directory, env=env, capture_output=True,
+                          text=True, timeout=60 * SLOW)
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+@pytest.mark.parametrize("by", ["acl", "tag"])
+def test_a_hidden_object_stays_hidden_when_replaced_or_copied(at, make_mount, tmp_path, by):
+    (tmp_path / "k").write_text("new")
+    tmp_path.chmod(0o755)
+    top = make_mount(at.cluster) / "buckets/box"
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.ann.put_object(Bucket="box", Key="plain/k", Body=b"new")
+    if by == "tag":
+        deny_secrets(at, "box")
+    for number, line in enumerate([
+            "echo -n new | gfsctl put --force - $B/$D/k",
+            "gfsctl mirror --delete $LOCAL gfs:$B/$D; gfsctl mirror --delete $LOCAL gfs:$B/$D",
+            "gfsctl cp -r $B/plain/. $B/$D",
+            "gfsctl cp $B/plain/k $B/t; gfsctl mv $B/t $B/$D/k",
+            "cp plain/k t; mv t $D/k; [ $BY = tag ] || [ $(stat -c %a $D/k) = 640 ]",
+            "cp -a plain/k $D/k",
+            "rsync -a plain/ $D"]):
+        name = {"Bucket": "box", "Key": f"d{number}/k"}
+        at.ann.put_object(**name, Body=b"secret",
+                          **{"acl": {"ACL": "private"}, "tag": {"Tagging": "class=secret"}}[by])
+        done = shell(at, f"B=/buckets/box D=d{number} BY={by} LOCAL={tmp_path}; {line}; "
+                     "chmod 644 $D/k; cp -a $D/k $D/a; gfsctl cp $B/$D/k $B/$D/cp; "
+                     "gfsctl cp -r $B/$D $B/$D-r", top)
+        assert done.returncode == 0, (line, done.stderr)
+        for rest in "/k", "/a", "/cp", "-r/k":
+            assert send(at, "anybody", "GET", f"/box/d{number}{rest}")[0] == 403, (line, rest)
+        assert at.cluster.ok("cat", f"/buckets/box/d{number}/k").text == "new"
+    assert can(at, "anybody", "GET", "box", "/plain/k")
+
+
+def test_a_replacement_inherits_only_tags_that_a_policy_uses(at):
+    at.ann.create_bucket(Bucket="box")
+    at.ann.put_object(Bucket="box", Key="k", Tagging="class=secret")
+    at.ann.put_object(Bucket="box", Key="t")
+    at.cluster.ok("mv", "/buckets/box/t", "/buckets/box/k")
+    assert not at.ann.get_object_tagging(Bucket="box", Key="k")["TagSet"]
+    deny_secrets(at, "box")
+    at.ann.put_object(Bucket="box", Key="k", Tagging="class=secret")
+    at.ann.delete_object_tagging(Bucket="box", Key="k")
+    assert can(at, "anybody", "GET", "box", "/k")
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+def test_the_grants_of_an_object_stay_in_its_bucket(at, make_mount):
+    for bucket in "old", "new":
+        at.ann.create_bucket(Bucket=bucket)
+    for key in "dir/public", "public", "unbound":
+        at.ann.put_object(Bucket="old", Key=key, ACL="public-read")
+    at.ann.put_object(Bucket="old", Key="lent", GrantRead="id=1001")
+    at.cluster.ok("setfattr", "-n", "system.s3.acl", "-v", "grants AllUsers=READ",  # as 0.4.0 does
+                  "/buckets/old/unbound")
+    done = shell(at, "cp -a old/. new; ln old/lent new/link; mv old/dir new/moved; "
+                 "mv old/public old/renamed", make_mount(at.cluster) / "buckets")
+    assert done.returncode == 0, done.stderr
+    for key in "public", "unbound", "lent", "link", "moved/public":
+        assert [can(at, user, "GET", "new", "/" + key) for user in ("ann", "bob")] == [True, False]
+    assert all(can(at, "bob", "GET", "old", key) for key in ("/renamed", "/unbound", "/lent"))
+
+
+def test_a_restore_opens_no_object_that_was_closed(at, tmp_path):
+    at.ann.create_bucket(Bucket="own")
+    at.ann.create_bucket(Bucket="public", ACL="public-read")
+    at.ann.create_bucket(Bucket="tagged")
+    deny_secrets(at, "tagged")
+    buckets = "own", "public", "tagged"
+    for bucket in buckets:
+        for key in "closed", "replaced", "open":
+            at.ann.put_object(Bucket=bucket, Key=key, Body=b"old", ACL="public-read")
+    at.cluster.ok("mirror", "-a", "gfs:/buckets", tmp_path)
+    for bucket in buckets:
+        at.ann.put_object_acl(Bucket=bucket, Key="closed", ACL="private")
+        at.ann.put_object_tagging(Bucket=bucket, Key="closed",
+                                  Tagging={"TagSet": [{"Key": "class", "Value": "secret"}]})
+        at.ann.put_object(Bucket=bucket, Key="replaced", ACL="private", Tagging="class=secret")
+        at.ann.delete_object(Bucket=bucket, Key="open")
+    said = at.cluster.ok("mirror", "-a", "--force", tmp_path, "gfs:/buckets").err
+    assert "own/closed gets a private ACL" in said and "tagged/closed keeps its present" in said
+    assert at.cluster.ok("cat", "/buckets/own/replaced").text == "old"
+    for bucket in buckets:
+        assert [can(at, "anybody", "GET", bucket, key)
+                for key in ("/closed", "/replaced", "/open")] == [False, False, True], bucket
+
+
+def test_undelete_fills_no_other_bucket_that_others_can_use(at):
+    def remove_bucket():
+        at.ann.delete_object(Bucket="box", Key="dir/k")
+        at.ann.delete_bucket(Bucket="box")
+
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.ann.put_object(Bucket="box", Key="dir/k", Body=b"secret")
+    at.ann.delete_object(Bucket="box", Key="dir/k")
+    at.cluster.ok("undelete", "/buckets/box/dir/k")
+    remove_bucket()
+    for user, acl in (at.bob, "private"), (at.ann, "public-read"):
+        user.create_bucket(Bucket="box", ACL=acl)
+        assert "an earlier bucket" in at.cluster.fails("undelete", "/buckets/box/dir/k").err
+        user.delete_bucket(Bucket="box")
+    at.ann.create_bucket(Bucket="box")
+    at.cluster.ok("undelete", "/buckets/box/dir/k")
+    remove_bucket()
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.cluster.ok("undelete", "/buckets/box/dir/k", "--to", "/buckets/box/k")
+    assert can(at, "anybody", "GET", "box", "/k")
+
+
+@pytest.mark.parametrize("options", [[], ["-R"]])
+def test_no_gateway_remembers_a_bucket_that_was_closed(at, options):
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.ann.put_object(Bucket="box", Key="k")
+    reload(at, "box")
+    assert can(at, "anybody", "GET", "box", "/k")
+    for mode in "700", "755":
+        at.cluster.ok("chmod", *options, mode, "/buckets/box")
+    assert not can(at, "anybody", "GET", "box", "/k")
+
+
 def make_buckets(at):
     """The targets that other users try in each."""
     probes = {}
-    for bucket in "private", "blocked", "staff", "public", "granted":
+    for bucket in "private", "blocked", "staff", "public", "granted", "tagged":
         at.ann.create_bucket(Bucket=bucket, ACL="public-read" if bucket == "public" else "private")
         at.ann.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
         for key in "gone", "dir/k":
             version = at.ann.put_object(Bucket=bucket, Key=key, Body=b"data")["VersionId"]
         at.ann.put_object(Bucket=bucket, Key="dir/k", Body=b"newer")
-        at.ann.put_object(Bucket=bucket, Key="hidden", ACL="private")
         at.ann.put_object(Bucket=bucket, Key="lent", GrantRead="id=1001")
         probes[bucket] = [("GET", rest) for rest in (
-            "", "?versions=", "?acl=", "/dir/k", f"/dir/k?versionId={version}", "/hidden", "/lent")]
+            "", "?versions=", "?acl=", "/dir/k", f"/dir/k?versionId={version}", "/hidden", "/lent",
+            "/hidden.bak", "/shown")]
         probes[bucket] += [("PUT", "/new"), ("PUT", "/dir/new"), ("DELETE", "/gone")]
     at.ann.put_public_access_block(Bucket="blocked", PublicAccessBlockConfiguration={
         "IgnorePublicAcls": True, "RestrictPublicBuckets": True})
     at.ann.put_bucket_policy(Bucket="granted", Policy=json.dumps({"Statement": {
         "Effect": "Allow", "Principal": {"AWS": "bob"}, "Action": "s3:GetObject",
         "Resource": "arn:aws:s3:::granted/dir/*"}}))
+    deny_secrets(at, "tagged")
+    for bucket, rest in ("public", "/shown"), ("tagged", "/shown"), ("staff", "/shown"), (
+            "staff", "/hidden.bak"):
+        probes[bucket].remove(("GET", rest))  # the bucket shares such a new object
     at.cluster.ok("chown", f":{STAFF}", "/buckets/staff")
     at.cluster.ok("chmod", "750", "/buckets/staff")
     at.cluster.ok("s3", "share", "/buckets/staff")
@@ -310,12 +450,18 @@ def random_command(rng, bucket, local, mounted):
         ["gfsctl", "chown", *recursive, owner, path],
         ["gfsctl", "setfacl", *recursive, entry, path],
         ["gfsctl", "mirror", local, "gfs:" + top],
-        ["gfsctl", "mirror", "gfs:/buckets/open", "gfs:" + top],
+        ["gfsctl", "cp", "-r", "/buckets/open/.", top],
         ["chmod", *recursive, mode, mounted + path],
         ["chown", *recursive, owner, mounted + path],
         ["cp", "-a", local + "/.", mounted + top],
         ["cp", "-a", mounted + "/buckets/open/.", mounted + top],
         ["rsync", "-a", local + "/", mounted + top],
+        ["gfsctl", "put", "--force", local + "/index.html", top + "/hidden"],
+        ["gfsctl", "cp", top + "/hidden", top + "/hidden.bak"],
+        ["gfsctl", "snapshot", "/buckets/open/shown", top + "/shown"],
+        ["gfsctl", "undelete", top + "/hidden", "--to", top + "/hidden.bak"],
+        ["gfsctl", "mirror", "-a", "--force", f"{local}.{bucket}", "gfs:" + top],
+        ["sh", "-c", 'echo new >"$0.new" && mv "$0.new" "$0"', mounted + top + "/hidden"],
         ("PUT", f"/{bucket}/dir/k"),
         ("PUT", f"/{bucket}?acl=", {"x-amz-acl": "private"}),
         ("DELETE", f"/{bucket}?policy="),
@@ -332,9 +478,16 @@ def test_commands_that_grant_nothing_give_no_access(at, authority, make_mount, f
     mounted = make_mount(at.cluster).path
     local = os.path.join(folder, "site")
     os.makedirs(local + "/dir", 0o777)
-    write(local + "/index.html", b"hello")
+    for name in "index.html", "hidden":
+        write(f"{local}/{name}", b"hello")
     at.ann.create_bucket(Bucket="open", ACL="public-read-write")
+    at.ann.put_object(Bucket="open", Key="shown", GrantRead=f"uri={EVERY_KEY}")
     probes = make_buckets(at)
+    for bucket in probes:  # in its backup, the object is not hidden yet
+        name = {"Bucket": bucket, "Key": "hidden"}
+        at.ann.put_object(**name, ACL="public-read")
+        at.cluster.ok("mirror", "-a", f"gfs:/buckets/{bucket}", f"{local}.{bucket}")
+        at.ann.put_object(**name, ACL="private", Tagging="class=secret")
 
     def access(bucket):
         reload(at, bucket)

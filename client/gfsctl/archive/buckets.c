@@ -101,6 +101,72 @@ void buckets_keep_settings(struct run *run, const struct run_pair *dir)
     free(kept);
 }
 
+static bool policy_uses_tags(struct gfs *fs, const char *path)
+{
+    char *dir = ctl_escape(path, false);
+    bool uses_tags = false;
+    for (char *slash; !uses_tags && (slash = strrchr(dir, '/')) != NULL && slash != dir;) {
+        char *policy = NULL;
+        size_t len_bytes = 0;
+        *slash = '\0';
+        enum gfs_err err =
+            gfs_getxattr_at(fs, 0, dir, BUCKET_POLICY_XATTR, &policy, &len_bytes, NULL);
+        uses_tags =
+            err == GFS_OK
+                ? object_policy_uses_tags((ProtobufCBinaryData){len_bytes, (uint8_t *)policy})
+                : err != GFS_ERR_NO_ATTR;
+        gfs_free(policy);
+    }
+    free(dir);
+    return uses_tags;
+}
+
+/* A replacement without tags says nothing about those of the backup's object. */
+static bool keep_tags(const struct run *run, const struct run_pair *file)
+{
+    const ProtobufCBinaryData now = entry_xattr(file->target, OBJECT_RECORD_XATTR);
+    const ProtobufCBinaryData archived = entry_xattr(file->source, OBJECT_RECORD_XATTR);
+    bool is_same_object = file->source->attrs->mtime_ms == file->target->attrs->mtime_ms;
+    if (!object_has_tags(now) && !(is_same_object && object_has_tags(archived))) {
+        return false;
+    }
+    ProtobufCBinaryData record = {0};
+    entry_need_memory(object_copy_tags(archived, now, &record));
+    bool keeps = entry_compare_bytes(record, archived) != 0 &&
+                 policy_uses_tags(run->target.ctl->fs, file->to);
+    if (keeps) {
+        entry_set_xattr(file->source, OBJECT_RECORD_XATTR, record.data, record.len);
+    }
+    free(record.data);
+    return keeps;
+}
+
+void buckets_keep_restrictions(const struct run *run, const struct run_pair *file)
+{
+    if (!run->is_restore || !entry_is_file(file->source) || !entry_is_file(file->target)) {
+        return;
+    }
+    if (keep_tags(run, file)) {
+        (void)ctl_fail(run->ctl,
+                       "warning: %s keeps its present tags, on which the bucket's policy depends",
+                       file->to);
+    }
+    const ProtobufCBinaryData now = entry_xattr(file->target, BUCKET_ACL_XATTR);
+    const ProtobufCBinaryData archived = entry_xattr(file->source, BUCKET_ACL_XATTR);
+    bool may_widen = archived.len > 0
+                         ? !objects_text_is(archived.data, archived.len, OBJECT_PRIVATE_ACL)
+                         : object_acl_hides(now);
+    if (may_widen && entry_compare_bytes(now, archived) != 0) {
+        entry_set_xattr(file->source, BUCKET_ACL_XATTR, OBJECT_PRIVATE_ACL,
+                        strlen(OBJECT_PRIVATE_ACL));
+        file->source->attrs->mode &= file->target->attrs->mode | ~(uint32_t)S_IRWXO;
+        (void)
+            ctl_fail(run->ctl,
+                     "warning: %s gets a private ACL, because its ACL has changed since the backup",
+                     file->to);
+    }
+}
+
 void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir)
 {
     size_t root_len = strlen("/buckets/");

@@ -89,6 +89,7 @@ static void visit_file(struct walk *walk, const struct place *place)
     struct run *run = walk->run;
     const Gfs__ArchiveEntry *source = place->pair->source, *target = place->pair->target;
     struct job job = {.place = *place};
+    buckets_keep_restrictions(run, place->pair);
     if (source->has_links) {
         bool is_known = false;
         job.linked = meet(&walk->sources, source->content_id.data, ENTRY_ID_BYTES, &is_known);

@@ -1,7 +1,9 @@
 #include "put_file.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/objects/objects.h"
 #include "gfs_limits.h"
 
 struct put_target put_target_for(const struct source *source, const char *path,
@@ -154,6 +156,43 @@ enum ctl_exit put_set_goal(const struct put_target *target)
                : ctl_fail_gfs(ctl, err, NULL);
 }
 
+static enum gfs_err get_xattr(const struct source *source, const char *name,
+                              ProtobufCBinaryData *ret_value)
+{
+    char *value = NULL;
+    enum gfs_err err = gfs_getxattr_at(source->ctl->fs, source->attr.inode, "", name, &value,
+                                       &ret_value->len, NULL);
+    ret_value->data = (uint8_t *)value;
+    return err == GFS_ERR_NO_ATTR ? GFS_OK : err;
+}
+
+/* The copy of an S3 object is hidden if the object is, and has its tags, before it gets a name. */
+static enum ctl_exit copy_restrictions(const struct source *source, const struct ctl *ctl,
+                                       struct gfs_file *file)
+{
+    const struct gfs_call call = {.struct_size = sizeof call, .file = file};
+    ProtobufCBinaryData acl = {0}, record = {0}, tags = {0};
+    enum gfs_err err = get_xattr(source, BUCKET_ACL_XATTR, &acl);
+    if (err == GFS_OK) {
+        err = get_xattr(source, OBJECT_RECORD_XATTR, &record);
+    }
+    if (err == GFS_OK && object_has_tags(record)) {
+        err = object_copy_tags(tags, record, &tags)
+                  ? gfs_setxattr_at(ctl->fs, gfs_file_inode(file), "", OBJECT_RECORD_XATTR,
+                                    tags.data, tags.len, 0, &call)
+                  : GFS_ERR_NO_MEMORY;
+    }
+    if (err == GFS_OK && object_acl_hides(acl)) {
+        err = gfs_setxattr_at(ctl->fs, gfs_file_inode(file), "", BUCKET_ACL_XATTR,
+                              OBJECT_PRIVATE_ACL, strlen(OBJECT_PRIVATE_ACL), 0, &call);
+    }
+    gfs_free(acl.data);
+    gfs_free(record.data);
+    free(tags.data);
+    /* A master of an older release has no such attributes. */
+    return err == GFS_OK || err == GFS_ERR_UNSUPPORTED ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+}
+
 enum ctl_exit put_store(struct source *source, const struct put_target *target)
 {
     const struct ctl *ctl = target->ctl;
@@ -166,7 +205,9 @@ enum ctl_exit put_store(struct source *source, const struct put_target *target)
     progress_begin(&progress, target->shows_progress, ctl_basename(target->path),
                    source->is_stream ? UINT64_MAX : source->size_bytes);
     source->progress = &progress;
-    bool is_complete = put_copy(source, file, UINT64_MAX, &progress) == CTL_OK &&
+    bool is_complete = (!source->file || target->source_is_plain ||
+                        copy_restrictions(source, ctl, file) == CTL_OK) &&
+                       put_copy(source, file, UINT64_MAX, &progress) == CTL_OK &&
                        source_verify(source) == CTL_OK && !interrupt_pending();
     source->progress = NULL;
     if (!is_complete) {

@@ -17,6 +17,7 @@ struct put_target {
     struct modes_old old; /* limits the mode and the goal */
     bool is_encrypted;    /* it requires encrypted disks */
     bool replaces;
+    bool source_is_plain; /* it is known to have no extended attributes */
     bool shows_progress;
 };
 

@@ -154,6 +154,9 @@ void acl_format(const struct s3_acl *acl, uint32_t file_uid, char ret_text[ACL_T
     if (acl->legacy_mode != 0) {
         at += sprintf(at, " mode=%" PRIu32, acl->legacy_mode & S_IRWXO);
     }
+    if (acl->bucket_hash != 0) {
+        at += sprintf(at, " bucket=%" PRIu32, acl->bucket_hash);
+    }
     for (const struct acl_grant *grant = acl->grants; grant < acl->grants + acl->count; grant++) {
         const char *permission = PERMISSIONS[grant->permission];
         at += grant->grantee == ACL_TO_USER
@@ -200,6 +203,9 @@ static bool parse_word(char *word, struct s3_acl *acl)
     }
     if (strcmp(name, "mode") == 0) {
         return parse_u32(word, &acl->legacy_mode) && acl->legacy_mode <= S_IRWXO;
+    }
+    if (strcmp(name, "bucket") == 0) {
+        return parse_u32(word, &acl->bucket_hash);
     }
     uint32_t permission = acl_permission_named(word);
     uint32_t uid = 0;

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define ACL_GRANTS_MAX 100U
-#define ACL_TEXT_BYTES (40 + 32 * ACL_GRANTS_MAX)
+#define ACL_TEXT_BYTES (64 + 32 * ACL_GRANTS_MAX)
 
 enum acl_permission {
     ACL_CAN_READ = 1,
@@ -38,6 +38,7 @@ struct s3_acl {
     /* Of a bucket that is public for reading: the permissions for others that the ACL gives
      * the directory. Objects without an ACL are then public too. */
     uint32_t legacy_mode;
+    uint32_t bucket_hash; /* of the name of the bucket in which an object's grants hold; 0: any */
     size_t count;
     struct acl_grant grants[ACL_GRANTS_MAX];
 };

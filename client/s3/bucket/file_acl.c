@@ -5,6 +5,13 @@
 
 #include "access.h"
 #include "acl_request.h"
+#include "client/admin/admin.h"
+#include "common/base/base.h"
+
+static uint32_t hash_of(const struct bucket *bucket)
+{
+    return crc32c(0, bucket->name, strlen(bucket->name)) | 1;
+}
 
 /* Without credentials a legacy ACL covers every file, and with them those that others can read. */
 static void init_default(const struct request *request, const struct bucket *bucket,
@@ -84,7 +91,11 @@ void file_acl_of(const struct request *request, const struct bucket *bucket,
         acl_init(ret_acl, bucket->uid);
     } else if (text != NULL) {
         acl_parse(text, attr->uid, ret_acl);
-        ret_acl->legacy_mode = 0;
+        if (ret_acl->bucket_hash != 0 && ret_acl->bucket_hash != hash_of(bucket)) {
+            acl_init(ret_acl, ret_acl->owner_uid);
+            ret_acl->is_stored = true;
+        }
+        ret_acl->legacy_mode = ret_acl->bucket_hash = 0;
     } else {
         init_default(request, bucket, attr->uid, attr->mode, ret_acl);
     }
@@ -134,6 +145,24 @@ static enum gfs_err remove_attribute(struct gfs *fs, uint64_t inode, const struc
     return err == GFS_OK ? gfs_removexattr_at(fs, inode, "", BUCKET_ACL_XATTR, call) : err;
 }
 
+/* Grants hold only in this bucket, because the attribute moves with its file. Until an upgrade is
+ * finished they hold anywhere: the previous release could not parse that word. */
+static enum gfs_err set_attribute(const struct request *request, const struct gfs_inode_attr *attr,
+                                  struct s3_acl acl, const struct gfs_call *call)
+{
+    struct gfs *fs = request->gateway->fs;
+    if (acl_reaches_beyond(&acl, acl.owner_uid)) {
+        enum gfs_err err = gateways_check_rule(fs, "");
+        if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
+            return err;
+        }
+        acl.bucket_hash = err == GFS_OK ? hash_of(request->bucket) : 0;
+    }
+    char text[ACL_TEXT_BYTES];
+    acl_format(&acl, attr->uid, text);
+    return gfs_setxattr_at(fs, attr->inode, "", BUCKET_ACL_XATTR, text, strlen(text), 0, call);
+}
+
 enum s3_err file_acl_store(struct request *request, const struct gfs_inode_attr *attr,
                            struct gfs_file *file, const struct s3_acl *acl)
 {
@@ -166,9 +195,7 @@ enum s3_err file_acl_store(struct request *request, const struct gfs_inode_attr 
     bool needs_mark = bucket->access.is_legacy_policy && bucket->access.acl.legacy_mode != 0 &&
                       (next.mode & S_IROTH) == 0;
     if (needs_mark || hides || strcmp(text, usual_text) != 0) {
-        return store_result(request, attr,
-                            gfs_setxattr_at(fs, attr->inode, "", BUCKET_ACL_XATTR, text,
-                                            strlen(text), 0, &call));
+        return store_result(request, attr, set_attribute(request, attr, *acl, &call));
     }
     return file != NULL ? S3_OK
                         : store_result(request, attr, remove_attribute(fs, attr->inode, &call));

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "object_access.h"
 #include "retention_attrs.h"
 #include "service_attrs.h"
 
@@ -41,7 +42,7 @@ static enum gfs_err fill_draft(struct op *op, const struct request *request, str
         };
         err = service_draft_xattr(op, draft, &edit);
     }
-    return err;
+    return err == GFS_OK ? object_access_inherit(op, request, draft) : err;
 }
 
 static enum gfs_err draft_retention(struct op *op, struct request *request,
@@ -68,6 +69,7 @@ enum gfs_err publish_attrs_prepare(struct op *op, struct request *request,
     const struct inode *inode = request->file.inode;
     ret_attrs->is_prepared = false;
     if (msg->attributes == NULL && msg->n_xattrs == 0 && msg->target.len == 0 &&
+        !object_access_is_replaced(request) &&
         !ns_retention_has_default(request->ns, request->paths[request->path_count - 1].at.dir)) {
         return GFS_OK;
     }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "names.h"
+#include "object_access.h"
 
 static void parse(struct request *request)
 {
@@ -95,10 +96,37 @@ static enum gfs_err move(struct op *op, struct request *request)
                               &op->service->changes);
 }
 
+/* The file gets the name and the restrictions of the one that it replaces, or neither. */
+static enum gfs_err replace_object(struct op *op, struct request *request)
+{
+    struct inode *file = request->paths[0].at.inode;
+    struct changes *changes = &op->service->changes;
+    struct ns_attr_change change;
+    struct ns_draft draft;
+    ns_draft_init(&draft, request->ns, file, &(struct ns_setattr_args){0});
+    enum gfs_err err = object_access_inherit(op, request, &draft);
+    bool inherits = err == GFS_OK && draft.args.rare != NULL;
+    if (inherits) {
+        err = ns_setattr_prepare(request->ns, file, &draft.args, changes, &change);
+    }
+    if (err == GFS_OK) {
+        err = move(op, request);
+        if (inherits && err == GFS_OK) {
+            ns_setattr_apply(request->ns, file, &change, request->now_ms, changes);
+        } else if (inherits) {
+            ns_setattr_cancel(request->ns, &change, changes);
+        }
+    }
+    ns_draft_release(&draft);
+    return err;
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const struct service_named named = service_named(request);
-    enum gfs_err err = move(op, request);
+    bool replaces = request->paths[0].at.inode != NULL && object_access_is_replaced(request) &&
+                    !((const Gfs__RenameRequest *)request->msg)->exchange;
+    enum gfs_err err = replaces ? replace_object(op, request) : move(op, request);
     return err == GFS_OK ? service_reply_name(op, request, &named) : err;
 }
 

@@ -1,6 +1,7 @@
 /* SETXATTR: sets or removes one extended attribute. */
 #include "common/objects/objects.h"
 #include "names.h"
+#include "object_access.h"
 
 static void parse(struct request *request)
 {
@@ -55,6 +56,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct ns_draft draft;
     ns_draft_init(&draft, request->ns, inode, &args);
     enum gfs_err err = service_draft_xattr(op, &draft, &edit);
+    if (err == GFS_OK) {
+        err = object_access_keep_tags(op, request, &draft);
+    }
     if (err == GFS_OK) {
         err = service_attrs_set(op, request, inode, &draft);
     }

@@ -3,6 +3,7 @@
 
 #include "master/service/chunks/chunks.h"
 #include "names.h"
+#include "object_access.h"
 #include "trash.pb-c.h"
 
 #define NOT_IN_TRASH "nothing in the trash had this path"
@@ -39,11 +40,14 @@ static enum gfs_err check(struct op *op, struct request *request)
     const Gfs__UndeleteRequest *msg = request->msg;
     struct ns_trash_entry entry;
     struct inode *inode = NULL;
-    if (op->service->snapshots == NULL ||
-        ns_trash_find(request->ns, msg->path.data, msg->path.len, &entry, &inode) != GFS_OK) {
+    if (ns_trash_find(request->ns, msg->path.data, msg->path.len, &entry, &inode) != GFS_OK) {
         return GFS_OK;
     }
-    return service_snapshot_touch(op->service, inode);
+    enum gfs_err err =
+        msg->to.len == 0 ? object_access_check_undelete(op, request, &entry, inode) : GFS_OK;
+    return err == GFS_OK && op->service->snapshots != NULL
+               ? service_snapshot_touch(op->service, inode)
+               : err;
 }
 
 static enum gfs_err set_reply(struct op *op, struct request *request)
