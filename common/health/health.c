@@ -11,7 +11,12 @@
 #define HOUR_S           (60 * MINUTE_S)
 #define DAY_S            (24 * HOUR_S)
 #define EXPIRING_S       (30 * DAY_S)
+#define MACHINES_MAX     16U /* that are found to be down; further ones show as their daemons */
 #define DISK_AMPLE_BYTES (UINT64_C(10) << 30)
+
+/* In ServerInfo.why, if the master has refused the server's handshake. */
+#define REFUSED "its certificate "
+#define REVOKED REFUSED "was revoked"
 
 static const struct check {
     const char *name;
@@ -156,6 +161,10 @@ static void complete(const struct health_input *input, enum health_check id, str
     }
     snprintf(finding->summary, sizeof(finding->summary), "%s%s%s%s", check->text, counted, total,
              check->rest);
+    if (id == HEALTH_MACHINE_DOWN && finding->count == 1) {
+        snprintf(finding->summary, sizeof(finding->summary), "%.100s is down", finding->detail);
+        finding->detail[0] = '\0';
+    }
     advise(health, id, check->command, "");
     if (check->level > health->level) {
         health->level = check->level;
@@ -303,6 +312,111 @@ static void check_frontends(const struct health_input *input, struct health *hea
     }
 }
 
+/* ---- whole machines ------------------------------------------------------------------------ */
+
+/* A machine's daemons have only their IP address in common. Each has a port in `other`. */
+static bool is_at(const char *addr, const char *other)
+{
+    const char *port = strrchr(other, ':');
+    return port != NULL && strncmp(addr, other, (size_t)(port - other) + 1) == 0;
+}
+
+static bool has_ip(const char *addr, const char *ip)
+{
+    size_t len = strlen(ip);
+    addr += addr[0] == '[' && ip[0] != '[';
+    return len > 0 && strncmp(addr, ip, len) == 0 && (addr[len] == ':' || addr[len] == ']');
+}
+
+struct machine {
+    const Gfs__ServerInfo *first; /* of its chunkservers, which is down */
+    uint64_t down[HEALTH_CHECKS]; /* its daemons in each finding */
+    bool is_alive, is_revoked;
+};
+
+static struct machine survey(const struct health_input *input, const Gfs__ServerInfo *first)
+{
+    struct machine machine = {.first = first};
+    for (size_t i = 0; i < input->servers->n_servers; i++) {
+        const Gfs__ServerInfo *server = input->servers->servers[i];
+        if (is_at(server->addr, first->addr)) {
+            machine.down[HEALTH_SERVER_DOWN] += server_problem(server) == HEALTH_SERVER_DOWN;
+            machine.is_alive |= server->up || strncmp(server->why, REFUSED, strlen(REFUSED)) == 0;
+            machine.is_revoked |= strstr(server->why, REVOKED) != NULL;
+        }
+    }
+    for (size_t i = 0; input->masters != NULL && i < input->masters->n_masters; i++) {
+        const Gfs__MasterInfo *master = input->masters->masters[i];
+        if (is_at(master->addr, first->addr)) {
+            machine.down[HEALTH_MASTER_DOWN] += strcmp(master->state, "up") != 0;
+            machine.is_alive |= strncmp(master->state, "down", strlen("down")) != 0;
+        }
+    }
+    for (size_t i = 0; i < input->status->n_frontends; i++) {
+        const Gfs__Frontend *frontend = input->status->frontends[i];
+        bool is_gateway = frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY;
+        if (!has_ip(first->addr, frontend->ip)) {
+            continue;
+        }
+        if (frontend->down_since_s != 0) {
+            machine.down[is_gateway ? HEALTH_GATEWAY_DOWN : HEALTH_MOUNT_DOWN]++;
+        } else { /* its silence is noticed later than a chunkserver's */
+            machine.is_alive |= first->down_for_ms / 1000 > 2 * (uint64_t)frontend->timeout_s;
+        }
+    }
+    return machine;
+}
+
+/* HEALTH_CHECKS: its daemons have no common problem. One daemon alone may just have crashed. */
+static enum health_check report_machine(const struct machine *machine, struct health *health)
+{
+    const Gfs__ServerInfo *first = machine->first;
+    const char *name = first->host[0] != '\0' ? first->host : first->addr;
+    uint64_t daemons = machine->down[HEALTH_SERVER_DOWN] + machine->down[HEALTH_MASTER_DOWN] +
+                       machine->down[HEALTH_GATEWAY_DOWN] + machine->down[HEALTH_MOUNT_DOWN];
+    if (machine->is_revoked) {
+        add(health, HEALTH_CREDENTIAL_REVOKED, "%s", name);
+        if (machine->down[HEALTH_MASTER_DOWN] > 0) {
+            advise(health, HEALTH_CREDENTIAL_REVOKED, "gfsctl token create --role master",
+                   ", then gfsctl join TOKEN on that machine");
+        }
+        return HEALTH_CREDENTIAL_REVOKED;
+    }
+    if (machine->is_alive || daemons < 2) {
+        return HEALTH_CHECKS;
+    }
+    add(health, HEALTH_MACHINE_DOWN, "%s", name);
+    advise(health, HEALTH_MACHINE_DOWN, "gfsctl why ", first->addr);
+    return HEALTH_MACHINE_DOWN;
+}
+
+static void check_machines(const struct health_input *input, struct health *health)
+{
+    const char *seen[MACHINES_MAX];
+    uint64_t explained[HEALTH_CHECKS] = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < input->servers->n_servers && count < MACHINES_MAX; i++) {
+        const Gfs__ServerInfo *server = input->servers->servers[i];
+        bool is_new = server_problem(server) == HEALTH_SERVER_DOWN;
+        for (size_t k = 0; is_new && k < count; k++) {
+            is_new = !is_at(server->addr, seen[k]);
+        }
+        if (!is_new) {
+            continue;
+        }
+        seen[count++] = server->addr;
+        const struct machine machine = survey(input, server);
+        enum health_check cause = report_machine(&machine, health);
+        for (size_t id = 0; cause != HEALTH_CHECKS && id < HEALTH_CHECKS; id++) {
+            explained[id] += machine.down[id];
+            if (machine.down[id] > 0 && explained[id] == health->findings[id].count) {
+                health->findings[id].cause = CHECKS[cause].name;
+            }
+        }
+    }
+    health->findings[HEALTH_CHUNKS_DEGRADED].cause = health->findings[HEALTH_SERVER_DOWN].cause;
+}
+
 static void check_limits(const Gfs__StatusReply *status, struct health *health)
 {
     for (size_t i = 0; i < status->n_limits; i++) {
@@ -402,6 +516,7 @@ static void check_all(const struct health_input *input, struct health *health)
         return;
     }
     check_frontends(input, health);
+    check_machines(input, health);
     if (health->renewing > 0) {
         advise_with_ca(input, health);
     }

@@ -41,7 +41,8 @@ struct health_input {
 struct health_finding {
     const char *check;
     enum health_level level;
-    uint64_t count; /* of what is affected; 0: the check passed, and the texts are empty */
+    uint64_t count;    /* of what is affected; 0: the check passed, and the texts are empty */
+    const char *cause; /* another check that explains all of it, so people need not see it */
     char summary[128];
     char detail[1024]; /* names the first few; may be empty */
     char command[160]; /* what to do next */

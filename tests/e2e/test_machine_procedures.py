@@ -79,6 +79,15 @@ class Site:
         assert len(json.loads(first.run("gfsctl --json masters"))) == masters
         assert len(json.loads(first.run("gfsctl --json servers"))) == servers
 
+    def wait_for_problem(self, node, summary):
+        """Returns the next command of the only problem that gfsctl status prints."""
+        def next_command():
+            text = node.attempt("gfsctl status").stdout
+            problems = re.findall(r"^(?:warning|critical) +(.*)\n +next: (.*)", text, re.M)
+            print(problems)
+            return [each[0] for each in problems] == [summary] and problems[0][1]
+        return wait_until(next_command, summary, 60)
+
     def check(self):
         """The file is back, and all credentials that are left renew themselves."""
         self.wait_until_healthy()
@@ -137,10 +146,13 @@ def refused(node, arguments):
 
 def test_a_majority_is_lost_and_comes_back(site):
     first, second, third = site.nodes
-    third.stop()
-    assert "has a leader" in refused(third, "recover --state state")
-    first.kill()
     second.kill()
+    third.run(site.wait_for_problem(third, "node2 is down"))
+    causes = {problem["check"]: problem["cause"] for problem in
+              json.loads(third.attempt("gfsctl --json status").stdout)["problems"]}
+    assert causes["master_down"] == causes["chunkserver_down"] == "machine_down"
+    assert not causes["machine_down"]
+    first.kill()
     recover, join = blocks(DISASTERS, "A majority of the masters is lost")
     site.follow(recover)
     assert "was revoked" in refused(second, "join --state state")
@@ -163,6 +175,7 @@ def test_a_majority_is_lost_and_comes_back(site):
 def test_a_master_that_lacks_changes_does_not_take_over_unasked(site):
     first, second, third = site.nodes
     third.stop()
+    assert "has a leader" in refused(third, "recover --state state")
     shutil.copytree(third.folder / "state/master", third.folder / "earlier")
     site.follow("# on node3\ngfsctl join --install")
     site.wait_until_healthy()
@@ -290,9 +303,10 @@ def test_the_only_master_moves_and_a_disk_changes_its_machine(add):
 def test_a_revoked_machine_and_one_that_ran_init_by_mistake_join_and_one_leaves(site):
     first, second, third = site.nodes
     first.run(f"gfsctl masters transfer {first.ip}:7400; gfsctl ca revoke node2")
+    advice = site.wait_for_problem(first, "1 machine with a revoked credential: node2")
     second.stop()
     assert "new token" in refused(second, "join --state state")
-    token = first.run("gfsctl token create --role master").strip()
+    token = first.run(advice.split(", then gfsctl join TOKEN")[0]).strip()
     site.follow(f"# on node2\ngfsctl join --install {token}")
     site.check()
     assert not list(second.folder.glob("state/master.old-*"))
@@ -362,3 +376,21 @@ def test_a_cluster_that_was_set_up_by_hand_adopts_join(add):
     token = first.run("gfsctl token create --role master").strip()
     site.follow(f"# on node2\ngfsctl join --install {token}")
     site.wait_until_healthy(masters=2, servers=2)
+
+
+def test_the_commands_that_status_advises_run(add):
+    """join, which also adds a master, runs in the tests above."""
+    source = "".join((Path(ROOT) / "common/health" / name).read_text()
+                     for name in ("checks.tbl", "health.c"))
+    advised = {command.strip() for command in
+               re.findall(r'(?:"|or |then |with |see )gfsctl (.*?)(?=[,"]| or | if | on )', source)}
+    node = add()
+    node.begin("gfsctl init --masters 1 a b c").banner()
+    node.run("""mkdir DIR; cp -p a/credentials/admin/credential FILE
+        gfsctl security init ca name; gfsctl security issue ca --role master one""")
+    token = node.run("gfsctl token create ann").strip()
+    operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca"}
+    advised -= {"join", "join TOKEN", "masters add"}
+    assert len(advised) >= 17
+    for command in sorted(advised, reverse=True):  # the archive needs an empty DIR
+        node.run(f"gfsctl {command} {operands.get(command, '')}")

@@ -44,6 +44,7 @@ static cJSON *findings_json(const struct health *health, bool wants_hints)
         out_add_text(object, "summary", finding->summary);
         out_add_text(object, "detail", finding->detail);
         out_add_text(object, "next", finding->command);
+        out_add_text(object, "cause", finding->cause != NULL ? finding->cause : "");
     }
     return array;
 }

@@ -150,7 +150,7 @@ static void print_findings(const struct health *health)
     const char *gap = "\n";
     for (size_t i = 0; i < HEALTH_CHECKS; i++) {
         const struct health_finding *finding = &health->findings[i];
-        if (finding->count > 0) {
+        if (finding->count > 0 && finding->cause == NULL) {
             printf("%s" LABEL "%s%s%s\n", gap, health_level_name(finding->level), finding->summary,
                    finding->detail[0] != '\0' ? ": " : "", OUT_SAFE(finding->detail));
             printf(LABEL "next: %s\n", "", OUT_SAFE(finding->command));

@@ -63,8 +63,9 @@ static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_m
                                  uint64_t started_ms)
 {
     uint64_t until_ms = started_ms;
-    if (service->known_at_start == 0) {
-        return started_ms + grace_ms; /* no records, so any server may still come */
+    /* Without records any server may still come, until the operator gives one up. */
+    if (service->known_at_start == 0 && service->registry.forgotten_count == 0) {
+        return started_ms + grace_ms;
     }
     for (size_t i = 0; i < service->registry.count; i++) {
         const struct registry_server *server = service->registry.servers[i];
