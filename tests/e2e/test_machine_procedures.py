@@ -394,3 +394,12 @@ def test_the_commands_that_status_advises_run(add):
     assert len(advised) >= 17
     for command in sorted(advised, reverse=True):  # the archive needs an empty DIR
         node.run(f"gfsctl {command} {operands.get(command, '')}")
+
+
+@pytest.mark.fuse
+def test_the_files_of_root_are_its_own_on_its_mount(add):
+    node = add()
+    node.begin("gfsctl init --masters 1 a b c").banner()
+    assert node.run(f"""gfsctl mkdir /made; mkdir /mnt/own; gfs-mount gfs://{node.ip}:7400/ /mnt/own
+        trap 'umount /mnt/own' EXIT
+        touch /mnt/own/file; stat -c %u:%g /mnt/own/made /mnt/own/file""") == "0:0\n0:0\n"

@@ -55,10 +55,10 @@ static struct auth_subject subject_of(const struct plan *plan, enum plan_role ro
     }
     if (role == PLAN_ADMIN) {
         snprintf(subject.groups, sizeof subject.groups, AUTH_GROUP_ADMIN);
-        subject.ids = (struct auth_ids){.has_uid = true,
-                                        .uid = geteuid(),
-                                        .gid_count = 1,
-                                        .gids = {getegid()}};
+        /* Root's files have the same owner here as on the machine's mount. */
+        if (geteuid() == 0) {
+            subject.ids = (struct auth_ids){.has_uid = true, .gid_count = 1};
+        }
     }
     return subject;
 }

@@ -108,7 +108,7 @@ enum ctl_exit tokens_create(const struct ctl *ctl, const struct tokens_wanted *w
         return ctl_usage(ctl, "--masters: invalid list '%s'; write it as HOST:PORT,HOST:PORT",
                          wanted->masters);
     }
-    if (result == CTL_OK && subject.role == AUTH_ROLE_USER) {
+    if (result == CTL_OK && subject.role == AUTH_ROLE_USER && !subject.ids.has_uid) {
         result = enrol_in_cluster(ctl, &subject);
     }
     if (result == CTL_OK) {
