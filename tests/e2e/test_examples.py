@@ -24,8 +24,10 @@ pytestmark = pytest.mark.timing
 # Too slow to repeat here: test_drill.py, test_demo.py and test_mapreduce.py run them.
 # test_mount_async.py and test_mount_cache.py run those that need a mount.
 # test_init_join.py runs those that need a CA, and test_walk_through.py sets up machines.
+# test_machine_procedures.py recovers them, and lets them leave.
 ELSEWHERE = re.compile(r"make |gfs-mapreduce |gfsctl (--json )?drill (?!list)"
-                       r"|gfs-mount -o |gfsctl warmup /mnt/|gfsctl (init|join|login|token|ca) ")
+                       r"|gfs-mount -o |gfsctl warmup /mnt/|gfsctl (init|join|login|token|ca) "
+                       r"|gfsctl (recover|leave)\b")
 # For a master that has lost its metadata; a healthy one must say that it has not.
 REFUSED = {"gfsctl rebuild go": "not being rebuilt", "gfsctl rollback accept": "nothing to accept"}
 REFUSED["gfsctl sessions evict 5f3a9c0e12b47d68"] = "there is no session"
