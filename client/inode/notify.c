@@ -67,6 +67,14 @@ void notify_caches(struct open_inode *inode)
 {
     for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
         reader_invalidate(&shared->cache->reader);
+    }
+}
+
+/* The change may have been a truncation. */
+static void notify_change(struct open_inode *inode)
+{
+    notify_caches(inode);
+    for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
         if (shared->cache->writer != NULL) {
             writer_doubt_leases(shared->cache->writer);
         }
@@ -78,7 +86,7 @@ void notify_data(struct client_session *session, uint64_t number)
     struct open_inode *inode;
     HASH_FIND(hh, session->inodes, &number, sizeof(number), inode);
     if (inode != NULL) {
-        notify_caches(inode);
+        notify_change(inode);
     }
     session->data_changes++;
 }
@@ -133,7 +141,7 @@ void notify_one(struct client_session *session, const Gfs__Invalidation *invalid
 void notify_all(struct client_session *session)
 {
     for (struct open_inode *inode = session->inodes; inode != NULL; inode = inode->hh.next) {
-        notify_caches(inode);
+        notify_change(inode);
     }
     session->data_changes++;
     notify_lease(session, 0);
