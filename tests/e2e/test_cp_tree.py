@@ -33,7 +33,7 @@ def test_the_result_is_that_of_cp(tree):
     subprocess.run(["diff", "-r", "--no-dereference", "w", "back"], check=True)
     assert contents("back/other") == contents("w/a")
     assert os.path.samefile("back/new/sub/g", "back/new/sub/h")
-    assert [tree.json("stat", "/w/new/f")[key] for key in ("goal", "chunk_size")] == [3, 1 << 20]
+    assert [tree.json("stat", "/w/new/f")[key] for key in ("goal", "chunk_size")] == [2, 1 << 20]
 
 
 def test_what_is_refused_changes_nothing(tree):

@@ -28,28 +28,28 @@ struct put_target put_target_for(const struct source *source, const char *path,
     return target;
 }
 
-/* Files that are older than the label do not have the mark. */
-static bool is_labelled_encrypted(const struct source *source)
-{
-    struct gfs_policy *policy = NULL;
-    bool is_found = false;
-    if (gfs_policy_get(source->ctl->fs, source->name, &policy) != GFS_OK) {
-        return false;
-    }
-    for (size_t i = 0; i < policy->value_count; i++) {
-        is_found |= strcmp(policy->values[i].key, "label") == 0 &&
-                    strcmp(policy->values[i].word, LABEL_ENCRYPTED_WORD) == 0;
-    }
-    gfs_free(policy);
-    return is_found;
-}
-
+/* Files that are older than the label `encrypted` do not have the mark. */
 void put_match_source(struct put_target *target, const struct source *source, uint32_t goal,
                       bool is_encrypted)
 {
+    struct gfs_policy *policy = NULL;
+    bool is_coded = false;
+    uint32_t dir_goal = 0;
     target->old.goal = goal > target->old.goal ? goal : target->old.goal;
-    target->is_encrypted = source->file != NULL && !ctl_has(target->ctl, CTL_OPTION_UNENCRYPTED) &&
-                           (is_encrypted || is_labelled_encrypted(source));
+    if (source->file == NULL) {
+        return;
+    }
+    bool has_policy = gfs_policy_get(source->ctl->fs, source->name, &policy) == GFS_OK;
+    for (size_t i = 0; has_policy && i < policy->value_count; i++) {
+        const struct gfs_policy_value *one = &policy->values[i];
+        is_encrypted |=
+            strcmp(one->key, "label") == 0 && strcmp(one->word, LABEL_ENCRYPTED_WORD) == 0;
+        is_coded |= strcmp(one->key, "code") == 0 && strcmp(one->word, "none") != 0;
+        dir_goal = strcmp(one->key, "goal") == 0 ? (uint32_t)one->value : dir_goal;
+    }
+    gfs_free(policy);
+    target->source_dir_goal = is_coded || goal == 0 ? 0 : dir_goal;
+    target->is_encrypted = is_encrypted && !ctl_has(target->ctl, CTL_OPTION_UNENCRYPTED);
 }
 
 /* The master chooses the group and the goal, and may apply a default ACL. So the file is created
@@ -69,13 +69,15 @@ static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *ta
         options.mode = mode ? mode : GFS_MODE_NONE;
         err = flags & GFS_OPEN_ATOMIC ? GFS_OK : gfs_set_mode(ctl->fs, path, mode & ALLPERMS);
     }
-    bool raises_goal = options.goal == 0 && attr.goal < target->old.goal;
-    if (err == GFS_OK && raises_goal) {
+    /* A goal that was lowered on purpose stays, unless the new directory asks for more. */
+    bool sets_goal = options.goal == 0 && attr.goal != target->old.goal &&
+                     (attr.goal < target->old.goal || attr.goal <= target->source_dir_goal);
+    if (err == GFS_OK && sets_goal) {
         options.goal = target->old.goal;
         err = flags & GFS_OPEN_ATOMIC ? GFS_OK
                                       : gfs_set_goal(ctl->fs, path, options.goal, true, NULL);
     }
-    if (!(flags & GFS_OPEN_ATOMIC) || (mode == attr.mode && !raises_goal)) {
+    if (!(flags & GFS_OPEN_ATOMIC) || (mode == attr.mode && !sets_goal)) {
         return err;
     }
     gfs_abandon(*file);

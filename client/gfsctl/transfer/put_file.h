@@ -14,8 +14,9 @@ struct put_target {
     const char *path;
     /* mode: permissions, 0 for the cluster's default, or GFS_MODE_NONE */
     struct gfs_create_options options;
-    struct modes_old old; /* limits the mode and the goal */
-    bool is_encrypted;    /* it requires encrypted disks */
+    struct modes_old old;     /* limits the mode and the goal */
+    bool is_encrypted;        /* it requires encrypted disks */
+    uint32_t source_dir_goal; /* 0: the source is in no cluster, or has a code */
     bool replaces;
     bool source_is_plain; /* it is known to have no extended attributes */
     bool shows_progress;
