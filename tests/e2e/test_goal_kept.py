@@ -22,7 +22,7 @@ def survives(cluster, path):
 
 
 def start(make_cluster):
-    cluster = make_cluster(servers=3)
+    cluster = make_cluster(servers=3, master_options=["--repair-grace-s", "0"])
     cluster.ok("mkdir", "-p", "/scratch/tree/deep", "/scratch/tree/own")
     cluster.ok("policy", "set", "/scratch", "goal=1")
     cluster.ok("policy", "set", "/scratch/tree/own", "goal=1")

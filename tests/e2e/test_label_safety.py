@@ -15,7 +15,7 @@ SSD = ["--labels", "ssd"]
 
 def start(make_cluster, *servers):
     """Each server is its machine, whose first letter names the rack, and further options."""
-    cluster = make_cluster(servers=0, master_options=MASTER_OPTIONS)
+    cluster = make_cluster(servers=0, master_options=[*MASTER_OPTIONS, "--repair-grace-s", "0"])
     for machine, *options in servers:
         cluster.add_server("--host", machine, "--rack", machine[0], *options)
     cluster.wait_servers_up(len(servers))
