@@ -78,7 +78,7 @@ leader() { # ADDR of the master that leads
         sed -n 's/.*"addr":"\([^"]*\)","role":"leader".*/\1/p'
 }
 put() { # with several masters the leader is killed meanwhile
-    "$gfsctl" put --goal 3 "$input" /demo/usr.tar &
+    "$gfsctl" put "$input" /demo/usr.tar &
     putter=$!
     if [ "$MASTERS" -gt 1 ]; then
         while [ "$(df_number used)" -lt $((SIZE_BYTES / 5)) ]; do
