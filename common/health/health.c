@@ -162,7 +162,9 @@ static void complete(const struct health_input *input, enum health_check id, str
     snprintf(finding->summary, sizeof(finding->summary), "%s%s%s%s", check->text, counted, total,
              check->rest);
     if (id == HEALTH_MACHINE_DOWN && finding->count == 1) {
-        snprintf(finding->summary, sizeof(finding->summary), "%.100s is down", finding->detail);
+        char name[sizeof(finding->detail)];
+        memcpy(name, finding->detail, sizeof(name));
+        snprintf(finding->summary, sizeof(finding->summary), "%.100s is down", name);
         finding->detail[0] = '\0';
     }
     advise(health, id, check->command, "");
