@@ -297,11 +297,4 @@ def test_a_drain_considers_the_policies_of_every_file(make_cluster, policy, tmp_
     cluster.ok("mkdir", DIR)
     cluster.ok("policy", "set", DIR, *policy.split())
     cluster.put_bytes(DATA, FILE)
-
-    def is_refused():
-        code = cluster.ctl("drain", "host:machine1").code
-        if code == 0:
-            cluster.ok("undrain", "host:machine1")
-        return code != 0
-    wait_until(is_refused, "the master has seen the file")
     assert "would survive only" in cluster.fails("drain", "host:machine1").err

@@ -1,9 +1,7 @@
 """What drain, maintenance, whatif and ok-to-stop know before they let a server go."""
 
 from test_python import gfs
-from waiting import wait_until
 
-WAIT_S = 120
 POLICIES_MAX = 64
 
 
@@ -49,12 +47,6 @@ def test_a_drain_is_refused_if_the_policies_are_too_many_to_check(make_cluster):
             fs.set_policy(f"/{index}", label=f"l{index}", force=True)
             with fs.open(f"/{index}/f", "wb") as file:
                 file.write(b"x")
-
-    def refusal():
-        result = cluster.ctl("drain", "host:a1")
-        if result.code == 0:
-            cluster.ok("undrain", "host:a1")
-        return result.err
-    assert "too many different policies" in wait_until(refusal, "all files were seen", WAIT_S)
+    assert "too many different policies" in cluster.fails("drain", "host:a1").err
     cluster.ok("policy", "set", "/0", "label=l1", "--force")
-    wait_until(lambda: refusal() == "", "one policy is out of use", WAIT_S)
+    cluster.ok("drain", "host:a1")

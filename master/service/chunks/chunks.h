@@ -113,10 +113,6 @@ void service_convert_policies_changed(struct service *service);
 /* The label of the chunk's owner, and the most racks that any of its files needs. */
 struct spread_policy service_spread_policy(const struct service *service,
                                            const struct chunk *chunk);
-#define SERVICE_POLICIES_MAX 64U
-/* The different policies of the files with chunks, as far as the last walk has found them. */
-uint32_t service_policies_in_use(const struct service *service,
-                                 struct safety_policy ret_policies[SERVICE_POLICIES_MAX]);
 const struct convert_status *service_convert_status(const struct service *service);
 /* What the file's policy asks of this chunk, and what is in the way. */
 struct convert_verdict service_convert_verdict(struct service *service, const struct inode *file,

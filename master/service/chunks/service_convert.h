@@ -52,12 +52,6 @@ struct claim {
     struct safety current, last;
 };
 
-/* A combination of policies that some file has. */
-struct policy_in_use {
-    struct safety_policy policy;
-    uint8_t census; /* that last met it */
-};
-
 struct service_converts {
     struct service *service;
     struct loop_timer timer;
@@ -76,8 +70,6 @@ struct service_converts {
     struct convert_holds holds;
     uint64_t counted_unsafe;
     struct claim claims[CONVERT_CLAIMS];
-    struct policy_in_use policies[SERVICE_POLICIES_MAX];
-    uint32_t policy_count;
     uint8_t census_number;
     /* So far, when this census began, and when the last complete one did. */
     uint64_t policy_changes, counting_policy_changes, counted_policy_changes;

@@ -1,5 +1,4 @@
 /* Finds the chunks that are not stored as their policy asks, and drives the jobs. Layer 6. */
-#include <string.h>
 #include <utlist.h>
 
 #include "service_convert.h"
@@ -26,39 +25,6 @@ static bool walk(struct service *service, struct ns_check *place, ns_check_fn *v
 }
 
 /* ---- counting ------------------------------------------------------------------------------ */
-static void note_policy(struct service_converts *converts, const struct safety_policy *policy)
-{
-    uint32_t at = 0;
-    while (at < converts->policy_count &&
-           memcmp(&converts->policies[at].policy, policy, sizeof(*policy)) != 0) {
-        at++;
-    }
-    if (at < SERVICE_POLICIES_MAX) {
-        converts->policies[at] = (struct policy_in_use){*policy, converts->census_number};
-        converts->policy_count += at == converts->policy_count;
-    }
-}
-
-static void drop_unused_policies(struct service_converts *converts)
-{
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < converts->policy_count; i++) {
-        if (converts->policies[i].census == converts->census_number) {
-            converts->policies[kept++] = converts->policies[i];
-        }
-    }
-    converts->policy_count = kept;
-}
-
-uint32_t service_policies_in_use(const struct service *service,
-                                 struct safety_policy ret_policies[SERVICE_POLICIES_MAX])
-{
-    for (uint32_t i = 0; i < service->converts->policy_count; i++) {
-        ret_policies[i] = service->converts->policies[i].policy;
-    }
-    return service->converts->policy_count;
-}
-
 static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
                         const struct chunk *chunk)
 {
@@ -82,7 +48,6 @@ static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
     if (planner->file.is_in_trash) {
         return true;
     }
-    note_policy(converts, &planner->file.policy);
     struct repair_health health;
     repair_health(&planner->view, chunk, &health);
     converts->counted_unsafe +=
@@ -95,7 +60,6 @@ static void end_census(struct service_converts *converts)
     struct convert_status *status = &converts->status;
     enum convert_wait worst = CONVERT_WAIT_TURN;
     bool has_work = false;
-    drop_unused_policies(converts);
     converts->census_number++;
     converts->counted_policy_changes = converts->counting_policy_changes;
     converts->counting_policy_changes = converts->policy_changes;

@@ -58,9 +58,8 @@ void service_leaving_add(struct op *take_op);
 void service_leaving_stop(struct service *service);
 
 /* ---- service_drain_check.c ---- */
-/* Whether the op's servers may be drained. CANNOT_MEET or UNSAFE, with the reason. */
-enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text,
-                                 size_t text_bytes) GFS_MUST_CHECK;
+/* Calls done if the op's servers may be drained. Otherwise answers CANNOT_MEET or UNSAFE. */
+void service_drain_check(struct op *take_op, bool force, service_last_done_fn *done);
 
 /* ---- service_duty.c ---- */
 void service_duty_tick(struct service *service);

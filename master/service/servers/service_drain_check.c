@@ -1,9 +1,24 @@
 /* Whether a drain would leave files less safe than they are. Layer 6. */
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
-#include "master/service/chunks/chunks.h"
 #include "servers.h"
+
+#define CHECK_SLICE  5000U
+#define POLICIES_MAX 64U
+
+/* A walk over all files, which collects their different policies. */
+struct drain_check {
+    struct service_work work;
+    struct op *op;
+    service_last_done_fn *done;
+    bool force;
+    struct ns_check place;
+    const struct inode *file; /* the last one of this slice */
+    struct safety_policy policies[POLICIES_MAX + 1];
+    uint32_t count;
+};
 
 /* The highest value of the policy `racks` anywhere; 0: none. */
 static uint32_t racks_asked(const struct namespace *ns, const struct inode *root)
@@ -47,8 +62,9 @@ static bool is_weakened(const struct registry *registry, const struct registry *
     return true;
 }
 
-enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text, size_t text_bytes)
+static enum gfs_err judge(struct drain_check *check, char *ret_text, size_t text_bytes)
 {
+    struct op *op = check->op;
     const struct namespace *ns = op->service->parts.ns;
     const struct registry *registry = &op->service->registry;
     const struct registry_selection *drained = &service_duty_of(op)->servers;
@@ -69,22 +85,87 @@ enum gfs_err service_drain_check(struct op *op, bool force, char *ret_text, size
             racks);
         return GFS_ERR_CANNOT_MEET;
     }
-    if (force || !holds_chunks(registry, drained)) {
+    if (check->force || !holds_chunks(registry, drained)) {
         return GFS_OK;
     }
-    struct safety_policy policies[SERVICE_POLICIES_MAX + 1];
-    uint32_t count = service_policies_in_use(op->service, policies);
-    if (count == SERVICE_POLICIES_MAX) {
+    if (check->count == POLICIES_MAX) {
         (void)snprintf(ret_text, text_bytes,
                        "files have too many different policies to check them all; use --force");
         return GFS_ERR_UNSAFE;
     }
-    policies[count++] =
-        service_safety_policy(op->service, root); /* a walk may not have ended yet */
-    for (uint32_t i = 0; i < count; i++) {
-        if (is_weakened(registry, &rest, &policies[i], ret_text, text_bytes)) {
+    check->policies[check->count++] = service_safety_policy(op->service, root); /* of new files */
+    for (uint32_t i = 0; i < check->count; i++) {
+        if (is_weakened(registry, &rest, &check->policies[i], ret_text, text_bytes)) {
             return GFS_ERR_UNSAFE;
         }
     }
     return GFS_OK;
+}
+
+/* The servers are judged as they are now, so a drain that began during the walk counts. */
+static void finish(struct drain_check *check)
+{
+    char detail[sizeof(check->op->detail)] = "";
+    enum gfs_err err = judge(check, detail, sizeof(detail));
+    if (err != GFS_OK) {
+        op_fail(check->op, err, 0, detail);
+    } else {
+        check->done(check->op);
+    }
+}
+
+static bool note_policy(void *arg, const struct inode *file, uint32_t index,
+                        const struct chunk *chunk)
+{
+    struct drain_check *check = arg;
+    if (file == check->file || check->count == POLICIES_MAX) {
+        return true;
+    }
+    check->file = file;
+    const struct safety_policy policy = service_safety_policy(check->op->service, file);
+    uint32_t at = 0;
+    while (at < check->count && memcmp(&check->policies[at], &policy, sizeof(policy)) != 0) {
+        at++;
+    }
+    check->policies[at] = policy;
+    check->count += at == check->count;
+    return true;
+}
+
+static void slice(struct service_work *work)
+{
+    struct drain_check *check = (struct drain_check *)work;
+    const struct namespace *ns = check->op->service->parts.ns;
+    struct inode *root = NULL;
+    check->file = NULL;
+    if (ns_inode(ns, NS_ROOT_INODE, &root) != GFS_OK ||
+        !ns_check_run(ns, &check->place, root, CHECK_SLICE, note_policy, check)) {
+        service_work_end(check->op->service, work);
+        finish(check);
+    }
+}
+
+static void stop(struct service_work *work)
+{
+    struct op *op = ((struct drain_check *)work)->op;
+    service_work_end(op->service, work);
+    op_fail(op, GFS_ERR_STOPPING, 0, NULL);
+}
+
+void service_drain_check(struct op *take_op, bool force, service_last_done_fn *done)
+{
+    struct drain_check *check = op_alloc(take_op, 1, sizeof(*check));
+    if (check == NULL) {
+        op_fail(take_op, GFS_ERR_NO_MEMORY, 0, NULL);
+        return;
+    }
+    *check = (struct drain_check){.work = {.slice = slice, .stop = stop},
+                                  .op = take_op,
+                                  .done = done,
+                                  .force = force};
+    if (force) {
+        finish(check);
+    } else {
+        service_work_begin(take_op->service, &check->work);
+    }
 }

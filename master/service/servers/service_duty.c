@@ -106,18 +106,18 @@ static enum gfs_err drain_one(const struct op *op, struct registry_server *serve
     return GFS_OK;
 }
 
+static void drain(struct op *op)
+{
+    if (change_servers(op, drain_one)) {
+        op_finish(op);
+    }
+}
+
 static void start_drain(struct op *op, struct request *request)
 {
     const Gfs__DrainRequest *msg = request->msg;
-    char detail[sizeof(op->detail)] = "";
-    if (!select_servers(op, msg->server)) {
-        return;
-    }
-    enum gfs_err err = service_drain_check(op, msg->force, detail, sizeof(detail));
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, detail);
-    } else if (change_servers(op, drain_one)) {
-        op_finish(op);
+    if (select_servers(op, msg->server)) {
+        service_drain_check(op, msg->force, drain);
     }
 }
 
