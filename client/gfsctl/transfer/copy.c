@@ -23,7 +23,9 @@ static enum ctl_exit copy_to(struct source *source, const char *path, const stru
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
-    put_match_source(&target, source, attr.goal, attr.is_encrypted);
+    if (put_match_source(&target, source, attr.goal, attr.is_encrypted) != CTL_OK) {
+        return CTL_FAILED;
+    }
     target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
     target.replaces = true;
     target.shows_progress = ctl->shows_progress;

@@ -29,18 +29,21 @@ struct put_target put_target_for(const struct source *source, const char *path,
 }
 
 /* Files that are older than the label `encrypted` do not have the mark. */
-void put_match_source(struct put_target *target, const struct source *source, uint32_t goal,
-                      bool is_encrypted)
+enum ctl_exit put_match_source(struct put_target *target, const struct source *source,
+                               uint32_t goal, bool is_encrypted)
 {
     struct gfs_policy *policy = NULL;
     bool is_coded = false;
     uint32_t dir_goal = 0;
     target->old.goal = goal > target->old.goal ? goal : target->old.goal;
     if (source->file == NULL) {
-        return;
+        return CTL_OK;
     }
-    bool has_policy = gfs_policy_get(source->ctl->fs, source->name, &policy) == GFS_OK;
-    for (size_t i = 0; has_policy && i < policy->value_count; i++) {
+    enum gfs_err err = gfs_policy_get(source->ctl->fs, source->name, &policy);
+    if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) { /* the first release has no policies */
+        return ctl_fail_gfs(source->ctl, err, NULL);
+    }
+    for (size_t i = 0; err == GFS_OK && i < policy->value_count; i++) {
         const struct gfs_policy_value *one = &policy->values[i];
         is_encrypted |=
             strcmp(one->key, "label") == 0 && strcmp(one->word, LABEL_ENCRYPTED_WORD) == 0;
@@ -50,6 +53,7 @@ void put_match_source(struct put_target *target, const struct source *source, ui
     gfs_free(policy);
     target->source_dir_goal = is_coded || goal == 0 ? 0 : dir_goal;
     target->is_encrypted = is_encrypted && !ctl_has(target->ctl, CTL_OPTION_UNENCRYPTED);
+    return CTL_OK;
 }
 
 /* The master chooses the group and the goal, and may apply a default ACL. So the file is created
@@ -151,7 +155,7 @@ enum ctl_exit put_set_goal(const struct put_target *target)
 {
     const struct ctl *ctl = target->ctl;
     enum gfs_err err =
-        ctl->goal != 0 ? gfs_set_goal(ctl->fs, target->path, ctl->goal, false, NULL) : GFS_OK;
+        ctl->goal > 1 ? gfs_set_goal(ctl->fs, target->path, ctl->goal, false, NULL) : GFS_OK;
     /* A file that is write-once, or gone already, has the goal with which it was made. */
     return err == GFS_OK || err == GFS_ERR_RETAINED || err == GFS_ERR_NOT_FOUND
                ? CTL_OK
@@ -222,5 +226,5 @@ enum ctl_exit put_store(struct source *source, const struct put_target *target)
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, err == GFS_ERR_EXISTS ? PUT_HINT_EXISTS : NULL);
     }
-    return ctl->goal > 1 ? put_set_goal(target) : CTL_OK;
+    return put_set_goal(target);
 }

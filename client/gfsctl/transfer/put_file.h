@@ -29,8 +29,8 @@ struct put_target {
 struct put_target put_target_for(const struct source *source, const char *path,
                                  const struct gfs_attr *old);
 /* Makes the target at least as safe as a source in a cluster with this goal and mark. */
-void put_match_source(struct put_target *target, const struct source *source, uint32_t goal,
-                      bool is_encrypted);
+enum ctl_exit put_match_source(struct put_target *target, const struct source *source,
+                               uint32_t goal, bool is_encrypted);
 enum ctl_exit put_store(struct source *source, const struct put_target *target);
 
 /* ---- for put_resume ---- */

@@ -194,7 +194,9 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
     }
     target.ctl = context->ctl;
     target.old = file->old;
-    put_match_source(&target, source, file->wanted.goal, file->wanted.is_encrypted);
+    if (put_match_source(&target, source, file->wanted.goal, file->wanted.is_encrypted) != CTL_OK) {
+        return CTL_FAILED;
+    }
     target.source_is_plain = !file->wanted.has_xattrs;
     target.replaces = file->replaces;
     return put_store(source, &target) == CTL_OK ? set_attr(context, file->path, &file->wanted, &now)
