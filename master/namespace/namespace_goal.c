@@ -153,6 +153,10 @@ void goal_note_name(struct namespace *ns, struct inode *inode, const struct inod
     if (ns->is_restoring) {
         return;
     }
+    if (!inode->is_dir && from != NULL && from != to && ns_label(ns, from) == LABEL_ENCRYPTED &&
+        ns_label(ns, to) != LABEL_ENCRYPTED) {
+        inode->encrypted = 1; /* it may be older than the label */
+    }
     /* A goal that was lowered on purpose stays, unless the new directory asks for more. */
     uint32_t goal = from != NULL && from != to ? policy_goal(ns, to) : 0;
     if (goal != 0 && (goal > policy_goal(ns, from) || is_below_due(ns, from))) {

@@ -112,6 +112,8 @@ def test_copies_keep_the_requirement_of_encrypted_disks(make_cluster, tmp_path):
     assert refused.code == 1 and refused.err.count("too few chunkservers encrypt") == 2
     cluster.ok(*mirror, "--unencrypted")
     assert plain.get_bytes("/secret/f") == b"old"
+    cluster.ok("mv", "/secret/older", "/older")
+    assert is_encrypted(cluster, "/older")
 
 
 def test_copies_of_a_coded_file_do_not_get_its_single_replica(make_cluster, tmp_path):
