@@ -242,7 +242,8 @@ def test_followers_read_coded_files_and_take_over(folder):
 def test_a_label_binds_parts_and_overlays_under_credentials(make_cluster, authority, label,
                                                             key):  # noqa: F811
     options = credentials(authority)
-    options["master_options"] += coding.MASTER_OPTIONS
+    # A server dies right after the rebuild, and conversion would wait five minutes for its report.
+    options["master_options"] += [*coding.MASTER_OPTIONS, "--rollback-wait-s", "2"]
     cluster = make_cluster(servers=2, **options)
     plain = list(cluster.servers)
     labelled = ["--data-key", key] if label == "encrypted" else ["--labels", label]
