@@ -77,6 +77,8 @@ uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
     }
     if (node_is_file(node)) {
         inout_attr->size_bytes = node_give_size(table, task, node, inout_attr->size_bytes);
+    } else {
+        cache->given_ms = nodes_kernel_ms(table);
     }
     /* A reader takes a page, and then the size. If it asks first, no drop can come in between,
      * however it has got its descriptor. */
@@ -240,7 +242,10 @@ void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups)
     if (node == NULL || node == table->root) {
         return;
     }
-    node->lookups -= node_min(lookups, node->lookups);
+    /* The kernel may mean a predecessor's lookups, and still have a recent reply to handle. */
+    bool may_return =
+        node->is_restored && nodes_kernel_ms(table) < node->cache.given_ms + NODE_WALK_MS;
+    node->lookups = node_max(node->lookups - node_min(lookups, node->lookups), may_return);
     node_touch(table, node);
     /* The kernel will build the inode again from a reply that it has not handled, of any age. */
     if (node->lookups > 0) {

@@ -49,11 +49,28 @@ void nodes_free(struct node_table *table)
     free(table);
 }
 
+void nodes_begin_restore(struct node_table *table)
+{
+    table->is_restoring = table->root->cache.has_attrs = true;
+    table->root->lost_ms = nodes_kernel_ms(table); /* any name may just have been invalidated */
+}
+
+void nodes_end_restore(struct node_table *table)
+{
+    const struct gfs_invalidation all = {.struct_size = sizeof(all), .data = true};
+    table->is_restoring = false;
+    nodes_invalidate(table, &all);
+}
+
 bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t number,
                    const char *name, void *copy)
 {
-    if (kind == NODE_COPY_RETRY) {
-        return nodes_restore_retry(table, (uint32_t)number, copy);
+    if (kind == NODE_COPY_RETRY || kind == NODE_COPY_RETRY_STATE) {
+        return nodes_restore_retry(table, (uint32_t)number, kind == NODE_COPY_RETRY ? NULL : name,
+                                   copy);
+    }
+    if (kind == NODE_COPY_CALLER) {
+        return nodes_restore_caller(table, (uint32_t)number, copy);
     }
     if (kind == NODE_COPY_LOSS) {
         struct node *lost = node_ref(table, number);
@@ -72,6 +89,14 @@ bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t 
         node->attr_copy = copy;
         node_restore_attr(node, name);
         return true;
+    }
+    if (kind == NODE_COPY_SIZE && node != NULL && node->size_copy == NULL) {
+        node->size_copy = copy;
+        node_restore_size(table, node, name);
+        return true;
+    }
+    if (kind == NODE_COPY_RESIZER && node != NULL) {
+        return node_restore_resizer(table, node, name, copy);
     }
     if (kind == NODE_COPY_INODE && node == NULL) {
         node = node_ref(table, number);
@@ -170,6 +195,7 @@ static bool is_packable(const struct node *node)
 /* It has nothing to do now. */
 static void put_away(struct node_table *table, struct node *node)
 {
+    node_copy_size(table, node);
     table->kept_count -= node->is_kept;
     bool is_used = node->lookups > 0 || node->refs > 0 || node->invalidation.is_running ||
                    node->is_invalidating_name;

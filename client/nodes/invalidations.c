@@ -8,9 +8,10 @@
  */
 #include "table.h"
 
-#define SLOW_HOLD_MS 10000U
-#define MISSES_MAX   200U
-#define ALL_DROPS_MS (NODE_HOLD_MS + 2 * NODE_REPLY_MS) /* one that takes longer is stuck */
+#define SLOW_HOLD_MS    10000U
+#define RESTORED_MISSES 20U
+#define MISSES_MAX      200U
+#define ALL_DROPS_MS    (NODE_HOLD_MS + 2 * NODE_REPLY_MS) /* one that takes longer is stuck */
 
 bool node_wants_any(const struct node *node)
 {
@@ -218,7 +219,11 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
     /* The kernel installs an inode when the process that asked for it runs again. Or it has dropped
      * the inode, and will say so. */
     self->misses = was_cached ? 0 : self->misses + 1;
-    if (!was_cached && self->misses < MISSES_MAX) {
+    /* The reply or the FORGET may have been lost with a predecessor. */
+    if (node->is_restored && self->misses >= RESTORED_MISSES &&
+        nodes_kernel_ms(table) >= node->cache.given_ms + NODE_WALK_MS) {
+        node->lookups = self->misses = 0;
+    } else if (!was_cached && self->misses < MISSES_MAX) {
         node->cache.has_attrs = true;
         node->cache.attr_change = 0;
         self->not_before_ms = nodes_kernel_ms(table) + node_min(self->misses, NODE_REPLY_MS);

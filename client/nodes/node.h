@@ -43,6 +43,7 @@ struct node_task {
     uint32_t thread;      /* 0: unknown */
     unsigned name_hash;   /* of a lookup */
     bool is_retry;        /* of a system call that got ESTALE */
+    bool is_resent;       /* a predecessor has read its request */
     bool has_place;       /* in `queue` */
     bool is_stalled;
     bool has_paused;
@@ -127,6 +128,7 @@ struct node_invalidation {
 struct node_resizer {
     struct node *node; /* held */
     uint64_t replied_at;
+    void *copy;
     struct node_resizer *prev, *next, *next_of_caller;
 };
 
@@ -180,6 +182,9 @@ struct node {
     uint64_t inode;
     uint64_t lookups;
     void *copy, *attr_copy; /* the copier's; may be NULL */
+    void *size_copy;        /* while it has handles */
+    uint64_t copied_sizes[3];
+    bool is_restored; /* `lookups` counts all of a predecessor's as one, and there may be none */
     uint32_t refs;
     uint32_t interrupted; /* changes that run although their callers have left */
 
@@ -240,7 +245,7 @@ struct node_packed {
     void *copy;
     uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket;
     uint64_t attr_change, page_change, size, size_limit;
-    bool has_attrs, has_pages, is_size_assumed;
+    bool has_attrs, has_pages, is_size_assumed, is_restored;
     UT_hash_handle hh;
 };
 
@@ -249,7 +254,12 @@ enum node_copy_kind {
     NODE_COPY_NAME, /* in the directory of that number */
     NODE_COPY_ATTR, /* of an inode that is no regular file, as text */
     NODE_COPY_LOSS,
-    NODE_COPY_RETRY, /* the number is a thread's */
+    NODE_COPY_SIZE,        /* of an open file: size, size_max and size_limit */
+    NODE_COPY_RETRY_STATE, /* the number is a thread's, as in the next two */
+    NODE_COPY_RETRY,       /* all that 0.4.0 keeps of a repeated call */
+    NODE_COPY_CALLER,
+    NODE_COPY_RESIZER, /* of the inode: the thread */
+    NODE_COPY_KINDS,
 };
 
 /* Keeps what a successor of this process must know. Zeroed: there will be none. */
@@ -266,9 +276,10 @@ struct node_table {
     bool spares_names; /* see nodes_spare_names */
 
     uint64_t now_ms;
-    uint64_t lag_ms; /* of the kernel's clock */
-    uint64_t due_ms; /* when to call nodes_next again */
-    uint64_t clock;  /* counts events */
+    uint64_t lag_ms;   /* of the kernel's clock */
+    bool is_restoring; /* that clock stands still, because no request is served */
+    uint64_t due_ms;   /* when to call nodes_next again */
+    uint64_t clock;    /* counts events */
     struct node *root;
     struct node *nodes;         /* as many as the kernel keeps */
     struct node_packed *packed; /* the rest of them, oldest first */

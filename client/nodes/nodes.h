@@ -37,10 +37,15 @@ size_t nodes_count(const struct node_table *table);
 void nodes_set_time(struct node_table *table, uint64_t now_ms);
 bool nodes_next(struct node_table *table, struct node_effect *ret_effect);
 
-/* Takes a predecessor's copy over, in the order of the kinds and before there is a copier. The
- * caller then invalidates everything. False: the copy is of no use. */
+/* A successor restores between these two. The second invalidates everything. */
+void nodes_begin_restore(struct node_table *table);
+void nodes_end_restore(struct node_table *table);
+/* Takes a predecessor's copy over, in the order of the kinds and before there is a copier. False:
+ * the copy is of no use. */
 bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t number,
                    const char *name, void *copy);
+/* Returns the pin, unless that thread repeats a call. */
+void *nodes_restore_pin(struct node_table *table, uint32_t thread, void *pin);
 
 /* ---- references ---- */
 

@@ -5,6 +5,8 @@
  * So the size is shown only up to size_limit, which a drop of that page lifts. And it reads up to
  * its own size, so a read that ends earlier must also lower that.
  */
+#include <string.h>
+
 #include "table.h"
 
 #define PAGE_MIN_BYTES 4096U
@@ -176,6 +178,31 @@ void node_set_size(struct node_table *table, const struct node_task *task, uint6
     if (node != NULL && node_is_in_use(node)) {
         limit_size(&node->cache, size_bytes);
     }
+}
+
+/* ---- for a successor ---- */
+
+void node_copy_size(struct node_table *table, struct node *node)
+{
+    const struct node_cache *cache = &node->cache;
+    const uint64_t sizes[] = {cache->size, cache->size_max, cache->size_limit};
+    if (node->handles == NULL || !node_is_file(node)) {
+        nodes_drop_copy(table, &node->size_copy);
+    } else if (node->size_copy == NULL || memcmp(node->copied_sizes, sizes, sizeof(sizes)) != 0) {
+        memcpy(node->copied_sizes, sizes, sizeof(sizes));
+        nodes_copy_numbers(table, NODE_COPY_SIZE, node->inode, sizes, 3, &node->size_copy);
+    }
+}
+
+/* For the rest it assumes the worst: a page has been dropped under a reader. */
+void node_restore_size(struct node_table *table, struct node *node, const char *text)
+{
+    struct node_cache *cache = &node->cache;
+    cache->size = nodes_next_number(&text);
+    cache->size_max = nodes_next_number(&text);
+    limit_size(cache, nodes_next_number(&text));
+    cache->has_shrunk = cache->has_written_pages = true;
+    note_reply(table, cache, 0);
 }
 
 /* ---- opens and locks ---- */

@@ -21,6 +21,7 @@ struct node_caller {
     uint64_t check_ms;   /* 0: it is not in `unchecked` */
     uint64_t cpu_ms;     /* at the first check that told */
     struct node_resizer *resizers;
+    void *copy;
     struct node_caller *prev, *next;
     struct node_caller *prev_unchecked, *next_unchecked;
     UT_hash_handle hh;
@@ -28,6 +29,7 @@ struct node_caller {
 
 void nodes_set_time(struct node_table *table, uint64_t now_ms)
 {
+    table->lag_ms += table->is_restoring ? now_ms - table->now_ms : 0;
     table->now_ms = now_ms;
     if (table->runnable != NULL && nodes_kernel_ms(table) > table->runnable->replied_ms + LATE_MS) {
         table->lag_ms = now_ms - (table->runnable->replied_ms + LATE_MS);
@@ -69,6 +71,7 @@ static struct node_caller *note_reply(struct node_table *table, uint32_t thread)
     if (caller == NULL) {
         caller = need_memory(sizeof(*caller));
         *caller = (struct node_caller){.thread = thread, .first_replied_at = table->clock + 1};
+        caller->copy = nodes_copy(table, NODE_COPY_CALLER, thread, NULL);
         HASH_ADD(hh, table->callers, thread, sizeof(caller->thread), caller);
     }
     caller->replied_at = ++table->clock;
@@ -99,9 +102,31 @@ void node_add_resizer(struct node_table *table, struct node *node, uint32_t thre
     struct node_caller *caller = note_reply(table, thread);
     struct node_resizer *resizer = need_memory(sizeof(*resizer));
     *resizer = (struct node_resizer){.node = node, .replied_at = caller->replied_at};
+    nodes_copy_numbers(table, NODE_COPY_RESIZER, node->inode, &(uint64_t){thread}, 1,
+                       &resizer->copy);
     node->refs++;
     DL_APPEND(node->resizers, resizer);
     LL_PREPEND2(caller->resizers, resizer, next_of_caller);
+}
+
+bool nodes_restore_caller(struct node_table *table, uint32_t thread, void *copy)
+{
+    if (thread == 0 || find(table, thread) != NULL) {
+        return false;
+    }
+    note_reply(table, thread)->copy = copy;
+    return true;
+}
+
+bool node_restore_resizer(struct node_table *table, struct node *node, const char *text, void *copy)
+{
+    uint32_t thread = (uint32_t)nodes_next_number(&text);
+    if (find(table, thread) == NULL) {
+        return false;
+    }
+    node_add_resizer(table, node, thread);
+    node->resizers->prev->copy = copy;
+    return true;
 }
 
 static void forget(struct node_table *table, struct node_caller *take_caller)
@@ -112,12 +137,14 @@ static void forget(struct node_table *table, struct node_caller *take_caller)
         caller->resizers = resizer->next_of_caller;
         DL_DELETE(resizer->node->resizers, resizer);
         node_unref(table, resizer->node);
+        nodes_drop_copy(table, &resizer->copy);
         free(resizer);
     }
     set_runnable(table, caller, false);
     set_unchecked(table, caller, false);
     assert(table->callers != NULL);
     HASH_DEL(table->callers, caller);
+    nodes_drop_copy(table, &caller->copy);
     free(caller);
 }
 

@@ -32,10 +32,12 @@ struct node_retry {
     uint64_t last_dir;       /* of its last request, if that was a lookup */
     unsigned last_hash;
     bool is_refusal_last; /* that request got ESTALE */
-    bool is_restored;     /* so the refused one is not known */
+    bool is_restored;     /* from 0.4.0, so the refused one is not known */
     int open_flags;
-    void *copy; /* until its call has ended */
-    void *pin;  /* of the found one */
+    bool has_ended; /* its last request was the end of a repetition */
+    void *copy;     /* until its call has ended */
+    void *state_copy;
+    void *pin; /* of the found one */
     struct node_retry *prev, *next;
     UT_hash_handle hh;
 };
@@ -53,6 +55,7 @@ static void drop(struct node_table *table, struct node_retry *take_retry)
     assert((take_retry->hh.prev == NULL) == (take_retry == table->retries));
     HASH_DEL(table->retries, take_retry);
     nodes_drop_copy(table, &take_retry->copy);
+    nodes_drop_copy(table, &take_retry->state_copy);
     free(take_retry);
 }
 
@@ -95,14 +98,68 @@ static struct node_retry *repeat(struct node_table *table, uint32_t thread)
     return retry;
 }
 
-bool nodes_restore_retry(struct node_table *table, uint32_t thread, void *copy)
+static void hold(struct node_table *table, struct node_retry *retry, struct node *node)
 {
-    struct node_retry *retry = find(table, thread) == NULL ? repeat(table, thread) : NULL;
-    if (retry != NULL) {
+    retry->holds = true;
+    node->cache.holds++;
+    node->cache.holds_end_ms = nodes_kernel_ms(table) + NODE_HOLD_MS;
+}
+
+static void copy_state(struct node_table *table, struct node_retry *retry)
+{
+    const uint64_t values[] = {retry->state,           retry->has_ended,
+                               retry->refused,         retry->found,
+                               retry->last_dir,        retry->last_hash,
+                               retry->is_refusal_last, (uint32_t)retry->open_flags};
+    if (!retry->is_restored) {
+        nodes_copy_numbers(table, NODE_COPY_RETRY_STATE, retry->thread, values, 8,
+                           &retry->state_copy);
+    }
+}
+
+static void restore_state(struct node_table *table, struct node_retry *retry, const char *text)
+{
+    retry->state = (enum state)nodes_next_number(&text);
+    retry->has_ended = nodes_next_number(&text) != 0;
+    retry->refused = nodes_next_number(&text);
+    retry->found = nodes_next_number(&text);
+    retry->last_dir = nodes_next_number(&text);
+    retry->last_hash = (unsigned)nodes_next_number(&text);
+    retry->is_refusal_last = nodes_next_number(&text) != 0;
+    retry->open_flags = (int)nodes_next_number(&text);
+    struct node *refused = node_find(table, retry->refused);
+    if (retry->state == REPEATING && retry->open_flags != 0 && refused != NULL) {
+        hold(table, retry, refused);
+    }
+}
+
+bool nodes_restore_retry(struct node_table *table, uint32_t thread, const char *text, void *copy)
+{
+    struct node_retry *retry = find(table, thread);
+    if (retry != NULL && (text != NULL || retry->copy != NULL)) {
+        return false;
+    }
+    bool is_new = retry == NULL;
+    retry = is_new ? repeat(table, thread) : retry;
+    if (retry != NULL && text != NULL) {
+        retry->state_copy = copy;
+        restore_state(table, retry, text);
+    } else if (retry != NULL) {
         retry->copy = copy;
-        retry->is_restored = true;
+        retry->is_restored = is_new;
     }
     return retry != NULL;
+}
+
+void *nodes_restore_pin(struct node_table *table, uint32_t thread, void *pin)
+{
+    struct node_retry *retry = find(table, thread);
+    if (retry == NULL || retry->pin != NULL) {
+        return pin;
+    }
+    assert(retry->end_ms != 0);
+    retry->pin = pin;
+    return NULL;
 }
 
 static void end_hold(struct node_table *table, struct node_retry *retry)
@@ -161,6 +218,8 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
                 inode == retry->found || retry->is_restored;
     task->is_retry =
         retry->state == REPEATING ? fits : retry->state == MISSED && kind == NODE_CHANGES_NAME;
+    task->is_retry |= task->is_resent && retry->has_ended;
+    retry->has_ended = task->is_retry && kind != NODE_WALKS;
     task->earliest_ms = retry->called_ms;
     if (kind != NODE_WALKS) {
         end_call(table, retry, IDLE);
@@ -168,6 +227,7 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
         retry->state = IDLE;
         nodes_drop_copy(table, &retry->copy);
     }
+    copy_state(table, retry);
     return task->is_retry ? retry->open_flags : 0;
 }
 
@@ -220,10 +280,9 @@ void node_refuse(struct node_table *table, const struct node_task *task, int ope
     retry->is_refusal_last = true;
     retry->open_flags = open_flags;
     if (open_flags != 0 && node_is_file(node) && !node->cache.has_size) {
-        retry->holds = true;
-        node->cache.holds++;
-        node->cache.holds_end_ms = nodes_kernel_ms(table) + NODE_HOLD_MS;
+        hold(table, retry, node);
     }
+    copy_state(table, retry);
 }
 
 void *node_found(struct node_table *table, const struct node_task *task, uint64_t inode, void *pin)
@@ -241,6 +300,7 @@ void *node_found(struct node_table *table, const struct node_task *task, uint64_
     if (inode == 0) {
         end_call(table, retry, MISSED);
     }
+    copy_state(table, retry);
     if (pin == NULL && task->thread == 0) {
         return NULL;
     }

@@ -7,8 +7,11 @@
  */
 #include "table.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#define NUMBERS_MAX 8U       /* in a copy */
 #define FORMAT_MASK 0170000U /* of st_mode */
 #define FORMAT_FILE 0100000U
 
@@ -49,6 +52,7 @@ void node_pack(struct node_table *table, struct node *take_node)
         .has_attrs = cache->has_attrs,
         .has_pages = cache->has_pages,
         .is_size_assumed = cache->is_size_assumed,
+        .is_restored = take_node->is_restored,
     };
     assert(packed->attr.inode == take_node->inode && table->nodes != NULL);
     HASH_ADD(hh, table->packed, attr.inode, sizeof(packed->attr.inode), packed);
@@ -62,6 +66,7 @@ static struct node *unpack(struct node_table *table, struct node_packed *take_pa
     struct node *node = add(table, packed->attr.inode, packed->copy);
     node->attr = packed->attr;
     node->lookups = packed->lookups;
+    node->is_restored = packed->is_restored;
     node->learned_at = node->written_at = packed->changed_at;
     node->attr_ticket = packed->attr_ticket;
     node->no_xattrs_ticket = packed->no_xattrs_ticket;
@@ -108,6 +113,8 @@ struct node *node_ref(struct node_table *table, uint64_t inode)
     if (node == NULL) {
         node = node_add(table, inode);
         node->lookups = 1;
+        node->is_restored = true;
+        node->cache.given_ms = nodes_kernel_ms(table);
         node->cache.has_attrs = node->cache.has_pages = true;
     }
     node->refs++;
@@ -198,4 +205,31 @@ bool nodes_is_unchanged(const struct node_table *table, uint64_t ticket, uint64_
                         const char *name)
 {
     return table->all_stamp <= ticket && table->stamps[stamp_index(inode, name)] <= ticket;
+}
+
+/* ---- copies, for a successor ---- */
+
+void nodes_copy_numbers(const struct node_table *table, enum node_copy_kind kind, uint64_t number,
+                        const uint64_t *values, size_t count, void **inout_copy)
+{
+    char text[NUMBERS_MAX * sizeof("18446744073709551615 ")];
+    size_t used = 0;
+    assert(count > 0 && count <= NUMBERS_MAX);
+    if (table->copier.add == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%" PRIu64 " ", values[i]);
+    }
+    void *earlier = *inout_copy;
+    *inout_copy = nodes_copy(table, kind, number, text);
+    nodes_drop_copy(table, &earlier);
+}
+
+uint64_t nodes_next_number(const char **inout_text)
+{
+    char *end;
+    uint64_t value = strtoull(*inout_text, &end, 10);
+    *inout_text = end;
+    return value;
 }

@@ -139,8 +139,17 @@ static inline void nodes_drop_copy(const struct node_table *table, void **inout_
     }
 }
 
+/* Replaces the copy with one whose name is these numbers. */
+void nodes_copy_numbers(const struct node_table *table, enum node_copy_kind kind, uint64_t number,
+                        const uint64_t *values, size_t count, void **inout_copy);
+uint64_t nodes_next_number(const char **inout_text);
 void node_restore_name(struct node_table *table, struct node *dir, const char *name, void *copy);
 void node_restore_attr(struct node *node, const char *text);
-bool nodes_restore_retry(struct node_table *table, uint32_t thread, void *copy);
+void node_copy_size(struct node_table *table, struct node *node);
+void node_restore_size(struct node_table *table, struct node *node, const char *text);
+bool nodes_restore_retry(struct node_table *table, uint32_t thread, const char *text, void *copy);
+bool nodes_restore_caller(struct node_table *table, uint32_t thread, void *copy);
+bool node_restore_resizer(struct node_table *table, struct node *node, const char *text,
+                          void *copy);
 
 #endif

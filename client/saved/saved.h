@@ -38,8 +38,13 @@ enum saved_type {
     SAVED_HOLDER = 14,
     SAVED_INIT_FLAGS = 15, /* uint32_t: what the first daemon has added to flags2 of INIT */
     SAVED_ATTR = 16,
+    SAVED_SIZE = 17,
+    SAVED_CALLER = 18,
+    SAVED_RESIZER = 19,
     SAVED_RECEIPT = 20,
     SAVED_LOST_CHANGES = 21, /* no fsync has reported that yet */
+    SAVED_RETRY_STATE = 22,
+    SAVED_HAS_RETRY_STATES = 23, /* empty: the daemon saves those, which 0.4.0 does not */
 };
 
 /* ---- of client/inode ---- */
@@ -115,8 +120,8 @@ struct saved_listing {
     char names[]; /* each ends with a NUL */
 };
 
-/* SAVED_INODE or SAVED_LOSS; SAVED_NAME, in that directory; SAVED_RETRY, for that thread; or
- * SAVED_ATTR, whose name is "MODE UID GID RDEV MTIME". */
+/* One of enum node_copy_kind. The name of SAVED_ATTR is "MODE UID GID RDEV MTIME". Other
+ * names that are no file's are lists of numbers too, which may grow at the end. */
 struct saved_node {
     uint64_t number;
     char name[];

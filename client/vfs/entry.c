@@ -127,8 +127,12 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
         enum node_request kind = op->flags & OP_WALKS   ? NODE_WALKS
                                  : op->flags & OP_OPENS ? NODE_OPENS
                                                         : NODE_CHANGES_NAME;
+        op->task.is_resent = req->is_resent;
         op->repeated_flags = node_begin_request(vfs->nodes, &op->task, kind, req->name);
-        op->task.is_retry |= req->is_resent && kind != NODE_WALKS; /* it may be one */
+        /* After ESTALE, a change that has run would come again under another number. */
+        bool changes = req->type != VFS_OPEN && req->type != VFS_OPENDIR;
+        op->task.is_retry |=
+            req->is_resent && kind != NODE_WALKS && (changes || !vfs->knows_retries);
     }
     if ((req->handle != 0 && op->handle == NULL) || (req->handle2 != 0 && op->handle2 == NULL)) {
         op_end(op, GFS_ERR_BAD_HANDLE);

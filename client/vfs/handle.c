@@ -31,17 +31,21 @@ static void save(struct vfs_handle *handle, const struct vfs_op *req)
     }
 }
 
-/* A predecessor's handle of the same request has never reached the kernel. */
-uint64_t vfs_handle_give(struct vfs_handle *take_handle, const struct vfs_op *req)
+void vfs_handle_drop_unsent(struct vfs *vfs, const struct vfs_op *req)
 {
-    struct vfs *vfs = take_handle->vfs;
-    take_handle->number = req->number != 0 ? req->number : ++vfs->last_handle;
     struct vfs_handle *unsent = req->is_resent ? vfs_handle_find(vfs, req->number) : NULL;
     if (unsent != NULL) {
         assert(unsent->refs > 1); /* the table's and this one */
         unsent->refs--;
         vfs_handle_release(unsent);
     }
+}
+
+uint64_t vfs_handle_give(struct vfs_handle *take_handle, const struct vfs_op *req)
+{
+    struct vfs *vfs = take_handle->vfs;
+    take_handle->number = req->number != 0 ? req->number : ++vfs->last_handle;
+    vfs_handle_drop_unsent(vfs, req);
     save(take_handle, req);
     HASH_ADD(hh, vfs->handles, number, sizeof(take_handle->number), take_handle);
     return take_handle->number;

@@ -71,6 +71,7 @@ static void note_found(struct op *op, uint64_t inode)
     if (op->new_file != NULL) {
         pin = vfs_handle_new(op->vfs, inode, op->new_file, op->pin_flags);
         pin->uid = op->req->uid;
+        inode_tag_file(pin->file, VFS_PIN_TAG | op->task.thread);
         op->new_file = NULL;
     }
     vfs_handle_unref(node_found(op->vfs->nodes, &op->task, inode, pin));

@@ -107,6 +107,9 @@ void op_end(struct op *op, enum gfs_err err)
         op->req->why = err == op->err ? op->why : NULL;
         nodes_replied(vfs->nodes, may_change_caches(op) ? op->task.thread : 0);
     }
+    if (op->req != NULL && (err != GFS_OK || op->req->is_abandoned)) {
+        vfs_handle_drop_unsent(vfs, op->req);
+    }
     if (op->req != NULL && (op->flags & OP_NAMES)) {
         end_name_change(op, err);
     }

@@ -21,7 +21,8 @@
 
 #define OP_PATIENCE_MS    1000U /* for which work waits for chunkservers before it stalls */
 #define OP_UNSENT_SLOTS   256U
-#define VFS_ROOT_LOCK_TAG UINT64_MAX /* for inode_tag_file */
+#define VFS_ROOT_LOCK_TAG UINT64_MAX           /* for inode_tag_file */
+#define VFS_PIN_TAG       (UINT64_C(3) << 62U) /* likewise, plus the thread */
 #define OP_ATTR_INIT                                 \
     {                                                \
         .struct_size = sizeof(struct gfs_inode_attr) \
@@ -190,6 +191,7 @@ struct vfs {
     struct op *held;         /* by vfs_retire */
     uint32_t changing_count; /* changes that have begun, without locks */
     bool is_stopped, is_closing, is_retiring;
+    bool knows_retries; /* of the predecessor */
 };
 
 /* ---- op.c ---- */
@@ -258,6 +260,8 @@ struct vfs_handle *vfs_handle_new(struct vfs *vfs, uint64_t inode, struct gfs_fi
 uint64_t vfs_handle_give(struct vfs_handle *take_handle, const struct vfs_op *req);
 /* Call before a change that only a sync makes durable. */
 void vfs_handle_save_unsynced(struct vfs_handle *handle);
+/* A predecessor's handle for the same request has never reached the kernel. */
+void vfs_handle_drop_unsent(struct vfs *vfs, const struct vfs_op *req);
 /* Drops that reference. */
 void vfs_handle_release(struct vfs_handle *handle);
 /* A reference, or NULL. */

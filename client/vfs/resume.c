@@ -12,8 +12,15 @@
 #define RETIRE_POLL_US 2000U
 
 static const enum saved_type COPY_TYPES[] = {
-    [NODE_COPY_INODE] = SAVED_INODE, [NODE_COPY_NAME] = SAVED_NAME,   [NODE_COPY_ATTR] = SAVED_ATTR,
-    [NODE_COPY_LOSS] = SAVED_LOSS,   [NODE_COPY_RETRY] = SAVED_RETRY,
+    [NODE_COPY_INODE] = SAVED_INODE,
+    [NODE_COPY_NAME] = SAVED_NAME,
+    [NODE_COPY_ATTR] = SAVED_ATTR,
+    [NODE_COPY_LOSS] = SAVED_LOSS,
+    [NODE_COPY_SIZE] = SAVED_SIZE,
+    [NODE_COPY_RETRY] = SAVED_RETRY,
+    [NODE_COPY_RETRY_STATE] = SAVED_RETRY_STATE,
+    [NODE_COPY_CALLER] = SAVED_CALLER,
+    [NODE_COPY_RESIZER] = SAVED_RESIZER,
 };
 
 /* ---- the core's records ---- */
@@ -31,13 +38,17 @@ static void remove_copy(void *saved, void *copy)
 
 static void restore_nodes(struct vfs *vfs, struct saved *saved)
 {
-    for (enum node_copy_kind kind = NODE_COPY_INODE; kind <= NODE_COPY_RETRY; kind++) {
+    for (enum node_copy_kind kind = NODE_COPY_INODE; kind < NODE_COPY_KINDS; kind++) {
         for (struct saved_node *at = NULL;
              (at = saved_next(saved, COPY_TYPES[kind], at)) != NULL;) {
             if (!nodes_restore(vfs->nodes, kind, at->number, at->name, at)) {
                 saved_remove(saved, at);
             }
         }
+    }
+    vfs->knows_retries = saved_next(saved, SAVED_HAS_RETRY_STATES, NULL) != NULL;
+    if (!vfs->knows_retries) {
+        saved_add(saved, SAVED_HAS_RETRY_STATES, "", 0, NULL, 0);
     }
     vfs->nodes->copier = (struct node_copier){.add = add_copy, .remove = remove_copy, .arg = saved};
 }
@@ -136,6 +147,14 @@ static bool claim(void *arg, uint64_t tag, struct gfs_file *file)
         vfs->root_lock = file;
         return true;
     }
+    if (tag >> 32U == VFS_PIN_TAG >> 32U) {
+        /* With these flags no open takes it over, but it keeps the file for that open. */
+        vfs_lock(vfs);
+        struct vfs_handle *pin = vfs_handle_new(vfs, gfs_file_inode(file), file, 0);
+        vfs_handle_unref(nodes_restore_pin(vfs->nodes, (uint32_t)tag, pin));
+        vfs_unlock(vfs);
+        return true;
+    }
     struct vfs_handle *handle = find(vfs, tag);
     if (handle == NULL) {
         return false;
@@ -187,8 +206,10 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
     mark_failed(vfs, written, args.written_count);
 
     vfs_lock(vfs);
+    if (is_successor) {
+        nodes_begin_restore(vfs->nodes);
+    }
     restore_nodes(vfs, saved);
-    vfs->nodes->root->cache.has_attrs = is_successor;
     for (size_t i = 0; vfs->options.async_close && i < args.written_count; i++) {
         struct node *node = node_ref(vfs->nodes, written[i]);
         node_note_loss(vfs->nodes, node);
@@ -213,7 +234,6 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
     }
 
     /* Released handles come last, because their marks had to last until the fence. */
-    const struct gfs_invalidation all = {.struct_size = sizeof(all), .data = true};
     vfs_lock(vfs);
     for (struct saved_handle *at = NULL; (at = saved_next(saved, SAVED_HANDLE, at)) != NULL;) {
         at->is_unsynced = false;
@@ -221,7 +241,7 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
             restore_handle(vfs, at);
         }
     }
-    nodes_invalidate(vfs->nodes, &all);
+    nodes_end_restore(vfs->nodes);
     vfs_unlock(vfs);
     return err;
 }
