@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from mutants_async import ASYNC_MUTANTS
 from mutants_coding import CODING_MUTANTS
+from mutants_restart import RESTART_MUTANTS
 from mutants_versions import VERSIONS_MUTANTS
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -386,6 +387,7 @@ MUTANTS = [
      "    if (range->mode == LOCK_MODE_SHARED) { return true; }\n    if (true ||"),
     *ASYNC_MUTANTS,
     *CODING_MUTANTS,
+    *RESTART_MUTANTS,
     *VERSIONS_MUTANTS,
     ("mounts: close changes the mtime", "client/write/commit.c",
      "commit.written_ns = writer->written_ns - (", "commit.written_ns = 0 * ("),
@@ -550,8 +552,8 @@ def run(tools, mutant, seeds):
         options = ["--faults", "overload"]
     if name.startswith(("sessions:", "mounts:", "versions:")):
         options = ["--faults", name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
-    if name.startswith("async:"):
-        options = ["--faults", "mounts,async", "--ops", "1", "--fault-ms", "1"]
+    if name.startswith(("async:", "restart:")):
+        options = ["--faults", "mounts," + name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
     if name.startswith("coding:"):
         options = ["--coding"]
     os.makedirs(folder, exist_ok=True)

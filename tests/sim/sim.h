@@ -192,6 +192,9 @@ const char *sim_task_why(uint64_t number);
 void sim_wait(const void *channel, const char *why);
 void sim_wake(const void *channel);
 bool sim_in_task(void);
+/* A thread in the kernel outlives sim_kill_daemon, and ends when it leaves. */
+void sim_enter_kernel(void);
+void sim_leave_kernel(void);
 uint32_t sim_tasks_of(const struct sim_node *node); /* not ended */
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
@@ -207,6 +210,9 @@ uint64_t sim_local_ms(const struct sim_node *node); /* loop_now_ms, as its code 
 void sim_boot(struct sim_node *node);
 /* The process ends at once. power: the machine too, and with it what was not synced. */
 void sim_crash(struct sim_node *node, bool power);
+/* Ends a client's connections, timers and threads, but not its kernel. Its own thread may call it.
+ */
+void sim_kill_daemon(struct sim_node *node);
 /* A master is told to end (SIGTERM), and is started again some time after it has. */
 void sim_leave(struct sim_node *node);
 /* Of a group, the master that lost its disk, or is being replaced; NULL: all are members. False:

@@ -47,6 +47,8 @@ struct loop *sim_loop_enter(struct loop *loop);
 struct sim_node *sim_loop_node(const struct loop *loop);
 
 /* ---- sim_task.c ---- */
+/* A coroutine that holds a lock does not yield. */
+void sim_task_hold(bool is_taken);
 void sim_task_drop_all(struct sim_node *node);
 void sim_task_dump(void);
 /* Where a thread that holds nothing may be preempted: now and then it is. */

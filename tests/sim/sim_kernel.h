@@ -6,6 +6,7 @@
  *   sim_kernel_names.c     dentries, path walks, the repetition after ESTALE
  *   sim_kernel_files.c     open files, reads, writes, read-ahead
  *   sim_kernel_inodes.c    attributes, pages, lookup counts
+ *   sim_kernel_mount.c     mounting, and the supervisor that replaces the daemon
  *   sim_kernel_queue.c     /dev/fuse: requests, replies, interrupts, the daemon's threads
  *
  * The connection is that of gfs-mount: explicit invalidation of data, expire-only invalidation of
@@ -37,6 +38,7 @@ struct kernel_options {
     uint32_t read_ahead_pages;
     uint32_t daemon_threads;
     uint32_t late_per_mille; /* of the moments at which a caller can lose its processor for long */
+    const struct gfs_options *successor; /* how a next daemon connects; NULL: there will be none */
 };
 
 /* A process with one thread. */
@@ -53,6 +55,13 @@ struct kernel_caller {
 /* In a coroutine of the mount's node, like all that follows. */
 struct kernel *kernel_mount(struct gfs *fs, const struct vfs_options *vfs_options,
                             const struct kernel_options *options);
+/* The connection of the latest daemon. */
+struct gfs *kernel_fs(const struct kernel *kernel);
+/* The next two start a successor, and do not wait for it. The first does nothing if a file has
+ * unsynced changes, unless `may_lose`. The second has the daemon retire, as for an upgrade. */
+void kernel_crash_daemon(struct kernel *kernel, bool may_lose);
+void kernel_upgrade_daemon(struct kernel *kernel);
+void kernel_await_daemon(const struct kernel *kernel);
 /* Fails the seed unless the daemon's lookup counts balance with the kernel's. */
 void kernel_unmount(struct kernel *kernel);
 /* Memory pressure: drops so many per mille of the unused names and pages. */

@@ -101,8 +101,7 @@ static void on_delay_over(void *channel)
 static void delay_resizer(struct kernel *kernel)
 {
     if (kernel->resizer_delay_us != 0) {
-        sim_after(kernel->node, kernel->resizer_delay_us, "page", on_delay_over,
-                  &kernel->resizer_delay_us);
+        sim_after(NULL, kernel->resizer_delay_us, "page", on_delay_over, &kernel->resizer_delay_us);
         kernel->resizer_delay_us = 0;
         sim_wait(&kernel->resizer_delay_us, "a page's lock");
     }

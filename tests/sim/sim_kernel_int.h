@@ -81,7 +81,13 @@ struct kernel_request;
 struct kernel {
     struct kernel_options options;
     struct sim_node *node;
-    struct vfs *vfs;
+    struct vfs *vfs; /* NULL: no daemon serves */
+    struct gfs *fs;
+    struct vfs_options vfs_options;
+    int saved_fd;
+    uint32_t successors_due;
+    bool is_retiring; /* interrupts wait, since they run the daemon's code on the caller's thread */
+    bool has_lost_writes; /* with a daemon */
     struct kernel_dentry *root;
     struct kernel_inode *inodes;
     uint64_t attr_version;
@@ -89,8 +95,10 @@ struct kernel {
     uint64_t resizer_delay_us;
     struct kernel_sem rename_mutex;
 
-    struct kernel_request *pending; /* for the daemon to read */
-    struct kernel_request *held;    /* background requests beyond the limit */
+    struct kernel_request *pending;    /* for the daemon to read */
+    struct kernel_request *held;       /* background requests beyond the limit */
+    struct kernel_request *processing; /* read by the daemon, and not done */
+    uint64_t last_request;
     uint32_t background, active_background;
     uint32_t requests; /* that are not done */
     uint32_t daemon_threads;
@@ -105,6 +113,7 @@ struct kernel {
 typedef void kernel_end_fn(void *arg, const struct vfs_op *reply);
 
 void kernel_queue_start(struct kernel *kernel);
+void kernel_queue_resend(struct kernel *kernel);
 void kernel_queue_stop(struct kernel *kernel);
 void kernel_queue_done(void *arg, struct vfs_op *op);
 /* What gfs-mount learns from /proc. */

@@ -128,6 +128,7 @@ static struct kernel_request *request_new(struct kernel *kernel, const struct ke
         (request->message.thread == 0 || kernel->options.bypasses_all)) {
         request->message.flags |= VFS_UNCACHED;
     }
+    request->message.number = kernel->options.successor != NULL ? ++kernel->last_request : 0;
     request->makes_name = caller != NULL && caller->makes_name;
     request->refs = 1;
     if (caller != NULL) {
@@ -142,6 +143,14 @@ static void request_put(struct kernel_request *request)
     if (--request->refs == 0) {
         free(request);
     }
+}
+
+/* Of a request that the daemon has read. */
+static void finish(struct kernel_request *request)
+{
+    DL_DELETE(request->kernel->processing, request);
+    request->kernel->requests--;
+    request_put(request);
 }
 
 static void submit(struct kernel_request *request)
@@ -258,8 +267,7 @@ void kernel_queue_done(void *arg, struct vfs_op *op)
     if (!op->is_abandoned) {
         answer(request, op);
     }
-    kernel->requests--;
-    request_put(request);
+    finish(request);
     explicit_bzero(running, sizeof(*running));
     free(running);
     pthread_mutex_unlock(&kernel->reply_lock);
@@ -273,9 +281,10 @@ static void interrupt(struct kernel_request *request, bool is_first)
     struct kernel *kernel = request->kernel;
     const struct vfs_op interrupted = {.err = GFS_ERR_CANCELLED};
     pthread_mutex_lock(&kernel->reply_lock);
-    if (request->state == STARTED && is_first && request->message.type == VFS_SETLK) {
+    bool is_started = request->state == STARTED && !kernel->is_retiring;
+    if (is_started && is_first && request->message.type == VFS_SETLK) {
         vfs_cancel(kernel->vfs, &request->running->op);
-    } else if (request->state == STARTED && vfs_abandon(kernel->vfs, &request->running->op)) {
+    } else if (is_started && vfs_abandon(kernel->vfs, &request->running->op)) {
         answer(request, &interrupted);
     }
     pthread_mutex_unlock(&kernel->reply_lock);
@@ -303,7 +312,7 @@ static bool wait_for_reply(struct kernel_caller *caller, struct kernel_request *
         }
         uint64_t limit_us = INTERRUPT_MAX_US >> sim_below(SIM_STREAM_WORK, 10);
         request->refs++;
-        sim_after(kernel->node, sim_below(SIM_STREAM_WORK, limit_us), "interrupt", on_interrupt_due,
+        sim_after(NULL, sim_below(SIM_STREAM_WORK, limit_us), "interrupt", on_interrupt_due,
                   request);
         sim_wait(request, what);
         bool was_started = request->state == STARTED;
@@ -356,8 +365,7 @@ static void serve(struct kernel *kernel, struct kernel_request *request)
     if (request->forgotten > 0) {
         sim_trace("kernel: forget %" PRIu64 " x%" PRIu64, op->inode, request->forgotten);
         vfs_forget(kernel->vfs, op->inode, request->forgotten);
-        kernel->requests--;
-        request_put(request);
+        finish(request);
         return;
     }
     sim_trace("kernel: caller %u: %s of %" PRIu64 " %s %s flags=%#x offset=%" PRIu64
@@ -389,6 +397,7 @@ static void daemon_main(void *arg)
             continue;
         }
         DL_DELETE(kernel->pending, request);
+        DL_APPEND(kernel->processing, request);
         request->state = STARTING;
         kernel_preempt(); /* so requests overtake each other */
         serve(kernel, request);
@@ -402,6 +411,23 @@ void kernel_queue_start(struct kernel *kernel)
     while (kernel->daemon_threads < kernel->options.daemon_threads) {
         kernel->daemon_threads++;
         sim_spawn(kernel->node, "daemon", daemon_main, kernel);
+    }
+}
+
+/* FUSE_NOTIFY_RESEND. A FORGET has no reply, so one that the daemon has read is lost. */
+void kernel_queue_resend(struct kernel *kernel)
+{
+    kernel->daemon_threads = 0;
+    while (kernel->processing != NULL) {
+        struct kernel_request *request = kernel->processing->prev;
+        if (request->state == ANSWERED || request->forgotten > 0) {
+            finish(request);
+            continue;
+        }
+        DL_DELETE(kernel->processing, request);
+        request->state = QUEUED;
+        request->message.is_resent = true;
+        DL_PREPEND(kernel->pending, request);
     }
 }
 

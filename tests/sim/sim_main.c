@@ -272,7 +272,7 @@ static void usage(void)
          "[--no-faults]\n"
          "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group,\n"
          "              step,suspend,starve] [--faults overload] [--faults sessions]\n"
-         "    [--faults mounts] [--faults versions] [--faults rates] [--coding]");
+         "    [--faults mounts[,async][,restart]] [--faults versions] [--faults rates] [--coding]");
 }
 
 static uint64_t number(const char *text)

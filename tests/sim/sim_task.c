@@ -43,6 +43,8 @@ struct sim_task {
     void *arg;
     bool ended;
     bool timed_out;
+    bool is_in_kernel, is_killed;
+    bool was_scheduled;       /* during sim_kill_daemon */
     struct sim_locals locals; /* while it runs, the scheduler's */
 };
 
@@ -265,6 +267,13 @@ void sim_task_yield(void)
     task_switch_out(NULL, "to run");
 }
 
+void sim_task_hold(bool is_taken)
+{
+    if (tasks.running != NULL) {
+        tasks.running->held += is_taken ? 1U : -1U;
+    }
+}
+
 uint32_t sim_tasks_of(const struct sim_node *node)
 {
     uint32_t count = 0;
@@ -285,6 +294,45 @@ void sim_task_drop_all(struct sim_node *node)
     }
     if (!tasks.first)
         tasks.last = &tasks.first;
+}
+
+void sim_enter_kernel(void)
+{
+    tasks.running->is_in_kernel = true;
+}
+
+void sim_leave_kernel(void)
+{
+    struct sim_task *task = tasks.running;
+
+    task->is_in_kernel = false;
+    if (task->is_killed) {
+        task_unlink(task);
+        task_switch_out(NULL, "killed");
+    }
+}
+
+void sim_kill_daemon(struct sim_node *node)
+{
+    sim_trace("kill of the daemon on %s", node->name);
+    sim_net_node_ended(node, false);
+    sim_rpc_node_ended(node);
+    for (struct sim_task *task = tasks.first; task != NULL; task = task->next) {
+        task->is_killed |= task->node == node;
+        task->was_scheduled = task->node == node && sim_is_scheduled(&task->wake);
+        if (task->node == node && !task->is_in_kernel) {
+            task_unlink(task);
+        }
+    }
+    sim_drop_events(node);
+    for (struct sim_task *task = tasks.first; task != NULL; task = task->next) {
+        if (task->was_scheduled) {
+            sim_schedule(&task->wake, node, task->wake.at_us - sim->now_us);
+        }
+    }
+    if (tasks.running != NULL && tasks.running->is_killed && !tasks.running->is_in_kernel) {
+        task_switch_out(NULL, "killed");
+    }
 }
 
 void sim_task_dump(void)
@@ -502,89 +550,5 @@ int __wrap_nanosleep(const struct timespec *pause, struct timespec *left);
 int __wrap_nanosleep(const struct timespec *pause, struct timespec *left)
 {
     sim_sleep_us((uint64_t)pause->tv_sec * SIM_S + (uint64_t)pause->tv_nsec / 1000);
-    return 0;
-}
-
-/* ---- read-write locks: writers first, as the store asks for ---------------------------------- */
-
-struct sim_rwlock {
-    uint32_t readers;
-    uint32_t writers_waiting;
-    bool written;
-};
-
-int __wrap_pthread_rwlock_init(pthread_rwlock_t *lock, const pthread_rwlockattr_t *attr);
-int __wrap_pthread_rwlock_init(pthread_rwlock_t *lock, const pthread_rwlockattr_t *attr)
-{
-    memset(lock, 0, sizeof(*lock));
-    return 0;
-}
-
-int __wrap_pthread_rwlock_destroy(pthread_rwlock_t *lock);
-int __wrap_pthread_rwlock_destroy(pthread_rwlock_t *lock)
-{
-    const struct sim_rwlock *own = (struct sim_rwlock *)lock;
-
-    if (own->readers || own->written)
-        sim_fail("a read-write lock is destroyed while it is locked");
-    return 0;
-}
-
-static void rwlock_wait(pthread_rwlock_t *lock)
-{
-    if (!tasks.running)
-        sim_fail("a loop would block on a read-write lock");
-    task_switch_out(lock, "read-write lock");
-}
-
-static void rwlock_taken(void)
-{
-    if (tasks.running)
-        tasks.running->held++;
-}
-
-int __wrap_pthread_rwlock_rdlock(pthread_rwlock_t *lock);
-int __wrap_pthread_rwlock_rdlock(pthread_rwlock_t *lock)
-{
-    struct sim_rwlock *own = (struct sim_rwlock *)lock;
-
-    while (own->written || own->writers_waiting)
-        rwlock_wait(lock);
-    own->readers++;
-    rwlock_taken();
-    return 0;
-}
-
-int __wrap_pthread_rwlock_wrlock(pthread_rwlock_t *lock);
-int __wrap_pthread_rwlock_wrlock(pthread_rwlock_t *lock)
-{
-    struct sim_rwlock *own = (struct sim_rwlock *)lock;
-
-    while (own->written || own->readers) {
-        own->writers_waiting++;
-        rwlock_wait(lock);
-        own->writers_waiting--;
-    }
-    own->written = true;
-    rwlock_taken();
-    return 0;
-}
-
-int __wrap_pthread_rwlock_unlock(pthread_rwlock_t *lock);
-int __wrap_pthread_rwlock_unlock(pthread_rwlock_t *lock)
-{
-    struct sim_rwlock *own = (struct sim_rwlock *)lock;
-
-    if (own->written)
-        own->written = false;
-    else if (own->readers)
-        own->readers--;
-    else
-        sim_fail("a read-write lock is unlocked that nobody holds");
-    wake_waiters(lock, true);
-    if (tasks.running) {
-        tasks.running->held--;
-        sim_task_yield();
-    }
     return 0;
 }

@@ -26,7 +26,6 @@
 
 struct mount {
     struct sim_node *node;
-    struct gfs *fs;
     struct kernel *kernel;
 };
 
@@ -45,9 +44,11 @@ static process_fn *const KINDS[] = {
 
 static struct {
     struct mount mounts[MOUNTS_COUNT];
+    struct gfs *fs;       /* of the scene */
     struct gfs *observer; /* caches nothing */
     process_fn *kinds[2]; /* few, so that processes meet */
     uint32_t rounds_left;
+    bool restarts; /* of daemons */
     uint32_t faults_left;
     uint32_t callers;
     uint32_t reclaim_per_mille; /* of rounds */
@@ -66,6 +67,7 @@ static void on_kill(struct sim_event *event)
 static void process_main(void *take_spawned)
 {
     struct spawned *spawned = take_spawned;
+    sim_enter_kernel(); /* it is no thread of the daemon */
     spawned->fn(&spawned->process);
     work_mounts_spare(&spawned->process);
     (*spawned->running)--;
@@ -108,7 +110,7 @@ void work_mounts_run(uint32_t mount, process_fn *fn)
 
 void work_mounts_endanger(struct process *process)
 {
-    sim_schedule(&process->kill, sim->current, work_draw(100 * SIM_MS >> work_draw(6)));
+    sim_schedule(&process->kill, NULL, work_draw(100 * SIM_MS >> work_draw(6)));
 }
 
 void work_mounts_spare(struct process *process)
@@ -118,7 +120,12 @@ void work_mounts_spare(struct process *process)
 
 struct gfs *work_mounts_fs(uint32_t mount)
 {
-    return play.mounts[mount].fs;
+    return kernel_fs(play.mounts[mount].kernel);
+}
+
+struct gfs *work_mounts_lasting_fs(void)
+{
+    return play.restarts ? play.fs : NULL;
 }
 
 bool work_mounts_has_hidden(uint32_t mount)
@@ -180,7 +187,8 @@ static void run_rounds(struct process *process)
 static void mount_main(struct process *process)
 {
     struct mount *mount = &play.mounts[process->mount];
-    const struct gfs_options library = {.timeout_ms = TIMEOUT_MS, .server_timeout_ms = 1000};
+    struct gfs *fs = NULL;
+    static const struct gfs_options library = {.timeout_ms = TIMEOUT_MS, .server_timeout_ms = 1000};
     struct vfs_options options = {.root.struct_size = sizeof(options.root),
                                   .root_path = MOUNTS_DIR,
                                   .async_close = play.async_close,
@@ -198,14 +206,15 @@ static void mount_main(struct process *process)
                                                                 : 2 + (uint32_t)work_draw(5),
                                           .read_ahead_pages = 1U << work_draw(5),
                                           .daemon_threads = 1 + (uint32_t)work_draw(3),
-                                          .late_per_mille = 100 * (uint32_t)work_draw(3)};
-    if (gfs_connect(sim_masters(), &library, &mount->fs) != GFS_OK ||
-        gfs_whoami(mount->fs, &options.identity) != GFS_OK ||
-        gfs_stat_at(mount->fs, 0, MOUNTS_DIR, &options.root, NULL) != GFS_OK) {
+                                          .late_per_mille = 100 * (uint32_t)work_draw(3),
+                                          .successor = play.restarts ? &library : NULL};
+    if (gfs_connect(sim_masters(), &library, &fs) != GFS_OK ||
+        gfs_whoami(fs, &options.identity) != GFS_OK ||
+        gfs_stat_at(fs, 0, MOUNTS_DIR, &options.root, NULL) != GFS_OK) {
         sim_fail("mounting failed: %s", gfs_last_error());
     }
     options.acts_for_callers = !options.identity.is_proven;
-    mount->kernel = kernel_mount(mount->fs, &options, &kernel);
+    mount->kernel = kernel_mount(fs, &options, &kernel);
 }
 
 static void unmount_main(struct process *process)
@@ -215,7 +224,7 @@ static void unmount_main(struct process *process)
         work_mounts_replay_before_unmount(process);
     }
     kernel_unmount(mount->kernel);
-    gfs_disconnect(mount->fs);
+    gfs_disconnect(kernel_fs(mount->kernel));
 }
 
 void work_mounts_check_cached(struct process *process, const char *path)
@@ -297,6 +306,7 @@ static void draw_play(void)
     play.async = sim->options.seed % ASYNC_ONE_IN == 0 ||
                  (sim->options.faults != NULL && strstr(sim->options.faults, "async") != NULL);
     play.async_close |= play.async;
+    play.restarts = sim->options.faults != NULL && strstr(sim->options.faults, "restart") != NULL;
 }
 
 void work_mounts_play(struct gfs *fs)
@@ -306,6 +316,7 @@ void work_mounts_play(struct gfs *fs)
         return;
     }
     draw_play();
+    play.fs = fs;
     for (uint32_t i = 0; i < MOUNTS_COUNT; i++) {
         play.mounts[i].node = work_sessions_add_node();
         sim_after(NULL, 0, "start", restart, play.mounts[i].node);
@@ -324,6 +335,9 @@ void work_mounts_play(struct gfs *fs)
         for (uint64_t n = work_draw(12) == 0 ? CROWD : 1 + work_draw(4); n > 0; n--) {
             work_mounts_spawn(i, run_rounds, &running);
         }
+        if (play.restarts) {
+            work_mounts_spawn(i, work_mounts_restart, &running);
+        }
     }
     sim_after(NULL, work_draw(SIM_S), "fault", on_fault, NULL);
     work_mounts_wait(&running, PLAY_MAX_US, "a process on a mount hangs");
@@ -336,6 +350,9 @@ void work_mounts_play(struct gfs *fs)
     }
     work_mounts_run(0, work_mounts_release_late);
     work_mounts_run(MOUNTS_COUNT - 1, work_mounts_zero_late);
+    if (play.restarts) {
+        work_mounts_crash_play();
+    }
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);
     }

@@ -9,6 +9,7 @@
  *   work_mounts_missing.c  missing names and attributes that a daemon answers by itself
  *   work_mounts_stuck.c  unavailable files hold up nobody else
  *   work_mounts_replay.c early replies survive the death of leaders
+ *   work_mounts_restart.c  crashes and upgrades of the daemons
  */
 #ifndef TESTS_SIM_WORK_MOUNTS_H
 #define TESTS_SIM_WORK_MOUNTS_H
@@ -43,6 +44,8 @@ bool work_mounts_ok(const struct process *process, enum gfs_err err, const char 
 struct kernel_file *work_mounts_open(struct process *process, const char *path, int flags);
 void work_mounts_close(struct process *process, struct kernel_file *file, const char *path);
 struct gfs *work_mounts_fs(uint32_t mount);
+/* If daemons restart, which ends all connections of their machines: one from elsewhere. */
+struct gfs *work_mounts_lasting_fs(void);
 /* Whether those who use the log on that mount have no thread id. */
 bool work_mounts_has_hidden(uint32_t mount);
 /* A short time. */
@@ -76,7 +79,11 @@ void work_mounts_replay_play(struct gfs *fs);
 void work_mounts_replay_before_unmount(struct process *process);
 void work_mounts_replay_kill(struct gfs *fs, struct sim_node *mount);
 
+/* Runs beside the rounds. */
+void work_mounts_restart(struct process *process);
+
 /* Without other faults. */
+void work_mounts_crash_play(void);
 void work_mounts_stuck_play(struct gfs *fs);
 
 #endif

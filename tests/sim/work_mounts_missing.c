@@ -169,9 +169,11 @@ void work_mounts_miss(struct process *process)
     snprintf(round.dir, sizeof(round.dir), "%s/d", round.top);
     snprintf(round.wanted, sizeof(round.wanted), "%s/wanted", round.dir);
     snprintf(round.spare, sizeof(round.spare), "%s/spare", round.dir);
-    round.fs = work_connect(&worker);
+    round.fs = work_mounts_lasting_fs() != NULL ? work_mounts_lasting_fs() : work_connect(&worker);
     play_round(&round);
-    gfs_disconnect(round.fs);
+    if (round.fs != work_mounts_lasting_fs()) {
+        gfs_disconnect(round.fs);
+    }
 }
 
 /* Each mount has its own directory, so that it does not disturb the leases of the others. */
