@@ -184,7 +184,6 @@ struct node {
     void *copy, *attr_copy; /* the copier's; may be NULL */
     void *size_copy;        /* while it has handles */
     uint64_t copied_sizes[3];
-    bool is_restored; /* `lookups` counts all of a predecessor's as one, and there may be none */
     uint32_t refs;
     uint32_t interrupted; /* changes that run although their callers have left */
 
@@ -220,6 +219,7 @@ struct node {
     enum gfs_err error; /* of a sync, for the next fsync */
     bool has_loss;      /* that error came after a close had succeeded */
     void *loss_copy;
+    bool is_restored; /* `lookups` counts all of a predecessor's as one, and there may be none */
     bool is_outdated; /* everything was invalidated while it was packed */
     bool is_kept;     /* for that error alone */
 

@@ -102,8 +102,8 @@ void node_add_resizer(struct node_table *table, struct node *node, uint32_t thre
     struct node_caller *caller = note_reply(table, thread);
     struct node_resizer *resizer = need_memory(sizeof(*resizer));
     *resizer = (struct node_resizer){.node = node, .replied_at = caller->replied_at};
-    nodes_copy_numbers(table, NODE_COPY_RESIZER, node->inode, &(uint64_t){thread}, 1,
-                       &resizer->copy);
+    const uint64_t number = thread;
+    nodes_copy_numbers(table, NODE_COPY_RESIZER, node->inode, &number, 1, &resizer->copy);
     node->refs++;
     DL_APPEND(node->resizers, resizer);
     LL_PREPEND2(caller->resizers, resizer, next_of_caller);

@@ -148,8 +148,11 @@ static void request_put(struct kernel_request *request)
 /* Of a request that the daemon has read. */
 static void finish(struct kernel_request *request)
 {
-    DL_DELETE(request->kernel->processing, request);
-    request->kernel->requests--;
+    struct kernel *kernel = request->kernel;
+    assert(kernel->processing != NULL &&
+           (request != kernel->processing || request->prev == request || request->next != NULL));
+    DL_DELETE(kernel->processing, request);
+    kernel->requests--;
     request_put(request);
 }
 
@@ -396,6 +399,7 @@ static void daemon_main(void *arg)
             sim_wait(&kernel->pending, "a request");
             continue;
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it takes the two lists for one */
         DL_DELETE(kernel->pending, request);
         DL_APPEND(kernel->processing, request);
         request->state = STARTING;
@@ -418,17 +422,21 @@ void kernel_queue_start(struct kernel *kernel)
 void kernel_queue_resend(struct kernel *kernel)
 {
     kernel->daemon_threads = 0;
-    while (kernel->processing != NULL) {
-        struct kernel_request *request = kernel->processing->prev;
+    struct kernel_request *resent = NULL, *next = kernel->processing;
+    kernel->processing = NULL;
+    for (struct kernel_request *request = next; request != NULL; request = next) {
+        next = request->next;
         if (request->state == ANSWERED || request->forgotten > 0) {
-            finish(request);
-            continue;
+            kernel->requests--;
+            request_put(request);
+        } else {
+            request->state = QUEUED;
+            request->message.is_resent = true;
+            DL_APPEND(resent, request);
         }
-        DL_DELETE(kernel->processing, request);
-        request->state = QUEUED;
-        request->message.is_resent = true;
-        DL_PREPEND(kernel->pending, request);
     }
+    DL_CONCAT(resent, kernel->pending);
+    kernel->pending = resent;
 }
 
 void kernel_queue_stop(struct kernel *kernel)
