@@ -147,23 +147,35 @@ static bool raise_goal(struct inode *file, uint32_t goal)
     return true;
 }
 
+void goal_note_arrival(struct namespace *ns, struct inode *inode, const struct inode *to)
+{
+    if (ns_is_populated(inode) && inode->goal == 0) {
+        goal_set_due(ns, inode, true);
+    }
+    (void)raise_goal(inode, policy_goal(ns, to));
+}
+
+bool policy_leaves_encryption(const struct namespace *ns, const struct inode *inode,
+                              const struct inode *from, const struct inode *to)
+{
+    return from != NULL && from != to &&
+           ns_label(ns, inode->is_dir ? inode : from) == LABEL_ENCRYPTED &&
+           ns_label(ns, to) != LABEL_ENCRYPTED;
+}
+
 void goal_note_name(struct namespace *ns, struct inode *inode, const struct inode *from,
                     const struct inode *to, const struct inode *there)
 {
     if (ns->is_restoring) {
         return;
     }
-    if (!inode->is_dir && from != NULL && from != to && ns_label(ns, from) == LABEL_ENCRYPTED &&
-        ns_label(ns, to) != LABEL_ENCRYPTED) {
+    if (!inode->is_dir && policy_leaves_encryption(ns, inode, from, to)) {
         inode->encrypted = 1; /* it may be older than the label */
     }
     /* A goal that was lowered on purpose stays, unless the new directory asks for more. */
     uint32_t goal = from != NULL && from != to ? policy_goal(ns, to) : 0;
     if (goal != 0 && (goal > policy_goal(ns, from) || is_below_due(ns, from))) {
-        if (ns_is_populated(inode) && inode->goal == 0) {
-            goal_set_due(ns, inode, true);
-        }
-        (void)raise_goal(inode, goal);
+        goal_note_arrival(ns, inode, to);
     }
     if (there != NULL && ns_file_format(there) == NS_FORMAT_REGULAR &&
         ns_file_format(inode) == NS_FORMAT_REGULAR) {

@@ -68,6 +68,7 @@ static enum gfs_err name_tmpfile(struct namespace *ns, struct inode *file,
     if (err == GFS_OK) {
         orphan_end(ns, file);
         retention_note_name(ns, file, NULL, to->dir);
+        goal_note_arrival(ns, file, to->dir);
         ns_give_name(ns, inode_dentry(ns, file), to->dir, &to->name, now_ms, changes);
     }
     return err;

@@ -117,6 +117,14 @@ enum gfs_err ns_rename_whiteout(struct namespace *ns, const struct ns_resolved *
     if (err == GFS_OK) {
         err = entries_reserve(ns, to->name.len_bytes, 1);
     }
+    /* It may hold files that are older than the label, and have no mark of their own. */
+    if (err == GFS_OK && ns_is_populated(inode) &&
+        policy_leaves_encryption(ns, inode, from->dir, to_dir)) {
+        const struct policy_change label = {.key = POLICY_LABEL,
+                                            .value = LABEL_ENCRYPTED,
+                                            .word = LABEL_ENCRYPTED_WORD};
+        err = ns_policy_set(ns, inode, &label, 1, now_ms, changes);
+    }
     if (err == GFS_OK) {
         err = changes_reserve(changes, RENAME_BYTES);
     }

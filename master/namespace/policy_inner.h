@@ -47,6 +47,10 @@ void goal_set_due(struct namespace *ns, struct inode *dir, bool is_due);
  * records the inode. */
 void goal_note_name(struct namespace *ns, struct inode *inode, const struct inode *from,
                     const struct inode *to, const struct inode *there);
+/* The same for an inode whose previous directory is not known. */
+void goal_note_arrival(struct namespace *ns, struct inode *inode, const struct inode *to);
+bool policy_leaves_encryption(const struct namespace *ns, const struct inode *inode,
+                              const struct inode *from, const struct inode *to);
 
 /* ---- quotas (namespace_quota.c) ------------------------------------------------------------ */
 bool policy_is_quota(enum policy_key key);

@@ -31,6 +31,13 @@ def start(make_cluster):
     return cluster
 
 
+def test_a_file_that_is_undeleted_elsewhere_gets_the_goal_there(make_cluster):
+    cluster = start(make_cluster)
+    cluster.ok("rm", "/scratch/f")
+    cluster.ok("undelete", "/scratch/f", "--to", "/f")
+    assert goal(cluster, "/f") == 3
+
+
 @pytest.mark.parametrize("command", ["mv", "cp", "ln", "snapshot"])
 def test_a_file_gets_the_goal_of_its_new_directory(make_cluster, command):
     cluster = start(make_cluster)
@@ -113,7 +120,9 @@ def test_copies_keep_the_requirement_of_encrypted_disks(make_cluster, tmp_path):
     cluster.ok(*mirror, "--unencrypted")
     assert plain.get_bytes("/secret/f") == b"old"
     cluster.ok("mv", "/secret/older", "/older")
-    assert is_encrypted(cluster, "/older")
+    cluster.ok("mkdir", "-p", "/secret/dir/below")
+    cluster.ok("mv", "/secret/dir", "/dir")
+    assert is_encrypted(cluster, "/older") and "encrypted" in cluster.ok("policy", "get", "/dir").text
 
 
 def test_copies_of_a_coded_file_do_not_get_its_single_replica(make_cluster, tmp_path):

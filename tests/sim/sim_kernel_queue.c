@@ -399,8 +399,8 @@ static void daemon_main(void *arg)
             sim_wait(&kernel->pending, "a request");
             continue;
         }
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it takes the two lists for one */
         DL_DELETE(kernel->pending, request);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see that finish unlinks */
         DL_APPEND(kernel->processing, request);
         request->state = STARTING;
         kernel_preempt(); /* so requests overtake each other */
