@@ -387,7 +387,7 @@ FAULT_TESTS = walk_through init_join machine_procedures status_causes \
               coding_links coding_stream compare convert copy_safety demo encryption examples expired_credentials \
               growth hostile install interrupt mapreduce master_faults mount_cache mount_races mount_users \
               options rebuild repair resume rights_walk s3_faults s3_replaced security servers shells \
-              coding_safety label_safety goal_kept ok_to_stop chart_scale wrong_clocks tail trees unit_sandbox late_retry archive_encryption archive_damage
+              coding_safety label_safety goal_kept ok_to_stop chart_scale wrong_clocks tail trees unit_sandbox late_retry killed_writer archive_encryption archive_damage
 FAULT_UNITS = master_loop master_loop_chunks master_loop_walks repair_pace rpc_secure store_faults store_full
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.

@@ -484,8 +484,9 @@ enum gfs_err ns_commit_written(struct namespace *ns, struct inode *inode, uint64
 /* Sets the times as ns_commit_written does. */
 enum gfs_err ns_commit_times(struct namespace *ns, struct inode *inode, int64_t written_ns,
                              int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
-/* Moves the ctime alone, so that clients drop what they have cached of the file. */
-enum gfs_err ns_touch(struct namespace *ns, struct inode *inode, int64_t now_ms,
+/* Moves the ctime, so that clients drop what they have cached of the file; if it `is_written`, the
+ * mtime too. */
+enum gfs_err ns_touch(struct namespace *ns, struct inode *inode, bool is_written, int64_t now_ms,
                       struct changes *changes) GFS_MUST_CHECK;
 /* As ns_commit, for appended records that are already on the replicas: they may exceed a quota. */
 enum gfs_err ns_commit_appended(struct namespace *ns, struct inode *inode, uint64_t length_bytes,

@@ -262,12 +262,12 @@ enum gfs_err ns_commit_times(struct namespace *ns, struct inode *inode, int64_t 
     return err;
 }
 
-enum gfs_err ns_touch(struct namespace *ns, struct inode *inode, int64_t now_ms,
+enum gfs_err ns_touch(struct namespace *ns, struct inode *inode, bool is_written, int64_t now_ms,
                       struct changes *changes)
 {
     enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
     if (err == GFS_OK) {
-        ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
+        ns_stamp(ns, inode, is_written ? NS_STAMP_DATA : NS_STAMP_CTIME, now_ms);
         record_put_inode(ns, inode, changes);
     }
     return err;

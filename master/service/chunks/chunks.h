@@ -240,6 +240,7 @@ void service_revoke_range(struct service_revocation *revocation, const struct in
 void service_stable_note_holder(const struct op *op, const struct lease_grant *grant);
 /* Likewise when a lease is extended. */
 void service_stable_note_extension(struct service *service, uint64_t handle);
+void service_stable_note_commit(struct service *service, uint64_t inode);
 /* The chunk may change without a commit during the next lease_ms. */
 void service_stable_expect_change(struct service *service, const struct chunk *chunk);
 void service_stable_tick(struct service *service);

@@ -183,6 +183,18 @@ static void raise_versions(struct service *service, uint64_t now_ms)
     }
 }
 
+/* A lease outlasts a commit, so more writes may have followed a recent one. But a file with a valid
+ * ETag has had no writer. */
+static bool was_being_written(const struct service *service, const struct inode *inode)
+{
+    const struct master_options *options = service->parts.options;
+    struct inode_attr attr;
+    ns_attr(service->parts.ns, inode, &attr);
+    int64_t age_ms = service_wall_ms() - attr.mtime_ms;
+    return age_ms >= 0 && (uint64_t)age_ms < options->session_timeout_ms + 3 * options->lease_ms &&
+           !ns_identify(service->parts.ns, inode).is_recorded;
+}
+
 /* True: it has come to the last file. */
 static bool touch_files(struct service *service, struct fence *fence, uint32_t *inout_budget)
 {
@@ -197,7 +209,8 @@ static bool touch_files(struct service *service, struct fence *fence, uint32_t *
             ns_is_removed(ns, inode)) {
             continue;
         }
-        if (ns_touch(ns, inode, service_wall_ms(), &service->changes) != GFS_OK) {
+        if (ns_touch(ns, inode, was_being_written(service, inode), service_wall_ms(),
+                     &service->changes) != GFS_OK) {
             return false;
         }
         journal_append(service->parts.journal, &service->changes, NULL);

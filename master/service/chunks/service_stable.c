@@ -10,6 +10,9 @@
  *
  * The kernel's pages have no such check. A dead session's files are invalidated by its fence. Those
  * of any other writer are invalidated when its lease has ended, because it may have died too.
+ *
+ * Backups and gateways go by the mtime. So if no commit follows a lease for existing bytes, the
+ * mtime moves once the lease has ended and no session can write the file.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -24,43 +27,98 @@
 struct service_leased_file {
     uint64_t inode;
     uint64_t until_ms;
+    bool outdates_pages;
+    bool awaits_commit;
+    uint64_t mtime_ns; /* when it began to */
     UT_hash_handle hh;
 };
 
-static void invalidate_oldest(struct service *service)
+static uint64_t mtime_of(const struct namespace *ns, const struct inode *inode)
+{
+    struct inode_attr attr;
+    ns_attr(ns, inode, &attr);
+    return (uint64_t)attr.mtime_ms * NS_NS_PER_MS + attr.mtime_extra_ns;
+}
+
+static void prolong(struct service *service, struct service_leased_file *file)
+{
+    file->until_ms = loop_now_ms() + service->parts.options->lease_ms;
+    HASH_ADD(hh, service->leased_files, inode, sizeof(file->inode), file);
+}
+
+/* False: not now. */
+static bool commit_for_writer(struct service *service, const struct service_leased_file *file)
+{
+    struct namespace *ns = service->parts.ns;
+    struct inode *inode = NULL;
+    if (ns_inode(ns, file->inode, &inode) != GFS_OK || ns_is_removed(ns, inode) ||
+        mtime_of(ns, inode) != file->mtime_ns) {
+        return true;
+    }
+    if (sessions_has_writer(service->sessions, file->inode) || service->saw_impossible ||
+        journal_full(service->parts.journal) ||
+        ns_touch(ns, inode, true, service_wall_ms(), &service->changes) != GFS_OK) {
+        return false;
+    }
+    journal_append(service->parts.journal, &service->changes, NULL);
+    return true;
+}
+
+static void end_oldest(struct service *service, bool is_early)
 {
     struct service_leased_file *file = service->leased_files;
     const struct inode_change change = {.sequence = journal_appended(service->parts.journal),
                                         .inode = file->inode,
                                         .data = true};
-    if (sessions_is_watched(service->sessions, file->inode)) {
+    if (file->outdates_pages && sessions_is_watched(service->sessions, file->inode)) {
         sessions_changed(service->sessions, &change);
     }
     assert(file->hh.prev == NULL);
     HASH_DEL(service->leased_files, file);
-    free(file);
+    if (!is_early && file->awaits_commit && !commit_for_writer(service, file)) {
+        file->outdates_pages = false;
+        prolong(service, file);
+    } else {
+        free(file);
+    }
+}
+
+static struct service_leased_file *find(const struct service *service, uint64_t inode)
+{
+    struct service_leased_file *file;
+    HASH_FIND(hh, service->leased_files, &inode, sizeof(inode), file);
+    return file;
+}
+
+static struct service_leased_file *note_lease(struct service *service, uint64_t inode)
+{
+    if (HASH_COUNT(service->leased_files) >= LEASED_FILES_MAX) {
+        end_oldest(service, true);
+    }
+    struct service_leased_file *file = find(service, inode);
+    if (file != NULL) {
+        HASH_DEL(service->leased_files, file);
+    } else {
+        file = need_memory(sizeof(*file));
+        *file = (struct service_leased_file){.inode = inode};
+    }
+    prolong(service, file);
+    return file;
 }
 
 void service_stable_expect_change(struct service *service, const struct chunk *chunk)
 {
     const struct inode *owner = chunk != NULL ? ns_chunk_owner(service->parts.ns, chunk) : NULL;
-    if (owner == NULL) {
-        return;
+    if (owner != NULL) {
+        note_lease(service, inode_id(owner))->outdates_pages = true;
     }
-    uint64_t inode = inode_id(owner);
-    struct service_leased_file *file;
-    HASH_FIND(hh, service->leased_files, &inode, sizeof(inode), file);
+}
+
+void service_stable_note_commit(struct service *service, uint64_t inode)
+{
+    struct service_leased_file *file = find(service, inode);
     if (file != NULL) {
-        HASH_DEL(service->leased_files, file);
-    } else {
-        file = need_memory(sizeof(*file));
-    }
-    *file =
-        (struct service_leased_file){.inode = inode,
-                                     .until_ms = loop_now_ms() + service->parts.options->lease_ms};
-    HASH_ADD(hh, service->leased_files, inode, sizeof(file->inode), file);
-    if (HASH_COUNT(service->leased_files) > LEASED_FILES_MAX) {
-        invalidate_oldest(service);
+        file->awaits_commit = false;
     }
 }
 
@@ -70,7 +128,7 @@ void service_stable_tick(struct service *service)
     for (uint32_t i = 0; i < LEASED_SLICE && service->leased_files != NULL &&
                          service->leased_files->until_ms <= now_ms;
          i++) {
-        invalidate_oldest(service);
+        end_oldest(service, false);
     }
 }
 
@@ -102,6 +160,11 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
     struct inode_attr attr = {0};
     if (owner != NULL) {
         ns_attr(ns, owner, &attr);
+    }
+    if (owner != NULL && !attr.anonymous && chunk->length_bytes > 0) {
+        struct service_leased_file *file = note_lease(op->service, attr.inode);
+        file->awaits_commit = true;
+        file->mtime_ns = mtime_of(ns, owner);
     }
     if (op_has_open(op, attr.inode)) {
         service_convert_hold(op->service, grant->handle, CONVERT_HOLDER_TRACKED);

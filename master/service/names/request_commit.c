@@ -1,4 +1,5 @@
 /* COMMIT: records the lengths that a writer has made durable on every replica. */
+#include "master/service/chunks/chunks.h"
 #include "names.h"
 
 static void parse(struct request *request)
@@ -23,6 +24,7 @@ enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__Commi
             .length_bytes = msg->chunks[i]->length,
         };
     }
+    service_stable_note_commit(op->service, inode_id(inode));
     return ns_commit_written(op->service->parts.ns, inode, msg->length, chunks, msg->n_chunks,
                              msg->written_ns, now_ms, &op->service->changes);
 }
