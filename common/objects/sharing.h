@@ -20,6 +20,11 @@
 #define BUCKET_CACHE_US   200000U
 #define BUCKET_OUTLAST_US (BUCKET_CACHE_US + BUCKET_CACHE_US / 4)
 
+/* Not stored. A lookup that fetches it gets a value that changes with the permissions and settings
+ * of any bucket. A master of an older release has none. */
+#define BUCKET_GENERATION_XATTR "system.s3.generation"
+#define BUCKET_GENERATION_BYTES 16U
+
 #define SHARING_ENTRIES_MAX (ACL_NAMED_MAX + 1)
 #define SHARING_TEXT_BYTES  (64 + 16 * SHARING_ENTRIES_MAX)
 

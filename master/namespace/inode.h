@@ -254,7 +254,7 @@ struct namespace
     struct ns_inode_list trash;
     struct ns_inode_list orphans;
     bool holds_all;
-    uint64_t shares_narrowed;
+    uint64_t bucket_changes;
     uint64_t late_removals; /* removed files that were closed */
     struct ns_links links;
     struct ns_recounted *recounted; /* NULL: nobody counts */

@@ -186,15 +186,13 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
     ProtobufCBinaryData xattrs = {0};
     struct ns_bytes value;
     struct sharing sharing;
-    bool narrows = false;
+    bool changes_bucket = inode->is_dir && (ns_sets_rights(args) || args->rare != NULL) &&
+                          xattr_list_find(ns_rare(ns, inode)->xattrs, name, &value);
     enum gfs_err err = GFS_OK;
     if (inode->is_dir && xattr_list_find(rare.xattrs, name, &value) &&
         next_sharing(ns, inode, args, value, &sharing)) {
         char text[SHARING_TEXT_BYTES];
-        size_t len_bytes = sharing_format(&sharing, text);
-        narrows = ns_sets_rights(args) && ns_upgrade_is_finished(ns) &&
-                  !objects_text_is(value.data, value.len_bytes, text);
-        value = (struct ns_bytes){(const uint8_t *)text, len_bytes};
+        value = (struct ns_bytes){(const uint8_t *)text, sharing_format(&sharing, text)};
         err = xattr_list_edit(rare.xattrs, name, &value, &xattrs);
         rare.xattrs = xattrs;
         all.rare = &rare;
@@ -205,15 +203,15 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
     }
     if (err == GFS_OK) {
         ns_setattr_apply(ns, inode, &change, now_ms, changes);
-        ns->shares_narrowed += narrows;
+        ns->bucket_changes += changes_bucket;
     }
     free(xattrs.data);
     return err;
 }
 
-uint64_t ns_shares_narrowed(const struct namespace *ns)
+uint64_t ns_bucket_changes(const struct namespace *ns)
 {
-    return ns->shares_narrowed;
+    return ns->bucket_changes;
 }
 
 /* ---- links and special files --------------------------------------------------------------- */

@@ -397,15 +397,20 @@ def test_undelete_fills_no_other_bucket_that_others_can_use(at):
     assert can(at, "anybody", "GET", "box", "/k")
 
 
-@pytest.mark.parametrize("options", [[], ["-R"]])
-def test_no_gateway_remembers_a_bucket_that_was_closed(at, options):
-    at.ann.create_bucket(Bucket="box", ACL="public-read")
-    at.ann.put_object(Bucket="box", Key="k")
-    reload(at, "box")
-    assert can(at, "anybody", "GET", "box", "/k")
-    for mode in "700", "755":
-        at.cluster.ok("chmod", *options, mode, "/buckets/box")
-    assert not can(at, "anybody", "GET", "box", "/k")
+def test_no_gateway_remembers_a_bucket_that_was_closed(at):
+    """None of these commands waits for the gateway's cache to expire."""
+    for number, line in enumerate([
+            "chmod 700 B; chmod 755 B", "chmod -R 700 B; chmod -R 755 B",
+            "setfattr -n system.s3.acl -v grants B", "setfattr -x system.s3.sharing B",
+            "mv B /moved; mkdir B"]):
+        bucket = f"box{number}"
+        at.ann.create_bucket(Bucket=bucket, ACL="public-read")
+        at.ann.put_object(Bucket=bucket, Key="k")
+        reload(at, bucket)
+        assert can(at, "anybody", "GET", bucket, "/k")
+        for command in line.replace("B", "/buckets/" + bucket).split(";"):
+            at.cluster.ok(*command.split())
+        assert not can(at, "anybody", "GET", bucket, "/k"), line
 
 
 def make_buckets(at):

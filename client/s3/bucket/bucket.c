@@ -371,8 +371,7 @@ static enum s3_err record_sharing(struct request *request, struct bucket *bucket
                                                   : S3_OK;
 }
 
-/* Legacy grants work through the mode. Once that was closed to others, the record keeps it closed.
- */
+/* Legacy grants work through the mode. Once that was closed to others, the record keeps it so. */
 static void drop_closed_grants(struct bucket *bucket)
 {
     struct bucket_access *access = &bucket->access;
@@ -412,13 +411,36 @@ static void apply_sharing(const struct request *request, struct bucket *bucket)
     }
 }
 
+static enum gfs_err look_up(struct request *request, const char *name,
+                            struct gfs_inode_attr *ret_attr, uint8_t *ret_generation)
+{
+    struct gfs_xattr_fetch fetch = {.struct_size = sizeof(fetch), .name = BUCKET_GENERATION_XATTR};
+    struct gfs_call call = request->call;
+    call.flags = 0; /* the root may be reached through links */
+    call.fetch = &fetch;
+    enum gfs_err err =
+        gfs_stat_at(request->gateway->fs, 0, bucket_path(request, name), ret_attr, &call);
+    if (fetch.len_bytes == BUCKET_GENERATION_BYTES) {
+        memcpy(ret_generation, fetch.value, BUCKET_GENERATION_BYTES);
+    }
+    gfs_free(fetch.value);
+    return err;
+}
+
+static bool may_use_cached(struct request *request, const char *name, const struct bucket *cached)
+{
+    bool is_owner = request->principal.user != NULL && request->principal.caller.uid == cached->uid;
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    uint8_t generation[BUCKET_GENERATION_BYTES] = {0};
+    return is_owner ||
+           (look_up(request, name, &attr, generation) == GFS_OK && attr.inode == cached->inode &&
+            memcmp(generation, cached->generation, sizeof(generation)) == 0);
+}
+
 static enum s3_err load(struct request *request, struct bucket *bucket)
 {
     struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
-    struct gfs_call call = request->call;
-    call.flags = 0; /* the root may be reached through links */
-    enum gfs_err found =
-        gfs_stat_at(request->gateway->fs, 0, bucket_path(request, bucket->name), &attr, &call);
+    enum gfs_err found = look_up(request, bucket->name, &attr, bucket->generation);
     if (found != GFS_OK) {
         return bucket_root_result(request, found, S3_ERR_NO_SUCH_BUCKET);
     }
@@ -459,6 +481,9 @@ enum s3_err bucket_find(struct request *request, const char *name, const struct 
         request_take_policy(request, iam_policy_share(bucket->access.policy));
     }
     pthread_mutex_unlock(&cache.lock);
+    if (bucket->inode != 0 && !may_use_cached(request, name, bucket)) {
+        *bucket = (struct bucket){0};
+    }
     bucket->name = request_printf(request, "%s", name);
     if (bucket->inode == 0) {
         enum s3_err err = load(request, bucket);

@@ -1,6 +1,8 @@
 /*
  * bucket: a directory below the root, and its configuration. Each setting is an extended attribute
  * that only the directory's owner can change and anybody can read. Buckets are cached for 200 ms.
+ * For anybody but the owner, each use of the cache is checked with the master, so such a request
+ * sees every change that has ended before it.
  */
 #ifndef S3_BUCKET_H
 #define S3_BUCKET_H
@@ -52,6 +54,7 @@ struct bucket_lock {
 struct bucket {
     const char *name;
     uint64_t inode;
+    uint8_t generation[BUCKET_GENERATION_BYTES]; /* from before the settings were read */
     uint32_t uid; /* of the owner in S3, which chown does not change */
     uint32_t gid;
     uint32_t mode;      /* of the directory */

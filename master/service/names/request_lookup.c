@@ -58,6 +58,19 @@ static enum gfs_err check_knows_encryption(struct op *op, ProtobufCBinaryData na
     return GFS_ERR_BAD_FORMAT;
 }
 
+/* The count is only in memory, so it needs the epoch, which no two runs of a leader share. */
+static enum gfs_err show_generation(struct op *op, Gfs__LookupReply *reply)
+{
+    const uint64_t generation[] = {op->service->first_epoch, ns_bucket_changes(op->ns)};
+    reply->xattr = op_alloc(op, 1, sizeof(*reply->xattr));
+    if (reply->xattr == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    gfs__xattr__init(reply->xattr);
+    reply->xattr->value = op_copy(op, generation, sizeof(generation));
+    return GFS_OK;
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__LookupRequest *msg = request->msg;
@@ -79,7 +92,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         reply->n_acl = acl->count;
         memcpy(reply->acl, acl->entries, acl->count * sizeof(acl->entries[0]));
     }
-    if (msg->xattr.len > 0) {
+    if (op->service != NULL &&
+        objects_text_is(msg->xattr.data, msg->xattr.len, BUCKET_GENERATION_XATTR)) {
+        err = show_generation(op, reply);
+    } else if (msg->xattr.len > 0) {
         err = service_fetch_xattr(op, request, inode, msg->xattr, &reply->xattr);
     }
     if (err == GFS_OK) {

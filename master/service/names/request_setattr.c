@@ -19,7 +19,6 @@ struct goal_work {
     struct service_work work;
     struct op *op;
     struct ns_goal change;
-    uint64_t narrowed; /* ns_shares_narrowed at the start */
 };
 
 /* inode: whose attributes to show, or NULL. */
@@ -40,7 +39,6 @@ static void goal_end(struct goal_work *take_goal, enum gfs_err err)
     uint64_t changed = take_goal->change.changed;
     service_work_end(op->service, &take_goal->work);
     bool recursive = take_goal->change.recursive;
-    bool unshares = ns_shares_narrowed(op->ns) != take_goal->narrowed;
     struct inode *top = NULL;
     if (err != GFS_ERR_STOPPING &&
         ns_inode(op->service->parts.ns, take_goal->change.walk.top, &top) == GFS_OK && recursive) {
@@ -48,15 +46,11 @@ static void goal_end(struct goal_work *take_goal, enum gfs_err err)
     }
     ns_goal_release(&take_goal->change);
     free(take_goal);
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, NULL);
-        return;
-    }
-    set_reply(op, changed, recursive ? NULL : top);
-    if (unshares) {
-        service_commit_unsharing(op, NULL);
-    } else {
+    if (err == GFS_OK) {
+        set_reply(op, changed, recursive ? NULL : top);
         op_commit(op);
+    } else {
+        op_fail(op, err, 0, NULL);
     }
 }
 
@@ -103,7 +97,6 @@ static void begin_goal(struct op *op, const struct request *request)
     goal->work.slice = goal_slice;
     goal->work.stop = goal_stop;
     goal->op = op;
-    goal->narrowed = ns_shares_narrowed(op->ns);
     ns_goal_init(&goal->change, inode_id(request->paths[0].at.inode), msg->set_goal ? msg->goal : 0,
                  msg->recursive);
     if (msg->recursive) {

@@ -117,37 +117,6 @@ enum gfs_err service_setattr_authorize(const struct request *request, const stru
     return may_write || (!msg->set_mode && !msg->mtime_now) ? GFS_OK : GFS_ERR_ACCESS;
 }
 
-/* ---- the caches of gateways ---- */
-
-struct delayed {
-    struct loop_timer timer;
-    struct op *op;
-};
-
-static void reply_late(struct loop_timer *timer)
-{
-    struct op *op = ((struct delayed *)timer)->op;
-    loop_timer_release(timer);
-    op_finish(op);
-}
-
-void service_commit_unsharing(struct op *take_op, const struct request *request)
-{
-    struct service *service = take_op->service;
-    if (take_op->reply == NULL) {
-        op_answer_empty(take_op);
-    }
-    struct delayed *delayed = op_alloc(take_op, 1, sizeof(*delayed));
-    if (delayed == NULL ||
-        loop_timer_init(&delayed->timer, service->parts.loop, reply_late) != GFS_OK) {
-        op_commit(take_op);
-        return;
-    }
-    delayed->op = take_op;
-    journal_append(service->parts.journal, &service->changes, NULL);
-    loop_timer_arm(&delayed->timer, BUCKET_OUTLAST_US / 1000);
-}
-
 /* ---- drafts -------------------------------------------------------------------------------- */
 
 enum gfs_err service_attrs_set(struct op *op, struct request *request, struct inode *inode,
@@ -155,7 +124,6 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
 {
     struct service *service = op->service;
     bool sets_rights = ns_sets_rights(&draft->args);
-    uint64_t narrowed = ns_shares_narrowed(request->ns);
     enum gfs_err err = sets_rights && service_rights_full(service) ? GFS_ERR_BUSY : GFS_OK;
     if (err == GFS_OK && draft->args.rare != NULL) {
         err = request_need_format(op, request, RECORD_FORMAT_LINKS);
@@ -166,9 +134,6 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
     if (err == GFS_OK && sets_rights) {
         service_tree_changed(service, inode);
         service_rights_changed(service, inode);
-    }
-    if (ns_shares_narrowed(request->ns) != narrowed) {
-        request->then = service_commit_unsharing;
     }
     return err;
 }

@@ -36,7 +36,5 @@ enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
                                  const struct ns_xattr_edit *edit) GFS_MUST_CHECK;
 /* An AttrReply about request->result.inode. STALE_HANDLE: a retry finds it gone. */
 enum gfs_err service_reply_attr(struct op *op, struct request *request) GFS_MUST_CHECK;
-/* As op_commit, but replies only when no gateway has the former state of a bucket in its cache. */
-void service_commit_unsharing(struct op *take_op, const struct request *request);
 
 #endif
