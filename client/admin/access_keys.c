@@ -15,9 +15,9 @@
 void gfs_s3_key_release(struct gfs_s3_key *key)
 {
     if (key != NULL) {
-        size_t struct_size = key->struct_size;
         free(key->policy);
-        explicit_bzero(key, sizeof(*key));
+        size_t struct_size = key->struct_size;
+        explicit_bzero(key, SIZED_MIN_BYTES(key));
         key->struct_size = struct_size;
     }
 }
@@ -57,14 +57,13 @@ static enum gfs_err call_for_key(struct gfs *fs, enum gfs_msg type, const Protob
     struct gfs_s3_key key = {0};
     const struct call call = {
         .type = type, .msg = msg, .take = take_key, .arg = &key, .what = "access key"};
-    if (ret_key == NULL || ret_key->struct_size < sizeof(key)) {
+    if (!SIZED_IS_VALID(ret_key)) {
         return failure_set(GFS_ERR_INVAL, "access key: struct_size is not set");
     }
     enum gfs_err err =
         newer_call(fs, &call, type == GFS_MSG_ACCESS_KEY_CREATE ? NEWER_FEATURE : FEATURE);
     if (err == GFS_OK) {
-        key.struct_size = ret_key->struct_size;
-        *ret_key = key;
+        sized_give(&key, sizeof(key), ret_key);
         key.policy = NULL;
     }
     gfs_s3_key_release(&key);
@@ -110,8 +109,8 @@ static enum gfs_err send_add(struct gfs *fs, Gfs__AccessKeyAddRequest msg,
 enum gfs_err gfs_s3_key_add(struct gfs *fs, const char *admin_key, const struct gfs_s3_key *key,
                             unsigned flags, struct gfs_s3_key *ret_key)
 {
-    if (key == NULL || key->struct_size < sizeof(*key) ||
-        key->gid_count > GFS_ACCESS_KEY_GIDS_MAX || (flags & ~GFS_S3_KEY_REPLACE) != 0) {
+    if (!SIZED_IS_VALID(key) || key->gid_count > GFS_ACCESS_KEY_GIDS_MAX ||
+        (flags & ~GFS_S3_KEY_REPLACE) != 0) {
         return failure_set(GFS_ERR_INVAL, "access key: struct_size, gid_count or a flag is wrong");
     }
     Gfs__AccessKeyAddRequest msg = GFS__ACCESS_KEY_ADD_REQUEST__INIT;
@@ -207,24 +206,25 @@ enum gfs_err gfs_s3_keys(struct gfs *fs, const char *admin_key, const char *afte
 
 static void convert(const struct gfs_s3_key *from, struct gfs_access_key *inout_key)
 {
-    *inout_key = (struct gfs_access_key){
-        .struct_size = inout_key->struct_size,
+    struct gfs_access_key key = {
         .uid = from->uid,
         .gid_count = from->gid_count,
         .created_ms = from->created_ms,
         .is_usable = from->is_usable,
     };
-    memcpy(inout_key->gids, from->gids, sizeof(from->gids));
-    COPY_TEXT(inout_key->access_key, from->access_key);
-    COPY_TEXT(inout_key->secret_key, from->secret_key);
-    COPY_TEXT(inout_key->user, from->user);
-    COPY_TEXT(inout_key->directory, from->directory);
+    memcpy(key.gids, from->gids, sizeof(from->gids));
+    COPY_TEXT(key.access_key, from->access_key);
+    COPY_TEXT(key.secret_key, from->secret_key);
+    COPY_TEXT(key.user, from->user);
+    COPY_TEXT(key.directory, from->directory);
+    sized_give(&key, sizeof(key), inout_key);
+    explicit_bzero(&key, sizeof(key));
 }
 
 /* The struct_size for a key that will be converted, so that a call refuses both alike. */
 static size_t size_for(const struct gfs_access_key *key)
 {
-    return key != NULL && key->struct_size >= sizeof(*key) ? sizeof(struct gfs_s3_key) : 0;
+    return SIZED_IS_VALID(key) ? sizeof(struct gfs_s3_key) : 0;
 }
 
 enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,

@@ -18,7 +18,7 @@ static enum gfs_err context_for(const struct gfs_caller *caller, struct context 
     if (caller == NULL) {
         return GFS_OK;
     }
-    if (caller->struct_size != sizeof(*caller) || caller->group_count > GFS_CALLER_GROUPS_MAX ||
+    if (!SIZED_IS_VALID(caller) || caller->group_count > GFS_CALLER_GROUPS_MAX ||
         (caller->group_count > 0 && caller->groups == NULL)) {
         return failure_set(GFS_ERR_INVAL, "the caller's struct_size or groups are not valid");
     }

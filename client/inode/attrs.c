@@ -12,8 +12,7 @@
 #include "save.h"
 #include "xattrs.h"
 
-/* The size of the struct in the first release that had it. */
-#define ATTR_FIRST_BYTES     offsetof(struct gfs_inode_attr, allocated_bytes)
+/* The size of the struct in the first release that had retention. */
 #define ATTR_RETENTION_BYTES offsetof(struct gfs_inode_attr, retention_in_grace)
 
 /* The cache through which this client writes the inode, or NULL. Release *ret_shared afterwards. */
@@ -103,7 +102,7 @@ enum gfs_err attrs_give(struct operation *op, enum gfs_err err)
 
 void attrs_return(struct operation *op, struct gfs_inode_attr *ret_attr)
 {
-    operation_check_output(op, ret_attr, ATTR_FIRST_BYTES);
+    operation_check_output(op, ret_attr);
     op->ret_attr = ret_attr;
     if (op->after == NULL) {
         op->after = attrs_give;
@@ -172,8 +171,7 @@ enum gfs_err attrs_take_fetched(void *arg, const ProtobufCMessage *msg)
 void attrs_request_lookup(struct operation *op, Gfs__LookupRequest *msg)
 {
     struct gfs_xattr_fetch fetch;
-    if (op->options.fetch != NULL &&
-        operation_struct(op, op->options.fetch, &fetch, sizeof(fetch))) {
+    if (op->options.fetch != NULL && operation_struct(op, op->options.fetch, &fetch)) {
         msg->xattr = xattrs_make_name(op, fetch.name);
     }
     operation_request(op, GFS_MSG_LOOKUP, &msg->base, attrs_take_fetched);
@@ -280,12 +278,11 @@ uint64_t attrs_make_changes(struct operation *op, const struct gfs_inode_attr *g
 {
     struct gfs_inode_attr attr = {0};
     bool protects = (which & ATTR_SET_PROTECTION) != 0;
-    size_t given_bytes = given != NULL ? MIN(given->struct_size, sizeof(attr)) : 0;
-    given_bytes = MAX(given_bytes, protects ? ATTR_RETENTION_BYTES : ATTR_FIRST_BYTES);
+    size_t least_size = protects ? ATTR_RETENTION_BYTES : SIZED_MIN_BYTES(given);
     gfs__setattr_request__init(msg);
     operation_check_flags(op, which, attr_settable());
     if ((which & ~(uint32_t)(GFS_SET_ATIME_NOW | GFS_SET_MTIME_NOW)) != 0 &&
-        !operation_struct(op, given, &attr, given_bytes)) {
+        !operation_copy(op, given, least_size, &attr, sizeof(attr))) {
         return 0;
     }
     struct attr_times *times = operation_alloc(op, sizeof(*times));

@@ -469,7 +469,7 @@ void gfs_cancel_free(struct gfs_cancel_token *cancel)
 static void take_range(struct lock_op *self, const struct gfs_lock *given)
 {
     struct gfs_lock lock;
-    if (!operation_struct(&self->op, given, &lock, sizeof(lock))) {
+    if (!operation_struct(&self->op, given, &lock)) {
         return;
     }
     if ((unsigned)lock.type > GFS_LOCK_EXCLUSIVE) {
@@ -566,9 +566,7 @@ static enum gfs_err test_step(struct operation *op, enum gfs_err err)
     }
     op->repeats = err == GFS_OK && answer.retry_ms != 0;
     if (err == GFS_OK && !op->repeats) {
-        answer.conflict.struct_size = self->ret_conflict->struct_size;
-        memset(self->ret_conflict, 0, answer.conflict.struct_size);
-        *self->ret_conflict = answer.conflict;
+        sized_give(&answer.conflict, sizeof(answer.conflict), self->ret_conflict);
     }
     return err;
 }
@@ -584,7 +582,8 @@ enum gfs_err gfs_getlk(struct gfs_file *file, const struct gfs_lock *lock,
     if (self->range.mode == LOCK_MODE_NONE || ret_conflict == NULL) {
         operation_refuse(&self->op, GFS_ERR_INVAL, "a test needs a type of lock, and ret_conflict");
     }
-    operation_check_output(&self->op, ret_conflict, sizeof(*ret_conflict));
+    /* cppcheck-suppress nullPointerRedundantCheck ; only its type is used */
+    operation_check_output(&self->op, ret_conflict);
     self->ret_conflict = ret_conflict;
     self->op.after = test_step;
     return operation_run(&self->op);

@@ -151,7 +151,7 @@ enum gfs_err gfs_list_objects(struct gfs *fs, uint64_t base, const struct gfs_ob
     struct operation *op = &self->op;
     struct gfs_object_query own = {0};
     operation_path(op, base, "");
-    operation_struct(op, query, &own, sizeof(own));
+    operation_struct(op, query, &own);
     if (base == 0 || each == NULL || fs->opts.at_ms != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "it needs a base and a callback, and has no history");
     }

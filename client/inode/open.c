@@ -440,7 +440,7 @@ static struct open_op *open_new(struct gfs *fs, uint64_t base, const char *path,
     attrs_make_lookup(op, base, operation_path(op, base, path), &self->lookup);
     struct gfs_new_file own = {0};
     if (new_file != NULL) {
-        operation_struct(op, new_file, &own, sizeof(own));
+        operation_struct(op, new_file, &own);
     }
     if (op->options.file != NULL) {
         operation_refuse(op, GFS_ERR_INVAL, "it takes no call->file");

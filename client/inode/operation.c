@@ -154,7 +154,7 @@ Gfs__Condition *operation_condition(struct operation *op)
     condition->any_inode = op->options.if_inode == 0;
     struct gfs_xattr xattr;
     if (op->options.if_base_xattr != NULL &&
-        operation_struct(op, op->options.if_base_xattr, &xattr, sizeof(xattr))) {
+        operation_struct(op, op->options.if_base_xattr, &xattr)) {
         condition->base_xattr = make_base_xattr(op, &xattr);
     }
     return condition;
@@ -167,19 +167,20 @@ void operation_check_flags(struct operation *op, uint32_t flags, uint32_t known)
     }
 }
 
-void operation_check_output(struct operation *op, const void *output, size_t least_size)
+void operation_check_size(struct operation *op, const void *given, size_t least_size)
 {
-    if (output != NULL && *(const size_t *)output < least_size) {
+    if (given != NULL && *(const size_t *)given < least_size) {
         operation_refuse(op, GFS_ERR_INVAL, "set struct_size to the sizeof of each struct");
     }
 }
 
-bool operation_struct(struct operation *op, const void *given, void *ret_own, size_t own_size)
+bool operation_copy(struct operation *op, const void *given, size_t least_size, void *ret_own,
+                    size_t own_size)
 {
     if (given == NULL) {
         operation_refuse(op, GFS_ERR_INVAL, "an argument is NULL");
     }
-    operation_check_output(op, given, own_size);
+    operation_check_size(op, given, least_size);
     if (given == NULL || op->err != GFS_OK) {
         return false;
     }
@@ -189,7 +190,7 @@ bool operation_struct(struct operation *op, const void *given, void *ret_own, si
             return false;
         }
     }
-    memcpy(ret_own, given, own_size);
+    sized_take(given, ret_own, own_size);
     return true;
 }
 
@@ -255,8 +256,7 @@ static void init_context(struct operation *op)
     const Gfs__Caller *caller = of_file != NULL ? of_file->msg.caller : NULL;
     Gfs__Caller msg = GFS__CALLER__INIT;
     struct gfs_caller given;
-    if (op->options.caller != NULL &&
-        operation_struct(op, op->options.caller, &given, sizeof(given))) {
+    if (op->options.caller != NULL && operation_struct(op, op->options.caller, &given)) {
         if (given.group_count > GFS_CALLER_GROUPS_MAX ||
             (given.group_count > 0 && given.groups == NULL)) {
             operation_refuse(op, GFS_ERR_INVAL, "the caller's groups are missing, or too many");
@@ -300,7 +300,7 @@ void *operation_new(struct gfs *fs, size_t size, const char *what, uint32_t flag
     op->flags = is_plain ? 0 : flags;
     op->call = (struct call){.what = what, .arg = op, .context = is_plain ? NULL : &op->context};
     sem_init(&op->resumed, 0, 0);
-    if (call != NULL && operation_struct(op, call, &op->options, sizeof(op->options))) {
+    if (call != NULL && operation_struct(op, call, &op->options)) {
         check_options(op);
     }
     init_context(op);

@@ -84,7 +84,7 @@ void operation_resume_later(struct operation *op); /* after a short pause */
 /* False also if the struct is too small to tell. */
 static inline bool operation_is_sync(const struct gfs_call *call)
 {
-    return call == NULL || (call->struct_size >= sizeof(*call) && call->done == NULL);
+    return call == NULL || (SIZED_IS_VALID(call) && call->done == NULL);
 }
 
 /* ---- arguments; memory lasts as long as the op ---- */
@@ -120,9 +120,13 @@ Gfs__Follow operation_follow(const struct operation *op);
 Gfs__Condition *operation_condition(struct operation *op); /* NULL: there is none */
 void operation_check_flags(struct operation *op, uint32_t flags, uint32_t known);
 /* Copies a caller's struct that begins with struct_size. False: it is missing or invalid. */
-bool operation_struct(struct operation *op, const void *given, void *ret_own, size_t own_size);
-void operation_check_output(struct operation *op, const void *output,
-                            size_t least_size); /* NULL is fine */
+#define operation_struct(op, given, ret_own) \
+    operation_copy(op, given, SIZED_MIN_BYTES(ret_own), ret_own, sizeof(*(ret_own)))
+bool operation_copy(struct operation *op, const void *given, size_t least_size, void *ret_own,
+                    size_t own_size);
+/* NULL is fine. */
+#define operation_check_output(op, output) operation_check_size(op, output, SIZED_MIN_BYTES(output))
+void operation_check_size(struct operation *op, const void *given, size_t least_size);
 void operation_request(struct operation *op, enum gfs_msg type, const ProtobufCMessage *msg,
                        call_take_fn *take);
 

@@ -120,7 +120,7 @@ static void add_xattrs(struct publish_op *self, const struct gfs_xattr *given, s
     self->msg.xattrs = operation_alloc(op, count * sizeof(Gfs__Xattr *));
     size_t bytes = 0;
     struct gfs_xattr one;
-    for (size_t i = 0; i < count && operation_struct(op, given, &one, sizeof(one)); i++) {
+    for (size_t i = 0; i < count && operation_struct(op, given, &one); i++) {
         xattrs_make(op, one.name, one.value, one.len_bytes, &xattrs[i]);
         self->msg.xattrs[self->msg.n_xattrs++] = &xattrs[i];
         bytes += xattrs[i].name.len + xattrs[i].value.len + PUBLISH_XATTR_BYTES;
@@ -135,7 +135,7 @@ static void add_options(struct publish_op *self, const struct gfs_publish_option
 {
     struct operation *op = &self->op;
     struct gfs_publish_options options;
-    if (given == NULL || !operation_struct(op, given, &options, sizeof(options))) {
+    if (given == NULL || !operation_struct(op, given, &options)) {
         return;
     }
     if (options.which & GFS_SET_SIZE) {
@@ -220,7 +220,7 @@ static enum gfs_err publish_file(struct gfs_file *file, const struct gfs_publish
         self->msg.condition = condition;
     }
     self->msg.as_version = as_version;
-    operation_check_output(op, ret_version, sizeof(*ret_version));
+    operation_check_output(op, ret_version);
     self->ret_version = ret_version;
     op->context.features |= as_version ? GFS_FEATURE_VERSIONS : 0;
     add_options(self, options);

@@ -48,14 +48,14 @@ static struct version_name name_version(struct version_op *self, uint64_t bucket
 {
     struct operation *op = &self->op;
     struct gfs_version own;
-    operation_check_output(op, ret_version, sizeof(*ret_version));
+    operation_check_output(op, ret_version);
     self->ret_version = ret_version;
     op->options.flags |= GFS_CALL_OBJECT_KEY;
     struct version_name name = {.key = operation_path(op, bucket, key)};
     if (bucket == 0 || name.key.len == 0 || op->fs->opts.at_ms != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "it needs a bucket and a key, and has no history");
     }
-    if (wanted != NULL && operation_struct(op, wanted, &own, sizeof(own))) {
+    if (wanted != NULL && operation_struct(op, wanted, &own)) {
         gfs__version__init(&self->wanted);
         self->wanted.stamp = own.stamp;
         self->wanted.serial = own.serial;
@@ -87,8 +87,7 @@ enum gfs_err gfs_version_stat(struct gfs *fs, uint64_t bucket, const char *key,
     self->lookup.key = name.key;
     self->lookup.version = name.version;
     self->lookup.context = &op->context.msg;
-    if (op->options.fetch != NULL &&
-        operation_struct(op, op->options.fetch, &fetch, sizeof(fetch))) {
+    if (op->options.fetch != NULL && operation_struct(op, op->options.fetch, &fetch)) {
         self->lookup.xattr = xattrs_make_name(op, fetch.name);
     }
     attrs_return(op, ret_attr);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "gfs_limits.h"
+#include "sized.h"
 
 static enum gfs_err check(const Gfs__Attr *attr)
 {
@@ -119,13 +120,7 @@ enum gfs_err attr_take_made(const Gfs__Attr *attr, struct gfs_inode_attr *ret_at
 
 void attr_give_inode(const struct gfs_inode_attr *attr, struct gfs_inode_attr *ret_attr)
 {
-    if (ret_attr == NULL || ret_attr->struct_size < sizeof(ret_attr->struct_size)) {
-        return;
-    }
-    size_t size = ret_attr->struct_size;
-    memset(ret_attr, 0, size);
-    memcpy(ret_attr, attr, MIN(size, sizeof(*attr)));
-    ret_attr->struct_size = size;
+    sized_give(attr, sizeof(*attr), ret_attr);
 }
 
 uint32_t attr_settable(void)
@@ -198,9 +193,5 @@ enum gfs_err attr_take_version(const Gfs__Version *version, struct gfs_version *
 
 void attr_give_version(const struct gfs_version *version, struct gfs_version *ret_version)
 {
-    if (ret_version != NULL) {
-        size_t struct_size = ret_version->struct_size;
-        *ret_version = *version;
-        ret_version->struct_size = struct_size;
-    }
+    sized_give(version, sizeof(*version), ret_version);
 }

@@ -12,5 +12,6 @@
 #include "failure.h"
 #include "fs.h"
 #include "leader.h"
+#include "sized.h"
 
 #endif

@@ -1,5 +1,6 @@
 """Programs and scripts that were written for the earlier releases work with this build."""
 
+import glob
 import os
 import re
 import shutil
@@ -87,6 +88,19 @@ def test_released_structs_grow_only_at_their_end(folder, release):
     old, new = released_header(release, folder), Header(INCLUDE)
     assert not [name for name, fields in old.structs.items()
                 if not new.structs.get(name, "").startswith(fields)]
+
+
+def test_the_least_size_of_a_struct_is_that_of_its_first_release(folder):
+    with open(os.path.join(ROOT, "client/session/sized.h")) as file:
+        rows = dict(re.findall(r"SIZED_ROW\((gfs_\w+), (\w+)\)", file.read()))
+    first = Header(INCLUDE).structs
+    for release in reversed(LATER):
+        first.update(released_header(release, os.path.join(folder, release)).structs)
+    assert "gfs_call" in rows
+    assert rows == {name: re.search(r"(\w+)(\[[^;]*)?; *$", first[name])[1] for name in rows}
+    for path in glob.glob(os.path.join(ROOT, "client/*/*.[ch]")):
+        with open(path) as file:
+            assert not re.search(r"struct_size\s+([<>]=?|[!=]=)\s+sizeof", file.read()), path
 
 
 def test_released_functions_keep_their_version_and_new_ones_get_another(folder):
