@@ -53,6 +53,7 @@ struct inode_attr {
     enum inode_type type;
     bool anonymous;
     bool encrypted;
+    bool goal_is_set;
     uint64_t length_bytes;
     uint64_t below_bytes; /* of a directory: the length of all files below it */
     uint32_t goal;

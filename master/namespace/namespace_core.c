@@ -370,6 +370,7 @@ void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode
         .type = inode_type(inode),
         .anonymous = inode->anonymous,
         .encrypted = inode->encrypted,
+        .goal_is_set = inode->goal_is_set,
         .length_bytes = inode->is_dir ? 0 : inode->length_bytes,
         .below_bytes = inode->is_dir ? inode_use(ns, inode).bytes : 0,
         .goal = ns_goal_of(ns, inode),

@@ -136,14 +136,22 @@ def test_copies_of_a_coded_file_do_not_get_its_single_replica(make_cluster, tmp_
     assert survives(cluster, "/copy") == survives(cluster, "/restored/f") == 2
 
 
-def test_no_code_replaces_a_goal_that_is_set_on_the_file(make_cluster):
+def test_no_code_replaces_a_goal_that_is_set_on_the_file(make_cluster, tmp_path):
     cluster = make_coded(make_cluster, "2+1", servers=3)
     paths = [f"{DIR}/by_setgoal", f"{DIR}/by_put"]
     put_coded(cluster, DATA, paths[0], "2+1")
+    cluster.ok("mirror", "--archive", f"gfs:{DIR}", "gfs:/standby")
     cluster.ok("setgoal", "3", paths[0])
     cluster.put_bytes(DATA, paths[1], "--goal", "3")
+    put_coded(cluster, DATA, f"{DIR}/inherited", "2+1")
+    for source, target in ((f"gfs:{DIR}", "gfs:/standby"), (f"gfs:{DIR}", tmp_path),
+                           (tmp_path, "gfs:/restored")):
+        cluster.ok("mirror", "--archive", source, target)
+    for top in "/standby", "/restored":
+        wait_coded(cluster, f"{top}/inherited", "2+1")
+        paths += [f"{top}/by_setgoal", f"{top}/by_put"]
     cluster.master.restart()
     cluster.wait_servers_up(3)
-    wait_until(lambda: [survives(cluster, path) for path in paths] == [2, 2], "replicas", WAIT_S)
+    wait_until(lambda: [survives(cluster, path) for path in paths] == [2] * 6, "replicas", WAIT_S)
     cluster.ok("setgoal", "-R", "3", DIR)
     wait_coded(cluster, paths[0], "2+1")

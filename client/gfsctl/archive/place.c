@@ -84,8 +84,10 @@ static bool update_attrs(const struct place *place)
     const struct run_pair *pair = place->pair;
     const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
     enum gfs_err err = GFS_OK;
-    if (entry_is_file(source) && source->goal != target->goal) {
-        err = gfs_set_goal(ctl->fs, pair->to, source->goal, true, NULL);
+    bool has_goal = source->goal == target->goal;
+    if (entry_is_file(source) && (!has_goal || (source->goal_is_set && !target->goal_is_set))) {
+        err = gfs_set_goal(ctl->fs, pair->to, source->goal, !source->goal_is_set, NULL);
+        err = err == GFS_ERR_RETAINED && has_goal ? GFS_OK : err;
     }
     if (err == GFS_OK && !entry_equal(source->attrs, target->attrs)) {
         err = place_set_attrs(place, target->inode);

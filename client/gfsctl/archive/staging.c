@@ -165,8 +165,9 @@ static bool open_partial(const struct ctl *ctl, const struct run_pair *pair, con
         return false;
     }
     ret_data->is_clean = !resumes;
-    return attr.goal == source->goal ||
-           data_check(ctl, gfs_set_goal(ctl->fs, path, source->goal, true, NULL));
+    /* Only a call that is not recursive marks the goal as the file's own. */
+    return (attr.goal == source->goal && !source->goal_is_set) ||
+           data_check(ctl, gfs_set_goal(ctl->fs, path, source->goal, !source->goal_is_set, NULL));
 }
 
 static bool make_file(struct run *run, const struct run_pair *pair, const char *path,

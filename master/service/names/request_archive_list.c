@@ -102,6 +102,7 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     entry->origin = original.inode;
     entry->size = attr.length_bytes;
     entry->goal = archived_goal(op, snapshot, inode);
+    entry->goal_is_set = attr.goal_is_set && attr.type != INODE_DIR;
     entry->chunk_size = attr.chunk_size_bytes;
     entry->encrypted = attr.encrypted;
     entry->has_links = original.has_links;
