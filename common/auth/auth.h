@@ -40,8 +40,10 @@
 #define AUTH_DETAIL_BYTES      384
 #define AUTH_MASTERS_KEY_BYTES 32u
 #define AUTH_GIDS_MAX          32u
-#define AUTH_ID_NOBODY         65534u
-#define AUTH_GROUP_ADMIN       "admin"
+/* New users and groups get ids from here up. The accounts of machines mostly have lower ones. */
+#define AUTH_FREE_ID_FIRST 100000U
+#define AUTH_ID_NOBODY     65534u
+#define AUTH_GROUP_ADMIN   "admin"
 
 enum auth_role {
     AUTH_ROLE_USER,

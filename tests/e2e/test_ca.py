@@ -104,6 +104,29 @@ def test_the_users_of_s3_keys_keep_their_uids(site):
         site.ok("s3", "key", "rm", name)
 
 
+def test_the_ids_of_a_key_that_a_gateway_made_stay_taken(site, make_site):
+    def ids_of(name):
+        me = site.json("--credential", site.login(site.token(name), name + ".cred"), "whoami")
+        return [me["uid"], *me["gids"]]
+
+    first = ids_of("before")[0]
+    s3 = make_site(site, "--credential", site.authority.issue(
+        "gateway", "s3", "--caller-uids", "1000-199999", "--directory", "/buckets"))
+    admin = s3.add_key("before", "--admin")
+    iam = s3.add_gateway().client(admin, service="iam")
+    ids = {}
+    iam.meta.events.register("before-call", lambda params, **_: params["body"].update(ids))
+    ids.update(Uid=first + 1, Gids=first + 2)
+    deleted = iam.create_access_key(UserName="deleted")["AccessKey"]["AccessKeyId"]
+    ids.clear()
+    iam.delete_access_key(AccessKeyId=deleted)
+    ids.update(Uid=first + 3)
+    iam.create_access_key(UserName="revoked")
+    site.ok("ca", "revoke", "revoked")
+    assert min(ids_of("after")) == first + 4
+    site.ok("s3", "key", "rm", "before")
+
+
 def test_a_login_loses_no_other_credential(site, tmp_path):
     admin = site.login(site.token("admin@node9", "--groups", "admin"), "node9.cred")
     link = tmp_path / ".gfs/credential"

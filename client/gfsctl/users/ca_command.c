@@ -261,6 +261,7 @@ static enum ctl_exit run_revoke(const struct ctl *ctl)
                   !one->replaced && one->revoked_s == 0 && one->until_s > status->now_s;
     }
     gfs__ca_status__free_unpacked(status, NULL);
+    cluster_names_keep_key_users(ctl); /* it removes their keys too */
     err = ca_call_revoke(ctl->fs, GFS_MSG_CA_REVOKE, ctl->args[1]);
     if (err == GFS_OK && manual > 0) {
         fprintf(stderr,

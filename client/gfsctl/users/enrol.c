@@ -19,8 +19,6 @@
 #include "cluster_names.h"
 #include "roster.h"
 
-#define FREE_ID_FIRST 100000u /* accounts of machines mostly have lower ones */
-
 struct enrol {
     const struct ctl *ctl;
     struct auth_subject *subject;
@@ -46,7 +44,7 @@ static bool is_taken(const struct enrol *enrol, uint32_t id)
 
 static uint32_t free_id(const struct enrol *enrol)
 {
-    uint32_t id = FREE_ID_FIRST;
+    uint32_t id = AUTH_FREE_ID_FIRST;
     while (is_taken(enrol, id))
         id++;
     return id;

@@ -3,29 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "master/service/keys/keys.h"
 #include "service_ca_impl.h"
 
 #define ROTATE_BEFORE_S (365 * INT64_C(86400))
 #define EXPIRY_CHECK_MS 60000U
-
-enum gfs_err service_ca_init(struct service *service)
-{
-    service->ca = service_alloc(service, sizeof(*service->ca));
-    if (service->ca == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    struct issuer *issuer = &service->ca->issuer;
-    issuer->auth = service->parts.options->auth;
-    issuer->ca.quiet_since_ms = loop_now_ms();
-    return service->parts.kv != NULL ? issuer_load(issuer, service->parts.kv) : GFS_OK;
-}
-
-void service_ca_free(struct service *service)
-{
-    if (service->ca != NULL) {
-        issuer_release(&service->ca->issuer);
-    }
-}
 
 static struct ca_step step_of(struct service *service, char *ret_detail)
 {
@@ -37,6 +19,61 @@ static struct ca_step step_of(struct service *service, char *ret_detail)
         .changes = &service->changes,
         .detail = ret_detail,
     };
+}
+
+/* A group keeps an id taken. A user of the key's name would let a gateway define names. */
+static enum gfs_err reserve_id(const struct ca_step *step, uint32_t id)
+{
+    const struct ca_table *names = &step->ca->tables[CA_NAMES];
+    bool is_free = ca_state(step->ca) != NULL && id >= AUTH_FREE_ID_FIRST;
+    for (size_t i = 0; is_free && i < names->count; i++) {
+        is_free = ((const Gfs__CaName *)names->list[i])->id != id;
+    }
+    if (!is_free) {
+        return GFS_OK;
+    }
+    char text[sizeof("gs3-4294967295")];
+    Gfs__CaName name = GFS__CA_NAME__INIT, *list = &name;
+    Gfs__CaSetNamesRequest request = GFS__CA_SET_NAMES_REQUEST__INIT;
+    snprintf(text, sizeof(text), "gs3-%u", id);
+    name.name = text;
+    name.id = id;
+    request.names = &list;
+    request.n_names = 1;
+    request.names_version = ca_state(step->ca)->names_version;
+    return ca_set_names(step, &request);
+}
+
+/* A key can be removed even if the table of names is full. */
+static enum gfs_err reserve_ids(struct op *op, const Gfs__AccessKeyRecord *record)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    const struct ca_step step = step_of(op->service, detail);
+    enum gfs_err err = reserve_id(&step, record->uid);
+    for (size_t i = 0; err == GFS_OK && i < record->n_gids; i++) {
+        err = reserve_id(&step, record->gids[i]);
+    }
+    return err == GFS_ERR_TOO_LARGE ? GFS_OK : err;
+}
+
+enum gfs_err service_ca_init(struct service *service)
+{
+    service->ca = service_alloc(service, sizeof(*service->ca));
+    if (service->ca == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->access_keys->reserve_ids = reserve_ids;
+    struct issuer *issuer = &service->ca->issuer;
+    issuer->auth = service->parts.options->auth;
+    issuer->ca.quiet_since_ms = loop_now_ms();
+    return service->parts.kv != NULL ? issuer_load(issuer, service->parts.kv) : GFS_OK;
+}
+
+void service_ca_free(struct service *service)
+{
+    if (service->ca != NULL) {
+        issuer_release(&service->ca->issuer);
+    }
 }
 
 enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)

@@ -455,9 +455,11 @@ static enum gfs_err apply_delete(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    return key != NULL && manages(op, admin, key)
-               ? remove_keys(op, msg->access_key, true, msg->admin_key)
-               : GFS_ERR_NOT_FOUND;
+    if (key == NULL || !manages(op, admin, key)) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    err = op->service->access_keys->reserve_ids(op, key->record);
+    return err == GFS_OK ? remove_keys(op, msg->access_key, true, msg->admin_key) : err;
 }
 
 const struct request_type request_access_key_delete = {

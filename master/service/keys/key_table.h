@@ -16,6 +16,9 @@ struct service_access_keys {
     struct access_key *list;
     size_t count;
     size_t capacity;
+    size_t tag_policy_count; /* keys whose policy depends on the tags of objects */
+    /* Keeps the ids of a key from being given to a new user. The CA's module sets it. */
+    enum gfs_err (*reserve_ids)(struct op *op, const Gfs__AccessKeyRecord *record);
     /* The last gateway of an older release that fetched a key, and when; "": none. */
     char older_gateway[ADDR_TEXT_MAX_BYTES];
     uint64_t older_gateway_ms;
