@@ -5,6 +5,7 @@
  * each file, and each would cost a sync of the master's journal. A failure is reported like that of
  * a write: by close or fsync.
  */
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -292,6 +293,34 @@ static enum gfs_err check_bucket_setting(struct op *op, const struct gfs_call *c
     return err == GFS_OK ? GFS_ERR_PERM : err == GFS_ERR_NO_ATTR ? GFS_OK : err;
 }
 
+/* The value may come from cp -a of any object. So a hidden object stays hidden, and an ACL that
+ * does not say in which bucket it holds is bound to none. */
+static enum gfs_err set_object_acl(struct op *op, const struct gfs_call *call)
+{
+    const struct vfs_op *req = op->req;
+    ProtobufCBinaryData acl = {req->len_bytes, (uint8_t *)req->data};
+    char *old = NULL, *bound = NULL;
+    size_t old_bytes = 0;
+    enum gfs_err err =
+        gfs_getxattr_at(op->vfs->fs, req->inode, "", req->name, &old, &old_bytes, call);
+    bool is_same = old_bytes > 0 && old_bytes == acl.len && memcmp(old, acl.data, acl.len) == 0;
+    err = err == GFS_ERR_NO_ATTR ? GFS_OK : err;
+    if (!is_same && object_acl_hides((ProtobufCBinaryData){old_bytes, (uint8_t *)old})) {
+        acl = (ProtobufCBinaryData){strlen(OBJECT_PRIVATE_ACL), (uint8_t *)OBJECT_PRIVATE_ACL};
+    } else if (!is_same && object_acl_is_unbound(acl)) {
+        bound = object_acl_bind(acl, "");
+        err = bound != NULL ? err : GFS_ERR_NO_MEMORY;
+        acl = (ProtobufCBinaryData){bound != NULL ? strlen(bound) : 0, (uint8_t *)bound};
+    }
+    if (err == GFS_OK) {
+        err = gfs_setxattr_at(op->vfs->fs, req->inode, "", req->name, acl.data, acl.len, req->flags,
+                              call);
+    }
+    gfs_free(old);
+    free(bound);
+    return err;
+}
+
 static enum gfs_err set_xattr(struct op *op)
 {
     const struct vfs_op *req = op->req;
@@ -309,13 +338,8 @@ static enum gfs_err set_xattr(struct op *op)
     if (err != GFS_OK) {
         return err;
     }
-    /* cp -a would give a copy the grants of its source. It only stays hidden. */
     if (is_acl && !S_ISDIR(op->attr.mode)) {
-        const ProtobufCBinaryData acl = {req->len_bytes, (uint8_t *)req->data};
-        return object_acl_hides(acl)
-                   ? gfs_setxattr_at(op->vfs->fs, req->inode, "", req->name, OBJECT_PRIVATE_ACL,
-                                     strlen(OBJECT_PRIVATE_ACL), req->flags, call)
-                   : GFS_ERR_PERM;
+        return set_object_acl(op, call);
     }
     return gfs_setxattr_at(op->vfs->fs, req->inode, "", req->name, req->data, req->len_bytes,
                            req->flags, call);

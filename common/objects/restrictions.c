@@ -1,8 +1,12 @@
 #include "restrictions.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#include "common/base/base.h"
 
 static size_t count(ProtobufCBinaryData text, const char *word)
 {
@@ -11,6 +15,25 @@ static size_t count(ProtobufCBinaryData text, const char *word)
         found += strncasecmp((const char *)text.data + at, word, len) == 0;
     }
     return found;
+}
+
+bool object_acl_is_unbound(ProtobufCBinaryData acl)
+{
+    bool is_private = acl.len == strlen(OBJECT_PRIVATE_ACL) && count(acl, OBJECT_PRIVATE_ACL) > 0;
+    return acl.len > 0 && !is_private && count(acl, " bucket=") == 0;
+}
+
+uint32_t object_bucket_hash(const char *bucket)
+{
+    return crc32c(0, bucket, strlen(bucket)) | 1;
+}
+
+char *object_acl_bind(ProtobufCBinaryData acl, const char *bucket)
+{
+    char *text = NULL;
+    int len = asprintf(&text, "%.*s bucket=%" PRIu32, (int)acl.len, (const char *)acl.data,
+                       object_bucket_hash(bucket));
+    return len >= 0 ? text : NULL;
 }
 
 bool object_acl_hides(ProtobufCBinaryData acl)

@@ -12,7 +12,15 @@
 #include "s3_object.pb-c.h"
 
 #define OBJECT_PRIVATE_ACL "grants Owner=FULL_CONTROL"
+/* A value that asks the master to bind a file's present ACL to the bucket that it is in. */
+#define OBJECT_BIND_ACL "bind"
 
+/* The attribute moves with its file, so an ACL is bound to one bucket, and grants nothing in
+ * others. An unbound one is of release 0.4.0, and holds anywhere. A private one is neither. */
+bool object_acl_is_unbound(ProtobufCBinaryData acl);
+uint32_t object_bucket_hash(const char *bucket);
+/* Returns a text to be freed; NULL: no memory. No bucket has the name "". */
+char *object_acl_bind(ProtobufCBinaryData acl, const char *bucket);
 /* Whether an object with this ACL is hidden in a public bucket. */
 bool object_acl_hides(ProtobufCBinaryData acl);
 bool object_policy_uses_tags(ProtobufCBinaryData policy);

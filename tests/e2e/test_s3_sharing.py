@@ -343,12 +343,23 @@ def test_the_grants_of_an_object_stay_in_its_bucket(at, make_mount):
     at.ann.put_object(Bucket="old", Key="lent", GrantRead="id=1001")
     at.cluster.ok("setfattr", "-n", "system.s3.acl", "-v", "grants AllUsers=READ",  # as 0.4.0 does
                   "/buckets/old/unbound")
-    done = shell(at, "cp -a old/. new; ln old/lent new/link; mv old/dir new/moved; "
-                 "mv old/public old/renamed", make_mount(at.cluster) / "buckets")
+    put_policy(at, "old", statement("Allow", {"AWS": "bob"}, "s3:PutObject"))
+    at.bob.put_object(Bucket="old", Key="bobs")
+    at.ann.create_bucket(Bucket="site", ACL="public-read")
+    at.ann.put_object(Bucket="site", Key="hidden", ACL="private")
+    at.ann.put_object(Bucket="site", Key="replaced", ACL="private")
+    done = shell(at, "C='cp -a --preserve=xattr'; $C old/* new; $C old/public old/unbound site; "
+                 "$C old/public site/hidden; $C old/public site/t; mv site/t site/replaced; "
+                 "$C old/lent old/copy; ln old/lent new/link; ln old/bobs new/written; "
+                 "mv old/dir new/moved; mv old/public old/renamed",
+                 make_mount(at.cluster) / "buckets")
     assert done.returncode == 0, done.stderr
-    for key in "public", "unbound", "lent", "link", "moved/public":
+    for key in "public", "unbound", "lent", "link", "written", "moved/public":
         assert [can(at, user, "GET", "new", "/" + key) for user in ("ann", "bob")] == [True, False]
-    assert all(can(at, "bob", "GET", "old", key) for key in ("/renamed", "/unbound", "/lent"))
+    for key in "/renamed", "/unbound", "/lent", "/copy", "/bobs":
+        assert can(at, "bob", "GET", "old", key), key
+    assert [can(at, "bob", "GET", "site", key) for key in (
+        "/public", "/unbound", "/hidden", "/replaced")] == [True, True, False, False]
 
 
 def test_a_restore_opens_no_object_that_was_closed(at, tmp_path):
@@ -356,6 +367,8 @@ def test_a_restore_opens_no_object_that_was_closed(at, tmp_path):
     at.ann.create_bucket(Bucket="public", ACL="public-read")
     at.ann.create_bucket(Bucket="tagged")
     deny_secrets(at, "tagged")
+    at.ann.create_bucket(Bucket="blocked")
+    at.ann.put_object(Bucket="blocked", Key="dir/k", ACL="public-read")
     buckets = "own", "public", "tagged"
     for bucket in buckets:
         for key in "closed", "replaced", "open":
@@ -367,7 +380,13 @@ def test_a_restore_opens_no_object_that_was_closed(at, tmp_path):
                                   Tagging={"TagSet": [{"Key": "class", "Value": "secret"}]})
         at.ann.put_object(Bucket=bucket, Key="replaced", ACL="private", Tagging="class=secret")
         at.ann.delete_object(Bucket=bucket, Key="open")
+    at.ann.delete_object(Bucket="blocked", Key="dir/k")
+    at.ann.put_public_access_block(Bucket="blocked",
+                                   PublicAccessBlockConfiguration={"BlockPublicAcls": True})
     said = at.cluster.ok("mirror", "-a", "--force", tmp_path, "gfs:/buckets").err
+    said += at.cluster.ok("mirror", "-a", tmp_path / "blocked/dir", "gfs:/buckets/blocked/new").err
+    assert said.count("its bucket blocks public ones") == 2
+    assert not any(can(at, "anybody", "GET", "blocked", key) for key in ("/dir/k", "/new/k"))
     assert "own/closed gets a private ACL" in said and "tagged/closed keeps its present" in said
     assert at.cluster.ok("cat", "/buckets/own/replaced").text == "old"
     for bucket in buckets:

@@ -93,6 +93,7 @@ void buckets_keep_settings(struct run *run, const struct run_pair *dir)
         add_name(&kept, "retention policy");
     }
     if (kept != NULL) {
+        run->keeps_settings = true;
         (void)ctl_fail(run->ctl,
                        "warning: %s keeps its present settings, which differ from the backup's: "
                        "%s; to get the old ones, restore the bucket under a new name",
@@ -101,24 +102,59 @@ void buckets_keep_settings(struct run *run, const struct run_pair *dir)
     free(kept);
 }
 
-static bool policy_uses_tags(struct gfs *fs, const char *path)
+static bool consider_key(void *ret_uses_tags, const struct gfs_s3_key *key)
+{
+    bool uses_tags =
+        key->policy != NULL &&
+        object_policy_uses_tags((ProtobufCBinaryData){strlen(key->policy), (uint8_t *)key->policy});
+    *(bool *)ret_uses_tags = uses_tags;
+    return !uses_tags;
+}
+
+/* The length of the path of the nearest directory above whose setting matches, or cannot be read;
+ * 0: there is none. */
+static size_t find_setting(struct gfs *fs, const char *path, const char *name,
+                           bool (*matches)(ProtobufCBinaryData value))
 {
     char *dir = ctl_escape(path, false);
-    bool uses_tags = false;
-    for (char *slash; !uses_tags && (slash = strrchr(dir, '/')) != NULL && slash != dir;) {
-        char *policy = NULL;
+    size_t found_len = 0;
+    for (char *slash; found_len == 0 && (slash = strrchr(dir, '/')) != NULL && slash != dir;) {
+        char *value = NULL;
         size_t len_bytes = 0;
         *slash = '\0';
-        enum gfs_err err =
-            gfs_getxattr_at(fs, 0, dir, BUCKET_POLICY_XATTR, &policy, &len_bytes, NULL);
-        uses_tags =
-            err == GFS_OK
-                ? object_policy_uses_tags((ProtobufCBinaryData){len_bytes, (uint8_t *)policy})
-                : err != GFS_ERR_NO_ATTR;
-        gfs_free(policy);
+        enum gfs_err err = gfs_getxattr_at(fs, 0, dir, name, &value, &len_bytes, NULL);
+        if (err == GFS_OK ? matches((ProtobufCBinaryData){len_bytes, (uint8_t *)value})
+                          : err != GFS_ERR_NO_ATTR && err != GFS_ERR_NOT_FOUND) {
+            found_len = strlen(dir);
+        }
+        gfs_free(value);
     }
     free(dir);
-    return uses_tags;
+    return found_len;
+}
+
+static bool policy_uses_tags(struct gfs *fs, const char *path)
+{
+    bool uses_tags = find_setting(fs, path, BUCKET_POLICY_XATTR, object_policy_uses_tags) > 0;
+    enum gfs_err err = uses_tags ? GFS_OK : gfs_s3_keys(fs, NULL, NULL, consider_key, &uses_tags);
+    return uses_tags || err != GFS_OK;
+}
+
+static bool blocks_acls(ProtobufCBinaryData block)
+{
+    return strcasestr((const char *)block.data, "BlockPublicAcls>true") != NULL;
+}
+
+/* A block that comes from the backup itself has let the backup's ACLs stand. */
+static bool is_blocked(const struct run *run, const struct run_pair *file)
+{
+    char *acl = entry_text(entry_xattr(file->source, BUCKET_ACL_XATTR));
+    bool is_public = strstr(acl, "AllUsers=") != NULL || strstr(acl, "AuthenticatedUsers=") != NULL;
+    free(acl);
+    size_t bucket_len =
+        is_public ? find_setting(run->target.ctl->fs, file->to, BUCKET_BLOCK_XATTR, blocks_acls)
+                  : 0;
+    return bucket_len > 0 && (run->keeps_settings || bucket_len < strlen(run->target.path));
 }
 
 /* A replacement without tags says nothing about those of the backup's object. */
@@ -141,14 +177,46 @@ static bool keep_tags(const struct run *run, const struct run_pair *file)
     return keeps;
 }
 
+/* An ACL of release 0.4.0 is bound to the bucket that the object was in, if its path shows that. */
+static void bind_acl(const struct run *run, const struct run_pair *file)
+{
+    const struct tree *source = &run->source;
+    const ProtobufCBinaryData acl = entry_xattr(file->source, BUCKET_ACL_XATTR);
+    if (!object_acl_is_unbound(acl) || gateways_check_rule(run->target.ctl->fs, "") != GFS_OK) {
+        return;
+    }
+    const char *below = paths_inside(file->to, run->target.path);
+    char *path = source->head != NULL
+                     ? ctl_format("%s/%s/%s", source->head->origin, source->inside, below)
+                     : ctl_format("%s/%s", source->path, below);
+    char *root = strstr(path, TREE_BUCKETS_DIR "/"), *rest = NULL;
+    const char *bucket =
+        root != NULL ? strtok_r(root + strlen(TREE_BUCKETS_DIR), "/", &rest) : NULL;
+    if (bucket != NULL) {
+        char *bound = object_acl_bind(acl, bucket);
+        entry_need_memory(bound != NULL);
+        entry_set_xattr(file->source, BUCKET_ACL_XATTR, bound, bound != NULL ? strlen(bound) : 0);
+        free(bound);
+    }
+    free(path);
+}
+
 void buckets_keep_restrictions(const struct run *run, const struct run_pair *file)
 {
+    bind_acl(run, file);
+    if (run->is_restore && file->target == NULL && is_blocked(run, file)) {
+        entry_set_xattr(file->source, BUCKET_ACL_XATTR, OBJECT_PRIVATE_ACL,
+                        strlen(OBJECT_PRIVATE_ACL));
+        file->source->attrs->mode &= ~(uint32_t)S_IRWXO;
+        (void)ctl_fail(run->ctl,
+                       "warning: %s gets a private ACL, because its bucket blocks public ones",
+                       file->to);
+    }
     if (!run->is_restore || !entry_is_file(file->source) || !entry_is_file(file->target)) {
         return;
     }
     if (keep_tags(run, file)) {
-        (void)ctl_fail(run->ctl,
-                       "warning: %s keeps its present tags, on which the bucket's policy depends",
+        (void)ctl_fail(run->ctl, "warning: %s keeps its present tags, on which a policy depends",
                        file->to);
     }
     const ProtobufCBinaryData now = entry_xattr(file->target, BUCKET_ACL_XATTR);

@@ -8,7 +8,7 @@
 void buckets_keep_settings(struct run *run, const struct run_pair *dir);
 /* Warns if it is a bucket that its mode may have shared, and that the restore leaves private. */
 void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir);
-/* Amends the source of a restore, so that an object that exists becomes no more accessible. */
+/* Amends the source of a restore, so that it opens no object that was closed since. */
 void buckets_keep_restrictions(const struct run *run, const struct run_pair *file);
 
 #endif

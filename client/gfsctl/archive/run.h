@@ -27,6 +27,7 @@ struct run {
 
     uint64_t directories, new_directories, keys; /* the main thread's */
     bool keeps_unmarked; /* likewise: the target has files that the run has not looked at */
+    bool keeps_settings; /* likewise: those of a bucket, which differ from the backup's */
 
     atomic_uint_least64_t counts[RUN_OUTCOMES];
     pthread_mutex_t lock; /* of the rest */

@@ -107,7 +107,74 @@ static void report_print(const struct report *report)
     }
 }
 
-static enum gfs_err record_buckets_in(struct gfs *fs, const char *root)
+/* ---- buckets ---- */
+
+typedef enum gfs_err bucket_fn(struct gfs *fs, uint64_t bucket);
+
+/* After the upgrade a bucket without a sharing record is private, and no gateway may have seen this
+ * one. */
+static enum gfs_err record_sharing(struct gfs *fs, uint64_t bucket)
+{
+    return gfs_setxattr_at(fs, bucket, "", SHARING_XATTR, SHARING_FOUND, strlen(SHARING_FOUND),
+                           GFS_XATTR_CREATE, NULL);
+}
+
+/* Whether the error concerns only one bucket or object, which then stays as it is. */
+static bool is_skipped(enum gfs_err err)
+{
+    return err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_STALE_HANDLE ||
+           err == GFS_ERR_NOT_DIR || err == GFS_ERR_ATTRS_FULL || err == GFS_ERR_RETAINED;
+}
+
+struct binding {
+    struct gfs *fs;
+    char *last_key;
+    enum gfs_err err;
+};
+
+static void bind_acl(void *arg, const struct gfs_object_entry *entry)
+{
+    struct binding *binding = arg;
+    const ProtobufCBinaryData acl = {entry->xattr_bytes, (uint8_t *)entry->xattr};
+    free(binding->last_key);
+    binding->last_key = ctl_format("%s", entry->key);
+    if (binding->err == GFS_OK && object_acl_is_unbound(acl)) {
+        enum gfs_err err = gfs_setxattr_at(binding->fs, entry->attr->inode, "", BUCKET_ACL_XATTR,
+                                           OBJECT_BIND_ACL, strlen(OBJECT_BIND_ACL), 0, NULL);
+        binding->err = is_skipped(err) ? GFS_OK : err;
+    }
+}
+
+static enum gfs_err bind_acls_below(struct gfs *fs, uint64_t dir)
+{
+    struct binding binding = {.fs = fs};
+    for (bool more = true; more && binding.err == GFS_OK;) {
+        const struct gfs_object_query query = {.struct_size = sizeof(query),
+                                               .after = binding.last_key,
+                                               .xattr = BUCKET_ACL_XATTR};
+        char *after = binding.last_key;
+        binding.last_key = NULL;
+        enum gfs_err err = gfs_list_objects(fs, dir, &query, bind_acl, &binding, &more, NULL);
+        binding.err = err != GFS_OK ? err : binding.err;
+        free(after);
+    }
+    free(binding.last_key);
+    return binding.err;
+}
+
+/* The ACLs that the previous release wrote would hold in any bucket to which their files move. */
+static enum gfs_err bind_acls(struct gfs *fs, uint64_t bucket)
+{
+    struct gfs_inode_attr versions = {.struct_size = sizeof(versions)};
+    enum gfs_err err = bind_acls_below(fs, bucket);
+    if (err == GFS_OK) {
+        err = gfs_stat_at(fs, bucket, GFS_OBJECT_PRIVATE_DIR "/" BUCKET_VERSIONS_DIR, &versions,
+                          NULL);
+    }
+    return err == GFS_OK ? bind_acls_below(fs, versions.inode) : err;
+}
+
+static enum gfs_err visit_buckets_in(struct gfs *fs, const char *root, bucket_fn *visit)
 {
     const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
     char name[256] = "";
@@ -120,11 +187,8 @@ static enum gfs_err record_buckets_in(struct gfs *fs, const char *root)
             struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
             snprintf(name, sizeof(name), "%s", gfs_listing_entry(listing, i, &dir));
             if (S_ISDIR(dir.mode)) {
-                err = gfs_setxattr_at(fs, dir.inode, "", SHARING_XATTR, SHARING_FOUND,
-                                      strlen(SHARING_FOUND), GFS_XATTR_CREATE, NULL);
-                bool stays = err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_FOUND ||
-                             err == GFS_ERR_ATTRS_FULL || err == GFS_ERR_RETAINED;
-                err = stays ? GFS_OK : err;
+                err = visit(fs, dir.inode);
+                err = is_skipped(err) ? GFS_OK : err;
             }
         }
         gfs_free(listing);
@@ -148,18 +212,17 @@ static bool consider_key(void *arg, const struct gfs_s3_key *key)
     return true;
 }
 
-/* Afterwards a bucket without a sharing record is private, and no gateway may have seen these. */
-static enum gfs_err record_buckets(struct gfs *fs)
+static enum gfs_err visit_buckets(struct gfs *fs, bucket_fn *visit)
 {
     struct next_root root = {0};
-    enum gfs_err err = record_buckets_in(fs, "/buckets");
+    enum gfs_err err = visit_buckets_in(fs, "/buckets", visit);
     while (err == GFS_OK) {
         root.next[0] = '\0';
         err = gfs_s3_keys(fs, NULL, NULL, consider_key, &root);
         if (err != GFS_OK || root.next[0] == '\0') {
             break;
         }
-        err = record_buckets_in(fs, root.next);
+        err = strcmp(root.next, "/buckets") != 0 ? visit_buckets_in(fs, root.next, visit) : GFS_OK;
         memcpy(root.done, root.next, sizeof(root.done));
     }
     return err;
@@ -182,13 +245,18 @@ enum ctl_exit upgrade_run(struct ctl *ctl)
             return ctl_fail(ctl, OLDER_LEADER);
         }
         if (err == GFS_OK && !status.is_finished && gfs_credential_end_ms(ctl->fs) != 0) {
-            err = record_buckets(ctl->fs);
+            err = visit_buckets(ctl->fs, record_sharing);
         }
         if (err == GFS_OK) {
             err = gfs_upgrade_finish(ctl->fs);
         }
         if (err != GFS_OK) {
             return ctl_fail_gfs(ctl, err, NULL);
+        }
+        err = visit_buckets(ctl->fs, bind_acls);
+        if (err != GFS_OK) {
+            return ctl_fail_gfs(
+                ctl, err, "some ACLs of objects are not converted yet; run the command again");
         }
         if (!ctl->json) {
             puts("The upgrade is finished: all features are available.");

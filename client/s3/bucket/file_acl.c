@@ -6,12 +6,6 @@
 #include "access.h"
 #include "acl_request.h"
 #include "client/admin/admin.h"
-#include "common/base/base.h"
-
-static uint32_t hash_of(const struct bucket *bucket)
-{
-    return crc32c(0, bucket->name, strlen(bucket->name)) | 1;
-}
 
 /* Without credentials a legacy ACL covers every file, and with them those that others can read. */
 static void init_default(const struct request *request, const struct bucket *bucket,
@@ -91,9 +85,14 @@ void file_acl_of(const struct request *request, const struct bucket *bucket,
         acl_init(ret_acl, bucket->uid);
     } else if (text != NULL) {
         acl_parse(text, attr->uid, ret_acl);
-        if (ret_acl->bucket_hash != 0 && ret_acl->bucket_hash != hash_of(bucket)) {
-            acl_init(ret_acl, ret_acl->owner_uid);
-            ret_acl->is_stored = true;
+        if (ret_acl->bucket_hash != 0 && ret_acl->bucket_hash != object_bucket_hash(bucket->name)) {
+            /* Of another bucket's ACL it only counts whether that hides the object. */
+            bool hides = (acl_granted_to(ret_acl, ACL_TO_ALL_USERS) & ACL_CAN_READ) == 0;
+            init_default(request, bucket, attr->uid, attr->mode, ret_acl);
+            if (hides) {
+                acl_init(ret_acl, attr->uid);
+                ret_acl->is_stored = true;
+            }
         }
         ret_acl->legacy_mode = ret_acl->bucket_hash = 0;
     } else {
@@ -151,12 +150,12 @@ static enum gfs_err set_attribute(const struct request *request, const struct gf
                                   struct s3_acl acl, const struct gfs_call *call)
 {
     struct gfs *fs = request->gateway->fs;
-    if (acl_reaches_beyond(&acl, acl.owner_uid)) {
+    if (acl.owner_uid != attr->uid || acl_reaches_beyond(&acl, acl.owner_uid)) {
         enum gfs_err err = gateways_check_rule(fs, "");
         if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
             return err;
         }
-        acl.bucket_hash = err == GFS_OK ? hash_of(request->bucket) : 0;
+        acl.bucket_hash = err == GFS_OK ? object_bucket_hash(request->bucket->name) : 0;
     }
     char text[ACL_TEXT_BYTES];
     acl_format(&acl, attr->uid, text);

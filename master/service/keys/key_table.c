@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "key_secret.h"
 
@@ -56,12 +57,20 @@ static void release(struct access_key *key)
     gfs__access_key_record__free_unpacked(key->record, NULL);
 }
 
+static bool uses_tags(const struct access_key *key)
+{
+    char *policy = key->record->policy;
+    return object_policy_uses_tags((ProtobufCBinaryData){strlen(policy), (uint8_t *)policy});
+}
+
 /* Takes the key if it succeeds. */
 static enum gfs_err insert(struct service *service, struct access_key key)
 {
     struct service_access_keys *keys = service->access_keys;
     size_t at = key_table_after(service, key.id);
     if (key_table_find(service, key.id) != NULL) {
+        keys->tag_policy_count += uses_tags(&key);
+        keys->tag_policy_count -= uses_tags(&keys->list[at - 1]);
         release(&keys->list[at - 1]);
         keys->list[at - 1] = key;
         return GFS_OK;
@@ -78,6 +87,7 @@ static enum gfs_err insert(struct service *service, struct access_key key)
     memmove(&keys->list[at + 1], &keys->list[at], (keys->count - at) * sizeof(key));
     keys->list[at] = key;
     keys->count++;
+    keys->tag_policy_count += uses_tags(&key);
     return GFS_OK;
 }
 
@@ -177,6 +187,7 @@ static enum gfs_err remove_until(struct service *service, const char *name, bool
         if (strcmp(is_id ? key->id : key->record->name, name) == 0 &&
             key->record->created_ms <= until_ms) {
             changes_delete(&service->changes, stored, record_key(key->id, stored));
+            keys->tag_policy_count -= uses_tags(key);
             release(key);
         } else {
             keys->list[kept++] = *key;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/objects/objects.h"
+#include "master/service/keys/keys.h"
 #include "service_attrs.h"
 
 static struct ns_bytes bytes_of(const char *text)
@@ -44,18 +45,25 @@ static enum gfs_err impose(struct op *op, struct ns_draft *draft, const char *na
     return err;
 }
 
+/* Whether a policy may depend on the tags of the objects in this directory. */
+static bool tags_decide(const struct op *op, const struct inode *dir)
+{
+    if (op->service->access_keys->tag_policy_count > 0 &&
+        bucket_with(op->ns, dir, SHARING_XATTR) != NULL) {
+        return true;
+    }
+    const struct inode *bucket = bucket_with(op->ns, dir, BUCKET_POLICY_XATTR);
+    return bucket != NULL &&
+           object_policy_uses_tags(value_of(ns_rare(op->ns, bucket), BUCKET_POLICY_XATTR));
+}
+
 /* Other tags stay behind, because a lifecycle rule might expire the new file for them. */
 static enum gfs_err inherit_tags(struct op *op, struct ns_draft *draft, const struct inode *old,
                                  const struct inode *dir)
 {
     const ProtobufCBinaryData former = value_of(ns_rare(op->ns, old), OBJECT_RECORD_XATTR);
     const ProtobufCBinaryData own = value_of(&draft->rare, OBJECT_RECORD_XATTR);
-    if (!object_has_tags(former) || object_has_tags(own)) {
-        return GFS_OK;
-    }
-    const struct inode *bucket = bucket_with(op->ns, dir, BUCKET_POLICY_XATTR);
-    if (bucket == NULL ||
-        !object_policy_uses_tags(value_of(ns_rare(op->ns, bucket), BUCKET_POLICY_XATTR))) {
+    if (!object_has_tags(former) || object_has_tags(own) || !tags_decide(op, dir)) {
         return GFS_OK;
     }
     ProtobufCBinaryData record;
@@ -70,7 +78,7 @@ static enum gfs_err inherit_tags(struct op *op, struct ns_draft *draft, const st
 static enum gfs_err inherit_acl(struct op *op, struct ns_draft *draft, const struct inode *old)
 {
     if (!object_acl_hides(value_of(ns_rare(op->ns, old), BUCKET_ACL_XATTR)) ||
-        value_of(&draft->rare, BUCKET_ACL_XATTR).len > 0) {
+        object_acl_hides(value_of(&draft->rare, BUCKET_ACL_XATTR))) {
         return GFS_OK;
     }
     struct inode_attr attr;
@@ -113,6 +121,29 @@ enum gfs_err object_access_keep_tags(struct op *op, const struct request *reques
         request->context != NULL && request->context->caller != NULL && request->session == NULL;
     return is_gateway ? GFS_OK
                       : inherit_tags(op, draft, draft->inode, ns_parent(op->ns, draft->inode));
+}
+
+/* ---- ACLs of release 0.4.0 ---- */
+
+enum gfs_err object_access_bind(struct op *op, struct ns_draft *draft)
+{
+    const ProtobufCBinaryData acl = value_of(&draft->rare, BUCKET_ACL_XATTR);
+    const struct inode *bucket =
+        bucket_with(op->ns, ns_parent(op->ns, draft->inode), SHARING_XATTR);
+    char path[GFS_PATH_MAX_BYTES + 1] = "";
+    if (bucket == NULL || !object_acl_is_unbound(acl) || !ns_upgrade_is_finished(op->ns) ||
+        ns_path(op->ns, bucket, path, sizeof(path) - 1) >= sizeof(path)) {
+        return GFS_OK;
+    }
+    char *bound = object_acl_bind(acl, basename(path));
+    if (bound == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    const struct ns_xattr_edit edit = {.name = bytes_of(BUCKET_ACL_XATTR),
+                                       .value = bytes_of(bound)};
+    enum gfs_err err = service_draft_xattr(op, draft, &edit);
+    free(bound);
+    return err;
 }
 
 /* ---- the trash ---- */

@@ -14,10 +14,11 @@ bool object_access_is_replaced(const struct request *request);
 /* Adds these to the draft of the file that replaces it. */
 enum gfs_err object_access_inherit(struct op *op, const struct request *request,
                                    struct ns_draft *draft) GFS_MUST_CHECK;
-/* After an edit of attributes. Only a gateway removes the tags that a bucket's policy depends on.
- */
+/* After an edit of attributes. Only a gateway removes the tags that a policy depends on. */
 enum gfs_err object_access_keep_tags(struct op *op, const struct request *request,
                                      struct ns_draft *draft) GFS_MUST_CHECK;
+/* For OBJECT_BIND_ACL. It leaves the draft alone if there is nothing to bind. */
+enum gfs_err object_access_bind(struct op *op, struct ns_draft *draft) GFS_MUST_CHECK;
 /* PERM: the entry would come back into a different bucket, which others can use. */
 enum gfs_err object_access_check_undelete(struct op *op, const struct request *request,
                                           const struct ns_trash_entry *entry,

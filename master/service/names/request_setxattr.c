@@ -55,11 +55,15 @@ static enum gfs_err apply(struct op *op, struct request *request)
     keep_private(op, request, &edit, sharing);
     struct ns_draft draft;
     ns_draft_init(&draft, request->ns, inode, &args);
-    enum gfs_err err = service_draft_xattr(op, &draft, &edit);
-    if (err == GFS_OK) {
+    bool binds = !edit.remove && ns_file_format(inode) == NS_FORMAT_REGULAR &&
+                 objects_text_is(edit.name.data, edit.name.len_bytes, BUCKET_ACL_XATTR) &&
+                 objects_text_is(edit.value.data, edit.value.len_bytes, OBJECT_BIND_ACL);
+    enum gfs_err err =
+        binds ? object_access_bind(op, &draft) : service_draft_xattr(op, &draft, &edit);
+    if (err == GFS_OK && !binds) {
         err = object_access_keep_tags(op, request, &draft);
     }
-    if (err == GFS_OK) {
+    if (err == GFS_OK && (!binds || draft.args.rare != NULL)) {
         err = service_attrs_set(op, request, inode, &draft);
     }
     ns_draft_release(&draft);
