@@ -280,6 +280,8 @@ void node_clear_error(struct node_table *table, struct node *node);
 enum gfs_err nodes_take_loss(struct node_table *table);
 /* The handle has created its file. */
 void node_note_creator(const struct node_table *table, struct node_handle *handle);
+/* REQUIRES: the reply to the task gives the kernel that directory. */
+void node_note_maker(struct node_table *table, const struct node_task *task, uint64_t dir);
 void node_note_lock(struct node *node, enum gfs_lock_type type);
 
 /* ---- system calls that the kernel repeats after ESTALE ---- */

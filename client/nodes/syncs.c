@@ -46,6 +46,11 @@ void node_remove_handle(struct node_table *table, struct node_handle *handle)
     node_unref(table, node);
 }
 
+void node_note_maker(struct node_table *table, const struct node_task *task, uint64_t dir)
+{
+    node_find(table, dir)->maker = task->thread;
+}
+
 void node_note_creator(const struct node_table *table, struct node_handle *handle)
 {
     handle->node->creator = handle;

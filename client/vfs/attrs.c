@@ -277,14 +277,22 @@ static enum gfs_err clear_setgid(struct op *op, struct op_call *storage)
     return err;
 }
 
-/* cp -a of one bucket onto another would replace its settings. A new directory takes them all,
- * because the sharing is listed last. */
+/* cp -a of one bucket onto another would replace its settings. A directory that the caller has made
+ * itself takes them all, because the sharing is listed last. Any other may be a bucket that no
+ * gateway has recorded yet. */
 static enum gfs_err check_bucket_setting(struct op *op, const struct gfs_call *call)
 {
     static const char sharing[] = "system.s3.sharing";
     const struct vfs_op *req = op->req;
     if (strncmp(req->name, sharing, strlen("system.s3.")) != 0) {
         return GFS_OK;
+    }
+    vfs_lock(op->vfs);
+    const struct node *node = op->task.node;
+    bool is_foreign = S_ISDIR(node->attr.mode) && (node->maker == 0 || node->maker != req->thread);
+    vfs_unlock_quietly(op->vfs);
+    if (is_foreign) {
+        return GFS_ERR_PERM;
     }
     char *value = NULL;
     enum gfs_err err =

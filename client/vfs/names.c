@@ -216,8 +216,11 @@ static enum gfs_err make(struct op *op)
 static void made(struct op *op)
 {
     /* The answer to a repeated request shows the directory as it is by then. */
-    if (op_give_entry(op, op->task.node, op->req->name) && op->req->type == VFS_MKDIR &&
-        op->extras.has_dirs) {
+    bool is_dir = op_give_entry(op, op->task.node, op->req->name) && op->req->type == VFS_MKDIR;
+    if (is_dir) {
+        node_note_maker(op->vfs->nodes, &op->task, op->attr.inode);
+    }
+    if (is_dir && op->extras.has_dirs) {
         node_begin_listing(op->vfs->nodes, &op->task, op->attr.inode, op->attr.change);
     }
     op_complete(op);

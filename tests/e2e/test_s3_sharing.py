@@ -158,6 +158,45 @@ def test_a_copy_of_a_bucket_has_its_settings_and_is_as_private(at, make_mount):
     assert at.ann.get_bucket_tagging(Bucket="copy")["TagSet"] and not can(at, "eve", "GET", "copy")
 
 
+@pytest.mark.root
+@pytest.mark.fuse
+def test_a_copy_onto_a_bucket_that_has_had_no_request_leaves_it_private(at, make_mount):
+    root = make_mount(at.cluster) / "buckets"
+    at.ann.create_bucket(Bucket="site", ACL="public-read")
+    at.cluster.ok("mkdir", "/buckets/box")
+    at.cluster.put_bytes(b"secret", "/buckets/box/k")
+    at.cluster.ok("chown", "-R", "1000", "/buckets/box")
+    subprocess.run(["cp", "-a", root + "/site/.", root + "/box"], check=True, timeout=60 * SLOW)
+    assert can(at, "ann", "GET", "box", "/k") and not can(at, "anybody", "GET", "box", "/k")
+
+
+def test_copies_and_uploads_in_a_shared_bucket_stay_private(at):
+    at.ann.create_bucket(Bucket="box")
+    at.cluster.ok("chown", f":{STAFF}", "/buckets/box")
+    at.cluster.ok("chmod", "2770", "/buckets/box")
+    at.cluster.ok("s3", "share", "/buckets/box")
+    for key in ("mine", "ours", "dir/k"):
+        at.ann.put_object(Bucket="box", Key=key, Body=b"secret")
+    at.cluster.ok("chmod", "600", "/buckets/box/mine")
+    at.cluster.ok("chmod", "700", "/buckets/box/dir")
+    for key, is_shared in (("mine", False), ("ours", True)):
+        target = {"Bucket": "box", "Key": key, "CopySource": f"box/{key}"}
+        at.ann.copy_object(**target, MetadataDirective="REPLACE")
+        assert can(at, "bob", "GET", "box", f"/{key}") == is_shared
+        upload = at.ann.create_multipart_upload(Bucket="box", Key=key)["UploadId"]
+        part = at.ann.upload_part_copy(**target, UploadId=upload, PartNumber=1)["CopyPartResult"]
+        at.ann.complete_multipart_upload(Bucket="box", Key=key, UploadId=upload, MultipartUpload={
+            "Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]})
+        assert can(at, "bob", "GET", "box", f"/{key}") == is_shared
+
+    for key, is_shared in (("dir/new", False), ("other/new", True)):
+        upload = at.ann.create_multipart_upload(Bucket="box", Key=key)["UploadId"]
+        staging = f"box/.s3/uploads/\1\1{upload}/staging"
+        assert (int(mode_of(at, staging), 8) & 0o077 != 0) == is_shared
+        for method, query in (("GET", ""), ("PUT", "partNumber=1&"), ("DELETE", "")):
+            assert can(at, "bob", method, "box", f"/{key}?{query}uploadId={upload}") == is_shared
+
+
 @pytest.mark.parametrize("acl", ["public-read", "public-read-write"])
 def test_a_public_bucket_that_was_closed_stays_closed(at, acl):
     def state():

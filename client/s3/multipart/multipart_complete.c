@@ -383,6 +383,7 @@ static enum s3_err publish(struct completion *self)
     struct upload *upload = self->upload;
     request_keep_alive(self->request);
     enum s3_err err = assemble(self);
+    err = err == S3_OK ? upload_pass_mode(self->request, upload, self->writer) : err;
     if (err != S3_OK) {
         return err;
     }

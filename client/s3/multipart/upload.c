@@ -12,7 +12,8 @@
 
 #define PART_SIZE_XATTR  "user.s3.part-size" /* this and the next: of the staging file */
 #define FIRST_PART_XATTR "user.s3.first-part"
-#define ACL_GIVEN_XATTR  "user.s3.acl-given" /* of the listed file, in a public bucket */
+#define ACL_GIVEN_XATTR  "user.s3.acl-given"  /* of the listed file, in a public bucket */
+#define KEEPS_MODE_XATTR "user.s3.keeps-mode" /* of the listed file, for the object */
 
 /* A name is a compound key with the id as its suffix. The directories have the empty key, so they
  * sort before all listed files. */
@@ -60,7 +61,33 @@ static void make_id(char ret_id[UPLOAD_ID_BYTES])
 
 uint32_t upload_file_mode(const struct request *request, const struct gfs_inode_attr *listed)
 {
-    return request->bucket->file_mode & (listed->mode | ~(uint32_t)S_IRWXO);
+    return request->bucket->file_mode & (listed->mode | S_IRWXU);
+}
+
+/* The parts lie outside the key's directories, so their mode must keep out whom those keep out. */
+static uint32_t mode_below(struct request *request, const char *key)
+{
+    const struct bucket *bucket = request->bucket;
+    uint32_t mode = bucket->file_mode;
+    bool is_shared = request->gateway->has_credential && (bucket->mode & (S_IXGRP | S_IXOTH)) != 0;
+    for (const char *end = key; is_shared && (end = strchr(end + 1, '/')) != NULL;) {
+        struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
+        const char *path = request_printf(request, "%.*s", (int)(end - key), key);
+        enum gfs_err err =
+            gfs_stat_at(request->gateway->fs, bucket->inode, path, &dir, &request->call);
+        if (err == GFS_OK ? !S_ISDIR(dir.mode)
+                          : err != GFS_ERR_ACCESS && gfs_err_class(err) == GFS_ERR_CLASS_FINAL) {
+            break;
+        }
+        bool admits_others = (dir.mode & S_IXOTH) != 0;
+        if (!admits_others && (bucket->mode & S_IXOTH) != 0) {
+            mode &= ~(uint32_t)S_IRWXO;
+        }
+        if (dir.gid == bucket->gid ? (dir.mode & S_IXGRP) == 0 : !admits_others) {
+            mode &= S_IRWXU;
+        }
+    }
+    return mode;
 }
 
 /* As an implied directory, that of the parts gets the owner and the ACL of the bucket, so that the
@@ -116,7 +143,7 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
                                                 .xattrs = xattrs,
                                                 .xattr_count = has_acl ? 2 : 1};
     const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
-                                          .mode = request->bucket->file_mode,
+                                          .mode = mode_below(request, key),
                                           .parents = true,
                                           .no_first_chunk = true};
     const struct gfs_call keyed = versions_call(request);
@@ -224,11 +251,57 @@ enum s3_err upload_load_acl(struct request *request, struct upload *upload)
     return S3_OK;
 }
 
+static enum gfs_err limit_staging(struct request *request, const struct upload *upload)
+{
+    const struct gfs_inode_attr staging = {.struct_size = sizeof(staging),
+                                           .mode = upload_file_mode(request, &upload->attr)};
+    return gfs_setattr_at(request->gateway->fs, upload->dir, UPLOAD_STAGING_NAME, &staging,
+                          GFS_SET_MODE, NULL, &request->call);
+}
+
+static enum s3_err limit_mode(struct request *request, struct upload *upload, uint32_t limit)
+{
+    struct gfs *fs = request->gateway->fs;
+    if ((request->bucket->file_mode & ~limit) == 0) {
+        return S3_OK;
+    }
+    upload->attr.mode &= limit | S_IFMT;
+    const struct gfs_inode_attr listed = {.struct_size = sizeof(listed),
+                                          .mode = upload->attr.mode & ALLPERMS};
+    uint64_t inode = upload->attr.inode;
+    enum gfs_err err = gfs_setattr_at(fs, inode, "", &listed, GFS_SET_MODE, NULL, &request->call);
+    if (err == GFS_OK) {
+        err = gfs_setxattr_at(fs, inode, "", KEEPS_MODE_XATTR, "1", 1, 0, &request->call);
+    }
+    return request_gfs(request, err == GFS_OK ? limit_staging(request, upload) : err,
+                       S3_ERR_NO_SUCH_UPLOAD);
+}
+
+enum s3_err upload_pass_mode(struct request *request, const struct upload *upload,
+                             struct object_writer *writer)
+{
+    uint32_t mode = upload_file_mode(request, &upload->attr);
+    char *mark = NULL;
+    size_t len_bytes = 0;
+    enum gfs_err err = mode == request->bucket->file_mode
+                           ? GFS_ERR_NO_ATTR
+                           : gfs_getxattr_at(request->gateway->fs, upload->attr.inode, "",
+                                             KEEPS_MODE_XATTR, &mark, &len_bytes, &request->call);
+    gfs_free(mark);
+    if (err == GFS_OK) {
+        return object_limit_mode(writer, mode);
+    }
+    return err == GFS_ERR_NO_ATTR ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+}
+
 enum s3_err upload_hide_like(struct request *request, struct upload *upload,
                              const struct object *source)
 {
     const struct s3_acl *hidden = NULL;
-    enum s3_err refusal = file_acl_for_copy(request, source->bucket, &source->attr, &hidden);
+    enum s3_err refusal = limit_mode(request, upload, object_copy_limit(request, source));
+    if (refusal == S3_OK) {
+        refusal = file_acl_for_copy(request, source->bucket, &source->attr, &hidden);
+    }
     if (refusal != S3_OK || hidden == NULL) {
         return refusal;
     }
@@ -251,11 +324,7 @@ enum s3_err upload_hide_like(struct request *request, struct upload *upload,
         return refusal;
     }
     upload->attr.mode &= ~(uint32_t)S_IRWXO;
-    const struct gfs_inode_attr staging = {.struct_size = sizeof(staging),
-                                           .mode = upload_file_mode(request, &upload->attr)};
-    err = gfs_setattr_at(fs, upload->dir, UPLOAD_STAGING_NAME, &staging, GFS_SET_MODE, NULL,
-                         &request->call);
-    return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+    return request_gfs(request, limit_staging(request, upload), S3_ERR_NO_SUCH_UPLOAD);
 }
 
 enum s3_err upload_remove(struct request *request, const char *key, const char *id)
@@ -272,9 +341,15 @@ enum s3_err upload_remove(struct request *request, const char *key, const char *
     make_name("", id, dir);
     const struct gfs_call keyed = versions_call(request);
     /* The id may be that of another key's upload. */
-    enum gfs_err err = gfs_stat_at(fs, area, name, NULL, &keyed);
+    struct gfs_inode_attr listed = {.struct_size = sizeof(listed)};
+    enum gfs_err err = gfs_stat_at(fs, area, name, &listed, &keyed);
     if (err != GFS_OK) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_UPLOAD);
+    }
+    uint32_t uid = request->call.caller->uid;
+    if ((listed.mode & (S_IRWXG | S_IRWXO)) == 0 && request->gateway->has_credential &&
+        uid != listed.uid && uid != request->bucket->uid) {
+        return S3_ERR_ACCESS_DENIED;
     }
     err = gfs_remove_at(fs, area, dir, GFS_REMOVE_TREE | GFS_REMOVE_NOW, &request->call);
     if (err == GFS_OK || err == GFS_ERR_NOT_FOUND) {

@@ -31,13 +31,17 @@ struct upload {
 
 enum s3_err upload_create(struct request *request, const char *key, const struct object_meta *meta,
                           char ret_id[UPLOAD_ID_BYTES]) GFS_MUST_CHECK;
-/* For the files of its parts. They are closed to others if its ACL has closed its listed file. */
+/* For the files of its parts. They are as closed as its listed file. */
 uint32_t upload_file_mode(const struct request *request, const struct gfs_inode_attr *listed);
 /* The upload that the request's key and uploadId name. NO_SUCH_UPLOAD. */
 enum s3_err upload_find(struct request *request, struct upload **ret_upload) GFS_MUST_CHECK;
 /* Sets upload->meta.acl, which names the owner too. */
 enum s3_err upload_load_acl(struct request *request, struct upload *upload) GFS_MUST_CHECK;
-/* Before a part is copied: as file_acl_for_copy, unless the upload was created with an ACL. */
+/* Gives the new object the limit that upload_hide_like has set. */
+enum s3_err upload_pass_mode(struct request *request, const struct upload *upload,
+                             struct object_writer *writer) GFS_MUST_CHECK;
+/* Before a part is copied: as object_copy_limit. Also as file_acl_for_copy, unless the upload was
+ * created with an ACL. */
 enum s3_err upload_hide_like(struct request *request, struct upload *upload,
                              const struct object *source) GFS_MUST_CHECK;
 /* Bypasses the trash. NO_SUCH_UPLOAD: nothing was left of it. */

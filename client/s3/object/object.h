@@ -23,6 +23,10 @@ enum s3_err object_create(struct request *request, const char *key, uint64_t siz
 /* A request_sink_fn that appends, up to OBJECT_PUT_MAX_BYTES. */
 enum s3_err object_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;
 struct gfs_file *object_file(struct object_writer *writer);
+/* The permissions that a copy of this object may have, so that no further user can read it. */
+uint32_t object_copy_limit(struct request *request, const struct object *source);
+/* Takes the other permissions away from the new object. */
+enum s3_err object_limit_mode(struct object_writer *writer, uint32_t limit) GFS_MUST_CHECK;
 /* The commit deletes this directory in the same step, and needs no quota for what that frees. If it
  * is missing, the commit fails with NO_SUCH_BUCKET. The path is borrowed. */
 void object_remove_on_commit(struct object_writer *writer, uint64_t base, const char *path);

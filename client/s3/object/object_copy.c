@@ -210,6 +210,7 @@ static enum s3_err copy_object(struct request *request)
     err = source->meta.sse.by_customer || meta->sse.by_customer
               ? rewrite_object(request, source, computed, meta, &writer)
               : share_object(request, source, computed, meta, &writer);
+    err = err == S3_OK ? object_limit_mode(writer, object_copy_limit(request, source)) : err;
     err = err == S3_OK ? object_commit(writer, meta) : err;
     if (err == S3_OK) {
         FILE *out = response_xml(request, "CopyObjectResult");

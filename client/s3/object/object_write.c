@@ -1,5 +1,6 @@
 #include <assert.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "client/s3/bucket/s3_bucket.h"
@@ -127,6 +128,37 @@ struct gfs_file *object_file(struct object_writer *writer)
 {
     writer->is_lent = true;
     return writer->file;
+}
+
+/* Another bucket has other users, so a copy there is like an upload. */
+uint32_t object_copy_limit(struct request *request, const struct object *source)
+{
+    const struct bucket *bucket = request->bucket;
+    uint32_t mode = source->attr.mode;
+    if (source->bucket->inode != bucket->inode || (mode & S_IROTH) != 0) {
+        return ALLPERMS;
+    }
+    bool keeps_group = (mode & S_IRGRP) != 0 && source->attr.gid == bucket->gid;
+    /* In a public bucket, others read by the mode, and file_acl_for_copy has decided about them. */
+    bool keeps_others = bucket->access.acl.legacy_mode != 0;
+    return S_IRWXU | (keeps_group ? S_IRWXG : 0) | (keeps_others ? S_IRWXO : 0);
+}
+
+enum s3_err object_limit_mode(struct object_writer *writer, uint32_t limit)
+{
+    struct request *request = writer->request;
+    struct gfs_call call = request->call;
+    call.file = writer->file;
+    if ((writer->attr.mode & ACCESSPERMS & ~limit) == 0) {
+        return S3_OK;
+    }
+    writer->attr.mode &= limit | ~(uint32_t)ACCESSPERMS;
+    const struct gfs_inode_attr next = {.struct_size = sizeof(next),
+                                        .mode = writer->attr.mode & ALLPERMS};
+    return request_gfs(request,
+                       gfs_setattr_at(request->gateway->fs, writer->attr.inode, "", &next,
+                                      GFS_SET_MODE, NULL, &call),
+                       S3_ERR_INTERNAL_ERROR);
 }
 
 void object_remove_on_commit(struct object_writer *writer, uint64_t base, const char *path)
