@@ -17,4 +17,8 @@ struct gfs_backup;
 /* Call before the first read. A master with a data key otherwise encrypts the backup. */
 void backup_decline_encryption(struct gfs_backup *backup);
 
+struct gfs_policy;
+/* For a result of gfs_policy_get about a file: whether its goal was set on the file itself. */
+bool policy_goal_is_set(const struct gfs_policy *policy);
+
 #endif

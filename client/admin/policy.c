@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin.h"
 #include "client/inode/inode.h"
 #include "client/session/session.h"
 #include "common/coding/coding.h"
@@ -42,9 +43,20 @@ static char *put_text(char **inout_at, const ProtobufCBinaryData *bytes)
     return text;
 }
 
+/* What struct gfs_policy, which cannot grow, has no room for. */
+struct policy_block {
+    struct gfs_policy policy;
+    bool goal_is_set;
+};
+
+bool policy_goal_is_set(const struct gfs_policy *policy)
+{
+    return ((const struct policy_block *)policy)->goal_is_set;
+}
+
 static size_t reply_bytes(const Gfs__PolicyGetReply *reply)
 {
-    size_t bytes = sizeof(struct gfs_policy) + reply->n_values * sizeof(struct gfs_policy_value) +
+    size_t bytes = sizeof(struct policy_block) + reply->n_values * sizeof(struct gfs_policy_value) +
                    reply->n_quotas * sizeof(struct gfs_policy_quota);
     for (size_t i = 0; i < reply->n_values; i++)
         bytes += reply->values[i]->from.len + 1 + strlen(reply->values[i]->word) + 1;
@@ -62,10 +74,12 @@ static size_t reply_bytes(const Gfs__PolicyGetReply *reply)
 static enum gfs_err policy_take(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__PolicyGetReply *reply = (const Gfs__PolicyGetReply *)msg;
-    struct gfs_policy *policy = malloc(reply_bytes(reply));
-    if (policy == NULL)
+    struct policy_block *block = malloc(reply_bytes(reply));
+    if (block == NULL)
         return GFS_ERR_NO_MEMORY;
-    struct gfs_policy_value *values = (struct gfs_policy_value *)(policy + 1);
+    struct gfs_policy *policy = &block->policy;
+    block->goal_is_set = reply->goal_is_set;
+    struct gfs_policy_value *values = (struct gfs_policy_value *)(block + 1);
     struct gfs_policy_quota *quotas = (struct gfs_policy_quota *)(values + reply->n_values);
     char **unmet = (char **)(quotas + reply->n_quotas);
     struct gfs_policy_fault *faults = (struct gfs_policy_fault *)(unmet + reply->n_unmet);

@@ -122,7 +122,28 @@ def test_copies_keep_the_requirement_of_encrypted_disks(make_cluster, tmp_path):
     cluster.ok("mv", "/secret/older", "/older")
     cluster.ok("mkdir", "-p", "/secret/dir/below")
     cluster.ok("mv", "/secret/dir", "/dir")
-    assert is_encrypted(cluster, "/older") and "encrypted" in cluster.ok("policy", "get", "/dir").text
+    assert is_encrypted(cluster, "/older")
+    assert "encrypted" in cluster.ok("policy", "get", "/dir").text
+
+
+def test_archives_keep_and_respect_encryption(make_cluster, tmp_path):
+    cluster = encrypting(make_cluster, tmp_path)
+    cluster.ok("mirror", "--archive", "--unencrypted", "gfs:/secret", tmp_path / "plain")
+    cluster.ok("rm", "/secret/f")
+    assert "--unencrypted" in cluster.fails("mirror", "--archive", "gfs:/secret",
+                                            tmp_path / "refused").err
+
+    cluster.ok("mkdir", "/live")
+    cluster.put_bytes(b"x", "/live/f")
+    cluster.ok("mirror", "--archive", "gfs:/live", tmp_path / "live")
+    cluster.ok("setgoal", "-R", "2", "/live")
+    cluster.ok("policy", "set", "/live", "label=encrypted")
+    for options in (["--dry-run"], []):
+        done = cluster.ok("mirror", "--archive", "--force", *options, tmp_path / "live",
+                          "gfs:/live")
+        assert "keeps its present goal" in done.err
+    assert goal(cluster, "/live/f") == 2
+    assert "encrypted" in cluster.ok("policy", "get", "/live").text
 
 
 def test_copies_of_a_coded_file_do_not_get_its_single_replica(make_cluster, tmp_path):
@@ -150,8 +171,11 @@ def test_no_code_replaces_a_goal_that_is_set_on_the_file(make_cluster, tmp_path)
     for top in "/standby", "/restored":
         wait_coded(cluster, f"{top}/inherited", "2+1")
         paths += [f"{top}/by_setgoal", f"{top}/by_put"]
+    cluster.ok("cp", paths[1], f"{DIR}/copy")
+    paths.append(f"{DIR}/copy")
+    assert cluster.json("why", paths[-1])["facts"]["must_survive"].startswith("2 ")
     cluster.master.restart()
     cluster.wait_servers_up(3)
-    wait_until(lambda: [survives(cluster, path) for path in paths] == [2] * 6, "replicas", WAIT_S)
+    wait_until(lambda: [survives(cluster, path) for path in paths] == [2] * 7, "replicas", WAIT_S)
     cluster.ok("setgoal", "-R", "3", DIR)
     wait_coded(cluster, paths[0], "2+1")

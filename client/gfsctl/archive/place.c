@@ -1,6 +1,7 @@
 #include "place.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/objects/objects.h"
 #include "delta.h"
@@ -139,6 +140,12 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
 enum run_outcome place_file(const struct place *place, uint64_t *ret_inode)
 {
     struct run *run = place->run;
+    Gfs__ArchiveEntry *source = place->pair->source;
+    const Gfs__ArchiveEntry *target = place->pair->target;
+    if (run->is_restore && entry_is_file(source) && entry_is_file(target)) {
+        source->goal = MAX(source->goal, target->goal);
+        source->encrypted |= target->encrypted;
+    }
     if (!place->is_shared && is_same_file(run, place->pair)) {
         *ret_inode = place->pair->target->inode;
         return run->is_dry || update_attrs(place) ? RUN_UNCHANGED : RUN_FAILED;

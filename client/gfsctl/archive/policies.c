@@ -32,7 +32,11 @@ bool policies_retain(const Gfs__ArchiveEntry *dir)
     return find(dir, NUMBER_RETAIN_S) != NULL;
 }
 
-bool policies_keep_retention(const struct run_pair *dir)
+typedef bool stays_fn(enum policy_number number, const Gfs__PolicyChange *wanted,
+                      const Gfs__PolicyChange *now);
+
+/* Gives the source those of the target's policies that stay. Returns whether any differed. */
+static bool keep(const struct run_pair *dir, stays_fn *stays)
 {
     Gfs__ArchiveEntry *source = dir->source;
     Gfs__PolicyChange **list = NULL;
@@ -41,8 +45,7 @@ bool policies_keep_retention(const struct run_pair *dir)
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         enum policy_number number = keys[i].number;
         const Gfs__PolicyChange *wanted = find(source, number), *now = find(dir->target, number);
-        if (number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE ||
-            number == NUMBER_RETAIN_AFTER_S) {
+        if (stays(number, wanted, now)) {
             differs |= wanted != NULL && now != NULL ? wanted->value != now->value : wanted != now;
             wanted = now;
         }
@@ -58,6 +61,43 @@ bool policies_keep_retention(const struct run_pair *dir)
     source->policy = list;
     source->n_policy = count;
     return differs;
+}
+
+static bool is_retention(enum policy_number number, const Gfs__PolicyChange *wanted,
+                         const Gfs__PolicyChange *now)
+{
+    return number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE ||
+           number == NUMBER_RETAIN_AFTER_S;
+}
+
+bool policies_keep_retention(const struct run_pair *dir)
+{
+    return keep(dir, is_retention);
+}
+
+/* Codes cannot be compared without the servers, so the present one stays. */
+static bool is_safer(enum policy_number number, const Gfs__PolicyChange *wanted,
+                     const Gfs__PolicyChange *now)
+{
+    if (now == NULL) {
+        return false;
+    }
+    if (number == NUMBER_GOAL || number == NUMBER_RACKS) {
+        return wanted == NULL || now->value > wanted->value;
+    }
+    return number == NUMBER_CODE || (number == NUMBER_LABEL && now->value == LABEL_ENCRYPTED);
+}
+
+void policies_keep_safety(const struct run *run, const struct run_pair *dir)
+{
+    /* Without --force the target is empty, and has only a new cluster's defaults. */
+    if (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && entry_is_dir(dir->target) &&
+        keep(dir, is_safer)) {
+        (void)ctl_fail(run->ctl,
+                       "warning: %s keeps its present goal, racks, code or label, because the "
+                       "backup's could be less safe; change them with gfsctl policy set",
+                       dir->to);
+    }
 }
 
 bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas)

@@ -184,6 +184,7 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     struct gfs_inode_attr attr = {.struct_size = sizeof attr,
                                   .inode = dir->target != NULL ? dir->target->inode : 0};
     buckets_keep_settings(run, dir);
+    policies_keep_safety(run, dir);
     buckets_warn_of_sharing(run, dir);
     if (run->is_dry) {
         visit_entries(walk, dir, attr.inode);
@@ -279,6 +280,7 @@ static bool check_target(struct run *run)
     if (may_change) {
         const struct run_pair top = run_top(run);
         buckets_keep_settings(run, &top);
+        policies_keep_safety(run, &top);
     }
     return may_change;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/admin/admin.h"
 #include "common/objects/objects.h"
 #include "gfs_limits.h"
 
@@ -50,6 +51,7 @@ enum ctl_exit put_match_source(struct put_target *target, const struct source *s
         is_coded |= strcmp(one->key, "code") == 0 && strcmp(one->word, "none") != 0;
         dir_goal = strcmp(one->key, "goal") == 0 ? (uint32_t)one->value : dir_goal;
     }
+    target->marks_goal = err == GFS_OK && policy_goal_is_set(policy);
     gfs_free(policy);
     target->source_dir_goal = is_coded || goal == 0 ? 0 : dir_goal;
     target->is_encrypted = is_encrypted && !ctl_has(target->ctl, CTL_OPTION_UNENCRYPTED);
@@ -154,8 +156,14 @@ enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t ma
 enum ctl_exit put_set_goal(const struct put_target *target)
 {
     const struct ctl *ctl = target->ctl;
-    enum gfs_err err =
-        ctl->goal > 1 ? gfs_set_goal(ctl->fs, target->path, ctl->goal, false, NULL) : GFS_OK;
+    uint32_t goal = ctl->goal;
+    enum gfs_err err = GFS_OK;
+    if (goal == 0 && target->marks_goal) {
+        struct gfs_attr attr = {0};
+        err = gfs_stat(ctl->fs, target->path, &attr);
+        goal = attr.goal;
+    }
+    err = goal > 1 ? gfs_set_goal(ctl->fs, target->path, goal, false, NULL) : err;
     /* A file that is write-once, or gone already, has the goal with which it was made. */
     return err == GFS_OK || err == GFS_ERR_RETAINED || err == GFS_ERR_NOT_FOUND
                ? CTL_OK

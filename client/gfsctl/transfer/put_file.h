@@ -17,6 +17,7 @@ struct put_target {
     struct modes_old old;     /* limits the mode and the goal */
     bool is_encrypted;        /* it requires encrypted disks */
     uint32_t source_dir_goal; /* 0: the source is in no cluster, or has a code */
+    bool marks_goal;          /* the source's was set on the file itself */
     bool replaces;
     bool source_is_plain; /* it is known to have no extended attributes */
     bool shows_progress;

@@ -89,6 +89,21 @@ static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *sna
     return safety_plan(&op->service->registry, &policy).copies;
 }
 
+/* A file that is older than the label has no mark. The label may be above the archived tree. */
+static bool is_below_encrypted(const struct op *op, const struct ns_snapshot *snapshot,
+                               const struct inode *inode)
+{
+    struct inode *top = NULL;
+    if (snapshot == NULL || ns_file_format(inode) != NS_FORMAT_REGULAR) {
+        return false;
+    }
+    uint64_t label = ns_label(op->ns, inode);
+    if (label == 0 && ns_inode(op->ns, snapshot->walk.top, &top) == GFS_OK) {
+        label = ns_label(op->ns, top);
+    }
+    return label == LABEL_ENCRYPTED;
+}
+
 static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const struct inode *inode,
                        Gfs__ArchiveEntry *entry)
 {
@@ -104,7 +119,7 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     entry->goal = archived_goal(op, snapshot, inode);
     entry->goal_is_set = attr.goal_is_set && attr.type != INODE_DIR;
     entry->chunk_size = attr.chunk_size_bytes;
-    entry->encrypted = attr.encrypted;
+    entry->encrypted = attr.encrypted || is_below_encrypted(op, snapshot, inode);
     entry->has_links = original.has_links;
     entry->rdev = rare->rdev;
     if (rare->target.len > 0) {

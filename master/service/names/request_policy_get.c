@@ -107,6 +107,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
         fill_quotas(op, at->inode, reply);
         fill_unmet(op, at->inode, reply);
         reply->code = code_number(service_safety_plan(op->service, at->inode).code);
+        struct inode_attr attr;
+        ns_attr(request->ns, at->inode, &attr);
+        reply->goal_is_set = attr.goal_is_set && attr.type != INODE_DIR;
         ns_use(request->ns, at->inode, &reply->used_bytes, &reply->used_files);
         request->then = msg->count ? service_policy_count : NULL;
     }
