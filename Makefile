@@ -377,7 +377,7 @@ APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_u
 LOAD_TESTS = full_links strangers
 # Long series of kills, freezes, partitions and damage, and other slow files: make test-faults,
 # which CI runs too.
-FAULT_TESTS = walk_through init_join machine_procedures status_causes \
+FAULT_TESTS = walk_through init_join machine_procedures snapshot_progress status_causes \
               health coding_direct_faults s3_versions_faults s3_downloads s3_stalls \
               server_faults masters_once masters_change masters_cut masters_state masters_anew \
               credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \

@@ -7,10 +7,16 @@
 #include "args.h"
 #include "client/gfsctl/core/core.h"
 #include "client/gfsctl/users/users.h"
+#include "gfs_progress.h"
 #include "help.h"
 #include "operands.h"
 #include "path_operands.h"
 #include "trace.h"
+
+static void main_show_progress(const char *text)
+{
+    fprintf(stderr, "gfsctl: %s\n", OUT_SAFE(text));
+}
 
 static enum ctl_exit main_run(struct ctl *ctl)
 {
@@ -64,6 +70,7 @@ int main(int argc, char **argv)
     enum ctl_exit result = args_parse(&ctl, argc, argv);
     ctl.shows_progress =
         ctl.progress == CTL_WHEN_AUTO ? isatty(STDERR_FILENO) : ctl.progress == CTL_WHEN_ALWAYS;
+    long_call_watch(ctl.shows_progress ? main_show_progress : NULL);
     if (result == CTL_OK && !main_help(&ctl)) {
         struct path_operands paths;
         result = path_operands_resolve(&ctl, &paths);

@@ -13,6 +13,7 @@
 #include "common/loop/loop.h"
 #include "failure.h"
 #include "inode.pb-c.h"
+#include "long_call.h"
 #include "master.pb-c.h"
 #include "object.pb-c.h"
 
@@ -289,7 +290,9 @@ enum gfs_err call_master(struct gfs *fs, const struct call *call)
         } else {
             leader_seek(&fs->leader, retry);
             leader_addr(&fs->leader, wait.addr);
-            err = call_once(fs, &wait, retry_left_ms(retry, loop_now_ms()), call_done);
+            err = call_once(fs, &wait, long_call_try_ms(call->type, retry, fs->opts.timeout_ms),
+                            call_done);
+            long_call_note(err, wait.detail, retry, fs->opts.timeout_ms);
         }
         if (err == GFS_OK || !fs_retry(fs, retry, err, wait.hint_ms, &wait_ms))
             break;

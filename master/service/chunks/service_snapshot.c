@@ -18,6 +18,7 @@
  * hold unacknowledged writes. Chunks that are already shared have neither.
  * Failures: a chunk with too few replicas (NO_REPLICA), timeout (BUSY), the source removed; the
  * copy then goes to the trash. A retry of the request takes over the work of its first try.
+ * Every other retry is first told of any progress, which gives the client more time.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,7 @@
 #include <utlist.h>
 
 #include "common/process/process.h"
+#include "gfs_progress.h"
 #include "service_snapshot.h"
 
 #define SNAPSHOTS_MAX       16u
@@ -260,6 +262,7 @@ static void on_timer(struct loop_timer *timer)
 static void work_slice(struct service_work *work)
 {
     struct service_snapshot *snapshot = (struct service_snapshot *)work;
+    snapshot->has_progress |= snapshot->copying ? !snapshot->copy.built : !snapshot->looked;
     if (!snapshot->copying) {
         if (snapshot->looked || snapshot_look_slice(snapshot)) {
             snapshot->in_slice = true;
@@ -364,15 +367,30 @@ static const char *authorize_below(const struct namespace *ns, const struct ns_u
     return is_top || ns_could_take(ns, user, dir, inode) ? NULL : SNAPSHOT_STAYS;
 }
 
+static void take_retry(struct service_snapshot *snapshot, struct op *op)
+{
+    if (snapshot->has_progress && !snapshot->was_reported) {
+        char detail[64];
+        snprintf(detail, sizeof(detail), GFS_IN_PROGRESS "%llu files and directories copied",
+                 (unsigned long long)snapshot->copy.inodes);
+        snapshot->has_progress = false;
+        snapshot->was_reported = true;
+        op_fail(op, GFS_ERR_BUSY, 0, detail);
+        return;
+    }
+    struct op *first = snapshot->op;
+    snapshot->op = op;
+    snapshot->was_reported = false;
+    op_fail(first, GFS_ERR_BUSY, 0, "superseded by a retry");
+}
+
 static void start(struct op *op, struct request *request)
 {
     const Gfs__SnapshotRequest *msg = request->msg;
     struct service *service = op->service;
     struct service_snapshot *snapshot = find_first_try(service, op->request, msg->op_id);
     if (snapshot != NULL) {
-        struct op *first = snapshot->op;
-        snapshot->op = op;
-        op_fail(first, GFS_ERR_BUSY, 0, "superseded by a retry");
+        take_retry(snapshot, op);
         return;
     }
     struct ns_snapshot checked;

@@ -50,6 +50,8 @@ struct service_snapshot {
     uint32_t settling;
     void (*on_settled)(struct service_snapshot *snapshot); /* per round; may free the snapshot */
     uint32_t looks;
+    bool has_progress; /* since a retry last asked */
+    bool was_reported; /* to the last retry, so the next one takes over */
     bool running, again;
     uint64_t until_ms;
     struct loop_timer timer;
