@@ -19,6 +19,11 @@ static void make_key(uint64_t id, uint8_t ret_key[KEY_BYTES])
     }
 }
 
+bool frontends_is_key(const uint8_t *key, size_t key_bytes)
+{
+    return key_bytes == KEY_BYTES && key[0] == RECORD_KIND_HEAT && key[1] == FRONTENDS_KEY_TAG;
+}
+
 /* REQUIRES: RECORD_MAX_BYTES are reserved. */
 static void save(const struct frontend *frontend, struct changes *changes)
 {

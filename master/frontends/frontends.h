@@ -34,6 +34,7 @@ struct frontends {
 };
 
 void frontends_release(struct frontends *frontends);
+bool frontends_is_key(const uint8_t *key, size_t key_bytes);
 /* From a record. */
 enum gfs_err frontends_restore(struct frontends *frontends,
                                const Gfs__Frontend *info) GFS_MUST_CHECK;

@@ -3,8 +3,10 @@
 import json
 import os
 import re
+import shutil
 import signal
 import socket
+import subprocess
 import time
 
 import pytest
@@ -161,6 +163,13 @@ def test_gateways_mounts_and_backups(make_cluster, make_mount, start_gateway, fo
     wait_status(cluster, "backup_old")
     cluster.ok("set", "backup_max_age_s", "0")
     wait_status(cluster)
+
+    # The backup has five gateways and mounts. One of the gateways runs, as another process.
+    cluster.master.kill()
+    shutil.rmtree(cluster.master.data)
+    subprocess.run([*cluster.master.command(cluster.master.addr), "--restore", folder], check=True)
+    cluster.master.start()
+    wait_status(cluster, gateways=1, mounts=0)
 
 
 def test_a_recent_metadata_backup_does_not_hide_an_old_archive(make_cluster, tmp_path):
