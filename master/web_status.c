@@ -41,6 +41,7 @@ static void write_status(FILE *out, const struct health_input *input)
             write_member(out, "summary", finding->summary);
             write_member(out, "detail", finding->detail);
             write_member(out, "next", finding->command);
+            write_member(out, "cause", finding->cause != NULL ? finding->cause : "");
             fputs("}", out);
             comma = ",";
         }

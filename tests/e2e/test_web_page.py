@@ -108,7 +108,15 @@ def test_the_page_does_not_call_well_what_is_not(make_cluster, folder):
     assert "no chunkserver takes data: nothing can be written" in page(cluster)
     full = cluster.add_server("--free-min", "1000T")
     wait_until(lambda: any(server["read_only"] for server in cluster.json("servers")), "it is full")
+    for _ in range(2):
+        dead = cluster.add_server(start=False)
+        dead.listen = "127.0.0.9:0"
+        dead.start()
+        wait_until(lambda: dead.addr in cluster.ok("servers").text, "it has registered")
+        dead.kill()
+    wait_until(lambda: cluster.ok("servers").text.count(" down ") == 2, "both are down")
     shown = page(cluster)
+    assert "127.0.0.9 is down" in shown and "2 chunkservers down" not in shown
     assert "no chunkserver takes data" in shown and "1 chunkserver full" in shown and full.addr in shown
     for group in in_use(GroupCluster(os.path.join(folder, "group"), servers=1, master_options=HTTP)):
         group.wait_whole()
