@@ -17,6 +17,7 @@ from daemon import ROOT
 from enrolled import EnrolledCluster, certificate, expiry, gfsctl
 from masters import in_use, new_addr
 from mounts import make_mount  # noqa: F401
+from patient import patient_daemons  # noqa: F401
 from test_rebuild import wait_told
 from waiting import SLOW, wait_until
 
@@ -33,6 +34,12 @@ DATA = random_bytes(200000)
 @pytest.fixture
 def group(folder):
     yield from in_use(EnrolledCluster(folder, count=3, servers=2))
+
+
+@pytest.fixture
+def steady_group(folder):
+    """A stall of a second causes no election."""
+    yield from in_use(EnrolledCluster(folder, 3, 2, ["--election-ms", "2000"]))
 
 
 @pytest.fixture
@@ -66,7 +73,8 @@ def shorten(cluster, lifetime_s, *others):
     return paths
 
 
-def test_expiry_and_rotation_under_load(group, make_mount):  # noqa: F811
+def test_expiry_and_rotation_under_load(steady_group, make_mount):  # noqa: F811
+    group = steady_group
     token = group.token("--role", "gateway", "--caller-uids", "1-65000", "--directory", "/",
                         "--no-root-squash")
     gateway = group.login(token, "mount.cred")
