@@ -218,7 +218,7 @@ $(MIXED)/gfs-master: $(patsubst master/raft/%.c,$(BUILD)/obj/mixed/%.o,$(wildcar
 
 $(BIN)/gfs-master $(SHARED)/gfs-master $(MIXED)/gfs-master: \
     $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c \
-    health_metrics.c web.c web_json.c web_rights.c web_status.c)) \
+    health_metrics.c web.c web_json.c web_rights.c web_status.c probe.c)) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/web.o: master/web.html
 $(BUILD)/obj/client/s3/console/console.o: $(wildcard client/s3/console/static/*)

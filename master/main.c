@@ -18,6 +18,7 @@
 #include "master/ends.h"
 #include "master/master.h"
 #include "master/pages.h"
+#include "master/probe.h"
 
 #define DATA_MARKER     "meta/CURRENT"
 #define ANEW_TURNS      4u
@@ -38,6 +39,7 @@ struct program {
     struct pages pages;
     struct credential_watch watch;
     struct renewer *renewer;
+    struct probe probe;
     struct seal *seal; /* of the data directory; NULL: it is in clear */
     struct loop_task anew;
     uint32_t anew_turns;
@@ -357,6 +359,19 @@ static bool start_loop(struct program *program)
     return err == GFS_OK ? true : master_complain("loop", err, NULL);
 }
 
+static void on_elected(void *arg)
+{
+    struct program *program = arg;
+    probe_begin(&program->probe);
+}
+
+static bool start_probe(struct program *program)
+{
+    program->master.on_elected = on_elected;
+    enum gfs_err err = probe_init(&program->probe, &program->master);
+    return err == GFS_OK ? true : master_complain("network", err, NULL);
+}
+
 static bool start_renewer(struct program *program)
 {
     enum gfs_err err = renewer_new(program->options.auth, rpc_server_addr(program->master.server),
@@ -374,7 +389,7 @@ static bool run(struct program *program)
     if (!plan_descriptors(program, &at_start) || !start_loop(program) || !open_dir(program) ||
         !ends_recover(&program->options) || !open_audit(program) || !master_open(master) ||
         !limit_descriptors(program) || !open_http(program) || !master_serve(master) ||
-        !start_renewer(program)) {
+        !start_renewer(program) || !start_probe(program)) {
         return false;
     }
     malloc_trim(0); /* what LevelDB needed to replay its log */
@@ -464,6 +479,7 @@ int main(int argc, char **argv)
     web_release(&program.pages.web);
     masters_seen_release(&program.pages.masters);
     http_free(program.http);
+    probe_release(&program.probe);
     renewer_free(program.renewer);
     credential_watch_end(&program.watch);
     master_release(&program.master);

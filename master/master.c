@@ -385,6 +385,9 @@ static void on_lead(void *arg, uint32_t term)
     tell_cluster(master, is_new);
     atomic_store(&master->serves, master->service);
     log_event(LOG_INFO, "leads", "term=%u", term);
+    if (master->on_elected != NULL) {
+        master->on_elected(master->events.arg);
+    }
 }
 
 static void anew_task(struct loop_task *task)

@@ -60,6 +60,8 @@ struct master {
     uint32_t cut_at_once;      /* see ns_options; 0: its default */
     const char *meta_path;     /* of the database */
     struct auth_squash squash; /* by the option root_squash */
+    /* With events.arg, once it leads a group; may be NULL. */
+    void (*on_elected)(void *arg);
 
     /* The rest is private. */
     struct kv *kv;

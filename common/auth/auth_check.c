@@ -7,6 +7,9 @@
 
 #include "auth_int.h"
 
+#define TIME_FORMAT "%Y-%m-%d %H:%M UTC"
+#define TIME_HERE   ", and the time here is " /* peers of all releases say so */
+
 int64_t auth_time_s(const ASN1_TIME *time)
 {
     struct tm tm;
@@ -19,8 +22,25 @@ void auth_format_time(int64_t at_s, char ret_text[AUTH_TIME_BYTES])
     time_t at = (time_t)at_s;
     struct tm tm;
 
-    if (!gmtime_r(&at, &tm) || !strftime(ret_text, AUTH_TIME_BYTES, "%Y-%m-%d %H:%M UTC", &tm))
+    if (!gmtime_r(&at, &tm) || !strftime(ret_text, AUTH_TIME_BYTES, TIME_FORMAT, &tm))
         strcpy(ret_text, "?");
+}
+
+int auth_refusal_clock(const char *refusal, char *ret_why, size_t why_bytes)
+{
+    const char *said = strstr(refusal, TIME_HERE);
+    struct tm tm = {0};
+    if (said == NULL || strptime(said + strlen(TIME_HERE), TIME_FORMAT, &tm) == NULL) {
+        return 0;
+    }
+    int64_t there_s = (int64_t)timegm(&tm);
+    int ahead_h = (int)((there_s - (int64_t)time(NULL)) / 3600);
+    if (ahead_h != 0) {
+        char there[AUTH_TIME_BYTES];
+        auth_format_time(there_s, there);
+        snprintf(ret_why, why_bytes, AUTH_WRONG_CLOCK " (%s)", there);
+    }
+    return ahead_h;
 }
 
 /* Explains a time error of the authority or its revocation list. False: the error is another
@@ -53,7 +73,7 @@ static bool explain_above(X509_STORE_CTX *context, const char *whose, char *ret_
     auth_format_time(auth_time_s(limit), at);
     auth_format_time((int64_t)time(NULL), now);
     snprintf(ret_detail, AUTH_DETAIL_BYTES,
-             "%s cannot be checked: its %s %s, and the time here is %s; update it in the local "
+             "%s cannot be checked: its %s %s" TIME_HERE "%s; update it in the local "
              "credential, or set the clock",
              whose, what, at, now);
     return true;
@@ -77,7 +97,7 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
     case X509_V_ERR_CERT_HAS_EXPIRED:
         auth_format_time(auth_time_s(X509_get0_notAfter(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%s expired at %s, and the time here is %s: renew it (gfsctl security renew or ca "
+                 "%s expired at %s" TIME_HERE "%s: renew it (gfsctl security renew or ca "
                  "renew), or "
                  "set the clock",
                  whose, at, now);
@@ -85,8 +105,7 @@ static void explain(int error, const X509 *cert, const char *whose, char *ret_de
     case X509_V_ERR_CERT_NOT_YET_VALID:
         auth_format_time(auth_time_s(X509_get0_notBefore(cert)), at);
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
-                 "%s is not valid until %s, and the time here is %s: is a clock wrong?", whose, at,
-                 now);
+                 "%s is not valid until %s" TIME_HERE "%s: is a clock wrong?", whose, at, now);
         return;
     case X509_V_ERR_CERT_REVOKED:
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "%s" AUTH_REVOKED, whose);

@@ -36,6 +36,7 @@ void auth_loaded_unref(struct auth_loaded *loaded)
     OPENSSL_secure_clear_free(loaded->masters_key, AUTH_MASTERS_KEY_BYTES);
     free(loaded->certificate.data);
     free(loaded->revoked_users);
+    X509_CRL_free(loaded->revocations);
     free(loaded);
 }
 
@@ -190,6 +191,9 @@ static struct auth_loaded *make_loaded(struct auth_pem *pem)
             .until_s = auth_time_s(X509_get0_notAfter(pem->cert)),
             .is_rotating = pem->renewal->rotating,
         };
+        loaded->is_revoked = pem->renewal->revoked;
+        X509_CRL *first = sk_X509_CRL_value(pem->revoked, 0);
+        loaded->revocations = first != NULL && X509_CRL_up_ref(first) == 1 ? first : NULL;
     }
     loaded->context = make_context(pem, &loaded->tickets);
     if (loaded->context == NULL || !find_revoked_users(pem, loaded)) {
@@ -451,6 +455,14 @@ struct auth_schedule auth_schedule(struct auth *auth)
     struct auth_schedule schedule = auth->loaded->schedule;
     pthread_mutex_unlock(&auth->lock);
     return schedule;
+}
+
+bool auth_is_revoked(struct auth *auth)
+{
+    pthread_mutex_lock(&auth->lock);
+    bool is_revoked = auth->loaded->is_revoked;
+    pthread_mutex_unlock(&auth->lock);
+    return is_revoked;
 }
 
 const char *auth_path(const struct auth *auth)

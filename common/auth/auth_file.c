@@ -318,6 +318,19 @@ enum gfs_err auth_file_extend(struct auth_file *file, char *ret_detail)
     return err;
 }
 
+enum gfs_err auth_file_mark_revoked(struct auth_file *file, struct auth *auth, char *ret_detail)
+{
+    struct auth_loaded *loaded = auth_get_loaded(auth);
+    bool is_meant = loaded->is_revoked &&
+                    EVP_PKEY_eq(file->pem.key, SSL_CTX_get0_privatekey(loaded->context)) == 1;
+    auth_loaded_unref(loaded);
+    if (!is_meant || file->pem.renewal == NULL || file->pem.renewal->revoked) {
+        return GFS_OK;
+    }
+    file->pem.renewal->revoked = true;
+    return replace(file, &file->pem, ret_detail);
+}
+
 enum gfs_err auth_file_derive(const struct auth_file *file, const char *name, const char *masters,
                               const char *path, char *ret_detail)
 {
@@ -339,6 +352,7 @@ enum gfs_err auth_file_derive(const struct auth_file *file, const char *name, co
         Gfs__CaRenewal renewal = *old;
         struct auth_pem pem = file->pem;
         renewal.masters = (char *)masters;
+        renewal.revoked = false;
         pem.key = made.key;
         pem.cert = made.cert;
         pem.renewal = &renewal;

@@ -138,13 +138,20 @@ struct auth_loaded {
     ProtobufCBinaryData certificate;
     struct auth_revoked_user *revoked_users;
     size_t revoked_user_count;
-    bool trusts_any; /* a guest without authorities */
+    bool trusts_any;       /* a guest without authorities */
+    X509_CRL *revocations; /* the first list; NULL: none */
+    _Atomic bool is_revoked;
 };
 struct auth *auth_new_guest(struct auth_pem *pem, const struct auth_subject *subject);
 struct auth_loaded *auth_get_loaded(struct auth *auth); /* a reference */
 bool auth_is_current(const struct auth *auth, const struct auth_loaded *loaded);
 void auth_loaded_unref(struct auth_loaded *loaded);
 bool auth_data_is_clear(const struct auth *auth);
+
+/* ---- auth_revoked.c ---- */
+/* As auth_tls_revocations and auth_tls_take_revocations. */
+ProtobufCBinaryData auth_revoked_proof(const struct auth_loaded *loaded, X509 *peer);
+void auth_revoked_learn(struct auth_loaded *loaded, ProtobufCBinaryData list);
 
 /* ---- auth_tls.c ---- */
 /* For SSL_CTX_set_alpn_select_cb: decides whether a connection continues unencrypted. */

@@ -60,13 +60,19 @@ bool auth_renews_on_schedule(struct auth *auth);
 
 /* In the detail of a refusal. All releases say so, and no code tells it from other refusals. */
 #define AUTH_REVOKED " was revoked"
+/* Begin the reason why a peer is down: we refuse its certificate, or it refuses ours by its clock.
+ */
+#define AUTH_REFUSED     "its certificate "
+#define AUTH_WRONG_CLOCK "its clock is wrong"
+/* The hours by which the clock of a peer that has refused us is ahead. If that is not 0, ret_why
+ * says so. */
+int auth_refusal_clock(const char *refusal, char *ret_why, size_t why_bytes);
 
 /* What the program's connections and its renewer tell each other. */
 struct auth_hints {
     _Atomic uint64_t version;       /* a server has this one, which is newer */
     _Atomic bool was_refused;       /* a certificate was, ours or a server's */
     _Atomic int64_t retries_from_s; /* a refusal before then is final; 0: always */
-    _Atomic uint64_t revoked_ms;    /* loop_now_ms when a master last said that ours is; 0: never */
 };
 struct auth_hints *auth_hints(struct auth *auth);
 /* Reports such a refusal. True: a renewal may cure it, so try again. */
@@ -82,6 +88,16 @@ bool auth_tls_next_update(struct auth_tls *tls, uint64_t *ret_version,
                           ProtobufCBinaryData *ret_certificate);
 /* Ignores a certificate with another key or subject. auth_tls_still_counts verifies it. */
 void auth_tls_take_update(struct auth_tls *tls, uint64_t version, ProtobufCBinaryData certificate);
+
+/* ---- a master that learns of its own revocation ---- */
+/* If the peer is a revoked master, the list that proves it, for free(). Otherwise it is empty. */
+ProtobufCBinaryData auth_tls_revocations(const struct auth_tls *tls);
+/* If our CA has signed that list and we are on it, every connection fails from now on. The peer's
+ * word is not enough, or one stolen chunkserver could stop all masters. */
+void auth_tls_take_revocations(struct auth_tls *tls, ProtobufCBinaryData list);
+bool auth_is_revoked(struct auth *auth);
+#define AUTH_SELF_REVOKED "this master's credential is revoked"
+#define AUTH_REJOIN       "; run gfsctl join on its machine, with a new token of the cluster"
 
 /* ---- guests: clients with a throwaway key ---- */
 #define AUTH_CHAIN_MAX 32U
@@ -119,6 +135,10 @@ enum gfs_err auth_file_store(struct auth_file *file, const struct Gfs__CaGrant *
                              char *ret_detail) GFS_MUST_CHECK;
 /* Likewise, with a certificate that a master signs itself. */
 enum gfs_err auth_file_extend(struct auth_file *file, char *ret_detail) GFS_MUST_CHECK;
+/* Likewise, with a note that makes auth_is_revoked outlast a restart. A file with another key stays
+ * as it is. */
+enum gfs_err auth_file_mark_revoked(struct auth_file *file, struct auth *auth,
+                                    char *ret_detail) GFS_MUST_CHECK;
 /* Writes the credential of another master, with a new key, under the CA in a master's file. The
  * cluster has no record of it yet. CREDENTIAL: the file has no CA. */
 enum gfs_err auth_file_derive(const struct auth_file *file, const char *name, const char *masters,

@@ -275,6 +275,10 @@ static enum gfs_err check_peer(struct auth_tls *tls, X509 *cert, struct auth_sub
     enum gfs_err err;
 
     tls->peer_until_s = 0;
+    if (tls->loaded->is_revoked) {
+        snprintf(ret_detail, AUTH_DETAIL_BYTES, AUTH_SELF_REVOKED AUTH_REJOIN);
+        return GFS_ERR_CREDENTIAL;
+    }
     if (!cert) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES, "it presented no certificate");
         return GFS_ERR_CREDENTIAL;
@@ -321,7 +325,8 @@ bool auth_tls_guest(const struct auth_tls *tls, struct auth_subject *ret_subject
 {
     const X509 *cert = SSL_get0_peer_certificate(tls->ssl);
     *ret_subject = (struct auth_subject){.role = AUTH_ROLE_USER};
-    return cert != NULL && auth_key_fingerprint(cert, ret_subject->name);
+    return cert != NULL && !tls->loaded->is_revoked &&
+           auth_key_fingerprint(cert, ret_subject->name);
 }
 
 bool auth_tls_is_resumed(const struct auth_tls *tls)
@@ -333,7 +338,8 @@ bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYT
 {
     struct auth_subject subject;
 
-    if (auth_is_current(tls->auth, tls->loaded) && (int64_t)time(NULL) < tls->peer_until_s)
+    if (auth_is_current(tls->auth, tls->loaded) && (int64_t)time(NULL) < tls->peer_until_s &&
+        !tls->loaded->is_revoked)
         return true;
     auth_loaded_unref(tls->loaded);
     tls->loaded = auth_get_loaded(tls->auth);
@@ -341,6 +347,18 @@ bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYT
 }
 
 /* ---- renewal --------------------------------------------------------------------------------- */
+
+ProtobufCBinaryData auth_tls_revocations(const struct auth_tls *tls)
+{
+    return auth_revoked_proof(tls->loaded, SSL_get0_peer_certificate(tls->ssl));
+}
+
+void auth_tls_take_revocations(struct auth_tls *tls, ProtobufCBinaryData list)
+{
+    struct auth_loaded *loaded = auth_get_loaded(tls->auth);
+    auth_revoked_learn(loaded, list);
+    auth_loaded_unref(loaded);
+}
 
 bool auth_tls_renews(const struct auth_tls *tls)
 {

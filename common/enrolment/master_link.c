@@ -57,7 +57,8 @@ static ProtobufCMessage *copy_message(const ProtobufCMessage *msg)
 static void on_answer(void *arg, const struct rpc_answer *answer)
 {
     struct master_call *call = arg;
-    call->err = answer->err;
+    /* A revoked master counts as absent, so that the call waits for the leader. */
+    call->err = strstr(answer->detail, AUTH_SELF_REVOKED) != NULL ? GFS_ERR_CONN : answer->err;
     if (call->err == GFS_OK) {
         call->reply = copy_message(answer->msg);
         call->err = call->reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;

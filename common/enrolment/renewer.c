@@ -172,11 +172,29 @@ static void note_result(struct renewer *renewer, struct auth_schedule before, en
     renewer->last_err = err;
 }
 
+static enum gfs_err stay_revoked(struct renewer *renewer, char *ret_detail)
+{
+    struct auth_file *file = NULL;
+    if (renewer->last_err != GFS_ERR_ACCESS) {
+        report(renewer, GFS_ERR_ACCESS, AUTH_SELF_REVOKED AUTH_REJOIN);
+        renewer->last_err = GFS_ERR_ACCESS;
+    }
+    enum gfs_err err = auth_file_open(auth_path(renewer->auth), &file, ret_detail);
+    if (err == GFS_OK) {
+        err = auth_file_mark_revoked(file, renewer->auth, ret_detail);
+    }
+    auth_file_free(file);
+    return err;
+}
+
 static enum gfs_err turn(struct renewer *renewer, uint32_t timeout_ms, char *ret_detail)
 {
     struct auth_hints *hints = auth_hints(renewer->auth);
     if (auth_schedule(renewer->auth).version == 0) {
         return GFS_OK;
+    }
+    if (auth_is_revoked(renewer->auth)) {
+        return stay_revoked(renewer, ret_detail);
     }
     if (reload(renewer, ret_detail) != GFS_OK) {
         report(renewer, GFS_ERR_CREDENTIAL, ret_detail);

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/auth/auth.h"
+
 #define NAMED_MAX        3U /* in the detail of one finding */
 #define MINUTE_S         INT64_C(60)
 #define HOUR_S           (60 * MINUTE_S)
@@ -13,10 +15,6 @@
 #define EXPIRING_S       (30 * DAY_S)
 #define MACHINES_MAX     16U /* that are found to be down; further ones show as their daemons */
 #define DISK_AMPLE_BYTES (UINT64_C(10) << 30)
-
-/* In ServerInfo.why, if the master has refused the server's handshake. */
-#define REFUSED "its certificate "
-#define REVOKED REFUSED "was revoked"
 
 static const struct check {
     const char *name;
@@ -334,7 +332,14 @@ struct machine {
     const Gfs__ServerInfo *first; /* of its chunkservers, which is down */
     uint64_t down[HEALTH_CHECKS]; /* its daemons in each finding */
     bool is_alive, is_revoked;
+    const char *wrong_clock; /* the time there; NULL: nothing is known */
 };
+
+/* What follows the prefix; NULL: the text begins otherwise. */
+static const char *after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
 
 static struct machine survey(const struct health_input *input, const Gfs__ServerInfo *first)
 {
@@ -343,8 +348,11 @@ static struct machine survey(const struct health_input *input, const Gfs__Server
         const Gfs__ServerInfo *server = input->servers->servers[i];
         if (is_at(server->addr, first->addr)) {
             machine.down[HEALTH_SERVER_DOWN] += server_problem(server) == HEALTH_SERVER_DOWN;
-            machine.is_alive |= server->up || strncmp(server->why, REFUSED, strlen(REFUSED)) == 0;
-            machine.is_revoked |= strstr(server->why, REVOKED) != NULL;
+            machine.is_alive |= server->up || after(server->why, AUTH_REFUSED) != NULL;
+            machine.is_revoked |= strstr(server->why, AUTH_REVOKED) != NULL;
+            if (machine.wrong_clock == NULL) {
+                machine.wrong_clock = after(server->why, AUTH_WRONG_CLOCK);
+            }
         }
     }
     for (size_t i = 0; input->masters != NULL && i < input->masters->n_masters; i++) {
@@ -383,6 +391,10 @@ static enum health_check report_machine(const struct machine *machine, struct he
                    ", then gfsctl join TOKEN on that machine");
         }
         return HEALTH_CREDENTIAL_REVOKED;
+    }
+    if (machine->wrong_clock != NULL) {
+        add(health, HEALTH_CLOCK_SKEW, "%s%s", name, machine->wrong_clock);
+        return HEALTH_CLOCK_SKEW;
     }
     if (machine->is_alive || daemons < 2) {
         return HEALTH_CHECKS;
@@ -503,8 +515,13 @@ static void check_all(const struct health_input *input, struct health *health)
     check_masters(input, health);
     if (input->failure != NULL) {
         bool is_explained = health->findings[HEALTH_MASTER_DOWN].count > 0;
-        set(health, input->masters != NULL ? HEALTH_NO_LEADER : HEALTH_UNREACHABLE, 1,
-            is_explained ? "" : input->failure);
+        enum health_check check = input->masters != NULL ? HEALTH_NO_LEADER : HEALTH_UNREACHABLE;
+        if (strstr(input->failure, AUTH_SELF_REVOKED) != NULL) {
+            is_explained = false;
+            advise(health, check, "gfsctl token create --role master, on the recovered cluster",
+                   ", then gfsctl join TOKEN on each old master's machine");
+        }
+        set(health, check, 1, is_explained ? "" : input->failure);
         return;
     }
     assert(input->statfs != NULL && input->servers != NULL);

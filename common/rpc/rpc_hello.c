@@ -54,6 +54,9 @@ enum gfs_err rpc_hello_send(struct rpc_conn *conn)
     hello.peer_id = rpc_hello_uuid(identity.peer_id);
     hello.user = identity.user;
     hello.guest = auth_is_guest(identity.auth);
+    if (conn->secure && identity.role == GFS_ROLE_MASTER) { /* a refusal may carry a long list */
+        conn->in.message_max_bytes = GFS_MESSAGE_MAX_BYTES;
+    }
     return rpc_conn_send_control(conn, GFS_MSG_HELLO, 0, &hello.base);
 }
 
@@ -64,10 +67,15 @@ static enum gfs_err rpc_hello_refuse(struct rpc_conn *conn, enum gfs_err err, co
 
     reply.code = err;
     reply.detail = (char *)detail;
+    if (conn->secure && conn->secure->tls) {
+        reply.revocations = auth_tls_revocations(conn->secure->tls);
+    }
     conn->state = RPC_CONN_ENDING;
     rpc_conn_fail(conn, err, "%s", detail);
-    return rpc_conn_send_control(conn, GFS_MSG_HELLO, FRAME_FLAG_REPLY | FRAME_FLAG_ERROR,
-                                 &reply.base);
+    err = rpc_conn_send_control(conn, GFS_MSG_HELLO, FRAME_FLAG_REPLY | FRAME_FLAG_ERROR,
+                                &reply.base);
+    free(reply.revocations.data);
+    return err;
 }
 
 bool rpc_hello_is_tls(const struct rpc_conn *conn)
@@ -230,13 +238,11 @@ static enum gfs_err rpc_hello_check_ok(struct rpc_conn *conn, const Gfs__HelloOk
 static enum gfs_err rpc_hello_on_refusal(struct rpc_conn *conn, const Gfs__ErrorReply *reply)
 {
     enum gfs_err err = gfs_err_from_wire(reply->code);
-    char detail[AUTH_DETAIL_BYTES];
 
     if (err == GFS_OK)
         err = GFS_ERR_PROTO;
-    if (conn->secure && strstr(reply->detail, AUTH_REVOKED) != NULL &&
-        rpc_secure_check(conn, GFS_ROLE_MASTER, detail) == GFS_OK) {
-        auth_hints(conn->owner->identity.auth)->revoked_ms = loop_now_ms();
+    if (conn->secure && conn->secure->tls) {
+        auth_tls_take_revocations(conn->secure->tls, reply->revocations);
     }
     rpc_conn_fail(conn, rpc_secure_refusal(conn, err), "%s rejected the connection: %.350s",
                   conn->peer_addr, reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));

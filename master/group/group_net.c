@@ -12,7 +12,6 @@
 #define GROUP_WINDOW_CALLS    256u
 #define GROUP_SEND_TIMEOUT_MS 2000u
 #define GROUP_DROP_SILENT_MS  2000u
-#define GROUP_REVOKED_MS      (UINT64_C(3) * GROUP_HELLO_MS)
 _Static_assert(RAFT_NODE_SEND_MAX_BYTES <= GFS_PAYLOAD_MAX_BYTES, "a message is one payload");
 
 struct group_out {
@@ -76,20 +75,11 @@ static void out_send(struct group *group, struct group_peer *peer, const uint8_t
     rpc_client_call(group->client, peer->addr, &args);
 }
 
-/* Masters that a recovery has replaced do not have the revocations, so they still accept each
- * other. They must not elect a leader. The hellos keep the verdict fresh. */
-static bool is_revoked(const struct group *group)
-{
-    uint64_t at_ms = group->options.auth != NULL ? auth_hints(group->options.auth)->revoked_ms : 0;
-    return at_ms != 0 && loop_now_ms() < at_ms + GROUP_REVOKED_MS;
-}
-
 void group_send(void *arg, uint64_t id, const char *address, const void *bytes, size_t len_bytes)
 {
     struct group *group = arg;
     struct group_peer *peer = group_peer_reach(group, address);
-    if (peer == NULL || len_bytes == 0 || len_bytes > RAFT_NODE_SEND_MAX_BYTES ||
-        is_revoked(group)) {
+    if (peer == NULL || len_bytes == 0 || len_bytes > RAFT_NODE_SEND_MAX_BYTES) {
         return;
     }
     if (peer->sending < GROUP_WINDOW_CALLS &&

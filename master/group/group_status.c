@@ -118,6 +118,9 @@ static void status_told(void *arg, const struct rpc_answer *answer)
         info->age_ms = 0;
     } else if (answer->err == GFS_ERR_OTHER_CLUSTER) { /* the detail, with two ids, does not fit */
         info->state = (char *)"it belongs to another cluster: is every master's disk mounted?";
+    } else if (auth_refusal_clock(answer->detail, status->of[call->at].state,
+                                  sizeof(status->of[call->at].state)) != 0) {
+        /* the state names its clock */
     } else if (answer->err == GFS_ERR_TIMEOUT || answer->err == GFS_ERR_CONN) {
         const char *cause = strrchr(answer->detail, ':'); /* of a connection that failed */
         snprintf(status->of[call->at].state, sizeof(status->of[call->at].state), "down%.80s",

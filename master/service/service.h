@@ -128,6 +128,10 @@ enum gfs_err service_authorize_public(struct namespace *ns, const struct ns_user
                                       const ProtobufCMessage *msg) GFS_MUST_CHECK;
 /* No request waits for anything any more. */
 bool service_is_idle(const struct service *service);
+/* The address of the next chunkserver that is down; NULL: no more. The cursor begins at 0. */
+const char *service_next_down(const struct service *service, size_t *inout_cursor);
+/* detail: why a call to that address failed; "": it did not. */
+void service_note_probe(struct service *service, const char *addr, const char *detail);
 /* rpc_events; arg is the service. */
 void service_on_request(void *arg, struct rpc_request *take_request);
 void service_on_close(void *arg, struct rpc_conn *conn);

@@ -137,6 +137,27 @@ void service_on_denied(void *arg, const struct rpc_denied *denied)
     service_post_denial(arg, denied);
 }
 
+const char *service_next_down(const struct service *service, size_t *inout_cursor)
+{
+    while (*inout_cursor < service->registry.count) {
+        const struct registry_server *server = service->registry.servers[(*inout_cursor)++];
+        if (!server->up && !server->forgotten) {
+            return server->addr;
+        }
+    }
+    return NULL;
+}
+
+void service_note_probe(struct service *service, const char *addr, const char *detail)
+{
+    for (size_t i = 0; i < service->registry.count; i++) {
+        struct registry_server *server = service->registry.servers[i];
+        if (!server->up && !server->forgotten && strcmp(server->addr, addr) == 0) {
+            service_check_clock(service, server, detail);
+        }
+    }
+}
+
 /* ---- life ---------------------------------------------------------------------------------- */
 
 /* Logs the rebuild once: a rebuilt database without events is on its first start. */

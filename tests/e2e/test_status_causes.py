@@ -31,8 +31,16 @@ def test_a_wrong_clock_is_named(folder):
         del server.env["FAKETIME"]
         server.start()
         wait_until(lambda: cluster.ctl("status").code == 0, "it is back", 60)
-        for offset, is_named in (("+10d", True), ("+0", False)):
+
+        def shown():
+            return [each["check"] for each in cluster.ctl("--json", "status").json()["problems"]
+                    if not each["cause"] and each["check"] != "writes_fail"]
+
+        # At 400 days, the master's certificate seems to have expired.
+        for offset in ("+10d", "+0", "+400d", "+0"):
             Path(folder, "next").write_text(offset + "\n")
             os.rename(Path(folder, "next"), clock)
-            wait_until(lambda: ("clock out of step" in cluster.ctl("status").text) == is_named,
+            if offset == "+400d":
+                wait_until(lambda: "its clock is wrong" in cluster.ok("servers").text, "down", 60)
+            wait_until(lambda: shown() == ([] if offset == "+0" else ["clock_skew"]),
                        f"status follows the clock to {offset}", 60)

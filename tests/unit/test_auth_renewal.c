@@ -170,6 +170,36 @@ static void a_slow_process_does_not_undo_a_renewal(void **state)
     auth_file_free(quick);
 }
 
+static void only_a_list_of_its_ca_tells_a_master_that_it_is_revoked(void **state)
+{
+    struct auth *old = load(issue(AUTH_ROLE_MASTER, "old", ""));
+    struct auth_loaded *loaded = auth_get_loaded(old);
+    struct auth_issued issued;
+    Gfs__CaAuthority untrusted;
+    Gfs__CaSubject subject = GFS__CA_SUBJECT__INIT;
+    Gfs__CaCredential record = GFS__CA_CREDENTIAL__INIT, *list = &record;
+    assert_true(auth_issued_of(SSL_CTX_get0_certificate(loaded->context), &issued));
+    assert_true(auth_ca_make_successor(master, &authority, &untrusted));
+    record.subject = &subject;
+    record.serial = issued.serial;
+    record.revoked_s = time(NULL);
+    loaded->schedule.version = 1;
+    const ProtobufCBinaryData proofs[] = {auth_ca_revocations(master, &untrusted, &list, 1),
+                                          auth_ca_revocations(master, &authority, NULL, 0),
+                                          auth_cert_encode(
+                                              SSL_CTX_get0_certificate(loaded->context)),
+                                          auth_ca_revocations(master, &authority, &list, 1)};
+    for (size_t i = 0; i < 4; i++) {
+        assert_true(proofs[i].len > 0);
+        auth_revoked_learn(loaded, proofs[i]);
+        assert_int_equal(auth_is_revoked(old), i == 3);
+        free(proofs[i].data);
+    }
+    release(&untrusted);
+    auth_loaded_unref(loaded);
+    auth_free(old);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -178,6 +208,7 @@ int main(void)
         cmocka_unit_test(each_authority_must_endorse_the_next),
         cmocka_unit_test(a_proof_holds_for_one_connection),
         cmocka_unit_test(a_slow_process_does_not_undo_a_renewal),
+        cmocka_unit_test(only_a_list_of_its_ca_tells_a_master_that_it_is_revoked),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }

@@ -51,7 +51,7 @@ static enum ctl_exit report(const struct ctl *ctl, const struct status *status)
         return CTL_OK;
     }
     const struct health_finding *worst = health.findings;
-    while (worst->count == 0) {
+    while (worst->count == 0 || worst->cause != NULL) {
         worst++;
     }
     fflush(stdout);

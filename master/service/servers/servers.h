@@ -35,6 +35,9 @@ void service_drop_silent(struct service *service);
 /* ---- service_credentials.c ---- */
 /* Notes a server that is down, and whose credential has expired. */
 void service_check_credential(struct service *service, struct registry_server *server);
+/* Notes whether a server that is down has refused this master because of its own clock. */
+void service_check_clock(struct service *service, struct registry_server *server,
+                         const char *refusal);
 /* Any thread. Notes a server whose certificate was refused. */
 void service_post_denial(struct service *service, const struct rpc_denied *denied);
 

@@ -38,6 +38,21 @@ void service_check_credential(struct service *service, struct registry_server *s
     note_fault(service, server, fault);
 }
 
+void service_check_clock(struct service *service, struct registry_server *server,
+                         const char *refusal)
+{
+    char *fault = server->credential_fault;
+    bool was_wrong = strncmp(fault, AUTH_WRONG_CLOCK, strlen(AUTH_WRONG_CLOCK)) == 0;
+    int ahead_h = auth_refusal_clock(refusal, fault, sizeof(server->credential_fault));
+    if (ahead_h != 0 && !was_wrong) {
+        service_event(service, EVENT_CLOCK_DIFFERS,
+                      "addr=%s ahead_hours=%d hint=\"set the clock there or here\"", server->addr,
+                      ahead_h);
+    } else if (ahead_h == 0 && was_wrong) {
+        fault[0] = '\0';
+    }
+}
+
 struct denial {
     struct loop_task task;
     struct service *service;
@@ -56,7 +71,7 @@ static void denial_task(struct loop_task *task)
         size_t len = (size_t)snprintf(whose, sizeof(whose), "the certificate of chunkserver %s ",
                                       server->host);
         if (strncmp(denial->why, whose, len) == 0) {
-            snprintf(fault, sizeof(fault), "its certificate %.180s", denial->why + len);
+            snprintf(fault, sizeof(fault), AUTH_REFUSED "%.180s", denial->why + len);
             note_fault(denial->service, server, fault);
         }
     }
