@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import time
 from pathlib import Path
 
@@ -13,15 +14,19 @@ import pytest
 from daemon import ROOT
 from hosts import Switch
 from machine_rig import ForegroundMachine, machines_on
-from waiting import wait_until
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.root
 
 DISASTERS = (Path(ROOT) / "docs/reference/disasters.md").read_text()
 MACHINES = (Path(ROOT) / "docs/reference/machines.md").read_text()
 CA = (Path(ROOT) / "docs/reference/ca.md").read_text()
+RUNNING = (Path(ROOT) / "docs/guide/running.md").read_text()
+MASTERS = (Path(ROOT) / "docs/reference/masters.md").read_text()
 SAVE = re.search(r"```sh\n(.*?)```", DISASTERS, re.S)[1]
 TOKEN = re.compile(r"gfsctl join (\S{40,}) DIR")
+MASTER_FILE = "state/credentials/master/credential"
+REPLACED = "run gfsctl join on its machine, with a new token"
 
 
 def blocks(page, heading):
@@ -43,6 +48,19 @@ class Site:
         self.nodes[0].run("echo kept | gfsctl put - /file; mkdir backups")
         self.wait_until_healthy()
         self.follow(SAVE)
+        return self
+
+    def start_copy(self, original):
+        """Much quicker than create, whose masters restart and are elected three times."""
+        self.token = original.token
+        for node, old in zip(self.nodes, original.nodes):
+            shutil.copytree(old.folder, node.folder, symlinks=True, dirs_exist_ok=True)
+            settings = node.folder / "state/machine.conf"
+            settings.write_text(settings.read_text().replace(str(old.folder), str(node.folder)))
+            (node.folder / ".gfs/credential").unlink()
+            node.begin(old.command)
+        assert all(node.banner() for node in self.nodes)
+        self.wait_until_healthy()
         return self
 
     def begin(self, block):
@@ -133,15 +151,31 @@ def add(folder):
         yield add
 
 
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    """A cluster that has been switched off."""
+    with machines_on(Switch(), tmp_path_factory.mktemp("site"), ForegroundMachine) as add:
+        site = Site(add, 3).create()
+        for node in reversed(site.nodes):
+            node.stop()
+    return site
+
+
 @pytest.fixture
-def site(add):
-    return Site(add, 3).create()
+def site(original, add):
+    signal.alarm(300 * SLOW)  # each step has its own limit
+    return Site(add, 3).start_copy(original)
 
 
 def refused(node, arguments):
     done = node.attempt("timeout 60 gfsctl " + arguments)
     assert done.returncode in (1, 2) and not done.stdout, done
     return done.stderr
+
+
+def begin_master(node):
+    """As systemd would."""
+    node.begin(f"gfs-master --data state/master --listen {node.ip}:7400 --credential {MASTER_FILE}")
 
 
 def test_a_majority_is_lost_and_comes_back(site):
@@ -155,15 +189,27 @@ def test_a_majority_is_lost_and_comes_back(site):
     first.kill()
     recover, join = blocks(DISASTERS, "A majority of the masters is lost")
     site.follow(recover)
-    assert "was revoked" in refused(second, "join --state state")
 
-    for node in (first, second):  # as systemd would
-        node.begin(f"gfs-master --data state/master --listen {node.ip}:7400 "
-                   "--credential state/credentials/master/credential")
-    log = third.folder / "state/master.log"
-    refusals = log.read_text().count("event=denied")
-    wait_until(lambda: log.read_text().count("event=denied") > refusals + 8, "some seconds", 60)
-    assert "event=leads " not in first.errors() + second.errors()
+    # The old masters return, and cannot reach the new one, but its chunkserver.
+    third.run("/usr/sbin/iptables -w 5 -A INPUT ! -i lo -p tcp --dport 7400 -j REJECT")
+    before = {node: (node.folder / MASTER_FILE).read_text() for node in (first, second)}
+    for node in before:
+        begin_master(node)
+    wait_until(lambda: REPLACED in first.errors() + second.errors(), "their leader is told", 60)
+    told, other = (first, second) if REPLACED in first.errors() else (second, first)
+    assert "event=leads " in told.errors()
+    assert other.attempt("gfsctl --timeout 1 rm --now /file").returncode == 1
+    wait_until(lambda: (told.folder / MASTER_FILE).read_text() != before[told], "it remembers", 60)
+    third.run("/usr/sbin/iptables -w 5 -A INPUT ! -i lo -p tcp -j REJECT --reject-with tcp-reset")
+    told.kill()
+    begin_master(told)
+    wait_until(lambda: "then gfsctl join TOKEN" in told.attempt("gfsctl --timeout 2 status").stdout,
+               "status says what to do", 60)
+    third.host.heal()
+    wait_until(lambda: REPLACED in other.errors(), "the new master tells the other", 60)
+    assert third.run("gfsctl cat /file") == "kept\n"
+    second.stop()
+    assert "new token" in refused(second, "join --state state")
 
     site.lose_state(first)
     site.follow(join)
@@ -339,6 +385,29 @@ def test_a_revoked_machine_and_one_that_ran_init_by_mistake_join_and_one_leaves(
     assert not (fourth.folder / "d/machine.conf").exists()
 
 
+def test_routine_work_on_disks_and_masters(site):
+    first, second, third = site.nodes
+    site.follow("# on node1\n" + blocks(RUNNING, "Rebooting a machine")[0].replace(".2", ".3"))
+    third.stop()
+    assert "in maintenance" in first.attempt("gfsctl status").stdout
+    site.follow("# on node3\ngfsctl join --install",
+                "# on node1\ngfsctl maintenance --end host:10.0.0.3")
+
+    second.stop()
+    shutil.rmtree(second.folder / "srv/disk1/chunkserver")
+    wait_until(lambda: " down" in first.run("gfsctl servers"), "its server is down", 60)
+    *_, forget, mkdir, join = blocks(RUNNING, "Replacing a disk")[0].splitlines()
+    site.follow(f"# on node2\n{forget}\n{mkdir}", f"# on node2\n{join}")
+    site.wait_until_healthy()
+
+    site.follow("# on node1\n" + blocks(MASTERS, "Back to one")[0])
+    assert len(json.loads(first.run("gfsctl --json masters"))) == 1
+    first.run(f"gfsctl masters add {second.ip}:7400")
+    assert "gfsctl masters add" in first.attempt("gfsctl status").stdout
+    first.run(f"gfsctl masters add {third.ip}:7400")
+    site.check()
+
+
 def test_a_cluster_that_was_set_up_by_hand_adopts_join(add):
     site = Site(add, 2)
     first, second = site.nodes
@@ -379,7 +448,7 @@ def test_a_cluster_that_was_set_up_by_hand_adopts_join(add):
 
 
 def test_the_commands_that_status_advises_run(add):
-    """join, which also adds a master, runs in the tests above."""
+    """join and masters add run in the tests above."""
     source = "".join((Path(ROOT) / "common/health" / name).read_text()
                      for name in ("checks.tbl", "health.c"))
     advised = {command.strip() for command in
