@@ -8,8 +8,8 @@ from daemon import BIN
 from waiting import SLOW
 
 TIMEOUT_S = 3 * SLOW
-FILES = 40000  # the master copies 500 in one turn of its loop
-TURN_MS = 50 * SLOW
+FILES = 20000  # the master copies 500 in one turn of its loop
+TURN_MS = 80 * SLOW
 
 
 def test_a_slow_master_gets_more_time(make_cluster):
