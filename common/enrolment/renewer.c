@@ -34,6 +34,7 @@ struct renewer {
     uint64_t pause_ms, next_ms; /* after failures */
     uint64_t next_extension_ms; /* so that a clock that is far ahead causes no flood */
     enum gfs_err last_err;
+    bool has_reported_revocation;
 };
 
 /* ---- one file ---- */
@@ -175,9 +176,9 @@ static void note_result(struct renewer *renewer, struct auth_schedule before, en
 static enum gfs_err stay_revoked(struct renewer *renewer, char *ret_detail)
 {
     struct auth_file *file = NULL;
-    if (renewer->last_err != GFS_ERR_ACCESS) {
+    if (!renewer->has_reported_revocation) {
         report(renewer, GFS_ERR_ACCESS, AUTH_SELF_REVOKED AUTH_REJOIN);
-        renewer->last_err = GFS_ERR_ACCESS;
+        renewer->has_reported_revocation = true;
     }
     enum gfs_err err = auth_file_open(auth_path(renewer->auth), &file, ret_detail);
     if (err == GFS_OK) {
