@@ -4,9 +4,7 @@ import concurrent.futures
 import contextlib
 import os
 import pathlib
-import re
 import shutil
-import signal
 import subprocess
 import sys
 import threading
@@ -21,7 +19,7 @@ from masters import in_use, new_addr
 from mounts import make_mount  # noqa: F401
 from patient import patient_daemons  # noqa: F401
 from test_rebuild import wait_told
-from waiting import SLOW, TimedOut, wait_until
+from waiting import SLOW, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -41,7 +39,6 @@ def group(folder):
 @pytest.fixture
 def steady_group(folder):
     """A stall of a second causes no election."""
-    signal.alarm(240 * SLOW)  # on a busy machine, starting the cluster alone takes 40 s
     yield from in_use(EnrolledCluster(folder, 3, 2, ["--election-ms", "2000"]))
 
 
@@ -109,8 +106,6 @@ def test_expiry_and_rotation_under_load(steady_group, make_mount):  # noqa: F811
     assert all(certificate(path)["issuer"] != old_issuer for path in paths)
     assert group.term() == term and sessions[0] in [row["id"] for row in group.json("sessions")]
     for daemon in group.daemons():
-        if late := re.search("event=denied.* expired at.*", daemon.log(10000)):
-            raise TimedOut(f"a renewal has lost its race with the short lifetime: {late[0]}")
         assert "event=denied" not in daemon.log(10000)
         assert "chunkserver_down" not in daemon.log(10000)
     assert "cluster's CA" in group.fails("--credential", group.authority.user("eve"), "ls", "/").err
