@@ -8,7 +8,8 @@
 
 #include "common/auth/auth.h"
 
-#define NAMED_MAX        3U /* in the detail of one finding */
+#define NO_RACK          "default" /* of a chunkserver that was given none */
+#define NAMED_MAX        3U        /* in the detail of one finding */
 #define MINUTE_S         INT64_C(60)
 #define HOUR_S           (60 * MINUTE_S)
 #define DAY_S            (24 * HOUR_S)
@@ -221,6 +222,19 @@ static enum health_check server_problem(const Gfs__ServerInfo *server)
         return HEALTH_SERVER_FULL;
     }
     return server->slow ? HEALTH_SERVER_SLOW : HEALTH_CHECKS;
+}
+
+static void check_racks(const struct health_input *input, struct health *health)
+{
+    bool has_racks = false;
+    for (size_t i = 0; i < input->servers->n_servers; i++) {
+        has_racks |= strcmp(input->servers->servers[i]->rack, NO_RACK) != 0;
+    }
+    for (size_t i = 0; has_racks && i < input->servers->n_servers; i++) {
+        if (strcmp(input->servers->servers[i]->rack, NO_RACK) == 0) {
+            add(health, HEALTH_NO_RACK, "%s", input->servers->servers[i]->addr);
+        }
+    }
 }
 
 static void check_servers(const struct health_input *input, struct health *health)
@@ -527,6 +541,7 @@ static void check_all(const struct health_input *input, struct health *health)
     assert(input->statfs != NULL && input->servers != NULL);
     set(health, HEALTH_TWO_MASTERS, input->masters != NULL && input->masters->n_masters == 2, "");
     check_servers(input, health);
+    check_racks(input, health);
     check_metadata(input, health);
     check_data(input, health);
     if (input->status == NULL) {

@@ -28,6 +28,15 @@ def test_servers_in_maintenance_count_as_down(make_cluster):
     cluster.ok("ok-to-stop", "host:b1")
 
 
+def test_a_forgotten_rack_is_pointed_out(make_cluster):
+    cluster = start(make_cluster, ["a1"])
+    assert "without a rack" not in cluster.ctl("status").text
+    cluster.add_server()
+    cluster.wait_servers_up(2)
+    hints = {hint["check"]: hint for hint in cluster.ctl("--json", "status").json()["hints"]}
+    assert hints["no_rack"]["detail"] == cluster.servers[1].addr
+
+
 def test_a_server_that_has_not_registered_may_hold_chunks(make_cluster):
     cluster = start(make_cluster, ["a1", "a1", "a2", "a3"])
     cluster.put_bytes(b"x", "/f")
