@@ -153,6 +153,8 @@ enum gfs_err group_peers_begin(struct group *group, const struct members *member
                                char ret_detail[GROUP_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* On each tick: updates the list from the log. True: a member or an address is new. */
 bool group_peers_tick(struct group *group, uint64_t now_ms);
+/* The next tick will change the list. */
+bool group_peers_lag(const struct group *group);
 void group_peers_release(struct group *group);
 /* NULL: it is not of the list, or is this one, or its name is not known. */
 struct group_peer *group_peer_at(struct group *group, const char *name);

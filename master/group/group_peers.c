@@ -273,16 +273,29 @@ static void peers_of_log(const struct group *group, const struct raft_node_stat 
     *ret_members = next;
 }
 
-bool group_peers_tick(struct group *group, uint64_t now_ms)
+/* False: the list already has the members of the log. */
+static bool peers_next(const struct group *group, struct members *ret_next)
 {
     struct raft_node_stat stat;
-    struct members next;
     raft_node_stat(group->node, &stat);
-    if (stat.group_id != 0) {
-        peers_of_log(group, &stat, &next);
-        if (!members_same(&next, &group->form.members) && peers_set(group, &next)) {
-            group->peers_moved = true;
-        }
+    if (stat.group_id == 0) {
+        return false;
+    }
+    peers_of_log(group, &stat, ret_next);
+    return !members_same(ret_next, &group->form.members);
+}
+
+bool group_peers_lag(const struct group *group)
+{
+    struct members next;
+    return peers_next(group, &next);
+}
+
+bool group_peers_tick(struct group *group, uint64_t now_ms)
+{
+    struct members next;
+    if (peers_next(group, &next) && peers_set(group, &next)) {
+        group->peers_moved = true;
     }
     for (uint32_t i = 0; i < group->form.members.count; i++) {
         peer_look_up(group, group->peers[i], now_ms);

@@ -180,7 +180,8 @@ void group_masters(struct group *group, struct rpc_request *take_request)
     const struct members *members = &group->form.members;
     struct group_hello_text text;
     Gfs__MasterHello hello;
-    struct status *status = group->node != NULL ? calloc(1, sizeof(*status)) : NULL;
+    struct status *status =
+        group->node != NULL && !group_peers_lag(group) ? calloc(1, sizeof(*status)) : NULL;
     if (status == NULL) {
         rpc_reply_error(take_request, GFS_ERR_BUSY, GROUP_TICK_MS, NULL);
         return;
