@@ -40,8 +40,8 @@ enum ctl_exit put_match_source(struct put_target *target, const struct source *s
     if (source->file == NULL) {
         return CTL_OK;
     }
-    enum gfs_err err = gfs_policy_get(source->ctl->fs, source->name, &policy);
-    if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) { /* the first release has no policies */
+    enum gfs_err err = gfs_policy_get_at(source->ctl->fs, 0, source->name, &policy, NULL);
+    if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) { /* such a master has no marks either */
         return ctl_fail_gfs(source->ctl, err, NULL);
     }
     for (size_t i = 0; err == GFS_OK && i < policy->value_count; i++) {
