@@ -179,8 +179,8 @@ def test_copies_and_uploads_in_a_shared_bucket_stay_private(at):
         at.ann.put_object(Bucket="box", Key=key, Body=b"secret")
     at.cluster.ok("chmod", "600", "/buckets/box/mine")
     at.cluster.ok("chmod", "700", "/buckets/box/dir")
-    for key, is_shared in (("mine", False), ("ours", True)):
-        target = {"Bucket": "box", "Key": key, "CopySource": f"box/{key}"}
+    for key, is_shared in (("mine", False), ("ours", True), ("k", False)):
+        target = {"Bucket": "box", "Key": key, "CopySource": "box/" + {"k": "dir/k"}.get(key, key)}
         at.ann.copy_object(**target, MetadataDirective="REPLACE")
         assert can(at, "bob", "GET", "box", f"/{key}") == is_shared
         upload = at.ann.create_multipart_upload(Bucket="box", Key=key)["UploadId"]

@@ -64,32 +64,6 @@ uint32_t upload_file_mode(const struct request *request, const struct gfs_inode_
     return request->bucket->file_mode & (listed->mode | S_IRWXU);
 }
 
-/* The parts lie outside the key's directories, so their mode must keep out whom those keep out. */
-static uint32_t mode_below(struct request *request, const char *key)
-{
-    const struct bucket *bucket = request->bucket;
-    uint32_t mode = bucket->file_mode;
-    bool is_shared = request->gateway->has_credential && (bucket->mode & (S_IXGRP | S_IXOTH)) != 0;
-    for (const char *end = key; is_shared && (end = strchr(end + 1, '/')) != NULL;) {
-        struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
-        const char *path = request_printf(request, "%.*s", (int)(end - key), key);
-        enum gfs_err err =
-            gfs_stat_at(request->gateway->fs, bucket->inode, path, &dir, &request->call);
-        if (err == GFS_OK ? !S_ISDIR(dir.mode)
-                          : err != GFS_ERR_ACCESS && gfs_err_class(err) == GFS_ERR_CLASS_FINAL) {
-            break;
-        }
-        bool admits_others = (dir.mode & S_IXOTH) != 0;
-        if (!admits_others && (bucket->mode & S_IXOTH) != 0) {
-            mode &= ~(uint32_t)S_IRWXO;
-        }
-        if (dir.gid == bucket->gid ? (dir.mode & S_IXGRP) == 0 : !admits_others) {
-            mode &= S_IRWXU;
-        }
-    }
-    return mode;
-}
-
 /* As an implied directory, that of the parts gets the owner and the ACL of the bucket, so that the
  * bucket's owner can abort anybody's upload. In a sticky area the uploader could not remove such a
  * directory, so there it is the uploader's. chunk_size_bytes 0: the policy's. */
@@ -142,8 +116,9 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     const struct gfs_publish_options options = {.struct_size = sizeof(options),
                                                 .xattrs = xattrs,
                                                 .xattr_count = has_acl ? 2 : 1};
+    /* The parts lie outside the key's directories, so their mode must do what those do. */
     const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
-                                          .mode = mode_below(request, key),
+                                          .mode = object_mode_below(request, key),
                                           .parents = true,
                                           .no_first_chunk = true};
     const struct gfs_call keyed = versions_call(request);

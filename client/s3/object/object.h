@@ -23,6 +23,8 @@ enum s3_err object_create(struct request *request, const char *key, uint64_t siz
 /* A request_sink_fn that appends, up to OBJECT_PUT_MAX_BYTES. */
 enum s3_err object_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;
 struct gfs_file *object_file(struct object_writer *writer);
+/* The mode of new objects, without permissions for those who cannot search its directories. */
+uint32_t object_mode_below(struct request *request, const char *key);
 /* The permissions that a copy of this object may have, so that no further user can read it. */
 uint32_t object_copy_limit(struct request *request, const struct object *source);
 /* Takes the other permissions away from the new object. */

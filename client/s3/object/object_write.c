@@ -130,18 +130,51 @@ struct gfs_file *object_file(struct object_writer *writer)
     return writer->file;
 }
 
+uint32_t object_mode_below(struct request *request, const char *key)
+{
+    const struct bucket *bucket = request->bucket;
+    uint32_t mode = bucket->file_mode;
+    bool is_shared = request->gateway->has_credential && (bucket->mode & (S_IXGRP | S_IXOTH)) != 0;
+    for (const char *end = key; is_shared && (end = strchr(end + 1, '/')) != NULL;) {
+        struct gfs_inode_attr dir = {.struct_size = sizeof(dir)};
+        const char *path = request_printf(request, "%.*s", (int)(end - key), key);
+        enum gfs_err err =
+            gfs_stat_at(request->gateway->fs, bucket->inode, path, &dir, &request->call);
+        if (err == GFS_OK ? !S_ISDIR(dir.mode)
+                          : err != GFS_ERR_ACCESS && gfs_err_class(err) == GFS_ERR_CLASS_FINAL) {
+            break;
+        }
+        bool admits_others = (dir.mode & S_IXOTH) != 0;
+        if (!admits_others && (bucket->mode & S_IXOTH) != 0) {
+            mode &= ~(uint32_t)S_IRWXO;
+        }
+        if (dir.gid == bucket->gid ? (dir.mode & S_IXGRP) == 0 : !admits_others) {
+            mode &= S_IRWXU;
+        }
+    }
+    return mode;
+}
+
 /* Another bucket has other users, so a copy there is like an upload. */
 uint32_t object_copy_limit(struct request *request, const struct object *source)
 {
     const struct bucket *bucket = request->bucket;
     uint32_t mode = source->attr.mode;
-    if (source->bucket->inode != bucket->inode || (mode & S_IROTH) != 0) {
+    if (source->bucket->inode != bucket->inode) {
         return ALLPERMS;
+    }
+    uint32_t denied = bucket->file_mode & ~object_mode_below(request, source->key);
+    if (denied != 0) { /* the copy's own directories may keep them out as well */
+        denied &= object_mode_below(request, request->key);
+    }
+    uint32_t limit = ALLPERMS & ~denied;
+    if ((mode & S_IROTH) != 0) {
+        return limit;
     }
     bool keeps_group = (mode & S_IRGRP) != 0 && source->attr.gid == bucket->gid;
     /* In a public bucket, others read by the mode, and file_acl_for_copy has decided about them. */
     bool keeps_others = bucket->access.acl.legacy_mode != 0;
-    return S_IRWXU | (keeps_group ? S_IRWXG : 0) | (keeps_others ? S_IRWXO : 0);
+    return limit & (S_IRWXU | (keeps_group ? S_IRWXG : 0) | (keeps_others ? S_IRWXO : 0));
 }
 
 enum s3_err object_limit_mode(struct object_writer *writer, uint32_t limit)
