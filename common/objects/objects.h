@@ -19,11 +19,12 @@
  * the bucket could otherwise rename a private directory of the owner into their place. */
 #define BUCKET_AREA_XATTR "system.s3.area"
 
-#define BUCKET_ACL_XATTR       "system.s3.acl" /* also of an object */
-#define BUCKET_POLICY_XATTR    "system.s3.policy"
-#define BUCKET_OWNERSHIP_XATTR "system.s3.ownership"
-#define BUCKET_BLOCK_XATTR     "system.s3.public-access-block"
-#define BUCKET_LIFECYCLE_XATTR "system.s3.lifecycle"
+#define BUCKET_ACL_XATTR        "system.s3.acl" /* also of an object */
+#define BUCKET_POLICY_XATTR     "system.s3.policy"
+#define BUCKET_OWNERSHIP_XATTR  "system.s3.ownership"
+#define BUCKET_BLOCK_XATTR      "system.s3.public-access-block"
+#define BUCKET_ENCRYPTION_XATTR "system.s3.encryption"
+#define BUCKET_LIFECYCLE_XATTR  "system.s3.lifecycle"
 /* What a snapshot has instead: the rules, and the path of the original. */
 #define BUCKET_PAUSED_RULES_XATTR "system.s3.paused-lifecycle"
 #define BUCKET_PAUSED_PATH_XATTR  "system.s3.paused-path"

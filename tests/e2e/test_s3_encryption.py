@@ -300,6 +300,12 @@ def test_the_default_of_a_bucket(site, s3, bucket, encrypting):
     assert mode_of(s3.put_object(Bucket=bucket, Key="k", Body=b"x")) == ("AES256", None)
     assert mode_of(s3.put_object(Bucket=bucket, Key="c", Body=b"x", **SSE_C)) == (None, "AES256")
     upload = Upload(site, s3, bucket)
+    site.cluster.ok("mkdir", f"/buckets/{bucket}/files")
+    site.cluster.ok("put", __file__, f"/buckets/{bucket}/files/put")
+    site.cluster.ok("append", f"/buckets/{bucket}/files/appended", stdin=b"x")
+    for key in ("files/put", "files/appended"):
+        assert mode_of(s3.head_object(Bucket=bucket, Key=key)) == ("AES256", None)
+        assert holders(site, f"/buckets/{bucket}/{key}") == encrypting
     s3.delete_bucket_encryption(Bucket=bucket)
     assert error_of(s3.get_bucket_encryption, Bucket=bucket)[0] == 404
     assert mode_of(s3.put_object(Bucket=bucket, Key="plain", Body=b"x")) == (None, None)

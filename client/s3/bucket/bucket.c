@@ -17,7 +17,7 @@
 
 static const char *const XATTRS[] = {
     [BUCKET_CORS] = "system.s3.cors",
-    [BUCKET_ENCRYPTION] = "system.s3.encryption",
+    [BUCKET_ENCRYPTION] = BUCKET_ENCRYPTION_XATTR,
     [BUCKET_LIFECYCLE] = BUCKET_LIFECYCLE_XATTR,
     [BUCKET_TAGGING] = "system.s3.tagging",
     [BUCKET_PUBLIC_BLOCK] = BUCKET_BLOCK_XATTR,

@@ -31,6 +31,11 @@ static const struct inode *bucket_with(const struct namespace *ns, const struct 
     return dir;
 }
 
+bool object_access_encrypts(const struct namespace *ns, const struct inode *dir)
+{
+    return bucket_with(ns, dir, BUCKET_ENCRYPTION_XATTR) != NULL;
+}
+
 /* ---- replacements ---- */
 
 /* It only takes access away, so the user needs no permission for it. */

@@ -17,6 +17,8 @@ enum gfs_err object_access_inherit(struct op *op, const struct request *request,
 /* After an edit of attributes. Only a gateway removes the tags that a policy depends on. */
 enum gfs_err object_access_keep_tags(struct op *op, const struct request *request,
                                      struct ns_draft *draft) GFS_MUST_CHECK;
+/* Whether the directory is in a bucket with default encryption. NULL: false. */
+bool object_access_encrypts(const struct namespace *ns, const struct inode *dir);
 /* For OBJECT_BIND_ACL. It leaves the draft alone if there is nothing to bind. */
 enum gfs_err object_access_bind(struct op *op, struct ns_draft *draft) GFS_MUST_CHECK;
 /* PERM: the entry would come back into a different bucket, which others can use. */

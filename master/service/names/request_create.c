@@ -6,6 +6,7 @@
 #include "master/service/chunks/chunks.h"
 #include "master/service/sessions/sessions.h"
 #include "names.h"
+#include "object_access.h"
 
 static void parse(struct request *request)
 {
@@ -182,6 +183,14 @@ static void take_spare(struct op *op, struct request *request, const struct leas
     request->postponed = true;
 }
 
+/* From the file that it replaces, or from its bucket. In S3, the gateway decides. */
+static bool inherits_encryption(const struct request *request)
+{
+    return ((const Gfs__CreateRequest *)request->msg)->follow != GFS__FOLLOW__FOLLOW_KEY &&
+           (replaced_attr(request).encrypted ||
+            object_access_encrypts(request->ns, request->paths[0].at.dir));
+}
+
 static struct ns_create_args args_of(const struct request *request)
 {
     const Gfs__CreateRequest *msg = request->msg;
@@ -196,9 +205,7 @@ static struct ns_create_args args_of(const struct request *request)
         .anonymous = msg->anonymous,
         .parents = msg->parents,
         .mode_is_exact = msg->mode_is_exact,
-        /* In S3, each upload says how its object is encrypted. */
-        .encrypted = msg->encrypted ||
-                     (msg->follow != GFS__FOLLOW__FOLLOW_KEY && replaced_attr(request).encrypted),
+        .encrypted = msg->encrypted || inherits_encryption(request),
         .scope = ns_confine_scope(request->user.ids),
     };
     request_new_owner(request, &args.uid, &args.gid);
