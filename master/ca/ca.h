@@ -93,6 +93,13 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
 /* Adds what was issued without these records. It replaces earlier credentials of the same daemons.
  * Needs no authority in step->ca. */
 enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later) GFS_MUST_CHECK;
+/* After a restore: these take a later record of the same token or credential, if that has been used
+ * up or revoked. They add no changes otherwise. */
+enum gfs_err ca_adopt_token(const struct ca_step *step, const Gfs__CaToken *later) GFS_MUST_CHECK;
+enum gfs_err ca_adopt_credential(const struct ca_step *step,
+                                 const Gfs__CaCredential *later) GFS_MUST_CHECK;
+/* Whether a credential that is not revoked has this name, machine or serial number. */
+bool ca_has_valid(const struct ca *ca, const char *name);
 /* version: of its file. *ret_granted NULL: that is up to date. */
 enum gfs_err ca_renew(const struct ca_step *step, const uint8_t *key_hash, uint64_t version,
                       bool extends, const Gfs__CaCredential **ret_granted) GFS_MUST_CHECK;

@@ -392,6 +392,31 @@ enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later)
     return ca_publish(step, state);
 }
 
+enum gfs_err ca_adopt_token(const struct ca_step *step, const Gfs__CaToken *later)
+{
+    const Gfs__CaToken *known = ca_find(step->ca, CA_TOKENS, later->id);
+    if (known == NULL || known->revoked) {
+        return GFS_OK;
+    }
+    bool was_used = later->uses_max != 0 && later->uses > known->uses;
+    return later->revoked || was_used ? ca_put(step, CA_TOKENS, later) : GFS_OK;
+}
+
+/* A recovery revokes the masters of all others, so such a record may be about this very master. */
+enum gfs_err ca_adopt_credential(const struct ca_step *step, const Gfs__CaCredential *later)
+{
+    const Gfs__CaCredential *known = ca_find(step->ca, CA_CREDENTIALS, later->serial);
+    if (later->revoked_s == 0 || later->subject->role == AUTH_ROLE_MASTER ||
+        (known != NULL && known->revoked_s != 0)) {
+        return GFS_OK;
+    }
+    enum gfs_err err = ca_make_room(step, CA_CREDENTIALS, known == NULL);
+    if (err == GFS_OK) {
+        err = ca_put(step, CA_CREDENTIALS, later);
+    }
+    return err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
+}
+
 /* ---- renewal and revocation ---- */
 
 enum gfs_err ca_renew(const struct ca_step *step, const uint8_t *key_hash, uint64_t version,
@@ -429,13 +454,21 @@ static bool is_meant(const Gfs__CaCredential *credential, const char *name)
             strcmp(machine_of(credential->subject), name) == 0);
 }
 
-enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name, const char *serial)
+bool ca_has_valid(const struct ca *ca, const char *name)
 {
-    const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
+    const struct ca_table *table = &ca->tables[CA_CREDENTIALS];
     for (size_t i = 0; i < table->count; i++) {
         if (is_meant(table->list[i], name)) {
-            return GFS_OK;
+            return true;
         }
+    }
+    return false;
+}
+
+enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name, const char *serial)
+{
+    if (ca_has_valid(step->ca, name)) {
+        return GFS_OK;
     }
     Gfs__CaSubject subject = GFS__CA_SUBJECT__INIT;
     Gfs__CaCredential record = GFS__CA_CREDENTIAL__INIT;

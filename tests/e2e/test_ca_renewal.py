@@ -169,6 +169,34 @@ def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
     assert certificate(single.disks)["issuer"] == issuer and single.get_bytes("/f") == DATA
 
 
+def test_a_restore_keeps_later_revocations(single):
+    master, backups = single.masters[0], single.path("backups")
+    files = {name: single.login(single.token(name), f"{name}.cred") for name in ("ann", "bob")}
+    used, revoked = single.token("eve"), single.token("dan")
+    for name in files:
+        single.ok("s3", "key", "add", name)
+    os.mkdir(backups)
+    single.ok("backup", backups)
+    files["cat"] = single.login(single.token("cat"), "cat.cred")
+    single.login(used, "eve.cred")
+    single.ok("token", "revoke", revoked)
+    for name in "ann", "cat":
+        single.ok("ca", "revoke", name)
+    wait_told(single)
+    master.kill()
+    shutil.rmtree(master.data)
+    subprocess.run([*master.command(master.addr), "--restore", backups], check=True)
+    master.start()
+    wait_until(lambda: master.log().count("by=restore") == 4, "the copies have been read")
+    for name in "ann", "cat":
+        wait_until(lambda: "revoked" in single.ctl("--credential", files[name], "ls", "/").err,
+                   f"{name} is refused")
+    for token, words in (used, "used up"), (revoked, "was revoked"):
+        assert words in single.ctl("login", token, "--to", single.path("again")).err
+    single.ok("--credential", files["bob"], "ls", "/")
+    assert [key["user"] for key in single.json("s3", "key", "ls")] == ["bob"]
+
+
 def test_advice_suits_credentials_that_renew_themselves(single):
     shorten(single, 6 * SLOW)
     os.chmod(single.disks, 0o400)

@@ -1,4 +1,5 @@
 /* The authority's state in the leader. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -123,6 +124,52 @@ enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *st
     free(next.certificate.data);
     free(next.endorsement.data);
     free(next.encrypted_key.data);
+    return err;
+}
+
+/* The copies have no S3 keys, so a user who is left without a credential loses those too. */
+static enum gfs_err adopt_credential(struct service *service, const struct ca_step *step,
+                                     const Gfs__CaCredential *later)
+{
+    const char *name = later->subject->name;
+    enum gfs_err err = ca_adopt_credential(step, later);
+    if (err != GFS_OK || changes_empty(step->changes)) {
+        return err;
+    }
+    service_event(service, EVENT_CREDENTIAL_REVOKED, "name=%s by=restore", name);
+    return later->subject->role == AUTH_ROLE_USER && !ca_has_valid(step->ca, name)
+               ? key_table_revoke(service, name, later->revoked_s * 1000 + 999)
+               : GFS_OK;
+}
+
+static enum gfs_err adopt_token(struct service *service, const struct ca_step *step,
+                                const Gfs__CaToken *later)
+{
+    enum gfs_err err = ca_adopt_token(step, later);
+    if (err == GFS_OK && !changes_empty(step->changes) && later->revoked) {
+        service_event(service, EVENT_TOKEN_REVOKED, "token=%s by=restore", later->id);
+    }
+    return err;
+}
+
+enum gfs_err service_ca_adopt(struct service *service, const struct change *record)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    const struct ca_step step = step_of(service, detail);
+    struct ca later = {0};
+    enum gfs_err err = GFS_OK;
+    assert(changes_empty(step.changes));
+    if (ca_state(step.ca) != NULL && ca_load(&later, record) == GFS_OK) {
+        if (later.tables[CA_TOKENS].count > 0) {
+            err = adopt_token(service, &step, later.tables[CA_TOKENS].list[0]);
+        } else if (later.tables[CA_CREDENTIALS].count > 0) {
+            err = adopt_credential(service, &step, later.tables[CA_CREDENTIALS].list[0]);
+        }
+    }
+    ca_release(&later);
+    if (!changes_empty(step.changes)) {
+        journal_append(service->parts.journal, step.changes, NULL);
+    }
     return err;
 }
 

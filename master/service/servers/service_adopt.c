@@ -7,6 +7,8 @@
  *   a server is up --FACTS, page by page--> findings --all are read--> ns_layout_adopt
  *                                       --durable--> servers report again, and the export goes on
  *
+ * Revocations among the copies go to the CA at once.
+ *
  * Nothing of this is stored. While orphans are kept, each start reads all copies again, and so does
  * each server's first registration.
  */
@@ -16,6 +18,7 @@
 #include <uthash.h>
 
 #include "common/process/process.h"
+#include "master/service/ca/service_ca.h"
 #include "master/service/chunks/chunks.h"
 #include "master/tell/telling.h"
 #include "rebuild.pb-c.h"
@@ -186,7 +189,13 @@ static enum gfs_err note_sealed(struct service_adopt *adopt, const Gfs__Fact *fa
     if (err != GFS_OK) {
         return err == GFS_ERR_CORRUPT ? GFS_OK : err;
     }
-    err = note_fact(adopt, &opened);
+    if (!opened.gone && opened.key.len > 0 && opened.key.data[0] == RECORD_KIND_CA) {
+        const struct change record = {true, opened.key.data, opened.key.len, opened.value.data,
+                                      opened.value.len};
+        err = service_ca_adopt(adopt->service, &record);
+    } else {
+        err = note_fact(adopt, &opened);
+    }
     free(opened.key.data);
     return err;
 }
