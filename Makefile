@@ -373,8 +373,9 @@ ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade
-# Saturated links and floods of handshakes, a minute each: make test-load, a part of make test-long.
-LOAD_TESTS = full_links strangers
+# Saturated links, floods of handshakes and the manual's examples, a minute or more each:
+# make test-load, a part of make test-long.
+LOAD_TESTS = full_links strangers manual_examples
 # Long series of kills, freezes, partitions and damage, and other slow files: make test-faults,
 # which CI runs too.
 FAULT_TESTS = walk_through init_join machine_procedures snapshot_progress status_causes \
@@ -676,7 +677,7 @@ help:
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
-	@echo "make test-load     the end-to-end tests with saturated links and floods of handshakes (root)"
+	@echo "make test-load     saturated links, floods of handshakes and the examples of the manual (root)"
 	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers, S3 clients; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"

@@ -402,7 +402,7 @@ static enum health_check report_machine(const struct machine *machine, struct he
         add(health, HEALTH_CREDENTIAL_REVOKED, "%s", name);
         if (machine->down[HEALTH_MASTER_DOWN] > 0) {
             advise(health, HEALTH_CREDENTIAL_REVOKED, "gfsctl token create --role master",
-                   ", then gfsctl join TOKEN on that machine");
+                   ", then gfsctl join --install TOKEN on that machine");
         }
         return HEALTH_CREDENTIAL_REVOKED;
     }
@@ -533,7 +533,7 @@ static void check_all(const struct health_input *input, struct health *health)
         if (strstr(input->failure, AUTH_SELF_REVOKED) != NULL) {
             is_explained = false;
             advise(health, check, "gfsctl token create --role master, on the recovered cluster",
-                   ", then gfsctl join TOKEN on each old master's machine");
+                   ", then gfsctl join --install TOKEN on each old master's machine");
         }
         set(health, check, 1, is_explained ? "" : input->failure);
         return;

@@ -54,13 +54,15 @@ class ForegroundMachine(Machine):
     """/srv, /mnt and the home directory are in its folder."""
 
     command = None
+    bin = BIN
 
     def argv(self, script):
         script = re.sub(r"(?<![\w.])/(srv|mnt)/", rf"{self.folder}/\1/", script)
         (self.folder / "mnt").mkdir(exist_ok=True)
         kept = [f"{name}={value}" for name, value in os.environ.items() if "SAN_OPTIONS" in name]
         return self.host.wrap(["env", "-i", "-C", self.folder, f"HOME={self.folder}", *kept,
-                               f"PATH={os.path.abspath(BIN)}:/usr/bin:/bin", "bash", "-ec", script])
+                               f"PATH={os.path.abspath(self.bin)}:/usr/bin:/bin",
+                               "bash", "-ec", script])
 
     def begin(self, command):
         self.command = command
@@ -86,6 +88,16 @@ class ForegroundMachine(Machine):
             return self.run(block)
         self.stop()
         return self.begin(block.replace("--install", "--state state")).banner()
+
+    def systemctl(self, action, unit):
+        """For a chunkserver. In the foreground, all daemons stop and start together."""
+        if action == "reload":
+            self.run(f"kill -HUP $(cat /srv/{unit.removeprefix('gfs-chunkserver@')}/*.pid)")
+        elif action == "stop":
+            self.stop()
+        else:
+            assert action == "start"
+            self.follow("gfsctl join --install")
 
     def switch_on(self):
         self.host.heal()

@@ -14,135 +14,15 @@ import pytest
 from daemon import ROOT
 from hosts import Switch
 from machine_rig import ForegroundMachine, machines_on
+from machine_site import DISASTERS, MASTER_FILE, TOKEN, Site, refused
+from procedures import blocks, spans
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.root
 
-DISASTERS = (Path(ROOT) / "docs/reference/disasters.md").read_text()
-MACHINES = (Path(ROOT) / "docs/reference/machines.md").read_text()
-CA = (Path(ROOT) / "docs/reference/ca.md").read_text()
-RUNNING = (Path(ROOT) / "docs/guide/running.md").read_text()
-MASTERS = (Path(ROOT) / "docs/reference/masters.md").read_text()
-SAVE = re.search(r"```sh\n(.*?)```", DISASTERS, re.S)[1]
-TOKEN = re.compile(r"gfsctl join (\S{40,}) DIR")
-MASTER_FILE = "state/credentials/master/credential"
+MACHINES, CA = "reference/machines.md", "reference/ca.md"
+RUNNING, BACKUP, MASTERS = "guide/running.md", "guide/backup.md", "reference/masters.md"
 REPLACED = "run gfsctl join on its machine, with a new token"
-
-
-def blocks(page, heading):
-    section = page.split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return re.findall(r"```sh\n(.*?)```", section, re.S)
-
-
-class Site:
-    def __init__(self, add, count):
-        self.add = add
-        self.nodes = [add() for _ in range(count)]
-        self.token = None
-
-    def create(self):
-        """Three machines with a master and a disk each. node2 has a name."""
-        self.follow("# on node1\ngfsctl init --install /srv/disk1")
-        self.follow("# on node2\ngfsctl join --install --name node2 TOKEN /srv/disk1")
-        self.follow("# on node3\ngfsctl join --install TOKEN /srv/disk1")
-        self.nodes[0].run("echo kept | gfsctl put - /file; mkdir backups")
-        self.wait_until_healthy()
-        self.follow(SAVE)
-        return self
-
-    def start_copy(self, original):
-        """Much quicker than create, whose masters restart and are elected three times."""
-        self.token = original.token
-        for node, old in zip(self.nodes, original.nodes):
-            shutil.copytree(old.folder, node.folder, symlinks=True, dirs_exist_ok=True)
-            settings = node.folder / "state/machine.conf"
-            settings.write_text(settings.read_text().replace(str(old.folder), str(node.folder)))
-            (node.folder / ".gfs/credential").unlink()
-            node.begin(old.command)
-        assert all(node.banner() for node in self.nodes)
-        self.wait_until_healthy()
-        return self
-
-    def begin(self, block):
-        """Returns the machines whose daemons it has begun to start."""
-        place, script = block.split("\n", 1)
-        script = script.replace("TOKEN", self.token or "").replace("/var/backups", "backups")
-        script = script.replace("/var/lib/gfs/machine", "state").replace("/etc/gfs/", "")
-        script = re.sub(r"10\.[01]\.0\.(\d)", lambda ip: self.nodes[int(ip[1]) - 1].ip, script)
-        nodes = [self.nodes[int(number) - 1] for number in re.findall(r"node(\d)", place)]
-        for node in nodes:
-            if "--install" in script:
-                node.stop()
-                node.begin(script.replace("--install", "--state state"))
-            else:
-                node.run(script)
-        return nodes if "--install" in script else []
-
-    def follow(self, *some):
-        for block in some:
-            for node in self.begin(block):
-                if found := TOKEN.search(node.banner()):
-                    self.token = found[1]
-
-    def wait_until_healthy(self, masters=3, servers=3):
-        def is_healthy(node):
-            done = node.attempt("gfsctl --timeout 3 status")
-            self.status = done.stdout + done.stderr
-            return done.returncode == 0
-        try:
-            wait_until(lambda: all(map(is_healthy, self.nodes[:masters])), "health", 90)
-        finally:
-            print(self.status)
-        first = self.nodes[0]
-        assert len(json.loads(first.run("gfsctl --json masters"))) == masters
-        assert len(json.loads(first.run("gfsctl --json servers"))) == servers
-
-    def wait_for_problem(self, node, summary):
-        """Returns the next command of the only problem that gfsctl status prints."""
-        def next_command():
-            text = node.attempt("gfsctl status").stdout
-            problems = re.findall(r"^(?:warning|critical) +(.*)\n +next: (.*)", text, re.M)
-            print(problems)
-            return [each[0] for each in problems] == [summary] and problems[0][1]
-        return wait_until(next_command, summary, 60)
-
-    def check(self):
-        """The file is back, and all credentials that are left renew themselves."""
-        self.wait_until_healthy()
-        for node in self.nodes:
-            assert node.run("gfsctl cat /file") == "kept\n"
-            node.run("for f in state/credentials/*/credential; do gfsctl ca renew $f; done")
-        valid = [(row["role"], row["name"]) for row in
-                 json.loads(self.nodes[0].run("gfsctl --json ca ls")) if row["state"] == "valid"]
-        daemons = [row for row in valid if row[0] != "user"]
-        assert len(daemons) == len(set(daemons)) == 6 and ("master", "node2") in daemons, valid
-        self.nodes[1].run("echo new | gfsctl put - /new; gfsctl rm /new")
-
-    def wait_for_copies(self):
-        def is_copied():
-            state = json.loads(self.nodes[0].run("gfsctl --json rebuild"))
-            return state["waiting"] == 0 and not state["telling_all"]
-        wait_until(is_copied, "the chunkservers have the metadata", 60)
-
-    def lose_state(self, *nodes):
-        for node in nodes:
-            node.kill()
-        for node in nodes:
-            shutil.rmtree(node.folder / "state")
-
-    def begin_rebuild(self):
-        recover, join, _ = blocks(DISASTERS, "All masters are lost")
-        [first] = self.begin(recover)
-        wait_until(lambda: "rebuild go" in first.errors() or first.proc.poll(), "the token", 60)
-        self.token = TOKEN.search(first.errors())[1]
-        others = self.begin(join)
-        wait_until(lambda: all("rebuild go" in node.errors() for node in others), "they wait", 60)
-        ask = "gfsctl --json --credential state/credentials/master/credential rebuild"
-        wait_until(lambda: json.loads(first.run(ask))["servers_done"] == 3, "all are back", 60)
-
-    def finish_rebuild(self):
-        self.follow(blocks(DISASTERS, "All masters are lost")[-1])
-        assert all(node.banner() for node in self.nodes)
 
 
 @pytest.fixture
@@ -165,12 +45,6 @@ def original(tmp_path_factory):
 def site(original, add):
     signal.alarm(300 * SLOW)  # each step has its own limit
     return Site(add, 3).start_copy(original)
-
-
-def refused(node, arguments):
-    done = node.attempt("timeout 60 gfsctl " + arguments)
-    assert done.returncode in (1, 2) and not done.stdout, done
-    return done.stderr
 
 
 def begin_master(node):
@@ -203,7 +77,7 @@ def test_a_majority_is_lost_and_comes_back(site):
     third.run("/usr/sbin/iptables -w 5 -A INPUT ! -i lo -p tcp -j REJECT --reject-with tcp-reset")
     told.kill()
     begin_master(told)
-    wait_until(lambda: "then gfsctl join TOKEN" in told.attempt("gfsctl --timeout 2 status").stdout,
+    wait_until(lambda: "join --install TOKEN" in told.attempt("gfsctl --timeout 2 status").stdout,
                "status says what to do", 60)
     third.host.heal()
     wait_until(lambda: REPLACED in other.errors(), "the new master tells the other", 60)
@@ -352,8 +226,8 @@ def test_a_revoked_machine_and_one_that_ran_init_by_mistake_join_and_one_leaves(
     advice = site.wait_for_problem(first, "1 machine with a revoked credential: node2")
     second.stop()
     assert "new token" in refused(second, "join --state state")
-    token = first.run(advice.split(", then gfsctl join TOKEN")[0]).strip()
-    site.follow(f"# on node2\ngfsctl join --install {token}")
+    create, join = advice.removesuffix(" on that machine").split(", then ")
+    site.follow("# on node2\n" + join.replace("TOKEN", first.run(create).strip()))
     site.check()
     assert not list(second.folder.glob("state/master.old-*"))
 
@@ -408,6 +282,97 @@ def test_routine_work_on_disks_and_masters(site):
     site.check()
 
 
+@pytest.mark.fuse
+def test_options_are_reloaded_and_daemons_removed(site):
+    first, second, _ = site.nodes
+    site.type("gfsctl join --install --s3 127.0.0.1:7490 --mount /mnt/gfs /srv/disk2")
+    live, edit = blocks(RUNNING, "Changing options")
+    site.type(live + edit)
+    log = first.folder / "srv/disk1/chunkserver.log"
+    site.type("sed -i 's/.*/scrub_rate = 32M\\nrack = a/' /etc/gfs/chunkserver.conf")
+    site.type(edit.splitlines()[-1])
+    wait_until(lambda: re.search("option_needs_restart.*rack", log.read_text()), "a reload", 60)
+    wait_until(lambda: re.search("option_changed.*scrub_rate.*32M", log.read_text()), "a rate", 60)
+
+    disk, frontends, revoke, master = blocks(MACHINES, "Removing a daemon")
+    site.type(disk)
+    assert "without a rack" in first.attempt("gfsctl status").stdout
+    site.type(frontends)
+    site.wait_until_healthy()
+    report = json.loads(first.run("gfsctl --json status"))
+    assert report["gateways"] == report["mounts"] == []
+
+    [serial] = [row["serial"] for row in json.loads(first.run("gfsctl --json ca ls"))
+                if (row["role"], row["name"]) == ("master", first.ip)]
+    site.type(revoke.replace("SERIAL", serial))
+    site.type(master)
+    wait_until(lambda: second.attempt("gfsctl status").returncode == 0, "health", 60)
+    assert first.ip not in second.run("gfsctl masters")
+    assert first.ip in second.run("gfsctl servers")
+    assert not (first.folder / "state/master").exists()
+    first.run("gfsctl login " + second.run("gfsctl token create ann"))
+    assert first.run("gfsctl cat /file") == "kept\n"
+
+
+def test_outdated_metadata_is_accepted(site, original):
+    first = site.nodes[0]
+    first.run("echo later | gfsctl put - /later")
+    for node in site.nodes:
+        node.kill()
+    for node, old in zip(site.nodes, original.nodes):
+        shutil.rmtree(node.folder / "state/master")
+        shutil.copytree(old.folder / "state/master", node.folder / "state/master")
+        node.begin(node.command)
+    assert all(node.banner() for node in site.nodes)
+    advice = wait_until(lambda: re.search(r"metadata is outdated.*\n +next: (.*)",
+                                          first.attempt("gfsctl status").stdout), "status", 60)
+    assert "outdated" in refused(first, "mkdir /new")
+    [accept] = [span for span in spans("reference/recovery.md", "Outdated metadata")
+                if "accept" in span]
+    done = first.attempt(advice[1])
+    assert accept in done.stdout + done.stderr
+    first.run(accept)
+    site.check()
+    assert first.run("gfsctl ls /") == "file\n"
+
+
+def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
+    first, standby, new = site.nodes[0], site.add(), site.add()
+    for node in (standby, new):
+        node.begin("gfsctl init --state state --masters 1 a b c")
+    first.run("""gfsctl token create ann; gfsctl s3 key add ann; gfsctl mkdir /films
+        echo film | gfsctl put - /films/a; gfsctl chown -R ann:ann /films""")
+    describe = "gfsctl ls -l /films; gfsctl cat /file /films/a; gfsctl s3 key ls | cut -c-30"
+    before = first.run(describe)
+    daily = blocks(BACKUP, "Backup and disasters")[0]
+    site.type(daily + blocks(BACKUP, "How an archive is made")[0])
+    site.type(blocks(BACKUP, "Restoring a directory")[0])
+    assert first.run("gfsctl cat /films.restored/a") == "film\n"
+
+    standby.banner()
+    shutil.copy(standby.folder / ".gfs/credential", first.folder / "standby.cred")
+    mirror, fail_over = (re.sub(r"standby\d", standby.ip, block)
+                         for block in blocks(BACKUP, "A standby cluster"))
+    site.type(mirror + mirror + fail_over)
+    assert standby.run(describe) == before
+    standby.run("echo since | gfsctl put - /since")
+    assert "--force" in refused(first, mirror.removeprefix("gfsctl "))
+    assert standby.run("gfsctl cat /since") == "since\n"
+
+    for node in site.nodes:
+        node.kill()
+    for name in ("backups", "backup.pass"):
+        (first.folder / name).rename(new.folder / name)
+    new.banner()
+    site.type(blocks(BACKUP, "Restoring a lost site")[0], new)
+    new.run("gfsctl login $(gfsctl token create ann) --to ann.cred")
+    assert new.run(describe) == before
+    new.run("gfsctl --credential ann.cred chmod 600 /films/a")
+    backup = site.localize(daily.splitlines()[1])
+    assert "--force" in refused(new, backup.removeprefix("gfsctl "))
+    new.run(f"{backup} --force; {backup}")
+
+
 def test_a_cluster_that_was_set_up_by_hand_adopts_join(add):
     site = Site(add, 2)
     first, second = site.nodes
@@ -448,21 +413,24 @@ def test_a_cluster_that_was_set_up_by_hand_adopts_join(add):
 
 
 def test_the_commands_that_status_advises_run(add):
-    """join and masters add run in the tests above."""
-    source = "".join((Path(ROOT) / "common/health" / name).read_text()
-                     for name in ("checks.tbl", "health.c"))
-    advised = {command.strip() for command in
-               re.findall(r'(?:"|or |then |with |see )gfsctl (.*?)(?=[,"]| or | if | on )', source)}
+    """Other tests run those that need another machine, in the state in which they are advised."""
+    source = "".join((Path(ROOT) / name).read_text() for name in (
+        "common/health/checks.tbl", "common/health/health.c", "master/limits/limits.tbl"))
+    advised = {command.strip() for text in re.findall(r'"(.*?)"', source) for command in
+               re.findall(r"gfsctl (.*?)(?=[,;]| (?:or|if|on|says|lists) |$)", text)}
     node = add()
     node.begin("gfsctl init --masters 1 a b c").banner()
     node.run("""mkdir DIR; cp -p a/credentials/admin/credential FILE
         gfsctl security init ca name; gfsctl security issue ca --role master one""")
     token = node.run("gfsctl token create ann").strip()
-    operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca"}
-    advised -= {"join", "join TOKEN", "masters add"}
-    assert len(advised) >= 17
+    node.run("gfsctl s3 key add ann")
+    operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca",
+                "s3 key rm": "ann"}
+    advised -= {"join", "join --install TOKEN", "masters add", "forget"}
+    assert len(advised) >= 28
     for command in sorted(advised, reverse=True):  # the archive needs an empty DIR
-        node.run(f"gfsctl {command} {operands.get(command, '')}")
+        typed = re.sub(r"\bN$", "50000", command.replace("SIZE", "1G").replace("set DIR", "set /"))
+        node.run(f"gfsctl {typed} {operands.get(command, '')}")
 
 
 @pytest.mark.fuse

@@ -1,7 +1,6 @@
 """The manual: its commands exist, its examples run, and the checks of its links and events work.
 
-test_examples.py, test_security.py, test_users.py, test_masters_*.py and test_s3_clients.py run
-the other examples.
+procedures.txt names the tests that run the other examples.
 """
 
 import functools
@@ -15,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import guide
+import procedures
 from daemon import BIN, ROOT
 from test_serve import ANY_PORT, Serve
 from waiting import SLOW
@@ -86,6 +86,22 @@ def test_the_commands_and_flags_of_the_manual_exist():
              for program, words in command_lines(page.read_text())]
     assert len(lines) > 300
     assert [(*line, wrong) for line in lines if (wrong := unknown_words(*line[1:]))] == []
+
+
+def test_every_procedure_has_a_test():
+    """test_examples.py runs those of gfsctl.md, which is made from the help."""
+    pages = {str(path.relative_to(DOCS)) for part in ("guide", "reference")
+             for path in (DOCS / part).glob("*.md")} - {"reference/gfsctl.md"}
+    texts = {(page, heading): text for page in pages
+             for heading, text in procedures.sections(page).items()}
+    tested = set()
+    for test, listed in procedures.tests().items():
+        file, name = test.split("::")
+        source = (Path(__file__).parent / file).read_text()
+        assert re.search(rf"^(def )?{name}\(", source, re.M), test
+        tested.update(listed)
+    assert tested - texts.keys() == set()
+    assert {key for key, text in texts.items() if procedures.has_procedure(text)} - tested == set()
 
 
 def test_a_wrong_command_or_flag_is_noticed():

@@ -9,6 +9,8 @@ import itertools
 import json
 import os
 import random
+import re
+import signal
 import subprocess
 import threading
 
@@ -20,7 +22,11 @@ import released
 import test_tree_metadata as trees
 from authority import Authority, credentials
 from daemon import BIN, BUILD, ROOT
+from hosts import Switch
+from machine_rig import ForegroundMachine, machines_on
+from machine_site import TOKEN, Site
 from masters import GroupCluster
+from procedures import blocks
 from released import FIRST, FORMAT_1, FORMAT_3, LATER, RELEASES
 from waiting import SLOW, wait_until
 
@@ -253,6 +259,53 @@ def test_masters_of_two_releases_take_turns_as_leader(folder, release):
 def test_a_single_master_goes_forward_back_and_forward(folder, release):
     with running(folder, release, group=False) as cluster:
         upgrade(cluster, release, ROLES, and_back=True)
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+def test_the_guide_upgrades_machines_of_the_last_release(folder):
+    """In the foreground a machine's mount would end with its daemons, so each has its own."""
+    signal.alarm(600 * SLOW)
+    each, finish = blocks("guide/running.md", "Upgrading")
+    apt, mount, status = each.splitlines()
+    assert apt.startswith("apt install")
+    with machines_on(Switch(), folder, ForegroundMachine) as add, contextlib.ExitStack() as stack:
+        site = Site(add, 3)
+        first = site.nodes[0]
+
+        def install(node, programs):
+            node.bin = programs
+            site.type("gfsctl join --install", node)
+            site.wait_until_healthy()
+
+        for node in site.nodes:
+            node.bin = built(RELEASES[-1], "bin")
+            start = "init --install" if node is first else "join --install TOKEN"
+            banner = site.type(f"gfsctl {start} --s3 127.0.0.1:7490 /srv/disk1", node)
+            site.token = site.token or TOKEN.search(banner)[1]
+        site.wait_until_healthy()
+        first.run("echo kept | gfsctl put - /file; mkdir backups; gfsctl backup backups")
+        files = {}
+        for node in site.nodes:
+            node.run("mkdir /mnt/gfs; gfs-mount /mnt/gfs")
+            stack.callback(node.run, "umount -l /mnt/gfs")
+            files[node] = stack.enter_context(open(node.folder / "mnt/gfs" / node.ip, "wb", 0))
+        install(first, BIN)
+        assert "older" in first.attempt(finish).stderr
+        install(first, built(RELEASES[-1], "bin"))
+
+        leader = re.search(r"leader ([\d.]+)", first.run("gfsctl status"))[1]
+        for node in sorted(site.nodes, key=lambda node: node.ip == leader):
+            install(node, BIN)
+            report = node.run(f"{mount}\n{status}")
+            files[node].write(b"still open")
+            os.fsync(files[node].fileno())
+        assert "next: gfsctl upgrade finish" in report
+        first.run(finish)
+        report = first.run(status)
+        assert "upgrade" not in report and report.count(f"version {released.VERSION};") == 4
+        for node in site.nodes:
+            assert first.run(f"gfsctl cat /file /{node.ip}") == "kept\nstill open"
 
 
 @pytest.fixture
