@@ -146,6 +146,29 @@ def test_archives_keep_and_respect_encryption(make_cluster, tmp_path):
     assert "encrypted" in cluster.ok("policy", "get", "/live").text
 
 
+def test_a_restore_in_place_opens_nothing_and_shortens_no_retention(cluster, tmp_path):
+    def state():
+        return ([cluster.json("stat", path)[key] for path in paths for key in ("mode", "uid")],
+                cluster.ok("policy", "get", "/live/kept").text)
+
+    paths = "/live", "/live/closed", "/live/closed/f", "/live/given"
+    cluster.ok("mkdir", "-p", "/live/closed", "/live/given/sub", "/live/kept")
+    cluster.put_bytes(b"x", "/live/closed/f")
+    cluster.ok("chmod", "644", "/live/closed/f")
+    cluster.ok("policy", "set", "/live/kept", "retain_s=1d")
+    cluster.ok("mirror", "--archive", "gfs:/live", tmp_path / "live")
+    archived = state()
+    cluster.ok("chmod", "700", *paths[:3])
+    cluster.ok("chown", "2001", "/live/given")
+    cluster.ok("policy", "set", "/live/kept", "retain_s=9d", "retain_mode=compliance", "trash_s=9d")
+    changed = state()
+    restore = "mirror", "--archive", "--force", tmp_path / "live", "gfs:/live"
+    assert cluster.ok(*restore).err.count("keeps its present owner") == len(paths)
+    assert state() == changed
+    cluster.ok(*restore, "--delete")
+    assert state() == (archived[0], changed[1])
+
+
 def test_copies_of_a_coded_file_do_not_get_its_single_replica(make_cluster, tmp_path):
     cluster = make_coded(make_cluster, "2+2", servers=4)
     cluster.ok("policy", "set", DIR, "goal=1")

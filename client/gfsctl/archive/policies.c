@@ -82,7 +82,11 @@ static bool is_safer(enum policy_number number, const Gfs__PolicyChange *wanted,
     if (now == NULL) {
         return false;
     }
-    if (number == NUMBER_GOAL || number == NUMBER_RACKS) {
+    if (number == NUMBER_RETAIN_AFTER_S) {
+        return wanted == NULL || now->value < wanted->value;
+    }
+    if (number == NUMBER_GOAL || number == NUMBER_RACKS || number == NUMBER_TRASH_S ||
+        number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE) {
         return wanted == NULL || now->value > wanted->value;
     }
     return number == NUMBER_CODE || (number == NUMBER_LABEL && now->value == LABEL_ENCRYPTED);
@@ -94,7 +98,8 @@ void policies_keep_safety(const struct run *run, const struct run_pair *dir)
     if (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && entry_is_dir(dir->target) &&
         keep(dir, is_safer)) {
         (void)ctl_fail(run->ctl,
-                       "warning: %s keeps its present goal, racks, code or label, because the "
+                       "warning: %s keeps its present goal, racks, code, label, trash or "
+                       "retention, because the "
                        "backup's could be less safe; change them with gfsctl policy set",
                        dir->to);
     }

@@ -12,6 +12,7 @@
 #include "gfs_object.h"
 #include "keys.h"
 #include "marks.h"
+#include "permissions.h"
 #include "place.h"
 #include "policies.h"
 
@@ -90,6 +91,7 @@ static void visit_file(struct walk *walk, const struct place *place)
     const Gfs__ArchiveEntry *source = place->pair->source, *target = place->pair->target;
     struct job job = {.place = *place};
     buckets_keep_restrictions(run, place->pair);
+    permissions_keep(run, place->pair);
     if (source->has_links) {
         bool is_known = false;
         job.linked = meet(&walk->sources, source->content_id.data, ENTRY_ID_BYTES, &is_known);
@@ -184,6 +186,7 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     struct gfs_inode_attr attr = {.struct_size = sizeof attr,
                                   .inode = dir->target != NULL ? dir->target->inode : 0};
     buckets_keep_settings(run, dir);
+    permissions_keep(run, dir);
     policies_keep_safety(run, dir);
     buckets_warn_of_sharing(run, dir);
     if (run->is_dry) {
@@ -280,6 +283,7 @@ static bool check_target(struct run *run)
     if (may_change) {
         const struct run_pair top = run_top(run);
         buckets_keep_settings(run, &top);
+        permissions_keep(run, &top);
         policies_keep_safety(run, &top);
     }
     return may_change;
