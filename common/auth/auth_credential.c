@@ -490,7 +490,9 @@ struct auth_hints *auth_hints(struct auth *auth)
 bool auth_note_refusal(struct auth *auth)
 {
     int64_t from_s = auth->hints.retries_from_s;
-    if (from_s == 0 || (int64_t)time(NULL) < from_s || auth_schedule(auth).version == 0) {
+    int64_t pause_s = from_s - (int64_t)time(NULL); /* longer if the clock was set back since */
+    if (from_s == 0 || (pause_s > 0 && pause_s <= AUTH_REFUSAL_PAUSE_S) ||
+        auth_schedule(auth).version == 0) {
         return false;
     }
     auth->hints.was_refused = true;

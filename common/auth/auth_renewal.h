@@ -69,6 +69,7 @@ bool auth_renews_on_schedule(struct auth *auth);
 int auth_refusal_clock(const char *refusal, char *ret_why, size_t why_bytes);
 
 /* What the program's connections and its renewer tell each other. */
+#define AUTH_REFUSAL_PAUSE_S 10
 struct auth_hints {
     _Atomic uint64_t version;       /* a server has this one, which is newer */
     _Atomic bool was_refused;       /* a certificate was, ours or a server's */

@@ -12,10 +12,9 @@
 #include "common/loop/loop.h"
 #include "exchange.h"
 
-#define TICK_MS         250U
-#define IDLE_TICK_MS    1000U /* while the credential does not renew itself */
-#define PAUSE_MAX_MS    10000U
-#define REFUSAL_PAUSE_S 10
+#define TICK_MS      250U
+#define IDLE_TICK_MS 1000U /* while the credential does not renew itself */
+#define PAUSE_MAX_MS 10000U
 /* With a lifetime this short, the connections stay: a busy master is slow to shake hands. */
 #define SHORT_LIFETIME_S 600
 
@@ -153,7 +152,7 @@ static void note_result(struct renewer *renewer, struct auth_schedule before, en
     uint64_t share_ms = (uint64_t)now.lifetime_s * 1000 / 20;
     if (gfs_err_class(err) != GFS_ERR_CLASS_RETRY && atomic_exchange(&hints->was_refused, false) &&
         !has_changed) {
-        hints->retries_from_s = (int64_t)time(NULL) + REFUSAL_PAUSE_S;
+        hints->retries_from_s = (int64_t)time(NULL) + AUTH_REFUSAL_PAUSE_S;
     }
     if (err == GFS_OK) {
         renewer->reported_version = before.version;

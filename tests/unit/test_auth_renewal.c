@@ -110,6 +110,19 @@ static void a_peer_that_lags_does_not_hide_a_newer_version(void **state)
     auth_free(dan);
 }
 
+static void a_pause_ends_when_the_clock_is_set_back(void **state)
+{
+    struct auth *eve = load(issue(AUTH_ROLE_USER, "eve", ""));
+    struct auth_loaded *loaded = auth_get_loaded(eve);
+    loaded->schedule.version = 1;
+    auth_loaded_unref(loaded);
+    auth_hints(eve)->retries_from_s = time(NULL) + AUTH_REFUSAL_PAUSE_S;
+    assert_false(auth_note_refusal(eve));
+    auth_hints(eve)->retries_from_s = time(NULL) + DAY_S;
+    assert_true(auth_note_refusal(eve));
+    auth_free(eve);
+}
+
 static void each_authority_must_endorse_the_next(void **state)
 {
     Gfs__CaAuthority second, third, *list[] = {&authority, &second, &third};
@@ -205,6 +218,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_update_needs_the_same_key_and_subject_and_a_trusted_signer),
         cmocka_unit_test(a_peer_that_lags_does_not_hide_a_newer_version),
+        cmocka_unit_test(a_pause_ends_when_the_clock_is_set_back),
         cmocka_unit_test(each_authority_must_endorse_the_next),
         cmocka_unit_test(a_proof_holds_for_one_connection),
         cmocka_unit_test(a_slow_process_does_not_undo_a_renewal),
