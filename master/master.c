@@ -256,7 +256,7 @@ static bool start_service(struct master *master)
         parts.group = (struct service_group){master->group,        group_leads,
                                              group_confirm,        group_epoch_next,
                                              group_format_readers, group_allows_many_links,
-                                             group_allows_replay};
+                                             group_allows_replay,  group_visit_peers};
         shadow_end(master->shadow, &registry);
         parts.registry = &registry;
     }

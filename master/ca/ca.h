@@ -93,11 +93,6 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
 /* Adds what was issued without these records. It replaces earlier credentials of the same daemons.
  * Needs no authority in step->ca. */
 enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later) GFS_MUST_CHECK;
-/* After a restore: these take a later record of the same token or credential, if that has been used
- * up or revoked. They add no changes otherwise. */
-enum gfs_err ca_adopt_token(const struct ca_step *step, const Gfs__CaToken *later) GFS_MUST_CHECK;
-enum gfs_err ca_adopt_credential(const struct ca_step *step,
-                                 const Gfs__CaCredential *later) GFS_MUST_CHECK;
 /* Whether a credential that is not revoked has this name, machine or serial number. */
 bool ca_has_valid(const struct ca *ca, const char *name);
 /* version: of its file. *ret_granted NULL: that is up to date. */
@@ -107,8 +102,15 @@ enum gfs_err ca_renew(const struct ca_step *step, const uint8_t *key_hash, uint6
  */
 enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name,
                              const char *serial) GFS_MUST_CHECK;
+/* Whether the master of that name is accepted, once `revoked` (as for ca_revoke) is revoked. */
+bool ca_accepts_master(const struct ca *ca, const char *master, const char *revoked);
 /* By name, machine or serial number, with a user's tokens. leader: the master that decides. */
 enum gfs_err ca_revoke(const struct ca_step *step, const char *name,
                        const char *leader) GFS_MUST_CHECK;
+
+/* ---- ca_adopt.c ---- */
+/* Takes over what a record from after the restored backup adds. Often there are no changes. */
+enum gfs_err ca_adopt(const struct ca_step *step, enum ca_kind kind,
+                      const void *later) GFS_MUST_CHECK;
 
 #endif

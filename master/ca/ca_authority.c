@@ -36,7 +36,7 @@ static enum gfs_err import_credential(const struct ca_step *step, const Gfs__CaC
     return ca_put(step, CA_CREDENTIALS, &record);
 }
 
-static bool is_in_chain(const Gfs__CaState *state, ProtobufCBinaryData certificate)
+bool ca_is_in_chain(const Gfs__CaState *state, ProtobufCBinaryData certificate)
 {
     for (size_t i = 0; i < state->n_authorities; i++) {
         const ProtobufCBinaryData known = state->authorities[i]->certificate;
@@ -55,7 +55,7 @@ enum gfs_err ca_import(const struct ca_step *step, const Gfs__CaAuthority *autho
     if (ca_state(step->ca) != NULL) {
         state = *ca_state(step->ca);
     }
-    if (!is_in_chain(&state, authority->certificate)) {
+    if (!ca_is_in_chain(&state, authority->certificate)) {
         state.authorities = &first;
         state.n_authorities = 1;
         state.phase = GFS__CA_PHASE__CA_STEADY;

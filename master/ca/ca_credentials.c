@@ -327,6 +327,42 @@ static enum gfs_err revoke_others(const struct ca_step *step, const Gfs__CaCrede
     return err;
 }
 
+static bool belongs_to(const Gfs__CaSubject *subject, const char *machine)
+{
+    bool is_person = subject->role == AUTH_ROLE_USER && machine_of(subject) == subject->name;
+    return !is_person && strcmp(machine_of(subject), machine) == 0;
+}
+
+/* Revokes those of a machine that has lost its state, also of roles that it no longer has. A master
+ * is left to revoke_others, because the leader may have the same name by mistake. */
+static enum gfs_err revoke_lost(const struct ca_step *step, const char *machine)
+{
+    const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < table->count; i++) {
+        Gfs__CaCredential lost = *(Gfs__CaCredential *)table->list[i];
+        if (lost.revoked_s == 0 && lost.subject->role != AUTH_ROLE_MASTER &&
+            belongs_to(lost.subject, machine)) {
+            lost.revoked_s = step->now_s;
+            err = ca_put(step, CA_CREDENTIALS, &lost);
+            err = err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
+        }
+    }
+    return err;
+}
+
+/* Whether it presents no credential that it had before. A recovery signs its own master's. */
+static bool has_lost_state(const struct ca *ca, const struct ca_applicant *applicants, size_t count)
+{
+    for (const struct ca_applicant *one = applicants; one < applicants + count; one++) {
+        if (find_key(ca, one->key_hash) != NULL ||
+            (one->is_certified && one->subject->role != AUTH_ROLE_MASTER)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
                       struct ca_applicant *applicants, size_t count)
 {
@@ -340,6 +376,10 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
     if (err == GFS_OK && step->changes->count != changes_before) { /* it may use a dropped record */
         plan = (struct enrol_plan){.token = plan.token};
         err = make_plan(step, &plan, applicants, count);
+    }
+    if (err == GFS_OK && plan.needs_token && plan.token->replaces &&
+        has_lost_state(step->ca, applicants, count)) {
+        err = revoke_lost(step, machine_of(applicants[0].subject));
     }
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
         if (applicants[i].is_new) {
@@ -362,6 +402,17 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
     return ca_put(step, CA_TOKENS, &token);
 }
 
+static bool has_kept_state(const struct ca *ca, const struct ca_table *later, const char *machine)
+{
+    for (size_t i = 0; i < later->count; i++) {
+        const Gfs__CaCredential *one = later->list[i];
+        if (belongs_to(one->subject, machine) && ca_find(ca, CA_CREDENTIALS, one->serial) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later)
 {
     const struct ca_table *tokens = &later->tables[CA_TOKENS];
@@ -376,7 +427,9 @@ enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later)
         if (known != NULL && known->revoked_s != 0) {
             continue;
         }
-        err = ca_put(step, CA_CREDENTIALS, credential);
+        const char *machine = machine_of(credential->subject);
+        err = has_kept_state(step->ca, credentials, machine) ? GFS_OK : revoke_lost(step, machine);
+        err = err == GFS_OK ? ca_put(step, CA_CREDENTIALS, credential) : err;
         if (err == GFS_OK && credential->revoked_s == 0) {
             err = revoke_others(step, credential);
         }
@@ -390,31 +443,6 @@ enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later)
         state.version = ca_state(later)->version;
     }
     return ca_publish(step, state);
-}
-
-enum gfs_err ca_adopt_token(const struct ca_step *step, const Gfs__CaToken *later)
-{
-    const Gfs__CaToken *known = ca_find(step->ca, CA_TOKENS, later->id);
-    if (known == NULL || known->revoked) {
-        return GFS_OK;
-    }
-    bool was_used = later->uses_max != 0 && later->uses > known->uses;
-    return later->revoked || was_used ? ca_put(step, CA_TOKENS, later) : GFS_OK;
-}
-
-/* A recovery revokes the masters of all others, so such a record may be about this very master. */
-enum gfs_err ca_adopt_credential(const struct ca_step *step, const Gfs__CaCredential *later)
-{
-    const Gfs__CaCredential *known = ca_find(step->ca, CA_CREDENTIALS, later->serial);
-    if (later->revoked_s == 0 || later->subject->role == AUTH_ROLE_MASTER ||
-        (known != NULL && known->revoked_s != 0)) {
-        return GFS_OK;
-    }
-    enum gfs_err err = ca_make_room(step, CA_CREDENTIALS, known == NULL);
-    if (err == GFS_OK) {
-        err = ca_put(step, CA_CREDENTIALS, later);
-    }
-    return err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
 }
 
 /* ---- renewal and revocation ---- */
@@ -463,6 +491,23 @@ bool ca_has_valid(const struct ca *ca, const char *name)
         }
     }
     return false;
+}
+
+bool ca_accepts_master(const struct ca *ca, const char *master, const char *revoked)
+{
+    const struct ca_table *table = &ca->tables[CA_CREDENTIALS];
+    bool is_recorded = false;
+    for (size_t i = 0; i < table->count; i++) {
+        const Gfs__CaCredential *one = table->list[i];
+        if (one->subject->role != AUTH_ROLE_MASTER || strcmp(one->subject->name, master) != 0) {
+            continue;
+        }
+        if (one->revoked_s == 0 && !is_meant(one, revoked)) {
+            return true;
+        }
+        is_recorded = true;
+    }
+    return !is_recorded;
 }
 
 enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name, const char *serial)

@@ -16,5 +16,6 @@ enum gfs_err ca_put(const struct ca_step *step, enum ca_kind kind,
                     const void *record) GFS_MUST_CHECK;
 /* Stores the state with a new version. */
 enum gfs_err ca_publish(const struct ca_step *step, Gfs__CaState state) GFS_MUST_CHECK;
+bool ca_is_in_chain(const Gfs__CaState *state, ProtobufCBinaryData certificate);
 
 #endif

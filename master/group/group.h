@@ -126,6 +126,8 @@ enum gfs_err group_format_readers(void *group, uint32_t format, struct ns_reader
 bool group_allows_many_links(void *group);
 /* As formats_allow_replay. Any thread. */
 bool group_allows_replay(void *group);
+/* Calls `visit` with the certificate's name of each other member that is up. Any thread. */
+void group_visit_peers(void *group, void (*visit)(void *arg, const char *name), void *arg);
 /* Call before opening the database: installs a copy fetched from the leader, if there is one.
  * ret_detail as in group_new. */
 enum gfs_err group_take_state(const char *data_dir, char *ret_detail) GFS_MUST_CHECK;

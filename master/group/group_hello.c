@@ -7,6 +7,8 @@
 #include "group_int.h"
 #include "master/namespace/tree.h"
 
+#define SILENCE_MS (UINT64_C(3) * GROUP_HELLO_MS)
+
 void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__MasterHello *hello)
 {
     struct members *members = &group->form.members;
@@ -100,6 +102,30 @@ static void note_said(struct group *group, uint32_t at, const Gfs__MasterHello *
     }
 }
 
+static void note_greeting(struct group *group, uint32_t at, const struct auth_subject *subject)
+{
+    if (subject == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&group->lock);
+    snprintf(group->greetings[at].name, sizeof(group->greetings[at].name), "%s", subject->name);
+    group->greetings[at].at_ms = loop_now_ms();
+    pthread_mutex_unlock(&group->lock);
+}
+
+void group_visit_peers(void *arg, void (*visit)(void *arg, const char *name), void *visit_arg)
+{
+    struct group *group = arg;
+    pthread_mutex_lock(&group->lock);
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+        const struct group_greeting *greeting = &group->greetings[i];
+        if (greeting->at_ms != 0 && loop_now_ms() - greeting->at_ms < SILENCE_MS) {
+            visit(visit_arg, greeting->name);
+        }
+    }
+    pthread_mutex_unlock(&group->lock);
+}
+
 void group_hello_answer(struct group *group, struct rpc_request *take_request)
 {
     const Gfs__MasterHello *hello = (const Gfs__MasterHello *)take_request->msg;
@@ -110,6 +136,7 @@ void group_hello_answer(struct group *group, struct rpc_request *take_request)
     }
     if (at < group->form.members.count && at != group->form.members.self) {
         note_said(group, at, hello);
+        note_greeting(group, at, rpc_conn_subject(take_request->conn));
     }
     struct group_hello_text text;
     Gfs__MasterHello reply;

@@ -145,6 +145,10 @@ struct group {
     bool leading;                          /* this one, perhaps not loaded yet */
     char why[GROUP_WHY_BYTES];             /* why nobody leads */
     struct formats formats;
+    struct group_greeting {
+        char name[AUTH_NAME_BYTES];
+        uint64_t at_ms;
+    } greetings[MEMBERS_MAX]; /* the last hello of each member, if it has a certificate */
 };
 
 /* ---- group_peers.c ---- */

@@ -64,6 +64,8 @@ struct service_group {
                                    char ret_detail[RPC_DETAIL_MAX_BYTES]);
     bool (*allows_many_links)(void *arg);
     bool (*replays)(void *arg);
+    /* See group_visit_peers. */
+    void (*visit_peers)(void *arg, void (*visit)(void *arg, const char *name), void *visit_arg);
 };
 
 /* The service's dependencies; the caller owns them all, and they outlive it. */

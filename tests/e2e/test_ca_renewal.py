@@ -133,9 +133,17 @@ def test_a_cluster_returns_after_its_credentials_expired_and_without_its_first_m
     assert "too long ago" in group.fails("--credential", lapsed, "ls", "/").err
 
 
+def restore(master, backups):
+    master.kill()
+    shutil.rmtree(master.data)
+    subprocess.run([*master.command(master.addr), "--restore", backups], check=True)
+    master.start()
+
+
 def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
     single.put_bytes(DATA, "/f")
     master, backups = single.masters[0], single.path("backups")
+    idle, other = (single.login(single.token(name), f"{name}.cred") for name in ("ann", "bob"))
     os.mkdir(backups)
     single.ok("backup", backups)
     single.servers[0].kill()
@@ -158,18 +166,25 @@ def test_a_rotation_waits_for_a_machine_unless_it_is_forced(single):
     issuer = certificate(master.credential)["issuer"]
     wait_until(lambda: pathlib.Path(master.credential).read_text().count("BEGIN CERT") == 2,
                "it is retired")
-    master.kill()
-    shutil.rmtree(master.data)
-    subprocess.run([*master.command(master.addr), "--restore", backups], check=True)
-    master.start()
+    wait_told(single)
+    single.servers[0].kill()
+    restore(master, backups)
     single.ok("set", "credential_lifetime_s", "7200")
     wait_until(lambda: "different CA" in master.log(), "the master keeps its credential")
     single.ok("ca", "import", master.credential)
     single.ok("ca", "renew", single.disks)
+    single.servers[0].start()
     assert certificate(single.disks)["issuer"] == issuer and single.get_bytes("/f") == DATA
+    wait_until(lambda: single.ctl("ca", "renew", idle).code == 0, "an idle login catches up")
+
+    # The chunkserver has the newer CA, too.
+    wait_told(single)
+    restore(master, backups)
+    wait_until(lambda: single.ctl("ca", "renew", other).code == 0
+               and certificate(other)["issuer"] == issuer, "it needs no import")
 
 
-def test_a_restore_keeps_later_revocations(single):
+def test_a_restore_keeps_later_revocations_and_users(single):
     master, backups = single.masters[0], single.path("backups")
     files = {name: single.login(single.token(name), f"{name}.cred") for name in ("ann", "bob")}
     used, revoked = single.token("eve"), single.token("dan")
@@ -178,15 +193,13 @@ def test_a_restore_keeps_later_revocations(single):
     os.mkdir(backups)
     single.ok("backup", backups)
     files["cat"] = single.login(single.token("cat"), "cat.cred")
-    single.login(used, "eve.cred")
+    files["eve"] = single.login(used, "eve.cred")
+    files["fay"] = single.login(single.token("fay"), "fay.cred")
     single.ok("token", "revoke", revoked)
     for name in "ann", "cat":
         single.ok("ca", "revoke", name)
     wait_told(single)
-    master.kill()
-    shutil.rmtree(master.data)
-    subprocess.run([*master.command(master.addr), "--restore", backups], check=True)
-    master.start()
+    restore(master, backups)
     wait_until(lambda: master.log().count("by=restore") == 4, "the copies have been read")
     for name in "ann", "cat":
         wait_until(lambda: "revoked" in single.ctl("--credential", files[name], "ls", "/").err,
@@ -195,6 +208,24 @@ def test_a_restore_keeps_later_revocations(single):
         assert words in single.ctl("login", token, "--to", single.path("again")).err
     single.ok("--credential", files["bob"], "ls", "/")
     assert [key["user"] for key in single.json("s3", "key", "ls")] == ["bob"]
+
+    # A newer user keeps her id, and can renew and be revoked.
+    wait_until(lambda: single.ctl("ca", "renew", files["fay"]).code == 0, "she is known")
+    files["gus"] = single.login(single.token("gus"), "gus.cred")
+    uids = {single.json("--credential", files[name], "whoami")["uid"]
+            for name in ("bob", "eve", "fay", "gus")}
+    assert len(uids) == 4
+    single.ok("ca", "revoke", "fay")
+
+
+def test_a_revocation_leaves_a_majority(steady_group):
+    steady_group.wait_whole()
+    leader = steady_group.wait_leader()
+    steady_group.admin = leader.credential
+    one, other = (master for master in steady_group.masters if master is not leader)
+    steady_group.ok("ca", "revoke", one.name)
+    assert "no majority" in steady_group.fails("ca", "revoke", other.name).err
+    steady_group.ok("mkdir", "/works")
 
 
 def test_advice_suits_credentials_that_renew_themselves(single):

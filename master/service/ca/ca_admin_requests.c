@@ -175,6 +175,40 @@ static bool is_user(const struct ca *ca, const char *name)
     return false;
 }
 
+/* The masters that are up and accepted, with the leader. */
+struct quorum {
+    const struct ca *ca;
+    const char *revoked;
+    uint32_t before, after;
+};
+
+static void count_peer(void *arg, const char *name)
+{
+    struct quorum *quorum = arg;
+    quorum->before += ca_accepts_master(quorum->ca, name, "");
+    quorum->after += ca_accepts_master(quorum->ca, name, quorum->revoked);
+}
+
+/* A revoked master cannot vote, and only a leader can issue the credential for its return. */
+static enum gfs_err check_majority(struct op *op, const struct ca *ca, const char *revoked)
+{
+    const struct service_group *group = &op->service->parts.group;
+    struct quorum quorum = {ca, revoked, 1, 1};
+    uint32_t members = 1;
+    for (const char *at = ca_state(ca)->masters; *at != '\0'; at++) {
+        members += *at == ',';
+    }
+    if (group->visit_peers != NULL) {
+        group->visit_peers(group->arg, count_peer, &quorum);
+    }
+    if (quorum.after < quorum.before && quorum.after <= members / 2) {
+        return service_ca_refuse(op, GFS_ERR_INVAL,
+                                 "without its master, no majority of masters would be up; first "
+                                 "bring back the others, or run gfsctl masters remove");
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err apply_revoke(struct op *op, struct request *request)
 {
     const Gfs__CaRevokeRequest *msg = request->msg;
@@ -182,6 +216,9 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     struct auth_subject leader = {0};
     struct issuer_call call;
     enum gfs_err err = service_ca_begin(op, &call);
+    if (err == GFS_OK && !is_token) {
+        err = check_majority(op, call.step.ca, msg->name);
+    }
     if (err != GFS_OK) {
         return err;
     }

@@ -128,28 +128,23 @@ enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *st
 }
 
 /* The copies have no S3 keys, so a user who is left without a credential loses those too. */
-static enum gfs_err adopt_credential(struct service *service, const struct ca_step *step,
-                                     const Gfs__CaCredential *later)
+static enum gfs_err note_adopted(struct service *service, enum ca_kind kind, const void *record)
 {
-    const char *name = later->subject->name;
-    enum gfs_err err = ca_adopt_credential(step, later);
-    if (err != GFS_OK || changes_empty(step->changes)) {
-        return err;
+    const Gfs__CaToken *token = record;
+    const Gfs__CaCredential *credential = record;
+    if (kind == CA_TOKENS && token->revoked) {
+        service_event(service, EVENT_TOKEN_REVOKED, "token=%s by=restore", token->id);
     }
+    if (kind != CA_CREDENTIALS || credential->revoked_s == 0) {
+        return GFS_OK;
+    }
+    const char *name = credential->subject->name;
     service_event(service, EVENT_CREDENTIAL_REVOKED, "name=%s by=restore", name);
-    return later->subject->role == AUTH_ROLE_USER && !ca_has_valid(step->ca, name)
-               ? key_table_revoke(service, name, later->revoked_s * 1000 + 999)
-               : GFS_OK;
-}
-
-static enum gfs_err adopt_token(struct service *service, const struct ca_step *step,
-                                const Gfs__CaToken *later)
-{
-    enum gfs_err err = ca_adopt_token(step, later);
-    if (err == GFS_OK && !changes_empty(step->changes) && later->revoked) {
-        service_event(service, EVENT_TOKEN_REVOKED, "token=%s by=restore", later->id);
+    if (credential->subject->role != AUTH_ROLE_USER ||
+        ca_has_valid(&service->ca->issuer.ca, name)) {
+        return GFS_OK;
     }
-    return err;
+    return key_table_revoke(service, name, credential->revoked_s * 1000 + 999);
 }
 
 enum gfs_err service_ca_adopt(struct service *service, const struct change *record)
@@ -160,10 +155,13 @@ enum gfs_err service_ca_adopt(struct service *service, const struct change *reco
     enum gfs_err err = GFS_OK;
     assert(changes_empty(step.changes));
     if (ca_state(step.ca) != NULL && ca_load(&later, record) == GFS_OK) {
-        if (later.tables[CA_TOKENS].count > 0) {
-            err = adopt_token(service, &step, later.tables[CA_TOKENS].list[0]);
-        } else if (later.tables[CA_CREDENTIALS].count > 0) {
-            err = adopt_credential(service, &step, later.tables[CA_CREDENTIALS].list[0]);
+        enum ca_kind kind = CA_STATE;
+        while (later.tables[kind].count == 0) {
+            kind++;
+        }
+        err = ca_adopt(&step, kind, later.tables[kind].list[0]);
+        if (err == GFS_OK && !changes_empty(step.changes)) {
+            err = note_adopted(service, kind, later.tables[kind].list[0]);
         }
     }
     ca_release(&later);

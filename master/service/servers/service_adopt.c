@@ -7,7 +7,7 @@
  *   a server is up --FACTS, page by page--> findings --all are read--> ns_layout_adopt
  *                                       --durable--> servers report again, and the export goes on
  *
- * Revocations among the copies go to the CA at once.
+ * The CA takes its own records among the copies at once.
  *
  * Nothing of this is stored. While orphans are kept, each start reads all copies again, and so does
  * each server's first registration.
