@@ -10,6 +10,7 @@
 #include "client/gfsctl/users/users.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
+#include "daemons.h"
 #include "local_files.h"
 
 #define CA_DIR        "authority"
@@ -200,12 +201,18 @@ static enum ctl_exit prepare_for_token(struct plan *plan, const struct join_toke
             return ctl_fail(plan->ctl, "%s; if that master is down, name another with --master",
                             OUT_SAFE(detail));
         }
+        /* From here on, a master at its old address is another machine's. */
+        if (is_useless && role == PLAN_MASTER && plan_has_moved(plan) &&
+            daemons_set_master_aside(plan) != CTL_OK) {
+            return CTL_FAILED;
+        }
         if (is_useless && discard(plan, role) != CTL_OK) {
             return CTL_FAILED;
         }
         plan->restarts |= (is_useless && role != PLAN_ADMIN) || (has_moved && err == GFS_OK);
     }
-    return CTL_OK;
+    /* The masters may take it for a machine that has lost its state, and revoke the rest. */
+    return credentials_any(plan) == NULL ? discard(plan, PLAN_ADMIN) : CTL_OK;
 }
 
 static enum ctl_exit follow_masters(struct plan *plan, const char *masters)

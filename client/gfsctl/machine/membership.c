@@ -30,6 +30,11 @@ static enum gfs_err remove_old_address(struct machine *machine)
     const char *old = machine->plan.old_listen;
     bool is_up = false;
     enum gfs_err err = find_member(machine, old, &is_up);
+    machine->old_address_is_taken =
+        err == GFS_OK && is_up && !local_files_exist(machine->plan.layout.home, "master/STAMP");
+    if (machine->old_address_is_taken) {
+        return GFS_OK;
+    }
     if (err == GFS_OK && is_up && !addr_is_local(old)) {
         snprintf(machine->why, sizeof machine->why,
                  "this machine's master still runs at %s; if this is a copy of that machine, "
@@ -59,14 +64,15 @@ static enum gfs_err start_over_unless_member(struct machine *machine)
     return daemons_set_master_aside(plan) == CTL_OK ? GFS_OK : GFS_ERR_LOCAL;
 }
 
-static void remember_others(struct plan *plan, const char *masters)
+static void remember_others(struct machine *machine, const char *masters)
 {
+    struct plan *plan = &machine->plan;
     char list[AUTH_MASTERS_BYTES], others[AUTH_MASTERS_BYTES] = "";
     char *rest = list, *end = others;
     snprintf(list, sizeof list, "%s", masters);
     for (const char *addr; (addr = strsep(&rest, ",")) != NULL;) {
         if (strcmp(addr, plan_get(plan, SETTING_LISTEN)) != 0 &&
-            strcmp(addr, plan->old_listen) != 0) {
+            (machine->old_address_is_taken || strcmp(addr, plan->old_listen) != 0)) {
             end = stpcpy(stpcpy(end, end > others ? "," : ""), addr);
         }
     }
@@ -97,7 +103,9 @@ enum ctl_exit membership_prepare(struct machine *machine)
     if (!enrolment_masters(plan->credentials[PLAN_MASTER], masters)) {
         return CTL_OK;
     }
-    if (strcmp(masters, plan_has_moved(plan) ? plan->old_listen : listen) == 0) {
+    bool starts_over = plan_has_moved(plan) && plan->has_master_token &&
+                       !local_files_exist(plan->layout.home, "master/STAMP");
+    if (!starts_over && strcmp(masters, plan_has_moved(plan) ? plan->old_listen : listen) == 0) {
         return check_only_master(plan);
     }
     if (plan_has_moved(plan) || plan->has_master_token) {
@@ -111,7 +119,7 @@ enum ctl_exit membership_prepare(struct machine *machine)
     }
     /* A master without data must join the others. Alone, it would found an empty cluster. */
     if (!local_files_exist(plan->layout.home, "master/STAMP")) {
-        remember_others(plan, masters);
+        remember_others(machine, masters);
     }
     return CTL_OK;
 }

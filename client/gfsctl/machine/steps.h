@@ -14,6 +14,7 @@ struct machine {
     struct gfs *admin;  /* may be NULL; ctl->fs has the master's credential, if any */
     bool is_rebuilding; /* the master is collecting its metadata from the chunkservers */
     bool follows_rebuild;
+    bool old_address_is_taken; /* by the master of another machine */
     char masters[AUTH_MASTERS_BYTES];
     char why[AUTH_DETAIL_BYTES]; /* a step failed */
 };
