@@ -296,6 +296,10 @@ static void check_data(const struct health_input *input, struct health *health)
     set(health, HEALTH_CHUNKS_UNSAFE, fs->unsafe_chunks, "");
     if (fs->coding != NULL) {
         set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
+        if (strcmp(fs->coding->reason, "metadata") == 0) {
+            advise(health, HEALTH_CONVERSION_STALLED, "gfsctl orphans, then gfsctl orphans give-up",
+                   "");
+        }
     }
     if (fs->hosts_up + fs->hosts_down == 1) {
         set(health, HEALTH_ONE_MACHINE, 1, "all chunkservers are on one machine");

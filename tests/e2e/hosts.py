@@ -41,9 +41,9 @@ class Host:
         run("ip", "-n", self.space, "link", "set", self.inner, "up")
         run("ip", "-n", self.space, "link", "set", "lo", "up")
 
-    def renumber(self):
+    def renumber(self, ip=None):
         run("ip", "-n", self.space, "addr", "del", f"{self.ip}/24", "dev", self.inner)
-        self.ip = f"{PREFIX}{next(self.switch.numbers)}"
+        self.ip = ip or f"{PREFIX}{next(self.switch.numbers)}"
         run("ip", "-n", self.space, "addr", "add", f"{self.ip}/24", "dev", self.inner)
 
     def set_rate(self, mbit):

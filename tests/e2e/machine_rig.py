@@ -41,8 +41,8 @@ class Machine:
         self.host.stand_still()
         self.kill()
 
-    def renumber(self):
-        self.host.renumber()
+    def renumber(self, ip=None):
+        self.host.renumber(ip)
         self.ip = self.host.ip
 
     def wipe(self):

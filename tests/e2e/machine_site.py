@@ -119,6 +119,8 @@ class Site:
         daemons = [row for row in valid if row[0] != "user"]
         assert len(daemons) == len(set(daemons)) == 6 + gateways, valid
         assert ("master", "node2") in daemons, valid
+        admins = [row for row in valid if row[1].startswith("admin@")]
+        assert len(admins) == len(set(admins)) == 3, valid
         self.nodes[1].run("echo new | gfsctl put - /new; gfsctl rm /new")
 
     def wait_for_copies(self):
