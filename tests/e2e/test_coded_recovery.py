@@ -266,6 +266,11 @@ def test_a_label_binds_parts_and_overlays_under_credentials(make_cluster, author
     wait_told(cluster)
     lose_master(cluster)
     rebuild(cluster)
+    if label != "encrypted":
+        set_code(cluster, "none")
+        wait_until(lambda: "next: gfsctl orphans, then gfsctl orphans give-up"
+                   in cluster.ctl("status").text, "status names the cure", 60)
+        keep_layouts(cluster, "2+2")
     cluster.ok("orphans", "give-up")
 
     cluster.servers[2].kill()

@@ -149,10 +149,9 @@ def test_a_rebuild_with_kept_credentials_is_interrupted(site):
 
 def test_a_backup_is_restored(site):
     first, second, third = site.nodes
-    first.run("gfsctl token create ann; gfsctl mkdir /coded")
-    first.run("gfsctl policy set /coded code=2+1 code_after_s=1")
+    first.run("gfsctl token create ann")
     key = first.run("gfsctl s3 key add ann >/dev/null; gfsctl s3 key ls; gfsctl backup backups >&2")
-    first.run("echo orphan | gfsctl put - /later")
+    first.run("gfsctl mkdir /later")
     third.kill()
     site.lose_state(second)
     first.stop()
@@ -171,11 +170,6 @@ def test_a_backup_is_restored(site):
     site.follow(recover)
     site.check()
     assert first.run("gfsctl s3 key ls") == key and "later" not in first.run("gfsctl ls /")
-    first.run("head -c 3M /dev/urandom | gfsctl put - /coded/f")
-    advice = wait_until(lambda: re.search(r"stalled: .*\n +next: (.*)",
-                                          first.attempt("gfsctl status").stdout), "it stalls", 60)
-    first.run(advice[1].replace(", then", ";"))
-    site.wait_until_healthy()
 
 
 def test_a_machine_and_then_the_cluster_move(site):
