@@ -28,7 +28,13 @@ class Site:
         """Three machines with a master and a disk each. node2 has a name."""
         self.follow("# on node1\ngfsctl init --install /srv/disk1")
         self.follow("# on node2\ngfsctl join --install --name node2 TOKEN /srv/disk1")
-        self.follow("# on node3\ngfsctl join --install TOKEN /srv/disk1")
+        # The leader finds the new master's port closed at first, as it is during a restart.
+        third, iptables = self.nodes[2], "/usr/sbin/iptables -w 5"
+        third.run(f"{iptables} -A INPUT ! -i lo -p tcp --dport 7400 -j REJECT")
+        self.begin("# on node3\ngfsctl join --install TOKEN /srv/disk1")
+        wait_until(lambda: third.run(f"{iptables} -xnvL INPUT 1").split()[0] != "0", "a call", 60)
+        third.host.heal()
+        third.banner()
         self.nodes[0].run("echo kept | gfsctl put - /file; mkdir backups")
         self.wait_until_healthy()
         self.follow(blocks(DISASTERS, "Losing most or all masters")[0])

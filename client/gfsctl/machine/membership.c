@@ -127,9 +127,11 @@ enum ctl_exit membership_prepare(struct machine *machine)
 static enum gfs_err add_master(struct machine *machine)
 {
     enum gfs_err err = gfs_master_add(machine->ctl->fs, plan_get(&machine->plan, SETTING_LISTEN));
-    /* After a rebuild, it may not have loaded its renewed credential yet. */
-    return steps_note(machine,
-                      err == GFS_ERR_INVAL && machine->follows_rebuild ? GFS_ERR_BUSY : err);
+    /* It restarts once it has the leader's database. After a rebuild, it may not have loaded its
+     * renewed credential yet. */
+    bool may_pass = err == GFS_ERR_INVAL && (machine->follows_rebuild ||
+                                             strstr(gfs_last_error(), "no master answers there"));
+    return steps_note(machine, may_pass ? GFS_ERR_BUSY : err);
 }
 
 /* The credentials were issued before this master was added. Daemons that start with them must know
