@@ -15,11 +15,6 @@ static enum gfs_err test_lock(struct op *op)
     return err;
 }
 
-void op_getlk(struct op *op)
-{
-    op_run(op, NODE_QUERIES, test_lock, op_complete);
-}
-
 static bool acquires(const struct op *op)
 {
     return op->req->lock.type != GFS_LOCK_NONE && !op->extras.is_downgrade;
@@ -159,7 +154,7 @@ static bool may_precede_release(const struct op *op)
     const struct vfs_op *req = op->req;
     for (const struct node_handle *each = op->task.node->handles; each != NULL; each = each->next) {
         const struct vfs_handle *other = (const struct vfs_handle *)each;
-        uint64_t late_ms = other->locks_whole_file && !(req->flags & VFS_WAIT) ? NODE_REPLY_MS : 0;
+        uint64_t late_ms = req->flags & VFS_WAIT ? 0 : NODE_REPLY_MS;
         if (other->lock_owner == owner_of(op)) {
             late_ms = RELEASE_LATE_MS;
         }
@@ -174,11 +169,9 @@ static bool may_precede_release(const struct op *op)
 /* Only a process can lock through two handles at once. */
 static void note_owner(const struct op *op)
 {
-    const struct gfs_lock *lock = &op->req->lock;
     struct vfs_handle *handle = op->handle;
     handle->is_owner_process &= handle->lock_owner == owner_of(op);
     handle->lock_owner = owner_of(op);
-    handle->locks_whole_file = lock->start == 0 && lock->len_bytes == 0;
     handle->closed_at = 0;
     for (struct node_handle *each = op->task.node->handles; each != NULL; each = each->next) {
         struct vfs_handle *other = (struct vfs_handle *)each;
@@ -191,8 +184,17 @@ static void note_owner(const struct op *op)
 
 static void pause_for_release(struct op *op)
 {
-    op->next = op_setlk;
+    op->next = op->req->type == VFS_GETLK ? op_getlk : op_setlk;
     node_pause(op->vfs->nodes, &op->task, RELEASE_PAUSE_MS);
+}
+
+void op_getlk(struct op *op)
+{
+    if (!op->req->is_cancelled && (follows_release(op) || may_precede_release(op))) {
+        op_queue(op, NODE_QUERIES, pause_for_release);
+    } else {
+        op_run(op, NODE_QUERIES, test_lock, op_complete);
+    }
 }
 
 void op_setlk(struct op *op)

@@ -86,7 +86,7 @@ struct vfs_handle {
     /* Of its last lock; 0: none. Unless that is a process, the lock ends with the handle's release.
      */
     uint64_t lock_owner;
-    bool is_owner_process, locks_whole_file;
+    bool is_owner_process;
     uint64_t closed_at, closed_ms;        /* the last close that this release may follow; 0: none */
     uint64_t released_inode, released_at; /* while it is in the vfs's `unlocking` */
     struct vfs_handle *prev, *next;
