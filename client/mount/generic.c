@@ -36,6 +36,8 @@ static const struct {
 /* Each list is of words that end with a space. */
 static const char SWITCHES[] = "noatime dirsync allow_other allow_root auto_unmount ";
 static const char LABELS[] = "context fscontext defcontext rootcontext ";
+/* With these, mount(8) adds the flags that `user` implies, or those of the table of mounts. */
+static const char IMPLYING[] = "user users owner group user_id ";
 static const char IGNORED[] =
     /* for mount(8) itself, which also adds the flags that `user` implies */
     "defaults auto noauto nofail _netdev user users nouser owner noowner group nogroup comment "
@@ -99,6 +101,7 @@ const char *generic_take(const char *name, const char *value, struct generic_fla
     if (row < FLAG_COUNT) {
         unsigned long flag = FLAGS[row].flag;
         bool is_on = strcmp(name, FLAGS[row].on) == 0;
+        flags->contested |= !is_on && value != NULL ? flags->on & flag : 0;
         flags->on = is_on ? flags->on | flag : flags->on & ~flag;
         flags->off = is_on ? flags->off & ~flag : flags->off | flag;
         bool is_known = flag != MS_NOSYMFOLLOW || fuse_version() >= FUSE_WITH_NOSYMFOLLOW;
@@ -115,8 +118,20 @@ const char *generic_take(const char *name, const char *value, struct generic_fla
             return REFUSED[i].refusal;
         }
     }
+    flags->has_implied |= is_among(name, IMPLYING);
     bool is_ignored = name[0] == '\0' || is_among(name, IGNORED) || strncasecmp(name, "x-", 2) == 0;
     return is_ignored ? NULL : "unknown mount option";
+}
+
+const char *generic_next_restriction(struct generic_flags *flags)
+{
+    for (size_t i = 0; i < FLAG_COUNT && !flags->has_implied; i++) {
+        if (flags->contested & FLAGS[i].flag) {
+            flags->contested &= ~FLAGS[i].flag;
+            return FLAGS[i].on;
+        }
+    }
+    return NULL;
 }
 
 bool generic_after_mount(const struct generic_flags *flags, const char *mountpoint)

@@ -8,6 +8,8 @@
 struct generic_flags {
     unsigned long on;
     unsigned long off;
+    unsigned long contested; /* turned on, and then off in the form `suid=on` */
+    bool has_implied;        /* mount(8) has turned on flags that nobody named */
 };
 
 /*
@@ -16,6 +18,9 @@ struct generic_flags {
  */
 const char *generic_take(const char *name, const char *value, struct generic_flags *flags,
                          char **inout_kernel);
+/* mount(8) moves `nosuid` ahead of `suid=on`, whichever came last, so a helper takes the
+ * restriction again. Returns the next such option, or NULL. */
+const char *generic_next_restriction(struct generic_flags *flags);
 /* Sets the flags that this libfuse cannot pass on. Logs its failure. */
 bool generic_after_mount(const struct generic_flags *flags, const char *mountpoint);
 /* Changes the flags of a mount; is_fake only checks. is_helper: mount(8) has listed all flags that

@@ -222,6 +222,10 @@ static void parse_list(struct options *options, char *list)
     for (char *name, *value; (name = mounts_next_option(&list, &value)) != NULL;) {
         parse_option(options, name, value);
     }
+    for (const char *name;
+         options->is_helper && (name = generic_next_restriction(&options->flags)) != NULL;) {
+        parse_option(options, name, NULL);
+    }
 }
 
 /* gfs:/SUBDIR or gfs://MASTERS/SUBDIR */

@@ -129,10 +129,13 @@ def test_generic_flags_take_effect_and_can_be_remounted(cluster, folder):
         status touch m/g 2>>errors
         "$GFS_MOUNT" -o remount,nodev,symfollow m; flags
         mount -o remount,rw,exec,sync,suid=on m; flags
-        touch m/g; cat m/link""")
+        touch m/g; cat m/link
+        mount --fstab fstab -o remount,nodev "$HERE/m"; flags
+        umount m; mount --fstab fstab -o nodev "$HERE/m"; flags""")
     assert said == ["status 32", "noexec nosuid nosymfollow rw", "status 1", "status 32",
                     "noexec nosuid nosymfollow ro", "status 1", "nodev noexec nosuid ro",
-                    "nodev rw sync", "data"]
+                    "nodev rw sync", "data", "nodev noexec nosymfollow rw",
+                    "nodev noexec nosuid nosymfollow rw"]
     assert [line.rsplit(": ", 1)[1] for line in read(folder + "/errors").decode().splitlines()] == [
         "no cluster is mounted there", "Too many levels of symbolic links",
         "files are open for writing", "Read-only file system"]
