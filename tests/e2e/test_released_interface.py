@@ -165,8 +165,9 @@ def test_events_and_metrics_keep_their_names(release):
 if not SANITIZE:  # Python cannot load a library that is built with a sanitizer
     @pytest.mark.parametrize("release", LATER)
     def test_the_released_python_package_with_this_library(cluster, folder, release):
-        """It declares the released layouts. It insists on a library of its own version number."""
+        """It declares the released layouts."""
         package = os.path.join(released.unpack(release, "source.tar.xz", folder), "python")
-        shutil.copy(os.path.join(ROOT, "python", "gfs", "_version.py"),
-                    os.path.join(package, "gfs"))
+        if release not in released.FORMAT_3:  # before 0.4.0, it insists on its own library
+            shutil.copy(os.path.join(ROOT, "python", "gfs", "_version.py"),
+                        os.path.join(package, "gfs"))
         released.check_python(cluster, package, LIB)
