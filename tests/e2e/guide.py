@@ -50,6 +50,6 @@ def run_page(served, home, page):
            "GFS_CREDENTIAL": "", "AWS_EC2_METADATA_DISABLED": "true"}
     done = subprocess.run(["bash", "-o", "pipefail", "-exc", script.replace(GATEWAY, gateway)],
                           cwd=home, env=env, stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, timeout=120 * SLOW)
+                          text=True, timeout=300 * SLOW)
     assert done.returncode == 0, f"{page}:\n{done.stdout}{done.stderr}"
     return done.stdout

@@ -5,6 +5,7 @@ import json
 import os
 import random
 import re
+import signal
 import socket
 import subprocess
 import time
@@ -63,6 +64,7 @@ def run(site, folder):
 
 @pytest.mark.fuse
 def test_the_s3_page_of_the_guide(folder, no_credentials):
+    signal.alarm(330 * SLOW)  # each aws command needs a second of a shared core
     output, = guide.follow(folder, "s3.md")
     assert "/photos/2026/cat.jpg?X-Amz-" in output and "governance" in output
 
