@@ -162,6 +162,7 @@ def test_a_backup_is_restored(site):
     began_s = time.time()
     recover, join = blocks(DISASTERS, "Restoring a metadata backup")
     site.follow(recover, join)
+    assert " of ann is valid as in the backup" in first.errors()
 
     # It dies before its last step, and is repeated when the others have joined.
     first.kill()

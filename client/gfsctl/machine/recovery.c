@@ -332,6 +332,24 @@ static enum ctl_exit mark_finished(const struct plan *plan)
                : ctl_fail(plan->ctl, "cannot remove %s: %s", path, strerror(errno));
 }
 
+static bool name_key(void *ctl, const struct gfs_s3_key *key)
+{
+    ctl_fail(ctl,
+             "warning: the S3 key %s of %s is valid as in the backup; if it was removed since, "
+             "repeat gfsctl s3 key rm",
+             OUT_SAFE(key->access_key), OUT_SAFE(key->user));
+    return true;
+}
+
+/* The metadata copies have no S3 keys, so nobody knows which were removed after the backup. */
+static enum gfs_err name_keys(struct machine *machine)
+{
+    return ctl_has(machine->ctl, CTL_OPTION_BACKUP)
+               ? steps_note(machine,
+                            gfs_s3_keys(machine->ctl->fs, NULL, NULL, name_key, machine->ctl))
+               : GFS_OK;
+}
+
 enum ctl_exit recovery_finish(struct machine *machine)
 {
     const struct plan *plan = &machine->plan;
@@ -341,7 +359,8 @@ enum ctl_exit recovery_finish(struct machine *machine)
     if (stat(path, &st) != 0) {
         return ctl_fail(plan->ctl, "%s: %s", path, strerror(errno));
     }
-    return bring_up(machine) == CTL_OK && revoke_other_masters(plan, st.st_mtime) == CTL_OK
+    return bring_up(machine) == CTL_OK && revoke_other_masters(plan, st.st_mtime) == CTL_OK &&
+                   steps_retry(machine, name_keys) == CTL_OK
                ? mark_finished(plan)
                : CTL_FAILED;
 }
