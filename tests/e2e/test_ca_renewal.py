@@ -225,6 +225,9 @@ def test_a_revocation_leaves_a_majority(steady_group):
     one, other = (master for master in steady_group.masters if master is not leader)
     steady_group.ok("ca", "revoke", one.name)
     assert "no majority" in steady_group.fails("ca", "revoke", other.name).err
+    for master in one, other:
+        steady_group.ok("masters", "remove", master.addr)
+    steady_group.ok("ca", "revoke", other.name)
     steady_group.ok("mkdir", "/works")
 
 

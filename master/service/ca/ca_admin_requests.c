@@ -194,8 +194,10 @@ static enum gfs_err check_majority(struct op *op, const struct ca *ca, const cha
 {
     const struct service_group *group = &op->service->parts.group;
     struct quorum quorum = {ca, revoked, 1, 1};
+    char masters[AUTH_MASTERS_BYTES];
     uint32_t members = 1;
-    for (const char *at = ca_state(ca)->masters; *at != '\0'; at++) {
+    auth_get_group(op->service->parts.options->auth, masters);
+    for (const char *at = masters; *at != '\0'; at++) {
         members += *at == ',';
     }
     if (group->visit_peers != NULL) {

@@ -168,7 +168,7 @@ enum gfs_err service_ca_adopt(struct service *service, const struct change *reco
     if (!changes_empty(step.changes)) {
         journal_append(service->parts.journal, step.changes, NULL);
     }
-    return err;
+    return err == GFS_ERR_TOO_LARGE ? GFS_OK : err; /* a full table must not keep chunks unfound */
 }
 
 static enum gfs_err rotate_if_due(struct service *service, const struct ca_step *step)
