@@ -294,6 +294,23 @@ static enum ctl_exit enrol_self(const struct plan *plan, struct auth_subject sub
                : CTL_FAILED;
 }
 
+/* A recovery that was given up here has deleted its file. By serial, so S3 keys stay. */
+static enum ctl_exit revoke_earlier_admin(const struct plan *plan)
+{
+    const struct auth_subject admin = subject_of(plan, PLAN_ADMIN);
+    Gfs__CaStatus *list = NULL;
+    enum gfs_err err = ca_list(plan->ctl->fs, GFS_MSG_CA_CREDENTIALS, &list);
+    for (size_t i = 0; err == GFS_OK && i < list->n_credentials; i++) {
+        const Gfs__CaCredential *one = list->credentials[i];
+        if (one->revoked_s == 0 && one->subject->role == AUTH_ROLE_USER &&
+            strcmp(one->subject->name, admin.name) == 0) {
+            err = ca_call_revoke(plan->ctl->fs, GFS_MSG_CA_REVOKE, one->serial);
+        }
+    }
+    gfs__ca_status__free_unpacked(list, NULL);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(plan->ctl, err, NULL);
+}
+
 enum ctl_exit credentials_complete(const struct plan *plan)
 {
     char dir[PATH_MAX], masters[AUTH_MASTERS_BYTES];
@@ -312,6 +329,9 @@ enum ctl_exit credentials_complete(const struct plan *plan)
     }
     if (plan_has_credential(plan, PLAN_ADMIN)) {
         return CTL_OK;
+    }
+    if (plan->has_master_token && revoke_earlier_admin(plan) != CTL_OK) {
+        return CTL_FAILED;
     }
     return enrol_self(plan, subject_of(plan, PLAN_ADMIN), 1U << PLAN_ADMIN);
 }
