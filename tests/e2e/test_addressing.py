@@ -12,8 +12,6 @@ from test_audit import wait_line
 from test_rights_walk import ACCESS, AGE_MS, BOB, NUMBERS, SHADOW_MS, User, enrol, message
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 EXISTS, STALE_HANDLE = 3, 12
 BASE, FOLLOW, TO_BASE, ATTR = 80, 81, 82, 80  # fields
 FOLLOW_ALL = 2

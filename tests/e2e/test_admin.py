@@ -12,8 +12,6 @@ from daemon import ROOT
 from patient import DEAD_MISSED, patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def options(cluster):
     return {option["name"]: option for option in cluster.json("options")}

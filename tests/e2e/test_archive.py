@@ -21,8 +21,6 @@ from patient import patient_daemons  # noqa: F401
 from test_s3_encryption import SSE_C, SSE_S3
 from waiting import SLOW, pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 DATA = random_bytes(6 * MIB)
 OTHER = random_bytes(6 * MIB, 2)
 

@@ -11,8 +11,6 @@ from authority import credentials
 from daemon import BIN
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def lines(daemon):
     try:

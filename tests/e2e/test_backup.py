@@ -11,8 +11,6 @@ from daemon import BIN, Daemon
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]
 GFS_MASTER = os.path.join(BIN, "gfs-master")

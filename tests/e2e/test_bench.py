@@ -9,8 +9,6 @@ import pytest
 from daemon import BIN
 from waiting import SLOW
 
-pytestmark = pytest.mark.timing
-
 
 def bench(folder, *args):
     before = os.listdir(folder)

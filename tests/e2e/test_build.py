@@ -15,8 +15,6 @@ from test_corruption import flip_stored
 from waiting import wait_until
 from wire import field
 
-pytestmark = pytest.mark.timing
-
 PART, REPLICA, FILL, VERIFY = range(4)
 INVAL, BUSY, NO_REPLICA, CORRUPT, NO_CHUNK, STALE_VERSION = 1, 20, 27, 42, 43, 44
 CHUNK, RESULT, PARTS, OTHER_PARTS = 0x700000001, 0x700000002, 0x700000100, 0x700000200

@@ -25,8 +25,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 LIFETIME_S = 12 * SLOW
 DATA = random_bytes(200000)
 

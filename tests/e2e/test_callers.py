@@ -15,8 +15,6 @@ from test_audit import wait_line
 from test_rights_walk import ACCESS, AT_MS, NOT_FOUND, NUMBERS, User, message
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 ANN, BOB, STAFF, NOBODY = 1000, 1001, 1500, 65534
 PERM = 10
 BASE, FOLLOW, CONTEXT = 80, 81, 100  # fields

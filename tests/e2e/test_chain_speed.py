@@ -14,8 +14,6 @@ from hosts import HostCluster, Switch
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, assert_in_time
 
-pytestmark = pytest.mark.timing
-
 MBIT = 20
 SECONDS = 3
 

@@ -5,13 +5,9 @@ import shutil
 import subprocess
 import time
 
-import pytest
-
 from cluster import PLAIN_BIN
 from daemon import BIN, with_clock
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 ALONE = ["--goal", "1", "--min-replicas", "1", "--collect-delay-s", "0"]
 DAY_S = 86400

@@ -9,8 +9,6 @@ import wire
 from cluster import BLOCK, random_bytes
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 HANDLE, COPY, LATER = 0x700000001, 0x700000002, 0x700000003
 PART = 16384
 STALE_VERSION, EXISTS = 44, 3

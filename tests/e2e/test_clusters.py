@@ -3,12 +3,8 @@
 import os
 import subprocess
 
-import pytest
-
 from daemon import BIN
 from waiting import SLOW
-
-pytestmark = pytest.mark.timing
 
 
 def test_clusters_have_names(cluster, tmp_path):

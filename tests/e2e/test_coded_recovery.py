@@ -22,8 +22,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 SHORT_LEASES = ["--lease-ms", "2000"]  # an overlay is folded in when its lease has ended
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1", *SHORT_LEASES]
 DATA = random_bytes(2 * MIB + 100_000)

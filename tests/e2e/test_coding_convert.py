@@ -1,13 +1,9 @@
 """Files are converted as their policy asks, and their parts follow the cluster's changes."""
 
-import pytest
-
 from cluster import MIB, random_bytes
 from coding import (DIR, chunks, is_coded, keep_layouts, make_coded, part_servers, put_coded,
                     set_code, wait_coded)
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 DATA = random_bytes(2 * MIB + 300_001)
 FILE = f"{DIR}/f"

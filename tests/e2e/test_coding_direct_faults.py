@@ -16,8 +16,6 @@ from test_coding_direct import PATH, make_small, used_bytes, were_direct, write_
 from test_python import gfs
 from waiting import pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 WINDOW = 32 * MIB  # what a client keeps in memory of a chunk above 64 MiB
 LONG = WINDOW + 6 * MIB + 12345
 TOKEN = 55

@@ -13,8 +13,6 @@ from test_coding_direct import PATH, were_direct
 from test_python import gfs
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def linked(make_cluster):

@@ -21,8 +21,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 FILE = DIR + "/f"
 # The last chunk has a short cell and an empty part.
 DATA = random_bytes(2 * MIB + 2 * BLOCK + 77)

@@ -23,8 +23,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 LEASE_REPLY_BYTES = 150  # a request for a lease and a ping are shorter
 SEEDS = int(os.environ.get("GFS_CODING_SEEDS", "1"))
 

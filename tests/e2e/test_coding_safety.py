@@ -10,8 +10,6 @@ from coding import (DIR, MASTER_OPTIONS, chunks, is_coded, keep_layouts, make_co
 from test_python import gfs
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 DATA = random_bytes(MIB)
 FILE = f"{DIR}/f"
 

@@ -17,8 +17,6 @@ from test_coding_direct import PATH, make_small, used_bytes, were_direct
 from test_python import gfs
 from waiting import SLOW, pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 CHUNK = 4 * MIB
 DATA = random_bytes(4 * CHUNK + MIB + 12345)
 READ_WRITE = gfs.OpenFlags.READ | gfs.OpenFlags.WRITE

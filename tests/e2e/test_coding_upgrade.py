@@ -21,8 +21,6 @@ from test_format_upgrade import LONG_TRASH, refusal, restart, upgrade_all_but_th
 from test_rolling_upgrade import built, running
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 OLD = "fe6a8277"  # the last release without erasure coding
 DATA = random_bytes(2 * MIB + 100_000)
 TOO_OLD = "erasure-coded, and this client is too old"

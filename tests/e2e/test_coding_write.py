@@ -17,8 +17,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 FILE = DIR + "/f"
 DATA = random_bytes(2 * MIB + 5 * BLOCK + 77)
 READ_WRITE = gfs.OpenFlags.READ | gfs.OpenFlags.WRITE

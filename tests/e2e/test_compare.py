@@ -13,8 +13,6 @@ from patient import valid_for
 from test_clone import checksummed, client_of
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 EARLY, LATE = 100, 70 * BLOCK + 100  # in different steps of a comparison
 SIZE = 5 * MIB + 77
 RIGHT, WRONG, OTHER = checksummed(b"right"), checksummed(b"wrong"), checksummed(b"other")

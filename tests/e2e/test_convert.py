@@ -13,8 +13,6 @@ from patient import patient_daemons  # noqa: F401
 from test_encryption import new_key
 from waiting import SLOW, TimedOut, wait_until
 
-pytestmark = pytest.mark.timing
-
 HAS = SERVER_OPTIONS[-1]
 OTHER = {"leveldb": "segment", "segment": "leveldb"}[HAS]
 SMALL = ["--data-db-max-bytes", "16M", "--write-buffer", "4M"]  # several databases

@@ -16,8 +16,6 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 TIB = 1 << 40
 
 

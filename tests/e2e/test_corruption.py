@@ -10,8 +10,6 @@ from cluster import BLOCK, MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 SAMPLE_BYTES = 48
 FIRST_DB = "data-0000000000000001"
 each_medium = pytest.mark.parametrize(

@@ -25,8 +25,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 QUICK = ["--lease-ms", "1000", "--repair-grace-s", "1"]
 
 

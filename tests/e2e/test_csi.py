@@ -22,7 +22,7 @@ from mounts import is_mounted
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.fuse, pytest.mark.timing]
+pytestmark = [pytest.mark.root, pytest.mark.fuse]
 VOLUMES = "/kubernetes/volumes"
 
 

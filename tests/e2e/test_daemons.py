@@ -13,8 +13,6 @@ from cluster import MIB, random_bytes
 from daemon import BIN, Daemon
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def run_to_end(argv, timeout_s=20):
     return subprocess.run(argv, capture_output=True, text=True, stdin=subprocess.DEVNULL,

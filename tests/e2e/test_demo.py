@@ -5,11 +5,7 @@ import re
 import signal
 import subprocess
 
-import pytest
-
 from daemon import BIN
-
-pytestmark = pytest.mark.timing
 
 DEMO = os.path.join(os.path.dirname(__file__), "..", "..", "tools", "demo.sh")
 

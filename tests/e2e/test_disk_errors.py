@@ -9,8 +9,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 IMAGE_BYTES = 256 * MIB
 FILES = 4
 MASTER = ["--repair-grace-s", str(5 * SLOW)]  # longer than a restart takes

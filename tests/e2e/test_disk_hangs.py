@@ -16,8 +16,6 @@ from cluster import MIB, random_bytes
 from patient import valid_for
 from waiting import SLOW, assert_in_time, wait_until
 
-pytestmark = pytest.mark.timing
-
 HANG_MS = 1000 * SLOW
 READ_HANG_MS = 3000 + HANG_MS  # longer than a slow sync, which would end the test's setup
 DELAY_MS = READ_HANG_MS + 5000 * SLOW + 3000

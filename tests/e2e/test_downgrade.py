@@ -17,8 +17,6 @@ from test_format_upgrade import refusal, restart, upgrade_all_but_the_first
 from test_rolling_upgrade import built, running
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 DATA = random_bytes(5 * MIB)
 
 

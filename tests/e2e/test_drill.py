@@ -12,8 +12,6 @@ import pytest
 from daemon import BIN
 from waiting import SLOW, TimedOut, wait_until
 
-pytestmark = pytest.mark.timing
-
 GFSCTL = os.path.join(BIN, "gfsctl")
 FINISH_S = 60
 # The expectations that are time limits. Those about data and errors are not among them.

@@ -17,8 +17,6 @@ from patient import patient_daemons  # noqa: F401
 from test_rebuild import lose_master, rebuild, wait_told
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 MARK = b"nobody may read this on a disk"
 NAME = "the-name-of-a-secret-file"
 

@@ -3,14 +3,10 @@
 `make test-upgrade` builds the releases into BUILD/releases.
 """
 
-import pytest
-
 from gateways import Gateway, Site, error_of
 from test_rolling_upgrade import built, running
 from test_s3_encryption import DATA, HEADER, SSE_C
 from test_s3_multipart import Upload
-
-pytestmark = pytest.mark.timing
 
 OLD = "fe6a8277"
 

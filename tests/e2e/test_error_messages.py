@@ -3,11 +3,7 @@
 import re
 import socket
 
-import pytest
-
 from patient import patient_daemons  # noqa: F401
-
-pytestmark = pytest.mark.timing
 
 
 def check(result, *words):

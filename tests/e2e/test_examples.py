@@ -19,8 +19,6 @@ from masters import new_addr
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 # Too slow to repeat here: test_drill.py, test_demo.py and test_mapreduce.py run them.
 # test_mount_async.py and test_mount_cache.py run those that need a mount.
 # test_init_join.py runs those that need a CA, and test_walk_through.py sets up machines.

@@ -13,8 +13,6 @@ from masters import GroupCluster, in_use
 from patient import valid_for
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 BRIEF_S = 6 * SLOW
 BRIEF = ("--for", f"{BRIEF_S}s")
 EXPIRED = re.compile(r'event=credential_expired at="\d{4}-[^"]* UTC" .*gfsctl security renew')

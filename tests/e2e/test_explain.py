@@ -10,8 +10,6 @@ from daemon import ROOT
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 ARRAYS = ("under_replicated", "over_replicated", "lost", "corrupt", "orphans", "misplaced", "policies",
           "miscounted", "different", "unsafe")
 # Repair waits so long that nothing heals while it is looked at.

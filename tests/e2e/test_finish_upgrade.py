@@ -27,8 +27,6 @@ from test_rebuild import lose_master, rebuild, wait_told
 from test_s3_encryption import SSE_C
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 OLD = "fe6a8277"
 ADVICE = "run gfsctl upgrade finish"
 NEW_COMMANDS = [("policy", "set", "--force", "/docs/empty", "code=2+1"),

@@ -9,8 +9,6 @@ import kept
 from released import unpack
 from session_wire import Session, message
 
-pytestmark = pytest.mark.timing
-
 
 class Client(Session):
     """A connection without a session."""

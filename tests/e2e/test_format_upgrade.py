@@ -27,8 +27,6 @@ from test_rebuild import lose_master, rebuild, wait_told
 from test_rolling_upgrade import built, running
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 OLD = "5c86678"  # the last release that reads only format 1
 LOG_BLOCK_BYTES, LOG_HEAD_BYTES = 32768, 7  # of LevelDB
 NLINK, RDEV = 81, 83  # fields of Attr

@@ -11,8 +11,6 @@ from patient import patient_daemons, valid_for  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 # Less than a server that went away is waited for.
 READ_MS = 4000
 

@@ -9,8 +9,6 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 FAST = ["--collect-delay-s", "0"]
 # The defaults in proportion: one database holds far more than the free space.
 SIZES = ["--free-min", "8M", "--write-buffer", "1M", "--data-db-max-bytes", "32M"]

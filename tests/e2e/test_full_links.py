@@ -16,7 +16,7 @@ FINISH_S = 60
 STILL_S = 10
 MASTER = ["--dead-missed", "30"]  # six seconds: longer than a stall, shorter than the default
 
-pytestmark = [pytest.mark.root, pytest.mark.timing]
+pytestmark = pytest.mark.root
 
 
 @pytest.fixture

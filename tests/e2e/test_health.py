@@ -21,8 +21,6 @@ from patient import patient_daemons  # noqa: F401
 from test_http import HTTP, get, metrics
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 QUICK = ["--session-timeout-ms", "2000"]
 DAY_S = 86400
 

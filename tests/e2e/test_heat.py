@@ -3,13 +3,9 @@
 import subprocess
 from contextlib import contextmanager
 
-import pytest
-
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def hot(cool_s):

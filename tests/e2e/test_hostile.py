@@ -14,8 +14,6 @@ from cluster import BIN, MIB, random_bytes
 from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 GROWTH_MAX_BYTES = 200 * MIB * SLOW  # sanitizers multiply memory, too
 CONNECTIONS = 150
 SILENT_S = 20

@@ -18,8 +18,6 @@ from masters import GroupCluster, in_use
 from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 HTTP = ["--http", "127.0.0.1:0"]
 SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z]+="[^"\\]*",?)+)\})? (\S+)')
 STRANGERS = 400

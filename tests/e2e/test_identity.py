@@ -9,8 +9,6 @@ from authority import credentials
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 MKDIR, APPEND = 105, 204
 RECORD = 8  # bytes
 

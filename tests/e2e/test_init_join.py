@@ -12,7 +12,7 @@ from machine_rig import ForegroundMachine, machines_on
 from test_examples import help_examples
 from waiting import wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.timing]
+pytestmark = pytest.mark.root
 
 
 @pytest.fixture

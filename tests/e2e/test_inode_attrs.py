@@ -21,8 +21,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 FIFO, CHAR, REGULAR, LINK = 0o010000, 0o020000, 0o100000, 0o120000
 INVAL, PERM, ACCESS, STARTING, UNSUPPORTED = 1, 10, 17, 24, 80
 # Fields of Attr.

@@ -12,8 +12,6 @@ from patient import patient_daemons  # noqa: F401
 from test_corruption import flip_stored
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 # Tables on disk soon, so that a read meets the flipped bit and not LevelDB's write buffer.
 ON_DISK = ["--write-buffer", "1M"]
 OFF = ["--scrub-rate", "0"]

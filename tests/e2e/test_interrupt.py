@@ -11,8 +11,6 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def half_put(cluster, path="/f"):
     """A put in its middle: some chunks are on servers, its input is not at its end."""

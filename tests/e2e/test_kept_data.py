@@ -18,8 +18,6 @@ from patient import patient_daemons  # noqa: F401
 from released import FIRST, FORMAT, FORMAT_2, FORMAT_3, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES
                                            for name in kept.kinds(release)])

@@ -5,8 +5,6 @@ import contextlib
 import os
 import sys
 
-import pytest
-
 from daemon import ROOT
 from link import Link
 from patient import patient_daemons  # noqa: F401
@@ -15,8 +13,6 @@ from waiting import wait_until
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
-
-pytestmark = pytest.mark.timing
 
 SLOTS = 65536
 

@@ -9,8 +9,6 @@ from cluster import MIB, random_bytes
 from daemon import BIN, SHARED_BIN
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def has_shared_leveldb(daemon):
     with open(f"/proc/{daemon.pid}/maps") as maps:

@@ -15,8 +15,6 @@ from patient import patient_daemons  # noqa: F401
 from test_libgfs import LIB, build_with_pkg_config, run
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 # No session may expire because the machine is slow.
 PATIENT = ("--session-timeout-ms", "600000")
 

@@ -13,8 +13,6 @@ from test_rebuild import SERVER_FAST, lose_master, rebuild, wait_told
 from test_rights_walk import ACCESS, BOB, User, enrol, message
 from wire import field, fields
 
-pytestmark = pytest.mark.timing
-
 FOLLOW, FOLLOW_KEY, XATTR, LOCATE = 81, 3, 82, 83  # of a LookupRequest
 FILE_REQUESTS = ("LOOKUP", "CREATE", "PUBLISH", "MKDIR", "REMOVE", "CHUNKS", "LEASE", "COMMIT",
                  "GETXATTR", "SETXATTR", "SESSION_OPEN", "OPEN", "RELEASE")

@@ -5,8 +5,6 @@ import pytest
 from patient import patient_daemons  # noqa: F401
 from test_libgfs_inodes import PATIENT, scene
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def cluster(make_cluster):

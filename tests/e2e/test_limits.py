@@ -12,8 +12,6 @@ from daemon import BIN
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 STRANGERS = 1010  # for each server; a shell's limit is 1,024
 FILES = 6
 HELLO_S = 5

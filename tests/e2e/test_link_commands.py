@@ -11,8 +11,6 @@ from cluster import random_bytes
 from daemon import BIN
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def cluster(make_cluster):

@@ -10,8 +10,6 @@ from cluster import BIN, MIB, random_bytes
 from test_copy_safety import run_paused
 from waiting import SLOW
 
-pytestmark = pytest.mark.timing
-
 NOBODY = "65534"
 
 

@@ -1,11 +1,7 @@
 """gfsctl locks. tests/unit/test_master_locks.c and the simulator cover the locks themselves."""
 
-import pytest
-
 from patient import patient_daemons  # noqa: F401
 from session_wire import NEVER_EXPIRE, Session, message
-
-pytestmark = pytest.mark.timing
 
 SHARED, EXCLUSIVE = 1, 2
 TO_THE_END = 2**64 - 1

@@ -3,8 +3,6 @@
 import os
 import sys
 
-import pytest
-
 from daemon import BUILD, ROOT
 from masters import wait_refusal
 from test_http import HTTP
@@ -15,8 +13,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 os.environ.setdefault("GFS_LIBRARY", os.path.join(BUILD, "lib", "libgfs.so"))
 
 import gfs  # noqa: E402
-
-pytestmark = pytest.mark.timing
 
 FILES = 12
 # A chunkserver that stalls for some seconds stays up, and gets new chunks.

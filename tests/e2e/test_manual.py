@@ -111,7 +111,6 @@ def test_a_wrong_command_or_flag_is_noticed():
         ["-z"], ["--now"], ["lst"], ["--dta"]]
 
 
-@pytest.mark.timing
 def test_the_examples_run_against_gfsctl_serve(folder, no_credentials):
     home = Path(folder)
     (home / "data").mkdir()
@@ -137,14 +136,12 @@ def test_the_examples_run_against_gfsctl_serve(folder, no_credentials):
             served.stop()
 
 
-@pytest.mark.timing
 @pytest.mark.fuse
 def test_the_first_page_of_the_guide(folder, no_credentials):
     output, = guide.follow(folder, "try-it.md")
     assert "watch on Friday\n" in output and "AWS_SECRET_ACCESS_KEY=" in output
 
 
-@pytest.mark.timing
 @pytest.mark.fuse
 def test_the_later_pages_of_the_guide(folder, no_credentials):
     files, running, backup, troubleshooting, guarantees = guide.follow(

@@ -2,12 +2,8 @@
 
 import time
 
-import pytest
-
 import wire
 from waiting import TimedOut
-
-pytestmark = pytest.mark.timing
 
 FIRST_FILES = 256
 DOUBLINGS = 10  # 262,144 files

@@ -36,8 +36,6 @@ from gfs.mapreduce.inputs import Part, Piece, file_state  # noqa: E402
 from gfs.mapreduce.pools import DaskPool, PoolError, Worker, outcome_of  # noqa: E402
 from gfs.mapreduce.tasks import BadRecord, Done, Plan, Task, near_servers, partitioner, run_task  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def fs(cluster, monkeypatch):

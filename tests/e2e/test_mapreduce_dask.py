@@ -22,8 +22,6 @@ import gfs  # noqa: E402
 from gfs.mapreduce import Job, PoolError  # noqa: E402
 from gfs.mapreduce.driver import Driver  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 HERE = os.path.dirname(os.path.abspath(__file__))
 ENV = dict(os.environ, BUILD=BUILD, PYTHONPATH=PYTHON, PYTHONDONTWRITEBYTECODE="1",
            DASK_LOGGING__DISTRIBUTED="error", DASK_DISTRIBUTED__WORKER__MULTIPROCESSING_METHOD="fork",

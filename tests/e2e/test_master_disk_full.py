@@ -10,7 +10,7 @@ from cluster import Cluster
 from masters import GroupCluster, in_use, wait_refusal
 from waiting import wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.timing]
+pytestmark = pytest.mark.root
 FULL = "disk is full"
 PATIENT = ["--dead-missed", "1000"]  # a chunkserver that stalls stays up
 

@@ -11,8 +11,6 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, assert_in_time, pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 WORKERS = 4
 KILLS = 5
 FINISH_S = 60

@@ -14,8 +14,6 @@ from masters import GroupCluster, in_use
 from test_http import HTTP, metrics
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 NOTE = {"x-amz-meta-note": "n" * 1900}
 
 

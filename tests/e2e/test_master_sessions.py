@@ -14,8 +14,6 @@ from session_wire import BASE_INODE, NEVER_EXPIRE, Session, fixed64, message
 from test_libgfs import LIB, build_with_pkg_config
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 OPTIONS = NEVER_EXPIRE + ("--goal", "1")
 LENGTH, TOKEN, PROOF, OPEN_READ, COMMIT = 3, 40, 80, 85, 86  # fields
 

@@ -13,8 +13,6 @@ from masters import GroupCluster, in_use, wait_refusal
 from released import VERSION
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def test_the_only_master_is_its_leader(cluster):
     (master,) = cluster.json("masters")

@@ -12,8 +12,6 @@ from daemon import BIN, Daemon
 from masters import GroupCluster, in_use, manual, new_addr
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 DATA = random_bytes(3 * MIB)
 
 

@@ -16,8 +16,6 @@ from patient import valid_for
 from released import VERSION
 from waiting import TimedOut, wait_until
 
-pytestmark = pytest.mark.timing
-
 NEXT_VERSION = "9" + VERSION[1:]
 
 

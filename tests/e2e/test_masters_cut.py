@@ -11,7 +11,7 @@ from masters import in_use
 from patient import valid_for
 from waiting import TimedOut, wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.timing]
+pytestmark = pytest.mark.root
 
 LOG_ENTRIES = 16
 FILES = 100000  # their metadata takes seconds to copy

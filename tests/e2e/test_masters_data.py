@@ -11,8 +11,6 @@ from daemon import BIN, Daemon
 from masters import GroupCluster, in_use
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 END_S = 60
 GROUP_OPTIONS = ["--startup-wait-ms", "3000"]
 

@@ -12,8 +12,6 @@ from cluster import random_bytes
 from masters import GroupCluster, in_use
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 MIB = 1 << 20
 
 

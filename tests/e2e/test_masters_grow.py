@@ -9,8 +9,6 @@ from cluster import random_bytes
 from masters import GroupCluster, Masters, in_use, manual, new_addr, wait_refusal
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 MORE = random_bytes(32 << 20)
 
 

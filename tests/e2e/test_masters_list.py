@@ -11,8 +11,6 @@ from daemon import Daemon
 from masters import GroupCluster, in_use
 from waiting import SLOW
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def nobody():

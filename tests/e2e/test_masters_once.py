@@ -8,8 +8,6 @@ import pytest
 
 from masters import GroupCluster, in_use
 
-pytestmark = pytest.mark.timing
-
 TURNS = 4
 
 

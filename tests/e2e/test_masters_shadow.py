@@ -10,8 +10,6 @@ from cluster import random_bytes
 from masters import GroupCluster, in_use, wait_refusal
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 MIB = 1 << 20
 
 

@@ -7,8 +7,6 @@ import pytest
 from masters import GroupCluster, in_use
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 LOG_ENTRIES = 16
 LONG = 8 * LOG_ENTRIES
 

@@ -12,8 +12,6 @@ from cluster import MASTER_OPTIONS, Cluster, random_bytes
 from daemon import Daemon
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def log_of(daemon):
     with open(daemon.log_path, errors="replace") as file:

@@ -9,8 +9,6 @@ from daemon import Daemon
 from masters import GroupCluster, in_use, new_addr
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def group(folder):

@@ -11,8 +11,6 @@ import pytest
 from test_records import each_once, make_file, payloads
 from waiting import SLOW, assert_in_time, wait_until
 
-pytestmark = pytest.mark.timing
-
 LEASE_MS = 3000
 # A server that is killed is down at once. One that stalls for some seconds stays in use.
 KILLS_ONLY = ["--lease-ms", str(LEASE_MS), "--heartbeat-ms", "2000"]

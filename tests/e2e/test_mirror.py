@@ -3,8 +3,6 @@
 import os
 import signal
 
-import pytest
-
 from cluster import random_bytes
 from test_trees import contents, make_tree
 from waiting import TimedOut, wait_until
@@ -118,7 +116,6 @@ def test_what_is_left_out_and_wrong_usage(cluster, tmp_path):
     assert cluster.exists("/keep/me")
 
 
-@pytest.mark.timing
 def test_an_interrupted_one_goes_on(cluster, tmp_path):
     source = tmp_path / "source"
     source.mkdir()

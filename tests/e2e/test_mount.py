@@ -14,7 +14,7 @@ from mounts import is_mounted, own_root_directory, read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 
 def test_gfsctl_and_the_mount_see_the_same_files(cluster, mount):

@@ -17,7 +17,7 @@ from test_mount_requests import HTTP, requests
 from test_mount_restart import FAILS, count, crash, kill_daemon, upgrade
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 ASYNC = ["-o", "async"]
 TRIES = 20

@@ -24,7 +24,7 @@ from test_http import metrics
 from test_mount_restart import upgrade
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 MIB = 1 << 20
 DATA = random_bytes(3 * MIB + 70001)

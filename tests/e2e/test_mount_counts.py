@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.join(ROOT, "bench"))
 
 from mount_requests import counters, describe, measure, total  # noqa: E402
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 LIMITS = {"untar": 4, "read": 2, "git": 10, "rm": 1.2, "sqlite": 19}
 FILES = 100

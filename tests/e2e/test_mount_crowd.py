@@ -12,7 +12,7 @@ from patient import patient_daemons  # noqa: F401
 from programs.crowd import FIRST, NEXT
 from waiting import SLOW
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 CALLERS = 100  # 4 threads read requests, and an inode admits 32 reads or queries at once
 

@@ -18,7 +18,7 @@ from mounts import read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 SEEDS = int(os.environ.get("GFS_DATA_SEEDS", "2"))
 

@@ -16,7 +16,7 @@ from mounts import is_mounted, read, write
 from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import SLOW, pause, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 SESSION_S = 5 * SLOW
 PYTHON = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../python"))

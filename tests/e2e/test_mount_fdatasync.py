@@ -16,7 +16,7 @@ from session_wire import Session, message
 from test_disk_hangs import frozen_disk  # noqa: F401
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 CONFIRMS, CHANGE_BEFORE, CHANGE_AFTER = 21, 1, 2
 FIFREEZE, FITHAW = 0xC0045877, 0xC0045878

@@ -9,7 +9,7 @@ import pytest
 from mounts import read, write
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 
 def test_a_write_fails_with_enospc_and_the_mount_goes_on(make_cluster, make_mount):

@@ -17,7 +17,7 @@ from test_http import declared, metrics
 from test_serve import ANY_PORT, GFSCTL, refused, serve  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 
 def test_serve_mounts_and_leaves_no_mount_behind(serve, folder):  # noqa: F811

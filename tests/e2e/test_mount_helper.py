@@ -15,7 +15,7 @@ from daemon import BIN, ROOT
 from mounts import make_mount, mount, read, write  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 GFS_MOUNT = os.path.join(BIN, "gfs-mount")
 # A private /dev, with the usual mode of /dev/fuse and the test's socket as syslog; a private /sbin

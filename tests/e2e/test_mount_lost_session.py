@@ -12,7 +12,7 @@ from mounts import Mount, is_mounted, read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 CHANGES = ("echo lost >count", "echo lost >>count", "touch new", "mv count moved", "rm count",
            "mkdir d", "chmod 0 count", "sh -c 'sh -c \"rm count\" 9>&-; exit $?'")

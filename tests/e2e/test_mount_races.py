@@ -20,7 +20,7 @@ from patient import patient_daemons  # noqa: F401
 from turns_model import AT_FDCWD, FIRST_CALLS, SIZE_MAX, Place, by_read, keep, truncate
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 ROUNDS = int(os.environ.get("GFS_RACE_ROUNDS", "100"))
 LINE = b"x" * 99 + b"\n"

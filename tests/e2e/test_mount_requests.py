@@ -12,7 +12,7 @@ from patient import patient_daemons  # noqa: F401
 from test_http import HTTP, metrics
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 
 def requests(cluster, kind):

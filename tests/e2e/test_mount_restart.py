@@ -23,7 +23,7 @@ from test_mount_faults import make_program  # noqa: F401
 from test_mount_helper import GFS_MOUNT, in_private_machine
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 PATIENT = ["--min-replicas", "1", "--dead-missed", "600"]
 PTRACE_SEIZE = 0x4206

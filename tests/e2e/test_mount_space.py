@@ -15,7 +15,7 @@ from mounts import read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 NEW = os.O_RDWR | os.O_CREAT
 PUNCH_HOLE = 3  # with KEEP_SIZE

@@ -13,7 +13,7 @@ from mounts import read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 FILES = 70  # more than the kernel's background requests, and than the threads of any pool
 CONTENT = 1000 * b"scratch\n"

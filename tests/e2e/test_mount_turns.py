@@ -7,7 +7,7 @@ import pytest
 import turns_model
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 SEEDS = int(os.environ.get("GFS_TURNS_SEEDS", "2"))
 TURNS = 200

@@ -13,7 +13,7 @@ from mounts import Mount, is_mounted, read, write
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 ANN, BOB, STAFF, NOBODY = 1000, 1001, 1500, 65534
 LIMITS = ("--caller-uids", "1000-1999", "--directory", "/srv/home")

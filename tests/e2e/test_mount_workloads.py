@@ -14,7 +14,7 @@ from mounts import write
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
-pytestmark = [pytest.mark.timing, pytest.mark.fuse]
+pytestmark = pytest.mark.fuse
 
 TRANSACTIONS = 20
 WRITER = f"""

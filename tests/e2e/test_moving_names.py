@@ -12,7 +12,7 @@ from host_names import Hosts, new_ip
 from masters import GroupCluster
 from waiting import SLOW, wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.timing]
+pytestmark = pytest.mark.root
 
 PORT = 7399  # new_addr() leaves it free
 NAMES = ["a.test", "b.test", "c.test"]

@@ -31,7 +31,6 @@ def at_once(work):
         return list(pool.map(work, range(CLIENTS)))
 
 
-@pytest.mark.timing
 def test_concurrent_writes_appends_and_reads(make_cluster):
     cluster = make_cluster(master_options=THREADS, server_options=THREADS)
     wait_until(lambda: thread_names(cluster.servers[0]).count("gfs-net") == 3, "3 network threads")

@@ -11,8 +11,6 @@ from masters import GroupCluster, in_use
 from test_http import get
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 DATA = random_bytes(2 * MIB)
 HTTP = ["--http", "127.0.0.1:0"]
 

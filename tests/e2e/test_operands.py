@@ -4,8 +4,6 @@ import os
 import pty
 import subprocess
 
-import pytest
-
 from cluster import random_bytes
 from waiting import SLOW
 
@@ -219,7 +217,6 @@ def test_a_directory_that_is_missing_is_told_once(cluster, tmp_path):
         assert "directory" in refused.err and refused.err.count("\n") == 1, refused
 
 
-@pytest.mark.timing
 def test_several_operands_end_at_a_master_that_is_gone(cluster, tmp_path):
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)

@@ -9,8 +9,6 @@ import pytest
 from cluster import MIB, random_bytes
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @contextmanager
 def paused(daemons):

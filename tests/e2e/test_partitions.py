@@ -8,8 +8,6 @@ from cluster import MIB, random_bytes
 from link import Link
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 FINISH_S = 60
 
 

@@ -10,8 +10,6 @@ from daemon import BUILD, ROOT
 from test_libgfs import build_with_pkg_config
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 # A chunkserver that stalls for some seconds stays up, and gets new chunks.
 STEADY = ["--heartbeat-ms", "2000"]
 

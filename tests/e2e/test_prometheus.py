@@ -3,12 +3,8 @@
 import os
 import subprocess
 
-import pytest
-
 from daemon import ROOT
 from test_http import HTTP, get
-
-pytestmark = pytest.mark.timing
 
 
 def test_the_figures_are_to_its_taste(make_cluster):

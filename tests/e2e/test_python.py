@@ -23,8 +23,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 ENV = dict(os.environ, BUILD=BUILD, PYTHONPATH=os.path.join(ROOT, "python"))
 
 

@@ -21,8 +21,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 import gfs  # noqa: E402
 from gfs.fsspec import GFSFileSystem  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 ENV = dict(os.environ, BUILD=BUILD, PYTHONPATH=os.path.join(ROOT, "python"))
 TRY_EXCLUSIVE = fcntl.LOCK_EX | fcntl.LOCK_NB
 COUNT = """

@@ -5,14 +5,10 @@ import json
 import os
 import shutil
 
-import pytest
-
 import wire
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]

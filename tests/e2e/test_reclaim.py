@@ -2,13 +2,9 @@
 
 import os
 
-import pytest
-
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 FAST = ["--trash-s", "0", "--collect-delay-s", "0", "--collect-quarantine-s", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]

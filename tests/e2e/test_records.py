@@ -10,8 +10,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 HEADER = 32
 RECORD_MAX = MIB // 4 - HEADER  # of a file with chunks of 1 MiB
 

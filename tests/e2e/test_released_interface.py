@@ -15,8 +15,6 @@ from patient import patient_daemons  # noqa: F401
 from released import FIRST, FORMAT_2, LATER, RELEASES
 from waiting import SLOW
 
-pytestmark = pytest.mark.timing
-
 INCLUDE = os.path.join(ROOT, "include")
 LIB = os.path.join(BUILD, "lib")
 SANITIZE = [f"-fsanitize={os.environ['SANITIZE']}"] if os.environ.get("SANITIZE") else []

@@ -5,12 +5,8 @@ import os
 import signal
 import subprocess
 
-import pytest
-
 from daemon import BIN
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def write(path, text):

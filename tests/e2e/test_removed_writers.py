@@ -10,8 +10,6 @@ from patient import patient_daemons  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 LENGTH = 200_000
 
 

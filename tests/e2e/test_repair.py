@@ -6,8 +6,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 QUICK = ["--repair-grace-s", "1"]
 
 

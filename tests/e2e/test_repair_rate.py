@@ -2,13 +2,9 @@
 
 import urllib.request
 
-import pytest
-
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def test_a_set_rate_outlasts_a_restart_and_can_become_automatic_again(make_cluster):

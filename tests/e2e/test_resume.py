@@ -9,8 +9,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 SIZE = 48 * MIB
 
 

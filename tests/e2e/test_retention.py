@@ -13,8 +13,6 @@ from patient import patient_daemons  # noqa: F401
 from test_removed_writers import LENGTH, Writer, program  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 REFUSAL = "protected by retention"
 
 

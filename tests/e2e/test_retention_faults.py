@@ -1,7 +1,5 @@
 """A retention outlasts wrong clocks, restarts and a rebuild, and binds users."""
 
-import pytest
-
 from authority import credentials
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
@@ -10,8 +8,6 @@ from test_rebuild import lose_master, rebuild, wait_told
 from test_retention import REFUSAL, protect_new_files, retention
 from test_s3_object_lock import DENIED, days_ahead
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def test_a_wrong_clock_shortens_nothing(make_cluster, no_credentials):

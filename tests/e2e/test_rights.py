@@ -14,8 +14,6 @@ from daemon import Daemon
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 BOB, EVE = "100001", "100002"
 
 

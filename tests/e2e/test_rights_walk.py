@@ -16,8 +16,6 @@ from patient import patient_daemons  # noqa: F401
 from session_wire import CONTEXT, fixed64
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 BOB, EVE = "100001", "100002"
 NOT_FOUND, ACCESS, CORRUPT = 2, 17, 42
 AT_MS, SHADOW_MS, AGE_MS = 30, 40, 40  # fields

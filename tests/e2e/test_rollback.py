@@ -14,8 +14,6 @@ from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 QUICK = ["--collect-quarantine-s", "1", "--collect-delay-s", "0", "--startup-wait-ms", "300"]
 REPORTS = ["--report-interval-ms", "100"]
 

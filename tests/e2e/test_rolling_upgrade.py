@@ -30,8 +30,6 @@ from procedures import blocks
 from released import FIRST, FORMAT_1, FORMAT_3, LATER, RELEASES
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 ROLES = ("masters", "chunkservers", "clients")
 KEPT_FILES = 30
 

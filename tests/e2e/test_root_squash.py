@@ -6,8 +6,6 @@ from authority import credentials
 from daemon import Daemon
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def restarted(authority, make_cluster):

@@ -23,8 +23,6 @@ from patient import patient_daemons  # noqa: F401
 from test_s3_auth import FORM_TYPE, ROWS, Signer, Target, form_body
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 DENIED, MISSING = (403, "AccessDenied"), (404, "NoSuchKey")
 NO_ACLS = (400, "AccessControlListNotSupported")
 UIDS = {"ann": 1000, "bob": 1001, "eve": 1002}

@@ -13,8 +13,6 @@ from test_rights_walk import ACCESS, User, message
 from test_s3_auth import Signer, Signer2, UrlSigner, code_of, sha256, site  # noqa: F401
 from test_s3_key_kinds import DENIED, key_of, policy, send
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture(scope="module")
 def admin(site):  # noqa: F811

@@ -27,8 +27,6 @@ from test_encryption import new_key
 from test_rights_walk import ACCESS, User, message
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 Row = collections.namedtuple("Row", "name method target selector action")
 with open(os.path.join(ROOT, "client", "s3", "request", "operations.tbl")) as table:
     TABLE = table.read()

@@ -4,15 +4,11 @@ import json
 import os
 import subprocess
 
-import pytest
-
 from authority import credentials
 from daemon import BIN
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
-
-pytestmark = pytest.mark.timing
 
 DENIED = (403, "AccessDenied")
 ANN, BOB, STAFF = 1000, 1001, 1500

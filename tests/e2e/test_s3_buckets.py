@@ -13,8 +13,6 @@ from patient import patient_daemons  # noqa: F401
 from test_s3_auth import ROWS, Signer, Target
 from waiting import SLOW
 
-pytestmark = pytest.mark.timing
-
 DENIED, UNSUPPORTED = (403, "AccessDenied"), (501, "NotImplemented")
 NOT_EMPTY = (409, "BucketNotEmpty")
 ALL_USERS = {"Type": "Group", "URI": "http://acs.amazonaws.com/groups/global/AllUsers"}

@@ -19,8 +19,6 @@ from gateways import error_of, make_certificate
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 GATEWAY_OPTIONS = ("--part-wait-ms", "60000")
 MIB = 1 << 20
 

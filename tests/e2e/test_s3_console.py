@@ -17,8 +17,6 @@ from test_s3_auth import site  # noqa: F401
 from test_encryption import new_key
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture(scope="module")
 def browser():

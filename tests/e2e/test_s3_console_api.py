@@ -5,14 +5,10 @@ import os
 import urllib.parse
 import xml.etree.ElementTree
 
-import pytest
-
 from daemon import ROOT
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from test_s3_auth import code_of
-
-pytestmark = pytest.mark.timing
 
 STATIC = os.path.join(ROOT, "client", "s3", "console", "static")
 BROWSER = {"accept": "text/html,*/*"}

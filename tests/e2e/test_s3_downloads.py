@@ -17,8 +17,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 DATA = random_bytes(MIB + 1) * 16  # more than the gateway and its socket buffer
 
 

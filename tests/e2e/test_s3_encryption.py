@@ -22,8 +22,6 @@ from test_s3_forms import post, signed
 from test_s3_lifecycle import expire, rule, set_rules
 from test_s3_multipart import Upload
 
-pytestmark = pytest.mark.timing
-
 GATEWAY_OPTIONS = ("--log-level", "debug", "--part-wait-ms", "0", "--lifecycle-interval-ms", "0")
 HEADER = "x-amz-server-side-encryption"
 SECRET = b"thirty-two bytes of a secret key"

@@ -15,8 +15,6 @@ from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 SIZES = (1, 4096, MIB + 1)
 FAILURES = (botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError)
 

@@ -10,8 +10,6 @@ from cluster import random_bytes
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = pytest.mark.timing
-
 
 def post(site, bucket, fields, data=b"data", filename="name.txt", end=b"\r\n--XyZ--\r\n"):
     """The status, the headers, and the body or the code of its error."""

@@ -17,8 +17,6 @@ from patient import patient_daemons  # noqa: F401
 from test_rights_walk import NOT_FOUND, User, message
 from test_s3_auth import FORM_TYPE, SIGNERS, Signer, UrlSigner, b64, code_of, form_body
 
-pytestmark = pytest.mark.timing
-
 DENIED = (403, "AccessDenied")
 ROLE = {"RoleArn": "arn:aws:iam:::role/any", "RoleSessionName": "test"}
 

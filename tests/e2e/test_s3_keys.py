@@ -15,8 +15,6 @@ from session_wire import ERRORS, PASSING
 from test_rights_walk import NOT_FOUND, User, message
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def add(cluster, *words):
     return cluster.json("s3", "key", "add", *words)

@@ -14,8 +14,6 @@ from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 GATEWAY_OPTIONS = ("--lifecycle-interval-ms", "0")
 MANY = 10 ** 9
 SCANS = "gfs_s3_lifecycle_scans_total"

@@ -13,8 +13,6 @@ from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 GATEWAY_OPTIONS = ("--part-wait-ms", "60000", "--client-timeout-s", "600")
 MIB = 1 << 20
 # Parts begin inside chunks and inside blocks.

@@ -9,8 +9,6 @@ from patient import patient_daemons  # noqa: F401
 from test_s3_forms import post, signed
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 GATEWAY_OPTIONS = ["--lifecycle-day-ms", "100", "--lifecycle-interval-ms", "100"]
 DENIED = (403, "AccessDenied")
 BYPASS = {"BypassGovernanceRetention": True}

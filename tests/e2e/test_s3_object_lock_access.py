@@ -3,15 +3,11 @@
 import datetime
 import json
 
-import pytest
-
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 from test_s3_access import BOB, policy_text, statement
 from test_s3_auth import site  # noqa: F401
 from test_s3_object_lock import days_ahead, lock_of
-
-pytestmark = pytest.mark.timing
 
 
 def test_a_policy_grants_a_bypass_of_governance_key_by_key(site, s3):  # noqa: F811

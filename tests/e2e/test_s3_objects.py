@@ -12,8 +12,6 @@ from cluster import random_bytes
 from gateways import error_of
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = pytest.mark.timing
-
 MIB = 1 << 20
 FAILED = (412, "PreconditionFailed")
 AWKWARD_KEYS = ["a", "a/", "a/b", "a//b", "/", "/a", ".", "..", "../out", "a/./b", "a/../c", ".s3",

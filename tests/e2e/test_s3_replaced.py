@@ -7,8 +7,6 @@ import pytest
 
 from patient import patient_daemons  # noqa: F401
 
-pytestmark = pytest.mark.timing
-
 ROUNDS = 12
 READERS = 4
 

@@ -14,8 +14,6 @@ from test_s3_object_lock import DENIED, days_ahead, lock_of, put, set_default
 from versions import set_versioning
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def back_up(site, bucket, tmp_path):

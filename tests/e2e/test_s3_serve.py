@@ -4,15 +4,12 @@ import os
 import re
 from pathlib import Path
 
-import pytest
 import yaml
 
 from daemon import ROOT
 from gateways import Gateway, error_of
 from test_s3_key_kinds import key_of
 from test_serve import ANY_PORT, data, refused, serve  # noqa: F401
-
-pytestmark = pytest.mark.timing
 
 SAMPLE = Path(ROOT, "deploy", "compose-s3.yaml").read_text()
 SERVICE = yaml.safe_load(SAMPLE)["services"]["s3"]

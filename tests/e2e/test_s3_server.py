@@ -22,8 +22,6 @@ from patient import patient_daemons, valid_for  # noqa: F401
 from test_http import HTTP, metrics
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 GATEWAY_OPTIONS = ("--domain", "s3.test,eu.s3.test")
 PATIENT = ("--client-timeout-s", "600")
 RECEIVED = "gfs_s3_received_bytes_total"

@@ -534,7 +534,6 @@ def random_command(rng, bucket, local, mounted):
 
 @pytest.mark.root
 @pytest.mark.fuse
-@pytest.mark.timing  # its 1,400 requests can outlast the limit of a test on a busy machine
 def test_commands_that_grant_nothing_give_no_access(at, authority, make_mount, folder):
     seed = int(os.environ.get("GFS_SEED", "1"))
     rng = random.Random(seed)

@@ -6,15 +6,11 @@ import signal
 import ssl
 from xml.etree import ElementTree
 
-import pytest
-
 from authority import credentials
 from gateways import make_certificate
 from patient import patient_daemons  # noqa: F401
 from test_s3_multipart import COPIED, LAST, Upload
 from waiting import SLOW, wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def upload_to_copy(site, s3, bucket):

@@ -23,7 +23,7 @@ from test_mount_restart import crash
 from versions import history
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.root]
+pytestmark = pytest.mark.root
 
 ROUNDS = int(os.environ.get("GFS_VERSIONS_ROUNDS", "1"))
 SEED = int(os.environ.get("GFS_VERSIONS_SEED", "1"))

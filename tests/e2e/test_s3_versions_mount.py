@@ -20,7 +20,7 @@ from patient import patient_daemons  # noqa: F401
 from versions import history, set_versioning
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.root]
+pytestmark = pytest.mark.root
 
 
 @pytest.fixture(scope="module")

@@ -5,13 +5,9 @@ import re
 import secrets
 from pathlib import Path
 
-import pytest
-
 from daemon import BIN
 from masters import GroupCluster, in_use
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def filters(daemon):

@@ -10,8 +10,6 @@ import signal
 import subprocess
 import urllib.request
 
-import pytest
-
 import wire
 from authority import credentials
 from cluster import MIB, random_bytes
@@ -19,8 +17,6 @@ from daemon import BIN, Daemon, tail
 from patient import patient_daemons  # noqa: F401
 from test_rebuild import wait_told
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----\n(.*?)\n-----END", re.S)
 

@@ -16,8 +16,6 @@ from masters import GroupCluster, in_use, new_addr
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 MANUAL = os.path.join(ROOT, "docs", "reference", "credentials.md")
 
 

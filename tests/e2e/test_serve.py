@@ -16,8 +16,6 @@ import pytest
 from daemon import BIN, BUILD, ROOT, Daemon
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 GFSCTL = os.path.join(BIN, "gfsctl")
 ANY_PORT = ("--listen", "127.0.0.1:0")
 OWN_NETWORK = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]

@@ -11,8 +11,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 FINISH_S = 60
 # The servers are alike, and a sanitizer's time grows with every byte.
 VICTIMS = [1] if os.environ.get("SANITIZE") else [0, 1, 2]

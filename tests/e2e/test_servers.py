@@ -3,13 +3,9 @@
 import os
 import shutil
 
-import pytest
-
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 
 def info(cluster, server):

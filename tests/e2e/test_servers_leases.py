@@ -11,8 +11,6 @@ from patient import patient_daemons  # noqa: F401
 from test_servers import info
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 SLOW_OPTIONS = ["--slow-ms", "50", "--slow-after-s", "1"]
 
 

@@ -14,8 +14,6 @@ from cluster import BIN, PLAIN_BIN
 from daemon import with_clock
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 MKDIR = 105
 
 

@@ -11,8 +11,6 @@ from daemon import BIN, ROOT
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 BASH = """. "$SCRIPT"; COMP_WORDS=(gfsctl "$@"); COMP_CWORD=$#; _gfsctl; printf '%s\\n' "${COMPREPLY[@]}" """
 # Completion is there for a line that is being typed only, so its builtins print.
 ZSH = """compadd() { print -r -- "$@[-1]" } ; _files() { print -r -- FILES }

@@ -2,13 +2,9 @@
 
 import os
 
-import pytest
-
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 FILES = 8
 

@@ -13,8 +13,6 @@ from patient import patient_daemons  # noqa: F401
 from test_servers_leases import stays_slow
 from waiting import assert_in_time, wait_until
 
-pytestmark = pytest.mark.timing
-
 DELAY_S = 3
 CHUNKS = 24
 

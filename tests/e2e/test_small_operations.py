@@ -3,16 +3,12 @@
 import os
 import sys
 
-import pytest
-
 from daemon import ROOT
 from patient import patient_daemons  # noqa: F401
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
-
-pytestmark = pytest.mark.timing
 
 EAGER = ["--spares-after", "1", "--lazy-lengths-after", "1"]
 

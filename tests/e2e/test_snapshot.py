@@ -11,8 +11,6 @@ from patient import patient_daemons  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import SLOW, pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def pwrite(cluster, folder):

@@ -14,8 +14,6 @@ from gateways import Gateway
 from masters import GroupCluster, in_use
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 @pytest.fixture
 def pipe(folder):

@@ -10,7 +10,7 @@ import pytest
 from daemon import BIN, Daemon
 from waiting import wait_until
 
-pytestmark = [pytest.mark.timing, pytest.mark.usefixtures("no_credentials")]
+pytestmark = pytest.mark.usefixtures("no_credentials")
 
 PROGRAMS = ["gfs-master", "gfs-chunkserver"]
 SERVICE_ID = 7400

@@ -10,8 +10,6 @@ from masters import GroupCluster, in_use
 from test_http import HTTP, metrics
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 
 def test_a_master_that_does_not_answer_has_no_lag_of_zero(folder):
     for group in in_use(GroupCluster(folder, servers=0)):

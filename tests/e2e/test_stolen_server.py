@@ -24,8 +24,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 REPLICA_FAILED, TOKEN, CREDENTIAL = 49, 55, 69
 NAME = b"salaries-of-the-board"
 PATH = "/" + NAME.decode()

@@ -19,8 +19,6 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "strangers.py")
 ROUNDS = 3
 ROUND_S = 0.7

@@ -10,8 +10,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, assert_in_time, wait_until
 
-pytestmark = pytest.mark.timing
-
 
 class Follower:
     """A tail -f whose output is gathered as it comes."""

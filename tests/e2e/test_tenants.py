@@ -18,8 +18,6 @@ from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 SLOW_UID, FAST_UID = 1001, 1002
 LARGE = random_bytes(8 * MIB)
 

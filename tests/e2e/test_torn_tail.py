@@ -9,8 +9,6 @@ import pytest
 from cluster import Cluster
 from masters import GroupCluster, in_use
 
-pytestmark = pytest.mark.timing
-
 # The header of a record of 300 bytes, which never reached the disk.
 TORN = struct.pack("<IHB", 0x12345678, 300, 1) + bytes(300)
 

@@ -5,13 +5,9 @@ import re
 import shlex
 import signal
 
-import pytest
-
 from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
-
-pytestmark = pytest.mark.timing
 
 LINE = re.compile(r" *([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+)  ( *)([A-Z_]+) (\S+)")
 

@@ -12,8 +12,6 @@ from cluster import MIB, random_bytes
 from patient import patient_daemons  # noqa: F401
 from waiting import pause, wait_until
 
-pytestmark = pytest.mark.timing
-
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
 ALONE = ["--goal", "1", "--min-replicas", "1"]
 SERVER_FAST = ["--report-interval-ms", "200"]

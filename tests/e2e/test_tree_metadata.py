@@ -12,8 +12,6 @@ from authority import credentials
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 TIME_NS = 1_000_000_000_123_456_789
 ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
 NO_ID = 0xffffffff

@@ -14,8 +14,6 @@ from link import Link
 from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-pytestmark = pytest.mark.timing
-
 MTIME = 981_158_400
 LONG = ["a" * 240 + end for end in "bcdefghijklmnop"]
 NAMES = ["plain", "with space", "-dash", "new\nline", os.fsdecode(b"no utf-8 \xff"), "ü", "a" * 200]

@@ -4,12 +4,8 @@ import datetime
 import os
 import subprocess
 
-import pytest
-
 from daemon import BIN
 from waiting import SLOW
-
-pytestmark = pytest.mark.timing
 
 
 def run(program, *args, cwd=None, **env):

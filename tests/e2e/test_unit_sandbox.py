@@ -21,7 +21,7 @@ from gateways import Gateway
 from host_names import Hosts
 from masters import GroupCluster, in_use
 
-pytestmark = [pytest.mark.root, pytest.mark.timing]
+pytestmark = pytest.mark.root
 
 INSPECTED = {"socket", "mmap", "mprotect", "openat", "mincore"}
 # Libraries read these, and take the usual value if they cannot.

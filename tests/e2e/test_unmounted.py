@@ -20,8 +20,6 @@ os.environ.setdefault("GFS_LIBRARY", os.path.join(BUILD, "lib", "libgfs.so"))
 
 import gfs  # noqa: E402
 
-pytestmark = pytest.mark.timing
-
 QUESTION = "is its disk mounted?"
 
 

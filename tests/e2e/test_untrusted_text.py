@@ -11,8 +11,6 @@ from daemon import BIN
 from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
-pytestmark = pytest.mark.timing
-
 ODD = "\x1b]0;x\x07\x9b2J\x7f\u202e"
 SHOWN = r"\x1b]0;x\x07\xc2\x9b2J\x7f\xe2\x80\xae"
 UNSAFE = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u202e\udc80-\udcff]")

@@ -7,13 +7,9 @@ import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
-
 from authority import GFSCTL
 from daemon import BIN, ROOT
 from waiting import SLOW
-
-pytestmark = pytest.mark.timing
 
 
 def security(*args):

@@ -22,7 +22,7 @@ from hosts import Switch
 from machine_rig import ForegroundMachine, SystemdMachine, machines_on
 from waiting import SLOW, pause, wait_until
 
-pytestmark = [pytest.mark.root, pytest.mark.fuse, pytest.mark.timing]
+pytestmark = [pytest.mark.root, pytest.mark.fuse]
 
 KIND = SystemdMachine if os.environ.get("MACHINE_ROOT") else ForegroundMachine
 LIFETIME_S = 10

@@ -4,8 +4,6 @@ import os
 import re
 import subprocess
 
-import pytest
-
 from browser import Browser
 from cluster import MIB, random_bytes
 from coding import DIR, make_coded, put_coded
@@ -13,8 +11,6 @@ from masters import GroupCluster, in_use
 from patient import patient_daemons  # noqa: F401
 from test_http import HTTP
 from waiting import SLOW, wait_until
-
-pytestmark = pytest.mark.timing
 
 HOSTILE = ["<script>document.title='taken'<", "<img src=x onerror=\"document.title='taken'\">", "&lt;b>"]
 
