@@ -11,6 +11,7 @@ import pytest
 from cluster import MIB, random_bytes
 from daemon import ROOT
 from patient import patient_daemons  # noqa: F401
+from versions import set_versioning
 from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
@@ -76,6 +77,34 @@ def test_a_write_that_is_not_committed_yet_breaks_the_download_of_an_upload(site
                        "the write has begun")
             with pytest.raises(http.client.IncompleteRead):
                 response.read()
+
+
+REMOVALS = {
+    "upload": lambda s3, name, version: s3.put_object(**name, Body=b"next"),
+    "marker": lambda s3, name, version: s3.delete_object(**name),
+    "by id": lambda s3, name, version: s3.delete_object(**name, VersionId=version),
+}
+
+
+@pytest.mark.parametrize("removal", REMOVALS)
+def test_an_uncommitted_write_to_a_removed_version_breaks_it(site, s3, fs, bucket, removal):
+    set_versioning(s3, bucket, "Enabled")
+    site.cluster.put_bytes(DATA, f"/buckets/{bucket}/k")
+    with fs.open(f"/buckets/{bucket}/k", "r+b", buffering=0, session=True) as file:
+        with download(site, bucket, is_stored=True) as response:
+            version = response.headers["x-amz-version-id"]
+            REMOVALS[removal](s3, {"Bucket": bucket, "Key": "k"}, version)
+            file.write(bytes(len(DATA)))  # libgfs holds back only its end
+            with pytest.raises(http.client.IncompleteRead):
+                response.read()
+
+
+@pytest.mark.parametrize("removal", ["upload", "marker"])
+def test_a_newer_version_does_not_disturb_a_download(site, s3, bucket, removal):
+    set_versioning(s3, bucket, "Enabled")
+    with download(site, bucket) as response:
+        REMOVALS[removal](s3, {"Bucket": bucket, "Key": "k"}, None)
+        assert response.read() == DATA
 
 
 def test_a_restored_mtime_does_not_hide_a_write(site, fs, bucket):

@@ -42,15 +42,17 @@ static bool is_intact(const struct overwrite_watch *watch)
     return read_crc(watch, watch->range.offset, &crc) == GFS_OK && crc == watch->sent_crc;
 }
 
-/* The master outdates the record when a write begins, which may be long before its commit. */
-static bool has_other_record(struct gfs *fs, const struct object *object, struct gfs_call call)
+/* The master outdates the record when a write begins, which may be long before its commit. A
+ * removed file without a valid record shows no sign of that. */
+static bool may_be_written(struct gfs *fs, const struct object *object, struct gfs_call call,
+                           bool is_removed_version)
 {
     char *record = NULL;
     size_t len_bytes = 0;
     enum gfs_err err = gfs_getxattr_at(fs, object->attr.inode, "", OBJECT_RECORD_XATTR, &record,
                                        &len_bytes, &call);
     if (err != GFS_OK) {
-        return err != GFS_ERR_NO_ATTR && err != GFS_ERR_ACCESS;
+        return err == GFS_ERR_NO_ATTR ? is_removed_version : err != GFS_ERR_ACCESS;
     }
     const struct object_identity before =
         object_record_identity(&object->attr, object->record, object->record_bytes);
@@ -59,7 +61,7 @@ static bool has_other_record(struct gfs *fs, const struct object *object, struct
     /* An upload that is renamed may get a new id, and keeps its bytes. */
     return strcmp(before.etag, now.etag) != 0 ||
            now.is_being_replaced != before.is_being_replaced ||
-           (!now.is_recorded && version_id_compare(before.id, now.id) != 0);
+           (!now.is_recorded && (is_removed_version || version_id_compare(before.id, now.id) != 0));
 }
 
 static enum s3_err fail_written(struct request *request, const struct object *object)
@@ -91,9 +93,12 @@ static enum s3_err check_unwritten(struct request *request, const struct object 
         /* A file that was replaced or deleted can no longer be written. */
         return err == GFS_ERR_STALE_HANDLE ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_KEY);
     }
+    bool is_removed_version = now.nlink == 0 && object->bucket->versioning != BUCKET_UNVERSIONED &&
+                              object->meta.version[0] != '\0';
     if (now.size_bytes == before->size_bytes && now.mtime_s == before->mtime_s &&
         now.mtime_ns == before->mtime_ns && now.mtime_sets == before->mtime_sets &&
-        (now.change == before->change || !has_other_record(fs, object, call))) {
+        ((now.change == before->change && !is_removed_version) ||
+         !may_be_written(fs, object, call, is_removed_version))) {
         return S3_OK;
     }
     if (watch != NULL && now.size_bytes > before->size_bytes && is_intact(watch)) {

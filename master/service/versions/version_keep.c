@@ -26,6 +26,23 @@ static enum ns_visit visit_inode(void *arg, struct inode *inode)
     return visit->err != GFS_OK || version.file != NULL ? NS_VISIT_STOP : NS_VISIT_ON;
 }
 
+/* A writer may keep the file open after it has lost its key. Gateways that are still reading it
+ * notice a write only if that drops an ETag. */
+static enum gfs_err fix_identity(struct service *service, struct inode *file)
+{
+    struct namespace *ns = service->parts.ns;
+    const struct object_identity identity = ns_identify(ns, file);
+    if (identity.is_recorded) {
+        return GFS_OK;
+    }
+    enum gfs_err err = service_snapshot_touch(service, file);
+    if (err == GFS_OK) {
+        err = ns_identity_fix(ns, file, &identity, service_wall_ms(), &service->changes);
+        journal_append(service->parts.journal, &service->changes, NULL);
+    }
+    return err;
+}
+
 /* The file may have left its bucket with a directory above it. The copy is then dropped. */
 static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapshot *copy)
 {
@@ -41,6 +58,9 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
     if (version.is_current && !keeps_id) {
         err = version_order(service, &object, false);
         version = ns_version_current(op->ns, &object);
+    }
+    if (err == GFS_OK && version.is_current && keep->frees_space && !keeps_id) {
+        err = fix_identity(service, file);
     }
     if (err == GFS_OK) {
         err = version_prepare_name(service, &object, &version.id);
