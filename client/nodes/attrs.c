@@ -180,6 +180,13 @@ void nodes_names_changed(struct node_table *table, const struct node_task *task,
     }
 }
 
+bool nodes_may_inherit(struct node_table *table, uint64_t moved, uint64_t replaced)
+{
+    const struct node *old = node_find(table, replaced);
+    return old != NULL && node_is_file(old) && old->attr.has_xattrs &&
+           node_find(table, moved) != NULL;
+}
+
 bool node_has_no_xattrs(const struct node_table *table, const struct node *node)
 {
     return node->no_xattrs_ticket != 0 &&

@@ -96,6 +96,10 @@ void node_stall(struct node_table *table, struct node_task *task, uint32_t pause
 void node_wait_sync(struct node_table *table, struct node_task *task);
 /* For the node's wanted and running invalidations. */
 void node_wait_drop(struct node_table *table, struct node_task *task);
+/* A file that replaces a private S3 object gets its mode, which the kernel does not expect. */
+bool nodes_may_inherit(struct node_table *table, uint64_t moved, uint64_t replaced);
+/* Until the kernel has dropped the attributes of another inode, which it knows. */
+void node_wait_attr_drop(struct node_table *table, struct node_task *task, uint64_t inode);
 /* For the threads that may still zero a part of its last page. */
 void node_wait_resizers(struct node_table *table, struct node_task *task);
 /* For the invalidations of all files, but not for long. */

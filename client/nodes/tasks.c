@@ -57,6 +57,11 @@ static struct node_task *end_wait(struct node_table *table, struct node_task *ta
     DL_DELETE(*list, task);
     task->node->stalled_tasks -= task->wait == NODE_FOR_RATE;
     task->wait = NODE_NO_WAIT;
+    if (task->own_node != NULL) {
+        node_unref(table, task->node);
+        task->node = task->own_node;
+        task->own_node = NULL;
+    }
     return task;
 }
 
@@ -148,6 +153,16 @@ void node_wait_drop(struct node_table *table, struct node_task *task)
 {
     const struct node *node = task->node;
     begin_wait(table, task, NODE_FOR_DROP, node->invalidation.begun + node_wants_any(node));
+}
+
+void node_wait_attr_drop(struct node_table *table, struct node_task *task, uint64_t inode)
+{
+    node_task_leave(table, task);
+    task->own_node = task->node;
+    task->node = node_ref(table, inode);
+    nodes_stamp(table, inode, NULL);
+    node_want(table, task->node, true, NODE_NO_PAGES);
+    node_wait_drop(table, task);
 }
 
 void node_wait_resizers(struct node_table *table, struct node_task *task)

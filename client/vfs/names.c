@@ -323,11 +323,19 @@ static enum gfs_err move_name(struct op *op)
 static void moved(struct op *op)
 {
     const struct vfs_op *req = op->req;
-    if (op->err == GFS_OK && !req->is_abandoned) {
-        node_name_moved(op->vfs->nodes, op->task.node, req->name, op->node2, req->name2,
-                        (req->flags & GFS_RENAME_EXCHANGE) != 0);
+    struct node_table *nodes = op->vfs->nodes;
+    const uint64_t *named = op->extras.named;
+    if (op->err != GFS_OK || req->is_abandoned) {
+        op_complete(op);
+        return;
     }
-    op_complete(op);
+    node_name_moved(nodes, op->task.node, req->name, op->node2, req->name2,
+                    (req->flags & GFS_RENAME_EXCHANGE) != 0);
+    if (!nodes_may_inherit(nodes, named[0], named[1])) {
+        op_complete(op);
+    } else if (op_then(op, op_complete)) {
+        node_wait_attr_drop(nodes, &op->task, named[0]);
+    }
 }
 
 /* Round 1 is for the second name of an exchange. A resent rename may find none. */
