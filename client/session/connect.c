@@ -224,14 +224,28 @@ static enum gfs_err find_leader(struct gfs *fs, uint32_t budget_ms)
     return err;
 }
 
+static uint64_t credential_version(struct gfs *fs)
+{
+    return fs->auth != NULL ? auth_schedule(fs->auth).version : 0;
+}
+
+/* After a refusal the renewer asks for a newer credential, which can take long on a busy master. */
+static bool credential_is_renewing(struct gfs *fs, uint64_t version_before)
+{
+    return version_before != 0 &&
+           (auth_hints(fs->auth)->was_refused || credential_version(fs) != version_before);
+}
+
 static enum gfs_err masters_meet(struct gfs *fs, const char *list)
 {
+    uint64_t version = credential_version(fs);
     uint32_t budget_ms =
         fs->opts.timeout_ms < FS_CONNECT_REFUSED_MS ? fs->opts.timeout_ms : FS_CONNECT_REFUSED_MS;
     enum gfs_err err = find_leader(fs, budget_ms);
     pthread_mutex_lock(&fs->leader.lock);
     bool may_be_slow = masters_may_be_slow(&fs->leader.masters);
     pthread_mutex_unlock(&fs->leader.lock);
+    may_be_slow |= credential_is_renewing(fs, version);
     if (err != GFS_OK && may_be_slow && budget_ms < fs->opts.timeout_ms) {
         err = find_leader(fs, fs->opts.timeout_ms - budget_ms);
     }
@@ -256,9 +270,11 @@ static enum gfs_err master_ping(struct gfs *fs)
         .budget_ms =
             fs->opts.timeout_ms < FS_CONNECT_FIRST_MS ? fs->opts.timeout_ms : FS_CONNECT_FIRST_MS,
     };
+    uint64_t version = credential_version(fs);
     enum gfs_err err = call_master(fs, &call);
+    bool is_renewing = err == GFS_ERR_CONN && credential_is_renewing(fs, version);
     /* A master that is silent, rather than absent, may be overloaded: it gets the whole timeout. */
-    if (err == GFS_ERR_TIMEOUT && call.budget_ms < fs->opts.timeout_ms) {
+    if ((err == GFS_ERR_TIMEOUT || is_renewing) && call.budget_ms < fs->opts.timeout_ms) {
         call.budget_ms = fs->opts.timeout_ms - call.budget_ms;
         err = call_master(fs, &call);
     }

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import fcntl
 import os
 import pathlib
 import shutil
@@ -17,7 +18,6 @@ from daemon import ROOT
 from enrolled import EnrolledCluster, certificate, expiry, gfsctl
 from masters import in_use, new_addr
 from mounts import make_mount  # noqa: F401
-from patient import patient_daemons  # noqa: F401
 from test_rebuild import wait_told
 from waiting import SLOW, wait_until
 
@@ -25,7 +25,7 @@ sys.path.insert(0, os.path.join(ROOT, "python"))
 
 import gfs  # noqa: E402
 
-LIFETIME_S = 12 * SLOW
+LIFETIME_S = 20 * SLOW  # a third of it must outlast a stall
 DATA = random_bytes(200000)
 
 
@@ -107,13 +107,18 @@ def test_expiry_and_rotation_under_load(steady_group, make_mount):  # noqa: F811
         assert "event=denied" not in daemon.log(10000)
         assert "chunkserver_down" not in daemon.log(10000)
     assert "cluster's CA" in group.fails("--credential", group.authority.user("eve"), "ls", "/").err
-    group.ok("--credential", idle, "ls", "/")
+    with open(idle) as locked:  # its renewal takes longer than a refused connection is retried
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        late = group.popen("--credential", idle, "ls", "/")
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            late.wait(6)
+    assert late.wait() == 0
     group.ok("--credential", group.login(early_token, "bob.cred"), "ls", "/")
 
 
 def test_a_cluster_returns_after_its_credentials_expired_and_without_its_first_master(group):
     group.put_bytes(DATA, "/f")
-    paths = shorten(group, 6 * SLOW)
+    paths = shorten(group, LIFETIME_S)
     lapsed = group.login(group.token("ann"), "ann.cred")
     group.ok("ca", "renew", group.admin)
     group.kill_all()
@@ -230,7 +235,7 @@ def test_a_revocation_leaves_a_majority(steady_group):
 
 
 def test_advice_suits_credentials_that_renew_themselves(single):
-    shorten(single, 6 * SLOW)
+    shorten(single, LIFETIME_S)
     os.chmod(single.disks, 0o400)
     wait_until(lambda: "next: gfsctl ca renew FILE" in single.ctl("status").text, "it is overdue")
     assert "security renew" not in single.ok("servers").err
