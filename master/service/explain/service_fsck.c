@@ -10,7 +10,7 @@
 #include "master/service/chunks/chunks.h"
 #include "service_explain.h"
 
-#define FSCK_SLICE         20000u
+#define FSCK_SLICE         5000u
 #define FSCK_FOUND_MAX     200u         /* in a reply */
 #define FSCK_REPLY_BYTES   (256u << 10) /* approximate limit on the findings */
 #define FSCK_REPLICA_BYTES 200u
