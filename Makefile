@@ -246,6 +246,17 @@ $(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect 
 	    $(if $(filter %/gfs-mount,$@),$(FUSE_LIBS)) $(if $(filter %/gfs-s3,$@),$(S3_LIBS)) \
 	    $(if $(filter %/gfs-csi,$@),$(CSI_LIBS))
 
+# Tests start gfsctl tens of thousands of times. The same objects start much sooner when OpenSSL
+# needs no relocation. ISA-L has a gf_mul too. A later OpenSSL needs the compression libraries.
+QUICK_CTL := $(if $(SANITIZE),,$(BUILD)/quick/gfsctl)
+$(BUILD)/quick/gfsctl: $(BIN)/gfsctl
+	@mkdir -p $(@D)
+	$(call say,LINK)
+	$(Q)objcopy --redefine-sym gf_mul=openssl_gf_mul $$($(CC) -print-file-name=libcrypto.a) $(@D)/crypto.a
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -no-pie -o $@ $(GFSCTL_O) $(LIBGFS_A) -Wl,--as-needed \
+	    -l:libssl.a $(@D)/crypto.a $(filter-out -lssl -lcrypto,$(PKG_LIBS)) $(EDIT_LIBS) \
+	    -l:libz.so.1 -l:libzstd.so.1
+
 # For use from the build directory; `make install` writes one of its own.
 pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in
 $(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile python/gfs/_version.py
@@ -366,7 +377,7 @@ $(filter $(addprefix $(BUILD)/,tests/test_s3_% fuzz/fuzz_s3_% replay/fuzz_s3_%),
 unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
 replayers: $(REPLAY_BIN)
-tests: all unit replayers
+tests: all unit replayers $(QUICK_CTL)
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
@@ -392,7 +403,7 @@ FAULT_TESTS = walk_through init_join machine_procedures snapshot_progress status
 FAULT_UNITS = master_loop master_loop_chunks master_loop_walks repair_pace rpc_secure store_faults store_full
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options growth install archive finish_upgrade \
+ASAN_SKIPS = full_links chain_speed options growth install finish_upgrade \
              $(patsubst tests/e2e/test_%.py,%,$(shell grep -lE '^(from test_python )?import gfs|^from gfs' tests/e2e/test_*.py))
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
 ASAN_ONLY ?=
@@ -428,7 +439,7 @@ test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	    $(LOAD_TESTS:%=--skip %) $(FAULT_TESTS:%=--skip %) $(FAULT_UNITS:%=--skip-unit %)
 .PHONY: test-faults test-load
 test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all $(FAULT_UNITS:%=$(BUILD)/tests/test_%)
+	@$(submake) all $(QUICK_CTL) $(FAULT_UNITS:%=$(BUILD)/tests/test_%)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(FAULT_TESTS:%=--only %) \
 	    $(FAULT_UNITS:%=--only-unit %)
 test-load:
@@ -440,19 +451,19 @@ test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) unit replayers
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-unit unit replay
 test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all
+	@$(submake) all $(QUICK_CTL)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
 # speak in the clear, the S3 tests, which issue their own, retention, which shares their cluster fixture, and APART.
 SECURE_SKIPS = growth retention $(patsubst tests/e2e/test_%.py,%,$(wildcard tests/e2e/test_s3_*.py))
 test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all
+	@$(submake) all $(QUICK_CTL)
 	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \
 	    $(APART:%=--skip %) $(SECURE_SKIPS:%=--skip %)
 # Every daemon with several network threads, which a machine with few cores does not start by default.
 .PHONY: test-threads
 test-threads: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all
+	@$(submake) all $(QUICK_CTL)
 	@NET_THREADS=$(or $(NET_THREADS),3) BUILD=$(BUILD) $(RUN_TESTS) --name test-threads e2e \
 	    $(ONLY:%=--only %) $(APART:%=--skip %)
 test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
@@ -478,24 +489,31 @@ test-kubernetes: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-kuberne
 test-mixed: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(MIXED)/gfs-master
 	@BUILD=$(BUILD) $(PYTHON) -B -m pytest -q -p no:cacheprovider tests/e2e/mixed_libraft.py
-# Not in CI, which has a tenth of the files.
+# make test-faults has a tenth of the files.
 FILES ?= 2000000
 STALL_TESTS = $(BUILD)/tests/test_master_loop $(BUILD)/tests/test_master_loop_walks
 test-stalls: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(STALL_TESTS)
-	@code=0; for test in $(STALL_TESTS); do FILES=$(FILES) $$test || code=1; done; exit $$code
+	@code=0; for test in $(STALL_TESTS); do BENCHMARK=1 FILES=$(FILES) $$test || code=1; done; exit $$code
+# The tests that measure a time, one at a time. Only here does the measurement count.
+.PHONY: bench-limits
+measuring = $(patsubst $(1)/test_%,%,$(basename $(shell grep -lE 'assert_in_time|BENCHMARK|watch_end' $(1)/test_*.*)))
+bench-limits: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-python
+	@$(submake) all $(patsubst %,$(BUILD)/tests/test_%,$(call measuring,tests/unit))
+	@BENCHMARK=1 TEST_WORKERS=1 BUILD=$(BUILD) $(RUN_TESTS) --name bench-limits unit e2e \
+	    $(patsubst %,--only-unit %,$(call measuring,tests/unit)) $(patsubst %,--only %,$(call measuring,tests/e2e))
 # What the next target needs, without running it.
 .PHONY: sanitized
 sanitized:
 	@$(submake) $(ASAN_FLAGS) tests
 # Here chunkservers keep their data in segments, elsewhere in LevelDB.
 test-asan: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) $(BIN)/gfsctl
+	@$(submake) all $(QUICK_CTL)
 	@$(submake) $(ASAN_FLAGS) tests
 	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/asan SANITIZE=address,undefined DATA_LOG=segment $(RUN_TESTS) --name test-asan unit replay e2e \
 	    $(ASAN_ONLY:%=--only %) $(ASAN_SKIPS:%=--skip %) $(APART:%=--skip %) $(UNIT_SKIPS:%=--skip-unit %)
 test-tsan: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) $(BIN)/gfsctl
+	@$(submake) all $(QUICK_CTL)
 	@$(submake) $(TSAN_FLAGS) tests
 	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/tsan SANITIZE=thread $(RUN_TESTS) --name test-tsan unit e2e \
 	    $(TSAN_ONLY:%=--only %) $(TSAN_SKIPS:%=--skip-unit %) $(UNIT_SKIPS:%=--skip-unit %)
@@ -697,6 +715,7 @@ help:
 	@echo "make chaos         faults without pause and a checker, SEED=1 MINUTES=3 MASTERS=1, MOUNTS=1: also on mounts, CODING=1 (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"
 	@echo "make bench-check   nothing is slower than it was, beside raw LevelDB and TCP (3 min)"
+	@echo "make bench-limits  the tests that measure a time, one at a time; needs an idle machine (root)"
 	@echo "make sweep         every call that can fail made to fail, once and for good; SWEEP_ARGS=--help"
 	@echo "make lint          format, static analysis, layering, sizes, the manual's links; make format: clang-format"
 	@echo "make docs          write the parts of docs/ that programs print: options, commands, events, metrics"

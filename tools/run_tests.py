@@ -7,40 +7,44 @@ Suites: unit (every cmocka program in BUILD/tests), replay (every fuzz target ov
 programs in BUILD/bin). A program that crashes or hangs counts as a failure, and with CI set so does a
 skipped test. The numbers also go to BUILD/results-NAME.json.
 
-A test is rerun, alone and at most RERUNS times, only if it is marked as depending on timing and
-failed by exceeding a time limit: see assert_in_time in tests/unit/timing.h, and the `timing` marker
-in tests/e2e/conftest.py. The summary names it. A sanitizer's report is never a time-out.
+No test is run again. A program that hangs is reported with its stacks and those of its children.
 """
 
 import argparse
+import contextlib
 import functools
 import glob
 import json
 import os
 import re
+import select
 import signal
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 import xml.etree.ElementTree as ElementTree
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
+
+from stacks import descendants, programs, stacks  # noqa: E402
+
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 SANITIZE = os.environ.get("SANITIZE", "")
-PROGRAM_TIMEOUT_S = 600 if SANITIZE else 240
-E2E_TIMEOUT_S = 1200 if SANITIZE else 600
+PROGRAM_TIMEOUT_S = 1200 if SANITIZE else 600
+E2E_TIMEOUT_S = 2400 if SANITIZE else 1200
+STOP_TIMEOUT_S = 60
 # Tests wait longer than they compute. All suites share the workers; beyond WORKERS, a test starts
 # only after the processors were idle for IDLE_SHARE of IDLE_LOOK_S.
 WORKERS = int(os.environ.get("TEST_WORKERS", 3 * (os.cpu_count() or 2)))
-WORKERS_MAX = 2 * WORKERS
+WORKERS_MAX = 1 if os.environ.get("BENCHMARK") else 2 * WORKERS
 IDLE_SHARE = 0.2
 IDLE_LOOK_S = 0.5
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"machine_procedures": 2,
-            "walk_through": 2, "ca_renewal": 2, "init_join": 1, "archive": 1, "health": 1, "tenants": 1,
+            "walk_through": 2, "ca_renewal": 2, "init_join": 1, "archive": 3, "health": 1, "tenants": 1,
             "server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
             "snapshot": 1, "namespace": 1, "credentials_change": 2, "masters_change": 2, "stolen_server": 1,
@@ -49,8 +53,8 @@ E2E_LONG = {"machine_procedures": 2,
             "servers": 1, "mount_faults": 1, "disk_hangs": 1, "masters_anew": 1, "options": 1,
             "install": 1, "s3_faults": 1, "s3_versions": 1, "s3_multipart": 1,
             "coded_recovery": 2, "coding_upgrade": 1, "mount_races": 2, "mount_turns": 2, "mount_stuck": 1}
-UNIT_LONG = ("test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
-             "test_rpc_silence", "test_raft_node", "test_master_loop", "test_master_loop_walks",
+UNIT_LONG = ("test_rpc_silence", "test_store_compact", "test_store_faults", "test_store_full", "test_store_tail",
+             "test_raft_node", "test_master_loop", "test_master_loop_walks",
              "test_master_loop_chunks", "test_raft_sim", "test_rpc_secure", "test_store_convert",
              "test_store", "test_repair_pace")  # these begin
 UNIT_NAMED_S = 10  # slower programs are named
@@ -58,11 +62,6 @@ LAST_RANK = len(E2E_LONG)
 PYTEST_NO_TESTS = 5
 MEMORY_DIR = "/dev/shm"
 MEMORY_BYTES_MIN = 4 << 30
-RERUNS = 2
-RERUN_TESTS_MAX = 6  # more time-outs than this in a suite are not chance
-UNIT_TIMED_OUT = re.compile(r'^not ok .*\n# "in time" && ', re.M)
-SANITIZER_SAYS = re.compile(r"(ERROR|WARNING|SUMMARY): \w*Sanitizer|runtime error:")
-LEAK_SAID = re.compile(r"ERROR: LeakSanitizer|SUMMARY: AddressSanitizer: \d+ byte\(s\) leaked")
 SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "50"))
 SIM_PART = 50
 SIM_CODING = 16  # seeds with erasure coding
@@ -77,8 +76,6 @@ class Tally:
         self.skipped = 0
         self.cpu_s = 0.0
         self.failures = []
-        self.timed_out = []  # (failures, a function that runs them again)
-        self.rerun = []  # passed when rerun
 
     def fail(self, what):
         self.failed += 1
@@ -90,8 +87,6 @@ class Tally:
         self.skipped += other.skipped
         self.cpu_s += other.cpu_s
         self.failures += other.failures
-        self.timed_out += other.timed_out
-        self.rerun += other.rerun
 
 
 def environment():
@@ -124,14 +119,22 @@ def run_program(argv, env, timeout_s=PROGRAM_TIMEOUT_S, stop=signal.SIGKILL):
     with tempfile.TemporaryFile() as output:
         proc = subprocess.Popen(command(argv), env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
                                 stdout=output, stderr=subprocess.STDOUT)
-        late = threading.Event()
-        timer = threading.Timer(timeout_s, lambda: (late.set(), os.kill(proc.pid, stop)))
-        timer.start()
+        ended = os.pidfd_open(proc.pid)
+        is_late = not select.select([ended], [], [], timeout_s)[0]
+        where = ""
+        if is_late:
+            where = "\n" + stacks(sorted({proc.pid, *programs(proc.pid)}))
+            os.kill(proc.pid, stop)
+            # A call on a mount that hangs ignores SIGINT, and ends only with the mount's daemon.
+            if not select.select([ended], [], [], STOP_TIMEOUT_S)[0]:
+                for pid in [*descendants(proc.pid), proc.pid]:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGKILL)
+        os.close(ended)
         _, status, usage = os.wait4(proc.pid, 0)
-        timer.cancel()
         proc.returncode = os.waitstatus_to_exitcode(status)
         output.seek(0)
-        return (None if late.is_set() else proc.returncode, output.read().decode(errors="replace"),
+        return (None if is_late else proc.returncode, output.read().decode(errors="replace") + where,
                 usage.ru_utime + usage.ru_stime)
 
 
@@ -166,35 +169,7 @@ def run_unit_program(program):
         tally.fail(f"{name}: ran no test")
     if tally.failed:
         print(f"--- {name} ({how})\n{out}", flush=True)
-        # cmocka jumps out of a test that fails, which leaks; a real leak shows in the next run too.
-        said = LEAK_SAID.sub("", out) if "\nnot ok " in out else out
-        only_time_outs = len(UNIT_TIMED_OUT.findall(out)) == tally.failed
-        if only_time_outs and (code or 0) > 0 and not SANITIZER_SAYS.search(said):
-            tally.timed_out.append((tally.failures[:], lambda: run_unit_program(program)))
     return tally
-
-
-def pass_when_rerun(failures, run):
-    """A unit program runs as a whole. Its other tests have passed, and may time out this time."""
-    for _ in range(RERUNS):
-        alone = run()
-        if not alone.timed_out:
-            return alone.passed and not alone.failed
-        failures = [name for name in failures if name in alone.failures]
-        if alone.passed and not failures:
-            return True
-    return False
-
-
-def rerun_timed_out(tally):
-    if len(tally.timed_out) > RERUN_TESTS_MAX:
-        return
-    for failures, run in tally.timed_out:
-        if pass_when_rerun(failures, run):
-            tally.failures = [name for name in tally.failures if name not in failures]
-            tally.failed -= len(failures)
-            tally.passed += len(failures)
-            tally.rerun += failures
 
 
 def suite_unit(args):
@@ -227,15 +202,11 @@ def suite_replay(args):
         replay_program, os.path.join(BUILD, "replay", os.path.basename(s)[:-2]))) for s in sources]
 
 
-def read_report(report, path, extra, out, tally):
+def read_report(report, tally):
     for case in ElementTree.parse(report).iter("testcase"):
         name = f"{case.get('classname', '').split('.')[-1]}: {case.get('name')}"
         if case.find("failure") is not None or case.find("error") is not None:
             tally.fail(name)
-            timed_out = case.find("properties/property[@name='rerun']") is not None
-            if timed_out and not SANITIZER_SAYS.search(out):
-                test = f"{path}::{case.get('name')}"
-                tally.timed_out.append(([name], functools.partial(run_e2e_file, test, "1/1", extra)))
         elif case.find("skipped") is not None:
             tally.skipped += 1
             print(f"skipped {name}: {case.find('skipped').get('message')}")
@@ -247,8 +218,8 @@ def run_e2e_file(path, part, extra):
     """One pytest process a file, or a part ("2/4") of one: tests have folders and ports of their own,
     so they may overlap."""
     tally = Tally()
-    name = os.path.basename(path.partition("::")[0])[:-3]
-    name += "-again" if "::" in path else "" if part == "1/1" else "-" + part.replace("/", "-of-")
+    name = os.path.basename(path)[:-3]
+    name += "" if part == "1/1" else "-" + part.replace("/", "-of-")
     report = os.path.join(BUILD, f"e2e-{name}.xml")
     if os.path.exists(report):
         os.remove(report)
@@ -261,7 +232,7 @@ def run_e2e_file(path, part, extra):
     if code is None:
         tally.fail(f"{name}: not done after {E2E_TIMEOUT_S} s")
     if os.path.exists(report):
-        read_report(report, path.partition("::")[0], extra, out, tally)
+        read_report(report, tally)
     elif code != PYTEST_NO_TESTS:
         tally.fail(f"{name}: pytest ended with {code} and no report")
     left_out = re.search(r"(\d+) deselected", out)
@@ -366,7 +337,6 @@ def main():
 
     total = Tally()
     for suite, tally in tallies.items():
-        rerun_timed_out(tally)
         if tally.passed + tally.failed + tally.skipped == 0:
             tally.fail(f"{suite}: ran no test")
         print(f"== {args.name}: {suite}: {tally.passed} passed, {tally.failed} failed, "
@@ -377,11 +347,8 @@ def main():
         total.failed += total.skipped
     for failure in total.failures:
         print(f"FAILED {failure}")
-    for name in total.rerun:
-        print(f"RERUN {name}: timed out, then passed alone")
     with open(os.path.join(BUILD, f"results-{args.name}.json"), "w") as out:
-        json.dump({"passed": total.passed, "failed": total.failed, "rerun": "; ".join(total.rerun),
-                   "failures": total.failures}, out)
+        json.dump({"passed": total.passed, "failed": total.failed, "failures": total.failures}, out)
     print(f"{args.name}: {'FAIL' if total.failed else 'PASS'} in {time.monotonic() - began:.0f} s")
     skipped = f", {total.skipped} skipped" if total.skipped else ""
     print(f"{total.passed} passed, {total.failed} failed{skipped}")

@@ -10,7 +10,7 @@ import subprocess
 import threading
 
 from daemon import BIN, Daemon
-from waiting import SLOW, TimedOut, wait_until
+from waiting import TimedOut, communicate, wait_until
 
 MIB = 1 << 20
 BLOCK = 65536
@@ -30,9 +30,17 @@ SANITIZED_EVERY = 8
 ASKED = itertools.count()
 
 
+def quick_ctl(directory):
+    """The Makefile's QUICK_CTL, if it is as new as the gfsctl in that directory."""
+    usual = os.path.join(directory, "gfsctl")
+    quick = os.path.join(os.path.dirname(directory), "quick", "gfsctl")
+    is_current = os.path.exists(quick) and os.path.getmtime(quick) >= os.path.getmtime(usual)
+    return quick if is_current else usual
+
+
 def ctl_program(args):
     is_plain = PLAIN_BIN and not MOVES_DATA.intersection(args) and next(ASKED) % SANITIZED_EVERY
-    return os.path.join(PLAIN_BIN if is_plain else BIN, "gfsctl")
+    return quick_ctl(PLAIN_BIN if is_plain else BIN)
 
 
 @functools.lru_cache(maxsize=4)
@@ -40,10 +48,16 @@ def random_bytes(size, seed=1):
     return random.Random(seed).randbytes(size)
 
 
-def run_fed(argv, data, **options):
-    """subprocess.run with input=data, which by itself would write 4 KiB at a time."""
+def run_fed(argv, data, timeout_s, cwd):
+    """(exit code, stdout, stderr). Popen by itself would write the data 4 KiB at a time."""
+    def run(stdin, data=None):
+        with subprocess.Popen(argv, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              cwd=cwd) as proc:
+            out, err = communicate(proc, timeout_s, data)
+        return proc.returncode, out, err
+
     if data is None or len(data) <= BLOCK:
-        return subprocess.run(argv, input=data, **options)
+        return run(None if data is None else subprocess.PIPE, data)
     source, sink = os.pipe()
 
     def feed():
@@ -51,7 +65,7 @@ def run_fed(argv, data, **options):
             pipe.write(data)
     threading.Thread(target=feed, daemon=True).start()
     with open(source, "rb") as pipe:
-        return subprocess.run(argv, stdin=pipe, **options)
+        return run(pipe)
 
 
 class Result:
@@ -113,9 +127,7 @@ class Cluster:
 
     def ctl(self, *args, stdin=b"", timeout_s=CTL_TIMEOUT_S, cwd=None):
         """Runs gfsctl to its end, whatever that is."""
-        done = run_fed(self.ctl_argv(*args), stdin, capture_output=True, cwd=cwd,
-                       timeout=timeout_s * SLOW)
-        return Result(args, done.returncode, done.stdout, done.stderr)
+        return Result(args, *run_fed(self.ctl_argv(*args), stdin, timeout_s, cwd))
 
     def ok(self, *args, **options):
         result = self.ctl(*args, **options)
@@ -146,7 +158,7 @@ class Cluster:
     # ---- state ---------------------------------------------------------------------------------
     def server_list(self):
         """servers --json, or an empty list while the master is away."""
-        result = self.ctl("--json", "--timeout", "2", "servers")
+        result = self.ctl("--json", "--timeout", "4", "servers")
         return result.json() if result.code == 0 else []
 
     def count_up(self):
@@ -182,7 +194,7 @@ class Cluster:
             try:
                 problem = daemon.check_end()
             except AssertionError as failure:
-                problem = str(failure)
+                problem = f"{failure}\n{daemon.log()}\n{getattr(failure, 'stacks', '')}"
             if problem:
                 wrong.append(problem)
         return wrong

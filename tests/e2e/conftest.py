@@ -1,11 +1,14 @@
 """Fixtures: a folder, clusters and a deadline for each test. Nothing survives a test."""
 
+import ctypes
 import os
+import re
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 import pytest
 
@@ -13,12 +16,13 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import wire  # noqa: E402
 from authority import Authority, credentials  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import MASTER_OPTIONS, PLAIN_BIN, SERVER_OPTIONS, Cluster  # noqa: E402
 from coding import coded  # noqa: E402, F401
 from daemon import BUILD, Daemon  # noqa: E402
 from gateways import bucket, make_site, s3, site  # noqa: E402, F401
+from masters import GROUP_OPTIONS  # noqa: E402
 from mounts import make_mount, mount, other_mount  # noqa: E402, F401
-from waiting import SLOW, TimedOut  # noqa: E402
+from waiting import SLOW, TimedOut, folders, starved_s  # noqa: E402
 
 # A shell's background jobs ignore SIGINT and so would all that we start; what is handled here, the
 # programs under test get with its default action.
@@ -27,11 +31,20 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # Whoever runs the tests may have a credential, for a cluster of his own.
 os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
 
+if PLAIN_BIN:  # Python cannot load a libgfs that was built with a sanitizer
+    os.environ["GFS_LIBRARY"] = os.path.join(os.path.dirname(PLAIN_BIN), "lib", "libgfs.so.0")
+
 # Tests expect the modes that this gives. An ordinary user of Debian 13 has 002.
 os.umask(0o022)
 
-TEST_TIMEOUT_S = 90
-TIME_OUTS = (TimedOut, subprocess.TimeoutExpired, TimeoutError)
+TEST_TIMEOUT_S = 400
+CLONE_NEWNS, MNT_DETACH = 0x20000, 2
+
+# A busy machine can stall any daemon. A silent chunkserver stays in use for six seconds, and a leader
+# for one. A killed chunkserver is still noticed at once, because its connections close.
+MASTER_OPTIONS += ["--dead-missed", "30"]
+GROUP_OPTIONS += ["--election-ms", "1000"]
+SERVER_OPTIONS[:0] = ["--peer-silence-ms", "6000"]
 
 
 # What `make` builds and tests use: bin/ and lib/ below BUILD.
@@ -45,12 +58,23 @@ def pytest_sessionstart(session):
         raise pytest.UsageError(f"not built in {BUILD}: {', '.join(missing)}; run make first")
 
 
+def hide_mounts():
+    """A mount namespace that another test makes would copy our mounts, and keep their daemons from
+    ending when we unmount. For the same reason we drop our copies of its mounts."""
+    libc = ctypes.CDLL(None)
+    if libc.unshare(CLONE_NEWNS) == 0:
+        subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+        with open("/proc/self/mounts") as mounts:
+            for point in re.findall(r"^\S+ (\S*/gfs-e2e-\S+) fuse", mounts.read(), re.M):
+                libc.umount2(point.encode(), MNT_DETACH)
+
+
 def pytest_configure(config):
+    hide_mounts()
     if os.environ.get("SECURE"):
         begin_secure(config)
     config.addinivalue_line("markers", "root: needs root, for mounts or other users")
     config.addinivalue_line("markers", "fuse: needs /dev/fuse")
-    config.addinivalue_line("markers", "timing: depends on timers; rerun after a time-out")
 
 
 def begin_secure(config):
@@ -88,19 +112,34 @@ def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
     setattr(item, "report_" + call.when, report)
-    if call.when == "teardown":  # the report whose properties reach tools/run_tests.py
-        if getattr(item, "timed_out", False) and not report.failed:
-            report.user_properties.append(("rerun", "timed out"))
-    elif report.failed and call.excinfo and item.get_closest_marker("timing"):
-        item.timed_out = call.excinfo.errisinstance(TIME_OUTS) or hasattr(item, "is_late")
+    if report.failed and call.excinfo:
+        report.sections += [("stacks at the time-out", text) for text in stacks_for(call.excinfo.value)]
+
+
+def stacks_for(failure):
+    """A library may have wrapped the time-out in an exception of its own."""
+    chain = []
+    while failure is not None and failure not in chain:
+        chain.append(failure)
+        failure = failure.__cause__ or failure.__context__
+    taken = [one.stacks for one in chain if isinstance(one, TimedOut)]
+    if not taken and any(isinstance(one, (subprocess.TimeoutExpired, TimeoutError)) for one in chain):
+        return [TimedOut("").stacks]
+    return taken
 
 
 @pytest.fixture(autouse=True)
-def deadline(request):
-    """A test that hangs fails."""
+def deadline():
+    """A test that hangs fails. A long one calls signal.alarm itself."""
+    began, starved = time.monotonic(), starved_s()
+
     def late(signo, frame):
-        request.node.is_late = True  # a library may wrap the exception in one of its own
-        raise TimedOut(f"the test took more than {TEST_TIMEOUT_S * SLOW} s")
+        nonlocal starved
+        owed_s = int(starved_s() - starved)
+        if owed_s < 1:
+            raise TimedOut(f"the test has not ended after {time.monotonic() - began:.0f} s")
+        starved += owed_s
+        signal.alarm(owed_s)
     old = signal.signal(signal.SIGALRM, late)
     signal.alarm(TEST_TIMEOUT_S * SLOW)
     yield
@@ -113,7 +152,9 @@ def folder():
     """An empty directory that every user may enter."""
     path = tempfile.mkdtemp(prefix="gfs-e2e-")
     os.chmod(path, 0o755)
+    folders.append(path)
     yield path
+    folders.remove(path)
     shutil.rmtree(path, ignore_errors=True)
 
 

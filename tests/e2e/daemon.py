@@ -11,7 +11,7 @@ import subprocess
 import time
 import weakref
 
-from waiting import SLOW, pause, wait_until
+from waiting import communicate, pause, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
@@ -42,16 +42,6 @@ def last_words(path):
             report = itertools.takewhile(lambda line: "Shadow bytes" not in line, lines[at:at + 80])
             return "".join(report)
     return "".join(lines[-40:])
-
-
-def stacks(pid):
-    """Where every thread of a process stands, if gdb is there to tell."""
-    try:
-        done = subprocess.run(["gdb", "-p", str(pid), "-batch", "-ex", "thread apply all bt 12"],
-                              capture_output=True, text=True, timeout=60)
-    except (FileNotFoundError, subprocess.TimeoutExpired):
-        return ""
-    return "\n".join(line for line in done.stdout.splitlines() if line.startswith(("#", "Thread")))
 
 
 def is_running(pid):
@@ -212,15 +202,9 @@ class Daemon:
 
     def wait(self):
         self.may_be_dead = True
-        try:
-            code = self.proc.wait(STOP_TIMEOUT_S * SLOW)
-            self._hold_port()
-            return code
-        except subprocess.TimeoutExpired:
-            where = stacks(self.pid)
-            self.proc.kill()
-            self.proc.wait()
-            raise AssertionError(f"{self.name} did not end:\n{self.log()}\n{where}") from None
+        communicate(self.proc, STOP_TIMEOUT_S)
+        self._hold_port()
+        return self.proc.returncode
 
     def restart(self):
         self.kill()

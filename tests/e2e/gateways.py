@@ -1,4 +1,4 @@
-"""gfs-s3 under test. A test file imports `patient_daemons`, and takes the fixtures it needs.
+"""gfs-s3 under test.
 
 The tests of a file share one cluster and gateway, `site`, and each gets a new `bucket`.
 """
@@ -16,14 +16,12 @@ import pytest
 
 from cluster import Cluster
 from daemon import Daemon
-from patient import valid_for
 from waiting import SLOW
 
 os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull,
                   AWS_SHARED_CREDENTIALS_FILE=os.devnull, NO_PROXY="*", no_proxy="*")
 
 BUCKET_NUMBERS = itertools.count()
-LINGER_S = 2  # after an early response, the gateway waits this long for more of the body
 
 
 class Gateway(Daemon):
@@ -62,8 +60,7 @@ class Gateway(Daemon):
         connection = self.connect()
         try:
             headers = self.sign(key, method, target, headers)
-            with valid_for(LINGER_S):
-                connection.request(method, target, body, headers)
+            connection.request(method, target, body, headers)
             response = connection.getresponse()
             return response.status, response.headers, response.read()
         finally:

@@ -1,16 +1,16 @@
 """A cluster whose metadata is kept by a group of masters."""
 
-import contextlib
 import itertools
 import os
 import re
 
 from cluster import MASTER_OPTIONS, Cluster
 from daemon import Daemon
-from waiting import TimedOut, wait_until
+from waiting import wait_until
 
 NUMBERS = itertools.count(1)
 PORT = 7400
+GROUP_OPTIONS = []  # conftest.py adds to them
 DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "reference", "masters.md")
 
 
@@ -58,7 +58,7 @@ class GroupCluster(Cluster):
     def __init__(self, folder, count=3, servers=3, master_options=(), server_options=(), addrs=None):
         super().__init__(folder, servers, master_options, server_options)
         addrs = addrs or [new_addr() for _ in range(count)]
-        self.options = MASTER_OPTIONS + list(master_options)
+        self.options = MASTER_OPTIONS + GROUP_OPTIONS + list(master_options)
         self.masters = []
         for addr in addrs:
             self.new_master(addr, ["--peers", ",".join(addrs)] if count > 1 else [])
@@ -87,7 +87,7 @@ class GroupCluster(Cluster):
     def master_list(self, by=None):
         """masters --json, of one of them if given; an empty list while it does not answer."""
         args = ["--master", by.addr] if by else []
-        result = self.ctl(*args, "--json", "--timeout", "2", "masters")
+        result = self.ctl(*args, "--json", "--timeout", "4", "masters")
         return result.json() if result.code == 0 else []
 
     def wait_list(self, by=None):
@@ -95,19 +95,6 @@ class GroupCluster(Cluster):
 
     def term(self, by=None):
         return wait_until(lambda: max((m["term"] for m in self.master_list(by)), default=0), "the term")
-
-    @contextlib.contextmanager
-    def planned_elections(self, count):
-        """For steps that rely on who leads, in a test that has caused `count` elections by their end,
-        the first one included. If they fail after one more, an election timeout ran out."""
-        try:
-            yield
-        except Exception as failure:
-            logs = "".join(master.log(10000) for master in self.masters)
-            terms = set(re.findall(r"event=role role=leader term=(\d+)", logs))
-            if len(terms) > count or logs.count("event=leads_no_more") >= count:
-                raise TimedOut(f"an unplanned election; terms with a leader: {sorted(terms)}") from failure
-            raise
 
     def leader(self, among=None):
         """The master that leads, by what those say that run; None."""
@@ -121,12 +108,12 @@ class GroupCluster(Cluster):
     def wait_leader(self, among=None):
         return wait_until(lambda: self.leader(among), "a leader", 20)
 
-    def wait_whole(self):
-        """All masters are up, with all that there is."""
+    def wait_whole(self, lag_max=0):
+        """All masters are up, with all that there is. While clients write, allow some lag."""
         def is_whole():
             masters = self.master_list()
             return (len(masters) == len(self.masters) and
-                    all(m["state"] == "up" and m["lag"] == 0 for m in masters) and
+                    all(m["state"] == "up" and m["lag"] in range(lag_max + 1) for m in masters) and
                     sorted(m["role"] for m in masters) ==
                     ["follower"] * (len(masters) - 1) + ["leader"])
         wait_until(is_whole, "all masters up and even", 20)

@@ -9,6 +9,7 @@ import types
 import pytest
 
 from daemon import BIN, last_words, tail, wait_logged
+from stacks import programs, stacks
 from waiting import SLOW, wait_until
 
 MOUNT_BIN = os.environ.get("MOUNT_BIN", BIN)  # make test-tsan-mount sanitizes only gfs-mount
@@ -75,8 +76,9 @@ class Mount:
         """Unmounts; returns the exit status of the process."""
         subprocess.run(["fusermount3", "-u", "-z", "-q", self.path], check=False)
         try:
-            return self.proc.wait(20 * SLOW)
+            return self.proc.wait(60 * SLOW)
         except subprocess.TimeoutExpired:
+            print(stacks(programs(self.proc.pid)))
             self.proc.kill()
             return self.proc.wait()
 

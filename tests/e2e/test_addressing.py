@@ -7,7 +7,6 @@ import pytest
 import wire
 from authority import credentials
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from test_audit import wait_line
 from test_rights_walk import ACCESS, AGE_MS, BOB, NUMBERS, SHADOW_MS, User, enrol, message
 from waiting import wait_until
@@ -70,10 +69,9 @@ def test_a_follower_resolves_bases_and_links(group, authority):
                "every master is known to read links", 60)
     request = (relative(home, b"link") + wire.field(FOLLOW, FOLLOW_ALL) +
                wire.field(SHADOW_MS, 600_000))
-    with group.planned_elections(1):
-        follower = group.follower()
-        bob, eve = (User(follower, credential) for credential in users)
-        wait_until(lambda: bob.ask("LOOKUP", request)[0] == 0, "it follows", 60)
-        reply = bob.call(NUMBERS["LOOKUP"], request)[0]
-        assert AGE_MS in reply and wire.fields(reply[1])[1] == inode
-        assert eve.ask("LOOKUP", request)[0] == ACCESS
+    follower = group.follower()
+    bob, eve = (User(follower, credential) for credential in users)
+    wait_until(lambda: bob.ask("LOOKUP", request)[0] == 0, "it follows", 60)
+    reply = bob.call(NUMBERS["LOOKUP"], request)[0]
+    assert AGE_MS in reply and wire.fields(reply[1])[1] == inode
+    assert eve.ask("LOOKUP", request)[0] == ACCESS

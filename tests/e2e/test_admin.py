@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
+from cluster import Cluster
 from daemon import ROOT
-from patient import DEAD_MISSED, patient_daemons  # noqa: F401
 from waiting import wait_until
 
 
@@ -49,7 +49,7 @@ def test_an_option_is_set_kept_and_unset(cluster):
     restart_master(cluster)
     now = options(cluster)
     assert (now["collect_delay_s"]["value"], now["collect_delay_s"]["source"]) == ("30", "default")
-    assert (now["dead_missed"]["value"], now["dead_missed"]["source"]) == (DEAD_MISSED, "start")
+    assert (now["dead_missed"]["value"], now["dead_missed"]["source"]) == ("30", "start")
     assert now["log_level"]["source"] == "set"
 
 
@@ -73,7 +73,6 @@ def test_what_cannot_be_set_is_said_and_changes_nothing(one, name, value, words)
 @pytest.fixture(scope="module")
 def one(tmp_path_factory):
     """A master alone, for tests that leave nothing behind."""
-    from cluster import Cluster
     cluster = Cluster(str(tmp_path_factory.mktemp("admin") / "cluster"), servers=0).start()
     yield cluster
     assert not cluster.finish()
@@ -150,7 +149,7 @@ def test_followed_events_come_line_by_line(make_cluster):
     restart_master(cluster)
     assert json.loads(follower.stdout.readline())["event"] == "master_started"
     follower.send_signal(signal.SIGINT)
-    assert follower.wait(10) == -signal.SIGINT
+    assert follower.wait(60) == -signal.SIGINT
     follower.stdout.close()
 
 

@@ -17,7 +17,6 @@ from cluster import BLOCK, MIB, random_bytes
 from coding import wait_coded
 from enrolled import EnrolledCluster
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_encryption import SSE_C, SSE_S3
 from waiting import SLOW, pause, wait_until
 

@@ -3,7 +3,6 @@
 import subprocess
 from pathlib import Path
 
-from patient import patient_daemons  # noqa: F401
 from test_archive import DATA, local, sites  # noqa: F401
 from waiting import wait_until
 

@@ -7,7 +7,6 @@ import pytest
 
 from archives import Route
 from cluster import MIB
-from patient import patient_daemons  # noqa: F401
 from test_archive import BLOCK, sites  # noqa: F401
 from test_encryption import new_key
 

@@ -8,7 +8,6 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN, Daemon
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]

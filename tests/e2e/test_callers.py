@@ -9,7 +9,6 @@ import pytest
 
 import wire
 from authority import GFSCTL, Authority, credentials
-from patient import patient_daemons  # noqa: F401
 from session_wire import ERRORS
 from test_audit import wait_line
 from test_rights_walk import ACCESS, AT_MS, NOT_FOUND, NUMBERS, User, message

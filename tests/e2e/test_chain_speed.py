@@ -11,7 +11,6 @@ import pytest
 from cluster import MIB, Cluster, random_bytes
 from daemon import BIN
 from hosts import HostCluster, Switch
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, assert_in_time
 
 MBIT = 20
@@ -74,4 +73,4 @@ def test_a_record_reaches_three_replicas_in_little_more_than_one_link_takes(slow
     result = json.loads(done.stdout.splitlines()[-1])
     assert result["failed"] == 0 and result["ops"] > 0, result
     one_link_s = MIB * 8 / (MBIT * 1e6)
-    assert_in_time(result["seconds"] / result["ops"], 2 * one_link_s / SLOW)  # in every build
+    assert_in_time(result["seconds"] / result["ops"], 2 * one_link_s)

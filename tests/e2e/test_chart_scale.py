@@ -9,7 +9,6 @@ import pytest
 from daemon import BIN, ROOT
 from host_names import Hosts, new_ip
 from masters import GroupCluster
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
 pytestmark = pytest.mark.root

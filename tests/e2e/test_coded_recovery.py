@@ -12,7 +12,6 @@ from cluster import MIB, random_bytes
 from coding import DIR, keep_layouts, make_coded, put_coded, set_code, wait_coded
 from daemon import ROOT
 from masters import GroupCluster
-from patient import patient_daemons  # noqa: F401
 from test_backup import SERVER_FAST, backup_file, ended_well
 from test_encryption import MARK, found, key  # noqa: F401
 from test_rebuild import lose_master, rebuild, wait_told

@@ -8,7 +8,6 @@ import pytest
 import wire
 from cluster import BLOCK, MIB, random_bytes
 from coding import DIR, chunks, is_coded, make_coded, part_servers, set_code
-from patient import patient_daemons  # noqa: F401
 from test_libgfs_inodes import scene
 from test_python import gfs
 

@@ -11,7 +11,6 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from coding import DIR, chunks, is_coded, set_code, wait_coded
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from test_coding_direct import PATH, make_small, used_bytes, were_direct, write_part
 from test_python import gfs
 from waiting import pause, wait_until

@@ -8,7 +8,6 @@ import pytest
 from cluster import MIB, random_bytes
 from coding import DIR, MASTER_OPTIONS, chunks, keep_layouts, part_servers, put_coded, set_code
 from link import PIECE_BYTES, Link
-from patient import patient_daemons  # noqa: F401
 from test_coding_direct import PATH, were_direct
 from test_python import gfs
 from waiting import wait_until

@@ -13,7 +13,6 @@ from cluster import BLOCK, MIB, random_bytes
 from coding import DIR, chunks, is_coded, make_coded, part_servers, put_coded, set_code, wait_coded
 from daemon import ROOT
 from mounts import read
-from patient import patient_daemons  # noqa: F401
 from test_corruption import SAMPLE_BYTES, flip_stored
 from waiting import assert_in_time, wait_until
 

@@ -15,7 +15,6 @@ from cluster import random_bytes
 from coding import chunks, put_coded, recoding, set_code, wait_coded
 from daemon import ROOT
 from link import Link
-from patient import patient_daemons  # noqa: F401
 from test_coding_write import DATA, FILE, READ_WRITE, check_folded, with_short_leases
 from waiting import wait_until
 

@@ -22,7 +22,7 @@ FILE = DIR + "/file"
 
 
 def metrics(cluster):
-    with urllib.request.urlopen(f"http://{cluster.master.http()}/metrics", timeout=10) as reply:
+    with urllib.request.urlopen(f"http://{cluster.master.http()}/metrics", timeout=60) as reply:
         lines = reply.read().decode().splitlines()
     pairs = (line.rsplit(" ", 1) for line in lines if line[0] != "#")
     return {name: float(value) for name, value in pairs}

@@ -12,7 +12,6 @@ import pytest
 from cluster import MIB, random_bytes
 from coding import DIR, chunks, is_coded, wait_coded
 from mounts import read
-from patient import patient_daemons  # noqa: F401
 from test_coding_direct import PATH, make_small, used_bytes, were_direct
 from test_python import gfs
 from waiting import SLOW, pause, wait_until

@@ -11,7 +11,6 @@ from cluster import BLOCK, MIB, random_bytes
 from coding import DIR, chunks, keep_layouts, make_coded, put_coded, set_code, wait_coded
 from daemon import ROOT
 from mounts import read
-from patient import patient_daemons  # noqa: F401
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 

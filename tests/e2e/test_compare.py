@@ -9,7 +9,6 @@ import pytest
 
 import wire
 from cluster import BLOCK, MIB, random_bytes
-from patient import valid_for
 from test_clone import checksummed, client_of
 from waiting import wait_until
 
@@ -97,8 +96,9 @@ def test_a_majority_repairs_and_without_one_nothing_changes(cluster, monkeypatch
     for addr, record in zip(addrs, [RIGHT, OTHER, RIGHT]):
         monkeypatch.setenv("GFS_NEAR", addr)
         # A client's first read, because later ones avoid a server that has answered slowly.
-        with valid_for(0.1):  # then it asks another server too
-            assert cluster.ok("tail", "-c", SIZE - LATE, "/three").out.startswith(record)
+        # If the near server takes 0.1 s, the client asks another one too.
+        wait_until(lambda: cluster.ok("tail", "-c", SIZE - LATE, "/three").out.startswith(record),
+                   "the near replica is read")
 
 
 def test_differing_replicas_outlast_a_lower_goal(make_cluster):

@@ -9,9 +9,8 @@ import pytest
 
 from cluster import MIB, SERVER_OPTIONS, random_bytes
 from daemon import BIN
-from patient import patient_daemons  # noqa: F401
 from test_encryption import new_key
-from waiting import SLOW, TimedOut, wait_until
+from waiting import SLOW, wait_until
 
 HAS = SERVER_OPTIONS[-1]
 OTHER = {"leveldb": "segment", "segment": "leveldb"}[HAS]
@@ -37,8 +36,6 @@ def media(server):
 
 def expect_unfinished(server):
     """The signal has to arrive between the first database and the last."""
-    if media(server) == {OTHER}:
-        raise TimedOut("the conversion ended before the test could interrupt it")
     assert media(server) == {HAS, OTHER}
 
 

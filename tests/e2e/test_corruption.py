@@ -7,7 +7,6 @@ import shutil
 import pytest
 
 from cluster import BLOCK, MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 SAMPLE_BYTES = 48

@@ -17,7 +17,6 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import ROOT
 from masters import GroupCluster, in_use
-from patient import patient_daemons, valid_for  # noqa: F401
 from test_stolen_server import DATA, PATH, Thief
 from waiting import SLOW, wait_until
 
@@ -148,9 +147,8 @@ def test_a_connection_ends_with_its_credential(authority, make_cluster):
         except ConnectionResetError:  # it was closed with the ping unread
             return False
 
-    with valid_for(3 * SLOW - 1):  # a certificate's times are whole seconds
-        peer = wire.Peer(cluster.master.port, wire.ROLE_CLIENT,
-                         authority.user("brief", "--for", f"{3 * SLOW}s"))
-        assert is_answered()
+    peer = wire.Peer(cluster.master.port, wire.ROLE_CLIENT,
+                     authority.user("brief", "--for", f"{8 * SLOW}s"))
+    assert is_answered()
     wait_until(lambda: not is_answered(), "its end")
     wait_until(lambda: "expired" in cluster.master.log(), "the reason in the log")

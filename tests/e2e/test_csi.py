@@ -19,7 +19,6 @@ from cluster import MIB, Cluster, random_bytes
 from csi import METHODS, READ_ONLY_MANY, READ_WRITE_ONCE, Client, capability, pairs, status
 from daemon import BIN, is_running
 from mounts import is_mounted
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.fuse]

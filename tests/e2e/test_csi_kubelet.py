@@ -16,7 +16,6 @@ import pytest
 from authority import credentials
 from cluster import MIB
 from csi import capability, status
-from patient import patient_daemons  # noqa: F401
 from test_csi import Driver, Node, controller, node, site  # noqa: F401
 from waiting import SLOW, wait_until
 

@@ -6,7 +6,6 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 IMAGE_BYTES = 256 * MIB

@@ -13,7 +13,6 @@ import pytest
 
 import wire
 from cluster import MIB, random_bytes
-from patient import valid_for
 from waiting import SLOW, assert_in_time, wait_until
 
 HANG_MS = 1000 * SLOW
@@ -104,7 +103,7 @@ def test_reads_that_hang(make_cluster, folder):
     data = random_bytes(300_000)
     slow, handle = add_slow_reader(cluster, delays, data, DELAY_MS, "--disk-hang-ms", READ_HANG_MS)
 
-    with connected(slow) as sock, valid_for(DELAY_MS / 1000):
+    with connected(slow) as sock:
         # A chunk gets half of the four threads: the third waits, and is answered when it is told.
         sock.sendall(read_of(handle, 1) + read_of(handle, 2) + read_of(handle, 3))
         assert answer(sock) == (3, IO)

@@ -10,13 +10,11 @@ import subprocess
 import pytest
 
 from daemon import BIN
-from waiting import SLOW, TimedOut, wait_until
+from waiting import BENCHMARK, SLOW, wait_until
 
 GFSCTL = os.path.join(BIN, "gfsctl")
-FINISH_S = 60
-# The expectations that are time limits. Those about data and errors are not among them.
-TOO_LATE = re.compile("are done within|not so within|is not so after|no user waited longer|"
-                      "were not told")
+FINISH_S = 180
+MEASURED = "no user waited longer"  # this expectation counts only in make bench-limits
 
 
 def begin(folder, *args):
@@ -59,13 +57,11 @@ def test_every_drill_holds(folder):
         drills = {name: begin(folder, "--json", "drill", name)
                   for name in names[first:first + at_once]}
         ends.update((name, finish(drill)) for name, drill in drills.items())
-    missed = [step["text"] for _, out, _ in ends.values() for step in json.loads(out)[0]["steps"]
-              if step.get("held") is False]
-    if missed and all(TOO_LATE.search(text) for text in missed):
-        raise TimedOut(missed)
     for name, (code, out, err) in ends.items():
         (told,) = json.loads(out)
-        assert code == 0 and told["held"] and told["failed"] == 0, (name, out, err)
+        missed = [step["text"] for step in told["steps"] if step.get("held") is False]
+        assert all(text.startswith(MEASURED) and not BENCHMARK for text in missed), (name, out, err)
+        assert (code, told["held"], told["failed"]) == (bool(missed), not missed, len(missed)), (out, err)
         assert told["drill"] == name and told["expected"] == sum("held" in s for s in told["steps"])
     assert not left_behind(folder)
 

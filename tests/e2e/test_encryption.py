@@ -13,7 +13,6 @@ from authority import credentials
 from cluster import MIB, Cluster
 from daemon import BIN, Daemon
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from test_rebuild import lose_master, rebuild, wait_told
 from waiting import SLOW, wait_until
 

@@ -3,8 +3,6 @@
 import re
 import socket
 
-from patient import patient_daemons  # noqa: F401
-
 
 def check(result, *words):
     assert result.code == 1 and result.err.count("\n") == 1, result

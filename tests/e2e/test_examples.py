@@ -16,7 +16,6 @@ import pytest
 
 from daemon import BIN, BUILD, ROOT, Daemon
 from masters import new_addr
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 # Too slow to repeat here: test_drill.py, test_demo.py and test_mapreduce.py run them.

@@ -10,10 +10,9 @@ import pytest
 from authority import credentials
 from gateways import Gateway
 from masters import GroupCluster, in_use
-from patient import valid_for
 from waiting import SLOW, wait_until
 
-BRIEF_S = 6 * SLOW
+BRIEF_S = 12 * SLOW  # enough to start daemons with it
 BRIEF = ("--for", f"{BRIEF_S}s")
 EXPIRED = re.compile(r'event=credential_expired at="\d{4}-[^"]* UTC" .*gfsctl security renew')
 
@@ -38,14 +37,13 @@ def assert_explained(cluster, words):
 def test_a_chunkserver_and_a_gateway_expire(authority, make_cluster, folder):
     cluster = make_cluster(servers=0, master_options=credentials(authority)["master_options"])
     path = f"{folder}/server.cred"
-    with valid_for(BRIEF_S - 1):
-        install(authority.issue("chunkserver", "brief", *BRIEF), path)
-        server = cluster.add_server("--credential", path)
-        gateway = Gateway(cluster, "s3", ["--credential", authority.issue(
-            "gateway", "s3", "--caller-uids", "1000-2000", "--directory", "/", *BRIEF)])
-        cluster.servers.append(gateway)  # so that it is stopped with the cluster
-        gateway.start()
-        wait_until(lambda: "expires in 0 days" in cluster.ok("servers").err, "a heartbeat")
+    install(authority.issue("chunkserver", "brief", *BRIEF), path)
+    server = cluster.add_server("--credential", path)
+    gateway = Gateway(cluster, "s3", ["--credential", authority.issue(
+        "gateway", "s3", "--caller-uids", "1000-2000", "--directory", "/", *BRIEF)])
+    cluster.servers.append(gateway)  # so that it is stopped with the cluster
+    gateway.start()
+    wait_until(lambda: "expires in 0 days" in cluster.ok("servers").err, "a heartbeat")
     for daemon in (server, gateway):
         wait_until(lambda: EXPIRED.search(daemon.log(100)), "the date in its log", 30)
     assert_explained(cluster, "gfsctl security renew")
@@ -73,9 +71,8 @@ def test_a_chunkserver_of_a_group_is_revoked_and_a_member_expires(authority, fol
     cluster.server_options[-1] = own
     for group in in_use(cluster):
         authority.revoke("gone")
-        with valid_for(BRIEF_S - 1):
-            install(authority.issue("master", "m", *BRIEF), path)
-            member.restart()  # its connections would keep the former certificate
+        install(authority.issue("master", "m", *BRIEF), path)
+        member.restart()  # its connections would keep the former certificate
         wait_until(lambda: EXPIRED.search(member.log(1000)), "the date in its log", 30)
         wait_until(lambda: any("expired at" in m["state"]
                                for m in group.master_list(group.masters[0])),
@@ -96,7 +93,6 @@ def test_a_chunkserver_of_a_group_is_revoked_and_a_member_expires(authority, fol
 @pytest.mark.fuse
 def test_a_mount_expires(authority, make_cluster, make_mount):
     cluster = make_cluster(servers=0, **credentials(authority))
-    with valid_for(BRIEF_S - 1):
-        mount = make_mount(cluster, "--credential", authority.user("brief", *BRIEF))
+    mount = make_mount(cluster, "--credential", authority.user("brief", *BRIEF))
     wait_until(lambda: EXPIRED.search(mount.log()), "the date in its log", 30)
     mount.kill()

@@ -7,7 +7,6 @@ import pytest
 
 from cluster import random_bytes
 from daemon import ROOT
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 ARRAYS = ("under_replicated", "over_replicated", "lost", "corrupt", "orphans", "misplaced", "policies",
@@ -283,7 +282,7 @@ def test_top_goes_on_until_nobody_reads(one):
     while seen.count(b"master up") < 2:
         seen += os.read(top.stdout.fileno(), 65536)
     top.stdout.close()
-    assert top.wait(10) == -13  # SIGPIPE, as of any filter
+    assert top.wait(60) == -13  # SIGPIPE, as of any filter
 
 
 def test_commands_are_documented():

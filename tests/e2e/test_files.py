@@ -6,7 +6,6 @@ import subprocess
 import pytest
 
 from cluster import BLOCK, MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 
 SIZES = [0, 1, BLOCK - 1, BLOCK, BLOCK + 1, MIB - 1, MIB, MIB + 1, 3 * MIB, 5 * MIB + 777]
 NAME_MAX = 255

@@ -17,7 +17,6 @@ import kept
 from daemon import BIN, ROOT
 from gateways import Site
 from masters import wait_refusal
-from patient import patient_daemons  # noqa: F401
 from released import FORMAT, VERSION, unpack
 from session_wire import message
 from test_backup import backup_file

@@ -7,12 +7,11 @@ import pytest
 
 from cluster import MIB, Cluster, random_bytes
 from daemon import BUILD, ROOT
-from patient import patient_daemons, valid_for  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import SLOW, wait_until
 
 # Less than a server that went away is waited for.
-READ_MS = 4000
+READ_MS = 10000
 
 
 @pytest.fixture
@@ -24,9 +23,8 @@ def fresh(folder):
     def read(cluster, path, length):
         argv = [program, cluster.master.addr, path, str(length), str(READ_MS * SLOW)]
         env = dict(os.environ, LD_LIBRARY_PATH=os.path.join(BUILD, "lib"))
-        with valid_for(READ_MS * SLOW / 1000):
-            done = subprocess.run(argv, capture_output=True, timeout=60 * SLOW, env=env)
-            assert done.returncode == 0, done.stderr.decode()
+        done = subprocess.run(argv, capture_output=True, timeout=60 * SLOW, env=env)
+        assert done.returncode == 0, done.stderr.decode()
         return done.stdout
 
     return read

@@ -12,7 +12,7 @@ from cluster import MIB, random_bytes
 from hosts import HostCluster, Switch
 from waiting import SLOW, wait_until
 
-FINISH_S = 60
+FINISH_S = 180
 STILL_S = 10
 MASTER = ["--dead-missed", "30"]  # six seconds: longer than a stall, shorter than the default
 

@@ -17,7 +17,6 @@ from enrolled import EnrolledCluster
 from gateways import Gateway
 from masters import GroupCluster, in_use
 from mounts import make_mount, write  # noqa: F401
-from patient import patient_daemons  # noqa: F401
 from test_http import HTTP, get, metrics
 from waiting import wait_until
 

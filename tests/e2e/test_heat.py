@@ -4,7 +4,6 @@ import subprocess
 from contextlib import contextmanager
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 

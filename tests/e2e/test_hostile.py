@@ -11,7 +11,6 @@ import pytest
 
 import wire
 from cluster import BIN, MIB, random_bytes
-from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import SLOW, wait_until
 
 GROWTH_MAX_BYTES = 200 * MIB * SLOW  # sanitizers multiply memory, too
@@ -161,7 +160,7 @@ def test_a_client_that_claims_anothers_lease_version_or_handle(cluster):
 
 def test_data_pushed_and_never_written_is_bounded_and_goes(make_cluster):
     cluster = make_cluster(
-        server_options=["--push-buffer-bytes", "8M", "--push-ttl-s", str(3 * SLOW)])
+        server_options=["--push-buffer-bytes", "8M", "--push-ttl-s", str(10 * SLOW)])
     block = bytes(65536)
     crc = struct.pack("<I", wire.crc32c(block))
 
@@ -173,10 +172,9 @@ def test_data_pushed_and_never_written_is_bounded_and_goes(make_cluster):
         _, flags, _, _ = wire.read_frame(sock)
         return not flags & wire.FLAG_ERROR
     with greeted(cluster.servers[0]) as sock:
-        with valid_for(3 * SLOW):
-            taken = sum(push(sock, number) for number in range(256))  # 16 MiB
-            assert 0 < taken <= 128
-        wait_until(lambda: push(sock, 1000), "there is room again")
+        taken = sum(push(sock, number) for number in range(256))  # 16 MiB
+        assert 0 < taken <= 128
+        wait_until(lambda: push(sock, 1000), "there is room again", 20)
     check_serves(cluster, 6)
 
 

@@ -6,6 +6,7 @@ import os
 import re
 import socket
 import subprocess
+import time
 import urllib.error
 import urllib.request
 
@@ -15,7 +16,6 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN, ROOT
 from masters import GroupCluster, in_use
-from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import wait_until
 
 HTTP = ["--http", "127.0.0.1:0"]
@@ -28,7 +28,7 @@ CLIENT_SILENCE_S = 0.8  # then a client sends its data again
 def get(daemon, path):
     """(status, text)"""
     try:
-        with urllib.request.urlopen(f"http://{daemon.http()}{path}", timeout=10) as reply:
+        with urllib.request.urlopen(f"http://{daemon.http()}{path}", timeout=60) as reply:
             return reply.status, reply.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
@@ -104,14 +104,16 @@ def test_dashboard_and_alerts_ask_for_figures_that_there_are():
 
 def test_the_figures_follow_what_happens(make_cluster):
     cluster = make_cluster(master_options=HTTP, server_options=HTTP)
-    with valid_for(CLIENT_SILENCE_S):
-        cluster.put_bytes(random_bytes(3 * MIB), "/f")
-        for told in map(metrics, cluster.servers):
-            assert told["gfs_chunkserver_chunks"][""] == 1
-            assert told["gfs_chunkserver_written_bytes_total"][""] == 3 * MIB
-            assert told["gfs_received_bytes_total"]['type="PUSH"'] == 3 * MIB
-            commits = told["gfs_chunkserver_commit_seconds"]
-            assert 0 < commits["_count"] == commits['_bucketle="+Inf"'] and commits["_sum"] > 0
+    began = time.monotonic()
+    cluster.put_bytes(random_bytes(3 * MIB), "/f")
+    may_repeat = time.monotonic() - began >= CLIENT_SILENCE_S
+    for told in map(metrics, cluster.servers):
+        assert told["gfs_chunkserver_chunks"][""] == 1
+        assert told["gfs_chunkserver_written_bytes_total"][""] == 3 * MIB
+        pushed = told["gfs_received_bytes_total"]['type="PUSH"']
+        assert pushed == 3 * MIB or (may_repeat and pushed > 3 * MIB)
+        commits = told["gfs_chunkserver_commit_seconds"]
+        assert 0 < commits["_count"] == commits['_bucketle="+Inf"'] and commits["_sum"] > 0
     cluster.get_bytes("/f")
     cluster.fails("stat", "/missing")
     told = metrics(cluster.master)

@@ -6,7 +6,6 @@ import pytest
 
 import wire
 from authority import credentials
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 MKDIR, APPEND = 105, 204

@@ -10,7 +10,6 @@ import wire
 from cluster import random_bytes
 from daemon import ROOT
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from test_backup import backup_file, ended_well
 from test_rebuild import SERVER_FAST, lose_master, rebuild, wait_told
 from test_rights_walk import AGE_MS, BOB, EVE, NUMBERS, SHADOW_MS, User, enrol, message
@@ -135,22 +134,20 @@ def test_a_follower_answers_and_takes_over(group):
     def make_fifo():  # refused until the masters know each other's formats
         return Client(group.wait_leader()).ask("MKNOD", message(0, b"/fifo", FIFO))[0] == 0
     wait_until(make_fifo, "the format is raised", 30)
-    with group.planned_elections(1):
-        leader = group.wait_leader()
-        before = make_tree(group, Client(leader))
-        follower = Client(group.follower())
-        shadow = field(SHADOW_MS, 600_000)
-        group.ok("mkdir", "/last")
-        wait_until(lambda: follower.ask("LOOKUP", message(b"/last") + shadow)[0] == 0,
-                   "it follows", 30)
-        reply = follower.call(NUMBERS["GETXATTR"], message(0, b"/d/f", b"user.large") + shadow)[0]
-        assert AGE_MS in reply and fields(reply[1])[2] == LARGE
-        reply = follower.call(NUMBERS["READLINK"], message(0, b"/d/link") + shadow)[0]
-        assert reply[2] == b"t" * 4095
+    leader = group.wait_leader()
+    before = make_tree(group, Client(leader))
+    follower = Client(group.follower())
+    shadow = field(SHADOW_MS, 600_000)
+    group.ok("mkdir", "/last")
+    wait_until(lambda: follower.ask("LOOKUP", message(b"/last") + shadow)[0] == 0,
+               "it follows", 30)
+    reply = follower.call(NUMBERS["GETXATTR"], message(0, b"/d/f", b"user.large") + shadow)[0]
+    assert AGE_MS in reply and fields(reply[1])[2] == LARGE
+    reply = follower.call(NUMBERS["READLINK"], message(0, b"/d/link") + shadow)[0]
+    assert reply[2] == b"t" * 4095
     leader.kill()
     group.ok("mkdir", "/after")
-    with group.planned_elections(2):
-        check_tree(Client(group.wait_leader()), before)
+    check_tree(Client(group.wait_leader()), before)
 
 
 def test_every_write_changes_the_counter_and_no_read_does(cluster):

@@ -8,7 +8,6 @@ import pytest
 
 import wire
 from cluster import BLOCK, MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from test_corruption import flip_stored
 from waiting import wait_until
 

@@ -5,7 +5,6 @@ import re
 import uuid
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 
 REPLICA_STATES = {"ok", "stale", "corrupt", "missing"}
 

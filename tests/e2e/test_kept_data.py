@@ -14,7 +14,6 @@ import kept_secure
 from cluster import random_bytes
 from daemon import BIN
 from masters import GroupCluster
-from patient import patient_daemons  # noqa: F401
 from released import FIRST, FORMAT, FORMAT_2, FORMAT_3, LATER, RELEASES, unpack
 from waiting import SLOW, wait_until
 

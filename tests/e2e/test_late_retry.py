@@ -7,7 +7,6 @@ import sys
 
 from daemon import ROOT
 from link import Link
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))

@@ -11,7 +11,6 @@ import pytest
 from authority import credentials
 from daemon import ROOT
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from test_libgfs import LIB, build_with_pkg_config, run
 from waiting import SLOW, wait_until
 

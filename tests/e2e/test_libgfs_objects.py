@@ -5,7 +5,6 @@ import os
 import pytest
 
 from daemon import ROOT
-from patient import patient_daemons, valid_for  # noqa: F401
 from test_backup import backup_file, ended_well
 from test_http import HTTP, metrics
 from test_libgfs import LIB, build_with_pkg_config, run_with_library
@@ -39,8 +38,7 @@ def test_objects_and_the_requests_that_a_small_one_takes(make_cluster, program):
 
     # Each scene begins with a MKDIR of the bucket. A slow machine may have to ask again for a
     # lease or a location.
-    with valid_for(10):  # after that, a COMMIT keeps the unpublished file alive
-        assert kinds_sent_by("put") - {"LEASE"} == {"MKDIR", "CREATE", "PUBLISH"}
+    assert kinds_sent_by("put") - {"LEASE"} == {"MKDIR", "CREATE", "PUBLISH"}
     assert kinds_sent_by("get") - {"CHUNKS"} == {"MKDIR", "LOOKUP", "REMOVE"}
 
     assert not cluster.exists("/bucket/a")

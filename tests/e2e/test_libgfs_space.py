@@ -2,7 +2,6 @@
 
 import pytest
 
-from patient import patient_daemons  # noqa: F401
 from test_libgfs_inodes import PATIENT, scene
 
 

@@ -9,7 +9,6 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 STRANGERS = 1010  # for each server; a shell's limit is 1,024

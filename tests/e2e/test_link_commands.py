@@ -9,7 +9,6 @@ import pytest
 
 from cluster import random_bytes
 from daemon import BIN
-from patient import patient_daemons  # noqa: F401
 
 
 @pytest.fixture

@@ -1,6 +1,5 @@
 """gfsctl locks. tests/unit/test_master_locks.c and the simulator cover the locks themselves."""
 
-from patient import patient_daemons  # noqa: F401
 from session_wire import NEVER_EXPIRE, Session, message
 
 SHARED, EXCLUSIVE = 1, 2

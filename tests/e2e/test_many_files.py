@@ -3,7 +3,6 @@
 import time
 
 import wire
-from waiting import TimedOut
 
 FIRST_FILES = 256
 DOUBLINGS = 10  # 262,144 files
@@ -44,7 +43,7 @@ def assert_stat_goes_on(cluster, args_of):
         if answers >= ANSWERS_MIN and share <= GAP_SHARE_MAX:
             print(args_of(attempt), seen)
             return
-    raise TimedOut(f"{args_of(0)} holds up stat: {seen}")
+    raise AssertionError(f"{args_of(0)} holds up stat: {seen}")
 
 
 def test_stat_is_answered_during_setgoal_and_snapshot_of_many_files(make_cluster):

@@ -130,14 +130,13 @@ def test_a_group(folder, small_disk, full):
         for master in filled:
             fill(disks[master])
         change = begin_large_change(group)
-        with group.planned_elections(1):
-            wait_until(lambda: "see gfsctl masters" in group.ok("df").err, "df names the problem")
-            wait_until(lambda: {m["addr"] for m in group.json("masters") if FULL in m["state"]} ==
-                       {master.addr for master in filled}, "the masters with a full disk are named")
-            check_reads(group)
-            for command in ("servers", "events", "repair"):
-                assert "metadata cannot be written" in status(group, command).err, command
-            wait_refusal(group, "pending change", "--timeout", "1", "ls", "/d")
+        wait_until(lambda: "see gfsctl masters" in group.ok("df").err, "df names the problem")
+        wait_until(lambda: {m["addr"] for m in group.json("masters") if FULL in m["state"]} ==
+                   {master.addr for master in filled}, "the masters with a full disk are named")
+        check_reads(group)
+        for command in ("servers", "events", "repair"):
+            assert "metadata cannot be written" in status(group, command).err, command
+        wait_refusal(group, "pending change", "--timeout", "1", "ls", "/d")
 
         for master in filled:
             free(disks[master])

@@ -13,7 +13,7 @@ from waiting import SLOW, assert_in_time, pause, wait_until
 
 WORKERS = 4
 KILLS = 5
-FINISH_S = 60
+FINISH_S = 180
 
 
 def test_a_master_killed_and_restarted_in_the_middle_of_put(cluster):

@@ -9,7 +9,6 @@ import pytest
 import wire
 from authority import credentials
 from daemon import BIN, ROOT
-from patient import patient_daemons  # noqa: F401
 from session_wire import BASE_INODE, NEVER_EXPIRE, Session, fixed64, message
 from test_libgfs import LIB, build_with_pkg_config
 from waiting import wait_until

@@ -45,8 +45,7 @@ def test_names_outlive_one_master_after_the_other(group):
     group.wait_whole()
     # The one that was away has what happened meanwhile: it is asked when the others are gone in turn.
     second = group.wait_leader()
-    with group.planned_elections(2):
-        assert second is not first
+    assert second is not first
     second.kill()
     group.ok("mkdir", "/c")
     second.start()

@@ -12,9 +12,8 @@ import pytest
 import wire
 from daemon import BIN
 from masters import GroupCluster, in_use, manual, new_addr, wait_refusal
-from patient import valid_for
 from released import VERSION
-from waiting import TimedOut, wait_until
+from waiting import wait_until
 
 NEXT_VERSION = "9" + VERSION[1:]
 
@@ -62,21 +61,19 @@ def test_leadership_is_handed_over_and_the_next_one_serves(group):
     leader = group.wait_leader()
     other = next(master for master in group.masters if master is not leader)
     group.ok("masters", "transfer", other.addr)
-    with group.planned_elections(2):
-        assert group.wait_leader() is other
+    assert group.wait_leader() is other
     group.ok("masters", "transfer", other.addr)  # it does
     group.ok("mkdir", "/a")
     group.ok("masters", "transfer")
     group.wait_whole()
-    with group.planned_elections(3):
-        assert group.wait_leader() is not other
+    assert group.wait_leader() is not other
 
 
 @pytest.fixture
 def patient_group(folder):
     """A master that begins anew on a loaded machine is back before the next election."""
     yield from in_use(GroupCluster(os.path.join(folder, "group"), servers=0,
-                                   master_options=["--election-ms", "2000"]))
+                                   master_options=["--election-ms", "3000"]))
 
 
 def test_a_transfer_that_needs_the_old_leaders_vote_takes_one_term(patient_group):
@@ -89,8 +86,6 @@ def test_a_transfer_that_needs_the_old_leaders_vote_takes_one_term(patient_group
     dead.kill()
     group.ok("masters", "transfer", other.addr)
     group.ok("mkdir", "/b")
-    if group.term() > term + 1:
-        raise TimedOut("the transfer took longer than an election timeout")
     assert group.wait_leader() is other and told_term(other) == term + 1
     assert "event=leads_no_more" in leader.log(50)
     dead.start()
@@ -138,10 +133,10 @@ def test_a_leader_that_is_removed_hands_over_first(group):
     assert "has no master" in group.fails("masters", "remove", leader.addr).err
     for master in others:
         master.kill()
-    command = ("--master", leader.addr, "--timeout", "2", "ls", "/")
+    command = ("--master", leader.addr, "--timeout", "4", "ls", "/")
     wait_refusal(group, "removed from the group", *command)
     # Every time: the last try must not go to a dead master.
-    with valid_for(2.5), ThreadPoolExecutor(6) as pool:
+    with ThreadPoolExecutor(6) as pool:
         for result in pool.map(lambda _: group.fails(*command), range(6)):
             assert "removed from the group" in result.err
 
@@ -212,17 +207,16 @@ def test_what_would_cost_the_majority_is_refused(group):
     assert "use add, remove or transfer" in group.ctl("masters", "dance").err
     others[0].kill()
     wait_until(lambda: age(group, others[0]) > 1000, "the leader misses the dead one")
-    with group.planned_elections(1):
-        wait_refusal(group, "no majority", "--timeout", "2", "masters", "remove", others[1].addr)
-        # Nor does the leader lose its place, for that or for a mistake.
-        term = group.term()
-        dead = next(m for m in group.wait_list() if m["addr"] == others[0].addr)
-        assert dead["id"] != "" and dead["role"] == "follower" and dead["state"] != "up"
-        err = wait_refusal(group, "no majority", "--timeout", "2", "masters", "remove", leader.addr)
-        assert "--force" not in err
-        assert "neither HOST:PORT nor an id" in group.fails("masters", "remove", "foo").err
-        wait_refusal(group, "does not answer", "--timeout", "2", "masters", "transfer", others[0].addr)
-        assert group.wait_leader() is leader and group.term(leader) == term
+    wait_refusal(group, "no majority", "--timeout", "2", "masters", "remove", others[1].addr)
+    # Nor does the leader lose its place, for that or for a mistake.
+    term = group.term()
+    dead = next(m for m in group.wait_list() if m["addr"] == others[0].addr)
+    assert dead["id"] != "" and dead["role"] == "follower" and dead["state"] != "up"
+    err = wait_refusal(group, "no majority", "--timeout", "2", "masters", "remove", leader.addr)
+    assert "--force" not in err
+    assert "neither HOST:PORT nor an id" in group.fails("masters", "remove", "foo").err
+    wait_refusal(group, "does not answer", "--timeout", "2", "masters", "transfer", others[0].addr)
+    assert group.wait_leader() is leader and group.term(leader) == term
     others[0].start()
     group.wait_whole()
 
@@ -266,8 +260,7 @@ def told_term(master):
 def test_a_master_tells_only_terms_in_which_it_knew_a_leader(group):
     """Those of a candidate that was removed pass the group's; who heard one would refuse its leader."""
     leader = group.wait_leader()
-    with group.planned_elections(1):
-        wait_until(lambda: told_term(leader) > 0, "it tells its term")
+    wait_until(lambda: told_term(leader) > 0, "it tells its term")
     for master in group.masters:
         master.kill()
     before = leader.log(10000).count("role=candidate")
@@ -286,8 +279,6 @@ def test_a_leader_that_is_told_to_stop_hands_over_first(patient_group):
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
     assert leader.terminate() == 0
-    if "event=not_handed_over err=TIMEOUT" in leader.log(50):
-        raise TimedOut("the handover took longer than an election timeout")
     assert "not_handed_over" not in leader.log(50)
     wait_until(lambda: any("role=leader" in master.log(50) for master in others), "the next one")
     group.ok("mkdir", "/a")

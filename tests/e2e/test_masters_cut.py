@@ -8,15 +8,13 @@ import pytest
 from daemon import BIN
 from hosts import HostGroup, Switch
 from masters import in_use
-from patient import valid_for
-from waiting import TimedOut, wait_until
+from waiting import wait_until
 
 pytestmark = pytest.mark.root
 
 LOG_ENTRIES = 16
 FILES = 100000  # their metadata takes seconds to copy
 AWAY_MS = 14000  # longer than one request for a part waits
-KEPT_S = 60  # how long the leader keeps a copy that nobody asks for
 
 
 @pytest.fixture
@@ -72,14 +70,12 @@ def test_the_state_is_copied_on_where_the_connection_broke(group):
     wait_until(lambda: "event=state_copying" in away.log(100), "it copies the state", 30)
     wait_until(lambda: copied_bytes(away) > 1 << 20, "the first of it")
     before = len(away.log(1000))  # a first attempt may have found the leader too busy
-    with valid_for(KEPT_S), group.planned_elections(1):
-        group.host_of(away).stand_still()
-        wait_until(lambda: age_ms(group, away) > AWAY_MS, "nobody has heard of it for long", 40)
-        if "event=state_copied" in away.log(100):
-            raise TimedOut("the link was not cut before the copy ended")
-        group.host_of(away).heal()
-        wait_until(lambda: "event=state_taken" in away.log(100), "it has the state", 40)
-        since_cut = away.log(1000)[before:].partition("event=state_taken")[0]
-        assert "event=state_copying" not in since_cut
-        assert "event=state_not_copied" not in since_cut
+    group.host_of(away).stand_still()
+    wait_until(lambda: age_ms(group, away) > AWAY_MS, "nobody has heard of it for long", 40)
+    assert "event=state_copied" not in away.log(100), "the link was not cut before the copy ended"
+    group.host_of(away).heal()
+    wait_until(lambda: "event=state_taken" in away.log(100), "it has the state", 40)
+    since_cut = away.log(1000)[before:].partition("event=state_taken")[0]
+    assert "event=state_copying" not in since_cut
+    assert "event=state_not_copied" not in since_cut
     group.wait_whole()

@@ -46,7 +46,7 @@ def test_operations_under_way_are_done_once(group):
                 leader.kill()
                 group.wait_leader()
                 leader.start()
-            group.wait_whole()
+            group.wait_whole(lag_max=20)
     finally:
         over.set()
         for thread in threads:

@@ -37,12 +37,11 @@ def test_each_follower_answers_stat_ls_cat_and_get(group, folder):
             result = shadow(group, master, "cat", "/d/f")
             return result.code == 0 and result.out == data and result
         told = wait_until(has_all, f"{master.name} knows the file and where it is", 30)
-        with group.planned_elections(1):
-            assert re.search(r"as of 0*\d+\.\d{3} s ago, from a follower", told.err)
-            assert shadow(group, master, "ls", "/d").lines == ["f"]
-            for words in (["--shadow", "ls", "/d"], ["ls", "--shadow", "/d"], ["--shadow=20", "ls", "/d"]):
-                result = group.ctl("--master", master.addr, *words)
-                assert result.lines == ["f"] and "from a follower" in result.err, result
+        assert re.search(r"as of 0*\d+\.\d{3} s ago, from a follower", told.err)
+        assert shadow(group, master, "ls", "/d").lines == ["f"]
+        for words in (["--shadow", "ls", "/d"], ["ls", "--shadow", "/d"], ["--shadow=20", "ls", "/d"]):
+            result = group.ctl("--master", master.addr, *words)
+            assert result.lines == ["f"] and "from a follower" in result.err, result
         assert group.ctl("--shadow", "rm", "/d/f").code == 2
         assert str(len(data)) in shadow(group, master, "stat", "/d/f").text
         local = os.path.join(folder, "copy")
@@ -61,8 +60,7 @@ def test_reads_go_on_without_a_majority_until_they_would_be_too_old(group):
     wait_until(lambda: shadow(group, stays, "ls", "/").lines == ["a"], "it follows", 30)
     other.kill()  # first, so that the two cannot elect one of them
     next(master for master in group.masters if master not in (stays, other)).kill()
-    with group.planned_elections(1):
-        assert group.ctl("ls", "/", "--shadow", "600").lines == ["a"]
+    assert group.ctl("ls", "/", "--shadow", "600").lines == ["a"]
 
     def is_refused():
         result = group.ctl("--timeout", "3", "ls", "/", "--shadow", "0.5")

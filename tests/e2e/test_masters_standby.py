@@ -55,8 +55,7 @@ def test_what_follows_is_what_is_there_and_serves_without_a_load(group):
         new = group.wait_leader()
         assert new is not leader
         happened = events(new)
-        with group.planned_elections(turn + 2):
-            assert "loaded" not in happened[len(happened) - happened[::-1].index("role"):]
+        assert "loaded" not in happened[len(happened) - happened[::-1].index("role"):]
         leader.start()
     group.wait_whole()
     wait_until(lambda: group.ctl("fsck").code == 0, "no fault found", 30)

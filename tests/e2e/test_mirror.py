@@ -5,7 +5,7 @@ import signal
 
 from cluster import random_bytes
 from test_trees import contents, make_tree
-from waiting import TimedOut, wait_until
+from waiting import wait_until
 
 
 def write(path, data, mtime=None):
@@ -121,12 +121,10 @@ def test_an_interrupted_one_goes_on(cluster, tmp_path):
     source.mkdir()
     for index in range(300):
         (source / f"f{index}").write_bytes(random_bytes(100_000, index))
-    mirror = cluster.popen("mirror", str(source), "gfs:/copy")
+    mirror = cluster.popen("mirror", "--bwlimit", "500K", str(source), "gfs:/copy")
     wait_until(lambda: cluster.exists("/copy/f1") or mirror.poll() is not None, "it is under way")
     mirror.send_signal(signal.SIGINT)
-    if mirror.wait() == 0:
-        raise TimedOut("the signal was not sent before the copy ended")
-    assert mirror.returncode == -signal.SIGINT
+    assert mirror.wait() == -signal.SIGINT
     told = cluster.json("mirror", str(source), "gfs:/copy")
     assert told["files"] + told["unchanged"] == 300 and told["unchanged"] > 0
     assert cluster.json("du", "/copy")["size"] == 300 * 100_000

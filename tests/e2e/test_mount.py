@@ -11,7 +11,6 @@ import pytest
 from cluster import MIB, random_bytes
 from daemon import BIN
 from mounts import is_mounted, own_root_directory, read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.fuse

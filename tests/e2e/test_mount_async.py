@@ -118,11 +118,10 @@ def test_nothing_is_lost_when_the_leader_is_killed(group, make_mount, make_progr
     mounted = make_mount(group, *ASYNC)
     program = start(make_program, mounted)
     leader = group.wait_leader()
-    with group.planned_elections(1):
-        program.do("os.mkdir('mark'); f = open('data', 'wb', 0); f.write(b'one'); work('d'); "
-                   f"before = show('d'); os.kill({leader.pid}, signal.SIGSTOP)")
-        leader.kill()
-        program.do("f.write(b'two'); os.fsync(f.fileno()); f.close()")
+    program.do("os.mkdir('mark'); f = open('data', 'wb', 0); f.write(b'one'); work('d'); "
+               f"before = show('d'); os.kill({leader.pid}, signal.SIGSTOP)")
+    leader.kill()
+    program.do("f.write(b'two'); os.fsync(f.fileno()); f.close()")
     assert group.get_bytes("/data") == b"onetwo"
     program.do(f"assert show('{make_mount(group) / 'd'}') == before")
 

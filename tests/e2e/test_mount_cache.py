@@ -18,7 +18,6 @@ import pytest
 from cluster import random_bytes
 from daemon import BIN
 from mounts import is_mounted, read, write
-from patient import patient_daemons  # noqa: F401
 from test_disk_hangs import frozen_disk  # noqa: F401
 from test_http import metrics
 from test_mount_restart import upgrade

@@ -13,7 +13,6 @@ import pytest
 
 from daemon import ROOT
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "bench"))

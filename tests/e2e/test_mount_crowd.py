@@ -8,7 +8,6 @@ import pytest
 
 from daemon import ROOT
 from mounts import write
-from patient import patient_daemons  # noqa: F401
 from programs.crowd import FIRST, NEXT
 from waiting import SLOW
 

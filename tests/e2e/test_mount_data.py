@@ -15,7 +15,6 @@ import data_model
 from cluster import MIB, random_bytes
 from data_model import opened
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse

@@ -13,7 +13,6 @@ from cluster import MIB, random_bytes
 from daemon import BIN
 from masters import GroupCluster, in_use
 from mounts import is_mounted, read, write
-from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import SLOW, pause, wait_until
 
 pytestmark = pytest.mark.fuse
@@ -95,17 +94,15 @@ def test_files_and_locks_survive_a_long_outage(make_cluster, make_mount, make_pr
     cluster = small(make_cluster, session_s=SESSION_S)
     mount = make_mount(cluster)
     program = make_program(mount)
-    with valid_for(SESSION_S):
-        program.do("fd = os.open('f', os.O_CREAT | os.O_RDWR); fcntl.flock(fd, fcntl.LOCK_EX)")
-        program.do("os.write(fd, b'before')")
-        sessions = [session["id"] for session in cluster.json("sessions")]
+    program.do("fd = os.open('f', os.O_CREAT | os.O_RDWR); fcntl.flock(fd, fcntl.LOCK_EX)")
+    program.do("os.write(fd, b'before')")
+    sessions = [session["id"] for session in cluster.json("sessions")]
     cluster.master.kill()
     pause(SESSION_S)  # the length of the outage
     cluster.master.start()
-    with valid_for(SESSION_S - 1):
-        program.do("os.write(fd, b' and after'); os.fsync(fd)")
-        assert [session["id"] for session in cluster.json("sessions")] == sessions
-        assert len(cluster.json("locks")) == 1
+    program.do("os.write(fd, b' and after'); os.fsync(fd)")
+    assert [session["id"] for session in cluster.json("sessions")] == sessions
+    assert len(cluster.json("locks")) == 1
     assert cluster.get_bytes("/f") == b"before and after"
 
 
@@ -191,8 +188,7 @@ def test_a_listing_does_not_wait_for_the_sync_of_a_file(make_cluster, make_mount
 
 def test_calls_fail_after_the_timeout_and_the_mount_recovers(make_cluster, make_mount):
     cluster = make_cluster(servers=0)
-    with valid_for(3 * SLOW):
-        mount = make_mount(cluster, "-o", f"timeout={3 * SLOW}s")
+    mount = make_mount(cluster, "-o", f"timeout={3 * SLOW}s")
     cluster.master.kill()
     with pytest.raises(OSError) as failure:
         os.mkdir(mount / "d")
@@ -219,13 +215,12 @@ def test_the_unsynced_writes_of_a_killed_mount_reach_other_caches(make_cluster, 
     cluster = small(make_cluster, session_s=SESSION_S)
     reader, writer = make_mount(cluster), make_mount(cluster)
     program = make_program(writer)
-    with valid_for(SESSION_S):
-        write(reader / "f", b"o" * MIB)
-        program.do("fd = os.open('f', os.O_RDWR)")
-        assert read(reader / "f") == b"o" * MIB
-        before = os.stat(reader / "f")
-        program.do(f"os.pwrite(fd, b'n' * {MIB}, 0)")
-        wait_until(lambda: b"n" in cluster.get_bytes("/f"), "the replica has new bytes")
+    write(reader / "f", b"o" * MIB)
+    program.do("fd = os.open('f', os.O_RDWR)")
+    assert read(reader / "f") == b"o" * MIB
+    before = os.stat(reader / "f")
+    program.do(f"os.pwrite(fd, b'n' * {MIB}, 0)")
+    wait_until(lambda: b"n" in cluster.get_bytes("/f"), "the replica has new bytes")
     writer.kill()
     wait_until(lambda: len(cluster.json("sessions")) == 1, "the session has expired", 60)
     assert read(reader / "f") == cluster.get_bytes("/f")
@@ -256,12 +251,11 @@ def test_a_killed_mount_leaves_no_lock_and_no_unlinked_file(make_cluster, make_m
     cluster = small(make_cluster, "--trash-s", "0", "--collect-delay-s", "0", session_s=SESSION_S)
     mount = make_mount(cluster)
     program = make_program(mount)
-    with valid_for(SESSION_S):
-        program.do("fd = os.open('locked', os.O_CREAT | os.O_RDWR)")
-        program.do("fcntl.flock(fd, fcntl.LOCK_EX); fcntl.lockf(fd, fcntl.LOCK_EX)")
-        program.do("fd = os.open('unlinked', os.O_CREAT | os.O_RDWR); os.unlink('unlinked')")
-        program.do("os.write(fd, b'data'); os.fsync(fd)")
-        assert len(cluster.json("locks")) == 2
+    program.do("fd = os.open('locked', os.O_CREAT | os.O_RDWR)")
+    program.do("fcntl.flock(fd, fcntl.LOCK_EX); fcntl.lockf(fd, fcntl.LOCK_EX)")
+    program.do("fd = os.open('unlinked', os.O_CREAT | os.O_RDWR); os.unlink('unlinked')")
+    program.do("os.write(fd, b'data'); os.fsync(fd)")
+    assert len(cluster.json("locks")) == 2
     wait_until(lambda: cluster.chunk_total() == 1, "the chunk is counted")
     mount.kill()
     wait_until(lambda: cluster.json("sessions") == [], "the session has expired", 60)

@@ -11,7 +11,6 @@ import pytest
 
 import wire
 from mounts import read
-from patient import patient_daemons  # noqa: F401
 from session_wire import Session, message
 from test_disk_hangs import frozen_disk  # noqa: F401
 from waiting import wait_until

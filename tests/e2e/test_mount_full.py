@@ -7,7 +7,6 @@ import os
 import pytest
 
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 
 pytestmark = pytest.mark.fuse
 

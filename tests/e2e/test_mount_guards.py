@@ -19,7 +19,6 @@ from authority import credentials
 from daemon import BIN
 from data_model import LIBC, opened
 from mounts import Mount, is_mounted, read, write
-from patient import patient_daemons  # noqa: F401
 from test_masters_once import group  # noqa: F401
 from test_mount_restart import crash, upgrade
 from waiting import wait_until

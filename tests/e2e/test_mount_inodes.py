@@ -12,7 +12,6 @@ import pytest
 
 from cluster import MIB
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.fuse

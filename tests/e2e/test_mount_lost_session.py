@@ -9,7 +9,6 @@ import sys
 import pytest
 
 from mounts import Mount, is_mounted, read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse

@@ -16,7 +16,6 @@ import pytest
 
 from data_model import LIBC, opened
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 from turns_model import AT_FDCWD, FIRST_CALLS, SIZE_MAX, Place, by_read, keep, truncate
 from waiting import wait_until
 

@@ -8,7 +8,6 @@ import stat
 import pytest
 
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 from test_http import HTTP, metrics
 from waiting import wait_until
 

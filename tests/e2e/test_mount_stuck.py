@@ -10,7 +10,6 @@ import pytest
 from daemon import ROOT
 from data_model import opened
 from mounts import read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse

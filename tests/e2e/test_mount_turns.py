@@ -5,7 +5,6 @@ import os
 import pytest
 
 import turns_model
-from patient import patient_daemons  # noqa: F401
 
 pytestmark = pytest.mark.fuse
 

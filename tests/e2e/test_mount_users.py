@@ -10,7 +10,6 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN
 from mounts import Mount, is_mounted, read, write
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
 pytestmark = pytest.mark.fuse

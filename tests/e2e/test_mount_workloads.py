@@ -11,7 +11,6 @@ import pytest
 from cluster import MIB, random_bytes
 from daemon import ROOT
 from mounts import write
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
 pytestmark = pytest.mark.fuse

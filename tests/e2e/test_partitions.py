@@ -8,7 +8,7 @@ from cluster import MIB, random_bytes
 from link import Link
 from waiting import SLOW, wait_until
 
-FINISH_S = 60
+FINISH_S = 180
 
 
 @pytest.fixture

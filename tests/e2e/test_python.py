@@ -17,7 +17,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BUILD, ROOT
-from waiting import SLOW, TimedOut, wait_until
+from waiting import SLOW, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -367,9 +367,8 @@ def test_administration(fs, cluster):
     assert fs.masters()[0].role == "leader" and fs.statfs().servers_up == 3
     stats = {request.name: request for request in fs.stats().requests}
     pushed = stats["PUSH"]
-    if pushed.failed:
-        raise TimedOut("a chunkserver was silent for too long, and data was sent again")
-    assert pushed.sent_bytes == MIB and pushed.count == sum(pushed.took) and pushed.took_us > 0
+    assert pushed.sent_bytes >= MIB if pushed.failed else pushed.sent_bytes == MIB
+    assert pushed.count == sum(pushed.took) and pushed.took_us > 0
     assert stats["LOOKUP"].failed == 0
     fs.trace_begin()
     fs.write("/traced", b"data")

@@ -13,7 +13,6 @@ import threading
 import pytest
 
 from daemon import BUILD, ROOT
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))

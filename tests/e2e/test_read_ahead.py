@@ -6,7 +6,6 @@ import sys
 import pytest
 from cluster import MIB, random_bytes
 from daemon import ROOT
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))

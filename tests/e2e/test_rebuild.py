@@ -7,7 +7,6 @@ import shutil
 
 import wire
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]

@@ -7,7 +7,6 @@ import tempfile
 import pytest
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 HEADER = 32

@@ -11,7 +11,6 @@ import pytest
 import released
 from cluster import random_bytes
 from daemon import BUILD, ROOT
-from patient import patient_daemons  # noqa: F401
 from released import FIRST, FORMAT_2, LATER, RELEASES
 from waiting import SLOW
 
@@ -163,9 +162,10 @@ def test_events_and_metrics_keep_their_names(release):
 if not SANITIZE:  # Python cannot load a library that is built with a sanitizer
     @pytest.mark.parametrize("release", LATER)
     def test_the_released_python_package_with_this_library(cluster, folder, release):
-        """It declares the released layouts."""
+        """It declares the released layouts. From 0.4.0 on, a package must run unchanged."""
         package = os.path.join(released.unpack(release, "source.tar.xz", folder), "python")
-        if release not in released.FORMAT_3:  # before 0.4.0, it insists on its own library
+        # Earlier packages refuse a library whose version is not their own.
+        if release not in released.FORMAT_3:
             shutil.copy(os.path.join(ROOT, "python", "gfs", "_version.py"),
                         os.path.join(package, "gfs"))
         released.check_python(cluster, package, LIB)

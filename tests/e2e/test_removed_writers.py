@@ -6,7 +6,6 @@ import subprocess
 import pytest
 
 from daemon import BUILD, ROOT
-from patient import patient_daemons  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import wait_until
 

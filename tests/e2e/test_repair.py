@@ -3,7 +3,6 @@
 import pytest
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import wait_until
 
 QUICK = ["--repair-grace-s", "1"]
@@ -61,16 +60,18 @@ def test_file_written_while_servers_are_missing_gets_its_replicas_later(make_clu
 
 
 def test_short_absence_starts_no_copies(make_cluster):
-    cluster = make_cluster(servers=4, master_options=["--repair-grace-s", "3600"])
+    cluster = make_cluster(servers=4, master_options=["--repair-grace-s", "3600", "--lease-ms", "2000"])
     put_files(cluster, 2)
-    with valid_for(5):  # chunks that the kill leaves in doubt wait that long for the server
-        cluster.servers[0].kill()
-        cluster.wait_servers_up(3)
-        cluster.servers[0].start()
-        cluster.wait_servers_up(4)
-        for path in ("/f0", "/f1"):
-            cluster.wait_replicas_ok(path, 3)
-        assert "replica_joined" not in cluster.master.log(1000)
+    # A chunk that the kill leaves in doubt would wait only five seconds for the server.
+    for chunk in cluster.json("stat", "/f0")["chunks"] + cluster.json("stat", "/f1")["chunks"]:
+        wait_until(lambda: "its primary is" not in cluster.ok("why", chunk["handle"]).text, "no lease")
+    cluster.servers[0].kill()
+    cluster.wait_servers_up(3)
+    cluster.servers[0].start()
+    cluster.wait_servers_up(4)
+    for path in ("/f0", "/f1"):
+        cluster.wait_replicas_ok(path, 3)
+    assert "replica_joined" not in cluster.master.log(1000)
 
 
 def status(cluster):

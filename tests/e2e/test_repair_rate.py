@@ -3,7 +3,6 @@
 import urllib.request
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 

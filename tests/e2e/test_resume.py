@@ -6,7 +6,6 @@ import signal
 import pytest
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 SIZE = 48 * MIB

@@ -9,7 +9,6 @@ import pytest
 
 from gateways import site  # noqa: F401
 from mounts import make_mount, read, write  # noqa: F401
-from patient import patient_daemons  # noqa: F401
 from test_removed_writers import LENGTH, Writer, program  # noqa: F401
 from waiting import wait_until
 

@@ -2,7 +2,6 @@
 
 from authority import credentials
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_clocks import ALONE, Clock, wait_event
 from test_rebuild import lose_master, rebuild, wait_told
 from test_retention import REFUSAL, protect_new_files, retention

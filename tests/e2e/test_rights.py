@@ -11,7 +11,6 @@ import wire
 from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import Daemon
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 BOB, EVE = "100001", "100002"

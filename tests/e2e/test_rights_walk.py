@@ -12,7 +12,6 @@ import wire
 from authority import credentials
 from daemon import ROOT
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from session_wire import CONTEXT, fixed64
 from waiting import wait_until
 

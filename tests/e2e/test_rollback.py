@@ -11,7 +11,6 @@ import pytest
 from cluster import random_bytes
 from daemon import with_clock
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 QUICK = ["--collect-quarantine-s", "1", "--collect-delay-s", "0", "--startup-wait-ms", "300"]

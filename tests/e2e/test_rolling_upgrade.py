@@ -216,7 +216,6 @@ def test_any_order(folder, release, order):
 @pytest.mark.parametrize("release", LATER)
 def test_with_credentials_encryption_and_segments(folder, monkeypatch, release, order):
     """The release issues the credentials."""
-    signal.alarm(300 * SLOW)  # it needs up to a minute of a core, and each step has its own limit
     monkeypatch.setattr("authority.GFSCTL", built(release, "bin", "gfsctl"))
     authority = Authority(os.path.join(folder, "authority"))
     monkeypatch.setenv("GFS_CREDENTIAL", authority.user("ann", "--groups", "admin"))

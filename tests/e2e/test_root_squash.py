@@ -4,7 +4,6 @@ import pytest
 
 from authority import credentials
 from daemon import Daemon
-from patient import patient_daemons  # noqa: F401
 
 
 @pytest.fixture

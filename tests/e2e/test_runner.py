@@ -1,92 +1,86 @@
-"""tools/run_tests.py reruns a test only if it is marked as depending on timing and timed out."""
+"""A test that times out fails, runs only once, and is reported with the stacks of its daemons."""
 
 import os
+import re
+import signal
 import subprocess
 import sys
+import time
 
 from daemon import ROOT
+from waiting import Limit, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tools"))
 
 import run_tests  # noqa: E402
 
 SAMPLES = '''
-import os
 import signal
 import pytest
-from waiting import TimedOut
+from waiting import pause, wait_until
 
-def fail_once(name, error):
-    if not os.path.exists(__file__ + name):
-        open(__file__ + name, "w").close()
-        raise error
+@pytest.fixture
+def frozen(make_cluster):
+    cluster = make_cluster(servers=0)
+    cluster.master.signal(signal.SIGSTOP)
+    with open(__file__ + ".runs", "a") as runs:
+        print(cluster.master.pid, file=runs)
+    return cluster
 
-@pytest.mark.timing
-def test_marked_and_late():
-    fail_once("a", TimedOut())
-
-@pytest.mark.timing
-def test_marked_and_wrong():
-    fail_once("b", AssertionError())
-
-@pytest.mark.timing
-def test_wrapped():
+def test_wait(frozen):
     try:
-        fail_once("d", KeyError())
-    except KeyError:
-        try:
-            signal.raise_signal(signal.SIGALRM)
-        except TimedOut:
-            raise ValueError() from None
+        wait_until(lambda: False, "never", 0.01)
+    finally:
+        frozen.master.kill()
 
-def test_unmarked_and_late():
-    fail_once("c", TimedOut())
+def test_command(frozen):
+    frozen.ok("ls", "/", timeout_s=0.3)
 
-@pytest.mark.timing
-def test_always_late():
-    raise TimedOut()
-'''
-UNIT_SAMPLE = '''
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <sys/stat.h>
-#include <cmocka.h>
-#include "tests/unit/timing.h"
-static int is_rerun;
-static void late(void **state) { assert_in_time(is_rerun); }
-static void other(void **state) { assert_true(is_rerun || IS_WRONG != 1); }
-static void later(void **state) { assert_in_time(!is_rerun || IS_WRONG != 2); }
-static void always(void **state) { assert_in_time(IS_WRONG != 3); }
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(late), cmocka_unit_test(other),
-                                       cmocka_unit_test(later), cmocka_unit_test(always)};
-    is_rerun = mkdir(MARK, 0700) != 0;
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+def test_whole(frozen):
+    signal.alarm(1)
+    try:
+        pause(600)
+    except AssertionError:
+        raise ValueError("a library's own") from None
 '''
 
 
-def test_end_to_end_tests(folder, monkeypatch):
+def test_a_time_out_fails_and_shows_stacks(folder, monkeypatch, capsys):
     path = os.path.join(folder, "test_samples.py")
     with open(path, "w") as out:
         out.write(SAMPLES)
     monkeypatch.setenv("PYTHONPATH", os.path.dirname(__file__))
-    monkeypatch.setattr(run_tests, "SANITIZE", "")
     tally = run_tests.run_e2e_file(path, "1/1", ["-p", "conftest", "--rootdir", folder])
-    run_tests.rerun_timed_out(tally)
-    assert tally.rerun == ["test_samples: test_marked_and_late", "test_samples: test_wrapped"]
-    assert (tally.passed, tally.failed) == (2, 3)
+    said = capsys.readouterr().out
+    assert (tally.passed, tally.failed) == (0, 3), said
+    with open(path + ".runs") as runs:
+        masters = runs.read().split()
+    assert len(masters) == 3
+    dumps = dict(re.findall(r"^=== stacks of (\d+): (.*?)(?=^===|^---)", said, re.M | re.S))
+    for pid in masters:
+        assert "state T" in dumps[pid] and re.search(r"^#\d+ .* main \(", dumps[pid], re.M), said
+    assert any("gfsctl --master" in dump for dump in dumps.values()), said
 
 
-def test_unit_tests(folder):
-    outcomes = [(4, 0, ["sample0: late"]), (2, 2, []), (4, 0, ["sample2: late"]), (2, 2, [])]
-    for is_wrong, expected in enumerate(outcomes):
-        program = os.path.join(folder, f"sample{is_wrong}")
-        subprocess.run(["gcc", "-I", ROOT, f"-DIS_WRONG={is_wrong}", f'-DMARK="{program}.ran"',
-                        "-o", program, "-x", "c", "-", "-lcmocka"],
-                       input=UNIT_SAMPLE.encode(), check=True)
-        tally = run_tests.run_unit_program(program)
-        run_tests.rerun_timed_out(tally)
-        assert (tally.passed, tally.failed, tally.rerun) == expected
+def test_a_program_that_ignores_the_request_to_stop_is_killed(monkeypatch):
+    monkeypatch.setattr(run_tests, "STOP_TIMEOUT_S", 0.1)
+    code, out, _ = run_tests.run_program(["sleep", "600"], None, 0.5, signal.SIGWINCH)
+    assert code is None and "sleep) state" in out and "#0 " in out, out
+
+
+def test_a_limit_grows_while_the_test_is_starved():
+    processors = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {min(processors)})
+    try:
+        with subprocess.Popen(["yes"], stdout=subprocess.DEVNULL) as rival:
+            limit, began = Limit(100), time.monotonic()
+
+            def has_grown():
+                sum(range(1_000_000))
+                return limit.left_s() > limit.seconds - (time.monotonic() - began) + 0.1
+            try:
+                wait_until(has_grown, "the limit has grown")
+            finally:
+                rival.kill()
+    finally:
+        os.sched_setaffinity(0, processors)

@@ -19,7 +19,6 @@ from authority import Authority, credentials
 from cluster import Cluster, random_bytes
 from daemon import BIN
 from gateways import Site, error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_auth import FORM_TYPE, ROWS, Signer, Target, form_body
 from waiting import SLOW, wait_until
 

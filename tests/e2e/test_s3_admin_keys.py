@@ -8,7 +8,6 @@ import urllib.parse
 import pytest
 
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_rights_walk import ACCESS, User, message
 from test_s3_auth import Signer, Signer2, UrlSigner, code_of, sha256, site  # noqa: F401
 from test_s3_key_kinds import DENIED, key_of, policy, send

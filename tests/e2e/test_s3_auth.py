@@ -22,7 +22,6 @@ from authority import Authority, credentials
 from cluster import Cluster, random_bytes
 from daemon import ROOT
 from gateways import Gateway, Site, error_of
-from patient import patient_daemons  # noqa: F401
 from test_encryption import new_key
 from test_rights_walk import ACCESS, User, message
 from waiting import wait_until

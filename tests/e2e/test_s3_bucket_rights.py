@@ -7,7 +7,6 @@ import subprocess
 from authority import credentials
 from daemon import BIN
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW
 
 DENIED = (403, "AccessDenied")

@@ -9,7 +9,6 @@ import pytest
 
 from daemon import BIN
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_auth import ROWS, Signer, Target
 from waiting import SLOW
 

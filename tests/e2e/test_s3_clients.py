@@ -5,7 +5,6 @@ import json
 import os
 import random
 import re
-import signal
 import socket
 import subprocess
 import time
@@ -16,7 +15,6 @@ import pytest
 import guide
 from daemon import ROOT
 from gateways import error_of, make_certificate
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 GATEWAY_OPTIONS = ("--part-wait-ms", "60000")
@@ -62,7 +60,6 @@ def run(site, folder):
 
 @pytest.mark.fuse
 def test_the_s3_page_of_the_guide(folder, no_credentials):
-    signal.alarm(330 * SLOW)  # each aws command needs a second of a shared core
     output, = guide.follow(folder, "s3.md")
     assert "/photos/2026/cat.jpg?X-Amz-" in output and "governance" in output
 

@@ -12,7 +12,6 @@ import pytest
 
 from cluster import MIB, random_bytes
 from console_page import HOST, Console
-from patient import patient_daemons  # noqa: F401
 from test_s3_auth import site  # noqa: F401
 from test_encryption import new_key
 from waiting import wait_until
@@ -179,6 +178,7 @@ def test_uploads_and_downloads(page, enter, s3, bucket, tmp_path):
         (tmp_path / path).write_bytes(data)
     (tmp_path / "tree/hollow").mkdir()
     enter(prefix="in/")
+    page.sees("Drop files")  # the menu comes before the page that takes them
     page.drop(tmp_path / "tree", tmp_path / "note é.txt", tmp_path / "large")
     page.sees("5 of 5 files")
     page.shows_names("tree/", "large", "note é.txt")

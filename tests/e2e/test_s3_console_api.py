@@ -7,7 +7,6 @@ import xml.etree.ElementTree
 
 from daemon import ROOT
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_auth import code_of
 
 STATIC = os.path.join(ROOT, "client", "s3", "console", "static")

@@ -10,7 +10,6 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import ROOT
-from patient import patient_daemons  # noqa: F401
 from versions import set_versioning
 from waiting import wait_until
 

@@ -16,7 +16,6 @@ import pytest
 from authority import credentials
 from cluster import MIB, random_bytes
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_encryption import new_key
 from test_s3_forms import post, signed
 from test_s3_lifecycle import expire, rule, set_rules

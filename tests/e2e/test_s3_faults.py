@@ -12,7 +12,6 @@ import pytest
 from cluster import MIB, random_bytes
 from gateways import Gateway
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 SIZES = (1, 4096, MIB + 1)

@@ -8,7 +8,6 @@ import pytest
 
 from cluster import random_bytes
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 
 
 def post(site, bucket, fields, data=b"data", filename="name.txt", end=b"\r\n--XyZ--\r\n"):

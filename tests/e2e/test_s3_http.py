@@ -16,9 +16,8 @@ import pytest
 from authority import credentials
 from cluster import Cluster
 from daemon import tail
-from gateways import LINGER_S, Gateway, make_certificate
+from gateways import Gateway, make_certificate
 from hosts import Switch
-from patient import patient_daemons, valid_for  # noqa: F401
 from waiting import SLOW, wait_until
 
 FORWARDED = {"X-Forwarded-For": "198.51.100.1, 203.0.113.9", "X-Forwarded-Proto": "https"}
@@ -157,8 +156,7 @@ def test_one_address_cannot_hold_every_connection(site, folder, proxies, share):
                                                      context=context,
                                                      source_address=(f"127.0.0.{host}", 0))
             stack.callback(connection.close)
-            with valid_for(LINGER_S):
-                connection.request(method, "/", body, gateway.sign(site.key, method, "/"))
+            connection.request(method, "/", body, gateway.sign(site.key, method, "/"))
             response = connection.getresponse()
             if b"<Code>SlowDown</Code>" in response.read():
                 assert response.will_close and response.headers["Retry-After"]

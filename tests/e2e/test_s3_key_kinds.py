@@ -13,7 +13,6 @@ import pytest
 
 import wire
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_rights_walk import NOT_FOUND, User, message
 from test_s3_auth import FORM_TYPE, SIGNERS, Signer, UrlSigner, b64, code_of, form_body
 

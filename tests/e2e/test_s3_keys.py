@@ -10,7 +10,6 @@ import wire
 from authority import Authority
 from daemon import BIN
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from session_wire import ERRORS, PASSING
 from test_rights_walk import NOT_FOUND, User, message
 from waiting import SLOW, wait_until

@@ -11,7 +11,6 @@ import pytest
 
 from authority import credentials
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 GATEWAY_OPTIONS = ("--lifecycle-interval-ms", "0")

@@ -9,7 +9,6 @@ import xml.etree.ElementTree
 import pytest
 
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 
 # They sort on both sides of "/", and make names that a directory cannot hold.
 PIECES = ["a", "a", "b", "/", "/", "/", "-", ".", "0", " ", "+", "&", "\x01", "é", "\U0001f600",

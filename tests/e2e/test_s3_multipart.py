@@ -10,7 +10,6 @@ import pytest
 
 from cluster import random_bytes
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 GATEWAY_OPTIONS = ("--part-wait-ms", "60000", "--client-timeout-s", "600")

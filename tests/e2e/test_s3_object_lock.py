@@ -5,7 +5,6 @@ import datetime
 import pytest
 
 from gateways import BUCKET_NUMBERS, error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_forms import post, signed
 from waiting import wait_until
 

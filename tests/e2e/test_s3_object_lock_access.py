@@ -4,7 +4,6 @@ import datetime
 import json
 
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_access import BOB, policy_text, statement
 from test_s3_auth import site  # noqa: F401
 from test_s3_object_lock import days_ahead, lock_of

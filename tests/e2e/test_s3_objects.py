@@ -10,7 +10,6 @@ import pytest
 
 from cluster import random_bytes
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 
 MIB = 1 << 20
 FAILED = (412, "PreconditionFailed")

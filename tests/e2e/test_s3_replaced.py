@@ -5,8 +5,6 @@ import re
 
 import pytest
 
-from patient import patient_daemons  # noqa: F401
-
 ROUNDS = 12
 READERS = 4
 

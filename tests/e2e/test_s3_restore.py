@@ -9,7 +9,6 @@ from authority import credentials
 from cluster import MIB
 from daemon import with_clock
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from test_s3_object_lock import DENIED, days_ahead, lock_of, put, set_default
 from versions import set_versioning
 from waiting import SLOW, wait_until

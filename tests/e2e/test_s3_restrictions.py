@@ -2,7 +2,6 @@
 
 import json
 
-from patient import patient_daemons  # noqa: F401
 from test_s3_sharing import at, can  # noqa: F401
 
 

@@ -17,8 +17,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN, tail
-from gateways import LINGER_S, error_of, make_certificate
-from patient import patient_daemons, valid_for  # noqa: F401
+from gateways import error_of, make_certificate
 from test_http import HTTP, metrics
 from waiting import SLOW, wait_until
 
@@ -89,8 +88,7 @@ def test_https_carries_objects_and_errors(site, bucket, certificate):
     assert client.get_object(Bucket=bucket, Key="k")["Body"].read() == data
     connection = http.client.HTTPSConnection(
         gateway.addr, timeout=60 * SLOW, context=ssl.create_default_context(cafile=certificate[0]))
-    with valid_for(LINGER_S):
-        begin_put(gateway, site.key, f"/{bucket}?tagging", MIB, connection).send(b"<" * MIB)
+    begin_put(gateway, site.key, f"/{bucket}?tagging", MIB, connection).send(b"<" * MIB)
     assert result_of(connection) == (400, "MalformedXML")
 
 
@@ -146,9 +144,8 @@ def test_a_short_or_stalled_body_stores_nothing(site, s3, bucket):
     short.sock.shutdown(socket.SHUT_WR)
     assert result_of(short) == (400, "IncompleteBody")
     stalled = begin_put(site.add_gateway("--client-timeout-s", "1"), site.key, f"/{bucket}/k", 2)
-    with valid_for(5):  # the gateway has that long for its response, and then cuts the connection
-        stalled.send(b"x")
-        assert result_of(stalled) == (400, "RequestTimeout")
+    stalled.send(b"x")
+    assert result_of(stalled) == (400, "RequestTimeout")
     assert keys_of(s3, bucket) == []
 
 
@@ -267,10 +264,9 @@ def test_sigterm_lets_a_running_upload_finish(site, s3, bucket):
     upload = begin_put(gateway, site.key, f"/{bucket}/k", 2)
     upload.send(b"x")
     wait_until(lambda: gateway.metric("gfs_s3_received_bytes_total") == 1, "it has begun", 60)
-    with valid_for(10):  # the longest drain
-        gateway.signal(signal.SIGTERM)
-        upload.send(b"y")
-        assert result_of(upload) == (200, None)
+    gateway.signal(signal.SIGTERM)
+    upload.send(b"y")
+    assert result_of(upload) == (200, None)
     assert gateway.wait() == 0
     assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"xy"
 

@@ -18,7 +18,6 @@ from authority import credentials
 from daemon import BIN
 from gateways import error_of
 from mounts import write
-from patient import patient_daemons  # noqa: F401
 from released import unpack
 from test_s3_access import mode_of, put_policy, statement
 from waiting import SLOW, wait_until

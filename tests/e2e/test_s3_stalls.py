@@ -8,7 +8,6 @@ from xml.etree import ElementTree
 
 from authority import credentials
 from gateways import make_certificate
-from patient import patient_daemons  # noqa: F401
 from test_s3_multipart import COPIED, LAST, Upload
 from waiting import SLOW, wait_until
 

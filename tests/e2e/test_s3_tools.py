@@ -7,7 +7,6 @@ import xml.etree.ElementTree as ElementTree
 import pytest
 
 from authority import credentials
-from patient import patient_daemons  # noqa: F401
 from versions import set_versioning
 from waiting import wait_until
 

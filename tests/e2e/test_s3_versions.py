@@ -6,7 +6,6 @@ import random
 import pytest
 
 from gateways import error_of
-from patient import patient_daemons  # noqa: F401
 from versions import history as versions_of, set_versioning
 
 KEYS = ["a", "a\x01", "a\x01\x01b", "a-b", "a/", "a/b", "a/c/d", "z" * 1024]

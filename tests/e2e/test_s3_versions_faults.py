@@ -18,7 +18,6 @@ import pytest
 
 from cluster import MIB
 from mounts import make_mount, write  # noqa: F401
-from patient import patient_daemons  # noqa: F401
 from test_mount_restart import crash
 from versions import history
 from waiting import wait_until
@@ -36,7 +35,6 @@ GROUPS = [[f"g{number}/{name}" for name in ("a", "b", "dir/c")] for number in ra
 
 class Refused(Exception):
     """gfsctl has failed."""
-
 
 FAILURES = (botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError, OSError, Refused)
 

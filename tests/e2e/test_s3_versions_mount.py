@@ -16,7 +16,6 @@ import pytest
 import wire
 from gateways import error_of
 from mounts import Mount, own_root_directory, read, write
-from patient import patient_daemons  # noqa: F401
 from versions import history, set_versioning
 from waiting import wait_until
 

@@ -14,7 +14,6 @@ import wire
 from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN, Daemon, tail
-from patient import patient_daemons  # noqa: F401
 from test_rebuild import wait_told
 from waiting import wait_until
 

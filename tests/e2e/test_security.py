@@ -13,7 +13,6 @@ from authority import Authority, credentials
 from cluster import MIB, random_bytes
 from daemon import BIN, ROOT, Daemon
 from masters import GroupCluster, in_use, new_addr
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, pause, wait_until
 
 MANUAL = os.path.join(ROOT, "docs", "reference", "credentials.md")

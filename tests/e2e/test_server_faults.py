@@ -8,10 +8,9 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
-FINISH_S = 60
+FINISH_S = 180
 # The servers are alike, and a sanitizer's time grows with every byte.
 VICTIMS = [1] if os.environ.get("SANITIZE") else [0, 1, 2]
 

@@ -4,7 +4,6 @@ import os
 import shutil
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 

@@ -7,7 +7,6 @@ import threading
 import pytest
 
 from cluster import random_bytes
-from patient import patient_daemons  # noqa: F401
 from test_servers import info
 from waiting import wait_until
 
@@ -136,7 +135,7 @@ def test_a_drain_that_has_nowhere_to_go_says_so(cluster):
         wait_until(lambda: cluster.json("repair")["eta_s"] is None, "no time is promised")
         assert cluster.json("repair")["left_chunks"] == 1
         drain.send_signal(signal.SIGINT)
-        assert drain.wait(10) == -signal.SIGINT
+        assert drain.wait(60) == -signal.SIGINT
         assert info(cluster, server)["duty"] == "draining"  # it goes on
     finally:
         drain.kill()

@@ -8,7 +8,6 @@ import subprocess
 import pytest
 
 from daemon import BIN, ROOT
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 BASH = """. "$SCRIPT"; COMP_WORDS=(gfsctl "$@"); COMP_CWORD=$#; _gfsctl; printf '%s\\n' "${COMPREPLY[@]}" """

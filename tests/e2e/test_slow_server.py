@@ -9,7 +9,6 @@ import pytest
 
 from cluster import MIB, random_bytes
 from link import Link
-from patient import patient_daemons  # noqa: F401
 from test_servers_leases import stays_slow
 from waiting import assert_in_time, wait_until
 

@@ -4,7 +4,6 @@ import os
 import sys
 
 from daemon import ROOT
-from patient import patient_daemons  # noqa: F401
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 

@@ -7,7 +7,6 @@ import pytest
 
 from cluster import BLOCK, MIB, random_bytes
 from daemon import BUILD, ROOT
-from patient import patient_daemons  # noqa: F401
 from test_libgfs import build_with_pkg_config
 from waiting import SLOW, pause, wait_until
 

@@ -15,7 +15,6 @@ import wire
 from authority import credentials
 from cluster import BLOCK, random_bytes
 from daemon import ROOT
-from patient import patient_daemons  # noqa: F401
 from test_rebuild import lose_master, rebuild, tree_of, wait_told
 from waiting import wait_until
 from wire import field

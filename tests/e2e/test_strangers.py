@@ -13,7 +13,7 @@ import pytest
 
 from authority import credentials
 from daemon import ROOT
-from waiting import TimedOut, wait_until
+from waiting import BENCHMARK, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
@@ -64,8 +64,7 @@ def test_strangers_take_no_time_from_clients(authority, make_cluster, how):
             with strangers(cluster, how):
                 meanwhile.append(work(fs, file))
                 assert cluster.get_bytes("/f") == bytes(100_000)  # by a client that is new
-    if max(meanwhile) <= LEFT_MIN * statistics.median(before):
-        raise TimedOut(f"operations a second: {before} before, {meanwhile} meanwhile")
+    assert max(meanwhile) > (LEFT_MIN * statistics.median(before) if BENCHMARK else 0), (before, meanwhile)
 
 
 def threads(daemon):
@@ -90,5 +89,4 @@ def test_handshakes_are_made_by_a_thread_that_gives_way(secure):
         spent = {name: now[name][0] - was.get(name, (0, 0))[0] for name in now}
         assert now["door"][1] == 10
         # On a busy machine the strangers take so long that the other threads' idle work adds up.
-        if spent["door"] <= 0.7 * sum(spent.values()):
-            raise TimedOut(f"too much processor time in other threads of {daemon.name}: {spent}")
+        assert not BENCHMARK or spent["door"] > 0.7 * sum(spent.values()), (daemon.name, spent)

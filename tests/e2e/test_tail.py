@@ -7,7 +7,6 @@ import threading
 import pytest
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, assert_in_time, wait_until
 
 

@@ -15,7 +15,6 @@ import pytest
 from authority import credentials
 from cluster import MIB, random_bytes
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 SLOW_UID, FAST_UID = 1001, 1002

@@ -6,7 +6,6 @@ import shlex
 import signal
 
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 LINE = re.compile(r" *([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+) +([\d.]+)  ( *)([A-Z_]+) (\S+)")

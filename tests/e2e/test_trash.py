@@ -9,7 +9,6 @@ import time
 
 import pytest
 from cluster import MIB, random_bytes
-from patient import patient_daemons  # noqa: F401
 from waiting import pause, wait_until
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]

@@ -9,7 +9,6 @@ import time
 import pytest
 
 from authority import credentials
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 TIME_NS = 1_000_000_000_123_456_789

@@ -11,7 +11,6 @@ import pytest
 import wire
 from cluster import random_bytes
 from link import Link
-from patient import patient_daemons  # noqa: F401
 from waiting import SLOW, wait_until
 
 MTIME = 981_158_400

@@ -8,7 +8,6 @@ import subprocess
 import pytest
 
 from daemon import BIN
-from patient import patient_daemons  # noqa: F401
 from waiting import wait_until
 
 ODD = "\x1b]0;x\x07\x9b2J\x7f\u202e"

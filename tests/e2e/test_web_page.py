@@ -8,7 +8,6 @@ from browser import Browser
 from cluster import MIB, random_bytes
 from coding import DIR, make_coded, put_coded
 from masters import GroupCluster, in_use
-from patient import patient_daemons  # noqa: F401
 from test_http import HTTP
 from waiting import SLOW, wait_until
 

@@ -7,7 +7,8 @@ import signal
 from typing import NamedTuple
 
 from cluster import Cluster
-from daemon import BUILD, SHARED_BIN, stacks
+from daemon import BUILD, SHARED_BIN
+from stacks import stacks_of
 from masters import GroupCluster
 from script import Finding, Script
 from waiting import wait_until
@@ -94,7 +95,7 @@ class Run:
         try:
             wait_until(lambda: victim.listening() or not victim.is_alive(), "it serves or has ended")
         except AssertionError as wrong:
-            raise Finding(f"{victim.name}: {wrong}\n{stacks(victim.pid)}") from None
+            raise Finding(f"{victim.name}: {wrong}\n{stacks_of(victim.pid)}") from None
         if victim.listening():
             victim.addr = victim.listening()
             return

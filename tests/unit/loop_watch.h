@@ -12,10 +12,12 @@
 #include <sys/param.h>
 #include <time.h>
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define TURN_MAX_MS 200.0
-#else
 #define TURN_MAX_MS 20.0
+/* A busy machine evicts the caches, and then a turn takes up to three times its processor time. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define BUSY_TURN_MAX_MS 1000.0
+#else
+#define BUSY_TURN_MAX_MS 100.0
 #endif
 
 static struct watch {
@@ -69,10 +71,11 @@ static inline void watch_end(const char *what)
     }
     sem_destroy(&watch.ended);
     printf("%s: longest turn of the loop %.1f ms\n", what, watch.longest_ms);
+    assert_true(watch.longest_ms < BUSY_TURN_MAX_MS);
     assert_in_time(watch.longest_ms < TURN_MAX_MS);
 }
 
-#define WATCH_WAIT_MS (TURN_MAX_MS > 100 ? 120000u : 40000u)
+#define WATCH_WAIT_MS 180000u
 
 /* Runs `look` on the loop until the condition holds. The rest is for printf, on a timeout. */
 #define WATCH_UNTIL(look, condition, ...)                          \
@@ -83,7 +86,7 @@ static inline void watch_end(const char *what)
             if (!in_time_) {                                       \
                 printf(__VA_ARGS__);                               \
             }                                                      \
-            assert_in_time(in_time_);                              \
+            assert_true(in_time_);                                 \
             poll(NULL, 0, 1);                                      \
         }                                                          \
     } while (0)

@@ -23,7 +23,7 @@
 #define RIG_CHUNKS  64
 #define RIG_AGE_MS  70000u /* of the service: leases from before its start are over */
 #ifndef RIG_CALL_MS
-#define RIG_CALL_MS 15000
+#define RIG_CALL_MS 60000
 #endif
 
 struct rig_chunk {

@@ -23,17 +23,17 @@
 #include "rpc.pb-c.h"
 #include "timing.h"
 
-#define WAIT_MAX_MS 20000
+#define WAIT_MAX_MS 45000
 #define LARGE       (4u << 20)
 
 /* Until the condition holds, for a bounded time. */
-#define WAIT_FOR(condition)                                              \
-    do {                                                                 \
-        uint64_t wait_begin_ms = loop_now_ms();                          \
-        while (!(condition)) {                                           \
-            assert_in_time(loop_now_ms() - wait_begin_ms < WAIT_MAX_MS); \
-            poll(NULL, 0, 1);                                            \
-        }                                                                \
+#define WAIT_FOR(condition)                                           \
+    do {                                                              \
+        uint64_t wait_begin_ms = loop_now_ms();                       \
+        while (!(condition)) {                                        \
+            assert_true(loop_now_ms() - wait_begin_ms < WAIT_MAX_MS); \
+            poll(NULL, 0, 1);                                         \
+        }                                                             \
     } while (0)
 
 /* READ is answered with `length` bytes of the pattern; PUSH checks its payload; WRITE is held until

@@ -357,10 +357,10 @@ static void a_disk_that_hangs_holds_up_nobody(void **state)
     open_audit(AUDIT_ALL, 1ull << 40, 1);
     for (int i = 0; i < all; i++)
         record(i);
-    assert_in_time(loop_now_ms() - begin_ms < WAIT_MAX_MS);
+    assert_true(loop_now_ms() - begin_ms < WAIT_MAX_MS);
     audit_free(audit); /* it gives up */
     audit = NULL;
-    assert_in_time(loop_now_ms() - begin_ms < WAIT_MAX_MS + AUDIT_FLUSH_MS);
+    assert_true(loop_now_ms() - begin_ms < WAIT_MAX_MS + AUDIT_FLUSH_MS);
 
     /* What was in the queue is still written, if the disk comes back before the program ends. */
     pipe = fopen(path_of("audit.log"), "re");

@@ -11,7 +11,6 @@
 #include "client/inode/inode.h"
 #include "fake_cluster.h"
 #include "session.pb-c.h"
-#include "timing.h"
 
 #define HOUR_MS    3600000U
 #define READ_WRITE (GFS_OPEN_READ | GFS_OPEN_WRITE)
@@ -26,7 +25,7 @@
         if (holds) {                                             \
             break;                                               \
         }                                                        \
-        assert_in_time(loop_now_ms() - began_ms < 120000);       \
+        assert_true(loop_now_ms() - began_ms < 120000);          \
     }
 #define LOCKED(statement)                 \
     do {                                  \

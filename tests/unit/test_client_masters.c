@@ -214,15 +214,6 @@ static void a_leader_that_stands_still_is_left_for_the_next(void **state)
     assert_in_time(took_ms <= 780); /* its connection would be given up after 800 */
 }
 
-/* For a client whose time-out a busy machine can exceed. */
-static void expect_served_by(int master)
-{
-    int served = served_by();
-
-    assert_in_time(served != -1);
-    assert_int_equal(served, master);
-}
-
 static void what_a_leader_of_the_past_says_is_not_believed(void **state)
 {
     const char *const path = "/f";
@@ -230,18 +221,17 @@ static void what_a_leader_of_the_past_says_is_not_believed(void **state)
     enum gfs_err err;
 
     all_follow(8, 0);
-    assert_in_time(connect_list(NULL, 1500) == GFS_OK);
-    expect_served_by(0);
+    assert_true(connect_list(NULL, 3000) == GFS_OK);
+    assert_int_equal(served_by(), 0);
     stand(1, 7, 1); /* was cut off: it thinks that it leads, and would answer */
     stand(2, 8, 1);
     stand(0, 8, 1);
     assert_int_equal(served_by(), -1);
     enum gfs_err refusal = gfs_stat_many(fs, &path, 1, &attr, &err);
-    assert_in_time(refusal != GFS_ERR_TIMEOUT);
     assert_int_equal(refusal, GFS_ERR_NOT_LEADER);
     stand(1, 9, 1);
-    expect_served_by(1);
-    assert_in_time(gfs_stat_many(fs, &path, 1, &attr, &err) == GFS_OK);
+    assert_int_equal(served_by(), 1);
+    assert_true(gfs_stat_many(fs, &path, 1, &attr, &err) == GFS_OK);
     assert_int_equal(attr.inode, 101);
 }
 
@@ -249,7 +239,7 @@ static void nobody_leads_is_said_of_all(void **state)
 {
     all_follow(7, -1);
     fake_stop(1);
-    assert_in_time(connect_list(NULL, 700) == GFS_ERR_NOT_LEADER);
+    assert_true(connect_list(NULL, 3000) == GFS_ERR_NOT_LEADER);
     for (int i = 0; i < MASTERS; i++)
         assert_non_null(strstr(gfs_last_error(), fakes[i].addr));
     assert_non_null(strstr(gfs_last_error(), "no master leads"));
@@ -261,11 +251,11 @@ static void the_last_try_has_time_to_hear_the_reason(void **state)
     struct gfs_attr attr;
 
     all_follow(7, 0);
-    assert_in_time(connect_list(NULL, 700) == GFS_OK);
+    assert_true(connect_list(NULL, 3000) == GFS_OK);
     all_follow(7, -1);
     for (int i = 0; i < MASTERS; i++)
         atomic_store(&fakes[i].needs_ms, 60);
-    assert_in_time(gfs_stat(fs, "/f", &attr) == GFS_ERR_NOT_LEADER);
+    assert_true(gfs_stat(fs, "/f", &attr) == GFS_ERR_NOT_LEADER);
     assert_non_null(strstr(gfs_last_error(), "are most of them running?"));
 }
 

@@ -6,7 +6,6 @@
 #include "client/session/session.h"
 #include "client/write/push_chain.h"
 #include "fake_cluster.h"
-#include "timing.h"
 
 /* ---- the write window ---------------------------------------------------------------------- */
 
@@ -160,7 +159,7 @@ static struct gfs *connect_impatiently(void)
 {
     const struct gfs_options opts = {.timeout_ms = SLOW_TIMEOUT_MS};
     struct gfs *fs;
-    assert_in_time(gfs_connect(fake.addrs[MASTER], &opts, &fs) == GFS_OK);
+    assert_true(gfs_connect(fake.addrs[MASTER], &opts, &fs) == GFS_OK);
     return fs;
 }
 
@@ -178,7 +177,7 @@ static void appends_continue_while_some_get_through(void **state)
     enum gfs_err err = gfs_append_many(file, records, SLOW_REQUESTS, NULL, &done);
     gfs_abandon(file);
     gfs_disconnect(fs);
-    assert_in_time(err == GFS_OK);
+    assert_true(err == GFS_OK);
     assert_int_equal(done, SLOW_REQUESTS);
 }
 
@@ -196,7 +195,7 @@ static void a_batch_continues_while_some_get_through(void **state)
     intercept(serve_slowly);
     enum gfs_err err = gfs_stat_many(fs, paths, SLOW_REQUESTS, attrs, errs);
     gfs_disconnect(fs);
-    assert_in_time(err == GFS_OK);
+    assert_true(err == GFS_OK);
 }
 
 /* ---- full push buffers --------------------------------------------------------------------- */
@@ -302,7 +301,7 @@ static void a_reader_trusts_a_server_that_answers_again(void **state)
     intercept(fail_one_read);
     uint64_t failed_ms = loop_now_ms();
     do {
-        assert_in_time(loop_now_ms() < failed_ms + 10000);
+        assert_true(loop_now_ms() < failed_ms + 10000);
         assert_int_equal(gfs_pread(file, 0, bytes, sizeof(bytes), &got_bytes), GFS_OK);
         poll(NULL, 0, 1);
     } while (stays_suspected(failed_ms));

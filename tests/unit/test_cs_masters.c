@@ -129,7 +129,7 @@ static uint64_t wait_registered(const struct fake *fake)
     uint64_t begun_ms = loop_now_ms();
 
     while (!atomic_load(&fake->registered)) {
-        assert_in_time(loop_now_ms() < begun_ms + 10000);
+        assert_true(loop_now_ms() < begun_ms + 60000);
         clock_sleep_us(1000);
     }
     return loop_now_ms() - begun_ms;
@@ -204,8 +204,12 @@ static void a_leader_that_loads_is_asked_with_pauses_and_found_at_once(void **st
     uint64_t begun_ms = loop_now_ms();
     lead(1, 8);
     clock_sleep_us(1000000); /* what is sent in a second is counted */
+    assert_in_time(atomic_load(&fakes[1].refused) >= 3);
+    while (atomic_load(&fakes[1].refused) < 3) {
+        assert_true(loop_now_ms() < begun_ms + 60000);
+        clock_sleep_us(1000);
+    }
     int refused = atomic_load(&fakes[1].refused);
-    assert_in_time(refused >= 3);
     assert_true((uint64_t)refused <= 25 * (loop_now_ms() - begun_ms) / 1000);
     atomic_store(&fakes[1].serves, true);
     assert_in_time(wait_registered(&fakes[1]) <= 400);

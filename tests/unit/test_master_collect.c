@@ -3,9 +3,8 @@
 
 #include "master/namespace/past.h"
 #include "rebuild.pb-c.h"
-#include "timing.h"
 
-#define POLLS_MAX 3000 /* of 10 ms */
+#define POLLS_MAX 9000 /* of 10 ms */
 
 static uint64_t handle; /* of the test's chunk */
 static bool found;
@@ -18,7 +17,7 @@ static void await_found(void (*look)(void))
         rig_on_loop(look);
         poll(NULL, 0, found ? 0 : 10);
     }
-    assert_in_time(found);
+    assert_true(found);
 }
 
 /* ---- a copy on write ------------------------------------------------------------------------ */

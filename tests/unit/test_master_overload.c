@@ -1,6 +1,5 @@
 /* What the master does when a writer reports servers as failed that are only overloaded. */
 #include "master_calls.h"
-#include "timing.h"
 
 struct writer {
     bool has_uncommitted;
@@ -114,7 +113,7 @@ static void a_suspected_server_that_answers_a_ping_is_trusted_again(void **state
     uint64_t until_ms = loop_now_ms() + RIG_CALL_MS;
     assert_int_equal(lease_after_failures((struct writer){0}, NULL, &is_kept), GFS_OK);
     for (rig_on_loop(count_doubts); doubts > 0; rig_on_loop(count_doubts)) {
-        assert_in_time(loop_now_ms() < until_ms);
+        assert_true(loop_now_ms() < until_ms);
         poll(NULL, 0, 1);
     }
 }

@@ -15,11 +15,10 @@
 #include "master/raft/raft_node.h"
 #include "master/raft/raft_store.h"
 #include "steady_clock.h"
-#include "timing.h"
 
 #define MEMBERS  3
 #define GROUP    4711
-#define LIMIT_MS 20000
+#define LIMIT_MS 60000
 
 struct member {
     struct group *group;
@@ -150,7 +149,7 @@ static bool turn(struct group *group, uint64_t until_ms)
     do {                                               \
         uint64_t until_ms_ = loop_now_ms() + LIMIT_MS; \
         while (!(condition)) {                         \
-            assert_in_time(turn(group, until_ms_));    \
+            assert_true(turn(group, until_ms_));       \
         }                                              \
     } while (0)
 

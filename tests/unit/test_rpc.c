@@ -203,7 +203,7 @@ static void a_restarted_server_is_found_again(void **state)
     start_server(addr, NULL);
     do {
         begin(&result, addr, &args);
-        assert_in_time(loop_now_ms() - begin_ms < WAIT_MAX_MS);
+        assert_true(loop_now_ms() - begin_ms < WAIT_MAX_MS);
     } while (finish(&result) == GFS_ERR_CONN);
     assert_int_equal(result.err, GFS_OK);
 }

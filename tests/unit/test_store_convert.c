@@ -352,8 +352,10 @@ static void a_conversion_without_its_directory_ends(void **state)
     store_close(rig->store);
     rig->opts.convert = true;
     rig->opts.data_log = other_medium();
+    char away[sizeof(rig->path) + sizeof(".away")];
+    snprintf(away, sizeof(away), "%s.away", rig->path);
     rig_open(rig);
-    rig_run("mv %s %s.away", rig->path, rig->path);
+    assert_int_equal(rename(rig->path, away), 0);
     RIG_UNTIL(store_conversion(rig->store).ended);
     enum gfs_err err = store_conversion(rig->store).err;
     store_close(rig->store);
@@ -363,7 +365,7 @@ static void a_conversion_without_its_directory_ends(void **state)
     rig_open(rig);
     expect_picture(rig, was, false);
     free(was);
-    assert_in_time(err != GFS_OK); /* the directory went before the conversion had ended */
+    assert_true(err != GFS_OK); /* the directory went before the conversion had ended */
 }
 
 static int child_main(const char *path, const char *medium)
@@ -425,7 +427,7 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
     rig_open(rig);
     expect_picture(rig, was, false);
     free(was);
-    assert_in_time(mixed > 0); /* a kill came before the conversion had ended */
+    assert_true(mixed > 0); /* a kill came before the conversion had ended */
 }
 
 /* As root. */
