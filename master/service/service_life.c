@@ -255,6 +255,7 @@ static enum gfs_err (*const INITS[])(struct service *service) = {
     service_ca_init,      service_yield_init,    service_limits_init,
     service_compare_init, service_status_init,   early_init,
     service_convert_init, service_adopt_init,    service_direct_init,
+    service_duty_init,
 };
 
 enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)

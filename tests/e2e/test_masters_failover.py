@@ -69,3 +69,17 @@ def test_a_new_client_waits_its_whole_timeout_for_masters_that_are_only_silent(g
         for master in group.masters:
             master.signal(signal.SIGCONT)
         assert client.wait() == 0
+
+
+def test_a_new_leader_knows_no_replica_on_a_forgotten_server(group):
+    group.put_bytes(b"data", "/f")
+    for master in group.masters:
+        wait_until(lambda: group.ctl("--master", master.addr, "--json", "stat", "--shadow", "/f")
+                   .text.count('"ok"') == 3, "the followers know all replicas")
+    lost = group.servers[2]
+    lost.kill()
+    wait_until(lambda: group.ctl("forget", lost.addr).code == 0, "it is forgotten")
+    group.ok("masters", "transfer")
+    group.wait_servers_up(2)
+    wait_until(lambda: len(group.json("stat", "/f")["chunks"][0]["replicas"]) == 2, "two are left")
+    wait_until(lambda: group.ctl("scrub", "--compare").code == 0, "all are compared")

@@ -65,6 +65,8 @@ void service_leaving_stop(struct service *service);
 void service_drain_check(struct op *take_op, bool force, service_last_done_fn *done);
 
 /* ---- service_duty.c ---- */
+/* Drops the replicas that a new leader, as a follower, saw on servers that were then forgotten. */
+enum gfs_err service_duty_init(struct service *service) GFS_MUST_CHECK;
 void service_duty_tick(struct service *service);
 
 /* ---- service_adopt.c ---- */

@@ -242,6 +242,29 @@ static void forget_slice(struct service_work *work)
     }
 }
 
+static void forget_begin(struct service *service, struct service_forget *take_forget, uint16_t slot)
+{
+    *take_forget = (struct service_forget){.work = {.slice = forget_slice, .stop = forget_end},
+                                           .service = service,
+                                           .slot = slot};
+    service_work_begin(service, &take_forget->work);
+}
+
+enum gfs_err service_duty_init(struct service *service)
+{
+    for (size_t i = 0; i < service->registry.count; i++) {
+        const struct registry_server *server = service->registry.servers[i];
+        if (server->forgotten && service->unheard[server->slot]) {
+            struct service_forget *forget = malloc(sizeof(*forget));
+            if (forget == NULL) {
+                return GFS_ERR_NO_MEMORY;
+            }
+            forget_begin(service, forget, server->slot);
+        }
+    }
+    return GFS_OK;
+}
+
 static void do_forget(struct op *op)
 {
     struct service *service = op->service;
@@ -268,11 +291,7 @@ static void do_forget(struct op *op)
     } else {
         service_records_delete(service, server);
     }
-    forget->work.slice = forget_slice;
-    forget->work.stop = forget_end;
-    forget->service = service;
-    forget->slot = server->slot;
-    service_work_begin(service, &forget->work);
+    forget_begin(service, forget, server->slot);
     op_commit(op);
 }
 
