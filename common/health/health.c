@@ -267,6 +267,8 @@ static void check_servers(const struct health_input *input, struct health *healt
     set(health, HEALTH_WRITES_FAIL, takes_data && blocker[0] != '\0', blocker);
 }
 
+#define GIVE_UP_ORPHANS "gfsctl orphans, then gfsctl orphans give-up"
+
 static void check_metadata(const struct health_input *input, struct health *health)
 {
     const Gfs__StatfsReply *fs = input->statfs;
@@ -276,6 +278,9 @@ static void check_metadata(const struct health_input *input, struct health *heal
         set(health, HEALTH_METADATA_OUTDATED, 1, fs->metadata_warning);
     } else {
         set(health, HEALTH_DELETION_HELD, fs->metadata_warning[0] != '\0', fs->metadata_warning);
+        if (fs->metadata_state == GFS__METADATA_STATE__METADATA_CURRENT) {
+            advise(health, HEALTH_DELETION_HELD, GIVE_UP_ORPHANS, "");
+        }
     }
     if (fs->status != NULL) {
         set(health, HEALTH_MASTER_EMPTY, fs->status->looks_empty, fs->status->foreign_warning);
@@ -297,8 +302,7 @@ static void check_data(const struct health_input *input, struct health *health)
     if (fs->coding != NULL) {
         set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
         if (strcmp(fs->coding->reason, "metadata") == 0) {
-            advise(health, HEALTH_CONVERSION_STALLED, "gfsctl orphans, then gfsctl orphans give-up",
-                   "");
+            advise(health, HEALTH_CONVERSION_STALLED, GIVE_UP_ORPHANS, "");
         }
     }
     if (fs->hosts_up + fs->hosts_down == 1) {

@@ -271,6 +271,8 @@ void collect_done(struct collect *collect, uint16_t slot, bool deleted)
                 drop_suspect(collect, ref);
             }
         }
+        struct share *share = &collect->shares[slot];
+        share->exceeded = share->exceeded && share->count > share->limit;
         due->count -= due->out;
         memmove(due->chunks, due->chunks + due->out, due->count * sizeof(due->chunks[0]));
     }

@@ -361,6 +361,7 @@ def test_a_large_share_of_unknown_chunks_needs_a_confirmation(make_cluster):
     assert "3 of the 4 chunks" in cluster.ok("df").text
     wait_until(lambda: cluster.chunk_total() == 4, "the heartbeat with all chunks")
     assert cluster.json("orphans")["kept"]
+    assert "next: gfsctl orphans, then gfsctl orphans give-up" in cluster.ctl("status").text
     cluster.ok("orphans", "give-up")
     wait_until(lambda: cluster.chunk_total() == 1, "the orphans deleted")
     assert "warning" not in cluster.ok("df").text

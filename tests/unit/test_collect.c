@@ -215,6 +215,21 @@ static void chunks_that_were_deleted_do_not_count_as_unknown(void **state)
     assert_int_equal(collect_quarantined(collect), 0);
 }
 
+static void a_hold_ends_when_most_of_its_chunks_were_due_anyway(void **state)
+{
+    collect_set_limit(collect, 1, 5);
+    for (uint64_t handle = 100; handle < 104; handle++) {
+        assert_int_equal(collect_add(collect, 1, handle, COLLECT_ANY_VERSION), GFS_OK);
+    }
+    report_unknown(1, 100, 6, 0);
+    report_unknown(1, 100, 6, QUARANTINE_MS);
+    assert_int_equal(collect_take(collect, 1, handles, versions), 4);
+    collect_done(collect, 1, true);
+    assert_int_equal(collect_unconfirmed(collect, 1), 0);
+    report_unknown(1, 104, 2, 2 * QUARANTINE_MS);
+    assert_int_equal(collect_due_count(collect, 1), 2);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -231,6 +246,7 @@ int main(void)
         T(reports_are_judged),
         T(too_many_unknown_chunks_wait_for_a_confirmation),
         T(chunks_that_were_deleted_do_not_count_as_unknown),
+        T(a_hold_ends_when_most_of_its_chunks_were_due_anyway),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
