@@ -157,6 +157,17 @@ static bool is_ours(const struct masters *masters, const uint8_t cluster_id[GFS_
     return masters->settled && memcmp(cluster_id, masters->cluster_id, GFS_UUID_BYTES) == 0;
 }
 
+static void lower_term(struct masters *masters, uint32_t term)
+{
+    masters->term = term;
+    for (uint32_t i = 0; i < masters->count; i++) {
+        struct masters_one *one = &masters->list[i];
+        one->answered = one->answered && one->term <= term;
+        one->term = one->answered ? one->term : 0;
+        one->highest_term = one->failed_term = 0;
+    }
+}
+
 void masters_heard(struct masters *masters, const struct masters_word *word)
 {
     uint32_t i = find(masters, word->addr), names;
@@ -167,6 +178,11 @@ void masters_heard(struct masters *masters, const struct masters_word *word)
     masters->list[i].foreign = false;
     names = word->follows ? named(masters, i, word->leader) : MASTERS_NOBODY;
     one = &masters->list[i];
+    if (word->term < masters->term && one->highest_term >= masters->term &&
+        is_ours(masters, word->cluster_id) && (!word->follows || names != MASTERS_NOBODY)) {
+        lower_term(masters, word->term);
+    }
+    one->highest_term = word->term > one->highest_term ? word->term : one->highest_term;
     one->answered = true;
     one->failed = false;
     one->leads = !word->follows;
@@ -248,7 +264,7 @@ bool masters_answered(struct masters *masters, const char *addr, uint32_t term)
 
         one->failed = false;
         one->answered = one->leads = true;
-        one->term = term;
+        one->term = one->highest_term = term;
     }
     return true;
 }

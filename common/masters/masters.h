@@ -10,7 +10,8 @@
  *
  * Terms decide who leads: of two masters that claim to, the one with the later term does; a message
  * with an earlier term than the latest seen is from a stale leader. A follower is not believed if
- * it names a leader that failed in that term: it just has not noticed yet.
+ * it names a leader that failed in that term: it just has not noticed yet. The latest term falls
+ * only if a master that had it follows or leads in an earlier one: its directory was exchanged.
  *
  * A list may hold unused addresses, or masters of another cluster. Our cluster is the one that most
  * answering masters belong to, in a tie the one listed first; the other masters get no calls
@@ -40,6 +41,7 @@ struct masters_one {
     bool leads;                     /* it claimed to lead in that report */
     bool foreign;                   /* it is of another cluster */
     uint32_t term;                  /* from that report */
+    uint32_t highest_term;          /* that it has ever reported */
     bool failed;                    /* at its last call */
     bool is_silent;                 /* it failed by a time-out, and not by a refusal */
     uint32_t failed_term;           /* the latest known term at that time */

@@ -337,12 +337,33 @@ static void who_was_told_of_one_learns_the_others(void **state)
     assert_string_equal(masters_now(&masters), C);
 }
 
+static void a_group_that_runs_on_other_directories_is_followed(void **state)
+{
+    struct masters masters = parsed(A "," B "," C);
+    leads(&masters, A, 7);
+    masters_settle(&masters);
+    assert_true(masters_answered(&masters, A, 7));
+    follows(&masters, C, 7, A);
+    masters_failed(&masters, A, GFS_ERR_CONN, "", NULL);
+
+    leads(&masters, B, 6); /* it may only have missed the election */
+    follows(&masters, A, 5, "");
+    assert_false(masters_answered(&masters, B, 6));
+
+    follows(&masters, A, 6, B);
+    assert_true(masters.known);
+    assert_string_equal(masters_now(&masters), B);
+    assert_true(masters_answered(&masters, B, 6));
+    assert_false(masters_answered(&masters, C, 5));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_name_may_stand_for_all_masters),
         cmocka_unit_test(the_term_of_a_candidate_that_was_lost_is_nobodys),
         cmocka_unit_test(who_was_told_of_one_learns_the_others),
+        cmocka_unit_test(a_group_that_runs_on_other_directories_is_followed),
         cmocka_unit_test(lists_are_parsed),
         cmocka_unit_test(wrong_ones_are_told_and_the_others_taken),
         cmocka_unit_test(names_are_told_from_addresses),
