@@ -286,9 +286,9 @@ $(UNIT_O): | $(BUILD)/.deps-test
 # A test runs once, so compiling it with -O2 costs more time than it saves.
 $(UNIT_O): private CFLAGS += $(if $(filter -O2,$(OPT)),-Og)
 
-# The checker of histories, for the simulator and for chaos.
+# The checker of histories, for the simulator and the soak test.
 HISTORY_O := $(call obj,$(wildcard tests/sim/history*.c))
-CHAOS_O   := $(call obj,$(wildcard tests/chaos/*.c))
+CHAOS_O   := $(call obj,$(wildcard tests/soak/*.c))
 $(BUILD)/tests/test_history: $(HISTORY_O)
 $(BUILD)/tests/test_http $(BUILD)/tests/test_confine: $(DAEMON_O)
 $(BUILD)/tests/check_history: $(call obj,tests/sim/check_history.c) $(HISTORY_O)
@@ -421,18 +421,17 @@ TSAN_FLAGS = BUILD=$(BUILD)/tsan SANITIZE=thread OPT="-O1 -g1" WERROR=-Werror
 FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
 AFL_FLAGS = BUILD=$(BUILD)/afl CC=afl-clang-fast SANITIZE=address,undefined OPT="-O1 -g1"
 FUZZ_SECONDS ?= 60
-CUTS ?= 20
 SEED ?= 1
 SEEDS ?= 10000
 SIM_ARGS ?=
 ONLY    ?=
 MUTANT_SEEDS ?= 2000
-MINUTES ?= 3
+MINUTES ?= 5
 MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
 
-.PHONY: test test-unit test-e2e test-secure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz powercut \
-        test-stalls fuzz-afl chaos sweep sim sim-run sim-mutants raft-sim
+.PHONY: test test-unit test-e2e test-secure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz \
+        test-stalls fuzz-afl soak sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %) \
@@ -533,10 +532,6 @@ fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 fuzz-afl: $(BUILD)/.deps-build $(BUILD)/.deps-afl
 	@AFL_QUIET=1 $(submake) $(AFL_FLAGS) fuzzers
 	@BUILD=$(BUILD)/afl $(PYTHON) tools/run_fuzz.py --afl --seconds $(FUZZ_SECONDS) $(ONLY)
-powercut: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all
-	@BUILD=$(BUILD) $(PYTHON) tests/power/powercut.py --cuts $(CUTS) --masters $(MASTERS) \
-	    $(if $(MOUNTS),--mounts) $(if $(ASYNC),--mounts --async) $(if $(CODING),--coding)
 sim: $(BUILD)/.deps-build
 	@$(submake) $(BUILD)/tests/sim
 	@$(BUILD)/tests/sim --seed $(SEED) --verbose $(SIM_ARGS)
@@ -549,11 +544,10 @@ sim-mutants: $(BUILD)/.deps-build $(BUILD)/.deps-test
 raft-sim: $(BUILD)/.deps-build
 	@$(submake) $(BUILD)/tests/raft_sim
 	@$(BUILD)/tests/raft_sim --seed $(SEED) --seeds $(SEEDS)
-chaos: $(BUILD)/.deps-build $(BUILD)/.deps-test
+soak: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client
-	@BUILD=$(BUILD) $(PYTHON) tests/chaos/chaos.py --seed $(SEED) --minutes $(MINUTES) \
-	    --masters $(MASTERS) $(if $(MOUNTS),--mounts) $(if $(CODING),--coding) \
-	    --results $(BUILD)/results-chaos.json
+	@BUILD=$(BUILD) $(PYTHON) tests/soak/soak.py --seed $(SEED) --minutes $(MINUTES) $(SOAK_ARGS) \
+	    --results $(BUILD)/results-soak.json
 
 # ---- figures of a network of 100 Mbit/s (root) ---------------------------------------------------
 .PHONY: figure3 bench-check
@@ -707,12 +701,11 @@ help:
 	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"
 	@echo "make test-tsan-mount  the mount's data tests, with only gfs-mount under ThreadSanitizer"
 	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"
-	@echo "make powercut      power cuts on loop-mounted XFS and ext4, CUTS=20 each, MASTERS=3: of a group, MOUNTS=1, ASYNC=1, CODING=1 (root)"
 	@echo "make sim           one seed of the simulator with its whole trace, SEED=1 SIM_ARGS=--help"
 	@echo "make sim-run       many: SEEDS=10000 from SEED=1 on; what fails is shown with its trace"
 	@echo "make sim-mutants   bugs planted in the code: each must be found within 2000 seeds"
 	@echo "make raft-sim      the simulator of the replicated log alone, SEEDS=10000 from SEED=1 on"
-	@echo "make chaos         faults without pause and a checker, SEED=1 MINUTES=3 MASTERS=1, MOUNTS=1: also on mounts, CODING=1 (root)"
+	@echo "make soak          users, an operator and faults on a whole cluster: SEED=1 MINUTES=5 SOAK_ARGS=--help (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"
 	@echo "make bench-check   nothing is slower than it was, beside raw LevelDB and TCP (3 min)"
 	@echo "make bench-limits  the tests that measure a time, one at a time; needs an idle machine (root)"

@@ -30,7 +30,7 @@ import psutil
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BUILD = (ROOT / os.environ.get("BUILD", "build")).resolve()
 sys.path[:0] = [str(ROOT / "python"), str(ROOT / "python" / "examples"), str(ROOT / "tools"),
-                str(ROOT / "tests" / "chaos")]
+                str(ROOT / "tests" / "soak")]
 
 import gfs  # noqa: E402
 import grep  # noqa: E402

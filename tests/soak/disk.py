@@ -45,15 +45,24 @@ class Disk:
     def __init__(self, folder, name, kind):
         self.image = os.path.join(folder, name + ".img")
         self.path = os.path.join(folder, name)
+        self.kind = kind
         self.is_mounted = False
         os.mkdir(self.path)
+        self.format()
+
+    def format(self):
+        if self.is_mounted:
+            self.unmount()
         with open(self.image, "wb") as image:
             image.truncate(IMAGE_BYTES)
-        run(*MKFS[kind], self.image)
+        run(*MKFS[self.kind], self.image)
         self.mount()
 
+    def sync(self):
+        run("sync", "--file-system", self.path)
+
     def mount(self):
-        run("mount", "-o", "loop", self.image, self.path)
+        run("mount", "-o", "loop,discard", self.image, self.path)
         self.is_mounted = True
 
     def cut(self):

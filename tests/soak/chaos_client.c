@@ -56,7 +56,7 @@ int chaos_make(struct chaos *chaos)
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: chaos_client make|work|final|compare --master ADDR --folder PATH "
+    fprintf(stderr, "usage: chaos_client make|work|final --master ADDR --folder PATH "
                     "--out FILE [--seed N] [--seconds N] [--client N] [--rest S]\n");
     return 2;
 }
@@ -122,7 +122,6 @@ int main(int argc, char **argv)
         {"make", chaos_make},
         {"work", chaos_work},
         {"final", chaos_final},
-        {"compare", chaos_compare},
     };
     struct chaos_options options = {.seconds = 10};
     struct chaos chaos = {.options = &options, .log.lock = PTHREAD_MUTEX_INITIALIZER};

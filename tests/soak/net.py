@@ -7,6 +7,8 @@ A link may be given a rate, and a net several bridges, joined by links of their 
 Root only. Everything made here carries the process id in its name and is gone after close().
 """
 
+import contextlib
+import ctypes
 import itertools
 import json
 import os
@@ -93,8 +95,28 @@ class Host:
                               capture_output=True, text=True, check=True)
         return json.loads(done.stdout)[0]["stats64"]["tx"]["bytes"]
 
+    def isolate(self):
+        self.drop_from()
+        self.drop_to()
+
     def heal(self):
         self.table("-F")
+
+    def renumber(self):
+        run("ip", "-n", self.space, "addr", "del", f"{self.ip}/24", "dev", self.inner)
+        self.ip = f"{PREFIX}{next(self.net.numbers)}"
+        run("ip", "-n", self.space, "addr", "add", f"{self.ip}/24", "dev", self.inner)
+
+    @contextlib.contextmanager
+    def entered(self):
+        """The calling thread's new sockets are on this host."""
+        setns = ctypes.CDLL(None).setns
+        with open("/proc/thread-self/ns/net") as own, open(f"/run/netns/{self.space}") as space:
+            assert setns(space.fileno(), 0) == 0
+            try:
+                yield
+            finally:
+                assert setns(own.fileno(), 0) == 0
 
 
 class Net:
@@ -128,9 +150,11 @@ class Net:
         self.hosts.append(host)
         return host
 
-    def heal(self):
-        for host in self.hosts:
-            host.heal()
+    def switch_off(self):
+        run("ip", "-n", self.bridge, "link", "set", "br0", "down")
+
+    def switch_on(self):
+        run("ip", "-n", self.bridge, "link", "set", "br0", "up")
 
     def close(self):
         """Every process in the namespaces must have ended."""

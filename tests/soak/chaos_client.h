@@ -70,6 +70,5 @@ void chaos_log_path(const struct chaos *chaos, char ret_path[CHAOS_PATH_BYTES]);
 int chaos_make(struct chaos *chaos);
 int chaos_work(struct chaos *chaos);
 int chaos_final(struct chaos *chaos);
-int chaos_compare(struct chaos *chaos);
 
 #endif
