@@ -1,10 +1,12 @@
 #include "kv.h"
 
+#include <errno.h>
 #include <leveldb/c.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "common/base/base.h"
@@ -142,6 +144,11 @@ static enum gfs_err kv_start(struct kv *kv, const struct kv_options *opts, struc
 {
     char *words = NULL;
     enum gfs_err there = kv_files_look(kv->path);
+    /* LevelDB ignores this failure, and then reports a missing file. */
+    if (there == GFS_ERR_NOT_FOUND && opts->create && mkdir(kv->path, 0755) != 0 &&
+        errno != EEXIST && errno != ENOENT) {
+        there = errno_to_err(errno);
+    }
     if (there != GFS_OK && there != GFS_ERR_NOT_FOUND) {
         if (ret_text != NULL)
             snprintf(ret_text->text, sizeof(ret_text->text), "%s", gfs_err_text(there));

@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 #include <cmocka.h>
 
@@ -34,6 +35,13 @@ __attribute__((visibility("default"))) int access(const char *name, int mode)
         return -1;
     }
     return faccessat(AT_FDCWD, name, mode, 0);
+}
+
+static bool disk_is_full;
+__attribute__((visibility("default"))) int mkdir(const char *name, mode_t mode)
+{
+    errno = ENOSPC;
+    return disk_is_full ? -1 : mkdirat(AT_FDCWD, name, mode);
 }
 
 static int setup(void **state)
@@ -78,6 +86,10 @@ static void opening_tells_its_errors_apart(void **state)
     struct kv_options fresh = {.create = true, .must_be_new = true};
     assert_int_equal(kv_open(path, &fresh, &kv, NULL), GFS_ERR_INVAL);
     assert_int_equal(kv_destroy(path, &text), GFS_OK);
+    disk_is_full = true;
+    enum gfs_err err = kv_open(path, &fresh, &kv, NULL);
+    disk_is_full = false;
+    assert_int_equal(err, GFS_ERR_NO_SPACE);
     assert_int_equal(kv_open(path, &fresh, &kv, NULL), GFS_OK);
     kv_close(kv);
     kv_close(NULL);
