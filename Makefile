@@ -431,7 +431,7 @@ MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
 
 .PHONY: test test-unit test-e2e test-secure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz \
-        test-stalls fuzz-afl soak sweep sim sim-run sim-mutants raft-sim
+        test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) tests $(BUILD)/tests/sim
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %) \
@@ -548,6 +548,8 @@ soak: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client
 	@BUILD=$(BUILD) $(PYTHON) tests/soak/soak.py --seed $(SEED) --minutes $(MINUTES) $(SOAK_ARGS) \
 	    --results $(BUILD)/results-soak.json
+soak-mutants: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@BUILD=$(BUILD) $(PYTHON) tests/soak/mutants.py $(SOAK_ARGS)
 
 # ---- figures of a network of 100 Mbit/s (root) ---------------------------------------------------
 .PHONY: figure3 bench-check
@@ -706,6 +708,7 @@ help:
 	@echo "make sim-mutants   bugs planted in the code: each must be found within 2000 seeds"
 	@echo "make raft-sim      the simulator of the replicated log alone, SEEDS=10000 from SEED=1 on"
 	@echo "make soak          users, an operator and faults on a whole cluster: SEED=1 MINUTES=5 SOAK_ARGS=--help (root)"
+	@echo "make soak-mutants  bugs planted in the code: the soak test must find each (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"
 	@echo "make bench-check   nothing is slower than it was, beside raw LevelDB and TCP (3 min)"
 	@echo "make bench-limits  the tests that measure a time, one at a time; needs an idle machine (root)"

@@ -317,11 +317,20 @@ def copy_to_standby(cluster, rounds, source):
         each.observe_copy(standby.folder / "mnt", (begin, time.monotonic()))
 
 
-def recover(cluster, rounds, source):
-    """From the last master, from a backup, or from the chunkservers."""
+def recover_from_last_master(cluster, rounds, source):
+    recover(cluster, source, "master")
+
+
+def recover_from_backup(cluster, rounds, source):
+    recover(cluster, source, "backup")
+
+
+def recover_from_chunkservers(cluster, rounds, source):
+    recover(cluster, source, "rebuild")
+
+
+def recover(cluster, source, way):
     first, *others = masters = source.sample(cluster.masters(), 3)
-    way = source.choice(["master", "backup", "rebuild"])
-    cluster.say(f"the metadata comes from a {way}")
     saved, backups = cluster.folder / "master.cred", cluster.folder / "backups"
     shutil.copy(first.credential("master"), saved)
     backups.mkdir(exist_ok=True)
@@ -421,7 +430,9 @@ AFTER = [
     Action(set_all_clocks),
     Action(archive),
     Action(copy_to_standby, feature="standby"),
-    Action(recover),
+    Action(recover_from_last_master),
+    Action(recover_from_backup),
+    Action(recover_from_chunkservers),
     Action(roll_back),
 ]
 UPGRADE = Action(upgrade), Action(finish_upgrade)

@@ -38,7 +38,8 @@ class Features:
         return {"chunk_size": "1M", "heartbeat_ms": 300, "lease_ms": 4000, "lease_margin_ms": 500,
                 "set_version_timeout_ms": 1500, "startup_wait_ms": 1500, "trash_s": 5,
                 "repair_grace_s": REPAIR_GRACE_S, "collect_delay_s": 2, "collect_quarantine_s": 5,
-                "code_min_bytes": "4K", "credential_lifetime_s": 180, **newer}
+                "anonymous_ttl_s": 60, "code_min_bytes": "4K", "credential_lifetime_s": 180,
+                **newer}
 
     def server_options(self, rack, backend):
         return {"rack": rack or "default", "data_log": backend, "free_min": "8M",

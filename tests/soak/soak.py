@@ -27,6 +27,7 @@ from disk import use_private_mounts  # noqa: E402
 from features import OPTIONAL, Features  # noqa: E402
 from model import Wrong  # noqa: E402
 from rounds import Round  # noqa: E402
+from waiting import TimedOut  # noqa: E402
 
 ROUND_S = 30
 POLICY_CHANGE_S = (3, 12)
@@ -134,6 +135,8 @@ class Soak:
     def report_failure(self):
         failure = sys.exc_info()[1]
         print("\n".join(self.cluster.timeline[-TIMELINE_LINES:]))
+        if isinstance(failure, (TimedOut, subprocess.TimeoutExpired)):
+            failure = Wrong(5, traceback.format_exc())
         print(f"FAILED with SEED={self.args.seed}: "
               f"{failure if isinstance(failure, Wrong) else traceback.format_exc()}")
         print(f"the timeline, the histories and the logs are in {self.cluster.folder}", flush=True)
@@ -165,6 +168,7 @@ def parse_arguments():
             ("--fault", "fault", ["none", *faults.KINDS], "only these faults happen")):
         parser.add_argument(flag, dest=dest, nargs="+", choices=choices, default=[], help=text)
     parser.add_argument("--hold", type=int, metavar="S", help="keep a failed cluster for so long")
+    parser.add_argument("--no-logs", action="store_true", help="keep nothing after a failure")
     parser.add_argument("--results", metavar="FILE", help="write the counts here, as JSON")
     return parser.parse_args()
 
@@ -192,7 +196,7 @@ def main():
         soak.report_failure()
     finally:
         soak.close()
-    if not failed:
+    if not failed or args.no_logs:
         shutil.rmtree(folder)
     if args.results:
         with open(args.results, "w") as out:
