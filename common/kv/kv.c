@@ -1,12 +1,10 @@
 #include "kv.h"
 
-#include <errno.h>
 #include <leveldb/c.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include "common/base/base.h"
@@ -143,12 +141,7 @@ const char *kv_opening(void)
 static enum gfs_err kv_start(struct kv *kv, const struct kv_options *opts, struct kv_text *ret_text)
 {
     char *words = NULL;
-    enum gfs_err there = kv_files_look(kv->path);
-    /* LevelDB ignores this failure, and then reports a missing file. */
-    if (there == GFS_ERR_NOT_FOUND && opts->create && mkdir(kv->path, 0755) != 0 &&
-        errno != EEXIST && errno != ENOENT) {
-        there = errno_to_err(errno);
-    }
+    enum gfs_err there = opts->create ? kv_files_prepare(kv->path) : kv_files_look(kv->path);
     if (there != GFS_OK && there != GFS_ERR_NOT_FOUND) {
         if (ret_text != NULL)
             snprintf(ret_text->text, sizeof(ret_text->text), "%s", gfs_err_text(there));

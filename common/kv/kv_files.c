@@ -81,6 +81,15 @@ enum gfs_err kv_files_look(const char *path)
     return err;
 }
 
+enum gfs_err kv_files_prepare(const char *path)
+{
+    enum gfs_err err = kv_files_look(path);
+    if (err == GFS_ERR_NOT_FOUND && mkdir(path, 0755) != 0 && errno != EEXIST) {
+        err = errno == ENOENT ? GFS_ERR_NOT_FOUND : kv_files_err(errno);
+    }
+    return err;
+}
+
 enum gfs_err kv_files_create_err(const char *path)
 {
     int fd = open(path, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);

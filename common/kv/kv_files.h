@@ -21,6 +21,8 @@ enum gfs_err kv_files_list(const char *path, bool with_sizes,
  * database and deletes the files of the old one. So we look first. OK: a database, NOT_FOUND: none,
  * CORRUPT: one that has lost its CURRENT, IO: unknown. */
 enum gfs_err kv_files_look(const char *path) GFS_MUST_CHECK;
+/* The same, and creates a missing directory. LevelDB would ignore that this fails. */
+enum gfs_err kv_files_prepare(const char *path) GFS_MUST_CHECK;
 /* Why no file can be created in the directory; GFS_OK if one can, or if that is unknown. */
 enum gfs_err kv_files_create_err(const char *path) GFS_MUST_CHECK;
 /* Parses one line of the property "leveldb.sstables". False: it describes no table. */

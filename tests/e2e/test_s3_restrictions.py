@@ -1,8 +1,11 @@
-"""Tags that the policy of a key uses, and ACLs of release 0.4.0. ann owns the buckets."""
+"""Tags that a key's policy uses, ACLs of release 0.4.0, and modes. ann owns the buckets."""
 
 import json
+import sys
 
-from test_s3_sharing import at, can  # noqa: F401
+import pytest
+
+from test_s3_sharing import at, can, shell  # noqa: F401
 
 
 def test_tags_that_the_policy_of_a_key_uses_are_kept(at, tmp_path):  # noqa: F811
@@ -54,3 +57,21 @@ def test_the_acls_of_the_previous_release_are_bound_to_their_bucket(at, tmp_path
     for key in "/copied/k", "/earlier", "/restored/k":
         assert [can(at, user, "GET", "new", key) for user in ("ann", "bob")] == [True, False], key
     assert can(at, "bob", "GET", "old", "/k") and can(at, "bob", "GET", "old", "/dir/k")
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+def test_a_mount_shows_the_mode_of_a_replacement_at_once(at, make_mount):
+    top = make_mount(at.cluster) / "buckets/box"
+    at.ann.create_bucket(Bucket="box", ACL="public-read")
+    at.ann.put_object(Bucket="box", Key="k", ACL="private")
+    replace = """
+import ctypes, os, struct
+libc, found = ctypes.CDLL(None), ctypes.create_string_buffer(256)
+with open("t", "w") as file:
+    os.stat("t")
+    os.rename("t", "k")
+    libc.statx(file.fileno(), b"", 0x1000, 2, found)  # only the mode, as stat -c %a asks
+print(oct(struct.unpack_from("H", found, 28)[0]))"""
+    done = shell(at, f"{sys.executable} -c '{replace}'", top)
+    assert done.stdout == "0o100640\n", done.stderr

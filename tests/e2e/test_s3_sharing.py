@@ -8,7 +8,6 @@ import os
 import random
 import re
 import subprocess
-import sys
 import types
 
 import pytest
@@ -358,24 +357,6 @@ def test_a_hidden_object_stays_hidden_when_replaced_or_copied(at, make_mount, tm
             assert send(at, "anybody", "GET", f"/box/d{number}{rest}")[0] == 403, (line, rest)
         assert at.cluster.ok("cat", f"/buckets/box/d{number}/k").text == "new"
     assert can(at, "anybody", "GET", "box", "/plain/k")
-
-
-@pytest.mark.root
-@pytest.mark.fuse
-def test_a_mount_shows_the_mode_of_a_replacement_at_once(at, make_mount):
-    top = make_mount(at.cluster) / "buckets/box"
-    at.ann.create_bucket(Bucket="box", ACL="public-read")
-    at.ann.put_object(Bucket="box", Key="k", ACL="private")
-    replace = """
-import ctypes, os, struct
-libc, found = ctypes.CDLL(None), ctypes.create_string_buffer(256)
-with open("t", "w") as file:
-    os.stat("t")
-    os.rename("t", "k")
-    libc.statx(file.fileno(), b"", 0x1000, 2, found)  # only the mode, as stat -c %a asks
-print(oct(struct.unpack_from("H", found, 28)[0]))"""
-    done = shell(at, f"{sys.executable} -c '{replace}'", top)
-    assert done.stdout == "0o100640\n", done.stderr
 
 
 def test_a_replacement_inherits_only_tags_that_a_policy_uses(at):

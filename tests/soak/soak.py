@@ -10,6 +10,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -140,8 +141,6 @@ class Soak:
         print(f"FAILED with SEED={self.args.seed}: "
               f"{failure if isinstance(failure, Wrong) else traceback.format_exc()}")
         print(f"the timeline, the histories and the logs are in {self.cluster.folder}", flush=True)
-        if self.args.hold:
-            time.sleep(self.args.hold)
 
     def close(self):
         for each in self.rounds:
@@ -167,7 +166,6 @@ def parse_arguments():
             ("--action", "action", names, "the operator does only these"),
             ("--fault", "fault", ["none", *faults.KINDS], "only these faults happen")):
         parser.add_argument(flag, dest=dest, nargs="+", choices=choices, default=[], help=text)
-    parser.add_argument("--hold", type=int, metavar="S", help="keep a failed cluster for so long")
     parser.add_argument("--no-logs", action="store_true", help="keep nothing after a failure")
     parser.add_argument("--results", metavar="FILE", help="write the counts here, as JSON")
     return parser.parse_args()
@@ -186,6 +184,8 @@ def main():
         return 2
     use_private_mounts()
     os.umask(0o022)
+    for signo in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:  # the machines must not outlive it
+        signal.signal(signo, signal.default_int_handler)
     folder = tempfile.mkdtemp(prefix=f"gfs-soak-{args.seed}-", dir=choose_directory())
     os.chmod(folder, 0o755)
     soak, failed = Soak(folder, args), 0

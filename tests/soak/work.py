@@ -21,6 +21,7 @@ import gfs
 
 from interfaces import BUCKETS, S3, USERS, Gfsctl, Mount, Python
 from model import contents, new_value, value_of
+from waiting import pause
 
 FILE_MAX_BYTES = 2_500_000  # three chunks
 FILES = 3  # in each directory
@@ -399,7 +400,7 @@ def work(kind, settings):
     ends = time.monotonic() + settings.get("seconds", 0)
     while time.monotonic() < ends:
         workloads[0].run(workloads[0].step)
-        time.sleep(kind.pause_s)
+        pause(kind.pause_s)
 
 
 def main(settings):
