@@ -61,7 +61,7 @@ def test_the_acls_of_the_previous_release_are_bound_to_their_bucket(at, tmp_path
 
 @pytest.mark.root
 @pytest.mark.fuse
-def test_a_mount_shows_the_mode_of_a_replacement_at_once(at, make_mount):
+def test_a_mount_shows_the_mode_of_a_replacement_at_once(at, make_mount):  # noqa: F811
     top = make_mount(at.cluster) / "buckets/box"
     at.ann.create_bucket(Bucket="box", ACL="public-read")
     at.ann.put_object(Bucket="box", Key="k", ACL="private")

@@ -16,7 +16,7 @@ from interfaces import BUCKETS, S3, TEAM, USERS
 from machine import COMMAND_S, Client, Machine
 from model import Wrong
 from net import Net
-from waiting import pause, wait_until
+from waiting import PATIENCE, pause, wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / os.environ.get("BUILD", "build")
@@ -124,7 +124,7 @@ class Cluster:
         return self.json("token", "create", *args)["token"]
 
     def wait_for(self, condition, what):
-        return wait_until(condition, what, INSIST_S)
+        return wait_until(condition, what, INSIST_S / PATIENCE)
 
     # ---- setting up ----
 

@@ -12,7 +12,7 @@ from disk import Disk
 from waiting import wait_until
 
 FAKETIME = "/usr/lib/*/faketime/libfaketimeMT.so.1"
-START_S = 180
+START_S = 60
 COMMAND_S = 300
 S3_ADDR = "127.0.0.1:7490"
 
@@ -172,7 +172,7 @@ class Machine:
         while self.procs:
             proc = self.procs.pop()
             proc.terminate()
-            assert proc.wait(START_S) == 0, f"{self} did not stop well: {self.messages()[-600:]}"
+            assert proc.wait(COMMAND_S) == 0, f"{self} did not stop well: {self.messages()[-600:]}"
 
     def kill(self):
         pids = self.pids()
