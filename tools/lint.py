@@ -1,7 +1,7 @@
 """Checks of the source: format, static analysis, floors, sizes, unfinished work.
 
 One line a finding (path:line: what); each check counts as passed or failed. Every tracked file is
-looked at. See CONTRIBUTING.md, floors.py and rooms.py for the rules.
+looked at, unless LINT_SINCE limits the slow checks. See CONTRIBUTING.md, floors.py and rooms.py for the rules.
 """
 
 import json
@@ -19,6 +19,7 @@ import links
 import lint_new
 import log_events
 import rooms
+import suites
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
@@ -59,6 +60,7 @@ def check_cppcheck():
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
+    files = lint_new.changed(files)
 
     def check(path):
         text = "\n".join(lines_of(path))
@@ -171,6 +173,11 @@ def check_release():
     return findings + [f"debian/control: Build-Depends lacks {name}" for name in sorted(missing)]
 
 
+def check_suites():
+    """CI runs every suite."""
+    return suites.check(*("\n".join(lines_of(path)) for path in ("Makefile", ".ci/run")))
+
+
 def check_links():
     """The manual has no dead link, and the pages that other files name exist."""
     sources = [path for path in tracked("")
@@ -179,7 +186,7 @@ def check_links():
 
 
 CHECKS = [check_format, check_floors, check_cores, check_rooms, check_calls, check_sizes, check_unfinished,
-          check_scripts, check_release, check_links, check_cppcheck, *lint_new.CHECKS]
+          check_scripts, check_release, check_suites, check_links, check_cppcheck, *lint_new.CHECKS]
 
 
 def main():

@@ -33,13 +33,16 @@ def base() -> str:
         return git("rev-list", "--max-parents=0", "HEAD")[-1]
 
 
+def changed(paths: list[str]) -> list[str]:
+    if since := os.environ.get("LINT_SINCE"):
+        differing = set(git("diff", "--name-only", "--merge-base", since))
+        return [path for path in paths if path in differing]
+    return paths
+
+
 @functools.cache
 def added() -> list[str]:
-    paths = git("diff", "--name-only", "--find-renames", "--diff-filter=A", base())
-    if since := os.environ.get("LINT_SINCE"):
-        changed = set(git("diff", "--name-only", "--merge-base", since))
-        paths = [path for path in paths if path in changed]
-    return paths
+    return changed(git("diff", "--name-only", "--find-renames", "--diff-filter=A", base()))
 
 
 def scripts(suffix: str, interpreter: str) -> list[str]:

@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(ROOT, "tools"))
 
 import cores  # noqa: E402
 import rooms  # noqa: E402
+import suites  # noqa: E402
 
 DOORS = ["master/a/a.h", "master/b/b.h", "master/a/one/one.h", "master/a/two/two.h"]
 OTHERS = ["master/a/inside.h", "master/a/a.c", "master/b/work.c", "master/a/one/work.c",
@@ -61,3 +62,9 @@ def test_io_in_a_core_is_found(folder, path, text, finding):
         out.write(text + "\n")
     found = cores.check(folder, [path])
     assert [finding in line for line in found] == ([True] if finding else [])
+
+
+def test_a_suite_that_ci_does_not_run_is_found():
+    makefile = "all: x\nflags := y\ntest test-new: all\ntest-old:\n"
+    script = "stage a /dev/null make test-old X=1\n  beside b nice make test\n# stage c make test-new\n"
+    assert suites.check(makefile, script) == [".ci/run: no stage runs `make test-new`"]
