@@ -353,7 +353,11 @@ def test_a_large_share_of_unknown_chunks_needs_a_confirmation(make_cluster):
     for number in range(4):
         cluster.put_bytes(b"x", f"/f{number}")
     server.terminate()
-    cluster.ok("rm", "--now", "/f0", "/f1", "/f2")
+    # The master must not collect these chunks, or it would record that the server has missed that.
+    cluster.ok("set", "trash_s", "0")
+    cluster.ok("set", "collect_delay_s", "3600")
+    cluster.ok("rm", "/f0", "/f1", "/f2")
+    wait_until(lambda: cluster.json("df")["chunks"] == 1, "the chunks are released")
     cluster.master.terminate()
     cluster.master.start()
     server.start()
