@@ -4,6 +4,7 @@
 import errno
 import os
 import signal
+import tempfile
 
 import pytest
 
@@ -188,11 +189,13 @@ def test_a_receipt_counts_only_unchanged_and_before_the_reclaim(make_cluster, au
 @pytest.mark.root
 def test_mount_8_passes_the_option_and_umount_waits(make_cluster, folder):
     cluster = make_cluster(servers=0, master_options=HTTP)
-    in_private_machine(cluster.master.addr, folder, """
-        for i in 1 2 3 4 5; do
+
+    def has_waited():  # on a slow machine the changes may be durable before umount begins
+        in_private_machine(cluster.master.addr, tempfile.mkdtemp(dir=folder), """
             mount -t gfs -o async=on,connect_timeout=2m "gfs://$ADDR/" m
-            mkdir m/$i.1 m/$i.2 m/$i.3
-            umount m
-        done""")
-    assert requests(cluster, "SYNC") > 0
+            name=m/$(basename "$HERE")
+            mkdir $name.1 $name.2 $name.3
+            umount m""")
+        return requests(cluster, "SYNC") > 0
+    wait_until(has_waited, "umount waits for the changes", 30)
     wait_until(lambda: cluster.json("sessions") == [], "the daemons have ended")
