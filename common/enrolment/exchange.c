@@ -131,16 +131,13 @@ enum gfs_err exchange_run(const struct exchange *exchange, Gfs__CaGrant **ret_gr
 static void merge_masters(const char *known, const char *group, char ret_list[AUTH_MASTERS_BYTES])
 {
     char items[AUTH_MASTERS_BYTES], *rest = items, *end = ret_list;
-    size_t names = 0, members = 1;
+    size_t names = 0, members = masters_count(group);
     snprintf(items, sizeof(items), "%s", known);
     ret_list[0] = '\0';
     for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
         if (group[0] == '\0' || masters_has_names(item)) {
             end = stpcpy(stpcpy(end, names++ > 0 ? "," : ""), item);
         }
-    }
-    for (const char *at = group; *at != '\0'; at++) {
-        members += *at == ',';
     }
     if (names < members && names + members <= MASTERS_MAX &&
         strlen(ret_list) + 1 + strlen(group) < AUTH_MASTERS_BYTES) {

@@ -70,6 +70,8 @@ enum gfs_err masters_parse(const char *text, struct masters *ret_masters,
                            char ret_bad[MASTERS_TEXT_BYTES]) GFS_MUST_CHECK;
 /* Whether it has the form of such a list. */
 bool masters_is_valid(const char *text);
+/* The number of its entries; 1 for "". */
+uint32_t masters_count(const char *text);
 /* Whether there are names in it, whose addresses may change. */
 bool masters_has_names(const char *text);
 

@@ -34,6 +34,15 @@ bool masters_is_valid(const char *text)
     return good > 0 && items <= MASTERS_MAX;
 }
 
+uint32_t masters_count(const char *text)
+{
+    uint32_t count = 1;
+    for (; *text != '\0'; text++) {
+        count += *text == ',';
+    }
+    return count;
+}
+
 bool masters_has_names(const char *text)
 {
     bool in_brackets = false;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/masters/masters.h"
 #include "credentials.h"
 
 static void add_if_set(cJSON *object, const char *key, const char *text)
@@ -67,7 +68,7 @@ static void print_text(const struct banner *banner)
     if (plan->is_new && banner->token[0] != '\0' && daemons->server_count < 2) {
         puts("Files can be written once the cluster has two chunkservers.");
     }
-    if (credentials_count_masters(banner->masters) == 2) {
+    if (masters_count(banner->masters) == 2) {
         puts("Both masters must stay up until a third one has joined.");
     }
     if (banner->token[0] != '\0') {

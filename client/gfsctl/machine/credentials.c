@@ -30,15 +30,6 @@ const char *credentials_any(const struct plan *plan)
     return NULL;
 }
 
-int credentials_count_masters(const char *masters)
-{
-    int count = 1;
-    for (; *masters != '\0'; masters++) {
-        count += *masters == ',';
-    }
-    return count;
-}
-
 static struct auth_subject subject_of(const struct plan *plan, enum plan_role role)
 {
     static const enum auth_role roles[PLAN_ROLES] = {AUTH_ROLE_MASTER, AUTH_ROLE_CHUNKSERVER,
@@ -363,7 +354,7 @@ static enum ctl_exit save_new_token(const struct plan *plan, int masters, bool r
 enum ctl_exit credentials_invite(const struct plan *plan, const char *masters,
                                  char ret_token[JOIN_TOKEN_TEXT_BYTES])
 {
-    int missing = missing_masters(plan, credentials_count_masters(masters));
+    int missing = missing_masters(plan, (int)masters_count(masters));
     char path[PATH_MAX];
     struct stat st;
     snprintf(path, sizeof path, "%s/token", plan->layout.home);

@@ -10,7 +10,6 @@
 
 /* The path of one that the machine has, preferably the master's; NULL: it has none. */
 const char *credentials_any(const struct plan *plan);
-int credentials_count_masters(const char *masters);
 
 /* Creates a CA in the state directory, and with it the first master's credential. */
 enum ctl_exit credentials_create_ca(const struct plan *plan);

@@ -10,6 +10,7 @@
 #include "client/ca/ca.h"
 #include "client/gfsctl/users/users.h"
 #include "common/loop/loop.h"
+#include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "credentials.h"
 #include "local_files.h"
@@ -121,7 +122,7 @@ static void remember_group_size(struct plan *plan, const char *credential)
     if (given != NULL) {
         settings_set(&plan->settings, SETTING_MASTERS, given);
     } else if (plan_get(plan, SETTING_MASTERS) == NULL && enrolment_masters(credential, masters)) {
-        snprintf(count, sizeof count, "%d", credentials_count_masters(masters) | 1);
+        snprintf(count, sizeof count, "%u", masters_count(masters) | 1);
         settings_set(&plan->settings, SETTING_MASTERS, count);
     }
     settings_set(&plan->settings, SETTING_JOIN, NULL);

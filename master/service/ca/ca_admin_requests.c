@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/masters/masters.h"
 #include "master/service/keys/keys.h"
 #include "service_ca_impl.h"
 
@@ -195,15 +196,11 @@ static enum gfs_err check_majority(struct op *op, const struct ca *ca, const cha
     const struct service_group *group = &op->service->parts.group;
     struct quorum quorum = {ca, revoked, 1, 1};
     char masters[AUTH_MASTERS_BYTES];
-    uint32_t members = 1;
     auth_get_group(op->service->parts.options->auth, masters);
-    for (const char *at = masters; *at != '\0'; at++) {
-        members += *at == ',';
-    }
     if (group->visit_peers != NULL) {
         group->visit_peers(group->arg, count_peer, &quorum);
     }
-    if (quorum.after < quorum.before && quorum.after <= members / 2) {
+    if (quorum.after < quorum.before && quorum.after <= masters_count(masters) / 2) {
         return service_ca_refuse(op, GFS_ERR_INVAL,
                                  "without its master, no majority of masters would be up; first "
                                  "bring back the others, or run gfsctl masters remove");
