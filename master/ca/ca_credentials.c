@@ -310,21 +310,27 @@ static enum gfs_err mark_replaced(const struct ca_step *step, const Gfs__CaSubje
     return err;
 }
 
-/* Revokes the other credentials of that daemon. */
-static enum gfs_err revoke_others(const struct ca_step *step, const Gfs__CaCredential *credential)
+static enum gfs_err revoke_each(const struct ca_step *step,
+                                bool (*matches)(const Gfs__CaCredential *one, const void *arg),
+                                const void *arg)
 {
     const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; err == GFS_OK && i < table->count; i++) {
-        Gfs__CaCredential other = *(Gfs__CaCredential *)table->list[i];
-        if (other.revoked_s == 0 && is_same_daemon(other.subject, credential->subject) &&
-            strcmp(other.serial, credential->serial) != 0) {
-            other.revoked_s = step->now_s;
-            err = ca_put(step, CA_CREDENTIALS, &other);
+        Gfs__CaCredential one = *(Gfs__CaCredential *)table->list[i];
+        if (one.revoked_s == 0 && matches(&one, arg)) {
+            one.revoked_s = step->now_s;
+            err = ca_put(step, CA_CREDENTIALS, &one);
             err = err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
         }
     }
     return err;
+}
+
+static bool is_superseded(const Gfs__CaCredential *one, const void *arg)
+{
+    const Gfs__CaCredential *newer = arg;
+    return is_same_daemon(one->subject, newer->subject) && strcmp(one->serial, newer->serial) != 0;
 }
 
 static bool belongs_to(const Gfs__CaSubject *subject, const char *machine)
@@ -333,22 +339,11 @@ static bool belongs_to(const Gfs__CaSubject *subject, const char *machine)
     return !is_person && strcmp(machine_of(subject), machine) == 0;
 }
 
-/* Revokes those of a machine that has lost its state, also of roles that it no longer has. A master
- * is left to revoke_others, because the leader may have the same name by mistake. */
-static enum gfs_err revoke_lost(const struct ca_step *step, const char *machine)
+/* Those of a machine that has lost its state, also of roles that it no longer has. A master is left
+ * to is_superseded, because the leader may have the same name by mistake. */
+static bool is_lost(const Gfs__CaCredential *one, const void *machine)
 {
-    const struct ca_table *table = &step->ca->tables[CA_CREDENTIALS];
-    enum gfs_err err = GFS_OK;
-    for (size_t i = 0; err == GFS_OK && i < table->count; i++) {
-        Gfs__CaCredential lost = *(Gfs__CaCredential *)table->list[i];
-        if (lost.revoked_s == 0 && lost.subject->role != AUTH_ROLE_MASTER &&
-            belongs_to(lost.subject, machine)) {
-            lost.revoked_s = step->now_s;
-            err = ca_put(step, CA_CREDENTIALS, &lost);
-            err = err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
-        }
-    }
-    return err;
+    return one->subject->role != AUTH_ROLE_MASTER && belongs_to(one->subject, machine);
 }
 
 /* Whether it presents no credential that it had before. A recovery signs its own master's. */
@@ -379,7 +374,7 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
     }
     if (err == GFS_OK && plan.needs_token && plan.token->replaces &&
         has_lost_state(step->ca, applicants, count)) {
-        err = revoke_lost(step, machine_of(applicants[0].subject));
+        err = revoke_each(step, is_lost, machine_of(applicants[0].subject));
     }
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
         if (applicants[i].is_new) {
@@ -389,7 +384,7 @@ enum gfs_err ca_enrol(const struct ca_step *step, const uint8_t *secret_hash,
             err = grant(step, plan.records[i], &applicants[i].granted);
         }
         if (err == GFS_OK && applicants[i].is_new) {
-            err = plan.token->replaces ? revoke_others(step, applicants[i].granted)
+            err = plan.token->replaces ? revoke_each(step, is_superseded, applicants[i].granted)
                                        : mark_replaced(step, applicants[i].granted->subject);
         }
     }
@@ -428,10 +423,11 @@ enum gfs_err ca_merge(const struct ca_step *step, const struct ca *later)
             continue;
         }
         const char *machine = machine_of(credential->subject);
-        err = has_kept_state(step->ca, credentials, machine) ? GFS_OK : revoke_lost(step, machine);
+        err = has_kept_state(step->ca, credentials, machine) ? GFS_OK
+                                                             : revoke_each(step, is_lost, machine);
         err = err == GFS_OK ? ca_put(step, CA_CREDENTIALS, credential) : err;
         if (err == GFS_OK && credential->revoked_s == 0) {
-            err = revoke_others(step, credential);
+            err = revoke_each(step, is_superseded, credential);
         }
     }
     if (err != GFS_OK) {
