@@ -285,20 +285,36 @@ static enum ctl_exit enrol_self(const struct plan *plan, struct auth_subject sub
                : CTL_FAILED;
 }
 
-/* A recovery that was given up here has deleted its file. By serial, so S3 keys stay. */
-static enum ctl_exit revoke_earlier_admin(const struct plan *plan)
+static bool is_from_this_recovery(const Gfs__CaStatus *tokens, const char *id, int64_t began_s)
 {
-    const struct auth_subject admin = subject_of(plan, PLAN_ADMIN);
-    Gfs__CaStatus *list = NULL;
-    enum gfs_err err = ca_list(plan->ctl->fs, GFS_MSG_CA_CREDENTIALS, &list);
-    for (size_t i = 0; err == GFS_OK && i < list->n_credentials; i++) {
-        const Gfs__CaCredential *one = list->credentials[i];
-        if (one->revoked_s == 0 && one->subject->role == AUTH_ROLE_USER &&
-            strcmp(one->subject->name, admin.name) == 0) {
-            err = ca_call_revoke(plan->ctl->fs, GFS_MSG_CA_REVOKE, one->serial);
+    for (size_t i = 0; i < tokens->n_tokens; i++) {
+        const Gfs__CaToken *token = tokens->tokens[i];
+        if (strcmp(token->id, id) == 0) {
+            return token->replaces && token->until_s >= began_s + CREDENTIALS_INVITATION_S;
         }
     }
-    gfs__ca_status__free_unpacked(list, NULL);
+    return false;
+}
+
+enum ctl_exit credentials_revoke_old(const struct plan *plan, enum plan_role role, int64_t began_s)
+{
+    const struct auth_subject own = subject_of(plan, role);
+    struct gfs *fs = plan->ctl->fs;
+    Gfs__CaStatus *credentials = NULL, *tokens = NULL;
+    enum gfs_err err = ca_list(fs, GFS_MSG_CA_CREDENTIALS, &credentials);
+    err = err == GFS_OK ? ca_list(fs, GFS_MSG_CA_TOKENS, &tokens) : err;
+    for (size_t i = 0; err == GFS_OK && i < credentials->n_credentials; i++) {
+        const Gfs__CaCredential *one = credentials->credentials[i];
+        bool is_own = strcmp(one->subject->name, own.name) == 0;
+        bool is_old = role == PLAN_ADMIN
+                          ? is_own
+                          : !is_own && !is_from_this_recovery(tokens, one->token, began_s);
+        if (is_old && one->subject->role == own.role && one->revoked_s == 0) {
+            err = ca_call_revoke(fs, GFS_MSG_CA_REVOKE, one->serial);
+        }
+    }
+    gfs__ca_status__free_unpacked(credentials, NULL);
+    gfs__ca_status__free_unpacked(tokens, NULL);
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(plan->ctl, err, NULL);
 }
 
@@ -321,7 +337,8 @@ enum ctl_exit credentials_complete(const struct plan *plan)
     if (plan_has_credential(plan, PLAN_ADMIN)) {
         return CTL_OK;
     }
-    if (plan->has_master_token && revoke_earlier_admin(plan) != CTL_OK) {
+    /* A recovery that was given up here has deleted the file of an earlier one. */
+    if (plan->has_master_token && credentials_revoke_old(plan, PLAN_ADMIN, 0) != CTL_OK) {
         return CTL_FAILED;
     }
     return enrol_self(plan, subject_of(plan, PLAN_ADMIN), 1U << PLAN_ADMIN);

@@ -31,6 +31,9 @@ enum ctl_exit credentials_complete(const struct plan *plan);
 /* After credentials_start_over: gets those of the daemons, and a new token with which other
  * machines get their names back. */
 enum ctl_exit credentials_reissue(const struct plan *plan, char ret_token[JOIN_TOKEN_TEXT_BYTES]);
+/* PLAN_ADMIN: this machine's administrators, by serial, so S3 keys stay. PLAN_MASTER: the other
+ * machines' masters, unless they have joined during the recovery that began then. */
+enum ctl_exit credentials_revoke_old(const struct plan *plan, enum plan_role role, int64_t began_s);
 /* The last token while it lasts, else a new one if `masters` are fewer than planned, else "". */
 enum ctl_exit credentials_invite(const struct plan *plan, const char *masters,
                                  char ret_token[JOIN_TOKEN_TEXT_BYTES]);

@@ -261,39 +261,6 @@ static enum gfs_err check_current(struct machine *machine)
     return GFS_ERR_OUTDATED;
 }
 
-static bool is_from_this_recovery(const Gfs__CaStatus *tokens, const char *id, int64_t began_s)
-{
-    for (size_t i = 0; i < tokens->n_tokens; i++) {
-        const Gfs__CaToken *token = tokens->tokens[i];
-        if (strcmp(token->id, id) == 0) {
-            return token->replaces && token->until_s >= began_s + CREDENTIALS_INVITATION_S;
-        }
-    }
-    return false;
-}
-
-/* Machines that have joined during a rebuild keep theirs. */
-static enum ctl_exit revoke_other_masters(const struct plan *plan, int64_t began_s)
-{
-    struct gfs *fs = plan->ctl->fs;
-    Gfs__CaStatus *credentials = NULL, *tokens = NULL;
-    enum gfs_err err = ca_list(fs, GFS_MSG_CA_CREDENTIALS, &credentials);
-    if (err == GFS_OK) {
-        err = ca_list(fs, GFS_MSG_CA_TOKENS, &tokens);
-    }
-    for (size_t i = 0; err == GFS_OK && i < credentials->n_credentials; i++) {
-        const Gfs__CaCredential *one = credentials->credentials[i];
-        if (one->subject->role == AUTH_ROLE_MASTER && one->revoked_s == 0 &&
-            strcmp(one->subject->name, plan->name) != 0 &&
-            !is_from_this_recovery(tokens, one->token, began_s)) {
-            err = ca_call_revoke(fs, GFS_MSG_CA_REVOKE, one->serial);
-        }
-    }
-    gfs__ca_status__free_unpacked(credentials, NULL);
-    gfs__ca_status__free_unpacked(tokens, NULL);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(plan->ctl, err, NULL);
-}
-
 static enum ctl_exit bring_up(struct machine *machine)
 {
     const struct plan *plan = &machine->plan;
@@ -360,7 +327,8 @@ enum ctl_exit recovery_finish(struct machine *machine)
     if (stat(path, &st) != 0) {
         return ctl_fail(plan->ctl, "%s: %s", path, strerror(errno));
     }
-    return bring_up(machine) == CTL_OK && revoke_other_masters(plan, st.st_mtime) == CTL_OK &&
+    return bring_up(machine) == CTL_OK &&
+                   credentials_revoke_old(plan, PLAN_MASTER, st.st_mtime) == CTL_OK &&
                    steps_retry(machine, name_keys) == CTL_OK
                ? mark_finished(plan)
                : CTL_FAILED;
