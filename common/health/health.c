@@ -301,7 +301,7 @@ static void check_data(const struct health_input *input, struct health *health)
     set(health, HEALTH_CHUNKS_UNSAFE, fs->unsafe_chunks, "");
     if (fs->coding != NULL) {
         set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
-        if (strcmp(fs->coding->reason, "metadata") == 0) {
+        if (strcmp(fs->coding->reason, HEALTH_WAIT_METADATA) == 0) {
             advise(health, HEALTH_CONVERSION_STALLED, GIVE_UP_ORPHANS, "");
         }
     }

@@ -15,6 +15,8 @@
 #include "master.pb-c.h"
 #include "status.pb-c.h"
 
+#define HEALTH_WAIT_METADATA "metadata" /* a reason why conversions stall, with its own advice */
+
 #define HEALTH_PLACE_BYTES   280U
 #define HEALTH_SPAN_BYTES    32U
 #define HEALTH_VERSION_BYTES 48U

@@ -34,6 +34,8 @@
 #define MASTERS_WHY_BYTES  96u
 #define MASTERS_TEXT_BYTES 768u
 #define MASTERS_NOBODY     UINT32_MAX
+/* Begins the refusal to add a master that is not running; gfsctl join then tries again. */
+#define MASTERS_ABSENT "no master answers there"
 
 struct masters_one {
     char addr[ADDR_TEXT_MAX_BYTES]; /* numeric */

@@ -1,6 +1,8 @@
 /* Which conversion a chunk needs, and what it costs. Layer 5. */
 #include "convert.h"
 
+#include "common/health/health.h"
+
 #define QUIET_FIRST_MS 10000U
 
 const char *convert_kind_name(enum convert_kind kind)
@@ -28,8 +30,9 @@ static const struct {
                                      "files"},
     [CONVERT_WAIT_UPGRADE] = {"upgrade", "a master or chunkserver runs a release without erasure "
                                          "coding; upgrade it"},
-    [CONVERT_WAIT_METADATA] = {"metadata", "a chunkserver has not reported to this master, or the "
-                                           "metadata was restored; see gfsctl df and orphans"},
+    [CONVERT_WAIT_METADATA] = {HEALTH_WAIT_METADATA,
+                               "a chunkserver has not reported to this master, or the "
+                               "metadata was restored; see gfsctl df and orphans"},
     [CONVERT_WAIT_FAILING] = {"failing", "the last attempts failed; see gfsctl events"},
 };
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "group_int.h"
 #include "rpc.pb-c.h"
@@ -174,7 +175,7 @@ static void change_met(void *arg, const struct rpc_answer *answer)
     if (answer->err != GFS_OK) {
         char words[256];
         snprintf(words, sizeof(words),
-                 "no master answers there: start it, with a new --data and --join (%.120s)",
+                 MASTERS_ABSENT ": start it, with a new --data and --join (%.120s)",
                  answer->detail[0] != '\0' ? answer->detail : gfs_err_text(answer->err));
         change_end(op, GFS_ERR_INVAL, words);
         return;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/masters/masters.h"
 #include "credentials.h"
 #include "local_files.h"
 
@@ -129,8 +130,8 @@ static enum gfs_err add_master(struct machine *machine)
     enum gfs_err err = gfs_master_add(machine->ctl->fs, plan_get(&machine->plan, SETTING_LISTEN));
     /* It restarts once it has the leader's database. After a rebuild, it may not have loaded its
      * renewed credential yet. */
-    bool may_pass = err == GFS_ERR_INVAL && (machine->follows_rebuild ||
-                                             strstr(gfs_last_error(), "no master answers there"));
+    bool may_pass = err == GFS_ERR_INVAL &&
+                    (machine->follows_rebuild || strstr(gfs_last_error(), MASTERS_ABSENT));
     return steps_note(machine, may_pass ? GFS_ERR_BUSY : err);
 }
 
