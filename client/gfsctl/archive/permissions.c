@@ -57,6 +57,6 @@ void permissions_keep(struct run *run, const struct run_pair *pair)
     keep_acl(pair, DEFAULT_ACL);
     (void)ctl_fail(run->ctl,
                    "warning: %s keeps its present owner and permissions, because the backup's "
-                   "could admit more users; --delete restores those too",
+                   "could admit more users; --delete restores those too, but removes newer files",
                    pair->to);
 }

@@ -99,8 +99,8 @@ void policies_keep_safety(const struct run *run, const struct run_pair *dir)
         keep(dir, is_safer)) {
         (void)ctl_fail(run->ctl,
                        "warning: %s keeps its present goal, racks, code, label, trash or "
-                       "retention, because the "
-                       "backup's could be less safe; change them with gfsctl policy set",
+                       "retention, because the backup's could be less safe; change them with "
+                       "gfsctl policy set",
                        dir->to);
     }
 }
