@@ -242,7 +242,7 @@ enum ctl_exit machine_join(struct ctl *ctl)
         }
     }
     const char *first = ctl->arg_count > 0 ? ctl->args[0] : "/";
-    if (first[0] == '/' || first[0] == '.' || local_files_exist(first, SETTINGS_FILE)) {
+    if (first[0] == '/' || first[0] == '.' || local_files_exist(first, ".")) {
         return plan_exists(ctl) ? set_up(ctl, ACTION_JOIN, NULL)
                                 : ctl_usage(ctl, "a machine that has not joined yet needs a TOKEN, "
                                                  "from gfsctl init or gfsctl token create");
