@@ -87,6 +87,16 @@ static enum ctl_exit mark_directory(const struct plan *plan, const char *name)
     return local_files_write(plan->ctl, path, 0644, term);
 }
 
+/* The restored master refuses an empty chunkserver in place of one that it knows, until that is
+ * forgotten, and only a running cluster can forget it. So these count as replaced disks. */
+static void skip_empty_disks(struct plan *plan)
+{
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        plan->is_new_disk[i] = plan->is_new_disk[i] &&
+                               local_files_exist(plan_get(plan, SETTING_DISK + i), "chunkserver");
+    }
+}
+
 /* A backup that cannot be read changes nothing. */
 static enum ctl_exit restore(struct machine *machine, const char *backup)
 {
@@ -105,6 +115,7 @@ static enum ctl_exit prepare_data(struct machine *machine)
 {
     const struct plan *plan = &machine->plan;
     if (ctl_has(plan->ctl, CTL_OPTION_BACKUP)) {
+        skip_empty_disks(&machine->plan);
         return restore(machine, plan->ctl->values[CTL_OPTION_BACKUP]);
     }
     bool rebuilds = ctl_has(plan->ctl, CTL_OPTION_REBUILD) || !has_metadata(plan);
