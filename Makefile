@@ -383,10 +383,11 @@ submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
 DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet
-APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade
+APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade \
+        manual_frontends
 # Saturated links, floods of handshakes and the manual's examples, a minute or more each:
 # make test-load, a part of make test-long.
-LOAD_TESTS = full_links strangers manual_examples
+LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_hand
 # Long series of kills, freezes, partitions and damage, and other slow files: make test-faults,
 # which CI runs too.
 FAULT_TESTS = walk_through init_join machine_procedures snapshot_progress status_causes \
@@ -441,8 +442,8 @@ test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(QUICK_CTL) $(FAULT_UNITS:%=$(BUILD)/tests/test_%)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(FAULT_TESTS:%=--only %) \
 	    $(FAULT_UNITS:%=--only-unit %)
-test-load:
-	@$(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)"
+test-load: $(BUILD)/.deps-python $(BUILD)/.deps-export
+	@$(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)" APART=
 .PHONY: test-long
 test-long:
 	@BUILD=$(BUILD) .ci/run long

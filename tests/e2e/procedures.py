@@ -9,6 +9,7 @@ from daemon import ROOT
 DOCS = Path(ROOT, "docs")
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.M | re.S)
 COMMAND = re.compile(r"^(gfsctl|gfs-\w+|aws|rclone|mount|\$new) ", re.M)
+NO_PROCEDURES = {"c", "json", "python", "text", "xml"}
 
 
 def sections(page):
@@ -37,13 +38,26 @@ def blocks(page, heading):
     return commands_in(sections(page)[heading])
 
 
+def fenced(page, heading):
+    """The fenced blocks of any language."""
+    return [text for _, text in FENCE.findall(sections(page)[heading])]
+
+
 def spans(page, heading):
     return re.findall(r"`([^`]+)`", FENCE.sub("", sections(page)[heading]))
 
 
+def span(page, heading, part):
+    """The first code span that contains part."""
+    return next(text for text in spans(page, heading) if part in text)
+
+
 def has_procedure(text):
-    """A block of commands, or a numbered step with a command."""
-    return bool(commands_in(text) or re.search(r"^\d\. .*`(gfsctl|gfs-\w+|systemctl) ", text, re.M))
+    """Commands or configuration in a block, a command in a numbered step, or one that prose says
+    to run. Output is fenced as text."""
+    prose = re.sub(r"^\|.*", "", FENCE.sub("", text), flags=re.M)
+    return bool(commands_in(text) or {kind for kind, _ in FENCE.findall(text)} - NO_PROCEDURES or
+                re.search(r"(^\d\. .*|\b[Rr]un\s+)`(gfsctl|gfs-\w+|systemctl) ", prose, re.M))
 
 
 def tests():

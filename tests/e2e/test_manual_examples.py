@@ -12,12 +12,12 @@ import procedures
 from hosts import Switch
 from machine_rig import ForegroundMachine, machines_on
 from machine_site import DISASTERS, MASTER_FILE, TOKEN, Site, refused
-from procedures import blocks, sections, spans
+from procedures import blocks, sections, span, spans
 from waiting import SLOW, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.fuse]
 
-CA = "reference/ca.md"
+CA, RECOVERY = "reference/ca.md", "reference/recovery.md"
 ENCRYPTION, CHUNKSERVERS = "reference/encryption.md", "reference/chunkservers.md"
 AWS = """export AWS_EC2_METADATA_DISABLED=true AWS_DEFAULT_REGION=us-east-1
 aws() { command aws --endpoint-url http://127.0.0.1:7490 "$@"; }
@@ -139,9 +139,12 @@ def test_monitoring_and_work_on_a_disk(site):
     for database in store.glob("data-*"):
         shutil.rmtree(database)
     assert "is missing" in third.attempt("timeout 60 gfsctl join --state state").stderr
-    [accept] = [span for span in spans(CHUNKSERVERS, "A missing data database") if "touch" in span]
+    accept = span(CHUNKSERVERS, "A missing data database", "touch")
     site.type(accept.replace("DIR", str(store.parent)) + "\ngfsctl join --install", third)
     site.wait_until_healthy()
+
+    first.run("gfsctl mkdir /salaries; " + span(ENCRYPTION, "Requiring encryption", "policy set"))
+    assert "encrypted" in first.run("date | gfsctl put - /salaries/a; gfsctl policy get /salaries")
 
     for change in ('sed -i "1i $(openssl rand -hex 32)"', "sed -i 2d"):
         site.type(f"{change} /etc/gfs/data.key\ngfsctl join --install", third)
@@ -152,9 +155,14 @@ def test_a_master_is_stolen(site):
     first, second, _ = site.nodes
     token = first.run("gfsctl token create eve --groups admin --uses 2").strip()
     first.run(f"gfsctl login {token} --to eve.cred")
+    old_key = first.run("gfsctl s3 key add ann")
+    first.run(f"{AWS}export $(echo '{old_key}'); aws s3 mb s3://photos")
     first.kill()
-    assert "eve" in site.type(blocks(CA, "A stolen master")[0])
-    revoke_token, revoke_name, invite = spans(CA, "A stolen master")
+    replace_ca, replace_keys = blocks(CA, "A stolen master")
+    assert "eve" in site.type(replace_ca)
+    revoke_token, revoke_name, invite, list_keys = spans(CA, "A stolen master")
+    assert "ann" in second.run(list_keys)
+    new_key = second.run(replace_keys)
     for row in json.loads(second.run("gfsctl --json token ls")):
         second.run(revoke_token.replace("ID", row["id"]))
     second.run(revoke_name.replace("NAME", "eve"))
@@ -169,6 +177,9 @@ def test_a_master_is_stolen(site):
     site.type("gfsctl join --install --s3 127.0.0.1:7490 TOKEN /srv/disk1")
     site.wait_until_healthy()
     assert first.run("gfsctl cat /file") == "kept\n"
+    old, new = (first.attempt(f"{AWS}export $(echo '{key}' | grep AWS_); aws s3 ls")
+                for key in (old_key, new_key))
+    assert "InvalidAccessKeyId" in old.stderr and "photos" in new.stdout
 
 
 def test_old_masters_have_served_beside_a_recovered_cluster(site):
@@ -182,8 +193,53 @@ def test_old_masters_have_served_beside_a_recovered_cluster(site):
     third.host.heal()
     wait_until(lambda: "next: gfsctl rollback" in third.attempt("gfsctl status").stdout,
                "the recovered cluster is read-only", 60)
-    [accept] = [span for span in spans(DISASTERS, "Afterwards") if "accept" in span]
+    accept = span(DISASTERS, "Afterwards", "accept")
+    assert accept == span(RECOVERY, "Chunkservers that connect late", "accept")
     third.run(accept)
     site.follow(join)
     site.check(gateways=1)
     assert first.run("gfsctl ls /").split() == ["buckets", "file", "recovered"]
+
+    def orphans():
+        return json.loads(first.run("gfsctl --json orphans"))["kept"]
+    wait_until(orphans, "the chunk of the fork is kept", 60)
+    first.run(span(RECOVERY, "Many unknown chunks", "give-up"))
+    wait_until(lambda: not orphans(), "it is given up", 60)
+
+
+def test_a_site_is_restored_without_an_archive(site):
+    first, section = site.nodes[0], ("reference/backup.md", "Restoring a site without an archive")
+    first.run("""gfsctl mkdir /films; gfsctl put movie.mkv /films; gfsctl chown -R ann:films /films
+        gfsctl setgoal 2 /films/movie.mkv""")
+    describe = "gfsctl ls -l /films; gfsctl cat /films/movie.mkv"
+    before = first.run(describe)
+    site.follow(blocks(DISASTERS, "Losing most or all masters")[0])
+    site.type(blocks(*section)[0] + blocks("reference/backup.md", "Backing up the metadata")[0])
+    for node in site.nodes:
+        node.kill()
+    for node in site.nodes:
+        node.run("""mv state lost; mkdir state
+            cp -p lost/{data.key,master.conf,chunkserver.conf} state; rm -r lost /srv/disk1""")
+    keys = [(node.folder / "state/data.key").read_text() for node in site.nodes]
+    (first.folder / "state/data.key").write_text("".join(keys))
+    recover, join = blocks(DISASTERS, "Restoring a metadata backup")
+    site.follow(recover)
+    assert "run gfsctl forget for the old server" in first.errors()
+
+    def run(part, **words):
+        command = site.localize(span(*section, part))
+        return first.attempt(re.sub(r"\b[A-Z]{2,}\b", lambda word: words[word[0]], command))
+    wait_until(lambda: " 2 lost" in run("df").stdout, "the chunks are lost", 60)
+    old = [row["id"] for row in json.loads(first.run("gfsctl --json servers"))
+           if row["state"] == "down"]
+    assert [run("forget", ID=server).returncode for server in old] == [0] * 3
+    site.type(span(*section, "mkdir") + "\n" + span(*section, "join"))
+    site.follow(join)
+    assert run("mirror").returncode == 0
+    damaged = run("fsck").stdout
+    assert "/file" in damaged and "/films" not in damaged
+    first.run("gfsctl rm /file")
+    assert run("purge").returncode == 0
+    wait_until(lambda: " 0 lost" in run("df").stdout, "no chunk is lost", 60)
+    site.wait_until_healthy()
+    assert first.run(describe) == before
