@@ -359,6 +359,8 @@ def recover(cluster, source, way):
             client.start()
     if way == "rebuild":
         cluster.add_keys()
+    checks.wait_healthy(cluster)
+    cluster.insist("orphans", "give-up")
 
 
 def finish_rebuild(cluster, first):
