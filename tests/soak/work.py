@@ -309,7 +309,9 @@ class Limits(Workload):
 
     def fill_quota(self):
         top = f"/work/{self.round}/quota"
-        way = self.random.choice([self.mount, self.python, self.gfsctl])
+        # With `async`, a write that fails after its close fails the next fsync of any program.
+        mounts = [] if self.mount.is_async else [self.mount]
+        way = self.random.choice([self.python, self.gfsctl, *mounts])
         way.put(f"{top}/{self.random.randrange(6)}", bytes(QUOTA_BYTES // 4), self.random)
 
     def remove_retained(self):
