@@ -182,9 +182,9 @@ END
 }
 
 # Three machines boot from copies of this one, before anything is installed on it.
-guide_is_true() {
+on_three_machines() { # FILE
     MACHINE_ROOT=$MACHINE BUILD=$BUILD /usr/bin/python3 -B -m pytest -q -p no:cacheprovider \
-        "$ROOT/tests/e2e/test_walk_through.py"
+        "$ROOT/tests/e2e/$1"
 }
 
 # The commands of docs/reference/first-cluster.md, block by block, and whether what it says is so.
@@ -291,11 +291,27 @@ docker-compose down --volumes
 END
 }
 
+# The Compose file of docs/reference/serve.md.
+development_store_works() {
+    # shellcheck disable=SC2016 # the backquotes are Markdown's
+    sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$ROOT/docs/reference/serve.md" >"$MACHINE/new/s3.yaml"
+    steps <<'END'
+cd /new
+docker-compose -f s3.yaml up -d
+timeout 120 sh -c 'until curl -s http://127.0.0.1:7490/ | grep AccessDenied; do sleep 1; done'
+curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 --user developer:change-this-secret -T /etc/passwd \
+    -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' http://127.0.0.1:7490/uploads/passwd
+docker-compose -f s3.yaml exec -T s3 gfsctl cat /buckets/uploads/passwd | cmp - /etc/passwd
+docker-compose -f s3.yaml down --volumes
+END
+}
+
 run_checks() {
     check "lintian" lintian_is_content || true
     check "a second build gives the same bytes" second_build_is_equal || true
     check "a minimal Debian 12" build_machine || return 0
-    check "docs/guide/cluster.md, on three machines" guide_is_true || true
+    check "docs/guide/cluster.md, on three machines" on_three_machines test_walk_through.py || true
+    check "docs/reference/install.md, likewise" on_three_machines packaged_units.py || true
     check "systemd starts there" boot || return 0
     check "the version before is installed" installed || return 0
     check "its units are valid" units_are_valid || true
@@ -308,6 +324,7 @@ run_checks() {
     check "remove leaves settings and data" removed || true
     check "purge leaves data" purged || true
     check "the container image, by deploy/compose.yaml" image_works || true
+    check "the S3 store of docs/reference/serve.md" development_store_works || true
     check "it shuts down" shut_down || true
 }
 
