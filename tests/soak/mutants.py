@@ -51,8 +51,8 @@ MUTANTS = [
 
 def build(mutant):
     files = subprocess.run(["git", "ls-files"], cwd=ROOT, check=True, capture_output=True).stdout
-    subprocess.run(["rsync", "--checksum", "--perms", "--files-from=-", ".", TREE], cwd=ROOT,
-                   input=files, check=True)
+    subprocess.run(["rsync", "--checksum", "--perms", "--links", "--files-from=-", ".", TREE],
+                   cwd=ROOT, input=files, check=True)
     if mutant.file:
         text = (TREE / mutant.file).read_text()
         assert text.count(mutant.old) == 1, f"{mutant.name}: its text is not once in {mutant.file}"
