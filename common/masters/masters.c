@@ -157,6 +157,18 @@ static bool is_ours(const struct masters *masters, const uint8_t cluster_id[GFS_
     return masters->settled && memcmp(cluster_id, masters->cluster_id, GFS_UUID_BYTES) == 0;
 }
 
+/* A single master with too early a term is refused by its chunkservers, and needs --term. */
+static bool is_followed(const struct masters *masters, uint32_t at, uint32_t term)
+{
+    for (uint32_t i = 0; i < masters->count; i++) {
+        const struct masters_one *one = &masters->list[i];
+        if (one->answered && !one->failed && one->names == at && one->term == term) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void lower_term(struct masters *masters, uint32_t term)
 {
     masters->term = term;
@@ -179,7 +191,8 @@ void masters_heard(struct masters *masters, const struct masters_word *word)
     names = word->follows ? named(masters, i, word->leader) : MASTERS_NOBODY;
     one = &masters->list[i];
     if (word->term < masters->term && one->highest_term >= masters->term &&
-        is_ours(masters, word->cluster_id) && (!word->follows || names != MASTERS_NOBODY)) {
+        is_ours(masters, word->cluster_id) &&
+        (word->follows ? names != MASTERS_NOBODY : is_followed(masters, i, word->term))) {
         lower_term(masters, word->term);
     }
     one->highest_term = word->term > one->highest_term ? word->term : one->highest_term;

@@ -355,6 +355,12 @@ static void a_group_that_runs_on_other_directories_is_followed(void **state)
     assert_string_equal(masters_now(&masters), B);
     assert_true(masters_answered(&masters, B, 6));
     assert_false(masters_answered(&masters, C, 5));
+
+    leads(&masters, B, 4); /* alone, it is a single master that lacks --term */
+    assert_true(masters_is_old(&masters, 1));
+    follows(&masters, C, 4, B);
+    leads(&masters, B, 4);
+    assert_true(masters_answered(&masters, B, 4));
 }
 
 int main(void)
