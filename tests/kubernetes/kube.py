@@ -119,7 +119,6 @@ class Kubernetes:
         wait(lambda: self.request("/readyz"), "the API server is ready")
         images.load("localhost/pause:1", images.of_program("sleep", "infinity"))
         self.start(COMMANDS[3:])
-        run("kubectl", "create", "namespace", NAMESPACE)
         wait(lambda: self.request("/api/v1/nodes/localhost"), "the node has registered")
         run("kubectl", "taint", "node", "localhost", "node.kubernetes.io/not-ready-")
         threading.Thread(target=self.schedule, daemon=True).start()

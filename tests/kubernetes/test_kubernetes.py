@@ -20,21 +20,26 @@ import images
 from csi import Client
 from daemon import BIN, ROOT
 from kube import STATE, Kubernetes, address, apply, is_ready, run, to_loopback, wait
+from procedures import blocks, fenced
 
 CHART = f"{ROOT}/deploy/helm/gfs"
-OLD, NEW = "localhost/gfs:1", "localhost/gfs:2"
+GUIDE = "guide/kubernetes.md"
+OLD, NEW = "registry.example.com/gfs:1", "registry.example.com/gfs:2"  # loaded, never pulled
+# load_images stands for the lines that build and push the image.
+INSTALL = re.findall("^(?:kubectl|helm) .*\n", blocks(GUIDE, "Kubernetes")[0], re.M)
 IMAGE = os.environ.get("IMAGE")
 SIDECARS = os.environ.get("SIDECARS")
 SIDECAR_IMAGES = {name: f"localhost/{name}:1" for name in ("provisioner", "resizer", "snapshotter")}
 SNAPSHOT_API = "snapshot.storage.k8s.io"
 MIB = 1 << 20
 TOOLS = "sh bash sleep test curl jq base64 tar gzip mktemp getent grep cat dd rm stat install ln"
-VALUES = {"image": OLD, "antiAffinity": "preferred", "controller": {"replicas": 1},
-          "master": {"minReadySeconds": 0, "args": ["--election-ms", 2000, "--dead-missed", 30]},
-          "chunkserver": {"minReadySeconds": 0, "args": ["--free-min", 16 * MIB]},
-          "mounter": {"graceSeconds": 2},
-          "csi": {f"{name}Image": tag for name, tag in SIDECAR_IMAGES.items()},
-          "storageClass": {"parameters": {"mode": "0750"}, "mountOptions": ["nobusy_poll"]}}
+SMALL = {"antiAffinity": "preferred", "controller": {"replicas": 1},
+         "master": {"minReadySeconds": 0, "args": ["--election-ms", 2000, "--dead-missed", 30]},
+         "chunkserver": {"minReadySeconds": 0, "args": ["--free-min", 16 * MIB]},
+         "mounter": {"graceSeconds": 2},
+         "csi": {f"{name}Image": tag for name, tag in SIDECAR_IMAGES.items()},
+         "storageClass": {"parameters": {"mode": "0750"}, "mountOptions": ["nobusy_poll"]}}
+VALUES = {"image": OLD, **SMALL}
 # It never reopens its file. A crash of the mount loses unsynced writes by design, so the test can
 # hold it between two records.
 WRITER = """
@@ -63,6 +68,13 @@ def install(image, *options, release="gfs"):
 def upgrade(values, *options):
     run("helm", "upgrade", "gfs", CHART, "--reset-then-reuse-values", "--timeout=10m", "--set",
         values, *options)
+
+
+def follow(commands):
+    """Commands of the guide. Helm also gets the values for one slow node."""
+    return run("bash", "-ec", f"""cd {ROOT}
+        helm() {{ command helm "$@" --timeout=10m -f <(echo '{json.dumps(SMALL)}'); }}
+        {commands}""")
 
 
 def adapt_pod(spec):
@@ -231,6 +243,7 @@ def kube():
     shutil.rmtree(logs, ignore_errors=True)
     logs.mkdir()
     kube = Kubernetes(logs)
+    follow("".join(INSTALL[:2]))
     run("kubectl", "label", "node", "localhost", "topology.kubernetes.io/zone=east")
     admission.change_pods(adapt_pod)
     load_images()
@@ -254,6 +267,42 @@ def test_the_api_server_accepts_the_chart_and_the_plain_manifests(kube):
     assert kinds["PrometheusRule"]["spec"]["groups"][0]["rules"]
     with pytest.raises(AssertionError, match="must be 3, 5, 7 or 9"):
         render("--set", "master.replicas=2")
+
+
+def test_the_guide_installs_the_chart_and_makes_volumes(kube):
+    apply(*(disk(f"first{i}") for i in range(6)))
+    install_chart, status = INSTALL[2:]
+    follow(install_chart)
+    wait(lambda: has_rolled_out(kube, OLD), "all pods are ready")
+
+    def is_healthy():
+        print(said := follow(f"set +e; {status}echo $?"))
+        return said.endswith("\n0\n")
+    wait(is_healthy, "the cluster is healthy")
+
+    run("kubectl", "apply", "-f-", stdin=fenced(GUIDE, "A shared volume")[0])
+    if not SIDECARS:
+        handle = controller(kube).create("guide", 10 << 30).id
+        apply(make("PersistentVolume", "guide", accessModes=["ReadWriteMany"],
+                   storageClassName="gfs", capacity={"storage": "10Gi"},
+                   csi={"driver": "gfs.csi", "volumeHandle": handle}))
+    shell("deploy/gfs-admin", """gfsctl mkdir -p /datasets/images
+        echo cat | gfsctl put - /datasets/images/a""")
+    run("kubectl", "apply", "-f-", stdin=fenced("reference/csi.md", "Static volumes")[0])
+    apply(make("PersistentVolumeClaim", "images", volumeName="images", storageClassName="",
+               accessModes=["ReadOnlyMany"], resources={"requests": {"storage": "1Ti"}}))
+    for name in ("shared", "images"):
+        run("kubectl", "wait", "--for=jsonpath={.status.phase}=Bound", "--timeout=5m",
+            f"pvc/{name}")
+        start_pod(kube, name, name)
+    assert shell("shared", "echo dog >/data/a; cat /data/a") == "dog"
+    assert shell("images", "cat /data/a") == "cat"
+
+    run("kubectl", "delete", "pod", "shared", "images")
+    wait(lambda: "fuse.gfs" not in Path("/proc/self/mounts").read_text(), "nothing is mounted")
+    run("helm", "uninstall", "gfs", "--wait")
+    wait(lambda: not kube.request("pods")["items"], "all pods have ended")
+    run("kubectl", "delete", "pvc,secret", "--all")
 
 
 def test_the_chart_installs_a_secure_cluster_after_a_wrong_image(kube):
@@ -323,9 +372,10 @@ def test_an_upgrade_replaces_all_but_the_mounter_and_refuses_no_s3_connection(ku
         return has_rolled_out(kube, NEW)
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        helm = pool.submit(upgrade, f"image={NEW}", "--wait")
+        helm = pool.submit(follow, *blocks(GUIDE, "Upgrades and failures"))
         wait(probe_gateways, "all pods are upgraded")
         helm.result()
+    upgrade(f"image={NEW}", "--wait")  # it must not wait for the mounter
     wait(lambda: "event=upgraded" in run("kubectl", "logs", "daemonset/gfs-mounter"),
          "the mount is upgraded")
     assert kube.pods("mounter")[0]["spec"]["containers"][0]["image"] == OLD
