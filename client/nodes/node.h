@@ -37,15 +37,15 @@ enum node_wait {
 /* The part of an operation that the core sees. */
 struct node_task {
     struct node *node;
-    struct node *own_node; /* while it waits at another one */
-    uint64_t ticket;       /* the table's clock before it asked the cluster */
-    uint64_t began_ms;     /* by the kernel's clock, like all times of caches and names */
-    uint64_t earliest_ms;  /* its system call began no earlier */
-    uint32_t thread;       /* 0: unknown */
-    unsigned name_hash;    /* of a lookup */
-    bool is_retry;         /* of a system call that got ESTALE */
-    bool is_resent;        /* a predecessor has read its request */
-    bool has_place;        /* in `queue` */
+    struct node *awaited; /* another one, for whose drop it waits; usually NULL */
+    uint64_t ticket;      /* the table's clock before it asked the cluster */
+    uint64_t began_ms;    /* by the kernel's clock, like all times of caches and names */
+    uint64_t earliest_ms; /* its system call began no earlier */
+    uint32_t thread;      /* 0: unknown */
+    unsigned name_hash;   /* of a lookup */
+    bool is_retry;        /* of a system call that got ESTALE */
+    bool is_resent;       /* a predecessor has read its request */
+    bool has_place;       /* in `queue` */
     bool is_stalled;
     bool has_paused;
     bool is_writing, fills_pages;

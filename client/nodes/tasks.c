@@ -35,6 +35,11 @@ void node_task_leave(struct node_table *table, struct node_task *task)
     }
 }
 
+static struct node *awaited_by(const struct node_task *task)
+{
+    return task->awaited != NULL ? task->awaited : task->node;
+}
+
 static struct node_task **list_of(struct node_table *table, const struct node_task *task)
 {
     switch (task->wait) {
@@ -46,7 +51,7 @@ static struct node_task **list_of(struct node_table *table, const struct node_ta
     case NODE_FOR_CLOSES:
         return &table->waiting;
     default:
-        return &task->node->waiting;
+        return &awaited_by(task)->waiting;
     }
 }
 
@@ -57,10 +62,9 @@ static struct node_task *end_wait(struct node_table *table, struct node_task *ta
     DL_DELETE(*list, task);
     task->node->stalled_tasks -= task->wait == NODE_FOR_RATE;
     task->wait = NODE_NO_WAIT;
-    if (task->own_node != NULL) {
-        node_unref(table, task->node);
-        task->node = task->own_node;
-        task->own_node = NULL;
+    if (task->awaited != NULL) {
+        node_unref(table, task->awaited);
+        task->awaited = NULL;
     }
     return task;
 }
@@ -151,17 +155,15 @@ void node_wait_sync(struct node_table *table, struct node_task *task)
 
 void node_wait_drop(struct node_table *table, struct node_task *task)
 {
-    const struct node *node = task->node;
+    const struct node *node = awaited_by(task);
     begin_wait(table, task, NODE_FOR_DROP, node->invalidation.begun + node_wants_any(node));
 }
 
 void node_wait_attr_drop(struct node_table *table, struct node_task *task, uint64_t inode)
 {
-    node_task_leave(table, task);
-    task->own_node = task->node;
-    task->node = node_ref(table, inode);
+    task->awaited = node_ref(table, inode);
     nodes_stamp(table, inode, NULL);
-    node_want(table, task->node, true, NODE_NO_PAGES);
+    node_want(table, task->awaited, true, NODE_NO_PAGES);
     node_wait_drop(table, task);
 }
 
@@ -188,7 +190,7 @@ void node_wait_memory(struct node_table *table, struct node_task *task, uint64_t
 
 static bool is_over(struct node_table *table, const struct node_task *task)
 {
-    struct node *node = task->node;
+    struct node *node = awaited_by(task);
     switch (task->wait) {
     case NODE_FOR_TIME:
     case NODE_FOR_RATE:
