@@ -192,7 +192,7 @@ class Cluster:
         self.s3("PUT", "/versioned?versioning", VERSIONING.encode())
         for key in "secret", "open/file":
             self.s3("PUT", f"/private/{key}", b"secret")
-        shared = [f"/buckets/{bucket}" for bucket in BUCKETS] + ["/work", "/strong", "/coded"]
+        shared = [f"/buckets/{bucket}" for bucket in BUCKETS] + ["/team", "/strong", "/coded"]
         self.insist("mkdir", "-p", *shared)
         self.share(*shared)
         self.insist("policy", "set", "/strong", "goal=4")

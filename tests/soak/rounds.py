@@ -25,7 +25,7 @@ GIT = {"user.name": "soak", "user.email": "soak@example.com", "safe.directory": 
 class Round:
     def __init__(self, cluster, number, seed):
         self.cluster, self.number, self.seed = cluster, number, seed
-        self.dir = f"/work/r{number}"
+        self.dir = f"/team/r{number}"
         self.tops = [self.dir, f"/strong/r{number}", f"/coded/r{number}",
                      *(f"/buckets/{bucket}/r{number}" for bucket in BUCKETS)]
         self.histories = cluster.folder / "histories" / f"r{number}"

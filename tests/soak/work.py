@@ -45,7 +45,7 @@ class Workload:
         self.history = os.open(f"{settings['histories']}/{self.round}/{self.name}",
                                os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         self.mount = Mount(settings["mount"], settings["async"])
-        self.dir = f"{self.mount.root}/work/{self.round}"
+        self.dir = f"{self.mount.root}/team/{self.round}"
         self.s3 = S3(settings["keys"][self.user or settings["user"]])
         self.gfsctl = Gfsctl(settings["gfsctl"])
         self.python = Python(gfs)
@@ -88,7 +88,7 @@ class Files(Workload):
 
     def paths(self):
         return [f"{top}/{self.round}/file{number}" for number in range(FILES) for top in
-                ["/work", "/strong", "/coded", *(f"/buckets/{bucket}" for bucket in BUCKETS)]]
+                ["/team", "/strong", "/coded", *(f"/buckets/{bucket}" for bucket in BUCKETS)]]
 
     def interfaces(self, path):
         return [self.mount, self.gfsctl, self.python] + [self.s3] * path.startswith("/buckets")
@@ -308,7 +308,7 @@ class Limits(Workload):
             self.random.choice([self.fill_quota, self.remove_retained, self.remove_locked])()
 
     def fill_quota(self):
-        top = f"/work/{self.round}/quota"
+        top = f"/team/{self.round}/quota"
         # With `async`, a write that fails after its close fails the next fsync of any program.
         mounts = [] if self.mount.is_async else [self.mount]
         way = self.random.choice([self.python, self.gfsctl, *mounts])
@@ -316,7 +316,7 @@ class Limits(Workload):
 
     def remove_retained(self):
         value = new_value(self.random, 100)
-        path = f"/work/{self.round}/retained/{value}"
+        path = f"/team/{self.round}/retained/{value}"
         with self.change(("add", "retained", value)):
             self.python.put(path, contents(value), self.random)
         way = self.random.choice([self.mount, self.python, self.gfsctl])
@@ -331,7 +331,7 @@ class Limits(Workload):
 
     def observe(self):
         begin = time.monotonic()
-        top = f"/work/{self.round}/retained"
+        top = f"/team/{self.round}/retained"
         self.saw("list", "retained", [value_of(self.mount.get(f"{top}/{name}"))
                                       for name in os.listdir(self.mount.root + top)], begin)
         used_bytes = sum(entry.stat().st_size for entry in os.scandir(f"{self.dir}/quota"))
