@@ -9,21 +9,13 @@ import subprocess
 from pathlib import Path
 
 from disk import Disk
+from stacks import descendants
 from waiting import wait_until
 
 FAKETIME = "/usr/lib/*/faketime/libfaketimeMT.so.1"
 START_S = 60
 COMMAND_S = 300
 S3_ADDR = "127.0.0.1:7490"
-
-
-def descendants(pid):
-    try:
-        children = [int(child) for task in Path(f"/proc/{pid}/task").iterdir()
-                    for child in (task / "children").read_text().split()]
-    except OSError:
-        return []
-    return children + [below for child in children for below in descendants(child)]
 
 
 def program_of(pid):

@@ -12,8 +12,9 @@ from pathlib import Path
 import model
 from deployment import BUILD, ROOT
 from interfaces import BUCKETS
-from machine import descendants, send
+from machine import send
 from model import Wrong
+from stacks import descendants
 
 HERE = Path(__file__).resolve().parent
 END_S = 240  # for the calls that are in progress when the faults end
