@@ -88,6 +88,7 @@ def test_an_async_mount_cannot_be_exported(cluster, make_mount):
     handle = ctypes.create_string_buffer(b"\x80", 136)
     for option, code in (("async_close", 0), ("async", errno.EOPNOTSUPP)):
         path = make_mount(cluster, "-o", option).path.encode()
+        os.stat(path)  # the kernel knows whether it may export only after the mount's first reply
         failed = LIBC.name_to_handle_at(AT_FDCWD, path, handle, ctypes.byref(ctypes.c_int()), 0)
         assert (ctypes.get_errno() if failed else 0) == code
 
