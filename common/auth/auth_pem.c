@@ -53,22 +53,38 @@ static int no_password(char *buf, int size, int writing, void *arg)
     return -1;
 }
 
-static bool take_info(const X509_INFO *info, struct auth_pem *pem)
+/* Why the search for another block has failed: the file has ended, or the block is damaged. */
+static bool is_at_end(void)
 {
-    if (info->x509 && !pem->cert) {
-        pem->cert = info->x509;
-        X509_up_ref(pem->cert);
-    } else if (info->x509) {
-        if (!sk_X509_push(pem->authority, info->x509))
+    bool is_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    ERR_clear_error();
+    return is_end;
+}
+
+static bool read_certificates(FILE *file, struct auth_pem *pem)
+{
+    rewind(file);
+    for (X509 *cert; (cert = PEM_read_X509_AUX(file, NULL, no_password, NULL)) != NULL;) {
+        if (pem->cert == NULL) {
+            pem->cert = cert;
+        } else if (!sk_X509_push(pem->authority, cert)) {
+            X509_free(cert);
             return false;
-        X509_up_ref(info->x509);
+        }
     }
-    if (info->crl) {
-        if (!sk_X509_CRL_push(pem->revoked, info->crl))
+    return is_at_end();
+}
+
+static bool read_revocations(FILE *file, struct auth_pem *pem)
+{
+    rewind(file);
+    for (X509_CRL *list; (list = PEM_read_X509_CRL(file, NULL, no_password, NULL)) != NULL;) {
+        if (!sk_X509_CRL_push(pem->revoked, list)) {
+            X509_CRL_free(list);
             return false;
-        X509_CRL_up_ref(info->crl);
+        }
     }
-    return true;
+    return is_at_end();
 }
 
 /* False: the file has a masters' key of the wrong size. */
@@ -120,21 +136,14 @@ static bool write_renewal(BIO *bio, const Gfs__CaRenewal *renewal)
     return is_done;
 }
 
+/* PEM_X509_INFO_read would decode the key again, which is an eighth of a short command's work. */
 static bool read_pem(FILE *file, struct auth_pem *pem)
 {
-    STACK_OF(X509_INFO) * infos;
-    bool done;
-
     pem->key = PEM_read_PrivateKey(file, NULL, no_password, NULL);
-    rewind(file);
-    infos = PEM_X509_INFO_read(file, NULL, no_password, NULL);
     pem->authority = sk_X509_new_null();
     pem->revoked = sk_X509_CRL_new_null();
-    done = infos && pem->authority && pem->revoked;
-    for (int i = 0; done && i < sk_X509_INFO_num(infos); i++)
-        done = take_info(sk_X509_INFO_value(infos, i), pem);
-    sk_X509_INFO_pop_free(infos, X509_INFO_free);
-    return done;
+    return pem->authority != NULL && pem->revoked != NULL && read_certificates(file, pem) &&
+           read_revocations(file, pem);
 }
 
 /* OpenSSL takes neither indented lines nor CR alone, so it gets a copy without them. */
