@@ -265,7 +265,11 @@ $(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile python/gfs/_version.py
 
 # ---- tests -------------------------------------------------------------------------------------
 UNIT_SRC  := $(wildcard tests/unit/test_*.c)
-# UNIT_SKIPS: unit tests that a run under a sanitizer neither builds nor runs; .ci/run names some.
+# These are in make test-faults, and CI leaves them out under AddressSanitizer.
+SLOW_UNITS = master_loop master_loop_walks master_loop_chunks master_collect master_scale repair_pace \
+             store_full store_convert store_space store_faults store_compact store_tail rpc_secure \
+             namespace_random trash_random image follow
+# UNIT_SKIPS: unit tests that are neither built nor, under a sanitizer, run.
 UNIT_BIN  := $(filter-out $(UNIT_SKIPS:%=$(BUILD)/tests/test_%),$(UNIT_SRC:tests/unit/%.c=$(BUILD)/tests/%))
 FUZZ_SRC  := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN  := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/fuzz/%)
@@ -273,7 +277,9 @@ REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
 ROLE_LIBS := $(MASTER_A) $(CS_A) $(LIBGFS_A)
 # The gateway and the master have functions of the same names.
 archives = $(filter-out $(if $(filter $(S3_A),$^),$(MASTER_A) $(CS_A)),$(filter %.a,$^))
-link_roles = $(CC) $(CFLAGS) $(LDFLAGS) $(1) -o $@ $(filter %.o,$^) \
+# Two hundred programs are linked, which takes the default linker minutes.
+TEST_LINKER = $(if $(shell command -v mold),-fuse-ld=mold)
+link_roles = $(CC) $(CFLAGS) $(LDFLAGS) $(TEST_LINKER) $(1) -o $@ $(filter %.o,$^) \
              -Wl,--start-group $(archives) -Wl,--end-group $(or $(PROG_LIBS),$(PKG_LIBS)) \
              $(RAFT_LIBS) $(DAEMON_LIBS) $(if $(filter $(S3_A),$^),$(S3_LIBS)) $(2)
 
@@ -388,20 +394,12 @@ APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_u
 # Saturated links, floods of handshakes and the manual's examples, a minute or more each:
 # make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_hand
-# Long series of kills, freezes, partitions and damage, and other slow files: make test-faults,
-# which CI runs too.
-FAULT_TESTS = walk_through init_join machine_procedures snapshot_progress status_causes \
-              health coding_direct_faults s3_versions_faults s3_downloads s3_stalls \
-              server_faults masters_once masters_change masters_cut masters_state masters_anew \
-              credentials_change ca_renewal stolen_server rollback drill partitions corruption integrity disk_hangs \
-              mount_faults mount_full mount_guards mount_lost_session mount_restart mount_stuck coded_recovery coding_read coding_recode \
-              retention_faults coding_direct coding_write coding_status s3_versions_mount \
-              archive ca tenants s3_encryption s3_access s3_sharing s3_tools libgfs rights \
-              coding_links coding_stream compare convert copy_safety demo encryption examples expired_credentials \
-              growth hostile install interrupt mapreduce master_faults mount_cache mount_races mount_users \
-              options rebuild repair resume rights_walk s3_faults s3_replaced security servers shells \
-              coding_safety label_safety goal_kept ok_to_stop chart_scale wrong_clocks tail trees unit_sandbox late_retry killed_writer archive_encryption archive_damage
-FAULT_UNITS = master_loop master_loop_chunks master_loop_walks repair_pace rpc_secure store_faults store_full
+# A cross-section, which lets `make test` end within seven minutes in a new clone. The other
+# files, mostly of kills, freezes, partitions and damage, are make test-faults. CI runs both.
+QUICK_TESTS = admin backup clone coding_convert daemons face files json kept_data libgfs_inodes lint \
+              lint_new manual masters_failover mirror mount mount_data namespace python_abi python_inodes \
+              records released_interface retention s3_auth s3_multipart s3_objects s3_versions serve \
+              snapshot status trash users
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install finish_upgrade \
@@ -431,19 +429,19 @@ MINUTES ?= 5
 MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
 
-.PHONY: test test-unit test-e2e test-secure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz \
+.PHONY: test test-unit test-e2e test-insecure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz \
         test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants raft-sim
 test: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) tests $(BUILD)/tests/sim
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(APART:%=--skip %) \
-	    $(LOAD_TESTS:%=--skip %) $(FAULT_TESTS:%=--skip %) $(FAULT_UNITS:%=--skip-unit %)
+	@$(submake) tests $(BUILD)/tests/sim UNIT_SKIPS="$(SLOW_UNITS)"
+	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(QUICK_TESTS:%=--only %) \
+	    $(SLOW_UNITS:%=--skip-unit %)
 .PHONY: test-faults test-load
 test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all $(QUICK_CTL) $(FAULT_UNITS:%=$(BUILD)/tests/test_%)
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(FAULT_TESTS:%=--only %) \
-	    $(FAULT_UNITS:%=--only-unit %)
+	@$(submake) all $(QUICK_CTL) $(SLOW_UNITS:%=$(BUILD)/tests/test_%)
+	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(SLOW_UNITS:%=--only-unit %) \
+	    $(addprefix --skip ,$(QUICK_TESTS) $(APART) $(LOAD_TESTS))
 test-load: $(BUILD)/.deps-python $(BUILD)/.deps-export
-	@$(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)" APART=
+	@INSECURE=1 $(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)" APART=
 .PHONY: test-long
 test-long:
 	@BUILD=$(BUILD) .ci/run long
@@ -453,13 +451,10 @@ test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(QUICK_CTL)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
-# Every cluster with credentials, but in tests that ask for `no_credentials`. Skipped: the benches of growth, which
-# speak in the clear, the S3 tests, which issue their own, retention, which shares their cluster fixture, and APART.
-SECURE_SKIPS = growth retention $(patsubst tests/e2e/test_%.py,%,$(wildcard tests/e2e/test_s3_*.py))
-test-secure: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all $(QUICK_CTL)
-	@SECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-secure e2e $(ONLY:%=--only %) \
-	    $(APART:%=--skip %) $(SECURE_SKIPS:%=--skip %)
+# INSECURE: only the clusters whose tests give them credentials have any. The tests of load and of
+# upgrades choose for themselves too.
+test-insecure:
+	@INSECURE=1 $(MAKE) --no-print-directory test-e2e
 # Every daemon with several network threads, which a machine with few cores does not start by default.
 .PHONY: test-threads
 test-threads: $(BUILD)/.deps-build $(BUILD)/.deps-test
@@ -478,7 +473,7 @@ test-python-current: $(BUILD)/.deps-build
 test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) tools/before.sh
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade --only format_upgrade --only coding_upgrade \
+	@INSECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade --only format_upgrade --only coding_upgrade \
 	    --only encryption_upgrade --only downgrade
 .PHONY: test-kubernetes
 test-kubernetes: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-kubernetes
@@ -688,10 +683,10 @@ help:
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"
 	@echo "make test          unit tests, 50 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
-	@echo "make test-faults   the longer end-to-end tests of kills, partitions and damage; CI runs them too"
+	@echo "make test-faults   the other tests, mostly of kills, partitions and damage; CI runs them too"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
-	@echo "make test-secure   the end-to-end tests with credentials everywhere; DATA_LOG=segment: on segments"
+	@echo "make test-insecure the end-to-end tests without credentials; DATA_LOG=segment: on segments"
 	@echo "make test-load     saturated links, floods of handshakes and the examples of the manual (root)"
 	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers, S3 clients; installs them"

@@ -3,10 +3,12 @@
 import os
 import subprocess
 
-from daemon import BIN
+import wire
+from daemon import BIN, Daemon
 from waiting import SLOW
 
 GFSCTL = os.path.join(BIN, "gfsctl")
+OPENSSL_CONF = os.path.join(os.path.dirname(os.path.abspath(__file__)), "openssl.cnf")
 
 
 class Authority:
@@ -35,3 +37,10 @@ def credentials(authority):
     return {"master_options": ["--credential", authority.issue("master"),
                                "--repair-grace-s", "1"],
             "server_options": ["--credential", authority.issue("chunkserver")]}
+
+
+def drop_credentials(patch):
+    """Takes back the credentials that conftest.py gives to every program."""
+    patch.setenv("GFS_CREDENTIAL", "")
+    patch.setattr(Daemon, "credentials", {})
+    patch.setattr(wire, "credentials", {})

@@ -15,7 +15,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import wire  # noqa: E402
-from authority import Authority, credentials  # noqa: E402
+from authority import OPENSSL_CONF, Authority, credentials, drop_credentials  # noqa: E402
 from cluster import MASTER_OPTIONS, PLAIN_BIN, SERVER_OPTIONS, Cluster  # noqa: E402
 from coding import coded  # noqa: E402, F401
 from daemon import BUILD, Daemon  # noqa: E402
@@ -30,6 +30,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Whoever runs the tests may have a credential, for a cluster of his own.
 os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
+os.environ["OPENSSL_CONF"] = OPENSSL_CONF
 
 if PLAIN_BIN:  # Python cannot load a libgfs that was built with a sanitizer
     os.environ["GFS_LIBRARY"] = os.path.join(os.path.dirname(PLAIN_BIN), "lib", "libgfs.so.0")
@@ -71,20 +72,22 @@ def hide_mounts():
 
 def pytest_configure(config):
     hide_mounts()
-    if os.environ.get("SECURE"):
+    if not os.environ.get("INSECURE"):
         begin_secure(config)
     config.addinivalue_line("markers", "root: needs root, for mounts or other users")
     config.addinivalue_line("markers", "fuse: needs /dev/fuse")
 
 
 def begin_secure(config):
-    """With SECURE=1 every cluster has credentials, unless the test says which."""
+    """Every program gets a credential, unless its test gives it one or asks for no_credentials."""
     folder = tempfile.mkdtemp(prefix="gfs-e2e-authority-")
     config.add_cleanup(lambda: shutil.rmtree(folder, ignore_errors=True))
     made = Authority(os.path.join(folder, "authority"))
     os.environ["GFS_CREDENTIAL"] = made.user("ann", "--groups", "admin")
     for role in ("master", "chunkserver"):
         Daemon.credentials[f"gfs-{role}"] = made.issue(role)
+    Daemon.credentials["gfs-s3"] = made.issue("gateway", "s3", "--caller-uids", "1-4000000000",
+                                              "--directory", "/")
     wire.credentials.update({wire.ROLE_CLIENT: os.environ["GFS_CREDENTIAL"],
                              wire.ROLE_CHUNKSERVER: Daemon.credentials["gfs-chunkserver"],
                              wire.ROLE_MASTER: Daemon.credentials["gfs-master"]})
@@ -222,7 +225,5 @@ def secure(authority, make_cluster):
 
 @pytest.fixture
 def no_credentials(monkeypatch):
-    """For tests of what happens without: nobody is given one, also with SECURE=1."""
-    monkeypatch.setenv("GFS_CREDENTIAL", "")
-    monkeypatch.setattr(Daemon, "credentials", {})
-    monkeypatch.setattr(wire, "credentials", {})
+    """For tests of what happens in a cluster without credentials."""
+    drop_credentials(monkeypatch)

@@ -94,13 +94,15 @@ class Daemon:
         self.prefix = []  # a command under which it runs, prlimit for instance
         self.bin = BIN  # where its program is
 
-    def command(self, listen):
+    def credential_args(self):
         lacks = self.credential and "--credential" not in self.args
+        return ["--credential", self.credential] if lacks else []
+
+    def command(self, listen):
         has_threads = NET_THREADS or self.program == "gfs-chunkserver"
         threads = ["--net-threads", NET_THREADS or "0"] if has_threads else []
         return (self.prefix + [os.path.join(self.bin, self.program), "--data", self.data, "--listen",
-                               listen] + threads + self.args +
-                (["--credential", self.credential] if lacks else []))
+                               listen] + threads + self.args + self.credential_args())
 
     def spawn(self):
         """Starts the process without waiting for it to serve."""

@@ -11,9 +11,11 @@ import shutil
 import subprocess
 import tempfile
 import urllib.request
+import zlib
 
 import pytest
 
+from authority import drop_credentials
 from cluster import Cluster
 from daemon import Daemon
 from waiting import SLOW
@@ -22,16 +24,27 @@ os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull,
                   AWS_SHARED_CREDENTIALS_FILE=os.devnull, NO_PROXY="*", no_proxy="*")
 
 BUCKET_NUMBERS = itertools.count()
+FIRST_UID = 100000  # that an authority gives
 
 
 class Gateway(Daemon):
     def __init__(self, cluster, name, args):
         super().__init__("gfs-s3", name, cluster.folder,
                          ["--master", cluster.master.addr, "--http", "127.0.0.1:0", *args])
+        self.cluster = cluster
         self.scheme = "https" if "--tls-key" in self.args else "http"
 
     def command(self, listen):
-        return self.prefix + [os.path.join(self.bin, self.program), "--listen", listen] + self.args
+        return (self.prefix + [os.path.join(self.bin, self.program), "--listen", listen] + self.args +
+                self.credential_args())
+
+    def start(self):
+        """With credentials, the administrator makes the directory of the buckets."""
+        if self.proc is None and self.credential_args():
+            root = self.args[self.args.index("--root") + 1] if "--root" in self.args else "/buckets"
+            self.cluster.ok("mkdir", "-p", root)
+            self.cluster.ok("chmod", "1777", root)
+        return super().start()
 
     @property
     def url(self):
@@ -106,12 +119,20 @@ class Site:
         self.gateways.append(Gateway(self.cluster, f"s3-{len(self.gateways)}", self.args + args))
         return self.gateways[-1].start()
 
+    def ids_of(self, user, options=()):
+        """Options for a key of a user whom the default CA does not know. Ann also runs gfsctl."""
+        if "--uid" in options or "--credential" in self.args or not Daemon.credentials:
+            return []
+        other = 2 * FIRST_UID + zlib.crc32(user.encode()) // 2
+        return ["--uid", FIRST_UID if user == "ann" else other]
+
     def add_key(self, user, *options):
-        return self.cluster.json("s3", "key", "add", user, *options)
+        return self.cluster.json("s3", "key", "add", user, *self.ids_of(user, options), *options)
 
     def import_key(self, user, access_key, secret_key, *options):
         self.cluster.ok("s3", "key", "add", user, "--access-key", access_key,
-                        "--secret-key-file", "-", *options, stdin=secret_key.encode())
+                        "--secret-key-file", "-", *self.ids_of(user, options), *options,
+                        stdin=secret_key.encode())
         return {"access_key": access_key, "secret_key": secret_key}
 
     def finish(self):
@@ -144,6 +165,9 @@ def site(request):
     """Its gateways get the options in the test file's GATEWAY_OPTIONS."""
     folder = tempfile.mkdtemp(prefix="gfs-e2e-")
     os.chmod(folder, 0o755)
+    patch = pytest.MonkeyPatch()
+    if hasattr(request, "param"):
+        drop_credentials(patch)
     cluster = Cluster(folder)
     made = Site(cluster, *getattr(request.module, "GATEWAY_OPTIONS", ()))
     try:
@@ -153,10 +177,14 @@ def site(request):
         wrong = cluster.finish()
         assert not wrong, "\n".join(wrong)
     finally:
+        patch.undo()
         for gateway in made.gateways:
             gateway.kill()
         cluster.kill_all()
         shutil.rmtree(folder, ignore_errors=True)
+
+
+site_without_credentials = pytest.mark.parametrize("site", ["open"], indirect=True)
 
 
 @pytest.fixture(scope="module")

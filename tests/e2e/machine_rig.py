@@ -59,7 +59,8 @@ class ForegroundMachine(Machine):
     def argv(self, script):
         script = re.sub(r"(?<![\w.])/(srv|mnt)/", rf"{self.folder}/\1/", script)
         (self.folder / "mnt").mkdir(exist_ok=True)
-        kept = [f"{name}={value}" for name, value in os.environ.items() if "SAN_OPTIONS" in name]
+        kept = [f"{name}={value}" for name, value in os.environ.items()
+                if "SAN_OPTIONS" in name or name == "OPENSSL_CONF"]
         return self.host.wrap(["env", "-i", "-C", self.folder, f"HOME={self.folder}", *kept,
                                f"PATH={os.path.abspath(self.bin)}:/usr/bin:/bin",
                                "bash", "-ec", script])

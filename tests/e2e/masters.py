@@ -129,6 +129,8 @@ def in_use(group):
         group.start()
         group.wait_leader()
         yield group
+        for daemon in group.daemons():
+            print(f"--- {daemon.name}\n{daemon.log(25)}")  # shown if the test has failed
         wrong = group.finish()
     finally:
         group.kill_all()

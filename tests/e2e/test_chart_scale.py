@@ -39,9 +39,10 @@ class Release(GroupCluster):
         self.wait_servers_up(len(self.servers))
 
     def check(self, masters, chunkservers):
-        """The cluster has no credentials, so the program drops the one that the script needs."""
+        """The script names a credential in a pod, which the program replaces with the test's."""
         wrapper = pathlib.Path(self.folder, "gfsctl")
-        wrapper.write_text(f'#!/bin/sh\nGFS_CREDENTIAL= exec {BIN}/gfsctl "$@"\n')
+        credential = os.environ["GFS_CREDENTIAL"]
+        wrapper.write_text(f'#!/bin/sh\nGFS_CREDENTIAL={credential} exec {BIN}/gfsctl "$@"\n')
         wrapper.chmod(0o755)
         env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "RELEASE": "gfs",
                "GFS_CREDENTIAL": "/dev/null", "GFS_MASTER": self.master.addr}

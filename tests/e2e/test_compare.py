@@ -42,7 +42,7 @@ def put_differing(cluster, files):
     cluster.master.start()
     for path in files:
         cluster.wait_replicas_ok(path, len(cluster.servers))
-        if os.environ.get("SECURE"):  # the master finishes the version change that the test began
+        if cluster.master.credential:  # the master finishes the version change that the test began
             wait_until(lambda: cluster.json("stat", path)["chunks"][0]["version"]
                        > chunks[path]["version"], "the new version")
 

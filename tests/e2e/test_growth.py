@@ -8,6 +8,8 @@ import sys
 import pytest
 from daemon import BIN, ROOT
 
+pytestmark = pytest.mark.usefixtures("no_credentials")  # the simulated chunkservers have no TLS
+
 COSTS = "--heartbeat-ns 20000 --replica-ns 300 --walk-ns 50 --copy-rate 200M --join-us 2000"
 LARGE = "--servers 1000 --files 100000000 --played 2000"
 

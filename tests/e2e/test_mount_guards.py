@@ -60,7 +60,7 @@ def test_a_lock_gives_the_kernel_the_size(mount, other_mount, folder):
 
 
 @pytest.mark.root
-def test_callers_of_another_pid_namespace_bypass_the_page_cache(cluster, mount, folder):
+def test_callers_of_another_pid_namespace_bypass_the_page_cache(no_credentials, cluster, mount, folder):
     write(mount / "f", b"a" * 5000)
     with opened(mount / "f", os.O_RDONLY) as fd:
         assert os.read(fd, 9000) == b"a" * 5000 and cached_pages(fd) == 2

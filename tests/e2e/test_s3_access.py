@@ -15,7 +15,7 @@ import types
 
 import pytest
 
-from authority import Authority, credentials
+from authority import Authority, credentials, drop_credentials
 from cluster import Cluster, random_bytes
 from daemon import BIN
 from gateways import Site, error_of
@@ -571,6 +571,7 @@ def outcomes(request):
                                          "--directory", "/buckets")
             site = Site(Cluster(folder, **credentials(authority)), "--credential", credential)
         else:
+            drop_credentials(patch)
             site = Site(Cluster(folder))
         try:
             at = start(site, authority)

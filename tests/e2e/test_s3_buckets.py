@@ -1,4 +1,4 @@
-"""Buckets of gfs-s3 in a cluster without credentials: their life and their configuration."""
+"""Buckets of gfs-s3: their life and their configuration."""
 
 import concurrent.futures
 import json
@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from daemon import BIN
-from gateways import error_of
+from gateways import error_of, site_without_credentials
 from test_s3_auth import ROWS, Signer, Target
 from waiting import SLOW
 
@@ -87,6 +87,7 @@ def test_bad_names_and_unsupported_requests_create_nothing(site, s3):
     assert names(s3) == before
 
 
+@site_without_credentials
 def test_any_directory_is_a_bucket_but_no_link(site, s3, bob, bucket):
     site.cluster.ok("mkdir", "/buckets/By_Hand")
     site.cluster.ok("chmod", "755", "/buckets/By_Hand")
@@ -163,6 +164,7 @@ def test_undelete_restores_a_bucket_as_it_was(site, s3, bob, bucket):
     assert error_of(bob.get_object, Bucket=bucket, Key="a/k") == DENIED
 
 
+@site_without_credentials
 def test_a_root_that_is_a_file_is_named_as_the_cause(site):
     gateway = site.add_gateway("--root", "/later")
     site.cluster.put_bytes(b"", "/later")

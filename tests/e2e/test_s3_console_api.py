@@ -193,7 +193,7 @@ def put_quota(site, key, bucket, limits):
 
 
 def test_only_an_admin_key_sets_a_quota_and_no_policy_keeps_it_out(site, s3, bucket):
-    admin = site.cluster.json("s3", "key", "add", "carol", "--admin")
+    admin = site.add_key("carol", "--admin")
     s3.put_object(Bucket=bucket, Key="a", Body=b"12345")
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [
         {"Effect": effect, "Principal": {"AWS": user}, "Action": "s3:*",

@@ -68,7 +68,8 @@ def test_an_imported_key_signs_in_every_way(site, bucket, access_key, secret_key
 
 def test_mistakes_are_named(site):
     def error(*words, stdin=b"12345678"):
-        result = site.cluster.ctl("s3", "key", "add", "bob", *words, stdin=stdin)
+        result = site.cluster.ctl("s3", "key", "add", "bob", *site.ids_of("bob"), *words,
+                                  stdin=stdin)
         assert result.code in (1, 2) and not result.out
         return result.err
 
@@ -109,7 +110,7 @@ def test_a_name_that_is_a_key_and_a_user_removes_nothing(site):
 
 
 def test_an_older_gateway_gets_only_keys_that_it_can_enforce(site):
-    master = User(site.cluster.master, None)
+    master = User(site.cluster.master, site.gateway.credential)
     assert master.ask("ACCESS_KEY_GET", message(site.key["access_key"].encode()))[0] == 0
     for key in (site.add_key("ann", "--read-only"), site.add_key("ann", "--bucket", "b"),
                 site.import_key("ann", "A" * 20, "s" * 41)):
@@ -218,7 +219,8 @@ def test_a_scope_covers_batches_copies_and_the_trash(site, s3, bucket):
 
 
 def test_a_scope_grants_nothing_and_cannot_publish_a_new_bucket(site, bucket):
-    added = site.cluster.ok("--json", "s3", "key", "add", "stranger", "--bucket", bucket)
+    added = site.cluster.ok("--json", "s3", "key", "add", "stranger", "--bucket", bucket,
+                            *site.ids_of("stranger"))
     assert "is private" in added.err
     assert send(site, added.json(), "GET", f"/{bucket}") == DENIED
     key = site.add_key("ann", "--bucket", "not-yet")
@@ -228,7 +230,7 @@ def test_a_scope_grants_nothing_and_cannot_publish_a_new_bucket(site, bucket):
 
 def test_a_policy_limits_a_key_and_its_sessions(site, s3, bucket):
     text = policy(["s3:GetObject", "s3:PutObject"], f"{bucket}/a b/*")
-    key = site.cluster.ok("--json", "s3", "key", "add", "ann", "--policy", "-",
+    key = site.cluster.ok("--json", "s3", "key", "add", "ann", "--policy", "-", *site.ids_of("ann"),
                           stdin=("\ufeff" + text).encode()).json()
     assert json.loads(key["policy"]) == json.loads(text)
     sts = site.gateway.client(key, service="sts")
@@ -274,7 +276,8 @@ def test_a_token_cannot_be_changed_left_out_or_renewed(site, sts):
 def test_temporary_credentials_expire(site):
     """They are made here as a gateway makes them, with a session key from the master."""
     request = message(site.key["access_key"].encode(), 1)
-    session_key = wire.fields(User(site.cluster.master, None).ask("ACCESS_KEY_GET", request)[1])[15]
+    master = User(site.cluster.master, site.gateway.credential)
+    session_key = wire.fields(master.ask("ACCESS_KEY_GET", request)[1])[15]
 
     def expiring_in(seconds):
         token = b64(f"gfs1\n{site.key['access_key']}\n{int(time.time()) + seconds}\n\n".encode())

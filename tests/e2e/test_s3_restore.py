@@ -8,7 +8,7 @@ import pytest
 from authority import credentials
 from cluster import MIB
 from daemon import with_clock
-from gateways import error_of
+from gateways import error_of, site_without_credentials
 from test_s3_object_lock import DENIED, days_ahead, lock_of, put, set_default
 from versions import set_versioning
 from waiting import SLOW, wait_until
@@ -117,6 +117,7 @@ def test_a_standby_follows_from_governance_to_compliance(site, s3, bucket):
         assert lock_of(s3, name | {"Bucket": f"{bucket}-standby"}) == lock_of(s3, name)
 
 
+@site_without_credentials
 def test_a_retention_is_refused_if_the_masters_clock_is_ahead(site, s3, bucket, back_up):
     enable_lock(s3, bucket)
     retain(s3, put(s3, bucket), "COMPLIANCE", 1)

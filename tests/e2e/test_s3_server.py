@@ -17,7 +17,7 @@ import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN, tail
-from gateways import error_of, make_certificate
+from gateways import error_of, make_certificate, site_without_credentials
 from test_http import HTTP, metrics
 from waiting import SLOW, wait_until
 
@@ -57,6 +57,7 @@ def certificate(site):
     return make_certificate(site.cluster.folder, "gateway")
 
 
+@site_without_credentials
 def test_a_wrong_start_gets_one_line(site, certificate):
     locked = os.path.join(site.cluster.folder, "locked.pem")
     subprocess.run(["openssl", "pkey", "-in", certificate[1], "-aes256", "-passout", "pass:secret",

@@ -45,7 +45,7 @@ def test_a_repeated_parameter_is_signed_in_either_order(site, bucket, monkeypatc
 def test_a_key_may_have_the_read_only_policy_of_aws(site, bucket):
     policy = {"Statement": [{"Effect": "Allow", "Resource": "*", "Action": [
         "s3:Get*", "s3:List*", "s3:Describe*", "s3:ListAccessPoints", "s3-object-lambda:Get*"]}]}
-    key = site.cluster.ok("--json", "s3", "key", "add", "ann", "--policy", "-",
+    key = site.cluster.ok("--json", "s3", "key", "add", "ann", "--policy", "-", *site.ids_of("ann"),
                           stdin=json.dumps(policy).encode()).json()
     assert site.gateway.send(key, "GET", f"/{bucket}")[0] == 200
     assert site.gateway.send(key, "PUT", f"/{bucket}/k")[0] == 403
@@ -59,6 +59,7 @@ def test_a_pasted_secret_is_named(site):
         assert status == 403 and b"SignatureDoesNotMatch" in body and cause in body
     assert "no-break space" in site.cluster.ok(
         "s3", "key", "add", "ann", "--access-key", "pasted", "--secret-key-file", "-",
+        *site.ids_of("ann"),
         stdin="a-long-secret\xa0\n".encode()).err
 
 

@@ -460,6 +460,7 @@ def test_a_removed_archive_is_made_again_for_an_uploaded_version(box):
     box.cluster.ok("chown", ":2000", box.top)
     box.cluster.ok("chmod", "2770", box.top)
     box.cluster.ok("setfacl", "u:1001:rwx", box.top)
+    box.cluster.ok("s3", "share", box.top)
 
     def permissions(name):
         path = f"{box.dir}/{name}"
