@@ -1,5 +1,5 @@
-"""What the operator does, by the manual's procedures. Each round has one row of DURING, among its
-work and its faults, and one of AFTER, when the cluster is healthy again."""
+"""What the operator does, by the manual's procedures. Each round has a row of CHORES and a row of
+DURING, among its work and its faults, and one of AFTER, when the cluster is healthy again."""
 
 import collections
 import contextlib
@@ -44,6 +44,11 @@ def sound_server(cluster, source):
     return source.choice(cluster.servers[1:])
 
 
+def dispensable(cluster):
+    """The machines without which the cluster serves."""
+    return [each for each in cluster.servers if cluster.features.group or not each.has_master()]
+
+
 def wipe(machine, *disks):
     for disk in disks:
         disk.format()
@@ -86,11 +91,12 @@ def snapshot(cluster, current, source):
 
 
 def mirror_into_private_bucket(cluster, current, source):
-    """That copies the mode 0755 onto the bucket, which must stay private in S3."""
+    """Neither that nor a new mode shares it, so it must stay private in S3."""
     folder = cluster.folder / "public"
     folder.mkdir(0o755, exist_ok=True)
     (folder / "page").write_text(str(current.number))
     cluster.insist("mirror", folder, "gfs:/buckets/private")
+    cluster.insist("chmod", "755", "/buckets/private")
 
 
 def revoke_user(cluster, current, source):
@@ -155,7 +161,7 @@ def replace_machine(cluster, current, source):
 
 
 def renumber(cluster, current, source):
-    machine = source.choice(cluster.servers)
+    machine = source.choice(dispensable(cluster))
     with reserved(cluster, machine):
         machine.stop()
         machine.host.renumber()
@@ -274,11 +280,12 @@ def set_all_clocks(cluster, rounds, source):
 def lose_what_is_promised(cluster, rounds, source):
     """Two machines or a rack, but a majority of the masters stays."""
     racks = {machine.rack for machine in cluster.servers}
-    choices = [[first, second] for first in cluster.servers for second in cluster.servers
+    spare = dispensable(cluster)
+    choices = [[first, second] for first in spare for second in spare
                if first is not second and not second.has_master()]
     if len(racks) > 1 and source.randrange(2):
-        choices = [[machine for machine in cluster.servers if machine.rack == rack]
-                   for rack in sorted(racks)]
+        choices = [[machine for machine in spare if machine.rack == rack] for rack in sorted(racks)]
+        choices = list(filter(None, choices))
     machines = source.choice(choices)
     with reserved(cluster, *machines):
         for machine in machines:
@@ -330,7 +337,7 @@ def recover_from_chunkservers(cluster, rounds, source):
 
 
 def recover(cluster, source, way):
-    first, *others = masters = source.sample(cluster.masters(), 3)
+    first, *others = masters = source.sample(cluster.masters(), cluster.features.masters)
     saved, backups = cluster.folder / "master.cred", cluster.folder / "backups"
     shutil.copy(first.credential("master"), saved)
     backups.mkdir(exist_ok=True)
@@ -346,7 +353,7 @@ def recover(cluster, source, way):
         options = {"master": ["--force"], "rebuild": ["--credential", saved],
                    "backup": ["--credential", saved, "--backup", backups]}[way]
         said = len(first.messages())
-        first.begin("recover", "--listen", first.host.ip, *options)
+        first.begin("recover", "--listen", first.host.ip, *cluster.size_option(), *options)
         token = cluster.wait_for(lambda: TOKEN.search(first.printed() + first.messages()[said:]),
                                  "recover prints a token")[1]
         for machine in others:
@@ -410,10 +417,13 @@ def roll_back(cluster, rounds, source):
 # faulty_max: how many other machines with disks may be faulty meanwhile
 Action = collections.namedtuple("Action", "run faulty_max feature", defaults=[0, None])
 NOTHING = Action(nothing, 2)
+CHORES = [
+    Action(snapshot),
+    Action(mirror_into_private_bucket),
+    Action(revoke_user),
+]
 DURING = [
-    Action(snapshot, 2),
-    Action(mirror_into_private_bucket, 2),
-    Action(revoke_user, 2),
+    NOTHING,
     Action(add_or_retire_machine, 1),
     Action(add_or_retire_machine, 1),
     Action(replace_disk, 1),
@@ -427,17 +437,18 @@ DURING = [
     Action(cut_all_power, 2),
 ]
 AFTER = [
-    Action(outlast_faults),
+    Action(outlast_faults, feature="group"),
     Action(lose_what_is_promised),
     Action(set_all_clocks),
     Action(archive),
     Action(copy_to_standby, feature="standby"),
-    Action(recover_from_last_master),
+    Action(recover_from_last_master, feature="group"),
     Action(recover_from_backup),
     Action(recover_from_chunkservers),
     Action(roll_back),
 ]
-UPGRADE = Action(upgrade), Action(finish_upgrade)
+TABLES = CHORES, DURING, AFTER
+UPGRADE = NOTHING, Action(upgrade), Action(finish_upgrade)
 
 
 def shuffled(table, source, features, only):

@@ -12,6 +12,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
+from authority import OPENSSL_CONF
 from interfaces import BUCKETS, S3, TEAM, USERS
 from machine import COMMAND_S, Client, Machine
 from model import Wrong
@@ -82,7 +83,7 @@ class Cluster:
 
     def names(self):
         """The first masters, as users name them."""
-        return "node1:7400,node2:7400,node3:7400"
+        return ",".join(f"node{number + 1}:7400" for number in range(self.features.masters))
 
     def publish_names(self, is_answering=True):
         """The soak's own /etc/hosts is its only name service."""
@@ -101,7 +102,8 @@ class Cluster:
         home = self.folder / "home" / user
         masters = ",".join(machine.addr() for machine in self.masters())
         argv = self.admin.wrap([str(arg) for arg in (self.bin / "gfsctl", *args)])
-        env = {"HOME": str(home), "PATH": os.defpath, "GFS_MASTER": masters}
+        env = {"HOME": str(home), "PATH": os.defpath, "GFS_MASTER": masters,
+               "OPENSSL_CONF": OPENSSL_CONF}
         return subprocess.run(argv, env=env, cwd=self.folder, stdin=subprocess.DEVNULL, text=True,
                               capture_output=True, errors="replace", timeout=COMMAND_S)
 
@@ -137,11 +139,14 @@ class Cluster:
         self.publish_names()
         return machine
 
+    def size_option(self):
+        return [] if self.features.group else ["--masters", 1]
+
     def create(self):
         self.own_name_service()
         first, *others = [self.new_server() for _ in range(self.features.machines)]
-        self.master_names = {machine.name for machine in self.servers[:3]}
-        token = TOKEN.search(first.start("init", "--listen", first.host.ip))[1]
+        self.master_names = {machine.name for machine in self.servers[:self.features.masters]}
+        token = TOKEN.search(first.start("init", "--listen", first.host.ip, *self.size_option()))[1]
         self.clients = [Client(self, "client1", ""),
                         Client(self, "client2", self.features.mount_options())]
         for machine in others[:2]:

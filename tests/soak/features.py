@@ -4,7 +4,7 @@ import random
 
 # name: probability
 OPTIONAL = {"coding": 0.7, "racks": 0.5, "encryption": 0.4, "async": 0.6, "cache": 0.5,
-            "standby": 0.3, "upgrade": 0.2, "no_sync": 0}
+            "standby": 0.3, "upgrade": 0.2, "no_sync": 0, "group": 0.75}
 REPAIR_GRACE_S = 10
 
 
@@ -15,6 +15,7 @@ class Features:
         self.disks = source.choice([1, 1, 2])
         drawn = {name for name, share in OPTIONAL.items() if source.random() < share}
         self.names = (drawn | set(wanted)) - set(unwanted)
+        self.masters = 3 if "group" in self.names else 1
         for name in OPTIONAL:
             setattr(self, name, name in self.names)
 

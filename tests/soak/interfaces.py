@@ -16,6 +16,8 @@ from machine import S3_ADDR
 TEAM = 3000
 USERS = {"ann": (2001, [TEAM]), "bob": (2002, [TEAM]), "eve": (2003, [2003])}
 BUCKETS = ["plain", "versioned", "locked"]  # of the team
+PAGES, PAGE_BYTES = 640, 4096  # of the file that both machines overwrite
+QUOTA_BYTES = 3 << 20
 TIMEOUT_S = 60
 
 

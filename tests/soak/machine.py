@@ -8,6 +8,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+from authority import OPENSSL_CONF
 from disk import Disk
 from stacks import descendants
 from waiting import wait_until
@@ -91,7 +92,7 @@ class Machine:
                 "LD_PRELOAD": glob.glob(FAKETIME)[0], "NO_FAKE_STAT": "1",
                 "FAKETIME_TIMESTAMP_FILE": str(self.folder / "clock"),
                 "FAKETIME_CACHE_DURATION": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-                "FAKETIME_FORCE_MONOTONIC_FIX": "0"}
+                "FAKETIME_FORCE_MONOTONIC_FIX": "0", "OPENSSL_CONF": OPENSSL_CONF}
 
     def argv(self, *args):
         return self.host.wrap([str(arg) for arg in args])

@@ -10,15 +10,15 @@ import time
 from pathlib import Path
 
 import model
+from authority import OPENSSL_CONF
 from deployment import BUILD, ROOT
-from interfaces import BUCKETS
+from interfaces import BUCKETS, PAGE_BYTES, PAGES, QUOTA_BYTES
 from machine import send
 from model import Wrong
 from stacks import descendants
 
 HERE = Path(__file__).resolve().parent
 END_S = 240  # for the calls that are in progress when the faults end
-TABLE_BYTES = 640 * 4096
 GIT = {"user.name": "soak", "user.email": "soak@example.com", "safe.directory": "*",
        "core.fsync": "all", "gc.auto": "0"}
 
@@ -43,10 +43,10 @@ class Round:
         files = [f"{top}/{name}" for name in ("table", "log", "bank.db")]
         cluster.insist("mkdir", "-p", *directories)
         cluster.insist("touch", *files)
-        cluster.insist("truncate", TABLE_BYTES, files[0])
+        cluster.insist("truncate", PAGES * PAGE_BYTES, files[0])
         cluster.share(*directories, *files)
         cluster.insist("chmod", "660", *files)
-        cluster.insist("policy", "set", f"{top}/quota", "quota_bytes=3M")
+        cluster.insist("policy", "set", f"{top}/quota", f"quota_bytes={QUOTA_BYTES}")
         cluster.insist("policy", "set", f"{top}/retained", "retain_s=1825d")
 
     # ---- the users' programs ----
@@ -58,7 +58,8 @@ class Round:
         return {"PATH": os.defpath, "PYTHONPATH": f"{ROOT}/python:{ROOT}/tests/e2e",
                 "GFS_LIBRARY": str(folder / "today" / "libgfs.so"),
                 "HOME": str(folder / "home" / user), "GFS_MASTER": self.cluster.names(),
-                "AWS_EC2_METADATA_DISABLED": "true", "GIT_CONFIG_COUNT": str(len(GIT)), **git}
+                "OPENSSL_CONF": OPENSSL_CONF, "AWS_EC2_METADATA_DISABLED": "true",
+                "GIT_CONFIG_COUNT": str(len(GIT)), **git}
 
     def spawn(self, client, user, *argv):
         with open(self.histories.parent / "errors", "a") as errors:

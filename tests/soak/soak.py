@@ -17,6 +17,7 @@ import tempfile
 import threading
 import time
 import traceback
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
@@ -46,7 +47,7 @@ class Soak:
         self.passed = self.operations = 0
         source = random.Random(f"plan {args.seed}")
         self.plan = zip(*(actions.shuffled(table, source, self.features, args.action)
-                          for table in (actions.DURING, actions.AFTER)))
+                          for table in actions.TABLES))
 
     def change_codes(self, source, stopping):
         """A change may fail, or be refused while servers are down."""
@@ -64,36 +65,40 @@ class Soak:
             action.run(self.cluster, subject, source)
             self.cluster.say(f"operator: {name} is done")
 
-    def disturb(self, current, action, source):
-        """The users work, and the operator acts, until the faults end."""
+    def disturb(self, current, chore, action, source):
+        """The users work, and the operators act, until the faults end."""
         # A killed library client would leave its history unfinished.
         is_cut = action.run is actions.cut_all_power
         current.begin(ROUND_S, source.randrange(3) == 0 and not is_cut)
         ends = time.monotonic() + ROUND_S
         allowed = set(self.args.fault or faults.KINDS)
         injector = faults.Injector(self.cluster, current, action.faulty_max, allowed)
-        policies = threading.Thread(target=self.change_codes,
-                                    args=(random.Random(source.random()), injector.stopping))
         timer = threading.Timer(ROUND_S, injector.stopping.set)
-        for thread in injector, policies, timer:
-            thread.start()
-        try:
-            self.act(action, current, source)
-            injector.stopping.wait(0 if is_cut else ends - time.monotonic())
-        finally:
-            timer.cancel()
-            injector.finish()
-            policies.join()
+        with ThreadPoolExecutor() as pool:
+            injector.start()
+            timer.start()
+            beside = [pool.submit(self.change_codes, random.Random(source.random()),
+                                  injector.stopping),
+                      pool.submit(self.act, chore, current, random.Random(source.random()))]
+            try:
+                self.act(action, current, source)
+                injector.stopping.wait(0 if is_cut else ends - time.monotonic())
+            finally:
+                timer.cancel()
+                injector.finish()
+        for future in beside:
+            future.result()
         self.cluster.say("the faults have ended")
 
     def run_round(self, number):
         cluster, source = self.cluster, random.Random(f"round {self.args.seed} {number}")
-        during, after = actions.UPGRADE if cluster.bin != cluster.today else next(self.plan)
+        plan = actions.UPGRADE if cluster.bin != cluster.today else next(self.plan)
+        chore, during, after = plan
         current = Round(cluster, number, source.randrange(1 << 30))
         self.rounds.append(current)
         cluster.say(f"round {number}")
         current.prepare()
-        self.disturb(current, during, source)
+        self.disturb(current, chore, during, source)
         checks.wait_healthy(cluster)
         current.wait()
         cluster.say("healthy")
@@ -110,8 +115,8 @@ class Soak:
         checks.check_daemons(cluster)
         self.passed += 1
         self.operations += count
-        print(f"round {number}: {during.run.__name__}, {after.run.__name__}, {count} operations",
-              flush=True)
+        names = ", ".join(action.run.__name__ for action in plan)
+        print(f"round {number}: {names}, {count} operations", flush=True)
 
     def run(self):
         cluster = self.cluster
@@ -159,14 +164,13 @@ def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--minutes", type=float, default=5)
-    names = [row.run.__name__ for row in [actions.NOTHING, *actions.DURING, *actions.AFTER]]
+    names = sorted({row.run.__name__ for table in actions.TABLES for row in table})
     for flag, dest, choices, text in (
             ("--with", "wanted", OPTIONAL, "features that are on, whatever the seed draws"),
             ("--without", "without", OPTIONAL, "features that are off"),
             ("--action", "action", names, "the operator does only these"),
             ("--fault", "fault", ["none", *faults.KINDS], "only these faults happen")):
         parser.add_argument(flag, dest=dest, nargs="+", choices=choices, default=[], help=text)
-    parser.add_argument("--no-logs", action="store_true", help="keep nothing after a failure")
     parser.add_argument("--results", metavar="FILE", help="write the counts here, as JSON")
     return parser.parse_args()
 
@@ -196,7 +200,7 @@ def main():
         soak.report_failure()
     finally:
         soak.close()
-    if not failed or args.no_logs:
+    if not failed:
         shutil.rmtree(folder)
     if args.results:
         with open(args.results, "w") as out:

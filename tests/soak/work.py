@@ -19,16 +19,13 @@ import traceback
 
 import gfs
 
-from interfaces import BUCKETS, S3, USERS, Gfsctl, Mount, Python
+from interfaces import BUCKETS, PAGE_BYTES, PAGES, QUOTA_BYTES, S3, USERS, Gfsctl, Mount, Python
 from model import contents, new_value, value_of
 from waiting import pause
 
 FILE_MAX_BYTES = 2_500_000  # three chunks
 FILES = 3  # in each directory
-PAGE_BYTES = 4096
-PAGES = 640
 ACCOUNTS = 8
-QUOTA_BYTES = 3 << 20
 LINKS_PER_STEP = 5
 FAILURES = (OSError, sqlite3.OperationalError)
 
