@@ -12,7 +12,7 @@
 #include "debug_delay.h"
 #include "gfs_limits.h"
 
-/* The reasons are in docs/internals/decisions/0009-threads-follow-the-usable-cores.md. */
+/* The reasons are in decision 9. */
 #define CS_NET_CORES_MIN  4u
 #define CS_NET_AUTO_MAX   8u
 #define CS_STORE_AUTO_MIN 4u

@@ -35,7 +35,7 @@ static const struct config_option OPTIONS[] = {
 };
 #define OPTIONS_COUNT (sizeof(OPTIONS) / sizeof(OPTIONS[0]))
 
-/* The reasons are in docs/internals/decisions/0009-threads-follow-the-usable-cores.md. */
+/* The reasons are in decision 9. */
 uint64_t master_options_net_threads(unsigned cores)
 {
     return cores < OPTIONS_NET_CORES_MIN ? 0 : MIN(cores / 4, OPTIONS_NET_AUTO_MAX);

@@ -1,7 +1,7 @@
 /*
  * A scene (work_scene.c): a chunkserver that was broken into turns to another one, for a chunk of
  * which it knows handle and version. Without a token its certificate opens nothing there
- * (docs/internals/decisions/0043).
+ * (decision 43).
  */
 #include "chunk.pb-c.h"
 #include "chunkserver/chunkserver.h"
