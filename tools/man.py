@@ -1,5 +1,5 @@
 """Writes manual pages, by scdoc, out of what programs print of themselves with --help-markdown, or
---help, out of the library's header, and out of docs/reference/overview.md, mount.md and s3.md.
+--help, out of the library's header, and out of docs/reference/README.md, mount.md and s3.md.
 
     BUILD=build tools/man.py DIR      DIR/man1/gfsctl.1, DIR/man8/gfs-master.8, ...
 """
@@ -124,8 +124,9 @@ def library_page():
 
 def overview_page():
     """gfs(7)"""
-    text = read("docs/reference/overview.md").partition("\n\n")[2]
-    text = re.sub(r"\s*This page is also [^.]*\.", "", text)
+    text = ("GFS is a distributed file store modelled on the GFS paper (Ghemawat, Gobioff, Leung, SOSP 2003). "
+            "It splits files into chunks, and stores each chunk on several machines.\n"
+            "## Terms\n" + read("docs/reference/README.md").partition("\n## Terms\n")[2])
     return [*heading(1, "NAME"), "gfs - chunk storage service: parts, terms, files", "",
             *heading(1, "DESCRIPTION"), *command_sections(text)]
 

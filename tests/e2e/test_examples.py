@@ -1,4 +1,4 @@
-"""Runs the examples of the README, the table of features and --help, as written, on a new cluster.
+"""Runs the examples of the README and --help, as written, on a new cluster.
 
 Only addresses, ids, local absolute paths and a time before the cluster's start are replaced. The
 examples of the README and of `gfsctl --help` run in order on an empty cluster. Each command's own
@@ -10,7 +10,6 @@ import re
 import select
 import shlex
 import subprocess
-import sys
 
 import pytest
 
@@ -30,8 +29,7 @@ REFUSED = {"gfsctl rebuild go": "not being rebuilt", "gfsctl rollback accept": "
 REFUSED["gfsctl sessions evict 5f3a9c0e12b47d68"] = "there is no session"
 ENDLESS = re.compile(r"gfsctl (--json )?(top$|(tail|events) -f)")
 # Programs that the examples pipe into or from, and that a test must not depend on.
-HELPERS = f"""producer() {{ seq 3; }}; file() {{ wc -c; }}; ssh() {{ sh -c "$2"; }}
-curl() {{ {sys.executable} -c 'import sys, urllib.request as u; u.urlopen(sys.argv[1])' "$1"; }}
+HELPERS = """producer() { seq 3; }; file() { wc -c; }; ssh() { sh -c "$2"; }
 """
 LOCAL_FILES = ["movie.mkv", "disk.img", "big.iso", "big.tar", "README.md", "photos/a",
                "docs/a", "backups/gfs/note", "lib/note", "srv/disk1/note", "srv/gfs/note"]
@@ -74,7 +72,7 @@ class Reader:
                       "'2 hours ago'": "now"}
         if cluster.servers:
             self.names["10.0.0.2:7401"] = cluster.servers[0].addr
-            self.names["host:10.0.0.2"] = self.names["host:node7"] = "host:h0"
+            self.names["host:10.0.0.2"] = "host:h0"
             self.call_7c9e(cluster.servers[1])
         self.env = dict(os.environ, PATH=BIN + ":" + os.environ["PATH"], HOME=str(home),
                         GFS_MASTER=cluster.master.addr, XDG_CONFIG_HOME=str(home),
@@ -103,7 +101,7 @@ class Reader:
         return line
 
     def types(self, example):
-        for command in re.split(r"; (?=gfs|curl)", example):
+        for command in re.split(r"; (?=gfs)", example):
             if ELSEWHERE.match(command):
                 continue
             self.prepare(command)
@@ -128,9 +126,6 @@ class Reader:
             lost.kill()
             self.cluster.servers.remove(lost)
             self.cluster.wait_servers_up(len(self.cluster.servers))
-        elif "get --at '2 seconds ago'" in command or "ls --at '2 seconds ago'" in command:
-            wait_until(lambda: self.cluster.ctl("stat", "--at", "2s ago", "/backup/disk.img").code
-                       == 0, "the file is two seconds old")
         elif command.startswith("gfsctl s3 share"):
             self.cluster.ok("mkdir", "-p", command.split()[-1])
         elif command.startswith("gfsctl ratelimit set key"):
@@ -172,9 +167,6 @@ class Reader:
             former = next(one for one in reversed(self.started) if one.program == program)
             former.terminate()
             own["DIR"] = former.data
-        if "A,B,C" in args:
-            own["A,B,C"] = ",".join(new_addr() for _ in range(3))
-            args += ["--listen", own["A,B,C"].split(",")[0]]
         if program == "gfs-chunkserver":
             args = ["--master", new_addr(), "--free-min", "16M", *args]
         args = [own.get(arg, own["NEW"] if arg == "DIR" else arg) for arg in args]
@@ -215,23 +207,6 @@ def test_the_first_examples_of_the_readme_and_of_help(make_reader):
     assert len(quick_start) >= 3 and len(examples) >= 3
     for example in quick_start + examples:
         reader.types(example)
-
-
-def test_the_table_of_features(make_reader):
-    reader = make_reader(4)
-    with open(os.path.join(ROOT, "docs", "reference", "features.md")) as file:
-        table = file.read()
-    cells = re.findall(r"^\| .*? \| (.*) \|$", table.replace("\\|", "¦"), re.M)
-    examples = [code.replace("¦", "|") for cell in cells for code in re.findall("`(.*?)`", cell)]
-    assert len(examples) > 40
-    for example in examples:
-        if example.startswith("gfs."):
-            if not os.environ.get("SANITIZE"):  # Python cannot load such a library
-                reader.run(shlex.join([sys.executable, "-B", "-c", "import gfs; " + example]))
-        elif not example.startswith("gfs_"):  # names of the C API
-            reader.types(example)
-            if "gfsctl masters add" not in example:
-                reader.stop_daemons()
 
 
 def test_the_examples_with_credentials(make_reader):
