@@ -21,6 +21,7 @@ from waiting import pause
 OUTDATED_S = 3  # how long masters run on old copies
 WRONG_CLOCKS_S = 15
 PROBES = 10
+TAKEOVER_S = 45  # the manual promises a few seconds
 CONVERT_S = 1  # the latest cut of a conversion
 
 
@@ -257,7 +258,8 @@ def outlast_faults(cluster, rounds, source):
         cluster.say(f"fault: {fault}, until the cluster serves")
         for number in range(PROBES):
             fault.tick()
-            cluster.insist("put", "--force", cluster.passphrase, f"/probe{number}")
+            cluster.insist("put", "--force", cluster.passphrase, f"/probe{number}",
+                           within_s=TAKEOVER_S)
         if kind is not faults.FullState:
             checks.check_noticed(cluster, f"there is the fault {fault}")
         fault.end()

@@ -107,9 +107,9 @@ class Cluster:
         return subprocess.run(argv, env=env, cwd=self.folder, stdin=subprocess.DEVNULL, text=True,
                               capture_output=True, errors="replace", timeout=COMMAND_S)
 
-    def insist(self, *args, run=None, done_if=None):
+    def insist(self, *args, run=None, done_if=None, within_s=INSIST_S):
         """Repeats a command that faults may spoil. done_if: the error of a second success."""
-        ends = time.monotonic() + INSIST_S
+        ends = time.monotonic() + within_s
         while True:
             done = (run or self.ctl)(*args)
             if done.returncode == 0 or (done_if and re.search(done_if, done.stderr)):

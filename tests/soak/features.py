@@ -29,6 +29,10 @@ class Features:
         """Each fits the machines, and survives two of them: one may rot while another is lost."""
         return ["none", "auto", "2+2", {4: "2+2", 5: "2+3", 6: "4+2"}[self.machines]]
 
+    def backends(self):
+        """Our disks have no write cache, so the direct writes of segments may last without a sync."""
+        return ["leveldb", "leveldb" if self.no_sync else "segment"]
+
     def mount_options(self):
         """Of the second client. The first has the mount of `gfsctl join`."""
         chosen = {"async": "async", "cache": "cache_dir=CACHE,cache_size=16M"}

@@ -69,7 +69,7 @@ class Machine:
         shared = {}
         if features.encryption:
             shared["data_key"] = self.cluster.data_key
-        backend = self.cluster.random.choice(["leveldb", "segment"])
+        backend = self.cluster.random.choice(features.backends())
         for role, options in (("master", features.master_options()),
                               ("chunkserver", features.server_options(self.rack, backend))):
             lines = [f"{name} = {value}\n" for name, value in {**options, **shared}.items()]
