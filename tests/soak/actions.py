@@ -1,5 +1,5 @@
 """What the operator does, by the manual's procedures. Each round has a row of CHORES and a row of
-DURING, among its work and its faults, and one of AFTER, when the cluster is healthy again."""
+DURING, among its work and its faults, and two of AFTER, when the cluster is healthy again."""
 
 import collections
 import contextlib
@@ -268,14 +268,14 @@ def outlast_faults(cluster, rounds, source):
 
 def set_all_clocks(cluster, rounds, source):
     """For long enough that credentials are issued at the wrong time."""
-    ahead_s = source.choice([40, 400, -40]) * faults.DAY_S
-    cluster.say(f"all clocks are {ahead_s:+d} s wrong")
-    for machine in cluster.machines():
-        machine.set_clock(ahead_s)
-    pause(WRONG_CLOCKS_S)
-    for machine in cluster.machines():
-        machine.set_clock(0)
-    checks.wait_healthy(cluster)
+    for days in source.sample([source.choice([40, 400]), -40], 2):
+        cluster.say(f"all clocks are {days:+d} days wrong")
+        for machine in cluster.machines():
+            machine.set_clock(days * faults.DAY_S)
+        pause(WRONG_CLOCKS_S)
+        for machine in cluster.machines():
+            machine.set_clock(0)
+        checks.wait_healthy(cluster)
     rounds[-1].observe(*cluster.clients)
 
 

@@ -51,7 +51,8 @@ def wait_healthy(cluster):
             for machine in cluster.servers:
                 machine.revive()
         if time.monotonic() > began + HEAL_S:
-            raise Wrong(5, f"{HEAL_S} s after the last fault:\n{cluster.ctl('status').stdout}"
+            promise = 1 if any(each["check"] == "chunks_lost" for each in problems) else 5
+            raise Wrong(promise, f"{HEAL_S} s after the last fault:\n{cluster.ctl('status').stdout}"
                         f"{cluster.ctl('fsck').stdout[-1500:]}{problems}")
         if time.monotonic() > advised + PATIENCE_S:
             for problem in problems:

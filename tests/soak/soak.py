@@ -46,8 +46,9 @@ class Soak:
         self.rounds = []  # whose files exist: the first, and the last two
         self.passed = self.operations = 0
         source = random.Random(f"plan {args.seed}")
-        self.plan = zip(*(actions.shuffled(table, source, self.features, args.action)
-                          for table in actions.TABLES))
+        chores, during, after = (actions.shuffled(table, source, self.features, args.action)
+                                 for table in actions.TABLES)
+        self.plan = zip(chores, during, after, after)
 
     def change_codes(self, source, stopping):
         """A change may fail, or be refused while servers are down."""
@@ -93,7 +94,7 @@ class Soak:
     def run_round(self, number):
         cluster, source = self.cluster, random.Random(f"round {self.args.seed} {number}")
         plan = actions.UPGRADE if cluster.bin != cluster.today else next(self.plan)
-        chore, during, after = plan
+        chore, during, *after = plan
         current = Round(cluster, number, source.randrange(1 << 30))
         self.rounds.append(current)
         cluster.say(f"round {number}")
@@ -107,8 +108,9 @@ class Soak:
         checks.check_replicas(cluster)
         checks.check_health(cluster)
         cluster.say("checked")
-        self.act(after, self.rounds, source)
-        checks.check_health(cluster)
+        for action in after:
+            self.act(action, self.rounds, source)
+            checks.check_health(cluster)
         if len(self.rounds) > 2:
             self.rounds[1].observe(source.choice(cluster.clients))
             self.rounds.pop(1).remove()
