@@ -267,8 +267,6 @@ static void check_servers(const struct health_input *input, struct health *healt
     set(health, HEALTH_WRITES_FAIL, takes_data && blocker[0] != '\0', blocker);
 }
 
-#define GIVE_UP_ORPHANS "gfsctl orphans, then gfsctl orphans give-up"
-
 static void check_metadata(const struct health_input *input, struct health *health)
 {
     const Gfs__StatfsReply *fs = input->statfs;
@@ -279,10 +277,11 @@ static void check_metadata(const struct health_input *input, struct health *heal
     } else {
         set(health, HEALTH_DELETION_HELD, fs->metadata_warning[0] != '\0', fs->metadata_warning);
         if (fs->metadata_state == GFS__METADATA_STATE__METADATA_CURRENT) {
-            advise(health, HEALTH_DELETION_HELD, GIVE_UP_ORPHANS, "");
+            advise(health, HEALTH_DELETION_HELD, CHECKS[HEALTH_ORPHANS_KEPT].command, "");
         }
     }
     if (fs->status != NULL) {
+        set(health, HEALTH_ORPHANS_KEPT, fs->status->keeps_orphans, "");
         set(health, HEALTH_MASTER_EMPTY, fs->status->looks_empty, fs->status->foreign_warning);
         set(health, HEALTH_SERVER_FOREIGN, fs->status->foreign_servers,
             fs->status->looks_empty ? "" : fs->status->foreign_warning);
@@ -302,7 +301,7 @@ static void check_data(const struct health_input *input, struct health *health)
     if (fs->coding != NULL) {
         set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
         if (strcmp(fs->coding->reason, HEALTH_WAIT_METADATA) == 0) {
-            advise(health, HEALTH_CONVERSION_STALLED, GIVE_UP_ORPHANS, "");
+            advise(health, HEALTH_CONVERSION_STALLED, CHECKS[HEALTH_ORPHANS_KEPT].command, "");
         }
     }
     if (fs->hosts_up + fs->hosts_down == 1) {

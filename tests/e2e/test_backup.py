@@ -96,7 +96,12 @@ def test_what_came_after_the_backup_is_kept_until_it_is_given_up(make_cluster):
     wait_until(lambda: cluster.json("orphans")["replicas"] == 3, "the orphans are reported")
     assert cluster.json("orphans")["kept"]
     wait_until(lambda: cluster.chunk_total() == 3 + 3 + 9, "all replicas, and the orphans")
+
+    def advice():
+        return {hint["check"]: hint["next"] for hint in cluster.ctl("--json", "status").json()["hints"]}
+    assert advice()["orphans_kept"].endswith("gfsctl orphans give-up")
     assert not cluster.ok("--json", "orphans", "give-up").json()["kept"]
+    assert "orphans_kept" not in advice()
     wait_until(lambda: cluster.chunk_total() == 3 + 9, "the orphans are deleted", 30)
     assert cluster.get_bytes("/old") == b"old"
     assert cluster.get_bytes("/new2") == b"new"

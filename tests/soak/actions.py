@@ -369,7 +369,9 @@ def recover(cluster, source, way):
     if way == "rebuild":
         cluster.add_keys()
     checks.wait_healthy(cluster)
-    cluster.insist("orphans", "give-up")
+    for hint in cluster.json("status")["hints"]:
+        if hint["check"] == "orphans_kept":
+            checks.follow_advice(cluster, hint)
 
 
 def finish_rebuild(cluster, first):

@@ -238,6 +238,7 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
     status->foreign_servers = (uint32_t)service_foreign_count(op->service);
     status->looks_empty = service_looks_empty(op->service);
     status->foreign_warning = op_copy_text(op, warning);
+    status->keeps_orphans = ns_origin(op->service->parts.ns)->keeps_unknown;
     reply->capacity_bytes = space.capacity_bytes;
     reply->used_bytes = space.used_bytes;
     reply->status = status;
