@@ -264,7 +264,13 @@ size_t entries_list(const struct namespace *ns, const struct inode *dir,
     return count;
 }
 
+/* Not the root: a directory that is emptied from there frees its references in the order of their
+ * priorities. Names that are then created in order would get them back, and form one long chain. */
 struct dentry *entries_any(const struct namespace *ns, const struct inode *dir)
 {
-    return dentry_at(ns, dir->first);
+    struct dentry *first = dentry_at(ns, dir->first);
+    while (first != NULL && first->left != 0) {
+        first = dentry_at(ns, first->left);
+    }
+    return first;
 }
