@@ -35,8 +35,8 @@ class Gateway(Daemon):
         self.scheme = "https" if "--tls-key" in self.args else "http"
 
     def command(self, listen):
-        return (self.prefix + [os.path.join(self.bin, self.program), "--listen", listen] + self.args +
-                self.credential_args())
+        return [*self.prefix, os.path.join(self.bin, self.program), "--listen", listen, *self.args,
+                *self.credential_args()]
 
     def start(self):
         """With credentials, the administrator makes the directory of the buckets."""

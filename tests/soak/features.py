@@ -30,7 +30,7 @@ class Features:
         return ["none", "auto", "2+2", {4: "2+2", 5: "2+3", 6: "4+2"}[self.machines]]
 
     def backends(self):
-        """Our disks have no write cache, so the direct writes of segments may last without a sync."""
+        """The disks have no write cache, so direct writes to segments may last without a sync."""
         return ["leveldb", "leveldb" if self.no_sync else "segment"]
 
     def mount_options(self):

@@ -79,7 +79,8 @@ def is_caught(mutant, programs):
                             text=True).stdout
     failure = output.partition(f"FAILED with SEED={SEED}: ")[2]
     took_s = time.monotonic() - began
-    caught = failure.startswith(f"check {mutant.check},") and took_s < MINUTES * 60
+    caught = (failure.startswith(f"check {mutant.check},") and took_s < MINUTES * 60 and
+              "killed by signal" not in failure)  # no planted bug causes a crash
     if caught:
         shutil.rmtree(re.search("the logs are in (.*)", failure)[1])
         output = " ".join(failure.split())[:300]
