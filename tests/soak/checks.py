@@ -32,7 +32,9 @@ def status(cluster):
 def check_daemons(cluster):
     for machine in cluster.machines():
         for crash in machine.crashes():
-            raise Wrong(5, f"on {machine}, {crash}")
+            reasons = [line for path in machine.folder.glob("*.log") for line in
+                       path.read_text(errors="replace").splitlines() if "Assertion" in line]
+            raise Wrong(5, "\n".join([f"on {machine}, {crash}", *reasons]))
 
 
 def follow_advice(cluster, problem):
