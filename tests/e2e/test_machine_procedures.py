@@ -340,6 +340,25 @@ def test_outdated_metadata_is_accepted(site, original):
     assert first.run("gfsctl ls /") == "file\n"
 
 
+def test_machines_start_while_the_metadata_is_outdated(add):
+    """They cannot renew their credentials, create the root of the buckets, or make a token."""
+    first, second = add(), add()
+    first.begin("gfsctl init --state state --s3 127.0.0.1:7490 a")
+    second.begin(f"gfsctl join --no-master {TOKEN.search(first.banner())[1]} a").banner()
+    first.stop()
+    first.run("cp -a state/master old")
+    first.begin(first.command).banner()
+    first.run("echo later | gfsctl put - /later")
+    first.stop()
+    first.run("rm -r state/master; mv old state/master; touch -d '2 days ago' state/token")
+    first.begin(first.command).banner()
+    assert "outdated" in refused(first, "mkdir /new")
+    second.stop()
+    second.begin("gfsctl join a").banner()
+    assert "rollback accept" in second.errors()
+    first.run("gfsctl rollback accept; gfsctl mkdir /new")
+
+
 def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     first, standby, new = site.nodes[0], site.add(), site.add()
     for node in (standby, new):

@@ -377,16 +377,17 @@ enum ctl_exit credentials_invite(const struct plan *plan, const char *masters,
     snprintf(path, sizeof path, "%s/token", plan->layout.home);
     ret_token[0] = '\0';
     FILE *file = fopen(path, "re");
-    if (file != NULL) {
-        bool lasts = fstat(fileno(file), &st) == 0 &&
-                     time(NULL) - st.st_mtime < CREDENTIALS_INVITATION_S &&
-                     fgets(ret_token, JOIN_TOKEN_TEXT_BYTES, file) != NULL;
-        fclose(file);
-        if (lasts || missing == 0) {
-            return CTL_OK;
-        }
+    if (file == NULL) {
+        return save_new_token(plan, missing, false, ret_token);
     }
-    return save_new_token(plan, missing, false, ret_token);
+    bool lasts = fstat(fileno(file), &st) == 0 &&
+                 time(NULL) - st.st_mtime < CREDENTIALS_INVITATION_S &&
+                 fgets(ret_token, JOIN_TOKEN_TEXT_BYTES, file) != NULL;
+    fclose(file);
+    if (!lasts && missing > 0 && save_new_token(plan, missing, false, ret_token) != CTL_OK) {
+        ctl_fail(plan->ctl, "warning: the cluster runs without a new token for other machines");
+    }
+    return CTL_OK;
 }
 
 /* ---- recovery ---- */

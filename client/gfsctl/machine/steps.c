@@ -92,6 +92,10 @@ enum gfs_err steps_reach_cluster(struct machine *machine)
                  "pass --master; if they are lost, see gfsctl help recover",
                  machine->masters);
     }
+    if (err == GFS_ERR_OUTDATED) { /* the operator needs the daemons to end that state */
+        ctl_fail(machine->ctl, "warning: %s", OUT_SAFE(machine->why));
+        return GFS_OK;
+    }
     return err == GFS_ERR_LOCAL ? GFS_OK : err; /* a full disk must not prevent a start */
 }
 

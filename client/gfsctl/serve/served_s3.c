@@ -181,8 +181,13 @@ static enum ctl_exit make_directory(const struct ctl *ctl, struct gfs *fs, const
                          : ctl_fail(ctl, "cannot create a bucket: %s", OUT_SAFE(gfs_last_error()));
 }
 
+/* A later start must also work while the cluster accepts no changes. */
 static enum ctl_exit make_root(const struct ctl *ctl, struct gfs *fs, const char *root)
 {
+    struct gfs_attr attr;
+    if (gfs_stat(fs, root, &attr) == GFS_OK && attr.type == GFS_TYPE_DIR) {
+        return CTL_OK;
+    }
     char *parent = ctl_format("%.*s", (int)(ctl_basename(root) - root), root);
     enum ctl_exit result = strlen(parent) > 1 ? make_directory(ctl, fs, parent, 0755) : CTL_OK;
     free(parent);
