@@ -295,6 +295,13 @@ enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id)
     return err;
 }
 
+void inode_outlast_wrong_clocks(struct gfs *fs)
+{
+    if (fs->auth != NULL) {
+        auth_hints(fs->auth)->is_patient = true;
+    }
+}
+
 enum gfs_err inode_try_session(struct gfs *fs, uint32_t budget_ms)
 {
     struct inode_client *client = inode_client_of(fs);

@@ -215,6 +215,9 @@ void inode_want_name_lease(struct gfs *fs);
 enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
 /* The same within that time, and before other calls. BUSY: a limit on sessions is reached. */
 enum gfs_err inode_try_session(struct gfs *fs, uint32_t budget_ms) GFS_MUST_CHECK;
+/* From now on, calls wait as in an outage while a wrong clock makes a self-renewing certificate,
+ * ours or a server's, look expired. */
+void inode_outlast_wrong_clocks(struct gfs *fs);
 /* The members of the group as they are known now, as a list for gfs_connect. Empty: it is none. */
 void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 

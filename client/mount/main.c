@@ -305,6 +305,7 @@ static bool start_vfs(struct mount *mount)
                                         .names_max = mount->options.caches_no_names ? 0 : NAMES_MAX,
                                         .threads = WORKERS_MAX};
     gfs_set_session_name(mount->fs, mount->options.mountpoint);
+    inode_outlast_wrong_clocks(mount->fs);
     enum gfs_err err = vfs_new(mount->fs, &options, &host, &mount->vfs);
     /* A successor resumes once it has the device. The first daemon locks before it mounts. */
     if (err == GFS_OK && !mount->daemon.is_successor) {

@@ -74,6 +74,7 @@ struct auth_hints {
     _Atomic uint64_t version;       /* a server has this one, which is newer */
     _Atomic bool was_refused;       /* a certificate was, ours or a server's */
     _Atomic int64_t retries_from_s; /* a refusal before then is final; 0: always */
+    _Atomic bool is_patient;        /* ... but not one that a corrected clock may end */
 };
 struct auth_hints *auth_hints(struct auth *auth);
 /* Reports such a refusal. True: a renewal may cure it, so try again. */

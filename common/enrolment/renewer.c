@@ -150,12 +150,16 @@ static void note_result(struct renewer *renewer, struct auth_schedule before, en
     struct auth_hints *hints = auth_hints(renewer->auth);
     bool has_changed = now.version != before.version || now.until_s != before.until_s;
     uint64_t share_ms = (uint64_t)now.lifetime_s * 1000 / 20;
-    if (gfs_err_class(err) != GFS_ERR_CLASS_RETRY && atomic_exchange(&hints->was_refused, false) &&
-        !has_changed) {
+    bool was_in_vain = gfs_err_class(err) != GFS_ERR_CLASS_RETRY &&
+                       atomic_exchange(&hints->was_refused, false) && !has_changed;
+    bool may_be_clock = err == GFS_OK || err == GFS_ERR_CREDENTIAL;
+    if (was_in_vain && !(hints->is_patient && may_be_clock)) {
         hints->retries_from_s = (int64_t)time(NULL) + AUTH_REFUSAL_PAUSE_S;
     }
     if (err == GFS_OK) {
         renewer->reported_version = before.version;
+    }
+    if (err == GFS_OK && !was_in_vain) {
         renewer->pause_ms = 0;
     } else {
         uint64_t max_ms = share_ms < PAUSE_MAX_MS ? share_ms : PAUSE_MAX_MS;

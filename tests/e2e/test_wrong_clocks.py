@@ -3,12 +3,16 @@
 import json
 import os
 import subprocess
+import types
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from cluster import BIN, PLAIN_BIN
 from daemon import with_clock
-from masters import new_addr
+from enrolled import EnrolledCluster
+from masters import in_use, new_addr
+from test_clocks import Clock
 from waiting import SLOW, wait_until
 
 GFSCTL = os.path.join(PLAIN_BIN or BIN, "gfsctl")
@@ -74,3 +78,21 @@ def test_the_ca_rotates_itself_in_its_last_year(site):
     wait_until(lambda: (now := authority())[0] != first[0] and now[1] == first[1], "a new CA", 120)
     site.start("+0")
     site.ctl("put", "--goal", "1", "-", "/f", input=b"kept")
+
+
+@pytest.mark.fuse
+def test_a_mount_waits_while_the_masters_clock_is_ahead(folder, make_mount):
+    for cluster in in_use(EnrolledCluster(folder, servers=0)):
+        clock = Clock(types.SimpleNamespace(folder=folder, master=cluster.masters[0]))
+        mount = make_mount(cluster, "--credential", cluster.admin)
+        os.mkdir(mount / "before")
+        clock.set("+400d")
+        with ThreadPoolExecutor() as pool:
+            made = pool.submit(os.mkdir, mount / "during")
+            try:
+                wait_until(lambda: made.done() or cluster.masters[0].log(99).count("expired") > 5,
+                           "the mount is refused again and again")
+            finally:
+                clock.set("+0")
+            made.result()
+        assert mount.finish() == 0
