@@ -267,14 +267,19 @@ def outlast_faults(cluster, rounds, source):
 
 
 def set_all_clocks(cluster, rounds, source):
-    """For long enough that credentials are issued at the wrong time."""
+    """For long enough that credentials are issued at the wrong time. One machine reboots to get
+    the right time, and the others get it while they run."""
     for days in source.sample([source.choice([40, 400]), -40], 2):
         cluster.say(f"all clocks are {days:+d} days wrong")
         for machine in cluster.machines():
             machine.set_clock(days * faults.DAY_S)
         pause(WRONG_CLOCKS_S)
-        for machine in cluster.machines():
-            machine.set_clock(0)
+        rebooted = source.choice(cluster.masters())
+        with reserved(cluster, rebooted):
+            rebooted.kill()
+            for machine in cluster.machines():
+                machine.set_clock(0)
+            rebooted.begin()
         checks.wait_healthy(cluster)
     rounds[-1].observe(*cluster.clients)
 
