@@ -3,6 +3,7 @@
 import os
 import stat
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -247,3 +248,17 @@ def test_a_user_of_a_confined_mount_names_a_temporary_file(share):
        [STAFF])
     assert ok(mount, BOB, "stat -c '%u %g %a' d/f; cat d/f") == f"{ANN} {STAFF} 644\ndata"
     assert refused(mount, BOB, f'/usr/bin/python3 -c "{script}"')
+
+
+@pytest.mark.root
+def test_a_file_that_another_user_replaces_stays_readable(share):
+    """The reader's kernel still knows the old file, which is in its owner's trash by then."""
+    writing, reading = share(), share()
+    ok(writing, BOB, "echo 0 >f")
+    with ThreadPoolExecutor() as pool:
+        reads = pool.submit(shell, reading, ANN, "until [ -e done ]; do true <f || true; done")
+        try:
+            ok(writing, BOB, "for n in $(seq 100); do echo $n >new; mv new f; done")
+        finally:
+            ok(writing, BOB, "touch done")
+    assert reads.result().returncode == 0 and "Permission denied" not in reads.result().stderr
