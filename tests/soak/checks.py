@@ -1,5 +1,6 @@
 """The checks of the whole cluster: its health, the placement of its data, and its resources."""
 
+import contextlib
 import json
 import os
 import re
@@ -17,6 +18,8 @@ PATIENCE_S = 15  # before the operator follows the advice of status
 NOTICE_S = 30  # for status to notice a change
 FILES_SAMPLED = 60
 ALWAYS_SAMPLED = re.compile(r"/(table|log|bank.db|regions\d)$|^/(strong|coded)")
+DAEMONS = "gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-mount"
+CONNECTIONS_PER_PEER = 2  # one in each direction
 KEPT_MAX = {"descriptors": 40, "memory": 96 << 20, "disk": 48 << 20}  # by one idle daemon
 
 
@@ -125,15 +128,27 @@ def check_replicas(cluster):
 
 # ---- resources ----
 
+def usage_of(pid):
+    """Connections are counted apart: daemons open them when they first need each other."""
+    rows = [line.split() for line in Path(f"/proc/{pid}/net/tcp").read_text().splitlines()]
+    established = {f"socket:[{row[9]}]" for row in rows if row[3] == "01"}
+    targets = []
+    for path in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            targets.append(os.readlink(path))
+    connections = sum(target in established for target in targets)
+    memory = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
+    return {"connections": connections, "descriptors": len(targets) - connections,
+            "memory": int(memory[1]) << 10}
+
+
 def usage(cluster):
-    """By machine and kind of daemon."""
+    """The most that one daemon of each kind uses."""
     found = defaultdict(int)
     for machine in cluster.machines():
-        for program in "gfs-master", "gfs-chunkserver", "gfs-s3", "gfs-mount":
+        for program in DAEMONS:
             for pid in machine.pids(program):
-                memory = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
-                for what, amount in (("descriptors", len(os.listdir(f"/proc/{pid}/fd"))),
-                                     ("memory", int(memory[1]) << 10)):
+                for what, amount in usage_of(pid).items():
                     found[what, program] = max(found[what, program], amount)
         for disk in machine.data_disks:
             used = sum(path.stat().st_blocks * 512 for path in
@@ -149,9 +164,13 @@ def excess(cluster, before):
         now = usage(cluster)
     except FileNotFoundError as failure:  # a compaction is at work
         return [str(failure)]
-    return found + [f"{what} of {program}: {amount}, and {before[what, program]} at first"
-                    for (what, program), amount in now.items()
-                    if amount > before[what, program] + KEPT_MAX[what]]
+    peers = sum(len(machine.pids(*DAEMONS, "gfsctl")) for machine in cluster.machines())
+    for (what, program), amount in now.items():
+        limit = (CONNECTIONS_PER_PEER * peers if what == "connections"
+                 else before[what, program] + KEPT_MAX[what])
+        if amount > limit:
+            found.append(f"{what} of {program}: {amount}, and {before[what, program]} at first")
+    return found
 
 
 def check_resources_return(cluster, before):
