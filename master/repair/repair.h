@@ -192,7 +192,8 @@ struct repair_verdict {
     enum repair_class cls;
     uint32_t wanted;
     uint32_t missing; /* copies to be made to reach `wanted` */
-    /* Replicas on servers that are up that are of no use: not good, and enough others are. */
+    /* Replicas on servers that are up that are of no use: not good, and enough others are, or the
+     * chunk is an empty part, which needs none. */
     bool leftovers;
     struct repair_health health;
 };

@@ -140,7 +140,10 @@ void repair_judge(const struct repair_view *view, const struct chunk *chunk,
     uint32_t useless = health->replicas[CHUNK_LOCATION_STALE] +
                        health->replicas[CHUNK_LOCATION_CORRUPT] +
                        health->replicas[CHUNK_LOCATION_INCOMING];
-    ret_verdict->leftovers = useless > 0 && health->staying.count >= ret_verdict->wanted;
+    bool is_empty_part =
+        chunk_is_part(chunk) && chunk->length_bytes == 0 && health->parts.code.data > 0;
+    ret_verdict->leftovers =
+        useless > 0 && (is_empty_part || health->staying.count >= ret_verdict->wanted);
     if (chunk->length_bytes == 0 || replicas == 0) {
         return; /* nobody has committed anything to it, or its parts are judged instead */
     }

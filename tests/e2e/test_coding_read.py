@@ -3,9 +3,11 @@
 import itertools
 import os
 import random
+import shutil
 import signal
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -142,6 +144,22 @@ def test_flipped_bits_are_found_and_repaired(make_cluster):
         assert checked >= 17 and bad == 0
         for server in servers[2:4]:
             server.kill()
+        check_reads(fs)
+
+
+def test_a_damaged_empty_part_is_not_reported_for_ever(make_cluster):
+    coded = make_coded(make_cluster, master_options=["--repair-grace-s", "0"])
+    put_coded(coded, DATA, FILE)
+    server = part_servers(coded, chunks(coded, FILE)[-1])[3]
+    server.terminate()
+    for database in Path(server.data, "store").glob("data*"):
+        shutil.rmtree(database)
+    Path(server.data, "store", "accept-loss").touch()
+    server.start()
+    wait_until(lambda: "event=replica_bad" in coded.master.log(1000), "the loss is reported")
+    wait_coded(coded, FILE)
+    with gfs.connect(coded.master.addr) as fs:
+        wait_until(lambda: fs.scrub_file(FILE) == (17, 0), "no bad replica is left")
         check_reads(fs)
 
 

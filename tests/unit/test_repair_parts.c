@@ -282,6 +282,31 @@ static void a_rebuilt_part_joins_although_a_source_is_down(void **state)
     rig_end(&rig);
 }
 
+/* Nothing rebuilds a part without bytes, so its bad replica must not wait for a good one. */
+static void a_bad_replica_of_an_empty_part_is_a_leftover(void **state)
+{
+    static const enum chunk_location_state BAD[] = {CHUNK_LOCATION_CORRUPT, CHUNK_LOCATION_STALE};
+    for (size_t i = 0; i < sizeof(BAD) / sizeof(BAD[0]); i++) {
+        struct rig rig;
+        rig_begin(&rig, 0);
+        add_machines(&rig, 6, 1, 1);
+        struct chunk *chunk = add_chunk(&rig, 1, 0, 0);
+        const struct layout layout = {
+            .first_part = 2, .striping = {.code = FOUR_TWO, .length_bytes = 1, .coded_bytes = 1}};
+        assert_int_equal(chunkmap_reserve_parts(&rig.map), GFS_OK);
+        chunkmap_attach(&rig.map, chunk, &layout);
+        for (uint16_t index = 0; index < 6; index++) {
+            struct chunk *part = part_of(&rig, chunk, index);
+            struct repair_verdict verdict;
+            has(&rig, part, index, BAD[i]);
+            const struct repair_view view = view_of(&rig);
+            repair_judge(&view, part, &verdict);
+            assert_int_equal(verdict.leftovers, index >= 1 && index <= 3);
+        }
+        rig_end(&rig);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +320,7 @@ int main(void)
         cmocka_unit_test(no_part_moves_while_another_is_missing),
         cmocka_unit_test(a_corrupt_part_is_rebuilt_in_place_if_no_other_server_may_take_it),
         cmocka_unit_test(a_rebuilt_part_joins_although_a_source_is_down),
+        cmocka_unit_test(a_bad_replica_of_an_empty_part_is_a_leftover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
