@@ -34,15 +34,31 @@ def base() -> str:
 
 
 def changed(paths: list[str]) -> list[str]:
+    """A file that was only moved, or whose headers were, has not changed."""
     if since := os.environ.get("LINT_SINCE"):
-        differing = set(git("diff", "--name-only", "--merge-base", since))
+        patch = git("diff", "--find-renames", "-l0", "--unified=0", "-I^#include", "--no-prefix",
+                    "--merge-base", since)
+        differing = {line.removeprefix("+++ ") for line in patch if line.startswith("+++ ")}
         return [path for path in paths if path in differing]
     return paths
 
 
+def moved_old_files() -> set[str]:
+    """Each commit is looked at, since a file may change beyond recognition after its move."""
+    old = set(git("ls-tree", "-r", "--name-only", base()))
+    for line in git("log", "--reverse", "--format=", "--name-status", "--find-renames", "-l0",
+                    "--diff-filter=R", f"{base()}.."):
+        _, before, after = line.split("\t")
+        if before in old:
+            old.add(after)
+    return old
+
+
 @functools.cache
 def added() -> list[str]:
-    return changed(git("diff", "--name-only", "--find-renames", "--diff-filter=A", base()))
+    paths = git("diff", "--name-only", "--find-renames", "-l0", "--diff-filter=A", base())
+    old = moved_old_files()
+    return changed([path for path in paths if path not in old])
 
 
 def scripts(suffix: str, interpreter: str) -> list[str]:
