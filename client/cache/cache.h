@@ -11,27 +11,11 @@
 #ifndef CLIENT_CACHE_H
 #define CLIENT_CACHE_H
 
-#include <sys/ioctl.h>
-
 #include "cache_disk.h"
+#include "common/mounts/mounts.h"
 #include "gfs.h"
 
 #define CACHE_MIN_BYTES (4U << 20)
-
-/* `gfsctl warmup` calls it on an open file of a mount, with an offset. The result has
- * enum cache_warm_flags for the CACHE_WARM_BYTES from there. */
-#define CACHE_WARM_IOCTL _IOW(0xB7, 0x67, uint64_t)
-#define CACHE_WARM_BYTES (4U << 20)
-/* Gives cache_size, on a file or directory. */
-#define CACHE_SIZE_IOCTL _IOR(0xB7, 0x68, uint64_t)
-
-enum cache_warm_flags {
-    CACHE_WARM_FETCHED = 1,  /* some of it was added. The others say why some was not: */
-    CACHE_WARM_UNSTABLE = 2, /* a writer may be at work */
-    CACHE_WARM_ENCRYPTED = 4,
-    CACHE_WARM_UNSUPPORTED = 8, /* by the master */
-    CACHE_WARM_DISK = 16,       /* it is full or bypassed */
-};
 
 /* Has gfs_pread use the cache. It does not touch the disk. REQUIRES: `fs` has read nothing yet. */
 enum gfs_err cache_start(struct gfs *fs, const struct cache_disk_options *options,

@@ -10,6 +10,8 @@
 
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
+#include <sys/ioctl.h>
 #include <sys/types.h>
 
 #define MOUNTS_SUBTYPE   "gfs"
@@ -19,6 +21,21 @@
 /* Reading it waits for closed files, and then fails with ENODATA. Unlike statfs and fsync, that
  * needs no answer from the master, so an idle mount of an unreachable cluster can be unmounted. */
 #define MOUNTS_DRAIN_XATTR "system.gfs.drain"
+
+/* `gfsctl warmup` calls it on an open file of a mount, with an offset. The result has
+ * enum cache_warm_flags for the CACHE_WARM_BYTES from there. */
+#define CACHE_WARM_IOCTL _IOW(0xB7, 0x67, uint64_t)
+#define CACHE_WARM_BYTES (4U << 20)
+/* Gives cache_size, on a file or directory. */
+#define CACHE_SIZE_IOCTL _IOR(0xB7, 0x68, uint64_t)
+
+enum cache_warm_flags {
+    CACHE_WARM_FETCHED = 1,  /* some of it was added. The others say why some was not: */
+    CACHE_WARM_UNSTABLE = 2, /* a writer may be at work */
+    CACHE_WARM_ENCRYPTED = 4,
+    CACHE_WARM_UNSUPPORTED = 8, /* by the master */
+    CACHE_WARM_DISK = 16,       /* it is full or bypassed */
+};
 
 struct mounts_entry {
     char point[PATH_MAX];

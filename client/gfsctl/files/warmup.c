@@ -12,8 +12,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "client/cache/cache.h"
 #include "client/gfsctl/core/core.h"
+#include "common/mounts/mounts.h"
 #include "files.h"
 
 #define PART_BYTES (UINT64_C(4) * CACHE_WARM_BYTES)
