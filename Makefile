@@ -88,9 +88,11 @@ READDIR_O := $(call obj,common/kv/kv_readdir.c)
 COMMON_O  := $(filter-out $(DAEMON_O) $(READDIR_O),$(call obj,$(call rooms,common)))
 MASTER_O  := $(call obj,master/master.c master/master_end.c master/master_foreign.c master/grow.c master/stamp.c $(call rooms,master))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
-CLIENT_O  := $(call obj,$(filter-out client/gfsctl/% client/mount/% client/s3/% client/csi/% client/examples/%,$(call rooms,client)))
+CLIENT_O  := $(call obj,$(call rooms,client/lib))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
 MOUNT_O   := $(call obj,$(wildcard client/mount/*.c))
+# The part of the mount that knows no FUSE, which the simulator and unit tests run too.
+VFS_O     := $(call obj,$(call rooms,client/mount))
 CSI_O     := $(call obj,$(wildcard client/csi/*.c))
 S3_O      := $(call obj,$(filter-out %/main.c,$(wildcard client/s3/*.c client/s3/*/*.c)))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
@@ -101,10 +103,11 @@ GROW_O    := $(call obj,$(wildcard bench/grow/*.c) $(addprefix bench/,bench.c be
 COMMON_A := $(BUILD)/lib/libcommon.a
 MASTER_A := $(BUILD)/lib/libmaster.a
 CS_A     := $(BUILD)/lib/libchunkserver.a
+VFS_A    := $(BUILD)/lib/libvfs.a
 S3_A     := $(BUILD)/lib/libs3.a
 LIBGFS_A := $(BUILD)/lib/libgfs.a
 LIBGFS_SO := $(BUILD)/lib/libgfs.so
-# All that the shared library needs beside client/. `pip install` compiles and requires no more than
+# All that the shared library needs beside client/lib. `pip install` compiles and requires no more than
 # this (python/gfs_compile.py).
 LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
 LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% coding/% locks/% loop/% masters/% rpc/% \
@@ -181,9 +184,10 @@ $(BUILD)/obj/%.o: %.c | $(PROTO_H) $(MSG_H)
 $(COMMON_A): $(COMMON_O) $(PROTO_O)
 $(MASTER_A): $(MASTER_O)
 $(CS_A): $(CS_O)
+$(VFS_A): $(VFS_O)
 $(S3_A): $(S3_O)
 $(LIBGFS_COMMON_A): $(LIBGFS_COMMON_O) $(PROTO_O)
-$(COMMON_A) $(MASTER_A) $(CS_A) $(S3_A) $(LIBGFS_COMMON_A):
+$(COMMON_A) $(MASTER_A) $(CS_A) $(VFS_A) $(S3_A) $(LIBGFS_COMMON_A):
 	@mkdir -p $(@D)
 	@rm -f $@
 	$(call say,AR)
@@ -196,7 +200,7 @@ $(LIBGFS_A): $(CLIENT_O) $(COMMON_O) $(PROTO_O)
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
 
-$(LIBGFS_SO).0: client/libgfs.map $(CLIENT_O) $(LIBGFS_COMMON_A)
+$(LIBGFS_SO).0: client/lib/libgfs.map $(CLIENT_O) $(LIBGFS_COMMON_A)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -shared -Wl,-soname,libgfs.so.0 -Wl,--no-undefined \
 	    -Wl,--version-script=$< -o $@ $(filter-out $<,$^) -Wl,--as-needed \
@@ -227,7 +231,7 @@ $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(DAEMON_O) $(CS_A) $(COMMON_A)
 $(BIN)/gfs-master $(BIN)/gfs-chunkserver $(SHARED_PROGS) $(MIXED)/gfs-master: $(READDIR_O)
 $(BIN)/gfsctl: $(GFSCTL_O) $(LIBGFS_A)
-$(BIN)/gfs-mount: $(MOUNT_O) $(call obj,common/http/http.c) $(LIBGFS_A)
+$(BIN)/gfs-mount: $(MOUNT_O) $(call obj,common/http/http.c) $(VFS_A) $(LIBGFS_A)
 $(BIN)/gfs-s3: $(call obj,client/s3/main.c) $(DAEMON_O) $(S3_A) $(LIBGFS_A)
 $(BIN)/gfs-csi: $(CSI_O) $(BUILD)/proto/csi.pb-c.o $(LIBGFS_A)
 $(CSI_O): | $(BUILD)/proto/csi.pb-c.h
@@ -258,8 +262,8 @@ $(BUILD)/quick/gfsctl: $(BIN)/gfsctl
 	    -l:libz.so.1 -l:libzstd.so.1
 
 # For use from the build directory; `make install` writes one of its own.
-pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/gfs.pc.in
-$(BUILD)/lib/pkgconfig/gfs.pc: client/gfs.pc.in Makefile python/gfs/_version.py
+pc = sed -e 's|@VERSION@|$(VERSION)|' -e 's|@LIBDIR@|$(1)|' -e 's|@INCLUDEDIR@|$(2)|' client/lib/gfs.pc.in
+$(BUILD)/lib/pkgconfig/gfs.pc: client/lib/gfs.pc.in Makefile python/gfs/_version.py
 	@mkdir -p $(@D)
 	$(Q)$(call pc,$(abspath $(BUILD)/lib),$(abspath include)) >$@
 
@@ -274,7 +278,7 @@ UNIT_BIN  := $(filter-out $(UNIT_SKIPS:%=$(BUILD)/tests/test_%),$(UNIT_SRC:tests
 FUZZ_SRC  := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN  := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/fuzz/%)
 REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
-ROLE_LIBS := $(MASTER_A) $(CS_A) $(LIBGFS_A)
+ROLE_LIBS := $(MASTER_A) $(CS_A) $(VFS_A) $(LIBGFS_A)
 # The gateway and the master have functions of the same names.
 archives = $(filter-out $(if $(filter $(S3_A),$^),$(MASTER_A) $(CS_A)),$(filter %.a,$^))
 # Two hundred programs are linked, which takes the default linker minutes.
@@ -325,7 +329,7 @@ SIM_OUT   := $(filter-out common/rpc/rpc_table.c common/rpc/rpc_stats.c \
              common/kv/kv_iter.c common/kv/kv_scan.c common/kv/kv_sealed.c common/loop/loop.c \
              common/kv/kv_reader.c common/kv/kv_io.c master/journal/epoch.c common/auth/auth_ca.c \
              chunkserver/store/log/segment_file.c
-SIM_UNDER := $(filter-out $(call obj,$(SIM_OUT)),$(COMMON_O) $(MASTER_O) $(CS_O) $(CLIENT_O))
+SIM_UNDER := $(filter-out $(call obj,$(SIM_OUT)),$(COMMON_O) $(MASTER_O) $(CS_O) $(CLIENT_O) $(VFS_O))
 SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \
              pthread_mutex_destroy pthread_mutex_lock pthread_mutex_unlock pthread_cond_init \
              pthread_mutex_trylock \
@@ -576,11 +580,11 @@ docs: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@BUILD=$(BUILD) $(PYTHON) tools/docs.py
 
 # ---- the binary interface of libgfs -------------------------------------------------------------
-# ABI describes the library of the last release, commit 7bab253e, linked with client/libgfs.map: abidiff
+# ABI describes the library of the last release, commit 7bab253e, linked with client/lib/libgfs.map: abidiff
 # compares two functions only if their symbol versions agree. Functions may be added; any other
 # change needs another soname. Without full debug information no type would be compared.
 .PHONY: abi abi-check
-ABI := client/libgfs.abi
+ABI := client/lib/libgfs.abi
 write_abi = abidw --headers-dir include --drop-private-types --exported-interfaces-only --no-show-locs \
             --no-corpus-path --no-comp-dir-path --out-file $(1) $(LIBGFS_SO).0 && \
             { grep -q "class-decl name='gfs_attr'" $(1) || \
@@ -590,7 +594,7 @@ abi: $(BUILD)/.deps-packages $(LIBGFS_SO).0
 	$(Q)cp $(BUILD)/libgfs.abi $(ABI)
 abi-check: $(BUILD)/.deps-packages $(LIBGFS_SO).0
 	$(Q)$(call write_abi,$(BUILD)/libgfs.abi)
-	$(Q)abidiff --no-added-syms --suppressions client/libgfs.abignore $(ABI) $(BUILD)/libgfs.abi
+	$(Q)abidiff --no-added-syms --suppressions client/lib/libgfs.abignore $(ABI) $(BUILD)/libgfs.abi
 
 # Records a release for the tests of `make test`: its data, command lines, headers and programs.
 .PHONY: kept-data

@@ -11,7 +11,8 @@ import re
 import floors
 
 CORE_FOLDERS = {
-    "chunkserver/mutation", "client/nodes", "client/replay", "client/retry", "master/chunks",
+    "chunkserver/mutation", "client/mount/nodes", "client/lib/replay", "client/lib/retry",
+    "master/chunks",
     "common/coding", "common/objects", "master/convert", "master/events", "master/replay",
     "master/heat", "master/lease", "master/limits", "master/locks", "master/namespace",
     "common/health", "master/frontends",

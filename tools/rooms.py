@@ -18,6 +18,8 @@ import floors
 ROOTS = ("common/", "master/", "chunkserver/", "client/")
 # Programs: nobody includes from them.
 NO_ROOMS = ("client/gfsctl", "client/mount", "client/s3", "client/csi", "client/examples")
+# Folders that only group modules: those inside are open to all.
+GROUPS = ("client/lib",)
 FREE = ("tests/", "bench/grow/grow_disk.c")  # it measures the parts of a store, as a test would
 
 
@@ -68,7 +70,7 @@ def check_doors(text):
             outer = os.path.dirname(room)
             if target != doors[room]:
                 findings.append(f"{path}:{number}: {target} is not the door of {room}")
-            elif "/" in outer and outer not in (folder, os.path.dirname(folder)):
+            elif "/" in outer and outer not in (*GROUPS, folder, os.path.dirname(folder)):
                 findings.append(f"{path}:{number}: {room} is open to {outer} only")
     return findings
 

@@ -1,4 +1,4 @@
-/* disk_cache: sets up client/cache for a mount. Layer 7. */
+/* disk_cache: sets up client/mount/cache for a mount. Layer 7. */
 #ifndef MOUNT_DISK_CACHE_H
 #define MOUNT_DISK_CACHE_H
 

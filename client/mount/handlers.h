@@ -1,4 +1,4 @@
-/* handlers: turns each request of the kernel into an operation of client/vfs. Layer 7. */
+/* handlers: turns each request of the kernel into an operation of client/mount/vfs. Layer 7. */
 #ifndef MOUNT_HANDLERS_H
 #define MOUNT_HANDLERS_H
 

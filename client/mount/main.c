@@ -11,8 +11,8 @@
 
 #include "background.h"
 #include "bdi.h"
-#include "client/admin/admin.h"
-#include "client/inode/inode.h"
+#include "client/lib/admin/admin.h"
+#include "client/lib/inode/inode.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/mounts/mounts.h"

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "common/http/http.h"
 #include "common/metrics/metrics.h"
 #include "common/process/process.h"

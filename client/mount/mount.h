@@ -1,8 +1,8 @@
 /*
  * gfs-mount: the cluster as a FUSE file system (docs/reference/mount.md). Layer 7.
  *
- *   kernel --> libfuse's threads --> handlers.c --> client/vfs --> replies.c, invalidate.c -->
- * kernel
+ *   kernel --> libfuse's threads --> handlers.c --> client/mount/vfs --> replies.c, invalidate.c
+ * --> kernel
  *
  * It only translates, and the threads that read requests never wait (docs/internals/mount.md).
  */
@@ -12,8 +12,8 @@
 #define FUSE_USE_VERSION 312
 #include <fuse3/fuse_lowlevel.h>
 
-#include "client/cache/cache.h"
-#include "client/vfs/vfs.h"
+#include "client/mount/cache/cache.h"
+#include "client/mount/vfs/vfs.h"
 #include "idmap.h"
 #include "options.h"
 #include "supervised.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "channel.h"
-#include "client/cache/cache.h"
+#include "client/mount/cache/cache.h"
 #include "common/base/base.h"
 #include "common/enrolment/enrolment.h"
 #include "common/mounts/mounts.h"

@@ -4,7 +4,7 @@
 
 #include "mount.h"
 
-/* For the metrics: the types of client/vfs, and two that it does not tell apart. */
+/* For the metrics: the types of client/mount/vfs, and two that it does not tell apart. */
 enum {
     REQUEST_READDIRPLUS = VFS_OP_TYPES,
     REQUEST_FLOCK,

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "client/nodes/nodes.h"
+#include "client/mount/nodes/nodes.h"
 
 enum signals_kind {
     SIGNALS_NONE,    /* or routine ones, such as SIGCHLD */

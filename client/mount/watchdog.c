@@ -8,7 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "client/inode/inode.h"
+#include "client/lib/inode/inode.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"

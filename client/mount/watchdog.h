@@ -3,7 +3,7 @@
  * Decision 82.
  *
  * If a process with a signal has waited too long, its request is abandoned: the kernel gets EINTR,
- * and client/vfs orders later operations behind what is left of it.
+ * and client/mount/vfs orders later operations behind what is left of it.
  */
 #ifndef MOUNT_WATCHDOG_H
 #define MOUNT_WATCHDOG_H

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
 #include "client/s3/console/s3_console.h"
 #include "common/audit/audit.h"

@@ -3,7 +3,7 @@
 #include <netdb.h>
 #include <string.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "client/s3/base/s3_base.h"
 #include "common/audit/audit.h"
 #include "common/base/base.h"

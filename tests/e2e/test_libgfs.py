@@ -48,7 +48,7 @@ def test_it_may_live_in_a_path_with_spaces(folder):
     os.mkdir(place)
     os.symlink(LIB, os.path.join(place, "lib"))
     os.symlink(os.path.join(ROOT, "include"), os.path.join(place, "include"))
-    with open(os.path.join(ROOT, "client", "gfs.pc.in")) as file:
+    with open(os.path.join(ROOT, "client", "lib", "gfs.pc.in")) as file:
         text = file.read()
     for name, value in (("VERSION", "1"), ("LIBDIR", place + "/lib"), ("INCLUDEDIR", place + "/include")):
         text = text.replace(f"@{name}@", value)

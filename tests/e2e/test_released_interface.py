@@ -88,7 +88,7 @@ def test_released_structs_grow_only_at_their_end(folder, release):
 
 
 def test_the_least_size_of_a_struct_is_that_of_its_first_release(folder):
-    with open(os.path.join(ROOT, "client/session/sized.h")) as file:
+    with open(os.path.join(ROOT, "client/lib/session/sized.h")) as file:
         rows = dict(re.findall(r"SIZED_ROW\((gfs_\w+), (\w+)\)", file.read()))
     first = Header(INCLUDE).structs
     for release in reversed(LATER):

@@ -1,9 +1,9 @@
 """The planted bugs of early replies and their replay, in the format of mutants.py."""
 
 ASYNC_MUTANTS = [
-    ("async: the log is not replayed", "client/inode/keepalive.c",
+    ("async: the log is not replayed", "client/lib/inode/keepalive.c",
      "session->must_reclaim && session->log.count > 0", "false"),
-    ("async: a receipt after a gap is kept", "client/inode/replay.c",
+    ("async: a receipt after a gap is kept", "client/lib/inode/replay.c",
      "    /* A receipt during a reclaim may", "    replay_confirm(session, number - 1);\n    /* A"),
     ("async: a change is replayed twice", "master/service/pipeline/request_replay.c",
      "replay_judge(session->replay, change->number);", "REPLAY_APPLY;"),
@@ -23,12 +23,12 @@ ASYNC_MUTANTS = [
      "    uint32_t low = 0;\n", "    return true;\n    uint32_t low = 0;\n"),
     ("async: an open elsewhere misses an early change", "master/sessions/watches.c",
      "    if (change->is_early) {", "    if (false) {"),
-    ("async: fsync does not wait", "client/vfs/sync.c",
+    ("async: fsync does not wait", "client/mount/vfs/sync.c",
      "enum gfs_err err = inode_sync_changes(op->vfs->fs);", "enum gfs_err err = GFS_OK;"),
-    ("async: an unlock does not wait", "client/inode/locks.c",
+    ("async: an unlock does not wait", "client/lib/inode/locks.c",
      "is_of_mount ? GFS_OK : inode_sync_changes(file->fs);", "GFS_OK;"),
-    ("async: unmounting does not wait", "client/vfs/entry.c",
+    ("async: unmounting does not wait", "client/mount/vfs/entry.c",
      "enum gfs_err err = inode_sync_changes(vfs->fs);", "enum gfs_err err = GFS_OK;"),
-    ("async: an open file is renamed before its data", "client/vfs/names.c",
+    ("async: an open file is renamed before its data", "client/mount/vfs/names.c",
      "if (!op->vfs->options.async || op->attr.inode == 0 ||", "if (true || op->attr.inode == 0 ||"),
 ]

@@ -41,7 +41,7 @@ CODING_MUTANTS = [
      "        chunkmap_set_overlay(&ns->chunkmap, chunk, &striping);\n        return err;\n"),
     ("coding: a replica that missed a fill stays good", "master/convert/convert_job.c",
      "if (kind == CONVERT_OVERLAY) {", "if (kind == CONVERT_OVERLAY || kind == CONVERT_FILL) {"),
-    ("coding: a writer does not wait for the fill", "client/write/write_window.c",
+    ("coding: a writer does not wait for the fill", "client/lib/write/write_window.c",
      "    return write_lease_allows(", "    return true || write_lease_allows("),
     ("coding: a conversion ignores what was added to the overlay", "chunkserver/build/source.c",
      " || source->striping.has_overlay) {", ") {"),
@@ -50,7 +50,7 @@ CODING_MUTANTS = [
     ("coding: a lost part is not rebuilt", "master/repair/repair_judge.c",
      "    if (view->now_ms < view->limits.last_from_ms) {\n        return REPAIR_AWAITED;\n    }\n"
      "    if (parts->sound", "    return REPAIR_AWAITED;\n    if (parts->sound"),
-    ("coding: direct stripes have wrong CRCs", "client/direct/direct_chunk.c",
+    ("coding: direct stripes have wrong CRCs", "client/lib/direct/direct_chunk.c",
      "(ProtobufCBinaryData){code_crc_table_bytes(chunk->length_bytes), chunk->crc_table};",
      "(ProtobufCBinaryData){code_crc_table_bytes(1), chunk->crc_table};"),
     ("coding: the parts of a dead writer stay", DIRECT,

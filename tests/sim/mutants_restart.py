@@ -1,14 +1,14 @@
 """The planted bugs of a mount's restart, in the format of mutants.py."""
 
 RESTART_MUTANTS = [
-    ("restart: a resent change runs again", "client/vfs/op.c",
+    ("restart: a resent change runs again", "client/mount/vfs/op.c",
      "inode_set_request(op->req != NULL ? op->req->number : 0);", "inode_set_request(0);"),
-    ("restart: lost writes are not reported", "client/vfs/resume.c",
+    ("restart: lost writes are not reported", "client/mount/vfs/resume.c",
      "            at->has_failed = true;\n", ""),
-    ("restart: the kernel's size is forgotten", "client/nodes/effects.c",
+    ("restart: the kernel's size is forgotten", "client/mount/nodes/effects.c",
      "        node_restore_size(table, node, name);\n", ""),
-    ("restart: a resent open is never refused", "client/vfs/entry.c",
+    ("restart: a resent open is never refused", "client/mount/vfs/entry.c",
      "(changes || !vfs->knows_retries)", "(changes || true)"),
-    ("restart: an inode that the kernel has dropped stays", "client/nodes/invalidations.c",
+    ("restart: an inode that the kernel has dropped stays", "client/mount/nodes/invalidations.c",
      "node->is_restored && self->misses", "false && self->misses"),
 ]

@@ -1,5 +1,5 @@
 /*
- * sim_kernel: a model of Linux's VFS and fs/fuse, as a host of client/vfs.
+ * sim_kernel: a model of Linux's VFS and fs/fuse, as a host of client/mount/vfs.
  * docs/internals/testing.md.
  *
  *   sim_kernel_paths.c     open, and changes of names under the directory's lock
@@ -16,7 +16,7 @@
 #ifndef TESTS_SIM_SIM_KERNEL_H
 #define TESTS_SIM_SIM_KERNEL_H
 
-#include "client/vfs/vfs.h"
+#include "client/mount/vfs/vfs.h"
 #include "sim.h"
 
 #define KERNEL_PAGE_BYTES 4096U

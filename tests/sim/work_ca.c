@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "ca.pb-c.h"
-#include "client/session/session.h"
+#include "client/lib/session/session.h"
 #include "work.h"
 
 #define MACHINES 3U

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/file/file.h"
+#include "client/lib/file/file.h"
 #include "sim_coding.h"
 #include "sim_int.h"
 #include "work_sessions.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/session/session.h"
+#include "client/lib/session/session.h"
 #include "gfs_admin.h"
 #include "work.h"
 

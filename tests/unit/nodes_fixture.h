@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "client/nodes/nodes.h"
+#include "client/mount/nodes/nodes.h"
 
 #define ROOT         1U
 #define NAMES_MAX    4U

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/cache/cache_store.h"
+#include "client/mount/cache/cache_store.h"
 #include "common/base/base.h"
 
 #define SEEDS      4U

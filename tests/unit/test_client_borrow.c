@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "client/file/file.h"
+#include "client/lib/file/file.h"
 #include "fake_cluster.h"
 
 #define FILE_BYTES    (3u * CHUNK_BYTES + 12345)

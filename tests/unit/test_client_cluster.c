@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "client/file/file.h"
+#include "client/lib/file/file.h"
 #include "fake_cluster.h"
 
 /* ---- helpers ------------------------------------------------------------------------------- */

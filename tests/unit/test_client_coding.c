@@ -1,6 +1,6 @@
-/* Coded chunks in the client: client/read/part_plan, and the write window. Layer 8. */
-#include "client/read/part_plan.h"
-#include "client/read/read_plan.h"
+/* Coded chunks in the client: client/lib/read/part_plan, and the write window. Layer 8. */
+#include "client/lib/read/part_plan.h"
+#include "client/lib/read/read_plan.h"
 #include "window_rig.h"
 
 #define BLOCK     GFS_BLOCK_SIZE_BYTES

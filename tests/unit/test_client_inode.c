@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "client/inode/inode.h"
+#include "client/lib/inode/inode.h"
 #include "fake_cluster.h"
 #include "session.pb-c.h"
 

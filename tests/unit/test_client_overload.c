@@ -3,8 +3,8 @@
 
 #include <poll.h>
 
-#include "client/session/session.h"
-#include "client/write/push_chain.h"
+#include "client/lib/session/session.h"
+#include "client/lib/write/push_chain.h"
 #include "fake_cluster.h"
 
 /* ---- the write window ---------------------------------------------------------------------- */

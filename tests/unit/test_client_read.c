@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "client/read/read_plan.h"
-#include "client/retry/retry.h"
+#include "client/lib/read/read_plan.h"
+#include "client/lib/retry/retry.h"
 #include "common/base/block_crc.h"
 
 #define KIB 1024u

@@ -1,4 +1,4 @@
-/* client/retry: speed and hedge. */
+/* client/lib/retry: speed and hedge. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "client/retry/hedge.h"
-#include "client/retry/speed.h"
+#include "client/lib/retry/hedge.h"
+#include "client/lib/retry/speed.h"
 
 #define KIB 1024u
 #define MIB (1024u * KIB)

@@ -5,7 +5,7 @@
 
 #include "trash_fixture.h"
 
-#include "client/read/read_try.h"
+#include "client/lib/read/read_try.h"
 #include "common/loop/loop.h"
 #include "master/backup/backup.h"
 #include "master/namespace/inode.h"

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "client/session/master_clock.h"
-#include "client/write/writer_view.h"
+#include "client/lib/session/master_clock.h"
+#include "client/lib/write/writer_view.h"
 
 #define WALL_MS  1700000000000LL
 #define NS(ms)   ((ms)*1000000LL)

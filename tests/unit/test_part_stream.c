@@ -1,5 +1,6 @@
-/* The decisions of client/direct/part_stream.c, for a 4+2 code whose commit needs five parts. */
-#include "client/direct/part_stream.h"
+/* The decisions of client/lib/direct/part_stream.c, for a 4+2 code whose commit needs five parts.
+ */
+#include "client/lib/direct/part_stream.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

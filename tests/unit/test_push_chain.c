@@ -6,7 +6,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "client/write/push_chain.h"
+#include "client/lib/write/push_chain.h"
 
 #define COUNT 3u
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "client/write/push_pace.h"
+#include "client/lib/write/push_pace.h"
 
 #define MIB (1u << 20)
 

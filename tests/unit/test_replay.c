@@ -1,11 +1,11 @@
-/* The cores of early replies: master/replay and client/replay. */
+/* The cores of early replies: master/replay and client/lib/replay. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
-#include "client/replay/replay_log.h"
+#include "client/lib/replay/replay_log.h"
 #include "master/replay/replay.h"
 
 struct fixture {

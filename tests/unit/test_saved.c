@@ -1,4 +1,4 @@
-/* client/saved: records outlive their process, wherever it dies. */
+/* client/lib/saved: records outlive their process, wherever it dies. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/saved/saved.h"
+#include "client/lib/saved/saved.h"
 
 #define RECORDS 20000U
 

@@ -1,4 +1,4 @@
-/* chunkserver/store/store_plan and client/write/write_stream: how a stream is batched. */
+/* chunkserver/store/store_plan and client/lib/write/write_stream: how a stream is batched. */
 #include "chunkserver/store/store_plan.h"
 #include "window_rig.h"
 

@@ -1,4 +1,4 @@
-/* A write window and what is expected of it, for the tests of client/write. */
+/* A write window and what is expected of it, for the tests of client/lib/write. */
 #ifndef TESTS_UNIT_WINDOW_RIG_H
 #define TESTS_UNIT_WINDOW_RIG_H
 
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "client/write/write_window.h"
+#include "client/lib/write/write_window.h"
 
 #define TIMEOUT_MS 30000
 #define MIB        (1u << 20)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "common/process/process.h"
 #include "gfs_tenant.h"
 

@@ -6,7 +6,7 @@
 
 #include "accounts.h"
 #include "cipher.h"
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "keys.h"
 #include "to_cluster.h"
 #include "to_local.h"

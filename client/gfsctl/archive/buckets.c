@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
 #include "policies.h"
 #include "reserved.h"

@@ -2,8 +2,8 @@
 #ifndef GFSCTL_ARCHIVE_ENTRY_H
 #define GFSCTL_ARCHIVE_ENTRY_H
 
-#include "client/archive/archive_calls.h"
 #include "client/gfsctl/core/core.h"
+#include "client/lib/archive/archive_calls.h"
 
 #define ENTRY_ID_BYTES      16U
 #define ENTRY_ID_TEXT_BYTES (2 * ENTRY_ID_BYTES + 1)

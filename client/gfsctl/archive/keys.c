@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "gfs_object.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/admin/admin.h"
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "cluster.h"
 
 #define POLL_US 100000U

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/admin/admin.h"
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "cluster.h"
 #include "common/base/base.h"
 

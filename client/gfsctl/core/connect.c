@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "gfs_admin.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/ca/ca.h"
 #include "client/gfsctl/cluster/cluster.h"
+#include "client/lib/ca/ca.h"
 #include "common/process/process.h"
 #include "credentials.h"
 #include "local_files.h"

@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "client/ca/ca.h"
 #include "client/gfsctl/users/users.h"
+#include "client/lib/ca/ca.h"
 #include "common/loop/loop.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"

@@ -2,7 +2,7 @@
 #ifndef GFSCTL_STATUS_PRINT_H
 #define GFSCTL_STATUS_PRINT_H
 
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 
 void status_print_text(const struct status *status, const struct health *health);
 void status_print_frontends(const Gfs__StatusReply *reply);

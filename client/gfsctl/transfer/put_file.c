@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
 #include "gfs_limits.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "cluster_names.h"
 #include "common/process/process.h"
 #include "gfs_object.h"

@@ -5,7 +5,7 @@
 #include "client/gfsctl/core/core.h"
 #include "roster.h"
 
-/* CTL_OK, or the line for a failed call of client/ca. */
+/* CTL_OK, or the line for a failed call of client/lib/ca. */
 enum ctl_exit ca_report(const struct ctl *ctl, enum gfs_err err);
 
 enum gfs_err cluster_names_read(struct gfs *fs, struct roster *ret_roster,

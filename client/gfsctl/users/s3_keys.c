@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "accounts.h"
-#include "client/admin/admin.h"
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "cluster_names.h"
 #include "common/base/base.h"
 #include "common/iam/iam.h"

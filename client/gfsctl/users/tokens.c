@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/ca/ca.h"
+#include "client/lib/ca/ca.h"
 #include "cluster_names.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "access.h"
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 #include "tags.h"
 

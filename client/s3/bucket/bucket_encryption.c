@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "bucket_config.h"
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 
 #define ROOT "ServerSideEncryptionConfiguration"

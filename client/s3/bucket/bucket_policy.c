@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "bucket_config.h"
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 
 #define BLOCK_ROOT "PublicAccessBlockConfiguration"

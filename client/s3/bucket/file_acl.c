@@ -5,7 +5,7 @@
 
 #include "access.h"
 #include "acl_request.h"
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 
 /* Without credentials a legacy ACL covers every file, and with them those that others can read. */
 static void init_default(const struct request *request, const struct bucket *bucket,

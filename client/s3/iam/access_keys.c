@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "action.h"
-#include "client/admin/admin.h"
+#include "client/lib/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
 #include "common/auth/auth.h"
 

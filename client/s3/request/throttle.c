@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-#include "client/session/session.h"
+#include "client/lib/session/session.h"
 #include "common/auth/auth.h"
 
 #define QUEUE_MAX_MS 20000U /* well below the time after which clients give up and retry */

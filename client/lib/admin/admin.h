@@ -1,0 +1,24 @@
+/*
+ * admin: the calls that inspect and manage the cluster: servers, repair, backups, policies, the
+ * trash, users. Public header of client/lib/admin. Layer 6.
+ */
+#ifndef CLIENT_ADMIN_H
+#define CLIENT_ADMIN_H
+
+#include "blocked.h"
+#include "gateways.h"
+#include "heartbeat.h"
+#include "newer_call.h"
+#include "servers.h"
+#include "status.h"
+#include "whatif.h"
+
+struct gfs_backup;
+/* Call before the first read. A master with a data key otherwise encrypts the backup. */
+void backup_decline_encryption(struct gfs_backup *backup);
+
+struct gfs_policy;
+/* For a result of gfs_policy_get about a file: whether its goal was set on the file itself. */
+bool policy_goal_is_set(const struct gfs_policy *policy);
+
+#endif

@@ -1,0 +1,222 @@
+/* Calls of gfs.h on the masters of the cluster. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "client/lib/session/session.h"
+#include "common/loop/loop.h"
+#include "gfs_inode.h"
+#include "gfs_upgrade.h"
+#include "group.pb-c.h"
+
+#define MASTERS_AGAIN_MS 100u
+#define MASTERS_ALONE_MS 2000u /* a group of one may list a new member a moment late */
+#define EARLY_FORMAT_MAX 2U    /* of the releases that report VERSION_NUMBER_EARLY */
+
+struct masters_list {
+    struct gfs_master *masters;
+    gfs_version_text *versions; /* in the same block */
+    size_t count;
+};
+
+/* Early masters neither state a version nor pass on those of their peers. */
+static const char *version_of_master(const Gfs__MasterInfo *info)
+{
+    if (info->version[0] != '\0') {
+        return info->version;
+    }
+    if (info->newest_format > EARLY_FORMAT_MAX) {
+        return "0.4.0+";
+    }
+    bool is_single = info->id == 0 && strcmp(info->role, "leader") == 0;
+    return info->newest_format != 0 || is_single ? VERSION_NUMBER_EARLY : "";
+}
+
+static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__MastersReply *reply = (const Gfs__MastersReply *)msg;
+    struct masters_list *list = arg;
+    struct gfs_master *masters =
+        calloc(reply->n_masters + 1, sizeof(*masters) + sizeof(gfs_version_text));
+    if (masters == NULL)
+        return GFS_ERR_NO_MEMORY;
+    gfs_version_text *versions = (void *)(masters + reply->n_masters + 1);
+    uint64_t newest = 0;
+    for (size_t i = 0; i < reply->n_masters; i++) {
+        newest = MAX(newest, reply->masters[i]->index);
+    }
+    for (size_t i = 0; i < reply->n_masters; i++) {
+        const Gfs__MasterInfo *from = reply->masters[i];
+        struct gfs_master *to = &masters[i];
+        to->id = from->id;
+        snprintf(versions[i], sizeof(versions[i]), "%s", version_of_master(from));
+        snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
+        snprintf(to->role, sizeof(to->role), "%s", from->role);
+        snprintf(to->state, sizeof(to->state), "%s", from->state);
+        to->term = from->term;
+        to->index = from->index;
+        to->lag = from->lag;
+        to->age_ms = from->age_ms;
+        if (to->lag == 0 && strcmp(to->state, "up") != 0 && to->term == 0) {
+            to->lag = MAX(newest, 1); /* older masters report 0 for one that did not answer */
+        }
+    }
+    list->masters = masters;
+    list->versions = versions;
+    list->count = reply->n_masters;
+    return GFS_OK;
+}
+
+static enum gfs_err format_take(void *arg, const ProtobufCMessage *msg)
+{
+    *(uint32_t *)arg = MAX(((const Gfs__MastersReply *)msg)->format, 1);
+    return GFS_OK;
+}
+
+enum gfs_err gfs_metadata_format(struct gfs *fs, uint32_t *ret_format)
+{
+    Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
+    struct call call = {.type = GFS_MSG_MASTERS,
+                        .msg = &msg.base,
+                        .what = "masters",
+                        .take = format_take,
+                        .arg = ret_format,
+                        .any = true};
+    return call_master(fs, &call);
+}
+
+enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters, size_t *ret_count)
+{
+    gfs_version_text *versions;
+    return gfs_masters_with_versions(fs, ret_masters, &versions, ret_count);
+}
+
+enum gfs_err gfs_masters_with_versions(struct gfs *fs, struct gfs_master **ret_masters,
+                                       gfs_version_text **ret_versions, size_t *ret_count)
+{
+    Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
+    struct masters_list list = {0};
+    struct call call = {.type = GFS_MSG_MASTERS,
+                        .msg = &msg.base,
+                        .take = masters_take,
+                        .arg = &list,
+                        .what = "masters",
+                        .any = true};
+    enum gfs_err err = call_master(fs, &call);
+    if (err != GFS_OK)
+        return err;
+    *ret_masters = list.masters;
+    *ret_versions = list.versions;
+    *ret_count = list.count;
+    return GFS_OK;
+}
+
+/* ---- changes of the group ------------------------------------------------------------------ */
+enum masters_change {
+    MASTERS_ADD = 1,
+    MASTERS_REMOVE = 2,
+    MASTERS_TRANSFER = 3,
+};
+
+static enum gfs_err masters_change(struct gfs *fs, enum masters_change change, const char *master)
+{
+    Gfs__MastersChangeRequest msg = GFS__MASTERS_CHANGE_REQUEST__INIT;
+    char *end = NULL;
+    msg.what = change;
+    if (strchr(master, ':') != NULL) {
+        msg.addr = (char *)master;
+    } else {
+        msg.id = strtoull(master, &end, 16);
+        if (msg.id == 0 || *end != '\0')
+            return failure_set(GFS_ERR_INVAL, "masters: %s is neither HOST:PORT nor an id", master);
+    }
+    struct call call = {.type = GFS_MSG_MASTERS_CHANGE,
+                        .msg = &msg.base,
+                        .what = "masters",
+                        .path = master};
+    enum gfs_err err = call_master(fs, &call);
+    if (err == GFS_ERR_NOT_FOUND)
+        return failure_set(err, "masters: the group has no master %s", master);
+    if (err == GFS_ERR_TIMEOUT && change == MASTERS_ADD)
+        return failure_set(err,
+                           "masters %s: not added yet: the new master is still copying the "
+                           "metadata; repeat the command to wait for it",
+                           master);
+    return err;
+}
+
+enum gfs_err gfs_master_add(struct gfs *fs, const char *master)
+{
+    return masters_change(fs, MASTERS_ADD, master);
+}
+
+/* A leader hands over before it is removed, so the reply may be lost and the retry get
+ * NOT_FOUND. */
+enum gfs_err gfs_master_remove(struct gfs *fs, const char *master)
+{
+    struct gfs_master *masters = NULL;
+    size_t count = 0;
+    bool was_there = false;
+    enum gfs_err err = gfs_masters(fs, &masters, &count);
+    if (err != GFS_OK)
+        return err;
+    for (size_t i = 0; i < count; i++)
+        was_there |= strchr(master, ':') != NULL ? strcmp(masters[i].addr, master) == 0
+                                                 : masters[i].id == strtoull(master, NULL, 16);
+    gfs_free(masters);
+    err = masters_change(fs, MASTERS_REMOVE, master);
+    return err == GFS_ERR_NOT_FOUND && was_there ? GFS_OK : err;
+}
+
+/* The follower with the least lag among those that are up; NULL: none. */
+static const struct gfs_master *masters_best(const struct gfs_master *masters, size_t count)
+{
+    const struct gfs_master *best = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(masters[i].role, "follower") == 0 && strcmp(masters[i].state, "up") == 0 &&
+            (best == NULL || masters[i].lag < best->lag))
+            best = &masters[i];
+    }
+    return best;
+}
+
+/* A master that was just added, or that just led, is restarting or does not know of its vote yet.
+ * So the search for a follower goes on for half of the timeout. */
+static uint32_t masters_patience_ms(const struct gfs *fs, const struct gfs_master *masters,
+                                    size_t count)
+{
+    if (count > 1) {
+        return fs->opts.timeout_ms / 2;
+    }
+    return count == 1 && masters[0].id != 0 ? MIN(fs->opts.timeout_ms / 2, MASTERS_ALONE_MS) : 0;
+}
+
+/* The client picks the target, so that a retry names the same master. */
+enum gfs_err gfs_master_transfer(struct gfs *fs, const char *master)
+{
+    if (master != NULL)
+        return masters_change(fs, MASTERS_TRANSFER, master);
+    uint64_t began_ms = loop_now_ms();
+    for (;;) {
+        struct gfs_master *masters = NULL;
+        size_t count = 0;
+        enum gfs_err err = gfs_masters(fs, &masters, &count);
+        if (err != GFS_OK) {
+            return err;
+        }
+        const struct gfs_master *best = masters_best(masters, count);
+        if (best != NULL) {
+            err = masters_change(fs, MASTERS_TRANSFER, best->addr);
+            gfs_free(masters);
+            return err;
+        }
+        uint32_t patience_ms = masters_patience_ms(fs, masters, count);
+        gfs_free(masters);
+        if (loop_now_ms() - began_ms >= patience_ms) {
+            return failure_set(GFS_ERR_CANNOT_MEET,
+                               "masters: no follower is available to become the leader");
+        }
+        call_sleep_ms(MASTERS_AGAIN_MS);
+    }
+}

@@ -1,0 +1,15 @@
+/* newer_call: requests about features that the master of an older release lacks. */
+#ifndef CLIENT_NEWER_CALL_H
+#define CLIENT_NEWER_CALL_H
+
+#include "client/lib/session/session.h"
+
+/* call_master, but an older master gives UNSUPPORTED, with a text that names the feature. */
+enum gfs_err newer_call(struct gfs *fs, const struct call *call,
+                        const char *feature) GFS_MUST_CHECK;
+/* The same without call->take. It returns a copy of the reply, so that the caller may block while
+ * it reads that. Free it with protobuf_c_message_free_unpacked. */
+enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char *feature,
+                             ProtobufCMessage **ret_reply) GFS_MUST_CHECK;
+
+#endif

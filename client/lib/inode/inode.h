@@ -1,0 +1,314 @@
+/*
+ * inode: the functions of gfs_inode.h. Door of client/lib/inode. Floor 6. Decision 79.
+ *
+ *   inode_client -> client_session -> open_inode -> handles, locks, shared_cache
+ *                                                      ^                  ^
+ *                                     descriptor (a struct gfs_file) -----+
+ *
+ * A call is an operation (operation.h). The session is kept alive and reclaimed on the loop's
+ * thread (keepalive.c). An expired session is never used again: its descriptors keep it and what
+ * hangs from it in memory until they are closed, and later calls begin a new one.
+ *
+ * inode_client.lock guards all of these structs, except for fields that are marked otherwise. The
+ * loop takes it, so it is never held while waiting. It comes before the locks of readers, writers
+ * and workers.
+ */
+#ifndef CLIENT_INODE_H
+#define CLIENT_INODE_H
+
+#include <uthash.h>
+
+#include "client/lib/file/file.h"
+#include "client/lib/replay/replay_log.h"
+#include "client/lib/saved/saved.h"
+#include "common/locks/lock_set.h"
+#include "gfs_inode.h"
+#include "workers.h"
+
+#define CONTAINER_OF(pointer, type, field) ((type *)((char *)(pointer)-offsetof(type, field)))
+
+#define CLOSED_COMMIT_SLOTS  256U
+#define CARRIED_RELEASES_MAX 16U
+
+/* Its functions neither wait nor call the library. They run under the client's lock, in the order
+ * of the master's messages. */
+struct inode_watcher {
+    /* change: the inode's counter when this was sent; 0: not known. */
+    void (*invalidate)(void *arg, const struct gfs_invalidation *what, uint64_t change);
+    /* The session has a name lease until then. 0: it has ended early. */
+    void (*leased)(void *arg, uint64_t until_ms);
+    void *arg;
+};
+
+struct inode_client {
+    struct fs_extension extension;
+    struct gfs *fs;
+    struct workers workers;    /* run asynchronous calls */
+    struct workers notifier;   /* one thread, for `invalidate` */
+    pthread_mutex_t open_lock; /* held while a session is opened; comes before `lock` */
+
+    pthread_mutex_t lock;
+    pthread_cond_t drained;         /* async_count and completions fell to 0 */
+    struct client_session *session; /* the latest, which may have expired; NULL: none yet */
+    char session_name[256];
+    uint32_t async_count;
+    uint32_t completions; /* calls of `done` that have not returned */
+    uint32_t lock_polls;  /* WAIT requests in flight */
+    /* The last commit of any cache that is gone, by inode number modulo the size. */
+    uint64_t closed_commit_us[CLOSED_COMMIT_SLOTS];
+
+    void (*invalidate)(void *arg, const struct gfs_invalidation *what); /* set once */
+    void *invalidate_arg;
+    struct inode_watcher watcher; /* instead of those two; zeroed: none */
+    uint32_t notice_count;        /* queued for the notifier */
+    struct job all_job;           /* invalidates everything */
+    bool is_all_queued;
+    bool is_stopping;
+
+    bool wants_early_replies;
+    bool has_lost_changes; /* that inode_take_lost_changes has not reported */
+    void *saved_loss;
+    void (*changes_lost)(void *arg, uint32_t count, const char *why);
+    void *changes_lost_arg;
+
+    /* Set by inode_resume, before any call. */
+    struct saved *saved; /* NULL: no process can take the session over */
+    struct saved_client ids;
+    uint32_t session_pid;
+    _Atomic uint32_t open_budget_ms;     /* for opening a session; 0: the timeout */
+    struct saved_session *saved_session; /* under the lock */
+};
+
+struct reclaim_part;
+
+struct client_session {
+    /* constant */
+    struct inode_client *client;
+    uint64_t id;
+    uint32_t timeout_ms;
+
+    struct session_lease lease; /* atomic */
+
+    uint32_t refs;
+    uint64_t last_number;      /* of handles, lock requests and tickets */
+    uint64_t reclaims;         /* begun so far */
+    struct open_inode *inodes; /* by number */
+    struct handle *released;   /* closed here, but perhaps not at the master */
+    struct replay_log log;
+    uint64_t data_changes; /* counts events that may outdate the locations in a reply */
+
+    /* The name lease. */
+    uint64_t lease_ends;      /* counts events that end a name lease */
+    uint64_t lease_asked_at;  /* that count, for the request in flight */
+    uint64_t lease_sent_ms;   /* of the last request */
+    uint64_t lease_wanted_ms; /* until when it is renewed */
+    bool is_asking_lease;
+
+    /* keepalive.c */
+    struct loop_task task;
+    struct loop_timer timer;
+    bool is_posted, has_timer, has_ended;
+    bool is_polling; /* a KEEPALIVE, REPLAY or RECLAIM is in flight */
+    bool is_healthy; /* the last of them was a successful KEEPALIVE */
+    bool must_reclaim;
+    bool was_in_jeopardy;
+    bool leader_takes_releases; /* and grants name leases */
+    uint32_t releasing;         /* the first so many of `released` are in flight */
+    uint32_t failures;          /* in a row */
+    uint32_t close_run;         /* handles closed in quick succession */
+    uint64_t closed_ms;         /* the last of them */
+    uint64_t release_ms;        /* when `released` is due */
+    uint64_t sent_ms;           /* of the KEEPALIVE */
+    uint64_t pause_until_ms;
+    uint64_t acknowledged;
+    struct reclaim_part *parts; /* not yet accepted */
+    uint64_t reclaim_leader;
+};
+
+/* An open file at the master. */
+struct handle {
+    /* constant once it is attached to its inode */
+    struct context context; /* with the session and the handle's number */
+    struct client_session *session;
+    struct open_inode *inode; /* NULL: not attached */
+    bool read, write;
+    ProtobufCBinaryData proof;
+    struct saved_file *saved; /* may be NULL */
+
+    uint32_t refs; /* descriptor and cache */
+    struct handle *prev, *next;
+};
+
+/* Releases that travel with another request. */
+struct carried_releases {
+    struct handle *handles;
+    uint64_t numbers[CARRIED_RELEASES_MAX];
+};
+
+/* An owner that holds a lock which it took through this handle. */
+struct lock_user {
+    struct lock_owner owner;
+    const struct handle *handle;
+    struct saved_lock *saved; /* may be NULL */
+    struct lock_user *next;
+};
+
+/* It exists as long as it has handles. */
+struct open_inode {
+    uint64_t number;
+    pthread_mutex_t turn; /* held through a numbered lock request; comes before the client's lock */
+    struct handle *handles;
+    struct shared_cache *caches; /* the first is current; the writers of the others have failed */
+    struct lock_set locks;
+    struct lock_user *lock_users;
+    struct saved_lock **saved_locks;
+    uint32_t saved_lock_count;
+    UT_hash_handle hh;
+};
+
+/* Its requests use the handles that it refers to, which may outlive their descriptors. */
+struct shared_cache {
+    struct file_cache *cache; /* constant */
+    struct handle *first;     /* constant */
+    struct handle *for_read;  /* NULL: no descriptor was open for reading yet */
+    struct handle *for_write; /* likewise */
+    uint32_t refs;
+    struct shared_cache *next;
+};
+
+/* A file of gfs_open_at that belongs to a session. Constant. */
+struct descriptor {
+    struct gfs_file file;
+    struct handle *handle;
+    struct shared_cache *shared;
+};
+
+/*
+ * Plain calls, for client/lib/path. Pass &INODE_PLAIN as `call`, with a base of 0. Every master
+ * understands a plain request: it has no context, uses no session and follows no links. A mode of 0
+ * selects the default. The call and its file ignore the other open files of the connection.
+ */
+extern const struct gfs_call INODE_PLAIN;
+/* Asks the leader about the present, whatever the connection's options. */
+enum gfs_err inode_lookup(struct gfs *fs, const char *what, const char *path, call_take_fn *take,
+                          void *arg) GFS_MUST_CHECK;
+/* STALE_HANDLE unless the master says that the inode is that directory, or has a name below it. */
+enum gfs_err inode_check_within(struct gfs *fs, uint64_t inode, uint64_t dir,
+                                const struct gfs_call *call) GFS_MUST_CHECK;
+/* gfs_setattr_at, with changes that gfs_inode.h cannot express. ret_changed may be NULL. */
+enum gfs_err inode_setattr(struct gfs *fs, const char *what, const char *path,
+                           const Gfs__SetattrRequest *changes,
+                           uint64_t *ret_changed) GFS_MUST_CHECK;
+/* gfs_list_at, which may also count the replicas of each entry (-1: not counted). */
+enum gfs_err inode_list(struct gfs *fs, const char *path, const char *after, uint32_t limit,
+                        bool counts_replicas, struct gfs_listing **ret_listing) GFS_MUST_CHECK;
+int inode_listing_replicas(const struct gfs_listing *listing, size_t index);
+int64_t inode_listing_saved_bytes(const struct gfs_listing *listing, size_t index);
+
+/* gfs_watch without a queue and a thread. NULL ends it. */
+enum gfs_err inode_watch_at_once(struct gfs *fs,
+                                 const struct inode_watcher *watcher) GFS_MUST_CHECK;
+/* The watcher could use a name lease now, and for a while. */
+void inode_want_name_lease(struct gfs *fs);
+
+/* Begins a session unless there is one, and returns its id. */
+enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
+/* The same within that time, and before other calls. BUSY: a limit on sessions is reached. */
+enum gfs_err inode_try_session(struct gfs *fs, uint32_t budget_ms) GFS_MUST_CHECK;
+/* From now on, calls wait as in an outage while a wrong clock makes a self-renewing certificate,
+ * ours or a server's, look expired. */
+void inode_outlast_wrong_clocks(struct gfs *fs);
+/* The members of the group as they are known now, as a list for gfs_connect. Empty: it is none. */
+void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
+
+/* A flag of gfs_open_at: a directory can be opened for reading, to lock it. */
+#define INODE_CALL_DIRECTORY (1U << 23)
+/* A flag of a call: Context.restores. */
+#define INODE_CALL_RESTORES (1U << 25)
+/* A flag of a call, on a connection with a watcher: call->arg is a zeroed struct inode_extras. */
+#define INODE_CALL_EXTRAS (1U << 24)
+/* What spares further requests. An older master gives none of it. */
+struct inode_extras {
+
+    /* Of a change of names, if has_dirs. Inode 0: none. */
+    bool has_dirs;
+    struct gfs_inode_attr dirs[2]; /* afterwards */
+    uint64_t named[2];             /* have lost a name, or were moved */
+    /* Of a lock: as from gfs_stat_at with GFS_CALL_AFTER_INVALIDATIONS. Inode 0: not given. */
+    struct gfs_inode_attr attr;
+    bool is_downgrade; /* of an exclusive lock, which needs none */
+};
+
+/* Adds the writes that the file has not committed to attributes of the master, without waiting.
+ * False: they are older than its last commit, or it has failed. */
+bool inode_add_unsynced(const struct gfs_file *file, struct gfs_inode_attr *inout_attr);
+
+static inline bool inode_has_watcher(const struct inode_client *client)
+{
+    return client->watcher.invalidate != NULL;
+}
+
+/* The INODE_CALL_ flags that its calls may have. */
+static inline uint32_t inode_call_flags(const struct inode_client *client)
+{
+    return INODE_CALL_RESTORES | INODE_CALL_DIRECTORY |
+           (inode_has_watcher(client) ? INODE_CALL_EXTRAS : 0);
+}
+
+/* NULL: the file does not belong to a session. */
+static inline struct descriptor *descriptor_of(struct gfs_file *file)
+{
+    return file->shares_cache ? CONTAINER_OF(file, struct descriptor, file) : NULL;
+}
+
+static inline uint64_t inode_file_session(const struct gfs_file *file)
+{
+    return file->context->msg.session;
+}
+
+/* Whether the lock's owner holds any range of the file. */
+bool inode_holds_lock(struct gfs_file *file, const struct gfs_lock *lock);
+/* It approves each session that this thread's next calls choose, unless they use an open file. Its
+ * own calls are exempt. NULL: none. */
+typedef enum gfs_err inode_guard_fn(void *arg, uint64_t session);
+void inode_set_guard(inode_guard_fn *guard, void *arg);
+
+/* ---- early replies (docs/internals/replay.md) ---- */
+
+/* Changes of names and attributes may return before they are durable. Call it before the first
+ * session. `lost` may be NULL, runs under the client's lock, and is told of changes that may be
+ * lost. */
+enum gfs_err inode_ask_early_replies(struct gfs *fs,
+                                     void (*lost)(void *arg, uint32_t count, const char *why),
+                                     void *arg) GFS_MUST_CHECK;
+/* Waits until each change that has returned is durable or lost. */
+enum gfs_err inode_sync_changes(struct gfs *fs) GFS_MUST_CHECK;
+/* IO, once, after a loss. */
+enum gfs_err inode_take_lost_changes(struct gfs *fs) GFS_MUST_CHECK;
+
+/* ---- surviving the process (docs/internals/mount-restart.md) ---- */
+
+struct inode_resume_args {
+    struct saved *saved;     /* it must outlive the connection */
+    uint32_t pid;            /* for the list of sessions; 0: this process */
+    const uint64_t *written; /* inodes to which the predecessor may have sent writes */
+    size_t written_count;
+    /* Gets each file that was open, with its locks. False: it is closed. */
+    bool (*claim)(void *arg, uint64_t tag, struct gfs_file *file);
+    void *arg;
+};
+
+/* Takes over the session in `saved`, if there is one, and saves it there from now on. It may wait
+ * for the cluster, and aborts if memory is out. REQUIRES: `fs` has had no session. */
+enum gfs_err inode_resume(struct gfs *fs, const struct inode_resume_args *args) GFS_MUST_CHECK;
+/* For `claim`. The tag is 0 at first. */
+void inode_tag_file(struct gfs_file *file, uint64_t tag);
+/* The changes that this thread makes next belong to a numbered request. If a successor makes them
+ * again for that number, the master applies them once. 0: none. */
+void inode_set_request(uint64_t number);
+
+/* gfs_policy_get_at, whose reply goes to `take`. */
+enum gfs_err inode_ask_policy(struct gfs *fs, uint64_t base, const char *path, call_take_fn *take,
+                              void *arg, const struct gfs_call *call) GFS_MUST_CHECK;
+
+#endif

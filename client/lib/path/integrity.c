@@ -1,0 +1,489 @@
+/* Calls of gfs.h that ask chunkservers about the bytes they hold: checksums and scrubbing. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "chunk.pb-c.h"
+#include "client/lib/session/session.h"
+#include "common/auth/auth.h"
+#include "common/base/base.h"
+#include "common/process/process.h"
+#include "master.pb-c.h"
+#include "path.h"
+
+#define INTEGRITY_TIMEOUT_MS 60000u /* a whole chunk is read */
+#define INTEGRITY_PORT       7401
+#define INTEGRITY_TRIES      5u
+
+_Static_assert(GFS_FINGERPRINT_BYTES == AUTH_DIGEST_BYTES, "a fingerprint is a SHA-256");
+
+/* ---- one call to a chunkserver ----------------------------------------------------------------
+ */
+
+struct server_wait {
+    call_take_fn *take;
+    void *arg;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    bool done;
+    enum gfs_err err;
+    char detail[RPC_DETAIL_MAX_BYTES];
+};
+
+static void server_done(void *arg, const struct rpc_answer *answer)
+{
+    struct server_wait *wait = arg;
+    enum gfs_err err = answer->err == GFS_OK ? wait->take(wait->arg, answer->msg) : answer->err;
+    pthread_mutex_lock(&wait->lock);
+    wait->err = err;
+    snprintf(wait->detail, sizeof(wait->detail), "%s", answer->detail);
+    wait->done = true;
+    pthread_cond_signal(&wait->changed);
+    pthread_mutex_unlock(&wait->lock);
+}
+
+static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *host,
+                                enum gfs_msg type, const ProtobufCMessage *msg,
+                                struct server_wait *wait)
+{
+    pthread_mutex_init(&wait->lock, NULL);
+    pthread_cond_init(&wait->changed, NULL);
+    wait->done = false;
+    rpc_client_call(fs->rpc, addr,
+                    &(struct rpc_call_args){.type = type,
+                                            .msg = msg,
+                                            .timeout_ms = INTEGRITY_TIMEOUT_MS,
+                                            .host = host,
+                                            .done = server_done,
+                                            .arg = wait});
+    pthread_mutex_lock(&wait->lock);
+    while (!wait->done)
+        pthread_cond_wait(&wait->changed, &wait->lock);
+    pthread_mutex_unlock(&wait->lock);
+    pthread_cond_destroy(&wait->changed);
+    pthread_mutex_destroy(&wait->lock);
+    return wait->err;
+}
+
+enum gfs_err integrity_call(struct gfs *fs, const Gfs__Replica *replica,
+                            const ProtobufCMessage *msg, call_take_fn *take, void *arg)
+{
+    struct server_wait wait = {.take = take, .arg = arg};
+    struct token_pass pass;
+    attr_take_pass(replica, &pass);
+    return call_server(fs, replica->addr, pass.host, GFS_MSG_DIGEST, msg, &wait);
+}
+
+/* After a failure that overload can cause, waits for the next try. False: give up. */
+static bool back_off(struct gfs *fs, struct retry *retry, enum gfs_err err)
+{
+    uint32_t wait_ms;
+    if (!fs_retry(fs, retry, err, 0, &wait_ms)) {
+        return false;
+    }
+    call_sleep_ms(wait_ms);
+    return true;
+}
+
+/* The passes for one chunk's replicas, within the array from file_chunks. */
+static const struct token_pass *passes_of(const struct gfs_chunk_info *chunks, size_t index,
+                                          const struct token_pass *passes)
+{
+    return passes + (chunks[index].replicas - chunks[0].replicas);
+}
+
+/* ---- checksums ---------------------------------------------------------------------------------
+ */
+
+struct digest {
+    bool wants_sha256;
+    uint32_t length_bytes;
+    uint32_t count;
+    uint32_t *crcs;
+    const uint8_t *sha256s; /* in the allocation of crcs; NULL: the server sent none */
+};
+
+static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__DigestReply *reply = (const Gfs__DigestReply *)msg;
+    struct digest *out = arg;
+    uint64_t blocks = ((uint64_t)reply->chunk_length + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT;
+    if (reply->n_crcs != blocks ||
+        (reply->sha256s.len != 0 && reply->sha256s.len != blocks * AUTH_DIGEST_BYTES))
+        return GFS_ERR_PROTO;
+    out->crcs = malloc((blocks + 1) * sizeof(*out->crcs) + reply->sha256s.len);
+    if (out->crcs == NULL)
+        return GFS_ERR_NO_MEMORY;
+    if (blocks > 0)
+        memcpy(out->crcs, reply->crcs, blocks * sizeof(*out->crcs));
+    if (reply->sha256s.len > 0) {
+        out->sha256s = memcpy(out->crcs + blocks, reply->sha256s.data, reply->sha256s.len);
+    }
+    out->count = (uint32_t)blocks;
+    out->length_bytes = reply->chunk_length;
+    return GFS_OK;
+}
+
+/* Gets the digest from the first good replica that answers. CORRUPT only if `goal` replicas are
+ * corrupt: an absent one may still be good. */
+static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
+                                 const struct gfs_chunk_info *chunk,
+                                 const struct token_pass *passes, struct digest *ret_digest)
+{
+    struct server_wait wait = {.take = digest_take, .arg = ret_digest};
+    enum gfs_err err = GFS_ERR_NO_REPLICA;
+    uint32_t bad = 0;
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
+        if (chunk->replicas[i].state != GFS_REPLICA_OK)
+            continue;
+        msg.handle = chunk->handle;
+        msg.version = chunk->version;
+        msg.verify = true;
+        msg.sha256 = ret_digest->wants_sha256;
+        msg.token = attr_give_token(&passes[i].token);
+        err = call_server(fs, chunk->replicas[i].addr, passes[i].host, GFS_MSG_DIGEST, &msg.base,
+                          &wait);
+        if (err == GFS_OK)
+            return GFS_OK;
+        bad += err == GFS_ERR_CORRUPT;
+    }
+    if (err == GFS_ERR_CORRUPT && bad < chunk->goal)
+        err = GFS_ERR_NO_REPLICA;
+    return failure_set(err, "checksum %s: chunk %u (handle %016llx): no good replica answered: %s",
+                       path, chunk->index, (unsigned long long)chunk->handle, gfs_err_text(err));
+}
+
+/* A chunk being written may get a new version after the master's reply, which invalidates our
+ * token, and a replica may move to another server: then ask the master again. */
+static enum gfs_err
+with_new_tokens(struct gfs *fs, const char *path,
+                enum gfs_err (*once)(struct gfs *fs, const char *path, void *out), void *out)
+{
+    struct retry retry;
+    uint32_t tries = 0;
+    enum gfs_err err;
+    retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+    do { /* a few tries at least: one of a large file may outlast the timeout */
+        err = once(fs, path, out);
+    } while ((err == GFS_ERR_TOKEN || err == GFS_ERR_NO_CHUNK) &&
+             (++tries < INTEGRITY_TRIES ||
+              (err == GFS_ERR_TOKEN && back_off(fs, &retry, GFS_ERR_BUSY))));
+    return err != GFS_ERR_TOKEN ? err
+                                : failure_set(GFS_ERR_BUSY, "%s: the file is being modified", path);
+}
+
+struct sum {
+    struct gfs *fs;
+    struct gfs_file *file; /* to read blocks that are only partly committed */
+    const char *path;
+    struct auth_fingerprint *fingerprint; /* NULL: only the CRC is wanted */
+    uint32_t crc;
+    uint64_t len_bytes;
+    bool awaits_replica; /* of the last chunk that was looked at */
+};
+
+static void sum_add(struct sum *sum, uint32_t crc, uint64_t len_bytes)
+{
+    sum->crc = crc32c_combine(sum->crc, crc, len_bytes);
+    sum->len_bytes += len_bytes;
+}
+
+static void sum_zeros_to(struct sum *sum, uint64_t offset)
+{
+    if (sum->fingerprint != NULL) {
+        auth_fingerprint_add(sum->fingerprint, NULL, offset - sum->len_bytes);
+    }
+    sum->crc = crc32c_zeros(sum->crc, offset - sum->len_bytes);
+    sum->len_bytes = offset;
+}
+
+static enum gfs_err sum_read(struct sum *sum, uint32_t len_bytes)
+{
+    uint64_t end = sum->len_bytes + len_bytes;
+    gfs_seek(sum->file, sum->len_bytes);
+    while (sum->len_bytes < end) {
+        const void *bytes = NULL;
+        size_t got = 0;
+        enum gfs_err err = gfs_read_borrow(sum->file, end - sum->len_bytes, &bytes, &got);
+        if (err != GFS_OK) {
+            return err;
+        }
+        if (got == 0) {
+            return failure_set(GFS_ERR_BUSY, "checksum %s: the file changed meanwhile", sum->path);
+        }
+        if (sum->fingerprint != NULL) {
+            auth_fingerprint_add(sum->fingerprint, bytes, got);
+        }
+        sum_add(sum, crc32c(0, bytes, got), got);
+    }
+    return GFS_OK;
+}
+
+/* Adds the blocks that the server's digest stands for, and reads the rest. */
+static enum gfs_err sum_blocks(struct sum *sum, const struct digest *digest, uint32_t committed)
+{
+    for (uint32_t at = 0; at < committed; at += GFS_BLOCK_SIZE_BYTES) {
+        size_t block = at >> GFS_BLOCK_SHIFT;
+        uint32_t wanted = MIN(committed - at, GFS_BLOCK_SIZE_BYTES);
+        uint32_t stored = MIN(digest->length_bytes - at, GFS_BLOCK_SIZE_BYTES);
+        bool lacks_sha256 = digest->sha256s == NULL || wanted < GFS_BLOCK_SIZE_BYTES;
+        if (wanted != stored || (sum->fingerprint != NULL && lacks_sha256)) {
+            return sum_read(sum, committed - at);
+        }
+        if (sum->fingerprint != NULL) {
+            auth_fingerprint_add_block(sum->fingerprint,
+                                       digest->sha256s + block * AUTH_DIGEST_BYTES);
+        }
+        sum_add(sum, digest->crcs[block], wanted);
+    }
+    return GFS_OK;
+}
+
+/* A new leader, or one that suspects busy servers, may list no replica for a moment. */
+static bool has_only_absent_replicas(const struct gfs_chunk_info *chunk)
+{
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        if (chunk->replicas[i].state == GFS_REPLICA_OK ||
+            chunk->replicas[i].state == GFS_REPLICA_CORRUPT) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The first `committed` bytes of the chunk. */
+static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
+                              const struct token_pass *passes, uint32_t committed)
+{
+    struct digest digest = {.wants_sha256 = sum->fingerprint != NULL};
+    enum gfs_err err = GFS_OK;
+    if (digest.wants_sha256 && committed < GFS_BLOCK_SIZE_BYTES) {
+        return sum_read(sum, committed);
+    }
+    if (committed > 0) {
+        sum->awaits_replica = has_only_absent_replicas(chunk);
+        struct retry retry;
+        retry_init(&retry, loop_now_ms(), sum->fs->opts.timeout_ms);
+        do { /* NO_REPLICA is the master's verdict, which asking the same servers cannot change */
+            err = chunk_digest(sum->fs, sum->path, chunk, passes, &digest);
+        } while (err != GFS_ERR_NO_REPLICA && back_off(sum->fs, &retry, err));
+    }
+    if (err == GFS_OK && digest.length_bytes < committed)
+        err = failure_set(GFS_ERR_SHORT, "checksum %s: chunk %u is short", sum->path, chunk->index);
+    if (err == GFS_OK) {
+        err = sum_blocks(sum, &digest, committed);
+    }
+    free(digest.crcs);
+    return err;
+}
+
+static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
+                             const struct gfs_chunk_info *chunks, const struct token_pass *passes,
+                             size_t count)
+{
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; i < count && err == GFS_OK; i++) {
+        uint64_t start = (uint64_t)chunks[i].index * attr->chunk_size_bytes;
+        if (start >= attr->size_bytes) {
+            break;
+        }
+        uint64_t span = attr->size_bytes - start;
+        span = span < attr->chunk_size_bytes ? span : attr->chunk_size_bytes;
+        uint32_t committed = (uint32_t)MIN(span, chunks[i].length_bytes);
+        size_t first = i;
+        while (i + 1 < count && chunks[i + 1].index == chunks[i].index) {
+            i++; /* parts: no server has all of the chunk, so it is read */
+        }
+        sum_zeros_to(sum, start);
+        err = i > first ? sum_read(sum, committed)
+                        : sum_chunk(sum, &chunks[i], passes_of(chunks, i, passes), committed);
+    }
+    sum_zeros_to(sum, attr->size_bytes);
+    return err;
+}
+
+static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
+{
+    struct sum *ret_sum = out;
+    struct sum sum = {.fs = fs, .path = path, .fingerprint = ret_sum->fingerprint};
+    struct gfs_chunk_info *chunks = NULL;
+    struct token_pass *passes = NULL;
+    struct gfs_attr attr;
+    size_t count = 0;
+    enum gfs_err err = gfs_open(fs, path, GFS_OPEN_READ, NULL, &sum.file);
+    if (err != GFS_OK)
+        return err;
+    if (sum.fingerprint != NULL) {
+        auth_fingerprint_reset(sum.fingerprint);
+    }
+    err = gfs_fstat(sum.file, &attr);
+    if (err == GFS_OK)
+        err = file_chunks(sum.file, &chunks, &passes, &count);
+    if (err == GFS_OK)
+        err = sum_file(&sum, &attr, chunks, passes, count);
+    gfs_free(chunks);
+    free(passes);
+    gfs_abandon(sum.file);
+    ret_sum->crc = sum.crc;
+    ret_sum->len_bytes = sum.len_bytes;
+    ret_sum->awaits_replica = err == GFS_ERR_NO_REPLICA && sum.awaits_replica;
+    return err;
+}
+
+static enum gfs_err sum_path(struct gfs *fs, const char *path, struct sum *sum)
+{
+    struct retry retry;
+    enum gfs_err err;
+    retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+    do {
+        err = with_new_tokens(fs, path, sum_once, sum);
+    } while (err == GFS_ERR_NO_REPLICA && sum->awaits_replica &&
+             back_off(fs, &retry, GFS_ERR_BUSY));
+    return err;
+}
+
+enum gfs_err gfs_checksum(struct gfs *fs, const char *path, uint32_t *ret_crc,
+                          uint64_t *ret_size_bytes)
+{
+    struct sum sum = {0};
+    enum gfs_err err = sum_path(fs, path, &sum);
+    if (err == GFS_OK) {
+        *ret_crc = sum.crc;
+        *ret_size_bytes = sum.len_bytes;
+    }
+    return err;
+}
+
+enum gfs_err gfs_fingerprint(struct gfs *fs, const char *path,
+                             uint8_t ret_digest[GFS_FINGERPRINT_BYTES], uint64_t *ret_size_bytes)
+{
+    struct sum sum = {.fingerprint = auth_fingerprint_new(false)};
+    enum gfs_err err = sum.fingerprint != NULL ? sum_path(fs, path, &sum) : GFS_OK;
+    if (err == GFS_OK &&
+        (sum.fingerprint == NULL || !auth_fingerprint_get(sum.fingerprint, ret_digest))) {
+        err = failure_set(GFS_ERR_NO_MEMORY, "checksum %s: out of memory", path);
+    }
+    auth_fingerprint_free(sum.fingerprint);
+    if (err == GFS_OK) {
+        *ret_size_bytes = sum.len_bytes;
+    }
+    return err;
+}
+
+/* ---- scrubbing ---------------------------------------------------------------------------------
+ */
+
+static enum gfs_err nothing_take(void *arg, const ProtobufCMessage *msg)
+{
+    return GFS_OK;
+}
+
+static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
+                                const struct gfs_chunk_info *chunk, const struct token_pass *passes,
+                                uint64_t *replicas, uint64_t *bad)
+{
+    for (uint32_t i = 0; i < chunk->replica_count; i++) {
+        const struct gfs_replica *replica = &chunk->replicas[i];
+        struct server_wait wait = {.take = nothing_take};
+        Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
+        uint8_t server[GFS_UUID_BYTES];
+        if (replica->state == GFS_REPLICA_CORRUPT) {
+            ++*bad; /* the master knows, and its repair has begun */
+            ++*replicas;
+        }
+        if (replica->state != GFS_REPLICA_OK)
+            continue;
+        msg.handle = chunk->handle;
+        msg.version = chunk->version;
+        msg.verify = true;
+        msg.token = attr_give_token(&passes[i].token);
+        struct retry retry;
+        enum gfs_err err;
+        retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
+        do {
+            err = call_server(fs, replica->addr, passes[i].host, GFS_MSG_DIGEST, &msg.base, &wait);
+        } while (back_off(fs, &retry, err));
+        if (err == GFS_ERR_NO_CHUNK && chunk->length_bytes == 0)
+            continue; /* placed there, and nobody has written to it yet */
+        if (err == GFS_ERR_CORRUPT) {
+            ++*bad;
+            if (uuid_parse(replica->server, server))
+                fs_report_bad(fs, chunk->handle, chunk->version, server, err);
+        } else if (err != GFS_OK) {
+            return failure_set(err, "scrub %s: chunk %u on %s: %s%s%s", path, chunk->index,
+                               replica->addr, gfs_err_text(err), wait.detail[0] != '\0' ? ": " : "",
+                               wait.detail);
+        }
+        ++*replicas;
+    }
+    return GFS_OK;
+}
+
+struct scrubbed {
+    uint64_t replicas, bad;
+};
+
+static enum gfs_err scrub_once(struct gfs *fs, const char *path, void *out)
+{
+    struct scrubbed *scrubbed = out;
+    struct gfs_chunk_info *chunks = NULL;
+    struct token_pass *passes = NULL;
+    size_t count = 0;
+    *scrubbed = (struct scrubbed){0};
+    enum gfs_err err = file_chunks_at(fs, path, &chunks, &passes, &count);
+    for (size_t i = 0; i < count && err == GFS_OK; i++)
+        if (chunks[i].handle != 0)
+            err = scrub_chunk(fs, path, &chunks[i], passes_of(chunks, i, passes),
+                              &scrubbed->replicas, &scrubbed->bad);
+    gfs_free(chunks);
+    free(passes);
+    return err;
+}
+
+enum gfs_err gfs_scrub_file(struct gfs *fs, const char *path, uint64_t *ret_replicas,
+                            uint64_t *ret_bad)
+{
+    struct scrubbed scrubbed = {0};
+    enum gfs_err err = with_new_tokens(fs, path, scrub_once, &scrubbed);
+    if (err == GFS_OK) {
+        *ret_replicas = scrubbed.replicas;
+        *ret_bad = scrubbed.bad;
+    }
+    return err;
+}
+
+static enum gfs_err scrub_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__ScrubReply *reply = (const Gfs__ScrubReply *)msg;
+    struct gfs_scrub *out = arg;
+    *out = (struct gfs_scrub){
+        .running = reply->running,
+        .chunks = reply->chunks,
+        .chunks_done = reply->chunks_done,
+        .bytes_done = reply->bytes_done,
+        .bad_chunks = reply->bad_chunks,
+        .passes = reply->passes,
+    };
+    return GFS_OK;
+}
+
+enum gfs_err gfs_scrub_server(struct gfs *fs, const char *server, bool start,
+                              struct gfs_scrub *ret_scrub)
+{
+    char addr[ADDR_TEXT_MAX_BYTES];
+    struct gfs_scrub scrub;
+    struct server_wait wait = {.take = scrub_take, .arg = &scrub};
+    Gfs__ScrubRequest msg = GFS__SCRUB_REQUEST__INIT;
+    enum gfs_err err = addr_resolve(server, INTEGRITY_PORT, addr);
+    if (err != GFS_OK)
+        return failure_set(err, "scrub %s: not an address of a chunkserver", server);
+    msg.start = start;
+    err = call_server(fs, addr, NULL, GFS_MSG_SCRUB, &msg.base, &wait);
+    if (err != GFS_OK)
+        return failure_set(err, "scrub %s: %s%s%s; see `gfsctl servers`", server, gfs_err_text(err),
+                           wait.detail[0] != '\0' ? ": " : "", wait.detail);
+    *ret_scrub = scrub;
+    return GFS_OK;
+}

@@ -1,0 +1,157 @@
+/*
+ * saved: records in shared memory, from which a process resumes the work of one that has died.
+ * Public header of client/lib/saved. Layer 4. docs/internals/mount-restart.md.
+ *
+ * A record appears and disappears with one store, so a crash at any point leaves whole records. Its
+ * owner changes its _Atomic fields in place. One process uses the memory at a time.
+ *
+ * The successor may be of another release. It ignores unknown types. Any other change to the
+ * layouts in this file raises SAVED_VERSION, and must convert the earlier version's records.
+ */
+#ifndef CLIENT_SAVED_H
+#define CLIENT_SAVED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "gfs_err.h"
+
+#define SAVED_VERSION          1U
+#define SAVED_RECORD_MAX_BYTES 65528U
+#define SAVED_MASTERS_BYTES    1024U
+
+enum saved_type {
+    SAVED_CLIENT = 1,
+    SAVED_SESSION = 2,
+    SAVED_FILE = 3,
+    SAVED_LOCK = 4,
+    SAVED_LOCK_USER = 5,
+    SAVED_LOCK_REQUEST = 6,
+    SAVED_HANDLE = 7,
+    SAVED_LISTING = 8,
+    SAVED_INODE = 9,
+    SAVED_NAME = 10,
+    SAVED_RETRY = 11,
+    SAVED_HTTP = 12, /* the address of the metrics, as text */
+    SAVED_LOSS = 13,
+    SAVED_HOLDER = 14,
+    SAVED_INIT_FLAGS = 15, /* uint32_t: what the first daemon has added to flags2 of INIT */
+    SAVED_ATTR = 16,
+    SAVED_SIZE = 17,
+    SAVED_CALLER = 18,
+    SAVED_RESIZER = 19,
+    SAVED_RECEIPT = 20,
+    SAVED_LOST_CHANGES = 21, /* no fsync has reported that yet */
+    SAVED_RETRY_STATE = 22,
+    SAVED_HAS_RETRY_STATES = 23, /* empty: the daemon saves those, which 0.4.0 does not */
+};
+
+/* ---- of client/lib/inode ---- */
+
+struct saved_client {
+    uint8_t id_prefix[8]; /* of operation ids */
+    uint8_t peer_id[16];  /* of the last process that may have sent changes */
+};
+
+struct saved_session {
+    uint64_t id;
+    _Atomic uint64_t takeovers;
+    uint64_t timeout_ms;
+};
+
+/* From before its OPEN is sent until its RELEASE is answered. */
+struct saved_file {
+    uint64_t session, handle;
+    _Atomic uint64_t inode; /* 0: not open here; the next three fields are unset then */
+    uint32_t chunk_size_bytes;
+    uint32_t proof_bytes;
+    uint8_t proof[32];
+    _Atomic uint64_t tag;
+    uint8_t read, write, has_caller;
+    uint32_t uid, gid;
+    uint32_t group_count;
+    uint32_t groups[];
+};
+
+/* SAVED_LOCK: a held range. SAVED_LOCK_USER: the owner has locked through the handle `number`.
+ * SAVED_LOCK_REQUEST: the master may have more of the range, and the ticket `number`. */
+struct saved_lock {
+    uint64_t session, inode, owner;
+    uint64_t start, end;
+    uint64_t number;
+    uint32_t pid;
+    uint8_t mode, flock;
+};
+
+/* Of an early reply, until its change is durable. */
+struct saved_receipt {
+    uint64_t session, number;
+    uint64_t len_bytes;
+    uint8_t receipt[];
+};
+
+/* ---- of client/mount/vfs ---- */
+
+/* Until it is released and synced. The tag of its file is its number. */
+struct saved_handle {
+    _Atomic uint64_t number; /* 0: the kernel has released it */
+    uint64_t inode;
+    _Atomic uint64_t last_append; /* that request's number */
+    uint32_t flags;               /* enum gfs_open_flags; 0: a directory */
+    uint32_t uid, gid;
+    uint8_t bypasses_pages;
+    _Atomic uint8_t is_unsynced;
+    _Atomic uint8_t has_failed; /* changes are lost */
+};
+
+/* While a program holds a lock through the handle, or has lost it with the session. */
+struct saved_holder {
+    uint64_t handle, owner;
+    uint32_t threads[2]; /* that took the lock, and opened the file */
+    uint8_t flock;
+};
+
+/* The last reply to a READDIR. The listing goes on at `position + i` after the i-th name. */
+struct saved_listing {
+    uint64_t handle;
+    uint64_t position;
+    uint64_t count;
+    char names[]; /* each ends with a NUL */
+};
+
+/* One of enum node_copy_kind. The name of SAVED_ATTR is "MODE UID GID RDEV MTIME". Other
+ * names that are no file's are lists of numbers too, which may grow at the end. */
+struct saved_node {
+    uint64_t number;
+    char name[];
+};
+
+/* ---- the records ---- */
+
+struct saved;
+
+/* Whether saved_open would accept the file, which another process may be using. Otherwise it sets
+ * *ret_why. */
+bool saved_check(int fd, const char **ret_why);
+/* `fd` is empty, or has a predecessor's records. It must stay open. */
+enum gfs_err saved_open(int fd, struct saved **ret_saved, const char **ret_why) GFS_MUST_CHECK;
+void saved_close(struct saved *saved); /* the records stay */
+
+/* The masters that are known, as a list for gfs_connect. It is no record, because a successor needs
+ * it while its predecessor still runs. Empty: none were set. */
+void saved_set_masters(int fd, const char masters[SAVED_MASTERS_BYTES]);
+void saved_get_masters(int fd, char ret_masters[SAVED_MASTERS_BYTES]);
+
+/* The next three are thread-safe, and accept NULL for `saved` and for a record. */
+
+/* A record of `head` followed by `tail`. NULL: there is no space, and no successor will accept the
+ * records. */
+void *saved_add(struct saved *saved, enum saved_type type, const void *head, size_t head_bytes,
+                const void *tail, size_t tail_bytes);
+void saved_remove(struct saved *saved, void *record);
+/* The next record of the type, in no particular order. `after` is NULL at first, and may have been
+ * removed. Records that are added meanwhile may be left out. NULL: there are no more. */
+void *saved_next(struct saved *saved, enum saved_type type, const void *after);
+
+#endif

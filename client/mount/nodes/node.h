@@ -1,0 +1,318 @@
+/* node: the state of client/mount/nodes. Only that module changes it. Layer 5. */
+#ifndef CLIENT_NODES_NODE_H
+#define CLIENT_NODES_NODE_H
+
+#include <uthash.h>
+
+#include "gfs_inode.h"
+
+#define NODE_CACHE_S   600U   /* for which the kernel may cache a reply */
+#define NODE_REPLY_MS  50U    /* within which the kernel handles a reply, by its clock */
+#define NODE_HOLD_MS   200U   /* the longest that an invalidation is held back */
+#define NODE_WALK_MS   1000U  /* from passing a name to the request about its inode */
+#define NODE_NO_PAGES  (-1)   /* as an offset */
+#define NODE_STAMPS    16384U /* a collision costs one uncached reply */
+#define NODE_QUEUE_MAX 32U    /* reads or queries of one inode that run at once */
+
+enum node_queue {
+    NODE_CHANGES,
+    NODE_READS,
+    NODE_QUERIES,
+    NODE_QUEUES,
+};
+
+enum node_wait {
+    NODE_NO_WAIT,
+    NODE_FOR_PLACE,
+    NODE_FOR_RATE,
+    NODE_FOR_TIME, /* it keeps its place */
+    NODE_FOR_SYNC,
+    NODE_FOR_DROP,
+    NODE_FOR_RESIZERS,
+    NODE_FOR_ALL_DROPS,
+    NODE_FOR_CLOSES,
+    NODE_FOR_MEMORY,
+};
+
+/* The part of an operation that the core sees. */
+struct node_task {
+    struct node *node;
+    struct node *awaited; /* another one, for whose drop it waits; usually NULL */
+    uint64_t ticket;      /* the table's clock before it asked the cluster */
+    uint64_t began_ms;    /* by the kernel's clock, like all times of caches and names */
+    uint64_t earliest_ms; /* its system call began no earlier */
+    uint32_t thread;      /* 0: unknown */
+    unsigned name_hash;   /* of a lookup */
+    bool is_retry;        /* of a system call that got ESTALE */
+    bool is_resent;       /* a predecessor has read its request */
+    bool has_place;       /* in `queue` */
+    bool is_stalled;
+    bool has_paused;
+    bool is_writing, fills_pages;
+    bool keeps_attr; /* node->attr, with the unsynced writes, shows what it has done */
+    bool is_truncating;
+    bool repeats_read;
+    enum node_queue queue;
+    enum node_wait wait;
+    uint64_t until;        /* a time or a number, by `wait` */
+    uint64_t memory_bytes; /* that it waits for, or has */
+    struct node_task *prev, *next;
+};
+
+/* An open file or directory. */
+struct node_handle {
+    struct node *node;
+    bool may_be_mapped; /* for writing; the kernel does not tell */
+    bool is_unsynced;
+    enum gfs_err error; /* of a sync, not reported yet */
+    struct node_handle *prev, *next;
+};
+
+/* What the kernel may have cached of an inode. */
+struct node_cache {
+    bool has_attrs;
+    bool has_pages;
+    uint64_t attr_change; /* of all attributes that it has; 0: they differ */
+    uint64_t page_change; /* its pages are at least of this version; 0: unknown */
+
+    uint64_t size;            /* as last given or written */
+    uint64_t size_max;        /* the largest that it may have */
+    uint64_t size_limit;      /* a larger size may expose zeros */
+    uint64_t next_limit;      /* the same after the running invalidation */
+    bool has_size;            /* it is known to have `size` */
+    bool is_size_assumed;     /* only because a request seemed to be later than an invalidation */
+    bool is_size_sent;        /* it will have it once it has handled the last reply */
+    uint32_t replied_thread;  /* of the replies that may change its size; 0: several */
+    uint32_t fresh_thread;    /* waited for the last invalidation, so its requests are later */
+    uint64_t fresh_ms;        /* than this */
+    uint64_t replies_end_ms;  /* when it has handled those replies; 0: it has */
+    uint64_t old_size_end_ms; /* likewise, for those with the previous size */
+    uint64_t given_ms;        /* of the last reply with any size */
+    uint32_t given_thread;    /* of the replies since NODE_REPLY_MS before that; 0: several */
+    uint64_t grown_at, shrunk_ms;
+    uint64_t dropped_at; /* when its pages were; 0: a reply or an invalidation has followed */
+    uint64_t refused_ms; /* of the last failed read, whose repetition is later */
+    uint64_t touched_ms; /* since then it has accepted the replies to requests */
+    uint64_t truncated_ms, extended_ms;   /* by this mount; the latter past its pages */
+    uint64_t early_offset, early_ms;      /* of the last read that ended below its size */
+    uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
+    bool has_written_pages;               /* which may be without data too */
+    bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */
+    bool is_size_given;    /* while it was not known, since the last invalidation began */
+    bool is_unfilled_anew; /* since the last invalidation began */
+    bool is_touched_anew;  /* since the last invalidation ended */
+    uint32_t holds;        /* callers that are fetching the size */
+    uint64_t holds_end_ms;
+};
+
+struct node_invalidation {
+    bool wants_attrs;
+    int64_t wanted_offset;
+    uint64_t wanted_change;
+    uint64_t wanted_ms;
+    uint64_t not_before_ms;
+    uint32_t misses; /* in a row, because the kernel did not have the inode */
+
+    bool is_running;
+    bool is_partial; /* it leaves the wanted pages to a later one */
+    bool is_stuck;   /* it may be waiting for a page of a stalled read or write */
+    int64_t offset;
+    uint64_t change;
+    uint64_t began_ms, ended_ms;
+    uint64_t begun, ended; /* so far, without partial ones */
+
+    uint64_t listed_at, listed_ms; /* in the table's `dropping`; 0: it is not */
+    struct node *prev, *next;
+};
+
+/* A thread that may still zero the rest of the file's last page, or read those zeros. */
+struct node_resizer {
+    struct node *node; /* held */
+    uint64_t replied_at;
+    void *copy;
+    struct node_resizer *prev, *next, *next_of_caller;
+};
+
+/* The last write(2) through the kernel's pages. It sends one at a time. */
+struct node_page_write {
+    const struct node_task *task; /* NULL: it has ended */
+    uint64_t offset, end;
+    uint64_t ended_at;
+    bool is_overwritten; /* by a read, in the kernel's pages */
+
+    /* The next one, which the kernel may have copied into its pages already. */
+    uint64_t next_ms; /* when its thread got the last reply, or may have got a page */
+    uint64_t next_at; /* when it got that reply; 0: no write is announced */
+    uint32_t next_thread;
+    bool is_next_dropped;   /* pages have been dropped since that reply */
+    uint64_t refilled_page; /* the first that has been read since such a drop */
+};
+
+/* Changes of mode, owner and times that go to the master with the next sync. */
+struct node_deferred {
+    uint32_t which; /* enum gfs_set_flags */
+    struct gfs_inode_attr attr;
+    uint32_t uid, gid; /* of the caller */
+    struct node_handle *handle;
+};
+
+struct node_sync {
+    bool is_wanted, is_running;
+    bool has_failed;              /* since the first handle was opened */
+    bool wants_data, wants_times; /* of the next sync's waiters */
+    bool is_data_only;            /* the last one that began: the file's times may not be durable */
+    uint64_t due_ms;
+    uint64_t latest_ms; /* further writes delay it no longer */
+    uint64_t begun, ended;
+    uint64_t dirty_bytes, running_bytes;
+    uint64_t memory_bytes; /* those two, and what its writes have reserved */
+    uint64_t closed_at;    /* in the table's `closed`; 0: it is not */
+    uint64_t closed_sync;  /* the one that ends that */
+    struct node *prev, *next;
+};
+
+/* Since `since`, a stamp has moved only for changes that left this inode's counter at `change` or
+ * below. */
+struct node_version {
+    uint64_t inode; /* 0: the last change was of another kind */
+    uint64_t since, change;
+};
+
+/* It exists while the kernel or an operation refers to it, or it has an error to report. */
+struct node {
+    uint64_t inode;
+    uint64_t lookups;
+    void *copy, *attr_copy; /* the copier's; may be NULL */
+    void *size_copy;        /* while it has handles */
+    uint64_t copied_sizes[3];
+    uint32_t refs;
+    uint32_t interrupted; /* changes that run although their callers have left */
+
+    struct gfs_inode_attr attr; /* the latest from the master; mode 0: none yet */
+    uint64_t attr_ticket, learned_at;
+    uint64_t no_xattrs_ticket; /* of a reply that showed none; 0: there was no such reply */
+    struct node_deferred *deferred;
+    char *target; /* of a symbolic link; may be NULL */
+
+    struct node_cache cache;
+    struct node_invalidation invalidation;
+    struct node_resizer *resizers;                          /* oldest first */
+    struct node_name *names, *stale_names, *repeated_names; /* in this directory */
+    uint32_t valid_stale_count; /* of the last two lists: moved or evicted, not outdated */
+    bool is_invalidating_name;  /* the first stale one */
+    /* Outdated names that lead to it, and when the kernel lost the last of them. The root's stand
+     * for all directories and symbolic links. */
+    uint32_t lost_names;
+    uint64_t lost_ms;
+
+    struct node_absence *absence; /* which names this directory lacks; NULL: not known */
+    uint64_t name_added_at;       /* or may have been */
+    bool may_gain_name;           /* at any time, by a request that was given up */
+
+    struct node_handle *handles;
+    struct node_handle *creator;
+    uint64_t created_ms;
+    uint32_t maker; /* the thread that made this directory; 0: unknown */
+    uint32_t mappable_count;
+    uint32_t writes, truncations; /* running */
+    uint64_t write_end, written_at;
+    struct node_page_write page_write;
+    struct node_sync sync;
+    enum gfs_err error; /* of a sync, for the next fsync */
+    bool has_loss;      /* that error came after a close had succeeded */
+    void *loss_copy;
+    bool is_restored; /* `lookups` counts all of a predecessor's as one, and there may be none */
+    bool is_outdated; /* everything was invalidated while it was packed */
+    bool is_kept;     /* for that error alone */
+
+    /* Since the first handle was opened. */
+    bool was_locked, was_locked_exclusively;
+    struct node_handle *append_holder, *close_holder;
+
+    struct node_task *waiting;
+    struct node_task *queues[NODE_QUEUES];
+    uint32_t running[NODE_QUEUES];
+    uint32_t stalled_tasks, stalled_reads, repeated_reads;
+
+    struct node **list; /* the table's `ready`, `timed` or `idle`, or NULL */
+    uint64_t due_ms;
+    struct node *prev, *next;
+    UT_hash_handle hh;
+};
+
+/* What is left of an idle file's node, in a third of the memory. */
+struct node_packed {
+    struct gfs_inode_attr attr;
+    uint64_t lookups;
+    void *copy;
+    uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket;
+    uint64_t attr_change, page_change, size, size_limit;
+    bool has_attrs, has_pages, is_size_assumed, is_restored;
+    UT_hash_handle hh;
+};
+
+enum node_copy_kind {
+    NODE_COPY_INODE,
+    NODE_COPY_NAME, /* in the directory of that number */
+    NODE_COPY_ATTR, /* of an inode that is no regular file, as text */
+    NODE_COPY_LOSS,
+    NODE_COPY_SIZE,        /* of an open file: size, size_max and size_limit */
+    NODE_COPY_RETRY_STATE, /* the number is a thread's, as in the next two */
+    NODE_COPY_RETRY,       /* all that 0.4.0 keeps of a repeated call */
+    NODE_COPY_CALLER,
+    NODE_COPY_RESIZER, /* of the inode: the thread */
+    NODE_COPY_KINDS,
+};
+
+/* Keeps what a successor of this process must know. Zeroed: there will be none. */
+struct node_copier {
+    void *(*add)(void *arg, enum node_copy_kind kind, uint64_t number, const char *name);
+    void (*remove)(void *arg, void *copy);
+    void *arg;
+};
+
+struct node_table {
+    struct node_copier copier;
+    uint64_t memory_max_bytes;
+    uint32_t names_max;
+    bool spares_names; /* see nodes_spare_names */
+
+    uint64_t now_ms;
+    uint64_t lag_ms;   /* of the kernel's clock */
+    bool is_restoring; /* that clock stands still, because no request is served */
+    uint64_t due_ms;   /* when to call nodes_next again */
+    uint64_t clock;    /* counts events */
+    struct node *root;
+    struct node *nodes;         /* as many as the kernel keeps */
+    struct node_packed *packed; /* the rest of them, oldest first */
+    struct node *ready, *timed, *idle;
+    uint32_t kept_count;
+
+    /* Threads that may not have handled their last reply. The lists are oldest first. */
+    struct node_caller *callers, *runnable, *unchecked;
+
+    /* The clock at the last change of whatever hashes there. */
+    uint64_t stamps[NODE_STAMPS];
+    struct node_version versions[NODE_STAMPS];
+    uint64_t all_stamp, any_name_stamp;
+    struct node_name *names; /* in the order in which they were given */
+    uint32_t stale_count;
+    struct node_absence *absences; /* the least recently used first */
+    uint32_t absence_count;
+    uint64_t lease_end_ms;            /* of the name lease */
+    struct node_retry *retries;       /* oldest first */
+    struct node_retry *timed_retries; /* in the order of their ends */
+    struct node *dropping;            /* files with wanted or running invalidations, oldest first */
+    uint32_t dropping_count;
+    uint32_t stuck_count; /* of the invalidations */
+
+    struct node *closed; /* whose closes did not wait for their syncs, oldest first */
+    uint32_t loss_count; /* nodes with has_loss */
+    bool has_new_loss;   /* for nodes_take_loss */
+    bool has_given_root; /* its attributes */
+    uint64_t memory_bytes;
+    uint64_t full_ms; /* since when no write has found memory; 0: the last one did */
+    struct node_task *memory_waiting, *waiting;
+};
+
+#endif

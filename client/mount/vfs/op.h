@@ -1,0 +1,342 @@
+/*
+ * op: the steps of an operation. Layer 6.
+ *
+ *   vfs_start --> entry step --> op_NAME --> ... --> op_end --> the host's `done`
+ *
+ * A step runs under the lock, never waits, and ends by naming the next: after a wait in the core,
+ * or after work. Work runs on a thread without the lock, and may touch only its operation and what
+ * is constant in its handles.
+ *
+ * Lock order: libgfs's client lock, the lock of the vfs, those of writers and workers.
+ */
+#ifndef CLIENT_VFS_OP_H
+#define CLIENT_VFS_OP_H
+
+#include <stdatomic.h>
+
+#include "client/lib/inode/inode.h"
+#include "client/mount/nodes/nodes.h"
+#include "common/base/base.h"
+#include "vfs.h"
+
+#define OP_PATIENCE_MS    1000U /* for which work waits for chunkservers before it stalls */
+#define OP_UNSENT_SLOTS   256U
+#define VFS_ROOT_LOCK_TAG UINT64_MAX           /* for inode_tag_file */
+#define VFS_PIN_TAG       (UINT64_C(3) << 62U) /* likewise, plus the thread */
+#define OP_ATTR_INIT                                 \
+    {                                                \
+        .struct_size = sizeof(struct gfs_inode_attr) \
+    }
+
+enum op_flags {
+    OP_QUERY = 1,               /* a caller can repeat it */
+    OP_ORDERED = 2,             /* if it is abandoned while it runs, later operations wait for it */
+    OP_CHANGE = 4 | OP_ORDERED, /* and the kernel is told afterwards */
+    OP_ALWAYS_RUNS = 8,         /* even if it is abandoned */
+    OP_AFTER_DEFERRED = 16,     /* the master must have the inode's deferred attributes */
+    OP_AFTER_CLOSES = 32,       /* the data of closed files must be durable */
+    /* Its part in a system call that takes a path; see enum node_request. */
+    OP_WALKS = 64,
+    OP_OPENS = 128,
+    OP_NAMES = 256,
+};
+
+enum vfs_pool {
+    VFS_STALLED = NODE_QUEUES, /* after those of the queues */
+    VFS_INVALIDATIONS,
+    VFS_NAME_INVALIDATIONS, /* they wait for directories, whose operations may wait for the others
+                             */
+    VFS_ATTR_INVALIDATIONS, /* they and checks of threads never wait, so one thread serves them */
+    VFS_REFRESHES,          /* they wait for requests of their own */
+    VFS_POOLS,
+};
+
+struct dir;
+
+/* An owner that holds a lock through a handle, or has lost it with the session. */
+struct vfs_holder {
+    struct saved_holder record;
+    void *saved; /* may be NULL */
+    uint64_t locked_at;
+    struct vfs_holder *next;
+};
+
+/* An open file or directory. The kernel, operations and an unsynced state each hold it. */
+struct vfs_handle {
+    struct node_handle core; /* first */
+    /* constant */
+    uint64_t number;       /* 0: the kernel does not have it */
+    struct gfs_file *file; /* NULL: a directory */
+    struct dir *dir;
+    int flags; /* enum gfs_open_flags */
+    bool bypasses_pages;
+    bool is_lost;               /* in a restart: its changes, or even `file` */
+    struct saved_handle *saved; /* may be NULL */
+    uint32_t uid;
+    uint32_t opener; /* a thread; 0: not known */
+
+    uint32_t refs;
+    struct vfs_holder *holders;
+    /* for the running sync */
+    struct vfs_handle *next_synced;
+    enum gfs_err sync_err;
+
+    struct vfs *vfs;
+    struct job close_job;
+    /* Of its last lock; 0: none. Unless that is a process, the lock ends with the handle's release.
+     */
+    uint64_t lock_owner;
+    bool is_owner_process;
+    uint64_t closed_at, closed_ms;        /* the last close that this release may follow; 0: none */
+    uint64_t released_inode, released_at; /* while it is in the vfs's `unlocking` */
+    struct vfs_handle *prev, *next;
+    UT_hash_handle hh;
+};
+
+typedef void op_step_fn(struct op *op);
+typedef enum gfs_err op_work_fn(struct op *op);
+
+struct op {
+    struct node_task task; /* first */
+    struct vfs *vfs;
+    struct vfs_op *req; /* NULL: an effect of the core */
+    uint32_t flags;     /* enum op_flags */
+    uint64_t began_ms;
+    struct node *node2;
+    struct vfs_handle *handle, *handle2;
+
+    op_step_fn *next;
+    op_work_fn *work;        /* NULL: none is posted or running */
+    op_work_fn *queued_work; /* these two follow a wait for a place, or a stall */
+    op_step_fn *queued_next;
+    op_step_fn *afterwards; /* of op_revalidate or op_write_back */
+    struct job job;
+    struct meter_ticket rate_ticket;
+    bool may_stall;   /* the work is repeated if it fails with WOULD_BLOCK */
+    bool is_borrowed; /* req->data is still the host's, so no work may begin */
+    bool is_ordering; /* it counts in its nodes' `interrupted` */
+    bool is_changing; /* it counts in changing_count */
+    bool has_ended;
+    enum gfs_err err; /* of the last work */
+    char *why;
+    void *copies[3]; /* of the arguments */
+
+    /* for the steps */
+    struct gfs_inode_attr attr;
+    struct inode_extras extras;
+    struct gfs_file *new_file; /* closed at the end, unless a step takes it */
+    struct gfs_cancel_token *cancel;
+    struct node_deferred deferred;
+    struct vfs_handle *synced, *append_holder, *close_holder; /* held */
+    const char *name;
+    bool wants_target;
+    char *target;      /* of a symbolic link; freed at the end, unless a step takes it */
+    uint32_t *openers; /* of the readers that work awaits; freed at the end */
+    size_t opener_count;
+    uint32_t asker; /* the thread that has refreshed the size */
+    enum node_thread_state thread_state;
+    uint64_t cpu_ms;
+    int64_t offset;
+    uint64_t read_bytes;
+    int open_flags;     /* enum gfs_open_flags */
+    int repeated_flags; /* those of the open that a lookup belongs to */
+    int pin_flags;
+    uint32_t rounds, parts;
+    enum gfs_err lock_err;
+    bool was_cached;
+    bool has_no_xattrs; /* of its inode */
+    bool has_lock;      /* work has taken one of the mount's own */
+    bool keeps_lock;    /* its owner still has a range after this unlock */
+    bool wants_chunk, was_created;
+    bool is_data_only; /* of a sync */
+    bool wants_lease;  /* a name lease would have spared it its request */
+
+    struct op *next_ended;
+    struct op *prev_held, *next_held;
+};
+
+/* Files that one thread has created and written in a row. It only guides a guess. */
+struct create_run {
+    uint32_t thread; /* 0: none */
+    uint32_t count;
+    bool has_written; /* since the last create */
+};
+
+struct vfs {
+    /* constant */
+    struct gfs *fs;
+    struct vfs_options options;
+    struct vfs_host host;
+    op_step_fn *sync; /* the first step of a NODE_SYNC */
+    struct workers pools[VFS_POOLS];
+    pthread_t timer;
+
+    atomic_uint unsent[OP_UNSENT_SLOTS]; /* ended operations until their `done`, by thread */
+
+    _Atomic uint64_t guarded_session; /* its changes need no further check */
+    pthread_mutex_t root_mutex;       /* of the next; comes before all other locks */
+    struct gfs_file *root_lock;       /* of an exclusive mount; may be NULL, or have expired */
+
+    pthread_mutex_t lock;   /* of the rest */
+    pthread_cond_t changed; /* for the timer */
+    uint64_t timer_ms;      /* until when that sleeps */
+    struct node_table *nodes;
+    struct vfs_handle *handles;   /* of the kernel */
+    struct vfs_handle *unlocking; /* released, and closing them may unlock; oldest first */
+    uint64_t last_handle;
+    uint64_t busy_count; /* operations, and handles that are not closed */
+    uint32_t invalidation_count;
+    struct op *ended; /* until their `done` */
+    struct create_run create_run;
+    struct op *held;         /* by vfs_retire */
+    uint32_t changing_count; /* changes that have begun, without locks */
+    bool is_stopped, is_closing, is_retiring;
+    bool knows_retries; /* of the predecessor */
+};
+
+/* ---- op.c ---- */
+
+void vfs_lock(struct vfs *vfs);
+/* Performs the core's effects. */
+void vfs_advance(struct vfs *vfs);
+/* That too, and then calls `done` for the operations that have ended. */
+void vfs_unlock(struct vfs *vfs);
+/* The same, but it leaves `done` to another thread. */
+void vfs_unlock_quietly(struct vfs *vfs);
+
+/* `req` may be NULL. */
+struct op *op_begin(struct vfs *vfs, struct vfs_op *req, uint64_t inode);
+/* True: the step goes on with one of the core's node_wait functions. Otherwise it has ended. */
+bool op_then(struct op *op, op_step_fn *next);
+/* Pauses for a rate limit, without a thread or a place that other users need. */
+void op_wait_rate(struct op *op, uint32_t pause_ms, op_step_fn *next);
+void op_queue(struct op *op, enum node_queue queue, op_step_fn *next);
+/* For a step that has its place. `next` runs in any case, and finds the result in op->err. */
+void op_work(struct op *op, op_work_fn *work, op_step_fn *next);
+/* op_queue, and then op_work. */
+void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *next);
+/* Begins the work of an operation that was borrowed. */
+void op_post(struct op *op);
+/* The work has ended, on this thread. Sets op->why from the thread's error text. */
+void op_worked(struct op *op, enum gfs_err err);
+/* A step, and then work: the host's await_readers for the operation's inode. */
+void op_list_readers(struct op *op);
+void op_await_readers(const struct op *op);
+void op_end(struct op *op, enum gfs_err err);
+/* A step: op_end with the result of the work. */
+void op_complete(struct op *op);
+/* A step: also gives op->attr as the attributes of the operation's inode. */
+void op_complete_attr(struct op *op);
+/* Counts a lookup of op->attr, unless the operation has failed or is abandoned. */
+bool op_give_entry(struct op *op, struct node *dir, const char *name);
+
+/* For work: the options of a call to libgfs. */
+struct op_call {
+    struct gfs_call call;
+    struct gfs_caller caller;
+    uint32_t groups[GFS_CALLER_GROUPS_MAX]; /* only caller.group_count are initialized */
+};
+struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage);
+/* The same, for a call that fills op->extras. */
+struct gfs_call *op_call_with_extras(struct op *op, struct op_call *ret_storage);
+void op_read_groups(const struct op *op, struct op_call *storage);
+
+static inline bool op_is_member(const struct gfs_caller *user, uint32_t gid)
+{
+    for (size_t i = 0; i < user->group_count; i++) {
+        if (user->groups[i] == gid) {
+            return true;
+        }
+    }
+    return user->gid == gid;
+}
+
+/* ---- handle.c ---- */
+
+/* The caller has the one reference. `take_file` is NULL for a directory. */
+struct vfs_handle *vfs_handle_new(struct vfs *vfs, uint64_t inode, struct gfs_file *take_file,
+                                  int flags);
+/* Passes the reference to the kernel, and returns the number. */
+uint64_t vfs_handle_give(struct vfs_handle *take_handle, const struct vfs_op *req);
+/* Call before a change that only a sync makes durable. */
+void vfs_handle_save_unsynced(struct vfs_handle *handle);
+/* A predecessor's handle for the same request has never reached the kernel. */
+void vfs_handle_drop_unsent(struct vfs *vfs, const struct vfs_op *req);
+/* Drops that reference. */
+void vfs_handle_release(struct vfs_handle *handle);
+/* A reference, or NULL. */
+struct vfs_handle *vfs_handle_find(struct vfs *vfs, uint64_t number);
+/* NULL is fine. */
+void vfs_handle_unref(struct vfs_handle *handle);
+/* node_mark_unsynced. The sync drops the reference that this takes. */
+void vfs_handle_mark(struct vfs_handle *handle, struct node_task *task);
+
+/* The name before a page of a listing, from which it can be fetched again. */
+struct dir_page {
+    uint64_t position;
+    char *after;
+};
+
+struct dir {
+    struct dir_page *pages;
+    size_t page_count;
+    size_t page;                 /* index into pages */
+    struct gfs_listing *listing; /* of that page; NULL: not fetched */
+    uint64_t ticket;             /* taken before it was fetched */
+    struct saved_listing *saved; /* may be NULL */
+};
+
+/* ---- guard.c ---- */
+
+/* The SETLK has got its lock. SESSION_EXPIRED: and lost it. */
+enum gfs_err op_note_holder(struct op *op) GFS_MUST_CHECK;
+/* The owner of the operation's lock holds nothing any more. */
+void op_forget_holder(const struct op *op);
+void vfs_add_holder(struct vfs_handle *handle, const struct saved_holder *record, void *saved);
+void vfs_forget_holders(struct vfs_handle *handle);
+/* An inode_guard_fn for the work of a change. */
+enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
+
+/* ---- the first step of each operation ---- */
+
+#define VFS_OP(NAME, name, flags) void op_##name(struct op *op);
+#include "vfs_ops.tbl"
+#undef VFS_OP
+
+/* sync.c */
+void op_sync(struct op *op);
+/* Work: a flock that only mounts take. */
+enum gfs_err op_set_own_lock(struct gfs_file *file, uint64_t owner, enum gfs_lock_type type,
+                             uint32_t wait_ms) GFS_MUST_CHECK;
+/* Makes the kernel write the file's dirty pages, and syncs it. */
+void op_write_back(struct op *op, op_step_fn *next);
+/* attrs.c. Work: fetches op->attr. */
+enum gfs_err op_stat(struct op *op) GFS_MUST_CHECK;
+/* Whether it is the question that the kernel asks before each write through its pages. */
+bool op_precedes_write(const struct vfs_op *req);
+/* write.c: for a borrowed WRITE, without the lock. False: the rest needs a thread. */
+bool op_try_write(struct op *op, enum gfs_err *ret_err);
+/* access.c. Work: whether op->attr allows `wanted` (of access(2)). */
+enum gfs_err op_check_access(struct op *op, const struct gfs_caller *user,
+                             unsigned wanted) GFS_MUST_CHECK;
+/* names.c. Work: the permissions of a new inode, where a default ACL overrides the umask. */
+enum gfs_err op_new_mode(struct op *op, const struct gfs_call *call,
+                         uint32_t *ret_mode) GFS_MUST_CHECK;
+
+/* revalidate.c: brings the kernel up to op->attr, which work has just fetched. `file` may be NULL.
+ * Without `next`, the step does not wait for that, and goes on.
+ */
+void op_revalidate(struct op *op, const struct gfs_file *file, op_step_fn *next);
+/* Likewise after a lock, whose caller the kernel does not make ask for the size. Ends the
+ * operation.
+ */
+void op_revalidate_lock(struct op *op);
+/* For a step that has its place and is about to give op->attr. True: `next` tries again soon. */
+bool op_pauses_reply(struct op *op, op_step_fn *next);
+enum vfs_answer op_is_repeated(const struct op *op);
+/* Whether ESTALE would make the caller start again. */
+bool op_may_refuse(const struct op *op);
+/* Ends it with ESTALE, because the caller has followed an outdated name. */
+void op_refuse_path(struct op *op);
+
+#endif
