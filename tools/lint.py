@@ -18,6 +18,7 @@ import floors
 import links
 import lint_new
 import log_events
+import planted
 import rooms
 import suites
 
@@ -178,6 +179,11 @@ def check_suites():
     return suites.check(*("\n".join(lines_of(path)) for path in ("Makefile", ".ci/run")))
 
 
+def check_planted():
+    """The planted bugs fit the source."""
+    return planted.check(ROOT)
+
+
 def check_links():
     """The manual has no dead link, and the pages that other files name exist."""
     sources = [path for path in tracked("")
@@ -186,7 +192,8 @@ def check_links():
 
 
 CHECKS = [check_format, check_floors, check_cores, check_rooms, check_calls, check_sizes, check_unfinished,
-          check_scripts, check_release, check_suites, check_links, check_cppcheck, *lint_new.CHECKS]
+          check_scripts, check_release, check_suites, check_planted, check_links, check_cppcheck,
+          *lint_new.CHECKS]
 
 
 def main():
