@@ -317,6 +317,10 @@ MUTANTS = [
     ("what is gone stays told after a pass", "master/service/servers/service_tell.c",
      "msg.drops = !ns_origin(tell->service->parts.ns)->keeps_unknown;", "msg.drops = false;"),
     *MOUNT_MUTANTS,
+    *ASYNC_MUTANTS,
+    *CODING_MUTANTS,
+    *RESTART_MUTANTS,
+    *VERSIONS_MUTANTS,
 ]
 # Of a group of masters: tests/sim finds them in clusters with three.
 GROUP_MUTANTS = [
