@@ -82,7 +82,7 @@ static void ask_status(void *arg, struct http_request *take_request)
 
 const struct http_page master_pages[] = {
     {"/", "text/html; charset=utf-8", write_page, NULL},
-#define WEB_CALL(path, type, request) {"/api/" path, "application/json", NULL, ask},
+#define WEB_CALL(path, type, request, hide) {"/api/" path, "application/json", NULL, ask},
 #include "web.tbl"
 #undef WEB_CALL
     {"/api/status", "application/json", NULL, ask_status},

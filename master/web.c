@@ -30,8 +30,10 @@ static const struct web_call {
     const char *path;
     enum gfs_msg type;
     const ProtobufCMessageDescriptor *request;
+    web_hide_fn *hide; /* may be NULL */
 } calls[] = {
-#define WEB_CALL(path, type, request) {"/api/" path, GFS_MSG_##type, &gfs__##request##__descriptor},
+#define WEB_CALL(path, type, request, hide) \
+    {"/api/" path, GFS_MSG_##type, &gfs__##request##__descriptor, hide},
 #include "web.tbl"
 #undef WEB_CALL
 };
@@ -98,11 +100,16 @@ static ProtobufCMessage *msg_of(const struct web_call *call, const struct http_r
 /* The page checks files only: it cannot ask for the later steps, which are for administrators. */
 static void set_place(struct web_op *op)
 {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(op->call->request, "place");
+    if (field == NULL || field->descriptor != &gfs__check_place__descriptor) {
+        return;
+    }
     const char *inode = http_query(op->request, "inode"), *chunk = http_query(op->request, "chunk");
     gfs__check_place__init(&op->place);
     op->place.inode = inode != NULL ? (uint32_t)strtoul(inode, NULL, 10) : 0;
     op->place.chunk = chunk != NULL ? (uint32_t)strtoul(chunk, NULL, 10) : 0;
-    ((Gfs__FsckRequest *)op->msg)->place = &op->place;
+    *(Gfs__CheckPlace **)((char *)op->msg + field->offset) = &op->place;
 }
 
 /* ---- the answer ---------------------------------------------------------------------------- */
@@ -123,9 +130,11 @@ static void op_end(struct web_op *take_op, const struct rpc_answer *answer)
     size_t bytes = 0;
     FILE *out = open_memstream(&text, &bytes);
     bool ok = answer->err == GFS_OK;
-    bool is_public = take_op->call->type == GFS_MSG_TENANTS && *take_op->web->shows_tenant_names;
+    web_hide_fn *hide = take_op->call->hide;
+    bool is_public =
+        hide == NULL || (hide == web_hide_tenants && *take_op->web->shows_tenant_names);
     if (ok && take_op->web->rights != NULL && !is_public) {
-        web_rights_hide(take_op->web->rights->ns, take_op->call->type, answer->msg);
+        hide(take_op->web->rights->ns, answer->msg);
     }
     if (out != NULL && ok) {
         web_json_write(out, answer->msg);
@@ -182,7 +191,7 @@ void web_ask(struct web *web, struct http_request *take_request)
                           .request = take_request,
                           .call = call,
                           .msg = msg_of(call, take_request)};
-    if (op->msg != NULL && call->type == GFS_MSG_FSCK) {
+    if (op->msg != NULL) {
         set_place(op);
     }
     if (op->msg == NULL) {

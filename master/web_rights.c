@@ -15,9 +15,6 @@ static const struct ns_user everybody = {&nobody};
 
 enum gfs_err web_rights_check(struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *msg)
 {
-    if (type == GFS_MSG_READDIR && ((const Gfs__ReaddirRequest *)msg)->past) {
-        return GFS_ERR_ACCESS;
-    }
     return service_authorize_public(ns, &everybody, type, msg);
 }
 
@@ -72,42 +69,58 @@ static bool contains(ProtobufCBinaryData text, const char *part)
     return text.len > 0 && memmem(text.data, text.len, part, strlen(part)) != NULL;
 }
 
-void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply)
+void web_hide_lookup(const struct namespace *ns, const ProtobufCMessage *reply)
 {
-    if (type == GFS_MSG_LOOKUP) {
-        hide_figures(ns, ((const Gfs__LookupReply *)reply)->attr);
-    } else if (type == GFS_MSG_READDIR) {
-        const Gfs__ReaddirReply *listing = (const Gfs__ReaddirReply *)reply;
-        for (size_t i = 0; i < listing->n_entries; i++) {
-            hide_figures(ns, listing->entries[i]->attr);
-        }
-    } else if (type == GFS_MSG_TOP) {
-        const Gfs__TopReply *top = (const Gfs__TopReply *)reply;
-        for (size_t i = 0; i < top->n_hot; i++) {
-            hide_path(ns, &top->hot[i]->path);
-        }
-    } else if (type == GFS_MSG_REPAIR) {
-        const Gfs__RepairReply *repair = (const Gfs__RepairReply *)reply;
-        for (size_t i = 0; i < repair->n_copies; i++) {
-            hide_path(ns, &repair->copies[i]->path);
-        }
-    } else if (type == GFS_MSG_FSCK) {
-        const Gfs__FsckReply *fsck = (const Gfs__FsckReply *)reply;
-        for (size_t i = 0; i < fsck->n_found; i++) {
-            hide_unlisted_path(ns, &fsck->found[i]->path);
-        }
-    } else if (type == GFS_MSG_TENANTS) {
-        const Gfs__TenantsReply *tenants = (const Gfs__TenantsReply *)reply;
-        for (size_t i = 0; i < tenants->n_tenants; i++) {
-            hide_tenant(tenants->tenants[i]);
-        }
-    } else if (type == GFS_MSG_EVENTS) {
-        const Gfs__EventsReply *events = (const Gfs__EventsReply *)reply;
-        for (size_t i = 0; i < events->n_events; i++) {
-            ProtobufCBinaryData *text = &events->events[i]->text;
-            if (contains(*text, "=\"/") || contains(*text, "key=")) {
-                text->len = 0; /* a path, or the id of an access key */
-            }
+    hide_figures(ns, ((const Gfs__LookupReply *)reply)->attr);
+}
+
+void web_hide_readdir(const struct namespace *ns, const ProtobufCMessage *reply)
+{
+    const Gfs__ReaddirReply *listing = (const Gfs__ReaddirReply *)reply;
+    for (size_t i = 0; i < listing->n_entries; i++) {
+        hide_figures(ns, listing->entries[i]->attr);
+    }
+}
+
+void web_hide_top(const struct namespace *ns, const ProtobufCMessage *reply)
+{
+    const Gfs__TopReply *top = (const Gfs__TopReply *)reply;
+    for (size_t i = 0; i < top->n_hot; i++) {
+        hide_path(ns, &top->hot[i]->path);
+    }
+}
+
+void web_hide_repair(const struct namespace *ns, const ProtobufCMessage *reply)
+{
+    const Gfs__RepairReply *repair = (const Gfs__RepairReply *)reply;
+    for (size_t i = 0; i < repair->n_copies; i++) {
+        hide_path(ns, &repair->copies[i]->path);
+    }
+}
+
+void web_hide_fsck(const struct namespace *ns, const ProtobufCMessage *reply)
+{
+    const Gfs__FsckReply *fsck = (const Gfs__FsckReply *)reply;
+    for (size_t i = 0; i < fsck->n_found; i++) {
+        hide_unlisted_path(ns, &fsck->found[i]->path);
+    }
+}
+
+void web_hide_tenants(const struct namespace *ns, const ProtobufCMessage *reply)
+{
+    const Gfs__TenantsReply *tenants = (const Gfs__TenantsReply *)reply;
+    for (size_t i = 0; i < tenants->n_tenants; i++) {
+        hide_tenant(tenants->tenants[i]);
+    }
+}
+
+void web_hide_events(const struct namespace *ns, const ProtobufCMessage *reply)
+{
+    const Gfs__EventsReply *events = (const Gfs__EventsReply *)reply;
+    for (size_t i = 0; i < events->n_events; i++) {
+        ProtobufCBinaryData *text = &events->events[i]->text;
+        if (contains(*text, "=\"/") || contains(*text, "key=")) {
+            text->len = 0; /* a path, or the id of an access key */
         }
     }
 }

@@ -15,6 +15,8 @@
 enum gfs_err web_rights_check(struct namespace *ns, enum gfs_msg type,
                               const ProtobufCMessage *msg) GFS_MUST_CHECK;
 /* Removes from a reply the paths, directory totals and key ids that not everybody may see. */
-void web_rights_hide(const struct namespace *ns, enum gfs_msg type, const ProtobufCMessage *reply);
+typedef void web_hide_fn(const struct namespace *ns, const ProtobufCMessage *reply);
+web_hide_fn web_hide_lookup, web_hide_readdir, web_hide_top, web_hide_repair, web_hide_fsck,
+    web_hide_tenants, web_hide_events;
 
 #endif

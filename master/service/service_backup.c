@@ -46,9 +46,18 @@ static void serve_backup(struct service *service, struct rpc_request *take_reque
     backup_give(&service->backups, take_request);
 }
 
-const struct request_type request_backup = {.serve = serve_backup};
+const struct request_type request_backup = {
+    .flags = REQUEST_COPIES_METADATA,
+    .serve = serve_backup,
+};
 
 /* ---- chunks that no file has --------------------------------------------------------------- */
+
+static void parse_orphans(struct request *request)
+{
+    request->flags |=
+        ((const Gfs__OrphansRequest *)request->msg)->give_up ? REQUEST_NEEDS_CURRENT : 0;
+}
 
 static void serve_orphans(struct service *service, struct rpc_request *take_request)
 {
@@ -99,7 +108,11 @@ static void serve_orphans(struct service *service, struct rpc_request *take_requ
     }
 }
 
-const struct request_type request_orphans = {.flags = REQUEST_STATUS, .serve = serve_orphans};
+const struct request_type request_orphans = {
+    .flags = REQUEST_STATUS,
+    .parse = parse_orphans,
+    .serve = serve_orphans,
+};
 
 /* ---- the export of metadata copies --------------------------------------------------------- */
 

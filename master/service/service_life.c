@@ -98,7 +98,8 @@ static void watch_conn(struct service *service, struct rpc_conn *conn)
 void service_on_request(void *arg, struct rpc_request *take_request)
 {
     struct service *service = arg;
-    if (take_request->type == GFS_MSG_REGISTER || take_request->type == GFS_MSG_WAIT) {
+    const struct request_type *type = request_type_of(take_request->type);
+    if (type != NULL && (type->flags & REQUEST_WATCHES_CONN) != 0) {
         watch_conn(service, take_request->conn);
     }
     if (loop_is_current(service->parts.loop)) {

@@ -13,14 +13,12 @@
 
 static bool needs_current_metadata(const struct request *request)
 {
-    switch (request->rpc->type) {
-    case GFS_MSG_ORPHANS:
-        return ((const Gfs__OrphansRequest *)request->msg)->give_up;
-    case GFS_MSG_BACKUP: /* it would pass for the newest backup; a follower may still copy */
+    if (request_has(request, REQUEST_COPIES_METADATA)) {
+        /* It would pass for the newest backup; a follower may still copy. */
         return request->rpc->peer_role == GFS_ROLE_CLIENT;
-    default:
-        return (request->type->flags & (REQUEST_READ_ONLY | REQUEST_WHILE_OUTDATED)) == 0;
     }
+    return request_has(request, REQUEST_NEEDS_CURRENT) ||
+           (request->flags & (REQUEST_READ_ONLY | REQUEST_WHILE_OUTDATED)) == 0;
 }
 
 /* In the first moments after a restore, files are about to grow to what their replicas have. */
@@ -35,21 +33,20 @@ static bool awaits_lengths(const struct service *service, const struct request *
 }
 
 /* True if the request may destroy bytes of replicas in place. */
-static bool overwrites(const struct service *service, const struct rpc_request *request)
+static bool overwrites(const struct service *service, const struct request *request)
 {
-    if (request->type != GFS_MSG_LEASE) {
-        return request->type == GFS_MSG_TRUNCATE || request->type == GFS_MSG_PUNCH;
+    const struct request_change *change = &request->change;
+    if (!change->overwrites || change->chunk_index == REQUEST_ANY_CHUNK) {
+        return change->overwrites;
     }
-    const Gfs__LeaseRequest *msg = (const void *)request->msg;
     struct inode *inode = NULL;
-    if (msg->append || msg->index >= NS_FILE_CHUNKS_MAX ||
-        ns_inode(service->parts.ns, msg->inode, &inode) != GFS_OK) {
+    if (ns_inode(service->parts.ns, request->file.id, &inode) != GFS_OK) {
         return false;
     }
     struct inode_attr attr;
     ns_attr(service->parts.ns, inode, &attr);
     const struct chunk *chunk =
-        attr.type == INODE_FILE ? ns_chunk_at(service->parts.ns, inode, msg->index) : NULL;
+        attr.type == INODE_FILE ? ns_chunk_at(service->parts.ns, inode, change->chunk_index) : NULL;
     return chunk != NULL && chunk->references == 1 && chunk->length_bytes > 0;
 }
 
@@ -68,8 +65,7 @@ static bool is_in_minority(const struct service *service)
 bool service_rollback_admits(struct service *service, const struct request *request)
 {
     struct rpc_request *take_request = request->rpc;
-    if (!service->lineage.confirmed && overwrites(service, take_request) &&
-        is_in_minority(service)) {
+    if (!service->lineage.confirmed && overwrites(service, request) && is_in_minority(service)) {
         service_refuse(take_request, GFS_ERR_STARTING,
                        "no data is overwritten while most chunkservers have not registered since "
                        "the master started: see 'gfsctl rollback'");

@@ -27,7 +27,7 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
     Gfs__CaAuthority authority = GFS__CA_AUTHORITY__INIT;
     struct issuer_call call;
     authority.certificate = msg->certificate;
-    enum gfs_err err = service_ca_begin(op, &call);
+    enum gfs_err err = service_ca_begin_import(op, &call);
     for (size_t i = 0; err == GFS_OK && i < msg->n_credentials; i++) {
         err = check_issued(op, msg->credentials[i]);
     }

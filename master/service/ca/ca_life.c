@@ -83,7 +83,7 @@ enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
     return err;
 }
 
-enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
+enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call)
 {
     *ret_call = (struct issuer_call){.issuer = &op->service->ca->issuer,
                                      .step = step_of(op->service, op->detail),
@@ -93,11 +93,17 @@ enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
         return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
                                  "this needs credentials; see gfsctl help security");
     }
-    if (ca_state(ret_call->step.ca) == NULL && op->request->type != GFS_MSG_CA_IMPORT) {
+    return GFS_OK;
+}
+
+enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
+{
+    enum gfs_err err = service_ca_begin_import(op, ret_call);
+    if (err == GFS_OK && ca_state(ret_call->step.ca) == NULL) {
         return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
                                  "the masters do not hold the CA; run gfsctl ca import DIR");
     }
-    return GFS_OK;
+    return err;
 }
 
 enum gfs_err service_ca_configure(struct service *service, const struct ca_step *step)

@@ -11,7 +11,9 @@ struct service_ca {
     uint64_t next_expiry_check_ms;
 };
 
-/* Fails for a peer without a credential, and unless the cluster has a CA or gets one now. */
+/* Fails for a peer without a credential. */
+enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
+/* Also fails unless the cluster has a CA. */
 enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
 enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why);
 /* Brings the lifetime and the masters' addresses up to date. */

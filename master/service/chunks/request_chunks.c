@@ -199,7 +199,7 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_chunks = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC | REQUEST_NEEDS_LENGTH,
     .parse = parse,
     .apply = apply,
     .depends = depends,

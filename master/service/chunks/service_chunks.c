@@ -392,6 +392,11 @@ static void parse_lease(struct request *request)
 {
     const Gfs__LeaseRequest *msg = request->msg;
     request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode};
+    request->change = (struct request_change){
+        .write = REQUEST_LEASES,
+        .overwrites = !msg->append && msg->index < NS_FILE_CHUNKS_MAX,
+        .chunk_index = msg->index,
+    };
 }
 
 const struct request_type request_lease = {.parse = parse_lease, .serve = serve_lease};

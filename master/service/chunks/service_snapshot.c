@@ -343,6 +343,7 @@ static void parse(struct request *request)
     request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_REPLACE,
                         REQUEST_READS);
     request->recursive = true;
+    request->change.source = REQUEST_COPIED;
 }
 
 static enum gfs_err authorize(struct request *request)
@@ -431,6 +432,7 @@ void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t ea
 }
 
 const struct request_type request_snapshot = {
+    .flags = REQUEST_UNBOUNDED,
     .parse = parse,
     .authorize = authorize,
     .authorize_below = authorize_below,
@@ -459,6 +461,7 @@ static void start_unnamed(struct op *op, struct request *request)
 }
 
 const struct request_type request_archive_snapshot = {
+    .flags = REQUEST_UNBOUNDED,
     .parse = parse_unnamed,
     .start = start_unnamed,
 };

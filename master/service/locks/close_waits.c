@@ -32,17 +32,16 @@ static void refuse(struct rpc_request *take_request)
                    "a mount with async_close is still writing the file; see gfsctl locks");
 }
 
-/* The file that the request opens or truncates; 0: none. A client without a session opens a file by
- * looking it up. */
+/* The file that the request opens or truncates; 0: none. */
 static uint64_t opened_file(const struct request *request)
 {
-    enum gfs_msg type = request->rpc->type;
-    if (type == GFS_MSG_OPEN || type == GFS_MSG_TRUNCATE) {
+    if (!request_has(request, REQUEST_OPENS_FILE)) {
+        return 0;
+    }
+    if (request->file.access != REQUEST_NO_FILE) {
         return request->file.id;
     }
-    bool opens = type == GFS_MSG_CREATE || (type == GFS_MSG_LOOKUP && request->session == NULL);
-    const struct inode *inode =
-        opens && request->path_count > 0 ? request->paths[0].at.inode : NULL;
+    const struct inode *inode = request->path_count > 0 ? request->paths[0].at.inode : NULL;
     return inode != NULL ? inode_id(inode) : 0;
 }
 

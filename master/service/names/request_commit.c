@@ -7,6 +7,7 @@ static void parse(struct request *request)
     const Gfs__CommitRequest *msg = request->msg;
     request->file =
         (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode, .changes = true};
+    request->change.write = REQUEST_COMMITS;
 }
 
 enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__CommitRequest *msg,

@@ -21,6 +21,10 @@ static void parse(struct request *request)
     request->op_id = msg->op_id;
     request->opens = msg->open_read || msg->open_write;
     request->condition = msg->condition;
+    request->change.if_taken = msg->exclusive ? REQUEST_FAILS : REQUEST_OPENS_IT;
+    if (msg->exclusive && !msg->anonymous && !msg->tmpfile && !msg->first_chunk) {
+        request->flags |= REQUEST_REPLAYABLE;
+    }
 }
 
 /* The largest size that quotas allow the new file, plus 1; 0: no quota. */
@@ -339,6 +343,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_create = {
+    .flags = REQUEST_KEEPS_DATA | REQUEST_OPENS_FILE | REQUEST_NEEDS_LENGTH,
     .parse = parse,
     .replay = replay,
     .check = check,

@@ -13,6 +13,7 @@ static void parse(struct request *request)
                         REQUEST_ADDS_NAME);
     request->op_id = msg->op_id;
     request->needs_format = true;
+    request->change.source = REQUEST_LINKED;
 }
 
 /* In the order of Linux's linkat. */
@@ -80,6 +81,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_link = {
+    .flags = REQUEST_KEEPS_DATA | REQUEST_REPLAYABLE,
     .parse = parse,
     .replay = set_reply,
     .check = check,

@@ -86,7 +86,7 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_list_objects = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_LISTS_LENGTHS,
     .parse = parse,
     .apply = apply,
     .depends = depends,

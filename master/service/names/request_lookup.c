@@ -17,6 +17,10 @@ static void parse(struct request *request)
         request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
                             REQUEST_READS);
         request->paths[0].address.may_be_parent = true;
+        request->change.write = msg->to_write ? REQUEST_OPENS_TO_WRITE : REQUEST_NO_WRITE;
+    }
+    if (request->context == NULL || request->context->session == 0) {
+        request->flags |= REQUEST_OPENS_FILE; /* such a client has no other way to open one */
     }
 }
 
@@ -113,7 +117,8 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_lookup = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC |
+             REQUEST_NEEDS_LENGTH,
     .parse = parse,
     .apply = apply,
     .depends = depends,

@@ -8,7 +8,10 @@ static void parse(struct request *request)
                         REQUEST_ADDS_NAME);
     if (msg->parents) { /* as mkdir -p, for which a link to a directory will do */
         request->paths[0].address.follow = (enum ns_follow)msg->follow;
+    } else {
+        request->flags |= REQUEST_REPLAYABLE;
     }
+    request->change.source = REQUEST_NEW_DIR;
     request->op_id = msg->op_id;
 }
 

@@ -53,6 +53,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_mknod = {
+    .flags = REQUEST_KEEPS_DATA | REQUEST_REPLAYABLE,
     .parse = parse,
     .authorize = authorize,
     .replay = service_reply_attr,

@@ -34,7 +34,9 @@ static void parse(struct request *request)
     }
     request->op_id = msg->op_id;
     request->condition = msg->condition;
-    request->checks_retention = msg->as_version;
+    request->change.source = REQUEST_PUBLISHED;
+    request->change.if_taken = msg->replace ? REQUEST_REPLACES_IT : REQUEST_FAILS;
+    request->change.adds_version = msg->as_version;
 }
 
 static enum gfs_err check_removed(struct op *op, const struct request *request)

@@ -16,6 +16,7 @@ static void parse(struct request *request)
     request->file =
         (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode, .changes = true};
     request->op_id = msg->op_id;
+    request->change = (struct request_change){.overwrites = true, .chunk_index = REQUEST_ANY_CHUNK};
 }
 
 static bool covers_all_data(const struct service *service, const struct request *request)
@@ -104,4 +105,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-const struct request_type request_punch = {.parse = parse, .check = check, .apply = apply};
+const struct request_type request_punch = {
+    .flags = REQUEST_NEEDS_LENGTH,
+    .parse = parse,
+    .check = check,
+    .apply = apply,
+};

@@ -18,6 +18,9 @@ static void parse(struct request *request)
         request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_READ,
                             REQUEST_READS);
     }
+    if (msg->past) {
+        request->flags &= ~(unsigned)REQUEST_PUBLIC;
+    }
 }
 
 /* From at most `samples` chunks, evenly spaced, and the last one, which is often shorter. */
@@ -198,7 +201,7 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_readdir = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC | REQUEST_LISTS_LENGTHS,
     .parse = parse,
     .apply = apply,
     .depends = depends,

@@ -10,6 +10,8 @@ static void parse(struct request *request)
     request->condition = msg->condition;
     request->skips_trash = msg->now;
     request->recursive = msg->recursive;
+    request->change.only_dir = msg->directory;
+    request->flags |= msg->recursive ? 0 : REQUEST_REPLAYABLE;
 }
 
 const char *service_authorize_removal(const struct namespace *ns, const struct ns_user *user,
@@ -32,7 +34,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_remove = {
-    .flags = REQUEST_UNLINKS,
+    .flags = REQUEST_UNLINKS | REQUEST_KEEPS_DATA,
     .parse = parse,
     .authorize_below = service_authorize_removal,
     .replay = service_replay_name,

@@ -14,6 +14,11 @@ static void parse(struct request *request)
     request->op_id = msg->op_id;
     request->condition = msg->condition;
     request->needs_format = msg->whiteout;
+    request->change.source = REQUEST_MOVED;
+    if (!msg->no_replace) {
+        request->change.if_taken = msg->exchange ? REQUEST_EXCHANGES_IT : REQUEST_REPLACES_IT;
+    }
+    request->flags |= msg->whiteout ? 0 : REQUEST_REPLAYABLE;
 }
 
 static enum gfs_err authorize(struct request *request)
@@ -131,7 +136,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_rename = {
-    .flags = REQUEST_UNLINKS,
+    .flags = REQUEST_UNLINKS | REQUEST_KEEPS_DATA,
     .parse = parse,
     .authorize = authorize,
     .replay = service_replay_name,

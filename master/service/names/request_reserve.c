@@ -7,6 +7,7 @@ static void parse(struct request *request)
 {
     const Gfs__ReserveRequest *msg = request->msg;
     request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode};
+    request->change.write = REQUEST_MAY_WRITE_LATER;
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)

@@ -152,9 +152,18 @@ static void parse(struct request *request)
     request->recursive = msg->recursive;
     if (msg->commit != NULL) {
         request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->base_inode};
-    } else if (!msg->recursive && !msg->set_goal) {
-        request->op_id = msg->op_id;
+        request->change.write = REQUEST_COMMITS;
+    } else {
+        request->flags |= REQUEST_KEEPS_DATA;
     }
+    if (msg->commit == NULL && !msg->recursive && !msg->set_goal) {
+        request->op_id = msg->op_id;
+        request->flags |= msg->retention != NULL ? 0 : REQUEST_REPLAYABLE;
+    }
+    request->change.mtime.is_set = msg->set_mtime || msg->mtime != NULL || msg->mtime_now;
+    request->change.mtime.is_now = msg->mtime_now;
+    request->change.mtime.ms = msg->mtime_ms;
+    request->change.mtime.exact = msg->mtime;
 }
 
 static enum gfs_err replay(struct op *op, struct request *request)

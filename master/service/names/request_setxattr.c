@@ -9,6 +9,8 @@ static void parse(struct request *request)
     request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_STAT,
                         REQUEST_CHANGES_INODE);
     request->op_id = msg->op_id;
+    request->change.xattr = msg->xattr;
+    request->change.removes_xattr = msg->remove;
 }
 
 /* A gateway records the sharing of any bucket, also if it may not act for the owner. */
@@ -80,4 +82,9 @@ static enum gfs_err replay(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-const struct request_type request_setxattr = {.parse = parse, .replay = replay, .apply = apply};
+const struct request_type request_setxattr = {
+    .flags = REQUEST_KEEPS_DATA | REQUEST_REPLAYABLE,
+    .parse = parse,
+    .replay = replay,
+    .apply = apply,
+};

@@ -21,6 +21,9 @@ static void parse(struct request *request)
     request->file =
         (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->inode, .changes = true};
     request->op_id = msg->op_id;
+    request->change = (struct request_change){.write = REQUEST_TRUNCATES,
+                                              .overwrites = true,
+                                              .chunk_index = REQUEST_ANY_CHUNK};
 }
 
 static void answer(struct op *op, enum gfs_err err)
@@ -258,7 +261,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_truncate = {
-    .flags = REQUEST_GROWS_FILE,
+    .flags = REQUEST_GROWS_FILE | REQUEST_OPENS_FILE | REQUEST_NEEDS_LENGTH,
     .parse = parse,
     .replay = replay,
     .check = check,

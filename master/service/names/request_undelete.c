@@ -14,6 +14,8 @@ static void parse(struct request *request)
     request_add_path(request, msg->to.len > 0 ? msg->to : msg->path, NS_ACCESS_REPLACE,
                      REQUEST_ADDS_NAME);
     request->op_id = msg->op_id;
+    request->change.source = REQUEST_RESTORED;
+    request->change.restores_tree = msg->recursive && msg->to.len > 0;
 }
 
 static enum gfs_err authorize(struct request *request)

@@ -95,6 +95,8 @@ static void parse_remove(struct request *request)
     request_add_path_at(request, msg->bucket_inode, msg->key, GFS__FOLLOW__FOLLOW_KEY,
                         NS_ACCESS_REPLACE, REQUEST_READS);
     request->op_id = msg->op_id;
+    request->change.adds_version = msg->version == NULL; /* a delete marker */
+    request->change.removed_version = msg->version;
 }
 
 static enum gfs_err make_plan(struct op *op, const struct request *request,

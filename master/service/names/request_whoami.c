@@ -32,4 +32,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-const struct request_type request_whoami = {.flags = REQUEST_READ_ONLY, .apply = apply};
+const struct request_type request_whoami = {
+    .flags = REQUEST_READ_ONLY | REQUEST_WHILE_EMPTY,
+    .apply = apply,
+};

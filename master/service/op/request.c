@@ -54,6 +54,18 @@ static void identify(struct request *request)
     request->user = service_user(rpc);
 }
 
+static void add_defaults(struct request *request)
+{
+    struct request_change *change = &request->change;
+    if (change->write == REQUEST_NO_WRITE && request->file.access == REQUEST_FILE_WRITE) {
+        change->write = REQUEST_WRITES;
+    }
+    if (change->source == REQUEST_NO_NAME && request->path_count > 0 &&
+        request->paths[request->path_count - 1].effect == REQUEST_ADDS_NAME) {
+        change->source = REQUEST_NEW_FILE;
+    }
+}
+
 void request_parse(struct request *ret_request, enum gfs_msg type, const void *msg)
 {
     memset(ret_request, 0, offsetof(struct request, paths));
@@ -61,8 +73,10 @@ void request_parse(struct request *ret_request, enum gfs_msg type, const void *m
     ret_request->msg = msg;
     ret_request->context = request_context(msg);
     assert(ret_request->type != NULL);
+    ret_request->flags = ret_request->type->flags;
     if (ret_request->type->parse != NULL) {
         ret_request->type->parse(ret_request);
+        add_defaults(ret_request);
     }
     if (ret_request->context != NULL && ret_request->context->session != 0) {
         ret_request->stale_ms = 0; /* only the leader knows the session */
@@ -154,7 +168,7 @@ enum gfs_err service_authorize_public(struct namespace *ns, const struct ns_user
         return GFS_OK;
     }
     request_parse(&request, type, msg);
-    if (ns == NULL || request.historic || (request.type->flags & REQUEST_PUBLIC) == 0) {
+    if (ns == NULL || request.historic || !request_has(&request, REQUEST_PUBLIC)) {
         return GFS_ERR_ACCESS;
     }
     for (uint32_t i = 0; i < request.path_count; i++) {

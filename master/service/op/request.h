@@ -50,6 +50,63 @@ struct request_file {
     struct inode *inode; /* set by request_find_file */
 };
 
+/* What the name that a request adds will refer to. */
+enum request_source {
+    REQUEST_NO_NAME,
+    REQUEST_NEW_FILE, /* the default for REQUEST_ADDS_NAME */
+    REQUEST_NEW_DIR,
+    REQUEST_LINKED,    /* the inode at the first path, which keeps its name */
+    REQUEST_MOVED,     /* the same, but it loses its name */
+    REQUEST_COPIED,    /* a copy of it, which gets the name only once it is complete */
+    REQUEST_PUBLISHED, /* the request's anonymous file */
+    REQUEST_RESTORED,  /* an entry of the trash */
+};
+
+/* What happens to an inode that has this name already. */
+enum request_taken { REQUEST_FAILS, REQUEST_OPENS_IT, REQUEST_REPLACES_IT, REQUEST_EXCHANGES_IT };
+
+/* What a request does to the bytes of its file, or without one of the file at its path. */
+enum request_write {
+    REQUEST_NO_WRITE,
+    REQUEST_WRITES, /* the default for REQUEST_FILE_WRITE */
+    REQUEST_MAY_WRITE_LATER,
+    REQUEST_OPENS_TO_WRITE,
+    REQUEST_LEASES,  /* its client then writes without asking the master */
+    REQUEST_COMMITS, /* what was written under an earlier lease */
+    REQUEST_TRUNCATES,
+};
+
+#define REQUEST_ANY_CHUNK UINT32_MAX
+
+/*
+ * What a request does, beyond the effects of its paths. Features react to this, and never to a
+ * request's type. The defaults are those that guard the most. Pointers are into the message.
+ */
+struct request_change {
+    enum request_source source;
+    enum request_taken if_taken;
+    bool restores_tree; /* REQUEST_RESTORED: with all below it, to another path */
+    bool only_dir;      /* it removes nothing but an empty directory */
+
+    enum request_write write;
+    bool overwrites;      /* it may destroy bytes of replicas in place, */
+    uint32_t chunk_index; /* those of this chunk, or of REQUEST_ANY_CHUNK */
+
+    /* Of the inode at the first path. */
+    struct {
+        bool is_set, is_now;
+        int64_t ms;
+        const Gfs__Time *exact; /* replaces ms; may be NULL */
+    } mtime;
+    const Gfs__Xattr *xattr; /* NULL: none changes */
+    bool removes_xattr;
+
+    /* Of the object key at the last path. The handler keeps the current version, and checks the
+     * retention of each file that it really destroys. */
+    bool adds_version;
+    const Gfs__Version *removed_version; /* NULL: none */
+};
+
 /* What a master needs to list the replicas of a chunk. */
 struct replica_view {
     const struct registry *registry;
@@ -76,6 +133,8 @@ struct request {
     const struct open_file *open_file; /* NULL: none, or it is yet to be opened */
 
     /* Set by `parse`. */
+    unsigned flags; /* enum request_flag; at first those of the type */
+    struct request_change change;
     uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
     struct request_file file;
     ProtobufCBinaryData op_id;       /* makes a retry recognizable; empty: none */
@@ -84,7 +143,6 @@ struct request {
     bool recursive; /* about the whole tree below paths[0] */
     bool opens;     /* the context's handle may be new */
     bool skips_trash;
-    bool checks_retention;   /* the handler checks the last path: see service_retention.h */
     bool needs_format;       /* older releases would misread the change; `check` may set it too */
     uint8_t format_reserved; /* the format that it raises; 0: none (service_format.h) */
     uint32_t path_count;
@@ -112,8 +170,24 @@ enum request_flag {
     REQUEST_WHILE_OUTDATED = 1 << 5, /* not read-only, yet allowed on outdated metadata */
     REQUEST_GROWS_FILE = 1 << 6,     /* wakes the readers that follow its file */
     REQUEST_UNLINKS = 1 << 7,        /* files with such readers may be gone afterwards */
+    REQUEST_KEEPS_DATA = 1 << 8,     /* of all files, so clients may keep what they have cached */
+    REQUEST_REPLAYABLE = 1 << 9,     /* its reply may be early: a later leader can apply it again */
+    REQUEST_OPENS_FILE = 1 << 10,    /* it waits for a mount that has closed the file early */
+    REQUEST_NEEDS_LENGTH = 1 << 11, /* refused while its file's length is recovered after a crash */
+    REQUEST_LISTS_LENGTHS = 1 << 12, /* likewise for any file, but only while the master starts */
+    REQUEST_SHOWS_EVENTS = 1 << 13,  /* with SHOWS_TOTALS: it also waits for entries of events */
+    REQUEST_UNBOUNDED = 1 << 14,     /* how much it adds is unknown, so the trash does not yield */
+    REQUEST_NEEDS_CURRENT = 1 << 15, /* read-only, yet refused on outdated metadata */
+    REQUEST_WHILE_EMPTY = 1 << 16,   /* allowed on a master that seems to have lost its metadata */
+    REQUEST_COPIES_METADATA = 1 << 17, /* a backup: see the guards of lineage and servers */
+    REQUEST_WATCHES_CONN = 1 << 18,    /* modules learn when its connection closes */
     REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,
 };
+
+static inline bool request_has(const struct request *request, enum request_flag flag)
+{
+    return (request->flags & flag) == flag;
+}
 
 /* An error's detail goes into op->detail. */
 typedef enum gfs_err request_stage_fn(struct op *op, struct request *request);

@@ -130,14 +130,11 @@ void service_events_fill(struct op *op, const struct event *event, Gfs__Event *r
     ret_event->name = (char *)(uintptr_t)event_name(event->kind);
     ret_event->level = (uint32_t)event_level(event->kind);
     ret_event->text = op_copy(op, event->text, strlen(event->text));
-    if (op->request->type == GFS_MSG_EVENTS &&
-        ((const Gfs__EventsRequest *)op->request->msg)->summaries) {
-        ret_event->summary = (char *)(uintptr_t)event_summary(event->kind);
-    }
 }
 
 static void fill_events(struct op *op, uint64_t from, uint32_t limit, Gfs__EventsReply *reply)
 {
+    const Gfs__EventsRequest *msg = (const void *)op->request->msg;
     struct events *events = op->service->events;
     Gfs__Event **pointers = op_alloc(op, limit, sizeof(*pointers));
     Gfs__Event *infos = op_alloc(op, limit, sizeof(*infos));
@@ -148,6 +145,9 @@ static void fill_events(struct op *op, uint64_t from, uint32_t limit, Gfs__Event
     while (pointers != NULL && infos != NULL && reply->n_events < limit &&
            bytes < EVENTS_PAGE_BYTES && events_find(events, reply->next, &event)) {
         service_events_fill(op, &event, &infos[reply->n_events]);
+        if (msg->summaries) {
+            infos[reply->n_events].summary = (char *)(uintptr_t)event_summary(event.kind);
+        }
         bytes += infos[reply->n_events].text.len;
         pointers[reply->n_events] = &infos[reply->n_events];
         reply->n_events++;
@@ -171,4 +171,7 @@ static enum gfs_err apply_events(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-const struct request_type request_events = {.flags = REQUEST_STATUS, .apply = apply_events};
+const struct request_type request_events = {
+    .flags = REQUEST_STATUS | REQUEST_SHOWS_EVENTS,
+    .apply = apply_events,
+};

@@ -60,10 +60,9 @@ void service_foreign_added(struct service *service, const struct foreign_server 
 /* An empty namespace would be a wrong answer: a mirror would delete its copy. */
 static bool depends_on_namespace(const struct request *request)
 {
-    unsigned flags = request->type->flags;
-    bool is_status = (flags & REQUEST_STATUS) == REQUEST_STATUS && request->path_count == 0;
+    bool is_status = request_has(request, REQUEST_STATUS) && request->path_count == 0;
     return request->rpc->peer_role == GFS_ROLE_CLIENT && !is_status &&
-           (flags & REQUEST_WHILE_OUTDATED) == 0 && request->rpc->type != GFS_MSG_WHOAMI;
+           (request->flags & (REQUEST_WHILE_OUTDATED | REQUEST_WHILE_EMPTY)) == 0;
 }
 
 bool service_foreign_admits(const struct service *service, const struct request *request)
@@ -73,7 +72,8 @@ bool service_foreign_admits(const struct service *service, const struct request 
     }
     /* Clients wait, as for a master that is down. A backup job should fail at once. */
     service_refuse(request->rpc,
-                   request->rpc->type == GFS_MSG_BACKUP ? GFS_ERR_CANCELLED : GFS_ERR_STARTING,
+                   request_has(request, REQUEST_COPIES_METADATA) ? GFS_ERR_CANCELLED
+                                                                 : GFS_ERR_STARTING,
                    FOREIGN_EMPTY_TEXT " See gfsctl df");
     return false;
 }

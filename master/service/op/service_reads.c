@@ -48,11 +48,12 @@ struct read_needs service_read_needs(const struct service_parts *parts,
     if (ns_pending_any(deps.ns) != 0) {
         require_targets(&deps, request);
     }
-    if ((request_type_of(request->type)->flags & REQUEST_SHOWS_TOTALS) == 0) {
+    unsigned flags = request_type_of(request->type)->flags;
+    if ((flags & REQUEST_SHOWS_TOTALS) == 0) {
         return (struct read_needs){deps.required, 0};
     }
     /* Events are journaled aside, and their numbers should not be shown before they are durable. */
     uint64_t all =
-        request->type == GFS_MSG_EVENTS ? journal_appended(journal) : journal_told(journal);
+        (flags & REQUEST_SHOWS_EVENTS) != 0 ? journal_appended(journal) : journal_told(journal);
     return (struct read_needs){deps.required, all};
 }

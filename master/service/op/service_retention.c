@@ -5,7 +5,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "inode.pb-c.h"
 #include "service_op.h"
 
 static bool asks_for_bypass(const struct request *request)
@@ -92,10 +91,10 @@ enum gfs_err service_retention_check_write(struct op *op, const struct inode *fi
 static bool is_checked(const struct request *request, uint32_t index)
 {
     const struct inode *inode = request->paths[index].at.inode;
-    if (inode == NULL || (request->checks_retention && index == request->path_count - 1)) {
+    if (inode == NULL || (request->change.adds_version && index == request->path_count - 1)) {
         return false;
     }
-    bool is_rename = request->rpc->type == GFS_MSG_RENAME;
+    bool is_rename = request->change.source == REQUEST_MOVED;
     if (ns_file_format(inode) == NS_FORMAT_DIR) { /* otherwise it must be empty anyway */
         return is_rename || request->recursive;
     }
@@ -119,14 +118,12 @@ static enum gfs_err check_names(struct op *op, const struct request *request)
 }
 
 static enum gfs_err check_xattr(struct op *op, const struct inode *inode,
-                                const Gfs__SetxattrRequest *msg)
+                                const struct request_change *change)
 {
-    if (msg->xattr == NULL) {
-        return GFS_OK;
-    }
-    const struct ns_xattr_edit edit = {.name = {msg->xattr->name.data, msg->xattr->name.len},
-                                       .value = {msg->xattr->value.data, msg->xattr->value.len},
-                                       .remove = msg->remove};
+    const Gfs__Xattr *xattr = change->xattr;
+    const struct ns_xattr_edit edit = {.name = {xattr->name.data, xattr->name.len},
+                                       .value = {xattr->value.data, xattr->value.len},
+                                       .remove = change->removes_xattr};
     enum gfs_err err = ns_retention_check_xattr(op->ns, inode, &edit, service_wall_ms());
     if (err != GFS_OK) {
         (void)snprintf(op->detail, sizeof(op->detail), "%s",
@@ -141,18 +138,18 @@ static enum gfs_err check_xattr(struct op *op, const struct inode *inode,
 static enum gfs_err check_inode(struct op *op, const struct request *request,
                                 const struct inode *inode)
 {
-    const Gfs__SetattrRequest *setattr = request->msg;
-    enum gfs_msg type = request->rpc->type;
-    if (type == GFS_MSG_SETXATTR) {
-        return check_xattr(op, inode, request->msg);
+    const struct request_change *change = &request->change;
+    bool links = change->source == REQUEST_LINKED;
+    if (change->xattr != NULL) {
+        return check_xattr(op, inode, change);
     }
-    if (type == GFS_MSG_LOOKUP && ((const Gfs__LookupRequest *)request->msg)->to_write) {
+    if (change->write == REQUEST_OPENS_TO_WRITE) {
         return service_retention_check_write(op, inode);
     }
-    if (type == GFS_MSG_LINK && request_restores(request)) {
+    if (links && request_restores(request)) {
         return GFS_OK;
     }
-    const struct inode *dir = type == GFS_MSG_LINK ? ns_parent(request->ns, inode) : NULL;
+    const struct inode *dir = links ? ns_parent(request->ns, inode) : NULL;
     if (dir != NULL && !ns_retention_has_default(request->ns, dir) &&
         ns_retention_has_default(request->ns, request->paths[1].at.dir)) {
         (void)snprintf(op->detail, sizeof(op->detail),
@@ -160,9 +157,7 @@ static enum gfs_err check_inode(struct op *op, const struct request *request,
                        "its other name too; copy it instead");
         return GFS_ERR_PERM;
     }
-    bool sets_mtime = type == GFS_MSG_SETATTR &&
-                      (setattr->set_mtime || setattr->mtime != NULL || setattr->mtime_now);
-    return (sets_mtime || type == GFS_MSG_LINK) && !ns_retention_in_grace(request->ns, inode)
+    return (change->mtime.is_set || links) && !ns_retention_in_grace(request->ns, inode)
                ? service_retention_check_write(op, inode)
                : GFS_OK;
 }

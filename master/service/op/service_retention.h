@@ -4,7 +4,7 @@
  *
  * The pipeline checks what a request declares: the file that it writes, and the names that it
  * removes or replaces. A request that keeps the file at its last path, as an older version, sets
- * request->checks_retention, and checks each file that it really destroys. A request that waits
+ * change.adds_version, and checks each file that it really destroys. A request that waits
  * checks again before it writes.
  */
 #ifndef MASTER_SERVICE_RETENTION_H

@@ -287,7 +287,7 @@ static void parse_wait(struct request *request)
 }
 
 const struct request_type request_wait = {
-    .flags = REQUEST_READ_ONLY,
+    .flags = REQUEST_READ_ONLY | REQUEST_NEEDS_LENGTH | REQUEST_WATCHES_CONN,
     .parse = parse_wait,
     .serve = serve_wait,
 };

@@ -138,7 +138,7 @@ static void explain_limit(struct op *op)
     }
     struct yield_limit *limit = &service->yield->limits[excess.limit];
     /* A snapshot's need is unknown, so its retries could empty the trash and still fail. */
-    if (op->request->type != GFS_MSG_SNAPSHOT && op->request->type != GFS_MSG_ARCHIVE_SNAPSHOT &&
+    if ((request_type_of(op->request->type)->flags & REQUEST_UNBOUNDED) == 0 &&
         ns_yield_ask(service->parts.ns, &limit->yield, excess.more)) {
         size_t len = strlen(op->detail);
         snprintf(op->detail + len, sizeof(op->detail) - len, "; waiting for the trash to shrink%s",

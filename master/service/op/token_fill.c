@@ -10,13 +10,9 @@ const char *token_fill_host(const struct rpc_request *request)
     return who != NULL ? who->name : "";
 }
 
-static bool has_key(const struct rpc_request *request, uint64_t id)
+static bool has_key(const Gfs__HeartbeatRequest *msg, uint64_t id)
 {
-    if (request->type != GFS_MSG_HEARTBEAT) {
-        return false;
-    }
-    const Gfs__HeartbeatRequest *msg = (const void *)request->msg;
-    for (size_t i = 0; i < msg->n_key_ids; i++) {
+    for (size_t i = 0; msg != NULL && i < msg->n_key_ids; i++) {
         if (msg->key_ids[i] == id) {
             return true;
         }
@@ -25,12 +21,9 @@ static bool has_key(const struct rpc_request *request, uint64_t id)
 }
 
 /* If the key cannot be sealed now, the next heartbeat shows it missing and it is sent then. */
-static void fill_secret(const struct rpc_request *request, const struct token_key *raw,
+static void fill_secret(ProtobufCBinaryData box, const struct token_key *raw,
                         uint8_t room[SEAL_PARCEL_BYTES], Gfs__TokenKey *key)
 {
-    ProtobufCBinaryData box = request->type == GFS_MSG_HEARTBEAT
-                                  ? ((const Gfs__HeartbeatRequest *)request->msg)->key_box
-                                  : ((const Gfs__RegisterRequest *)request->msg)->key_box;
     if (box.len != SEAL_ADDRESS_BYTES) {
         memcpy(room, raw->secret, TOKEN_KEY_BYTES);
         key->secret = (ProtobufCBinaryData){.len = TOKEN_KEY_BYTES, .data = room};
@@ -40,6 +33,7 @@ static void fill_secret(const struct rpc_request *request, const struct token_ke
 }
 
 void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
+                     ProtobufCBinaryData box, const Gfs__HeartbeatRequest *heartbeat,
                      struct token_fill *ret_fill)
 {
     const char *host = mint != NULL ? token_fill_host(request) : "";
@@ -50,8 +44,8 @@ void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
         gfs__token_key__init(key);
         key->id = raw[i].id;
         key->left_ms = raw[i].left_ms;
-        if (!has_key(request, key->id)) {
-            fill_secret(request, &raw[i], ret_fill->secrets[i], key);
+        if (!has_key(heartbeat, key->id)) {
+            fill_secret(box, &raw[i], ret_fill->secrets[i], key);
         }
         ret_fill->list[i] = key;
     }

@@ -104,36 +104,10 @@ enum gfs_err early_admit(struct op *op, const struct request *request)
 
 /* ---- which replies are early ---- */
 
-bool early_is_replayable(enum gfs_msg type, const ProtobufCMessage *msg)
-{
-    const Gfs__CreateRequest *create = (const void *)msg;
-    const Gfs__SetattrRequest *setattr = (const void *)msg;
-    switch (type) {
-    case GFS_MSG_CREATE:
-        return create->exclusive && !create->anonymous && !create->tmpfile && !create->first_chunk;
-    case GFS_MSG_MKDIR:
-        return !((const Gfs__MkdirRequest *)msg)->parents;
-    case GFS_MSG_REMOVE:
-        return !((const Gfs__RemoveRequest *)msg)->recursive;
-    case GFS_MSG_RENAME:
-        return !((const Gfs__RenameRequest *)msg)->whiteout;
-    case GFS_MSG_SETATTR:
-        return setattr->commit == NULL && !setattr->recursive && !setattr->set_goal &&
-               setattr->retention == NULL;
-    case GFS_MSG_MKNOD:
-    case GFS_MSG_LINK:
-    case GFS_MSG_SETXATTR:
-        return true;
-    default:
-        return false;
-    }
-}
-
 struct replay_session *early_writer(const struct request *request)
 {
-    enum gfs_msg type = request->rpc->type;
-    bool writes = request->file.access == REQUEST_FILE_WRITE &&
-                  (type == GFS_MSG_LEASE || type == GFS_MSG_COMMIT || type == GFS_MSG_SETATTR);
+    bool writes =
+        request->change.write == REQUEST_LEASES || request->change.write == REQUEST_COMMITS;
     return writes && request->session != NULL ? request->session->replay : NULL;
 }
 
@@ -148,7 +122,7 @@ static bool may_fail_later(const struct request *request)
     if (last->effect != REQUEST_ADDS_NAME) {
         return false;
     }
-    if (request->rpc->type != GFS_MSG_RENAME) {
+    if (request->change.source != REQUEST_MOVED) {
         return ns_room(ns, to->dir, POLICY_QUOTA_FILES, &room);
     }
     if (from->dir == to->dir) {
@@ -229,7 +203,7 @@ void early_plan(struct service *service, const struct request *request, struct e
     struct session *session = request->session;
     *ret_plan = (struct early_plan){0};
     if (session == NULL || !session->wants_early_replies || service->snapshots != NULL ||
-        !early_is_replayable(request->rpc->type, request->msg) ||
+        !request_has(request, REQUEST_REPLAYABLE) ||
         (group->replays != NULL && !group->replays(group->arg))) {
         return;
     }
@@ -276,9 +250,9 @@ static ProtobufCBinaryData pack(struct op *op, const ProtobufCMessage *msg, size
     return (ProtobufCBinaryData){data != NULL ? protobuf_c_message_pack(msg, data) : 0, data};
 }
 
-static bool makes_inode(enum gfs_msg type)
+static bool makes_inode(const struct request *request)
 {
-    return type == GFS_MSG_CREATE || type == GFS_MSG_MKDIR || type == GFS_MSG_MKNOD;
+    return request->change.source == REQUEST_NEW_FILE || request->change.source == REQUEST_NEW_DIR;
 }
 
 /* For the session's next change. NULL: the reply cannot have one. */
@@ -290,7 +264,7 @@ static Gfs__Receipt *make_receipt(struct op *op, const struct request *request,
     change.number = plan->session->number + 1;
     change.type = request->rpc->type;
     change.request = pack(op, request->msg, REQUEST_MAX_BYTES);
-    change.inode = makes_inode(request->rpc->type) ? plan->draw.inode : 0;
+    change.inode = makes_inode(request) ? plan->draw.inode : 0;
     change.now_ms = request->now_ms;
     change.stamp_ms = plan->draw.stamp_ms;
     change.stamp_count = plan->draw.stamp_count;
@@ -314,7 +288,7 @@ static Gfs__Receipt *make_receipt(struct op *op, const struct request *request,
 static void mark_new_dir(struct service *service, const struct request *request,
                          struct replay_session *session, bool may_evict)
 {
-    if (request->rpc->type == GFS_MSG_MKDIR) {
+    if (request->change.source == REQUEST_NEW_DIR) {
         const struct replay_mark mark = {.dir = request->result.inode, .used_ms = loop_now_ms()};
         replay_mark(&service->replays, session, &mark, may_evict, &service->changes);
     }

@@ -32,8 +32,6 @@ void early_commit(struct op *op, const struct request *request, const struct ear
 void early_commit_again(struct service *service, const struct request *request,
                         struct replay_session *session);
 
-/* Whether a receipt may have this request. */
-bool early_is_replayable(enum gfs_msg type, const ProtobufCMessage *msg);
 /* Without credentials there is nothing to prove, and *ret_bytes is 0. */
 enum gfs_err early_sign(const struct session *session, ProtobufCBinaryData change,
                         uint8_t ret_proof[AUTH_HMAC_BYTES], size_t *ret_bytes) GFS_MUST_CHECK;

@@ -326,16 +326,13 @@ static void run(struct op *take_op, struct request *request)
  * listing waits for that only during the start. */
 static bool needs_unknown_length(const struct service *service, const struct request *request)
 {
-    enum gfs_msg type = request->rpc->type;
     if (!service_lazy_recovers_any(service) || service->saw_impossible) {
         return false;
     }
-    if (type == GFS_MSG_READDIR || type == GFS_MSG_LIST_OBJECTS) {
+    if (request_has(request, REQUEST_LISTS_LENGTHS)) {
         return service_is_starting(service);
     }
-    if (type != GFS_MSG_LOOKUP && type != GFS_MSG_CREATE && type != GFS_MSG_CHUNKS &&
-        type != GFS_MSG_WAIT && type != GFS_MSG_TRUNCATE && type != GFS_MSG_OPEN &&
-        type != GFS_MSG_PUNCH) {
+    if (!request_has(request, REQUEST_NEEDS_LENGTH)) {
         return false;
     }
     struct inode *file = request->path_count > 0 ? request->paths[0].at.inode : NULL;

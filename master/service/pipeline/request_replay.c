@@ -59,6 +59,16 @@ static enum gfs_err check_proof(const struct session *session, const Gfs__Receip
     return differs != 0 ? GFS_ERR_ACCESS : GFS_OK;
 }
 
+static bool is_replayable(const struct rpc_request *rpc)
+{
+    struct request request;
+    if (rpc->msg == NULL || request_type_of(rpc->type) == NULL) {
+        return false;
+    }
+    request_parse(&request, rpc->type, rpc->msg);
+    return request_has(&request, REQUEST_REPLAYABLE);
+}
+
 static enum gfs_err apply_change(struct op *op, struct session *session,
                                  const Gfs__ReplayChange *change)
 {
@@ -70,8 +80,7 @@ static enum gfs_err apply_change(struct op *op, struct session *session,
     rpc.msg = type != NULL ? protobuf_c_message_unpack(type, &op->arena.allocator,
                                                        change->request.len, change->request.data)
                            : NULL;
-    if (rpc.msg == NULL || !early_is_replayable(rpc.type, rpc.msg) ||
-        !ns_may_draw_again(service->parts.ns, &draw)) {
+    if (!is_replayable(&rpc) || !ns_may_draw_again(service->parts.ns, &draw)) {
         return refuse(op, GFS_ERR_INVAL, "no master has issued this receipt");
     }
     replay_advance(session->replay, journal_durable(service->parts.journal));

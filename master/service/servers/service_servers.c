@@ -134,6 +134,7 @@ static bool has_abandoned_term(const struct service *service, const struct rpc_r
 
 static void reply_registered(struct service *service, struct rpc_request *take_request)
 {
+    const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
     struct lineage_mark mark;
     reply.mark = service_lineage_mark(service, &mark);
@@ -144,7 +145,7 @@ static void reply_registered(struct service *service, struct rpc_request *take_r
     reply.heartbeat_ms = (uint32_t)service->parts.options->heartbeat_ms;
     reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
     struct token_fill tokens;
-    token_fill_keys(service->parts.mint, take_request, &tokens);
+    token_fill_keys(service->parts.mint, take_request, msg->key_box, NULL, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -294,7 +295,7 @@ static void serve_register(struct service *service, struct rpc_request *take_req
 }
 
 const struct request_type request_register = {
-    .flags = REQUEST_WHILE_OUTDATED,
+    .flags = REQUEST_WHILE_OUTDATED | REQUEST_WATCHES_CONN,
     .serve = serve_register,
 };
 
@@ -374,7 +375,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
     reply.margin_ms = service_margin_ms(service);
     struct token_fill tokens;
-    token_fill_keys(service->parts.mint, take_request, &tokens);
+    token_fill_keys(service->parts.mint, take_request, msg->key_box, msg, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);

@@ -34,10 +34,7 @@ const struct request_type request_name_lease = {.flags = REQUEST_READ_ONLY, .app
 /* Their paths do not show all directories that they change. */
 static bool changes_any_directory(const struct request *request)
 {
-    if (request->rpc->type == GFS_MSG_SNAPSHOT) {
-        return ((const Gfs__SnapshotRequest *)request->msg)->range_length == 0;
-    }
-    return request->rpc->type == GFS_MSG_UNDELETE;
+    return request->change.source == REQUEST_COPIED || request->change.source == REQUEST_RESTORED;
 }
 
 static bool recall_for_path(struct sessions *table, const struct request *request,

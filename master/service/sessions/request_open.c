@@ -9,6 +9,7 @@ static void parse(struct request *request)
         (struct request_file){.access = msg->write ? REQUEST_FILE_WRITE : REQUEST_FILE_READ,
                               .id = msg->inode};
     request->opens = true;
+    request->change.write = msg->write ? REQUEST_OPENS_TO_WRITE : REQUEST_NO_WRITE;
 }
 
 /* A removed file is its owner's alone. To anybody else it is gone, so a mount that has raced with
@@ -43,7 +44,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_open = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_OPENS_FILE | REQUEST_NEEDS_LENGTH,
     .parse = parse,
     .authorize = authorize,
     .apply = apply,

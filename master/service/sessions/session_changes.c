@@ -34,16 +34,6 @@ static void watch_targets(struct service *service, const struct request *request
     }
 }
 
-static bool keeps_contents(const struct request *request)
-{
-    enum gfs_msg type = request->rpc->type;
-    if (type == GFS_MSG_SETATTR) {
-        return ((const Gfs__SetattrRequest *)request->msg)->commit == NULL;
-    }
-    return type == GFS_MSG_SETXATTR || type == GFS_MSG_LINK || type == GFS_MSG_CREATE ||
-           type == GFS_MSG_MKNOD || type == GFS_MSG_REMOVE || type == GFS_MSG_RENAME;
-}
-
 struct session_actor service_sessions_enter(struct service *service, const struct request *request)
 {
     struct service_sessions *state = service->session_state;
@@ -51,7 +41,7 @@ struct session_actor service_sessions_enter(struct service *service, const struc
     state->actor = (struct session_actor){
         .file = request->file.id,
         .has_paths = request->path_count > 0,
-        .keeps_contents = keeps_contents(request),
+        .keeps_contents = request_has(request, REQUEST_KEEPS_DATA),
     };
     if (request->session != NULL) {
         state->actor.session = request->session->record.id;

@@ -49,7 +49,7 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
     reply.cluster_id.len = GFS_UUID_BYTES;
     reply.heartbeat_ms = (uint32_t)shadow->parts.options->heartbeat_ms;
     struct token_fill tokens;
-    token_fill_keys(shadow->parts.mint, take_request, &tokens);
+    token_fill_keys(shadow->parts.mint, take_request, msg->key_box, NULL, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -191,7 +191,7 @@ static void serve_heartbeat(struct shadow *shadow, struct rpc_request *take_requ
     struct told_again *again = note_replicas(shadow, server->slot, msg->changed, msg->n_changed);
     Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
     struct token_fill tokens;
-    token_fill_keys(shadow->parts.mint, take_request, &tokens);
+    token_fill_keys(shadow->parts.mint, take_request, msg->key_box, msg, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     reply.again = again != NULL ? again->handles : NULL;

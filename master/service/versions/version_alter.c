@@ -2,7 +2,6 @@
  * ETag that the change would outdate. */
 #include <string.h>
 
-#include "inode.pb-c.h"
 #include "versions_impl.h"
 
 /* Programs set the mtime of what they have written, some of them after closing the file. */
@@ -187,7 +186,7 @@ static enum gfs_err alter_version(struct guard *guard, struct inode *file, enum 
         return err;
     }
     const struct ns_begin begin = {.drops_etag = outdates_etag(request->ns, file, how),
-                                   .is_lease = request->rpc->type == GFS_MSG_LEASE};
+                                   .is_lease = request->change.write == REQUEST_LEASES};
     err = begin_version(guard->service, file, begin);
     if (err != GFS_OK) {
         return err;
@@ -223,49 +222,45 @@ enum gfs_err guard_alter(struct guard *guard, struct inode *file, enum alteratio
                        : GFS_OK;
 }
 
-static bool sets_mtime(const Gfs__SetattrRequest *msg)
+static bool sets_same_mtime(const struct request_change *change, const struct inode_attr *attr)
 {
-    return msg->set_mtime || msg->mtime != NULL || msg->mtime_now;
-}
-
-static bool sets_same_mtime(const Gfs__SetattrRequest *msg, const struct inode_attr *attr)
-{
-    struct ns_time time = {msg->mtime_ms, 0};
-    if (msg->mtime != NULL &&
-        ns_time_of(msg->mtime->seconds, msg->mtime->nanoseconds, &time) != GFS_OK) {
+    const Gfs__Time *exact = change->mtime.exact;
+    struct ns_time time = {change->mtime.ms, 0};
+    if (exact != NULL && ns_time_of(exact->seconds, exact->nanoseconds, &time) != GFS_OK) {
         return false;
     }
-    return sets_mtime(msg) && !msg->mtime_now && time.ms == attr->mtime_ms &&
+    return !change->mtime.is_now && time.ms == attr->mtime_ms &&
            time.extra_ns == attr->mtime_extra_ns;
 }
 
 enum gfs_err guard_setattr(struct guard *guard)
 {
-    const Gfs__SetattrRequest *msg = guard->request->msg;
+    const struct request_change *change = &guard->request->change;
+    bool commits = change->write == REQUEST_COMMITS;
     struct inode *file = guard->request->paths[0].at.inode;
     struct inode_attr attr;
     if (file == NULL) {
         return GFS_OK;
     }
     ns_attr(guard->request->ns, file, &attr);
-    if (sets_mtime(msg) && (msg->commit != NULL || !sets_same_mtime(msg, &attr))) {
+    if (change->mtime.is_set && (commits || !sets_same_mtime(change, &attr))) {
         /* The new mtime may make the record valid, and then nobody may be writing. */
         bool may_validate = attr.type == INODE_FILE && ns_has_etag(guard->request->ns, file) &&
                             !has_valid_record(guard->request->ns, file);
         return may_validate && ends_leases(guard, file) ? GFS_OK
                                                         : guard_alter(guard, file, RETIMES);
     }
-    return msg->commit != NULL ? guard_alter(guard, file, COMMITS) : GFS_OK;
+    return commits ? guard_alter(guard, file, COMMITS) : GFS_OK;
 }
 
 /* New tags leave the version as it is. The handler refuses a user who may not write. */
 enum gfs_err guard_setxattr(struct guard *guard)
 {
     const struct request *request = guard->request;
-    const Gfs__SetxattrRequest *msg = request->msg;
+    const Gfs__Xattr *xattr = request->change.xattr;
     struct inode *file = request->paths[0].at.inode;
-    if (file == NULL || msg->xattr == NULL || msg->xattr->name.len != strlen(OBJECT_RECORD_XATTR) ||
-        memcmp(msg->xattr->name.data, OBJECT_RECORD_XATTR, msg->xattr->name.len) != 0 ||
+    if (file == NULL || xattr->name.len != strlen(OBJECT_RECORD_XATTR) ||
+        memcmp(xattr->name.data, OBJECT_RECORD_XATTR, xattr->name.len) != 0 ||
         !ns_may(request->ns, &request->user, file, NS_MAY_WRITE) ||
         ns_file_format(file) != NS_FORMAT_REGULAR) {
         return GFS_OK;
@@ -274,8 +269,8 @@ enum gfs_err guard_setxattr(struct guard *guard)
     if (err != GFS_OK) {
         return err;
     }
-    const struct ns_bytes record = {msg->xattr->value.data,
-                                    msg->remove ? 0 : msg->xattr->value.len};
+    const struct ns_bytes record = {xattr->value.data,
+                                    request->change.removes_xattr ? 0 : xattr->value.len};
     const struct object_identity before = ns_identify(request->ns, file);
     const struct object_identity after = ns_identify_with(file, record);
     if ((after.is_recorded && !before.is_recorded && ends_leases(guard, file)) ||

@@ -7,9 +7,6 @@
  */
 #include <string.h>
 
-#include "inode.pb-c.h"
-#include "object.pb-c.h"
-#include "trash.pb-c.h"
 #include "versions_impl.h"
 
 #define HELD_RETRY_MS 5U
@@ -28,15 +25,13 @@ static enum gfs_err watch_new_file(struct guard *guard, const struct inode *dir)
 
 static enum gfs_err guard_create(struct guard *guard)
 {
-    const Gfs__CreateRequest *msg = guard->request->msg;
-    const struct ns_resolved *at = &guard->request->paths[0].at;
-    if (msg->anonymous || msg->tmpfile) {
-        return GFS_OK;
-    }
+    const struct request *request = guard->request;
+    const struct ns_resolved *at = &request->paths[request->path_count - 1].at;
     if (at->inode == NULL) {
         return watch_new_file(guard, at->dir);
     }
-    return msg->exclusive ? GFS_OK : guard_alter(guard, at->inode, OPENS);
+    return request->change.if_taken == REQUEST_OPENS_IT ? guard_alter(guard, at->inode, OPENS)
+                                                        : GFS_OK;
 }
 
 /* The file or the tree at this path loses its key, and gets one in `to` unless that is NULL. */
@@ -101,18 +96,19 @@ static bool is_archived_at(const struct namespace *ns, const struct ns_resolved 
 
 static enum gfs_err guard_remove(struct guard *guard)
 {
-    const Gfs__RemoveRequest *msg = guard->request->msg;
-    const struct ns_resolved *at = &guard->request->paths[0].at;
-    if (at->inode == NULL || (!msg->recursive && (msg->directory || ns_is_populated(at->inode)))) {
+    const struct request *request = guard->request;
+    const struct ns_resolved *at = &request->paths[0].at;
+    if (at->inode == NULL ||
+        (!request->recursive && (request->change.only_dir || ns_is_populated(at->inode)))) {
         return GFS_OK;
     }
     /* Through a mount, rsync --delete and rm -rf would take all versions along with the objects. */
-    if (!msg->recursive && is_archived_at(guard->request->ns, at)) {
+    if (!request->recursive && is_archived_at(request->ns, at)) {
         guard->why =
             "it is an earlier version of an object; delete it through S3 or with gfsctl rm -r";
         return GFS_ERR_PERM;
     }
-    if (!msg->recursive && !msg->now && ns_is_in_uploads(guard->request->ns, at->dir)) {
+    if (!request->recursive && !request->skips_trash && ns_is_in_uploads(request->ns, at->dir)) {
         guard->why = "it belongs to a multipart upload; abort that through S3, or use gfsctl rm -r";
         return GFS_ERR_PERM;
     }
@@ -137,12 +133,13 @@ static bool holds_versions(const struct namespace *ns, const struct ns_resolved 
 static enum gfs_err guard_rename(struct guard *guard)
 {
     const struct namespace *ns = guard->request->ns;
-    const Gfs__RenameRequest *msg = guard->request->msg;
+    bool fails = guard->request->change.if_taken == REQUEST_FAILS;
+    bool exchanges = guard->request->change.if_taken == REQUEST_EXCHANGES_IT;
     const struct ns_resolved *from = &guard->request->paths[0].at;
     const struct ns_resolved *to = &guard->request->paths[1].at;
     if (from->inode == NULL || from->inode == to->inode ||
         (to->inode == NULL ? !request_path_is_free(&guard->request->paths[1])
-                           : msg->no_replace || (!msg->exchange && ns_is_populated(to->inode)))) {
+                           : fails || (!exchanges && ns_is_populated(to->inode)))) {
         return GFS_OK;
     }
     if (is_archived_at(ns, to) || is_archived_at(ns, from)) {
@@ -162,12 +159,12 @@ static enum gfs_err guard_rename(struct guard *guard)
     watch_key(guard, from);
     err = leave(guard, from, to->dir);
     if (err == GFS_OK) {
-        err = leave(guard, to, msg->exchange ? from->dir : NULL);
+        err = leave(guard, to, exchanges ? from->dir : NULL);
     }
     if (err == GFS_OK) {
         err = arrive(guard, from->inode, to->dir);
     }
-    return err == GFS_OK && msg->exchange ? arrive(guard, to->inode, from->dir) : err;
+    return err == GFS_OK && exchanges ? arrive(guard, to->inode, from->dir) : err;
 }
 
 /* Before a file that is locked or has hard links gets another id. */
@@ -215,13 +212,11 @@ static enum gfs_err guard_next_version(struct guard *guard)
 static enum gfs_err guard_version_remove(struct guard *guard)
 {
     const struct namespace *ns = guard->request->ns;
-    const Gfs__VersionRemoveRequest *msg = guard->request->msg;
-    if (msg->version == NULL) {
-        return guard_next_version(guard);
-    }
-    struct inode *bucket = guard->request->paths[0].at.base;
-    const struct ns_bytes key = {msg->key.data, msg->key.len};
-    const struct version_id wanted = {msg->version->stamp, msg->version->serial};
+    const struct request_path *path = &guard->request->paths[0];
+    const Gfs__Version *removed = guard->request->change.removed_version;
+    struct inode *bucket = path->at.base;
+    const struct ns_bytes key = {path->address.path, path->address.path_bytes};
+    const struct version_id wanted = {removed->stamp, removed->serial};
     struct ns_object object;
     struct ns_version_plan plan;
     if (bucket == NULL || ns_object_init(ns, bucket, key, &object) != GFS_OK) {
@@ -243,17 +238,18 @@ static enum gfs_err guard_version_remove(struct guard *guard)
 static enum gfs_err guard_publish(struct guard *guard)
 {
     const struct request *request = guard->request;
-    const Gfs__PublishRequest *msg = request->msg;
-    const struct ns_resolved *at = &request->paths[request->path_count - 1].at;
+    const struct request_path *path = &request->paths[request->path_count - 1];
+    const struct ns_resolved *at = &path->at;
     struct inode *file = NULL;
-    if (ns_inode_live(request->ns, msg->inode, &file) != GFS_OK ||
+    if (ns_inode_live(request->ns, request->file.id, &file) != GFS_OK ||
         ns_parent(request->ns, file) != NULL) {
         return GFS_OK; /* a retry, or an error */
     }
-    if (msg->follow == GFS__FOLLOW__FOLLOW_KEY) {
-        return msg->as_version ? guard_next_version(guard) : GFS_OK;
+    if (path->address.follow == NS_FOLLOW_KEY) {
+        return request->change.adds_version ? guard_next_version(guard) : GFS_OK;
     }
-    if (at->inode != NULL && (!msg->replace || ns_is_populated(at->inode))) {
+    if (at->inode != NULL &&
+        (request->change.if_taken == REQUEST_FAILS || ns_is_populated(at->inode))) {
         return GFS_OK;
     }
     if (is_archived_at(request->ns, at)) {
@@ -268,30 +264,20 @@ static enum gfs_err guard_publish(struct guard *guard)
 
 /* ---- the stage ---- */
 
-static enum gfs_err alter_file(struct guard *guard, enum alteration how)
-{
-    struct inode *file = NULL;
-    bool exists = ns_inode_live(guard->request->ns, guard->request->file.id, &file) == GFS_OK;
-    return exists ? guard_alter(guard, file, how) : GFS_OK;
-}
-
 static bool adds_name(const struct request *request, uint32_t index)
 {
     const struct request_path *path = &request->paths[index];
     return (path->effect == REQUEST_ADDS_NAME ||
-            (request->rpc->type == GFS_MSG_SNAPSHOT && index > 0)) &&
+            (request->change.source == REQUEST_COPIED && index > 0)) &&
            ns_resolved_has_name(&path->at);
 }
 
 /* Whether a directory from elsewhere arrives at this path of the request. */
 static bool brings_tree(const struct request *request, uint32_t index)
 {
-    if (request->rpc->type == GFS_MSG_UNDELETE) {
-        const Gfs__UndeleteRequest *msg = request->msg;
-        return msg->recursive && msg->to.len > 0;
-    }
-    if (request->rpc->type != GFS_MSG_RENAME && request->rpc->type != GFS_MSG_SNAPSHOT) {
-        return false;
+    const struct request_change *change = &request->change;
+    if (change->source != REQUEST_MOVED && change->source != REQUEST_COPIED) {
+        return change->restores_tree;
     }
     const struct inode *source = request->paths[index == 0 ? 1 : 0].at.inode;
     return source != NULL && ns_file_format(source) == NS_FORMAT_DIR;
@@ -300,7 +286,8 @@ static bool brings_tree(const struct request *request, uint32_t index)
 /* A lookup by id prefers the archive, where clients may add files. */
 static bool hides_locked_version(const struct request *request)
 {
-    for (uint32_t i = 0; i < request->path_count && request->rpc->type != GFS_MSG_MKDIR; i++) {
+    for (uint32_t i = 0; i < request->path_count && request->change.source != REQUEST_NEW_DIR;
+         i++) {
         if (adds_name(request, i) &&
             ns_would_hide_locked(request->ns, &request->paths[i].at, brings_tree(request, i))) {
             return true;
@@ -314,7 +301,7 @@ static bool hides_locked_version(const struct request *request)
 static bool hides_objects(const struct request *request)
 {
     const struct namespace *ns = request->ns;
-    enum gfs_msg type = request->rpc->type;
+    enum request_source from = request->change.source;
     const struct inode *source = request->path_count > 1 ? request->paths[0].at.inode : NULL;
     for (uint32_t i = 0; i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
@@ -327,16 +314,17 @@ static bool hides_objects(const struct request *request)
             continue;
         }
         /* What comes from the trash or by an exchange may be of either type. */
-        bool is_unknown = type == GFS_MSG_UNDELETE || (type == GFS_MSG_RENAME && i == 0);
-        bool is_dir = type == GFS_MSG_MKDIR || ns_resolved_missing(&path->at) > 1 ||
+        bool is_unknown = from == REQUEST_RESTORED || (from == REQUEST_MOVED && i == 0);
+        bool is_dir = from == REQUEST_NEW_DIR || ns_resolved_missing(&path->at) > 1 ||
                       (source != NULL && ns_file_format(source) == NS_FORMAT_DIR);
         const struct inode *hidden = ns_key_would_hide(ns, &path->at, is_dir);
         if (hidden == NULL && is_unknown) {
             hidden = ns_key_would_hide(ns, &path->at, !is_dir);
         }
         /* A name that hides them already may be used, and an object may be given its other name. */
-        bool is_taken = path->at.inode != NULL && type != GFS_MSG_RENAME && type != GFS_MSG_PUBLISH;
-        if (hidden != NULL && !is_taken && (type != GFS_MSG_RENAME || hidden != source) &&
+        bool is_taken =
+            path->at.inode != NULL && from != REQUEST_MOVED && from != REQUEST_PUBLISHED;
+        if (hidden != NULL && !is_taken && (from != REQUEST_MOVED || hidden != source) &&
             (has_versions || ns_retention_check(ns, hidden, service_wall_ms(), false) != GFS_OK)) {
             return true;
         }
@@ -351,7 +339,7 @@ static enum gfs_err guard_restore(struct guard *guard)
     const struct request *request = guard->request;
     struct ns_object object;
     struct ns_version replaced;
-    if (request->rpc->type != GFS_MSG_RENAME || request->paths[0].at.inode == NULL ||
+    if (request->change.source != REQUEST_MOVED || request->paths[0].at.inode == NULL ||
         !ns_version_at(request->ns, &request->paths[1].at, &object, &replaced) ||
         !replaced.is_current) {
         return GFS_OK;
@@ -362,6 +350,48 @@ static enum gfs_err guard_restore(struct guard *guard)
         return GFS_OK;
     }
     return leave(guard, &request->paths[1].at, NULL);
+}
+
+static enum gfs_err guard_new_name(struct guard *guard)
+{
+    const struct request *request = guard->request;
+    const struct ns_resolved *to = &request->paths[request->path_count - 1].at;
+    switch (request->change.source) {
+    case REQUEST_NEW_FILE:
+    case REQUEST_RESTORED:
+        return guard_create(guard);
+    case REQUEST_LINKED:
+        return to->inode == NULL ? arrive(guard, request->paths[0].at.inode, to->dir) : GFS_OK;
+    case REQUEST_MOVED:
+        return ns_is_key(&request->paths[0].address) ? GFS_OK : guard_rename(guard);
+    case REQUEST_PUBLISHED:
+        return guard_publish(guard);
+    case REQUEST_NO_NAME:
+    case REQUEST_NEW_DIR:
+    case REQUEST_COPIED:
+        break;
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err guard_write(struct guard *guard)
+{
+    const struct request *request = guard->request;
+    enum request_write write = request->change.write;
+    struct inode *file = NULL;
+    if (write == REQUEST_NO_WRITE || write == REQUEST_MAY_WRITE_LATER) {
+        return GFS_OK;
+    }
+    if (request->file.access == REQUEST_NO_FILE) {
+        file = request->paths[0].at.inode;
+    } else if (ns_inode_live(request->ns, request->file.id, &file) != GFS_OK) {
+        return GFS_OK;
+    }
+    if (write == REQUEST_OPENS_TO_WRITE || write == REQUEST_COMMITS) {
+        return guard_alter(guard, file, write == REQUEST_COMMITS ? COMMITS : OPENS);
+    }
+    bool truncates = write == REQUEST_TRUNCATES && request->open_file == NULL;
+    return guard_alter(guard, file, truncates ? TRUNCATES : WRITES);
 }
 
 static enum gfs_err inspect(struct guard *guard)
@@ -379,47 +409,21 @@ static enum gfs_err inspect(struct guard *guard)
         return GFS_ERR_PERM;
     }
     const struct request *request = guard->request;
-    const struct ns_resolved *at = &request->paths[0].at;
-    bool has_key = request->path_count > 0 && ns_is_key(&request->paths[0].address);
-    switch (request->rpc->type) {
-    case GFS_MSG_LOOKUP:
-        return ((const Gfs__LookupRequest *)request->msg)->to_write && !request->historic
-                   ? guard_alter(guard, at->inode, OPENS)
-                   : GFS_OK;
-    case GFS_MSG_CREATE:
-        return guard_create(guard);
-    case GFS_MSG_MKNOD:
-    case GFS_MSG_UNDELETE:
-        return at->inode == NULL ? watch_new_file(guard, at->dir) : GFS_OK;
-    case GFS_MSG_SETATTR:
-        return guard_setattr(guard);
-    case GFS_MSG_SETXATTR:
-        return guard_setxattr(guard);
-    case GFS_MSG_PUBLISH:
-        return guard_publish(guard);
-    case GFS_MSG_VERSION_REMOVE:
-        return guard_version_remove(guard);
-    case GFS_MSG_REMOVE:
-        return has_key ? GFS_OK : guard_remove(guard);
-    case GFS_MSG_RENAME:
-        return has_key ? GFS_OK : guard_rename(guard);
-    case GFS_MSG_LINK:
-        return request->paths[1].at.inode == NULL
-                   ? arrive(guard, at->inode, request->paths[1].at.dir)
-                   : GFS_OK;
-    case GFS_MSG_OPEN:
-        return request->file.access == REQUEST_FILE_WRITE ? alter_file(guard, OPENS) : GFS_OK;
-    case GFS_MSG_COMMIT:
-        return alter_file(guard, COMMITS);
-    case GFS_MSG_TRUNCATE:
-        return alter_file(guard, request->open_file != NULL ? WRITES : TRUNCATES);
-    case GFS_MSG_RESERVE:
-        return GFS_OK;
-    default:
-        break;
+    const struct request_change *change = &request->change;
+    if (change->source != REQUEST_NO_NAME) {
+        return guard_new_name(guard);
     }
-    /* Any other request that needs to write a file counts as changing its bytes. */
-    return request->file.access == REQUEST_FILE_WRITE ? alter_file(guard, WRITES) : GFS_OK;
+    if (change->adds_version || change->removed_version != NULL) {
+        return change->adds_version ? guard_next_version(guard) : guard_version_remove(guard);
+    }
+    enum request_effect effect = request->path_count > 0 ? request->paths[0].effect : REQUEST_READS;
+    if (effect == REQUEST_REMOVES_NAME) {
+        return ns_is_key(&request->paths[0].address) ? GFS_OK : guard_remove(guard);
+    }
+    if (effect == REQUEST_CHANGES_INODE) {
+        return change->xattr != NULL ? guard_setxattr(guard) : guard_setattr(guard);
+    }
+    return guard_write(guard);
 }
 
 /* A commit may still save what was written under a lease that is being ended. */
@@ -431,14 +435,14 @@ static bool is_held(const struct service *service, const struct request *request
     }
     if (request->file.access == REQUEST_FILE_WRITE &&
         ns_inode(request->ns, request->file.id, &file) == GFS_OK &&
-        service_hold_covers(service, file, request->rpc->type == GFS_MSG_COMMIT)) {
+        service_hold_covers(service, file, request->change.write == REQUEST_COMMITS)) {
         return true;
     }
     for (uint32_t i = 0; i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
         const struct inode *inode = path->at.inode != NULL ? path->at.inode : path->at.dir;
-        bool changes =
-            path->effect != REQUEST_READS || request->rpc->type == GFS_MSG_VERSION_REMOVE;
+        bool changes = path->effect != REQUEST_READS || request->change.adds_version ||
+                       request->change.removed_version != NULL;
         if (changes && inode != NULL && service_hold_covers(service, inode, false)) {
             return true;
         }
