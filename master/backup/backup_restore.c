@@ -9,7 +9,6 @@
 #include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "common/seal/seal.h"
-#include "master/frontends/frontends.h"
 
 struct restore {
     struct fresh_meta fresh;
@@ -126,7 +125,7 @@ static enum gfs_err write_records(struct restore *restore, const struct backup_b
         err = backup_get_record(restore->data, block->len_bytes, &at, &record);
         if (err == GFS_OK) {
             /* Gateways and mounts that still run register again; the others would show as down. */
-            if (!frontends_is_key(record.key, record.key_bytes)) {
+            if (!record_is(RECORD_TYPE_FRONTEND, record.key, record.key_bytes)) {
                 kv_batch_put(batch, record.key, record.key_bytes, record.value, record.value_bytes);
             }
             restore->seen.keys++;

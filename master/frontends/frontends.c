@@ -12,16 +12,11 @@
 
 static void make_key(uint64_t id, uint8_t ret_key[KEY_BYTES])
 {
-    ret_key[0] = RECORD_KIND_HEAT;
-    ret_key[1] = FRONTENDS_KEY_TAG;
+    ret_key[0] = RECORD_KIND_FRONTEND;
+    ret_key[1] = RECORD_TAG_FRONTEND;
     for (size_t i = KEY_BYTES - 1; i >= 2; i--, id >>= 8) {
         ret_key[i] = (uint8_t)id;
     }
-}
-
-bool frontends_is_key(const uint8_t *key, size_t key_bytes)
-{
-    return key_bytes == KEY_BYTES && key[0] == RECORD_KIND_HEAT && key[1] == FRONTENDS_KEY_TAG;
 }
 
 /* REQUIRES: RECORD_MAX_BYTES are reserved. */

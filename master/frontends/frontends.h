@@ -20,7 +20,6 @@
 #define FRONTENDS_MAX      16384U
 #define FRONTENDS_USER_MAX 4096U /* of one credential */
 #define FRONTENDS_KEEP_S   (INT64_C(7) * 86400)
-#define FRONTENDS_KEY_TAG  'm' /* after RECORD_KIND_HEAT */
 
 struct frontend {
     Gfs__Frontend info; /* its texts point to those below */
@@ -34,7 +33,6 @@ struct frontends {
 };
 
 void frontends_release(struct frontends *frontends);
-bool frontends_is_key(const uint8_t *key, size_t key_bytes);
 /* From a record. */
 enum gfs_err frontends_restore(struct frontends *frontends,
                                const Gfs__Frontend *info) GFS_MUST_CHECK;

@@ -4,30 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/kv/kv.h"
+#include "master/journal/journal.h"
+
+static enum gfs_err load(void *ca, const struct change *record)
+{
+    return ca_load(ca, record);
+}
 
 enum gfs_err issuer_load(struct issuer *issuer, struct kv *kv)
 {
-    const uint8_t kind = RECORD_KIND_CA;
-    struct kv_iter *iter = kv_iter_new(kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, &kind, 1); err == GFS_OK && kv_iter_valid(iter); kv_iter_next(iter)) {
-        struct change record = {.put = true};
-        record.key = kv_iter_key(iter, &record.key_bytes);
-        if (record.key_bytes == 0 || record.key[0] != kind) {
-            break;
-        }
-        record.value = kv_iter_value(iter, &record.value_bytes);
-        err = kv_iter_judge(iter, ca_load(&issuer->ca, &record));
-    }
-    if (err == GFS_OK) {
-        err = kv_iter_err(iter);
-    }
-    kv_iter_free(iter);
-    return err;
+    return journal_load(kv, RECORD_TYPE_CA, load, &issuer->ca);
 }
 
 void issuer_release(struct issuer *issuer)

@@ -37,6 +37,12 @@ struct journal_backend {
 /* A backend that writes one synced batch into a kv, which outlives the journal. */
 struct journal_backend journal_backend_kv(struct kv *kv);
 
+typedef enum gfs_err journal_load_fn(void *arg, const struct change *record);
+/* Passes the stored records of one kind to `load`, in the order of their keys, until that fails. A
+ * key of the wrong length is passed too, unless it may be of a later release. It blocks. */
+enum gfs_err journal_load(struct kv *kv, enum record_type type, journal_load_fn *load,
+                          void *arg) GFS_MUST_CHECK;
+
 struct journal_options {       /* 0: default */
     uint32_t queue_max;        /* appended, not yet durable: 65536 */
     uint64_t queue_max_bytes;  /* 64 MiB */

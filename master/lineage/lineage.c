@@ -7,7 +7,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/kv/kv.h"
 #include "store.pb-c.h"
 
 /* The keys begin with the letter of the heat record, so that older releases skip them. */
@@ -47,7 +46,7 @@ struct lineage {
 static void run_key(uint32_t epoch, uint8_t ret_key[RUN_KEY_BYTES])
 {
     uint32_t big = htobe32(epoch);
-    ret_key[0] = RECORD_KIND_HEAT;
+    ret_key[0] = RECORD_KIND_RUN;
     memcpy(ret_key + 1, &big, sizeof(big));
 }
 
@@ -99,27 +98,14 @@ static void add_run(struct lineage *lineage, const struct lineage_run *run)
     lineage->runs[lineage->count++] = *run;
 }
 
-static enum gfs_err load_runs(struct lineage *lineage, struct kv_iter *iter)
+static enum gfs_err load_run(void *lineage, const struct change *record)
 {
-    const uint8_t kind = RECORD_KIND_HEAT;
-    for (kv_iter_seek(iter, &kind, 1); kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t key_bytes = 0;
-        size_t value_bytes = 0;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        struct lineage_run run;
-        if (key_bytes == 0 || key[0] != kind) {
-            break;
-        }
-        if (key_bytes != RUN_KEY_BYTES) {
-            continue;
-        }
-        if (!parse_run(key, value, value_bytes, &run)) {
-            return kv_iter_judge(iter, GFS_ERR_CORRUPT);
-        }
-        add_run(lineage, &run);
+    struct lineage_run run;
+    if (!parse_run(record->key, record->value, record->value_bytes, &run)) {
+        return GFS_ERR_CORRUPT;
     }
-    return kv_iter_err(iter);
+    add_run(lineage, &run);
+    return GFS_OK;
 }
 
 enum gfs_err lineage_load(struct kv *kv, struct namespace *ns, struct lineage **ret_lineage)
@@ -130,9 +116,7 @@ enum gfs_err lineage_load(struct kv *kv, struct namespace *ns, struct lineage **
     }
     lineage->ns = ns;
     pthread_mutex_init(&lineage->lock, NULL);
-    struct kv_iter *iter = kv_iter_new(kv);
-    enum gfs_err err = iter != NULL ? load_runs(lineage, iter) : GFS_ERR_NO_MEMORY;
-    kv_iter_free(iter);
+    enum gfs_err err = journal_load(kv, RECORD_TYPE_RUN, load_run, lineage);
     if (err != GFS_OK) {
         lineage_free(lineage);
         return err;
@@ -169,13 +153,13 @@ struct progress {
 static enum gfs_err note_change(struct progress *progress, const struct change *change)
 {
     uint8_t kind = change->key[0];
-    if (kind == RECORD_KIND_HEAT && change->key_bytes == RUN_KEY_BYTES && change->put) {
+    if (record_is(RECORD_TYPE_RUN, change->key, change->key_bytes) && change->put) {
         return parse_run(change->key, change->value, change->value_bytes, &progress->next)
                    ? GFS_OK
                    : GFS_ERR_NO_MEMORY;
     }
-    bool has_handle = (kind == RECORD_KIND_CHUNK || kind == RECORD_KIND_HEAT) &&
-                      change->key_bytes == HANDLE_KEY_BYTES;
+    bool has_handle = record_is(RECORD_TYPE_CHUNK, change->key, change->key_bytes) ||
+                      record_is(RECORD_TYPE_RESERVED_HANDLE, change->key, change->key_bytes);
     if (has_handle && record_get_u64(change->key + 1) >= progress->run.next_handle) {
         progress->run.next_handle = record_get_u64(change->key + 1) + 1;
     }
@@ -183,9 +167,7 @@ static enum gfs_err note_change(struct progress *progress, const struct change *
      * a fork of an idle start on a copy. */
     bool is_uptime = kind == RECORD_KIND_PAST && change->key_bytes == RECORD_NAME_KEY_BYTES &&
                      record_get_u64(change->key + 1) == 0;
-    bool is_routine = kind == RECORD_KIND_EVENT || kind == RECORD_KIND_SERVER ||
-                      kind == RECORD_KIND_HEAT || kind == RECORD_KIND_SUPER ||
-                      kind == RECORD_KIND_OPTION || kind == RECORD_KIND_SESSION || is_uptime;
+    bool is_routine = record_kind_has(kind, RECORD_ROUTINE) || is_uptime;
     progress->changed = progress->changed || has_handle || !is_routine;
     return GFS_OK;
 }
@@ -246,7 +228,7 @@ struct journal_backend lineage_backend(struct lineage *lineage, const struct jou
 
 enum gfs_err lineage_reserve_handle(uint64_t handle, struct changes *changes)
 {
-    uint8_t key[HANDLE_KEY_BYTES] = {RECORD_KIND_HEAT};
+    uint8_t key[HANDLE_KEY_BYTES] = {RECORD_KIND_RESERVED_HANDLE};
     enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + sizeof(key));
     if (err == GFS_OK) {
         record_set_u64(key + 1, handle);

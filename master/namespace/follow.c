@@ -21,7 +21,7 @@ struct follow_key {
 struct follow {
     struct image image;
     struct namespace *ns;
-    struct follow_key *keys; /* sorted: what is referred to comes first, see kinds.h */
+    struct follow_key *keys; /* sorted: what is referred to comes first, see records.h */
     size_t count;
 };
 
@@ -371,17 +371,10 @@ static enum gfs_err put_key(struct follow *follow, const struct follow_key *key)
         return image_op(&follow->image, &key->record);
     case RECORD_KIND_PAST:
         return put_past(follow, key);
-    case RECORD_KIND_SERVER:
-    case RECORD_KIND_EVENT:
-    case RECORD_KIND_HEAT:
-    case RECORD_KIND_ACCESS_KEY:
-    case RECORD_KIND_CA:
-    case RECORD_KIND_SESSION:
-    case RECORD_KIND_RATE_LIMIT:
-    case RECORD_KIND_OPTION:
-        return GFS_OK; /* other rooms read them for themselves */
     default:
-        return image_damage(&follow->image, &key->record, "unknown kind of key");
+        return record_kind_lacks(kind, RECORD_OF_TREE)
+                   ? GFS_OK /* its owner reads it */
+                   : image_damage(&follow->image, &key->record, "unknown kind of key");
     }
 }
 

@@ -146,19 +146,12 @@ static enum gfs_err image_record_load(struct image *image, const struct image_re
         return image_rare(image, record);
     case RECORD_KIND_SEGMENT:
         return image_segment(image, record);
-    case RECORD_KIND_SERVER:
-    case RECORD_KIND_EVENT:
-    case RECORD_KIND_HEAT:
-    case RECORD_KIND_ACCESS_KEY:
-    case RECORD_KIND_CA:
-    case RECORD_KIND_SESSION:
-    case RECORD_KIND_RATE_LIMIT:
-    case RECORD_KIND_OPTION:
-        return GFS_OK; /* other rooms read them for themselves */
     case RECORD_KIND_PAST:
         return image_past(image, record);
     default:
-        return image_damage(image, record, "unknown kind of key");
+        return record_kind_lacks(kind, RECORD_OF_TREE)
+                   ? GFS_OK /* its owner reads it */
+                   : image_damage(image, record, "unknown kind of key");
     }
 }
 

@@ -1,6 +1,6 @@
 /*
- * record_kind: keys of the namespace's records, behind their first letters (master/tables/kinds.h).
- * Floor 5.
+ * record_kind: keys of the namespace's records, behind their first letters
+ * (master/tables/records.h). Floor 5.
  */
 #ifndef MASTER_RECORD_KIND_H
 #define MASTER_RECORD_KIND_H

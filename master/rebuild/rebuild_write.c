@@ -66,15 +66,12 @@ static bool is_other(uint8_t kind)
     case RECORD_KIND_CHUNK:
     case RECORD_KIND_INODE:
     case RECORD_KIND_NAME:
-    case RECORD_KIND_OP:
-    case RECORD_KIND_EVENT:
-    case RECORD_KIND_HEAT:
     case RECORD_KIND_SEGMENT:
     case RECORD_KIND_PAST:
     case RECORD_KIND_RARE:
         return false;
     default:
-        return true;
+        return !record_kind_has(kind, RECORD_NOT_COPIED);
     }
 }
 

@@ -12,11 +12,11 @@
 #include <string.h>
 #include <utlist.h>
 
-#define NUMBER_KEY_BYTES (REPLAY_KEY_PREFIX_BYTES + sizeof(uint64_t))
+#define NUMBER_KEY_BYTES (sizeof(KEY_PREFIX) + sizeof(uint64_t))
 #define MARK_KEY_BYTES   (NUMBER_KEY_BYTES + sizeof(uint64_t))
 #define RECORD_BYTES     (CHANGES_HEAD_BYTES + MARK_KEY_BYTES) /* of either kind */
 
-const uint8_t REPLAY_KEY_PREFIX[REPLAY_KEY_PREFIX_BYTES] = {RECORD_KIND_HEAT, 'r'};
+static const uint8_t KEY_PREFIX[] = {RECORD_PREFIX(REPLAY)};
 
 /* ---- records ---- */
 
@@ -37,8 +37,8 @@ static uint64_t get_u64(const uint8_t *at)
 static void make_key(const struct replay_session *session, uint64_t dir,
                      uint8_t ret_key[MARK_KEY_BYTES])
 {
-    memcpy(ret_key, REPLAY_KEY_PREFIX, REPLAY_KEY_PREFIX_BYTES);
-    set_u64(ret_key + REPLAY_KEY_PREFIX_BYTES, session->id);
+    memcpy(ret_key, KEY_PREFIX, sizeof(KEY_PREFIX));
+    set_u64(ret_key + sizeof(KEY_PREFIX), session->id);
     set_u64(ret_key + NUMBER_KEY_BYTES, dir);
 }
 
@@ -328,7 +328,7 @@ enum gfs_err replay_load(struct replay_table *table, const struct change *record
     if (!is_number && record->key_bytes != MARK_KEY_BYTES) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t id = get_u64(record->key + REPLAY_KEY_PREFIX_BYTES);
+    uint64_t id = get_u64(record->key + sizeof(KEY_PREFIX));
     struct replay_session *session = table->sessions;
     if (session == NULL || session->id != id) {
         session = replay_session_new(table, id);

@@ -19,9 +19,6 @@
 #define REPLAY_SESSION_DIRS_MAX 384U   /* a replay may add more, as it must remove none */
 #define REPLAY_DIRS_MAX         32768U /* of all sessions; likewise */
 #define REPLAY_MARK_IDLE_MS     5000U
-#define REPLAY_KEY_PREFIX_BYTES 2U
-
-extern const uint8_t REPLAY_KEY_PREFIX[REPLAY_KEY_PREFIX_BYTES];
 
 /* A dirty directory. */
 struct replay_mark {
@@ -60,7 +57,7 @@ struct replay_session *replay_session_new(struct replay_table *table, uint64_t i
 /* Also deletes its records. NO_MEMORY: nothing has changed. */
 enum gfs_err replay_session_delete(struct replay_table *table, struct replay_session *session,
                                    struct changes *changes) GFS_MUST_CHECK;
-/* Takes the records under REPLAY_KEY_PREFIX, in the order of their keys. CORRUPT, NO_MEMORY. */
+/* Takes the records of the kind REPLAY, in the order of their keys. CORRUPT, NO_MEMORY. */
 enum gfs_err replay_load(struct replay_table *table, const struct change *record,
                          uint64_t now_ms) GFS_MUST_CHECK;
 

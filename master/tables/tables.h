@@ -7,7 +7,7 @@
 
 #include "changes.h"
 #include "index.h"
-#include "kinds.h"
+#include "records.h"
 #include "slab.h"
 
 #endif

@@ -176,10 +176,8 @@ void tell_check_pass(struct tell *tell, uint16_t slot, uint64_t pass)
 
 bool tell_wants(const uint8_t *key, size_t key_bytes)
 {
-    return key_bytes > 0 && key_bytes <= TELL_KEY_MAX_BYTES && key[0] != RECORD_KIND_OP &&
-           key[0] != RECORD_KIND_EVENT && key[0] != RECORD_KIND_HEAT &&
-           key[0] != RECORD_KIND_SESSION && key[0] != RECORD_KIND_ACCESS_KEY &&
-           key[0] != RECORD_KIND_RATE_LIMIT;
+    return key_bytes > 0 && key_bytes <= TELL_KEY_MAX_BYTES &&
+           !record_kind_has(key[0], RECORD_NOT_COPIED);
 }
 
 /* The servers with the highest weights so far, the highest first. */

@@ -24,7 +24,7 @@
 #define KEY_BYTES        10U
 #define RECORD_MAX_BYTES (CHANGES_HEAD_BYTES + KEY_BYTES + 64 + CODE_PARTS_MAX * GFS_UUID_BYTES)
 
-static const uint8_t KEY_PREFIX[] = {RECORD_KIND_HEAT, 'd'};
+static const uint8_t KEY_PREFIX[] = {RECORD_PREFIX(STRIPE_RESERVATION)};
 
 struct reserved {
     uint64_t first;

@@ -52,7 +52,7 @@ struct service_lazy {
     struct lazy_chunk chunks[LAZY_CHUNKS_MAX];
 };
 
-static const uint8_t LIST_KEY[] = {RECORD_KIND_HEAT, 'a'};
+static const uint8_t LIST_KEY[] = {RECORD_PREFIX(APPENDING)};
 
 static struct lazy_chunk *find(struct service_lazy *lazy, uint64_t handle)
 {

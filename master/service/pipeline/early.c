@@ -372,13 +372,12 @@ void early_tick(struct service *service)
 
 static enum gfs_err load(struct service *service, struct kv_iter *iter)
 {
-    kv_iter_seek(iter, REPLAY_KEY_PREFIX, REPLAY_KEY_PREFIX_BYTES);
-    for (; kv_iter_valid(iter); kv_iter_next(iter)) {
+    const uint8_t prefix[] = {RECORD_PREFIX(REPLAY)};
+    for (kv_iter_seek(iter, prefix, sizeof(prefix)); kv_iter_valid(iter); kv_iter_next(iter)) {
         struct change record = {.put = true};
         record.key = kv_iter_key(iter, &record.key_bytes);
         record.value = kv_iter_value(iter, &record.value_bytes);
-        if (record.key_bytes < REPLAY_KEY_PREFIX_BYTES ||
-            memcmp(record.key, REPLAY_KEY_PREFIX, REPLAY_KEY_PREFIX_BYTES) != 0) {
+        if (!record_is(RECORD_TYPE_REPLAY, record.key, record.key_bytes)) {
             break;
         }
         enum gfs_err err = replay_load(&service->replays, &record, loop_now_ms());

@@ -9,7 +9,6 @@
 #include "common/kv/kv.h"
 #include "master/frontends/frontends.h"
 
-#define BACKUP_KEY_TAG         'b' /* after RECORD_KIND_HEAT; the kind follows */
 #define BACKUP_KINDS           2U
 #define LISTED_MAX             1000U /* so that a reply fits a message */
 #define TIMEOUT_MIN_S          2U
@@ -58,7 +57,7 @@ static enum gfs_err load(struct service *service, uint8_t tag,
         if (record == NULL) {
             continue;
         }
-        if (tag == BACKUP_KEY_TAG) {
+        if (tag == RECORD_TAG_LAST_BACKUP) {
             keep_backup(service->status, (const Gfs__BackupInfo *)record);
         } else {
             err = frontends_restore(&service->status->frontends, (const Gfs__Frontend *)record);
@@ -81,11 +80,11 @@ enum gfs_err service_status_init(struct service *service)
     if (service->parts.kv == NULL) {
         return GFS_OK;
     }
-    enum gfs_err err = load(service, BACKUP_KEY_TAG, &gfs__backup_info__descriptor);
+    enum gfs_err err = load(service, RECORD_TAG_LAST_BACKUP, &gfs__backup_info__descriptor);
     if (err != GFS_OK) {
         return err;
     }
-    return load(service, FRONTENDS_KEY_TAG, &gfs__frontend__descriptor);
+    return load(service, RECORD_TAG_FRONTEND, &gfs__frontend__descriptor);
 }
 
 void service_status_free(struct service *service)
@@ -203,7 +202,7 @@ static enum gfs_err apply_backup_done(struct op *op, struct request *request)
     info.kind = msg->kind;
     info.path = msg->path;
     info.time_s = request->now_ms / 1000;
-    const uint8_t key[] = {RECORD_KIND_HEAT, BACKUP_KEY_TAG, (uint8_t)msg->kind};
+    const uint8_t key[] = {RECORD_PREFIX(LAST_BACKUP), (uint8_t)msg->kind};
     size_t bytes = gfs__backup_info__get_packed_size(&info);
     struct changes *changes = &op->service->changes;
     enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + sizeof(key) + bytes);

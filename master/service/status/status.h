@@ -2,7 +2,7 @@
  * status: what the master stores for `gfsctl status`: gateways, mounts and the last backups. Public
  * header of master/service/status. Layer 6.
  *
- * The keys begin with RECORD_KIND_HEAT, so older releases skip them. Nothing but the status depends
+ * Nothing but the status depends
  * on these records, and one that cannot be parsed is ignored.
  */
 #ifndef MASTER_SERVICE_STATUS_H
