@@ -25,12 +25,12 @@ static void on_news(void *arg, const struct backup_news *news)
     }
 }
 
-void service_backup_init(struct service *service)
+static void service_backup_init(struct service *service)
 {
-    service->backups = (struct backup_giver){
-        .kv = service->parts.kv,
-        .data_dir = service->parts.data_dir,
-        .loop = service->parts.loop,
+    *module_backup(service) = (struct backup_giver){
+        .kv = service_parts(service)->kv,
+        .data_dir = service_parts(service)->data_dir,
+        .loop = service_loop(service),
         .on_news = on_news,
         .arg = service,
         .encrypts = true,
@@ -39,11 +39,11 @@ void service_backup_init(struct service *service)
 
 static void serve_backup(struct service *service, struct rpc_request *take_request)
 {
-    if (service->parts.kv == NULL) {
+    if (service_parts(service)->kv == NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, "this master keeps no database");
         return;
     }
-    backup_give(&service->backups, take_request);
+    backup_give(module_backup(service), take_request);
 }
 
 const struct request_type request_backup = {
@@ -74,29 +74,29 @@ static void serve_orphans(struct service *service, struct rpc_request *take_requ
     if (op == NULL) {
         return;
     }
-    const struct ns_origin *origin = ns_origin(service->parts.ns);
+    const struct ns_origin *origin = ns_origin(service_ns(service));
     Gfs__OrphansReply *reply = op_alloc(op, 1, sizeof(*reply));
-    bool were_kept = origin->keeps_unknown || collect_unconfirmed_all(service->collect) > 0;
+    bool were_kept = origin->keeps_unknown || collect_unconfirmed_all(service_collect(service)) > 0;
     if (msg->give_up && origin->keeps_unknown) {
-        enum gfs_err err = ns_give_up_unknown(service->parts.ns, &service->changes);
+        enum gfs_err err = ns_give_up_unknown(service_ns(service), service_changes(service));
         if (err != GFS_OK) {
             op_fail(op, err, SERVICE_RETRY_MS, NULL);
             return;
         }
-        collect_hold(service->collect, false);
+        collect_hold(service_collect(service), false);
     }
     if (msg->give_up) {
-        collect_confirm(service->collect);
+        collect_confirm(service_collect(service));
         if (were_kept) {
             service_event(service, EVENT_ORPHANS_GIVEN_UP, "count=%zu",
-                          collect_quarantined(service->collect));
+                          collect_quarantined(service_collect(service)));
         }
     }
     if (reply != NULL) {
         gfs__orphans_reply__init(reply);
-        reply->kept = origin->keeps_unknown || service->saw_impossible ||
-                      collect_unconfirmed_all(service->collect) > 0;
-        reply->replicas = collect_quarantined(service->collect);
+        reply->kept = origin->keeps_unknown || service_is_outdated(service) ||
+                      collect_unconfirmed_all(service_collect(service)) > 0;
+        reply->replicas = collect_quarantined(service_collect(service));
         reply->origin = origin->kind;
         reply->as_of_ms = origin->as_of_ms;
         op->reply = &reply->base;
@@ -119,10 +119,21 @@ const struct request_type request_orphans = {
 static enum gfs_err apply_rebuild(struct op *op, struct request *request)
 {
     Gfs__RebuildReply *reply = op_make_reply(op, &gfs__rebuild_reply__descriptor);
-    if (reply != NULL && op->service->tell != NULL) {
+    if (reply != NULL && service_parts(op->service)->inbox != NULL) {
         service_tell_progress(op->service, reply);
     }
     return GFS_OK;
 }
 
 const struct request_type request_rebuild = {.flags = REQUEST_STATUS, .apply = apply_rebuild};
+
+static void join(struct service *service)
+{
+    backup_giver_stop(module_backup(service));
+}
+
+const struct master_module backup_module = {
+    .state_bytes = sizeof(struct backup_giver),
+    .start = service_backup_init,
+    .join = join,
+};

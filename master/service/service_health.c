@@ -30,12 +30,12 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
 {
     const Gfs__StatusRequest *msg = request->msg;
     const struct service *service = op->service;
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     Gfs__StatusReply *reply = op_make_reply(op, &gfs__status_reply__descriptor);
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    const struct space space = space_count(&service->registry, NULL);
+    const struct space space = space_count(service_registry(service), NULL);
     reply->now_s = service_wall_ms() / 1000;
     reply->is_starting = service_is_starting(service);
     reply->is_insecure = credential_state(options->auth, options->insecure).is_open;
@@ -52,7 +52,7 @@ const struct request_type request_status = {.flags = REQUEST_STATUS, .apply = ap
 /* The reply that a client would get, in the op's memory. */
 static const void *ask(struct op *op, enum gfs_msg type, const void *msg)
 {
-    struct request request = {.msg = msg, .ns = op->service->parts.ns};
+    struct request request = {.msg = msg, .ns = service_ns(op->service)};
     enum gfs_err err = request_type_of(type)->apply(op, &request);
     if (err != GFS_OK) {
         op->err = err;
@@ -65,7 +65,7 @@ void service_with_health(struct service *service,
 {
     struct op op;
     struct health_input input = {0};
-    op_init(&op, service->parts.ns, NULL);
+    op_init(&op, service_ns(service), NULL);
     op.service = service;
     input.statfs = ask(&op, GFS_MSG_STATFS, &(Gfs__StatfsRequest)GFS__STATFS_REQUEST__INIT);
     input.servers = ask(&op, GFS_MSG_SERVERS, &(Gfs__ServersRequest)GFS__SERVERS_REQUEST__INIT);

@@ -19,32 +19,16 @@
 #include "master/service/versions/versions.h"
 
 /* ---- service_options.c ---- */
-/* Loads the options that were set in earlier runs. */
-enum gfs_err service_options_init(struct service *service) GFS_MUST_CHECK;
-void service_options_free(struct service *service);
 
 /* ---- service_limits.c ---- */
-enum gfs_err service_limits_init(struct service *service) GFS_MUST_CHECK;
 /* Of a limit that applies to each directory, credential or session: the fullest one. */
 void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMIT_COUNT]);
 bool service_limit_is_near(const struct service *service, enum limit limit, struct limit_use use);
-/* Each second. */
-void service_limits_warn(struct service *service);
-/* Each tick: measures some quotas, and warns about them. */
-void service_limits_check_quotas(struct service *service);
 
 /* ---- service_backup.c ---- */
-void service_backup_init(struct service *service);
 
 /* ---- service_rollback.c ---- */
-/* Call after the known servers are loaded. */
-void service_rollback_init(struct service *service);
-void service_rollback_tick(struct service *service);
-/* False: the request needs metadata that is known to be current, and has been refused. */
-bool service_rollback_admits(struct service *service, const struct request *request);
 
 /* ---- service_maintain.c ---- */
-enum gfs_err service_maintain_init(struct service *service) GFS_MUST_CHECK;
-void service_maintain_stop(struct service *service);
 
 #endif

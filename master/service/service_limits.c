@@ -19,12 +19,6 @@ struct service_limits {
     struct limit_use round[LIMIT_COUNT], quotas[LIMIT_COUNT];
 };
 
-enum gfs_err service_limits_init(struct service *service)
-{
-    service->limits = service_alloc(service, sizeof(*service->limits));
-    return service->limits != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
 /* ---- measuring ----------------------------------------------------------------------------- */
 
 /* A local file system answers from memory. Blocks reserved for root count as used. */
@@ -40,19 +34,19 @@ static struct limit_use disk_use(const char *dir)
 
 void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMIT_COUNT])
 {
-    memcpy(ret_uses, service->limits->quotas, sizeof(service->limits->quotas));
+    memcpy(ret_uses, module_limits(service)->quotas, sizeof(module_limits(service)->quotas));
     for (enum limit limit = 0; limit <= LIMIT_TRASH_RECORDS; limit++) {
-        ret_uses[limit] = ns_limit_use(service->parts.ns, limit);
+        ret_uses[limit] = ns_limit_use(service_ns(service), limit);
     }
     struct limit_use *space = &ret_uses[LIMIT_CLUSTER_SPACE];
     service_trash_space(service, &space->max, &space->used);
-    ret_uses[LIMIT_MASTER_DISK] = disk_use(service->parts.data_dir);
-    sessions_measure(service->sessions, ret_uses);
+    ret_uses[LIMIT_MASTER_DISK] = disk_use(service_parts(service)->data_dir);
+    sessions_measure(service_sessions(service), ret_uses);
     service_locks_measure(service, ret_uses);
     ret_uses[LIMIT_ACCESS_KEYS] = service_access_keys_use(service);
     ret_uses[LIMIT_CHUNKSERVERS] =
-        (struct limit_use){service->registry.count, REGISTRY_SERVERS_MAX};
-    ret_uses[LIMIT_EPOCHS] = (struct limit_use){service->parts.epoch, EPOCH_MAX};
+        (struct limit_use){service_registry(service)->count, REGISTRY_SERVERS_MAX};
+    ret_uses[LIMIT_EPOCHS] = (struct limit_use){service_parts(service)->epoch, EPOCH_MAX};
 }
 
 /* ---- warning ------------------------------------------------------------------------------- */
@@ -72,15 +66,15 @@ static void report(struct service *service, enum limit limit, struct limit_use u
 
 bool service_limit_is_near(const struct service *service, enum limit limit, struct limit_use use)
 {
-    return limit_is_near(use, service->limits->is_near[limit]);
+    return limit_is_near(use, module_limits(service)->is_near[limit]);
 }
 
-void service_limits_warn(struct service *service)
+static void service_limits_warn(struct service *service)
 {
     struct limit_use uses[LIMIT_COUNT];
     service_limits_measure(service, uses);
     for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
-        bool *is_near = &service->limits->is_near[limit];
+        bool *is_near = &module_limits(service)->is_near[limit];
         bool is_quota = limit == LIMIT_QUOTA_BYTES || limit == LIMIT_QUOTA_FILES;
         if (!is_quota && limit_is_near(uses[limit], *is_near) != *is_near) {
             *is_near = !*is_near;
@@ -93,13 +87,13 @@ static void check_quota(void *arg, const struct inode *dir, enum limit limit, st
                         bool *inout_near)
 {
     struct service *service = arg;
-    limit_keep_fullest(&service->limits->round[limit], use);
+    limit_keep_fullest(&module_limits(service)->round[limit], use);
     if (limit_is_near(use, *inout_near) == *inout_near) {
         return;
     }
     *inout_near = !*inout_near;
     char path[GFS_PATH_MAX_BYTES + 1] = "", shown[QUOTA_PATH_BYTES], where[QUOTA_PATH_BYTES + 48];
-    (void)ns_path(service->parts.ns, dir, path, GFS_PATH_MAX_BYTES);
+    (void)ns_path(service_ns(service), dir, path, GFS_PATH_MAX_BYTES);
     for (char *quote = strpbrk(path, "\"\\"); quote != NULL; quote = strpbrk(quote, "\"\\")) {
         *quote = '\''; /* a name must not forge fields */
     }
@@ -108,12 +102,19 @@ static void check_quota(void *arg, const struct inode *dir, enum limit limit, st
     report(service, limit, use, *inout_near, where);
 }
 
-void service_limits_check_quotas(struct service *service)
+/* Each tick: measures some quotas, and warns about them. */
+static void service_limits_check_quotas(struct service *service)
 {
-    struct service_limits *limits = service->limits;
-    ns_quotas_visit(service->parts.ns, &limits->quota_dir, QUOTA_LOOK, check_quota, service);
+    struct service_limits *limits = module_limits(service);
+    ns_quotas_visit(service_ns(service), &limits->quota_dir, QUOTA_LOOK, check_quota, service);
     if (limits->quota_dir == 0) {
         memcpy(limits->quotas, limits->round, sizeof(limits->quotas));
         memset(limits->round, 0, sizeof(limits->round));
     }
 }
+
+const struct master_module limits_module = {
+    .state_bytes = sizeof(struct service_limits),
+    .tick = service_limits_check_quotas,
+    .each_second = service_limits_warn,
+};

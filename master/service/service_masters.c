@@ -15,10 +15,10 @@ static enum gfs_err apply_masters(struct op *op, struct request *request)
         info->addr = (char *)rpc_conn_local_addr(op->request->conn);
         info->role = (char *)"leader";
         const struct credential_state credential =
-            credential_state(service->parts.options->auth, false);
+            credential_state(service_options(service)->auth, false);
         info->credential_until_s = credential.until_s;
         info->credential_renews = credential.renews;
-        info->index = journal_durable(service->parts.journal);
+        info->index = journal_durable(service_journal(service));
         info->state = (char *)"up";
         info->newest_format = RECORD_FORMAT;
         info->version = (char *)version_number();

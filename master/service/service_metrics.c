@@ -32,7 +32,7 @@ static void each_limit_max(FILE *out, const char *name, const struct figures *fr
 
 static void each_state(FILE *out, const char *name, const struct figures *from)
 {
-    const struct registry *registry = &from->service->registry;
+    const struct registry *registry = service_registry(from->service);
     uint64_t counts[SERVICE_STATES] = {0};
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
@@ -48,7 +48,7 @@ static void each_state(FILE *out, const char *name, const struct figures *from)
 static void each_host_state(FILE *out, const char *name, const struct figures *from)
 {
     uint32_t up, down;
-    registry_count_machines(&from->service->registry, &up, &down);
+    registry_count_machines(service_registry(from->service), &up, &down);
     metrics_value(out, name, "state=\"up\"", up);
     metrics_value(out, name, "state=\"down\"", down);
 }
@@ -108,7 +108,7 @@ static void each_wait_bytes(FILE *out, const char *name, const struct figures *f
 
 static void each_commit(FILE *out, const char *name, const struct figures *from)
 {
-    metrics_times(out, name, journal_commit_times(from->service->parts.journal));
+    metrics_times(out, name, journal_commit_times(service_journal(from->service)));
 }
 
 void service_metrics(struct service *service, FILE *out)
@@ -122,13 +122,13 @@ void service_metrics(struct service *service, FILE *out)
     const struct figures figures = {service, &repair, limits}, *from = &figures;
     service_limits_measure(service, limits);
     const struct space space = service_space(service, blocker);
-    ns_counters(service->parts.ns, &counters);
-    const struct sessions_counters *sessions = sessions_counters(service->sessions);
+    ns_counters(service_ns(service), &counters);
+    const struct sessions_counters *sessions = sessions_counters(service_sessions(service));
     uint64_t spares = service_spare_count(service);
-    journal_stat(service->parts.journal, &journal);
+    journal_stat(service_journal(service), &journal);
     struct journal_stall stall;
     uint64_t stalled_s =
-        journal_stalled(service->parts.journal, &stall) ? (stall.for_ms + 1000) / 1000 : 0;
+        journal_stalled(service_journal(service), &stall) ? (stall.for_ms + 1000) / 1000 : 0;
     service_repair_view(service, &view);
     repair_status(service_repair_core(service), &view, &repair);
 #include "service_metrics.tbl"

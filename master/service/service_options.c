@@ -12,9 +12,8 @@
 
 #include "common/audit/audit.h"
 #include "common/base/base.h"
-#include "common/kv/kv.h"
 #include "common/process/process.h"
-#include "service_impl.h"
+#include "master/service/op/service_core.h"
 #include "store.pb-c.h"
 
 #define OPTIONS_NAME_MAX_BYTES  64u
@@ -112,21 +111,19 @@ static void apply(struct service *service)
         atomic_store(&service->parts.slow->least_ms, (uint32_t)options->slow_request_ms);
     }
     audit_set_mode(service->parts.audit, (enum audit_mode)options->audit);
-    service->registry.dead_after_ms = options->heartbeat_ms * options->dead_missed;
-    lease_set_min_replicas(service->leases, (uint32_t)options->min_replicas);
     ns_set_memory_limits(service->parts.ns, options->metadata_memory, options->xattr_memory);
-    collect_set_quarantine(service->collect, options->collect_quarantine_s * 1000);
 }
 
 /* ---- start --------------------------------------------------------------------------------- */
 
-static void take_over(struct service *service, const uint8_t *key, size_t key_bytes,
-                      const uint8_t *value, size_t value_bytes)
+static enum gfs_err take_over(struct service *service, const struct change *stored)
 {
     char name[OPTIONS_NAME_MAX_BYTES] = "";
     char reason[CONFIG_REASON_BYTES] = "its record is damaged";
-    Gfs__OptionRecord *record = gfs__option_record__unpack(NULL, value_bytes, value);
-    snprintf(name, sizeof(name), "%.*s", (int)(key_bytes - 1), (const char *)key + 1);
+    Gfs__OptionRecord *record =
+        gfs__option_record__unpack(NULL, stored->value_bytes, stored->value);
+    snprintf(name, sizeof(name), "%.*s", (int)(stored->key_bytes - 1),
+             (const char *)stored->key + 1);
     enum gfs_err err = GFS_ERR_CORRUPT;
     if (record != NULL) {
         err = config_set_live(&master_options_program, service->parts.options, name, record->value,
@@ -134,54 +131,25 @@ static void take_over(struct service *service, const uint8_t *key, size_t key_by
     }
     gfs__option_record__free_unpacked(record, NULL);
     if (err == GFS_OK) {
-        service->set_options->set[config_option_named(&master_options_program, name) - OPTIONS] =
+        module_options(service)->set[config_option_named(&master_options_program, name) - OPTIONS] =
             true;
     } else {
         log_event(LOG_WARN, "set_option_left_out", "name=%s why=\"%s\"", name, reason);
     }
+    return GFS_OK;
 }
 
-static enum gfs_err load(struct service *service)
+/* Loads the options that were set in earlier runs. */
+static enum gfs_err service_options_init(struct service *service)
 {
-    const uint8_t kind = RECORD_KIND_OPTION;
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    for (kv_iter_seek(iter, &kind, 1); kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t key_bytes, value_bytes;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        if (key_bytes == 0 || key[0] != kind) {
-            break;
-        }
-        take_over(service, key, key_bytes, value, value_bytes);
-    }
-    enum gfs_err err = kv_iter_err(iter);
-    kv_iter_free(iter);
-    apply(service);
-    return err;
-}
-
-enum gfs_err service_options_init(struct service *service)
-{
-    service->set_options = calloc(1, sizeof(*service->set_options));
-    if (service->set_options == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->set_options->started = *service->parts.options;
-    return service->parts.kv != NULL ? load(service) : GFS_OK;
-}
-
-void service_options_free(struct service *service)
-{
-    free(service->set_options);
+    module_options(service)->started = *service->parts.options;
+    return GFS_OK;
 }
 
 bool service_option_reload(struct service *service, const char *name, const char *text,
                            char ret_why[CONFIG_REASON_BYTES])
 {
-    struct service_set_options *set = service->set_options;
+    struct service_set_options *set = module_options(service);
     const struct config_option *option = config_option_named(&master_options_program, name);
     if (config_set_live(&master_options_program, &set->started, name, text, ret_why) != GFS_OK) {
         return false;
@@ -195,7 +163,7 @@ bool service_option_reload(struct service *service, const char *name, const char
         GFS_OK) {
         return false;
     }
-    apply(service);
+    modules_configure(service);
     return true;
 }
 
@@ -260,7 +228,7 @@ static enum gfs_err set_value(struct service *service, const Gfs__SetOptionReque
     char text[OPTIONS_TEXT_BYTES];
     const struct config_option *option = config_option_named(&master_options_program, msg->name);
     if (option != NULL && msg->unset) {
-        config_format(option, &service->set_options->started, text);
+        config_format(option, &module_options(service)->started, text);
     }
     enum gfs_err err =
         changes_reserve(&service->changes,
@@ -305,14 +273,14 @@ static void serve_set_option(struct service *service, struct rpc_request *take_r
     }
     derive_memory(service->parts.options);
     config_format(option, service->parts.options, value);
-    service->set_options->set[option - OPTIONS] = !msg->unset;
+    module_options(service)->set[option - OPTIONS] = !msg->unset;
     put_option(service, option, msg->unset);
-    apply(service);
+    modules_configure(service);
     service_event(service, EVENT_OPTION_SET, "name=%s value=%s before=%s%s", option->name, value,
                   before, msg->unset ? " unset=true" : "");
     struct op *op = op_new(service, take_request);
     if (op == NULL) { /* answered BUSY, so the client retries; save the value anyway */
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save_as(service, &service->changes, SAVE_NOW, NULL);
         return;
     }
     fill_set_reply(op, before, value);
@@ -326,7 +294,7 @@ const struct request_type request_set_option = {
 
 static void fill_option(struct op *op, const struct config_option *option, Gfs__Option *ret_option)
 {
-    const struct service_set_options *set = op->service->set_options;
+    const struct service_set_options *set = module_options(op->service);
     char value[OPTIONS_TEXT_BYTES], start[OPTIONS_TEXT_BYTES], range[OPTIONS_TEXT_BYTES];
     config_format(option, op->service->parts.options, value);
     config_format(option, &set->started, start);
@@ -375,3 +343,11 @@ static enum gfs_err apply_options(struct op *op, struct request *request)
 }
 
 const struct request_type request_options = {.flags = REQUEST_STATUS, .apply = apply_options};
+
+const struct master_module options_module = {
+    .state_bytes = sizeof(struct service_set_options),
+    .init = service_options_init,
+    .load = take_over,
+    .start = apply,
+    .configure = apply,
+};

@@ -25,10 +25,11 @@ static bool needs_current_metadata(const struct request *request)
 static bool awaits_lengths(const struct service *service, const struct request *request)
 {
     bool shows_length = (request->type->flags & REQUEST_SHOWS_LENGTHS) != 0;
-    return shows_length && service_is_starting(service) && service->parts.lineage != NULL &&
-           lineage_is_first_run(service->parts.lineage) &&
-           ns_origin(service->parts.ns)->kind == NS_ORIGIN_BACKUP &&
-           (!service->lineage.confirmed || service->lengths != NULL ||
+    return shows_length && service_is_starting(service) &&
+           service_parts(service)->lineage != NULL &&
+           lineage_is_first_run(service_parts(service)->lineage) &&
+           ns_origin(service_ns(service))->kind == NS_ORIGIN_BACKUP &&
+           (!module_lineage(service)->confirmed || service_lengths_are_pending(service) ||
             service_adopt_is_busy(service));
 }
 
@@ -40,13 +41,14 @@ static bool overwrites(const struct service *service, const struct request *requ
         return change->overwrites;
     }
     struct inode *inode = NULL;
-    if (ns_inode(service->parts.ns, request->file.id, &inode) != GFS_OK) {
+    if (ns_inode(service_ns(service), request->file.id, &inode) != GFS_OK) {
         return false;
     }
     struct inode_attr attr;
-    ns_attr(service->parts.ns, inode, &attr);
-    const struct chunk *chunk =
-        attr.type == INODE_FILE ? ns_chunk_at(service->parts.ns, inode, change->chunk_index) : NULL;
+    ns_attr(service_ns(service), inode, &attr);
+    const struct chunk *chunk = attr.type == INODE_FILE
+                                    ? ns_chunk_at(service_ns(service), inode, change->chunk_index)
+                                    : NULL;
     return chunk != NULL && chunk->references == 1 && chunk->length_bytes > 0;
 }
 
@@ -54,18 +56,20 @@ static bool overwrites(const struct service *service, const struct request *requ
 static bool is_in_minority(const struct service *service)
 {
     uint32_t known = 0;
-    if (service->saw_impossible || loop_now_ms() - service->lineage.since_ms >=
-                                       service->parts.options->rollback_wait_s * 1000) {
+    if (service_is_outdated(service) || loop_now_ms() - module_lineage(service)->since_ms >=
+                                            service_options(service)->rollback_wait_s * 1000) {
         return false;
     }
     return service_lineage_missing(service, &known) * 2 > known &&
-           service->registry.up_count * 2 < known;
+           service_registry(service)->up_count * 2 < known;
 }
 
-bool service_rollback_admits(struct service *service, const struct request *request)
+/* False: the request needs metadata that is known to be current, and has been refused. */
+static bool service_rollback_admits(struct service *service, const struct request *request)
 {
     struct rpc_request *take_request = request->rpc;
-    if (!service->lineage.confirmed && overwrites(service, request) && is_in_minority(service)) {
+    if (!module_lineage(service)->confirmed && overwrites(service, request) &&
+        is_in_minority(service)) {
         service_refuse(take_request, GFS_ERR_STARTING,
                        "no data is overwritten while most chunkservers have not registered since "
                        "the master started: see 'gfsctl rollback'");
@@ -75,10 +79,10 @@ bool service_rollback_admits(struct service *service, const struct request *requ
         service_refuse(take_request, GFS_ERR_STARTING, "chunkservers are reporting");
         return false;
     }
-    if (!service->saw_impossible || !needs_current_metadata(request)) {
+    if (!service_is_outdated(service) || !needs_current_metadata(request)) {
         return true;
     }
-    if (service->lineage.accepting) {
+    if (module_lineage(service)->accepting) {
         service_refuse(take_request, GFS_ERR_STARTING, "a rollback is being accepted");
     } else {
         service_refuse(take_request, GFS_ERR_OUTDATED, REFUSAL);
@@ -86,13 +90,20 @@ bool service_rollback_admits(struct service *service, const struct request *requ
     return false;
 }
 
+static void guard(struct service *service, struct request *request)
+{
+    if (service_rollback_admits(service, request)) {
+        pipeline_proceed(service, request);
+    }
+}
+
 /* ---- accepting ----------------------------------------------------------------------------- */
 
 /* The servers register again: they take the new mark, and their replicas are judged anew. */
 static void drop_servers(struct service *service)
 {
-    for (size_t i = 0; i < service->registry.count; i++) {
-        struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        struct registry_server *server = service_registry(service)->servers[i];
         if (server->up) {
             struct rpc_conn *conn = server->link;
             rpc_conn_close(conn);
@@ -104,77 +115,80 @@ static void drop_servers(struct service *service)
 /* As after a start, replicas are waited for. */
 static void await_reports(struct service *service)
 {
-    service->started_ms = loop_now_ms();
-    for (size_t i = 0; i < service->registry.count; i++) {
-        service->registry.servers[i]->known = false;
+    module_servers(service)->started_ms = loop_now_ms();
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        service_registry(service)->servers[i]->known = false;
     }
     drop_servers(service);
 }
 
 static void on_accepted(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service *service =
-        (struct service *)((char *)wait - offsetof(struct service, lineage.wait));
-    struct service_lineage *state = &service->lineage;
-    if (err != GFS_OK || service->stopping) {
+    struct service_lineage *state =
+        (struct service_lineage *)((char *)wait - offsetof(struct service_lineage, wait));
+    struct service *service = state->service;
+    if (err != GFS_OK || service_is_stopping(service)) {
         return;
     }
-    service_event(service, EVENT_ROLLBACK_ACCEPTED, "epoch=%u forked=%d", service->parts.epoch,
-                  state->forked);
-    service->saw_impossible = false;
+    service_event(service, EVENT_ROLLBACK_ACCEPTED, "epoch=%u forked=%d",
+                  service_parts(service)->epoch, state->forked);
+    service_set_outdated(service, false);
     state->accepting = state->committing = state->forked = false;
     state->confirmed = state->exports = state->told_wait = false;
     state->since_ms = loop_now_ms();
     service_lineage_free_own_versions(service);
-    service->first_epoch = service->parts.epoch;
+    module_lineage(service)->first_epoch = service_parts(service)->epoch;
     await_reports(service);
 }
 
 static enum gfs_err begin_run(struct service *service)
 {
-    struct service_lineage *state = &service->lineage;
-    const struct ns_origin *before = ns_origin(service->parts.ns);
+    struct service_lineage *state = module_lineage(service);
+    const struct ns_origin *before = ns_origin(service_ns(service));
     bool is_restore = service_lineage_is_restore(service);
     const struct ns_origin origin = {
         .kind = is_restore ? before->kind : NS_ORIGIN_BACKUP,
-        .as_of_ms = is_restore ? before->as_of_ms : lineage_as_of_ms(service->parts.lineage),
-        .epoch = service->parts.epoch,
+        .as_of_ms =
+            is_restore ? before->as_of_ms : lineage_as_of_ms(service_parts(service)->lineage),
+        .epoch = service_parts(service)->epoch,
         .keeps_unknown = true,
     };
     const struct lineage_start start = {
-        .id = placement_random(&service->random_state),
-        .random = placement_random(&service->random_state),
+        .id = placement_random(service_random(service)),
+        .random = placement_random(service_random(service)),
         .now_ms = service_wall_ms(),
-        .epoch = service->parts.epoch,
+        .epoch = service_parts(service)->epoch,
         .above_handle = state->seen_handle,
         .announced = true,
         .accepted = true,
         .forked = state->forked && !is_restore,
     };
-    enum gfs_err err = ns_begin_again(service->parts.ns, &origin, &service->changes);
+    enum gfs_err err = ns_begin_again(service_ns(service), &origin, service_changes(service));
     if (err == GFS_OK) {
-        err = ns_start(service->parts.ns, &service->changes);
+        err = ns_start(service_ns(service), service_changes(service));
     }
-    return err == GFS_OK ? lineage_begin(service->parts.lineage, &start, &service->changes) : err;
+    return err == GFS_OK
+               ? lineage_begin(service_parts(service)->lineage, &start, service_changes(service))
+               : err;
 }
 
 static void accept_step(struct service *service)
 {
-    struct service_lineage *state = &service->lineage;
-    uint32_t last = lineage_last_epoch(service->parts.lineage);
+    struct service_lineage *state = module_lineage(service);
+    uint32_t last = lineage_last_epoch(service_parts(service)->lineage);
     uint32_t least = (state->seen_epoch > last ? state->seen_epoch : last) + EPOCHS_AHEAD;
-    if (service->parts.epoch <= least) {
+    if (service_parts(service)->epoch <= least) {
         service_epoch_begin(service, least);
         return;
     }
-    if (journal_full(service->parts.journal)) {
+    if (journal_full(service_journal(service))) {
         return;
     }
     enum gfs_err err = begin_run(service);
     state->committing = err == GFS_OK;
     state->wait.done = on_accepted;
-    journal_append(service->parts.journal, &service->changes,
-                   state->committing ? &state->wait : NULL);
+    service_save_as(service, service_changes(service), SAVE_NOW,
+                    state->committing ? &state->wait : NULL);
     if (err != GFS_OK) {
         state->accepting = false;
         log_event(LOG_ERROR, "rollback_not_accepted", "err=%s", gfs_err_name(err));
@@ -185,11 +199,11 @@ static void accept_step(struct service *service)
 
 static void confirm_step(struct service *service)
 {
-    struct service_lineage *state = &service->lineage;
+    struct service_lineage *state = module_lineage(service);
     uint32_t known = 0;
     uint32_t missing = service_lineage_missing(service, &known);
     uint64_t age_ms = loop_now_ms() - state->since_ms;
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     state->confirmed =
         missing == 0 || (missing * 2 <= known && age_ms >= options->rollback_wait_s * 1000);
     if (state->confirmed && state->deferred) {
@@ -208,22 +222,23 @@ static void confirm_step(struct service *service)
     }
 }
 
-void service_rollback_tick(struct service *service)
+static void service_rollback_tick(struct service *service)
 {
-    const struct service_lineage *state = &service->lineage;
+    const struct service_lineage *state = module_lineage(service);
     if (state->accepting && !state->committing) {
         accept_step(service);
-    } else if (!state->confirmed && !service->saw_impossible) {
+    } else if (!state->confirmed && !service_is_outdated(service)) {
         confirm_step(service);
     }
-    if (!service->saw_impossible && service_adopt_tick(service)) {
+    if (!service_is_outdated(service) && service_adopt_tick(service)) {
         await_reports(service);
     }
 }
 
-void service_rollback_init(struct service *service)
+/* Call after the known servers are loaded. */
+static void service_rollback_init(struct service *service)
 {
-    service->lineage.since_ms = loop_now_ms();
+    module_lineage(service)->since_ms = loop_now_ms();
     confirm_step(service);
 }
 
@@ -232,8 +247,8 @@ void service_rollback_init(struct service *service)
 /* The client repeats the request until the acceptance is durable. */
 static void serve_rollback_accept(struct service *service, struct rpc_request *take_request)
 {
-    if (service->saw_impossible && service->parts.lineage != NULL) {
-        service->lineage.accepting = true;
+    if (service_is_outdated(service) && service_parts(service)->lineage != NULL) {
+        module_lineage(service)->accepting = true;
         service_refuse(take_request, GFS_ERR_STARTING, "a rollback is being accepted");
         return;
     }
@@ -247,4 +262,10 @@ static void serve_rollback_accept(struct service *service, struct rpc_request *t
 const struct request_type request_rollback_accept = {
     .flags = REQUEST_WHILE_OUTDATED,
     .serve = serve_rollback_accept,
+};
+
+const struct master_module rollback_module = {
+    .start = service_rollback_init,
+    .tick = service_rollback_tick,
+    .guard = guard,
 };

@@ -16,8 +16,8 @@
 static enum gfs_err check_absent_servers(const struct service *service,
                                          char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (!server->up && !server->forgotten && server->newest_format < RECORD_FORMAT) {
             snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
                      "chunkserver %s is down and may run an older release; start it or forget it",
@@ -31,8 +31,8 @@ static enum gfs_err check_absent_servers(const struct service *service,
 static enum gfs_err check_sessions(const struct service *service,
                                    char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    for (const struct session *session = sessions_after(service->sessions, 0); session != NULL;
-         session = sessions_after(service->sessions, session->record.id)) {
+    for (const struct session *session = sessions_after(service_sessions(service), 0);
+         session != NULL; session = sessions_after(service_sessions(service), session->record.id)) {
         bool is_older = session->client_release == SESSION_CLIENT_OLDER;
         bool is_live = session->state == SESSION_ACTIVE || session->state == SESSION_RECLAIMING;
         if (is_live && session->client_release != SESSION_CLIENT_CURRENT) {
@@ -50,7 +50,7 @@ static enum gfs_err check_sessions(const struct service *service,
 static enum gfs_err check_gateways(const struct service *service,
                                    char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    const struct service_access_keys *keys = service->access_keys;
+    const struct service_access_keys *keys = module_keys(service);
     if (keys->older_gateway[0] == '\0' ||
         loop_now_ms() - keys->older_gateway_ms > GATEWAY_SILENCE_MS) {
         return GFS_OK;

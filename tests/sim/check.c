@@ -184,8 +184,8 @@ static void check_copies(const struct service *service)
 
         if (copy->state != REPAIR_COPYING)
             continue;
-        if (++from[copy->source] > service->parts.options->repair_copies_server ||
-            ++to[copy->target] > service->parts.options->repair_copies_server)
+        if (++from[copy->source] > service_options(service)->repair_copies_server ||
+            ++to[copy->target] > service_options(service)->repair_copies_server)
             sim_fail("more copies of one server are under way than allowed, %016llx the last",
                      (unsigned long long)copy->handle);
     }
@@ -242,14 +242,14 @@ void check_after_event(void)
     }
     if (node->role != SIM_MASTER)
         return;
-    if (sim_service_of(node) && sim_service_of(node)->saw_impossible) {
+    if (sim_service_of(node) && service_is_outdated(sim_service_of(node))) {
         sim_fail("%s takes its metadata for outdated, and no disk went back in time", node->name);
     }
     check_group(node);
     check_clocks(node);
     if (sim_service_of(node) && sim->check->served[node->number] != node->incarnation + 1) {
         sim->check->served[node->number] = node->incarnation + 1;
-        check_places_held(&sim_service_of(node)->registry);
+        check_places_held(service_registry(sim_service_of(node)));
     }
     if (node == sim_master())
         check_safety(node);

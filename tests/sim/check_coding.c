@@ -125,7 +125,7 @@ void __wrap_stripes_share(struct namespace *ns, struct chunk *copy, const struct
 static void check_delete(const Gfs__DeleteChunksRequest *msg, const uint8_t *peer_id)
 {
     const struct registry_server *server =
-        registry_find(&sim_service_of(sim->current)->registry, peer_id);
+        registry_find(service_registry(sim_service_of(sim->current)), peer_id);
 
     for (size_t i = 0; server != NULL && i < msg->n_handles; i++) {
         const struct check_chunk *known = check_chunk_of(msg->handles[i]);
@@ -244,7 +244,7 @@ static const struct sim_node *find_crowded(const struct chunkmap *map, const str
 
 void check_parts_spread(const struct service *service, const struct chunk *chunk, bool is_end)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct stripe_set *set = chunk_is_part(chunk) ? NULL : chunk_stripe_set(map, chunk);
 
     if (set != NULL && !is_end && check_chunk_of(set->first_part)->is_blindly_rebuilt) {
@@ -325,7 +325,7 @@ static void check_stripe(const struct stripe_set *set, uint8_t *const *parts, ui
 
 void check_parity(const struct service *service, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct stripe_set *set = chunk_is_part(chunk) ? NULL : chunk_stripe_set(map, chunk);
     uint8_t *parts[CODE_PARTS_MAX] = {NULL};
     bool is_read = true;
@@ -448,7 +448,7 @@ static const struct chunk *find_unconverted(struct namespace *ns, struct inode *
 const char *check_unconverted(const struct service *service)
 {
     static char text[2 * PATH_BYTES];
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     char name[PATH_BYTES] = "";
     char has[CODE_TEXT_BYTES];
     char wants[CODE_TEXT_BYTES];

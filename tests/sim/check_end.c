@@ -47,9 +47,10 @@ static void check_server_quiet(const struct sim_node *node, const struct chunkse
 /* NULL: none is taken for slow. */
 static const struct registry_server *slow_server(const struct service *service)
 {
-    for (size_t i = 0; i < service->registry.count; i++)
-        if (service->registry.servers[i]->up && service->registry.servers[i]->slow)
-            return service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++)
+        if (service_registry(service)->servers[i]->up &&
+            service_registry(service)->servers[i]->slow)
+            return service_registry(service)->servers[i];
     return NULL;
 }
 
@@ -58,7 +59,7 @@ static void check_rests(struct service *service)
 {
     const struct repair *repair = service_repair_core(service);
 
-    if (heat_count(service->heat) > 0)
+    if (heat_count(service_heat(service)) > 0)
         sim_fail("a chunk is hot long after the last read");
     if (slow_server(service))
         sim_fail("%s is taken for slow for ever", slow_server(service)->addr);
@@ -80,15 +81,15 @@ static void check_quiet(void)
     for (uint32_t i = 0; i < sim->client_count; i++)
         if (sim_tasks_of(sim_client(i)))
             sim_fail("a thread of %s does not end", sim_client(i)->name);
-    if (journal_durable(service->parts.journal) != journal_appended(service->parts.journal))
+    if (journal_durable(service_journal(service)) != journal_appended(service_journal(service)))
         sim_fail("the journal does not become durable");
-    if (service->snapshots || service->cows)
+    if (service_is_copying(service) || service_cow_count(service) > 0)
         sim_fail("a snapshot or a copy on write is under way for ever");
-    if (ns_is_cutting(service->parts.ns))
+    if (ns_is_cutting(service_ns(service)))
         sim_fail("what a truncation cut off is not given back");
     check_rests(service);
-    while ((chunk = chunkmap_walk(ns_chunkmap(service->parts.ns), &at)) != NULL)
-        if (!chunk_released(chunk) && lease_is_moving(service->leases, chunk->handle) &&
+    while ((chunk = chunkmap_walk(ns_chunkmap(service_ns(service)), &at)) != NULL)
+        if (!chunk_released(chunk) && lease_is_moving(service_leases(service), chunk->handle) &&
             !was_damaged())
             sim_fail("a round of %016llx is under way for ever", (unsigned long long)chunk->handle);
 }
@@ -104,7 +105,7 @@ struct replica {
 
 static uint32_t server_of_slot(struct service *service, uint16_t slot)
 {
-    const struct registry_server *server = registry_get(&service->registry, slot);
+    const struct registry_server *server = registry_get(service_registry(service), slot);
 
     for (uint32_t i = 0; i < sim->server_count; i++)
         if (memcmp(sim_server(i)->server_id, server->uuid, GFS_UUID_BYTES) == 0)
@@ -228,7 +229,7 @@ static bool is_of_log(struct namespace *ns, const struct chunk *chunk)
 static void check_goal(const struct service *service, const struct chunk *chunk, uint32_t count)
 {
     uint32_t goal = chunk->goal < sim->server_count ? chunk->goal : sim->server_count;
-    uint32_t extra = heat_extra(service->heat, chunk->handle);
+    uint32_t extra = heat_extra(service_heat(service), chunk->handle);
     const struct repair_copy *copy = repair_copy_of(service_repair_core(service), chunk->handle);
 
     if ((count < goal || count > goal + extra) && !sim_disk_rots(sim_server(0)->disk))
@@ -256,8 +257,9 @@ static uint32_t count_domains(const struct service *service, const struct chunk 
     uint64_t used = 0;
 
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-        const struct registry_server *server = registry_get(&service->registry, location.server);
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        const struct registry_server *server =
+            registry_get(service_registry(service), location.server);
 
         if (location.state == CHUNK_LOCATION_OK) {
             used |= domain_bit(server == from ? to : server, racks);
@@ -286,21 +288,22 @@ static bool keeps_domains(const struct service *service, const struct chunk *chu
 /* Promise: replicas are on servers with the label that is asked for, as far as that is as safe. */
 static void check_label(const struct service *service, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint64_t label = service_chunk_label(service->parts.ns, chunk);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    uint64_t label = service_chunk_label(service_ns(service), chunk);
     enum chunk_location_state state;
 
     if (!label || sim_disk_rots(sim_server(0)->disk))
         return;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
-        const struct registry_server *from = registry_get(&service->registry, location.server);
+        const struct registry_server *from =
+            registry_get(service_registry(service), location.server);
 
         if (location.state != CHUNK_LOCATION_OK || !from->up || registry_has_label(from, label)) {
             continue;
         }
-        for (size_t k = 0; k < service->registry.count; k++) {
-            const struct registry_server *to = service->registry.servers[k];
+        for (size_t k = 0; k < service_registry(service)->count; k++) {
+            const struct registry_server *to = service_registry(service)->servers[k];
 
             if (counts_for_label(to, label) &&
                 !(chunk_find_location(map, chunk, to->slot, &state) &&
@@ -323,8 +326,8 @@ static void check_spread(const struct service *service, const struct chunk *chun
 
     if (sim_disk_rots(sim_server(0)->disk))
         return;
-    for (size_t i = 0; i < service->registry.count; i++)
-        could |= domain_bit(service->registry.servers[i], racks);
+    for (size_t i = 0; i < service_registry(service)->count; i++)
+        could |= domain_bit(service_registry(service)->servers[i], racks);
     if (count < (uint32_t)__builtin_popcountll(could) &&
         count < domains_wanted(service, chunk, racks))
         sim_fail("%016llx, of goal %u, is in %u %s of %u", (unsigned long long)chunk->handle,
@@ -334,7 +337,7 @@ static void check_spread(const struct service *service, const struct chunk *chun
 
 static void check_chunk_replicas(struct service *service, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct replica replicas[SIM_SERVERS_MAX] = {0};
     const struct layout layout = chunk_layout(map, chunk);
     uint32_t count = 0;
@@ -346,7 +349,7 @@ static void check_chunk_replicas(struct service *service, const struct chunk *ch
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
-        if (!registry_is_up(&service->registry, location.server))
+        if (!registry_is_up(service_registry(service), location.server))
             continue; /* its disk is gone */
         uint32_t server = server_of_slot(service, location.server);
 
@@ -374,7 +377,7 @@ static void check_chunk_replicas(struct service *service, const struct chunk *ch
             check_two(&layout.striping, &replicas[0], &replicas[i]);
         /* An index made anew knows of appends, and not of writes any more; and the window of a copy
          * made again by a replay may know of more of the source's, which nobody asks it of. */
-        if (!is_of_log(service->parts.ns, chunk) || chunk->extended || chunk->truncating)
+        if (!is_of_log(service_ns(service), chunk) || chunk->extended || chunk->truncating)
             continue;
         check_windows(&replicas[0], &replicas[i]);
         check_windows(&replicas[i], &replicas[0]);
@@ -387,7 +390,7 @@ static void check_replicas(void)
     const struct chunk *chunk;
     uint32_t at = 0;
 
-    while ((chunk = chunkmap_walk(ns_chunkmap(service->parts.ns), &at)) != NULL)
+    while ((chunk = chunkmap_walk(ns_chunkmap(service_ns(service)), &at)) != NULL)
         /* Of what nobody committed to there may be nothing. */
         if (!chunk_released(chunk) && chunk->length_bytes > 0)
             check_chunk_replicas(service, chunk);
@@ -399,12 +402,12 @@ bool check_fades(void)
 
     /* The master writes a record now and then even when it is idle. */
     if (service &&
-        journal_durable(service->parts.journal) != journal_appended(service->parts.journal)) {
+        journal_durable(service_journal(service)) != journal_appended(service_journal(service))) {
         return true;
     }
-    return service &&
-           (heat_count(service->heat) > 0 || slow_server(service) || check_unconverted(service) ||
-            (service_repair_core(service)->copy_count > 0 && !was_damaged()));
+    return service && (heat_count(service_heat(service)) > 0 || slow_server(service) ||
+                       check_unconverted(service) ||
+                       (service_repair_core(service)->copy_count > 0 && !was_damaged()));
 }
 
 bool check_holds_pushes(void)

@@ -86,7 +86,7 @@ static void check_all_told(const struct sim_db *meta)
 static void check_nothing_else(const struct sim_db *meta, const struct sim_node *node)
 {
     const struct sim_db *db = db_of(node, "facts");
-    const struct chunkmap *map = ns_chunkmap(sim_service_of(sim_master())->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(sim_service_of(sim_master())));
 
     for (const struct sim_key *key = db ? db->head.next[0] : NULL; key; key = key->next[0]) {
         const struct sim_version *known;

@@ -96,8 +96,8 @@ static void check_master_view(const struct mutation_chunk *chunk, uint32_t serve
 
     if (!service || !sim_master()->up)
         return;
-    slot = registry_find(&service->registry, sim_server(server)->server_id);
-    lease = lease_find(service->leases, chunk->handle);
+    slot = registry_find(service_registry(service), sim_server(server)->server_id);
+    lease = lease_find(service_leases(service), chunk->handle);
     if (!slot || !lease || lease->state != LEASE_GRANTED || lease->version != chunk->version)
         return;
     if (lease->members[0] != slot->slot)
@@ -115,20 +115,20 @@ static void check_master_view(const struct mutation_chunk *chunk, uint32_t serve
 static bool can_end(const struct service *service, const struct chunk *stored)
 {
     struct lease_chunk state;
-    uint32_t least = (uint32_t)service->parts.options->min_replicas;
+    uint32_t least = (uint32_t)service_options(service)->min_replicas;
 
     service_lease_chunk(service, stored, NULL, 0, &state);
     least = least < state.goal ? least : state.goal;
-    return state.count >= least && state.count > 0 && !journal_full(service->parts.journal);
+    return state.count >= least && state.count > 0 && !journal_full(service_journal(service));
 }
 
 /* A lease that the master knows of does not outlast the file's removal and last close by much. */
 static void check_removed(const struct mutation_chunk *chunk, struct check_chunk *known)
 {
     const struct service *service = sim_master()->up ? sim_service_of(sim_master()) : NULL;
-    const struct namespace *ns = service ? service->parts.ns : NULL;
+    const struct namespace *ns = service ? service_ns(service) : NULL;
     const struct chunk *stored =
-        ns ? chunkmap_find(ns_chunkmap(service->parts.ns), chunk->handle) : NULL;
+        ns ? chunkmap_find(ns_chunkmap(service_ns(service)), chunk->handle) : NULL;
     const struct inode *owner = stored ? ns_chunk_owner(ns, stored) : NULL;
     uint32_t version;
     uint16_t slot;
@@ -138,14 +138,14 @@ static void check_removed(const struct mutation_chunk *chunk, struct check_chunk
     /* Of a version that came later no client was told. */
     if (!owner || !ns_is_kept(ns, owner) || !ns_is_removed(ns, owner) ||
         chunk->version != known->live_version ||
-        !lease_holder(service->leases, chunk->handle, &version, &slot) ||
+        !lease_holder(service_leases(service), chunk->handle, &version, &slot) ||
         version != chunk->version || !can_end(service, stored)) {
         known->trash_tick = 0;
         return;
     }
-    if (known->trash_tick == 0 || known->trash_tick > service->tick_count)
-        known->trash_tick = service->tick_count + 1;
-    if (service->tick_count > known->trash_tick + REMOVED_TICKS)
+    if (known->trash_tick == 0 || known->trash_tick > service_load(service).tick_count)
+        known->trash_tick = service_load(service).tick_count + 1;
+    if (service_load(service).tick_count > known->trash_tick + REMOVED_TICKS)
         sim_fail("%016llx is in the trash and can be written still",
                  (unsigned long long)chunk->handle);
 }

@@ -50,7 +50,7 @@ static uint32_t count_racks(const struct registry *registry)
 
 static struct level needs_of(const struct service *service, const struct inode *file)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct policy_value policy = {0};
     struct policy_value racks = {.value = 2};
     struct inode_attr attr;
@@ -63,15 +63,15 @@ static struct level needs_of(const struct service *service, const struct inode *
     if (code_from_number(policy.value, &code)) {
         copies = MAX(attr.goal > 3 ? attr.goal : 1, code.parity + 1U);
     }
-    copies = MIN(copies, MAX(attr.goal, (uint32_t)registry_known_count(&service->registry)));
-    uint32_t most = count_racks(&service->registry);
+    copies = MIN(copies, MAX(attr.goal, (uint32_t)registry_known_count(service_registry(service))));
+    uint32_t most = count_racks(service_registry(service));
     return (struct level){copies - 1, MIN(MIN(racks.value, most), copies) - 1};
 }
 
 /* The racks that may fail, the fullest first. */
 static uint32_t racks_survived(const struct service *service, const struct stripe_set *set)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint32_t parts[64] = {0};
     int spare = set->code.parity;
 
@@ -81,7 +81,7 @@ static uint32_t racks_survived(const struct service *service, const struct strip
         if (part->location_count > 0) {
             uint16_t slot = chunk_location(map, part, 0).server;
 
-            parts[registry_get(&service->registry, slot)->rack_id % 64]++;
+            parts[registry_get(service_registry(service), slot)->rack_id % 64]++;
         } else {
             spare -= part->length_bytes > 0;
         }
@@ -104,7 +104,7 @@ static uint32_t racks_survived(const struct service *service, const struct strip
 /* Repair keeps the replicas at their goal, and spreads them. */
 static struct level level_of(const struct service *service, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct stripe_set *set = chunk_stripe_set(map, chunk);
     struct level level = {chunk_has_replicas(map, chunk) ? chunk->goal - 1U : ANY, ANY};
 
@@ -138,7 +138,8 @@ static bool look_at(void *arg, const struct inode *file, uint32_t index, const s
     const struct service *service = arg;
     struct seen now = {.key = {inode_id(file), index},
                        .look = safety.look,
-                       .first_part = chunk_layout(ns_chunkmap(service->parts.ns), chunk).first_part,
+                       .first_part =
+                           chunk_layout(ns_chunkmap(service_ns(service)), chunk).first_part,
                        .has = level_of(service, chunk),
                        .needs = needs_of(service, file)};
     struct seen *seen = NULL;
@@ -165,13 +166,13 @@ void check_safety(const struct sim_node *leader)
     struct ns_check place = {0};
     struct inode *root = NULL;
 
-    if (service == NULL || ns_inode(service->parts.ns, NS_ROOT_INODE, &root) != GFS_OK ||
-        (life == safety.life && journal_appended(service->parts.journal) == safety.sequence)) {
+    if (service == NULL || ns_inode(service_ns(service), NS_ROOT_INODE, &root) != GFS_OK ||
+        (life == safety.life && journal_appended(service_journal(service)) == safety.sequence)) {
         return;
     }
     safety.look += life == safety.life ? 1 : 2; /* what was not durable is gone */
     safety.life = life;
-    safety.sequence = journal_appended(service->parts.journal);
-    while (ns_check_run(service->parts.ns, &place, root, UINT16_MAX, look_at, service)) {
+    safety.sequence = journal_appended(service_journal(service));
+    while (ns_check_run(service_ns(service), &place, root, UINT16_MAX, look_at, service)) {
     }
 }

@@ -153,7 +153,8 @@ static void check_memory(const struct sim_node *master, struct namespace *ns)
 {
     struct namespace *loaded;
     struct ns_options options = {.seed = 1,
-                                 .goal_default = sim_service_of(sim_master())->parts.options->goal,
+                                 .goal_default =
+                                     service_options(sim_service_of(sim_master()))->goal,
                                  .chunk_size_bytes = 1u << 20};
     struct opwindow *window;
     char detail[IMAGE_DETAIL_BYTES] = "";

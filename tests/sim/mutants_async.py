@@ -16,7 +16,7 @@ ASYNC_MUTANTS = [
     ("async: a reply is early before the mark is durable", "master/replay/replay.c",
      "return mark != NULL && mark->sequence <= durable;", "return true;"),
     ("async: other clients are not held back", "master/service/pipeline/early.c",
-     "    if (!sessions_in_grace(service->sessions)) {", "    if (true) {"),
+     "    if (!sessions_in_grace(service_sessions(service))) {", "    if (true) {"),
     ("async: all directories are held back", "master/service/pipeline/early.c",
      "return dir != NULL && replay_has_mark(replay, inode_id(dir));", "return true;"),
     ("async: a reply depends on another client's pending change", "master/replay/replay.c",

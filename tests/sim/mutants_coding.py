@@ -23,12 +23,12 @@ CODING_MUTANTS = [
     ("coding: bytes that are not committed yet are left out", RUN,
      "grant->version, grant->agreed_bytes, &now);", "grant->version, chunk->length_bytes, &now);"),
     ("coding: replicas are deleted before the switch is durable", RUN,
-     "    journal_append(service->parts.journal, &service->changes, &job->wait);\n",
-     "    journal_append(service->parts.journal, &service->changes, NULL);\n"
+     "    service_save_as(service, service_changes(service), SAVE_NOW, &job->wait);\n",
+     "    service_save(service);\n"
      "    durable(&job->wait, GFS_OK);\n",
      "master/service/service_maintain.c",
-     "journal_barrier(service->parts.journal, &service->maintain->wait);",
-     "collect_released(&service->maintain->wait, GFS_OK);"),
+     "journal_barrier(service_journal(service), &module_collect(service)->wait);",
+     "collect_released(&module_collect(service)->wait, GFS_OK);"),
     ("coding: a machine gets one part too many", "master/servers/part_placement.c",
      "machine_uses >= code.parity ||", "machine_uses > code.parity ||"),
     ("coding: a server gets two parts", "master/servers/part_placement.c",

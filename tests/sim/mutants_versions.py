@@ -24,7 +24,7 @@ VERSIONS_MUTANTS = [
     ("versions: removing a delete marker brings nothing back", "master/namespace/version_plan.c",
      "(is_current || was_marker) && holds_data(&next)", "is_current && holds_data(&next)"),
     ("versions: a locked one is removed by its id", "master/service/versions/version_change.c",
-     "err = service_retention_check(op, request, name.at.inode);", "err = GFS_OK;"),
+     "err = service_retention_check(request, name.at.inode, op->detail);", "err = GFS_OK;"),
     ("versions: the journal forgets that the mtime was set", "master/namespace/attrs_record.c",
      "    record->mtime_sets = inode->mtime_sets;\n", ""),
 ]

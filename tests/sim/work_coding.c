@@ -153,7 +153,7 @@ void work_coding_await_builds(uint64_t most_us)
 static void plan_rest(void)
 {
     const struct service *service = sim_service_of(sim_master());
-    uint64_t lease_us = service != NULL ? service->parts.options->lease_ms * SIM_MS : 0;
+    uint64_t lease_us = service != NULL ? service_options(service)->lease_ms * SIM_MS : 0;
 
     coding.rest_from_us = sim->now_us + work_draw(BUSY_MAX_US);
     coding.rest_until_us = coding.rest_from_us + lease_us * (work_draw(8) == 0 ? LOG_LEASES : 1) +

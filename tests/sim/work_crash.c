@@ -24,7 +24,7 @@ static struct master_options *live_options(void)
     static struct master_options unused;
     const struct service *service = sim_service_of(sim_master());
 
-    return service ? (struct master_options *)(uintptr_t)service->parts.options : &unused;
+    return service ? (struct master_options *)(uintptr_t)service_options(service) : &unused;
 }
 
 static void on_power_cut(void *arg)
@@ -57,7 +57,7 @@ static void check_unused_spares_go(bool crashed)
     if (!service || service != sim_service_of(sim_master())) {
         return;
     }
-    ns_counters(service->parts.ns, &counters);
+    ns_counters(service_ns(service), &counters);
     if (service_spare_count(service) > 0 || (crashed && counters.anonymous > 0)) {
         sim_fail("spare files that nobody took are still there");
     }

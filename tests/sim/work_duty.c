@@ -50,7 +50,7 @@ static bool has_id(const struct gfs_server_info *server, const char *id)
 static uint32_t count_elsewhere(const struct service *service, const struct chunk *chunk,
                                 uint16_t slot, bool *ret_there)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint32_t count = 0;
 
     *ret_there = false;
@@ -69,7 +69,7 @@ static const struct registry_server *find_known(const struct service *service, c
 {
     uint8_t uuid[GFS_UUID_BYTES];
 
-    return uuid_parse(id, uuid) ? registry_find(&service->registry, uuid) : NULL;
+    return uuid_parse(id, uuid) ? registry_find(service_registry(service), uuid) : NULL;
 }
 
 /* A chunk that would miss its replica there, 0: none, or it is not drained any more. */
@@ -82,7 +82,7 @@ static uint64_t find_missed(const struct gfs_server_info *drained)
 
     if (!server || !server->drain.drained)
         return 0;
-    while ((chunk = chunkmap_walk(ns_chunkmap(service->parts.ns), &at)) != NULL) {
+    while ((chunk = chunkmap_walk(ns_chunkmap(service_ns(service)), &at)) != NULL) {
         uint32_t wanted = chunk->goal < others ? chunk->goal : others;
         bool there;
 
@@ -96,7 +96,7 @@ static uint64_t find_missed(const struct gfs_server_info *drained)
 static bool has_corrupt(const struct service *service, const struct chunk *chunk)
 {
     for (uint32_t i = 0; i < chunk->location_count; i++)
-        if (chunk_location(ns_chunkmap(service->parts.ns), chunk, i).state ==
+        if (chunk_location(ns_chunkmap(service_ns(service)), chunk, i).state ==
             CHUNK_LOCATION_CORRUPT)
             return true;
     return false;
@@ -105,7 +105,7 @@ static bool has_corrupt(const struct service *service, const struct chunk *chunk
 /* Whether a part can be decoded without this server. */
 static bool has_siblings(const struct service *service, const struct chunk *chunk, uint16_t slot)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct stripe_set *set = chunk_is_part(chunk) ? chunk_stripe_set(map, chunk) : NULL;
     uint32_t count = 0;
 
@@ -131,7 +131,7 @@ static void check_maintained(const struct gfs_server_info *server)
 
     if (!away || service_is_somebody_unheard(service))
         return;
-    while ((chunk = chunkmap_walk(ns_chunkmap(service->parts.ns), &at)) != NULL) {
+    while ((chunk = chunkmap_walk(ns_chunkmap(service_ns(service)), &at)) != NULL) {
         bool there;
 
         if (!chunk_released(chunk) && chunk->length_bytes > 0 &&

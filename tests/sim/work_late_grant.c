@@ -78,9 +78,9 @@ static bool sessions_end(void)
 static bool is_next_primary(uint32_t server)
 {
     struct service *service = sim_service_of(sim_master());
-    const struct lease *lease = service ? lease_find(service->leases, late.handle) : NULL;
+    const struct lease *lease = service ? lease_find(service_leases(service), late.handle) : NULL;
     const struct registry_server *known =
-        lease ? registry_find(&service->registry, sim_server(server)->server_id) : NULL;
+        lease ? registry_find(service_registry(service), sim_server(server)->server_id) : NULL;
 
     return known && lease->version > late.version && lease->members[0] == known->slot;
 }

@@ -30,7 +30,7 @@ static struct {
 static const struct registry_server *known(const struct lost *lost, const struct service *service)
 {
     const struct registry_server *server =
-        service ? registry_find(&service->registry, lost->id) : NULL;
+        service ? registry_find(service_registry(service), lost->id) : NULL;
 
     return server && !server->forgotten ? server : NULL;
 }
@@ -90,14 +90,15 @@ void check_lost(const struct service *service)
 
         /* Forgotten at the operator's word: its place may be taken, also if that leader dies before
          * the word is durable. */
-        if (!lost && service && registry_find(&service->registry, all.servers[i].id))
+        if (!lost && service && registry_find(service_registry(service), all.servers[i].id))
             all.servers[i].had_chunks = false;
         /* What is drained has nothing that anybody waits for; a master that has started since has
          * to count again before it knows. */
         if (lost && lost->duty == REGISTRY_DRAINING && lost->drain.drained)
             all.servers[i].had_chunks = false;
-        for (size_t j = 0; lost && all.servers[i].had_chunks && j < service->registry.count; j++) {
-            const struct registry_server *other = service->registry.servers[j];
+        for (size_t j = 0;
+             lost && all.servers[i].had_chunks && j < service_registry(service)->count; j++) {
+            const struct registry_server *other = service_registry(service)->servers[j];
 
             if (other != lost && other->up && strcmp(other->addr, lost->addr) == 0)
                 sim_fail("an empty server is taken at %s, where another one has chunks",

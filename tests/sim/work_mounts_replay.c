@@ -90,8 +90,9 @@ static void crash_leader(void)
 
 static bool is_replaying(const struct service *service)
 {
-    for (const struct replay_session *at = service->replays.sessions; at != NULL; at = at->next) {
-        const struct session *session = sessions_find(service->sessions, at->id);
+    for (const struct replay_session *at = module_replay(service)->sessions; at != NULL;
+         at = at->next) {
+        const struct session *session = sessions_find(service_sessions(service), at->id);
         if (at->entry_count > 0 && session != NULL && session->state == SESSION_RECLAIMING) {
             return true;
         }
@@ -150,12 +151,12 @@ static void check_durable(uint64_t session_id, const char *after)
 {
     const struct service *service = sim_service_of(sim_master());
     const struct session *session =
-        service != NULL ? sessions_find(service->sessions, session_id) : NULL;
+        service != NULL ? sessions_find(service_sessions(service), session_id) : NULL;
     const struct replay_session *own = session != NULL ? session->replay : NULL;
     for (uint32_t i = 0; own != NULL && i < own->entry_count; i++) {
         const struct replay_entry *entry =
             &own->entries[(own->first_entry + i) % GFS_EARLY_CHANGES_MAX];
-        if (entry->is_early && entry->sequence > journal_durable(service->parts.journal)) {
+        if (entry->is_early && entry->sequence > journal_durable(service_journal(service))) {
             sim_fail("a change is not durable after %s", after);
         }
     }

@@ -229,11 +229,11 @@ static const struct stripe_set *whole_set(struct sim_node *ret_holders[CODE_PART
     struct inode *inode = NULL;
 
     if (service == NULL ||
-        ns_lookup(service->parts.ns, race.file.path, strlen(race.file.path), &inode) != GFS_OK) {
+        ns_lookup(service_ns(service), race.file.path, strlen(race.file.path), &inode) != GFS_OK) {
         return NULL;
     }
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, 0);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, 0);
     if (chunk == NULL || chunk_has_replicas(map, chunk)) {
         return NULL;
     }
@@ -244,7 +244,7 @@ static const struct stripe_set *whole_set(struct sim_node *ret_holders[CODE_PART
         ret_holders[i] = NULL;
         for (uint32_t j = 0; j < sim->server_count; j++) {
             const struct registry_server *server =
-                registry_find(&service->registry, sim_server(j)->server_id);
+                registry_find(service_registry(service), sim_server(j)->server_id);
             enum chunk_location_state state = CHUNK_LOCATION_STALE;
 
             if (server != NULL && sim_chunkserver_of(sim_server(j)) != NULL &&

@@ -193,7 +193,7 @@ static bool is_outdated(void)
 {
     const struct service *service = sim_service_of(sim_master());
 
-    return service && service->saw_impossible;
+    return service && service_is_outdated(service);
 }
 
 static bool have_all_reported(void)
@@ -201,8 +201,9 @@ static bool have_all_reported(void)
     const struct service *service = sim_service_of(sim_master());
     uint32_t count = 0;
 
-    for (size_t i = 0; service && i < service->registry.count; i++) {
-        count += service->registry.servers[i]->up && service->registry.servers[i]->reported;
+    for (size_t i = 0; service && i < service_registry(service)->count; i++) {
+        count += service_registry(service)->servers[i]->up &&
+                 service_registry(service)->servers[i]->reported;
     }
     return count == sim->server_count;
 }

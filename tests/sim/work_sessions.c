@@ -223,7 +223,7 @@ static bool clients_are_over(void)
 static bool sessions_are_gone(void)
 {
     const struct service *service = sim_service_of(sim_master());
-    return service != NULL && sessions_counters(service->sessions)->sessions == 0;
+    return service != NULL && sessions_counters(service_sessions(service))->sessions == 0;
 }
 
 static void wait_until(bool (*condition)(void), const char *otherwise)

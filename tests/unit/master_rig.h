@@ -419,7 +419,7 @@ static void rig_start(void)
         .data_dir = rig.fx.path,
     };
     assert_int_equal(service_new(&parts, &rig.service), GFS_OK);
-    rig.service->started_ms -= RIG_AGE_MS;
+    module_servers(rig.service)->started_ms -= RIG_AGE_MS;
     struct rpc_identity identity = {.role = GFS_ROLE_MASTER};
     struct rpc_events events = {.on_request = service_on_request,
                                 .on_close = service_on_close,

@@ -2,6 +2,7 @@
 #include "master_calls.h"
 
 #include "master/lineage/lineage.h"
+#include "master/service/op/service_core.h"
 
 #define ACCEPTED_EPOCH 1003U
 #define FORK_VERSION   (2U << LEASE_EPOCH_SHIFT)
@@ -22,16 +23,16 @@ static void accept_fork(void)
                                         .accepted = true,
                                         .forked = true};
 
-    lease_drop_all(service->leases, GFS_ERR_STOPPING);
+    lease_drop_all(service_leases(service), GFS_ERR_STOPPING);
     assert_int_equal(lineage_load(rig.fx.kv, rig.fx.ns, &lineage), GFS_OK);
-    assert_int_equal(ns_begin_again(rig.fx.ns, &origin, &service->changes), GFS_OK);
-    assert_int_equal(lineage_begin(lineage, &start, &service->changes), GFS_OK);
-    journal_append(rig.journal, &service->changes, NULL);
+    assert_int_equal(ns_begin_again(rig.fx.ns, &origin, service_changes(service)), GFS_OK);
+    assert_int_equal(lineage_begin(lineage, &start, service_changes(service)), GFS_OK);
+    journal_append(rig.journal, service_changes(service), NULL);
     service->parts.lineage = lineage;
     service->parts.epoch = ACCEPTED_EPOCH;
-    service->lineage.confirmed = true;
+    module_lineage(service)->confirmed = true;
     for (size_t i = 0; i < RIG_SERVERS; i++) {
-        service->lineage.diverged[i] = true;
+        module_lineage(service)->diverged[i] = true;
     }
 }
 

@@ -25,7 +25,7 @@ static void await_found(void (*look)(void))
 static void find_copy(void)
 {
     for (handle = 1; handle < 1000 && !found; handle += !found) {
-        found = service_cow_makes(rig.service, handle);
+        found = cow_module.uses_chunk(rig.service, handle);
     }
 }
 
@@ -35,7 +35,7 @@ static void report_copy(void)
     state.handle = handle;
     state.version = 1;
     service_apply_report(rig.service, 0, &state);
-    found = collect_quarantined(rig.service->collect) > 0;
+    found = collect_quarantined(service_collect(rig.service)) > 0;
 }
 
 static void a_copy_that_is_being_made_is_no_orphan(void **state)
@@ -64,7 +64,7 @@ static void a_copy_that_is_being_made_is_no_orphan(void **state)
 static void remove_a_year_ahead(void)
 {
     static const struct ns_bin no_trash = {.forgets = true};
-    struct changes *changes = &rig.service->changes;
+    struct changes *changes = service_changes(rig.service);
     int64_t wall_ms = service_wall_ms() + 365 * 86400000LL;
     assert_int_equal(ns_remove(rig.fx.ns, RESOLVED(rig.fx.ns, "/f", 2), false, false, &no_trash,
                                wall_ms, changes),
@@ -72,7 +72,7 @@ static void remove_a_year_ahead(void)
     journal_append(rig.journal, changes, NULL);
     found = chunkmap_released_first(ns_chunkmap(rig.fx.ns), CHUNK_QUEUE_LATER) != NULL;
     ns_uptime_set(rig.fx.ns, ns_uptime_ms(rig.fx.ns) +
-                                 (int64_t)rig.service->parts.options->collect_delay_s * 1000);
+                                 (int64_t)service_options(rig.service)->collect_delay_s * 1000);
 }
 
 static void is_forgotten(void)
@@ -93,7 +93,7 @@ static void remember_too_much(void)
 {
     static const struct ns_bin bin = {.by = "", .keep_s = 100000};
     struct service *service = rig.service;
-    struct changes *changes = &service->changes;
+    struct changes *changes = service_changes(service);
     assert_int_equal(ns_remove(rig.fx.ns, RESOLVED(rig.fx.ns, "/f", 2), false, false, &bin,
                                service_wall_ms(), changes),
                      GFS_OK);
@@ -111,7 +111,7 @@ static void remember_too_much(void)
 static void is_told(void)
 {
     struct event event = {0};
-    while (!found && events_find(rig.service->events, event.sequence + 1, &event)) {
+    while (!found && events_find(service_events(rig.service), event.sequence + 1, &event)) {
         found = event.kind == EVENT_TRASH_GIVEN_BACK &&
                 strcmp(event.text, "excess_records=1 entries=1 files=1 bytes=0") == 0;
     }
@@ -131,18 +131,18 @@ static void come_from_a_backup(void)
 {
     struct ns_origin origin = {.kind = NS_ORIGIN_BACKUP, .keeps_unknown = true};
     struct service *service = rig.service;
-    assert_int_equal(ns_begin_again(rig.fx.ns, &origin, &service->changes), GFS_OK);
-    journal_append(rig.journal, &service->changes, NULL);
-    service->saw_impossible = true;
-    collect_hold(service->collect, true);
+    assert_int_equal(ns_begin_again(rig.fx.ns, &origin, service_changes(service)), GFS_OK);
+    journal_append(rig.journal, service_changes(service), NULL);
+    service_set_outdated(service, true);
+    collect_hold(service_collect(service), true);
 }
 
 static void report_orphan_for_long(void)
 {
     uint64_t now_ms = loop_now_ms();
-    collect_unknown(rig.service->collect, 0, 999, now_ms);
-    collect_unknown(rig.service->collect, 0, 999, now_ms + 1000000);
-    found = collect_due_count(rig.service->collect, 0) > 0;
+    collect_unknown(service_collect(rig.service), 0, 999, now_ms);
+    collect_unknown(service_collect(rig.service), 0, 999, now_ms + 1000000);
+    found = collect_due_count(service_collect(rig.service), 0) > 0;
 }
 
 static void nothing_unknown_is_deleted_once_the_impossible_was_seen(void **state)

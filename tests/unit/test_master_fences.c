@@ -65,14 +65,15 @@ static void the_secondaries_refuse_a_primary_that_missed_the_revocation(void **s
 
 static void close_primary(void)
 {
-    service_on_close(rig.service, registry_find(&rig.service->registry, primary()->id)->link);
+    service_on_close(rig.service,
+                     registry_find(service_registry(rig.service), primary()->id)->link);
 }
 
 static bool is_primary_up;
 
 static void look_at_primary(void)
 {
-    is_primary_up = registry_find(&rig.service->registry, primary()->id)->up;
+    is_primary_up = registry_find(service_registry(rig.service), primary()->id)->up;
 }
 
 static void take_primary_down(void)
@@ -111,8 +112,8 @@ static void a_revocation_that_arrives_changes_no_version(void **state)
 static void await_a_report(void)
 {
     rig.options.startup_wait_ms = rig.options.lease_ms = 3600000;
-    rig.service->started_ms = loop_now_ms();
-    rig.service->registry.servers[0]->known = false;
+    module_servers(rig.service)->started_ms = loop_now_ms();
+    service_registry(rig.service)->servers[0]->known = false;
 }
 
 static void stop_waiting(void)

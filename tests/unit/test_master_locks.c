@@ -1,6 +1,7 @@
 /* LOCK and LOCKS at the master, and the fencing of an evicted session. */
 #include "gfs_inode.h"
 #include "master/namespace/inode.h"
+#include "master/service/op/service_core.h"
 #include "master_calls.h"
 #include "session.pb-c.h"
 
@@ -333,7 +334,7 @@ static void require_more_replicas(void)
         inode->goal = RIG_SERVERS + 1;
         ns_chunk_at(rig.fx.ns, inode, 0)->goal = RIG_SERVERS + 1;
     }
-    lease_set_min_replicas(rig.service->leases, RIG_SERVERS + 1);
+    lease_set_min_replicas(service_leases(rig.service), RIG_SERVERS + 1);
 }
 
 static void without_a_new_version_the_lease_is_not_extended(void **state)

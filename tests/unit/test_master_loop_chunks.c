@@ -9,6 +9,7 @@
 #include "master/repair/repair.h"
 #include "master/service/chunks/chunks.h"
 #include "master/service/explain/service_explain.h"
+#include "master/service/op/service_core.h"
 
 #define CHUNKS_DEFAULT 200000u
 #define CHUNK_BYTES    ((uint64_t)GFS_CHUNK_SIZE_MIN_BYTES)
@@ -227,7 +228,7 @@ static uint64_t ticks;
 
 static void look_at_ticks(void)
 {
-    ticks = rig.service->tick_count;
+    ticks = service_load(rig.service).tick_count;
 }
 
 static void wait_ticks(uint64_t count)

@@ -74,14 +74,14 @@ static uint64_t count_orphans(void)
 
 static void end_quarantine(void)
 {
-    collect_set_quarantine(rig.service->collect, 0);
+    collect_set_quarantine(service_collect(rig.service), 0);
 }
 
 static uint64_t orphans;
 
 static bool orphans_are_being_forgotten(void)
 {
-    return collect_quarantined(rig.service->collect) < orphans;
+    return collect_quarantined(service_collect(rig.service)) < orphans;
 }
 
 static void test_orphans_do_not_hold_the_loop(void **state)
@@ -275,13 +275,13 @@ static void test_a_file_with_many_names_does_not_hold_the_loop(void **state)
 
 static bool drain_has_counted_some(void)
 {
-    const struct registry_server *server = registry_get(&rig.service->registry, 0);
+    const struct registry_server *server = registry_get(service_registry(rig.service), 0);
     return server->drain.counted || server->counting.chunks >= SOME_SLICES;
 }
 
 static bool server_is_down(void)
 {
-    return !registry_is_up(&rig.service->registry, 0);
+    return !registry_is_up(service_registry(rig.service), 0);
 }
 
 static bool work_is_done(void)

@@ -85,7 +85,7 @@ static void a_late_complaint_does_not_replace_the_new_chunk(void **state)
 static void fill_two_servers(void)
 {
     for (size_t i = 0; i < 2; i++) {
-        registry_find(&rig.service->registry, rig.servers[i].id)->load.read_only = true;
+        registry_find(service_registry(rig.service), rig.servers[i].id)->load.read_only = true;
     }
 }
 
@@ -102,7 +102,7 @@ static void count_doubts(void)
 {
     doubts = 0;
     for (size_t i = 0; i < RIG_SERVERS; i++) {
-        doubts += registry_find(&rig.service->registry, rig.servers[i].id)->doubts;
+        doubts += registry_find(service_registry(rig.service), rig.servers[i].id)->doubts;
     }
 }
 

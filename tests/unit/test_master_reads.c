@@ -333,7 +333,7 @@ static void lower_ops_max(void)
 
 static void look_at_ops(void)
 {
-    test.idle = rig.service->op_count < PARKED;
+    test.idle = service_load(rig.service).op_count < PARKED;
 }
 
 static void test_reads_go_on_when_changes_fill_the_master(void **state)

@@ -70,7 +70,7 @@ static void lose_a_result(void)
     record.kind = GFS_MSG_MKDIR;
     record.sequence = 1000;
     record.lost_ms = service_wall_ms() - 600000;
-    opwindow_restore(rig.service->parts.window, &record);
+    opwindow_restore(service_parts(rig.service)->window, &record);
 }
 
 static enum gfs_err retry_removal(const char *id, uint16_t age_s)

@@ -19,7 +19,7 @@ static void make_chunks(void)
 static void look(void)
 {
     enum chunk_location_state state;
-    uint16_t slot = registry_find(&rig.service->registry, rig.servers[0].id)->slot;
+    uint16_t slot = registry_find(service_registry(rig.service), rig.servers[0].id)->slot;
     for (uint32_t i = 0; i < CHUNKS; i++) {
         located[i] = chunk_find_location(ns_chunkmap(rig.fx.ns), chunks[i], slot, &state);
     }

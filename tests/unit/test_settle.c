@@ -28,7 +28,7 @@ static void report(size_t server, const struct written *chunk, bool unsettled)
 
 static void forget_leases(void)
 {
-    lease_drop_all(rig.service->leases, GFS_ERR_STOPPING);
+    lease_drop_all(service_leases(rig.service), GFS_ERR_STOPPING);
 }
 
 /* The master has just been started: it knows of leases nothing, and of one more server this. */
@@ -38,21 +38,21 @@ static void be_young(void)
     struct registry_record record = {.uuid = id, .addr = "127.0.0.1:1077", .rack = "r"};
     uint64_t now_ms = loop_now_ms();
     forget_leases();
-    rig.service->started_ms = now_ms;
-    rig.service->came_back_ms = now_ms;
-    rig.service->known_at_start = RIG_SERVERS + 1;
-    assert_int_equal(registry_restore(&rig.service->registry, &record, now_ms), GFS_OK);
+    module_servers(rig.service)->started_ms = now_ms;
+    module_servers(rig.service)->came_back_ms = now_ms;
+    module_servers(rig.service)->known_at_start = RIG_SERVERS + 1;
+    assert_int_equal(registry_restore(service_registry(rig.service), &record, now_ms), GFS_OK);
 }
 
 static struct registry_server *stranger(void)
 {
     const uint8_t id[GFS_UUID_BYTES] = {STRANGER};
-    return registry_find(&rig.service->registry, id);
+    return registry_find(service_registry(rig.service), id);
 }
 
 static void it_is_forgotten(void)
 {
-    registry_forget(&rig.service->registry, stranger());
+    registry_forget(service_registry(rig.service), stranger());
 }
 
 static void it_is_down_for_long(void)
@@ -64,7 +64,7 @@ static uint32_t raises;
 
 static void tick(void)
 {
-    service_settle_tick(rig.service);
+    settle_module.maintain(rig.service);
 }
 
 static void count_raises(void)

@@ -257,7 +257,7 @@ static void test_leases_of_servers_that_went_away_are_ended(void **state)
 
 static void forget_leases(void)
 {
-    lease_drop_all(rig.service->leases, GFS_ERR_STOPPING);
+    lease_drop_all(service_leases(rig.service), GFS_ERR_STOPPING);
 }
 
 /* Nobody can have written to it for long, so there is nothing to settle, however few are left. */
@@ -336,7 +336,7 @@ static void test_one_that_has_been_away_for_long_cannot_change_a_snapshot(void *
 static void begin_anew(void)
 {
     forget_leases();
-    rig.service->started_ms += RIG_AGE_MS;
+    module_servers(rig.service)->started_ms += RIG_AGE_MS;
 }
 
 /* A master that has just started does not know the leases of the one before. */
@@ -451,7 +451,7 @@ static void settle_shared(void)
 
 static void look_at_shared(void)
 {
-    shared.is_moving = lease_is_moving(rig.service->leases, shared.handle);
+    shared.is_moving = lease_is_moving(service_leases(rig.service), shared.handle);
     shared.is_truncating = chunkmap_find(ns_chunkmap(rig.fx.ns), shared.handle)->truncating;
 }
 

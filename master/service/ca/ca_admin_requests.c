@@ -32,7 +32,7 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
         err = check_issued(op, msg->credentials[i]);
     }
     if (err == GFS_OK) {
-        err = auth_ca_import(op->service->parts.options->auth, msg->certificate, msg->key,
+        err = auth_ca_import(service_options(op->service)->auth, msg->certificate, msg->key,
                              &authority.encrypted_key, op->detail);
     }
     if (err == GFS_OK) {
@@ -193,10 +193,10 @@ static void count_peer(void *arg, const char *name)
 /* A revoked master cannot vote, and only a leader can issue the credential for its return. */
 static enum gfs_err check_majority(struct op *op, const struct ca *ca, const char *revoked)
 {
-    const struct service_group *group = &op->service->parts.group;
+    const struct service_group *group = &service_parts(op->service)->group;
     struct quorum quorum = {ca, revoked, 1, 1};
     char masters[AUTH_MASTERS_BYTES];
-    auth_get_group(op->service->parts.options->auth, masters);
+    auth_get_group(service_options(op->service)->auth, masters);
     if (group->visit_peers != NULL) {
         group->visit_peers(group->arg, count_peer, &quorum);
     }
@@ -221,8 +221,8 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    if (op->service->parts.options->auth != NULL) {
-        auth_get_subject(op->service->parts.options->auth, &leader);
+    if (service_options(op->service)->auth != NULL) {
+        auth_get_subject(service_options(op->service)->auth, &leader);
     }
     if (!is_token && key_table_count_of_user(op->service, msg->name) > 0) {
         struct auth_issued issued;

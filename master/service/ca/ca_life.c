@@ -13,11 +13,11 @@
 static struct ca_step step_of(struct service *service, char *ret_detail)
 {
     return (struct ca_step){
-        .ca = &service->ca->issuer.ca,
+        .ca = &module_ca(service)->issuer.ca,
         .now_s = service_wall_ms() / 1000,
         .uptime_ms = loop_now_ms(),
-        .grace_s = (int64_t)service->parts.options->credential_grace_s,
-        .changes = &service->changes,
+        .grace_s = (int64_t)service_options(service)->credential_grace_s,
+        .changes = service_changes(service),
         .detail = ret_detail,
     };
 }
@@ -57,24 +57,23 @@ static enum gfs_err reserve_ids(struct op *op, const Gfs__AccessKeyRecord *recor
     return err == GFS_ERR_TOO_LARGE ? GFS_OK : err;
 }
 
-enum gfs_err service_ca_init(struct service *service)
+static enum gfs_err service_ca_init(struct service *service)
 {
-    service->ca = service_alloc(service, sizeof(*service->ca));
-    if (service->ca == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->access_keys->reserve_ids = reserve_ids;
-    struct issuer *issuer = &service->ca->issuer;
-    issuer->auth = service->parts.options->auth;
+    module_keys(service)->reserve_ids = reserve_ids;
+    struct issuer *issuer = &module_ca(service)->issuer;
+    issuer->auth = service_options(service)->auth;
     issuer->ca.quiet_since_ms = loop_now_ms();
-    return service->parts.kv != NULL ? issuer_load(issuer, service->parts.kv) : GFS_OK;
+    return GFS_OK;
 }
 
-void service_ca_free(struct service *service)
+static enum gfs_err load(struct service *service, const struct change *record)
 {
-    if (service->ca != NULL) {
-        issuer_release(&service->ca->issuer);
-    }
+    return ca_load(&module_ca(service)->issuer.ca, record);
+}
+
+static void service_ca_free(struct service *service)
+{
+    issuer_release(&module_ca(service)->issuer);
 }
 
 enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
@@ -85,7 +84,7 @@ enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
 
 enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call)
 {
-    *ret_call = (struct issuer_call){.issuer = &op->service->ca->issuer,
+    *ret_call = (struct issuer_call){.issuer = &module_ca(op->service)->issuer,
                                      .step = step_of(op->service, op->detail),
                                      .request = op->request,
                                      .allocator = &op->arena.allocator};
@@ -109,8 +108,8 @@ enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
 enum gfs_err service_ca_configure(struct service *service, const struct ca_step *step)
 {
     char masters[AUTH_MASTERS_BYTES];
-    auth_get_group(service->parts.options->auth, masters);
-    return ca_configure(step, service->parts.options->credential_lifetime_s, masters);
+    auth_get_group(service_options(service)->auth, masters);
+    return ca_configure(step, service_options(service)->credential_lifetime_s, masters);
 }
 
 enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *step, bool force)
@@ -119,7 +118,7 @@ enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *st
     bool begins = ca_state(step->ca)->phase == GFS__CA_PHASE__CA_STEADY;
     enum gfs_err err = GFS_ERR_INVAL;
     if (begins &&
-        !auth_ca_make_successor(service->parts.options->auth, ca_signer(step->ca), &next)) {
+        !auth_ca_make_successor(service_options(service)->auth, ca_signer(step->ca), &next)) {
         snprintf(step->detail, AUTH_DETAIL_BYTES, "the leader cannot decrypt the CA's key");
     } else {
         err = ca_rotate(step, &next, force);
@@ -147,7 +146,7 @@ static enum gfs_err note_adopted(struct service *service, enum ca_kind kind, con
     const char *name = credential->subject->name;
     service_event(service, EVENT_CREDENTIAL_REVOKED, "name=%s by=restore", name);
     if (credential->subject->role != AUTH_ROLE_USER ||
-        ca_has_valid(&service->ca->issuer.ca, name)) {
+        ca_has_valid(&module_ca(service)->issuer.ca, name)) {
         return GFS_OK;
     }
     return key_table_revoke(service, name, credential->revoked_s * 1000 + 999);
@@ -172,28 +171,30 @@ enum gfs_err service_ca_adopt(struct service *service, const struct change *reco
     }
     ca_release(&later);
     if (!changes_empty(step.changes)) {
-        journal_append(service->parts.journal, step.changes, NULL);
+        service_save_as(service, step.changes, SAVE_NOW, NULL);
     }
     return err == GFS_ERR_TOO_LARGE ? GFS_OK : err; /* a full table must not keep chunks unfound */
 }
 
 static enum gfs_err rotate_if_due(struct service *service, const struct ca_step *step)
 {
-    if (step->uptime_ms < service->ca->next_expiry_check_ms ||
-        service->parts.options->auth == NULL ||
+    if (step->uptime_ms < module_ca(service)->next_expiry_check_ms ||
+        service_options(service)->auth == NULL ||
         ca_state(step->ca)->phase != GFS__CA_PHASE__CA_STEADY) {
         return GFS_OK;
     }
-    service->ca->next_expiry_check_ms = step->uptime_ms + EXPIRY_CHECK_MS;
+    module_ca(service)->next_expiry_check_ms = step->uptime_ms + EXPIRY_CHECK_MS;
     bool is_due = auth_ca_until_s(ca_signer(step->ca)) - ROTATE_BEFORE_S <= step->now_s;
     return is_due ? service_ca_rotate(service, step, false) : GFS_OK;
 }
 
-void service_ca_tick(struct service *service)
+/* Begins and advances a rotation, and follows the lifetime option and the members of the group. */
+static void service_ca_tick(struct service *service)
 {
     char detail[AUTH_DETAIL_BYTES];
-    struct auth *auth = service->parts.options->auth;
-    if (ca_state(&service->ca->issuer.ca) == NULL || journal_full(service->parts.journal)) {
+    struct auth *auth = service_options(service)->auth;
+    if (ca_state(&module_ca(service)->issuer.ca) == NULL ||
+        journal_full(service_journal(service))) {
         return;
     }
     const struct ca_step step = step_of(service, detail);
@@ -201,16 +202,24 @@ void service_ca_tick(struct service *service)
     bool has_advanced = service_ca_configure(service, &step) == GFS_OK &&
                         ca_advance(&step) == GFS_OK && ca_state(step.ca)->phase != phase;
     (void)rotate_if_due(service, &step); /* after a failure it tries again */
-    if (!changes_empty(&service->changes)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
     }
     if (has_advanced) {
         service_event(service, EVENT_CA_ROTATION, "phase=%s",
                       phase == GFS__CA_PHASE__CA_TRUST ? "reissue" : "done");
     }
     /* The leader renews its own credential, and its connections then spread the version. */
-    if (auth != NULL && service->ca->noted_version != ca_state(step.ca)->version) {
-        service->ca->noted_version = ca_state(step.ca)->version;
-        auth_hints(auth)->version = service->ca->noted_version;
+    if (auth != NULL && module_ca(service)->noted_version != ca_state(step.ca)->version) {
+        module_ca(service)->noted_version = ca_state(step.ca)->version;
+        auth_hints(auth)->version = module_ca(service)->noted_version;
     }
 }
+
+const struct master_module ca_module = {
+    .state_bytes = sizeof(struct service_ca),
+    .init = service_ca_init,
+    .load = load,
+    .maintain = service_ca_tick,
+    .release = service_ca_free,
+};

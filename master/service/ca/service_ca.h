@@ -7,10 +7,6 @@
 
 #include "master/service/op/op.h"
 
-enum gfs_err service_ca_init(struct service *service) GFS_MUST_CHECK;
-void service_ca_free(struct service *service);
-/* Begins and advances a rotation, and follows the lifetime option and the members of the group. */
-void service_ca_tick(struct service *service);
 /* After a restore: takes over what is new in a record of the CA from the metadata copies. */
 enum gfs_err service_ca_adopt(struct service *service, const struct change *record) GFS_MUST_CHECK;
 

@@ -1,5 +1,7 @@
 #include "chunk_viewer.h"
 
+#include "chunks.h"
+
 #include <string.h>
 
 struct replica_list {
@@ -38,14 +40,14 @@ static void list_replicas(const struct chunk_viewer *viewer, const struct chunk 
 static void list_readable(struct service *service, const struct chunk *chunk,
                           struct replica_list *ret_list)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint32_t turn = (uint32_t)placement_random(&service->random_state);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    uint32_t turn = (uint32_t)placement_random(service_random(service));
     uint32_t version;
     uint16_t primary = CHUNK_SERVER_MAX;
     enum chunk_location_state state;
     /* List the primary first: only it knows which writes all replicas have. */
-    if (lease_holder(service->leases, chunk->handle, &version, &primary) &&
-        registry_is_up(&service->registry, primary) &&
+    if (lease_holder(service_leases(service), chunk->handle, &version, &primary) &&
+        registry_is_up(service_registry(service), primary) &&
         chunk_find_location(map, chunk, primary, &state) && state == CHUNK_LOCATION_OK) {
         list_add(ret_list, primary, GFS__REPLICA_STATE__REPLICA_OK);
     } else {
@@ -56,7 +58,7 @@ static void list_readable(struct service *service, const struct chunk *chunk,
             struct chunk_location location =
                 chunk_location(map, chunk, (i + turn % 64) % chunk->location_count);
             const struct registry_server *server =
-                registry_get(&service->registry, location.server);
+                registry_get(service_registry(service), location.server);
             bool good = location.state == CHUNK_LOCATION_OK;
             bool well = !server->slow && !registry_is_failing(server);
             if (location.server == primary) {
@@ -68,7 +70,7 @@ static void list_readable(struct service *service, const struct chunk *chunk,
                                     : !server->up && !server->forgotten && good;
             if (fits) {
                 list_add(ret_list, location.server,
-                         service_replica_state(&service->registry, &location));
+                         service_replica_state(service_registry(service), &location));
             }
         }
     }
@@ -84,7 +86,7 @@ static Gfs__Replica **make_replicas(const struct chunk_viewer *viewer, uint64_t 
         return NULL;
     }
     uint32_t over =
-        op->service != NULL ? lease_version_over(op->service->leases, handle, version) : 0;
+        op->service != NULL ? lease_version_over(service_leases(op->service), handle, version) : 0;
     for (uint32_t i = 0; i < list->count; i++) {
         const struct registry_server *server = registry_get(viewer->view.registry, list->slots[i]);
         gfs__replica__init(&replicas[i]);

@@ -8,18 +8,37 @@
 #include "master/convert/convert.h"
 #include "master/service/op/op.h"
 
-/* ---- service_lease.c: effects, and fresh chunks ---- */
-void service_run_effects(struct service *service);
+/* ---- service_leases.c ---- */
+struct service_leases {
+    struct lease_table *table;
+};
+
+static inline struct lease_table *service_leases(const struct service *service)
+{
+    return module_leases(service)->table;
+}
+
+/* True if raising the version now could make replicas stale that are about to be reported. */
+bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
+                             uint32_t goal);
 /* Fills in the chunk's state for the lease machine; `exclude` servers are left out. A chunk that
  * has only parts gets no replicas and a goal of 0. */
 void service_lease_chunk(const struct service *service, const struct chunk *chunk,
                          const uint16_t *exclude, size_t exclude_count,
                          struct lease_chunk *ret_chunk);
-/* Places no new chunks on the server until it answers again. */
-void service_suspect(struct service *service, const struct registry_server *server);
 /* True if leases should avoid this server where possible. */
 bool service_lease_shuns(const struct registry_server *server);
-/* Creates a chunk at `index`. The changes stay in service->changes until service_fresh_begin
+uint32_t service_least_members(const struct service *service, uint32_t goal);
+/* The safety margin at the end of a lease, which the holder does not use. */
+uint32_t service_margin_ms(const struct service *service);
+
+/* ---- service_suspect.c ---- */
+/* Places no new chunks on the server until it answers again. */
+void service_suspect(struct service *service, const struct registry_server *server);
+
+/* ---- service_lease.c: effects, and fresh chunks ---- */
+void service_run_effects(struct service *service);
+/* Creates a chunk at `index`. The changes stay in service_changes until service_fresh_begin
  * appends them to the journal; its op may be NULL if no request waits for the lease. */
 struct fresh;
 enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode, uint32_t index,
@@ -29,8 +48,6 @@ void service_fresh_begin(struct service *service, struct fresh *take_fresh, stru
 /* The same for a chunk that nobody waits for: it begins no commit. */
 void service_fresh_begin_lazily(struct service *service, struct fresh *take_fresh);
 Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant);
-/* The safety margin at the end of a lease, which the holder does not use. */
-uint32_t service_margin_ms(const struct service *service);
 
 /* ---- request_chunks.c ---- */
 /* Fills an initialized reply to `msg`. REQUIRES: the request's user may read the file. */
@@ -51,8 +68,6 @@ struct compare_totals {
     uint64_t outvoted;         /* replicas */
 };
 const struct compare_totals *service_compare_totals(const struct service *service);
-enum gfs_err service_compare_init(struct service *service) GFS_MUST_CHECK;
-void service_compare_free(struct service *service);
 
 /* ---- service_voters.c ---- */
 /* The replica on `target` is about to take the bytes of another one, and loses its vote. */
@@ -63,12 +78,10 @@ void service_note_copy(struct service *service, const struct chunk *chunk, uint1
 bool service_is_starting(const struct service *service);
 /* True if some server has yet to report to this master: it may hold a replica of any chunk. */
 bool service_awaits_reports(const struct service *service);
-/* True if raising the version now could make replicas stale that are about to be reported. */
-bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
-                             uint32_t goal);
+/* True if some server may have replicas, or writes to them, that this master does not know of. */
+bool service_is_somebody_unheard(const struct service *service);
 
 /* ---- service_report.c ---- */
-enum gfs_err service_sweep_init(struct service *service) GFS_MUST_CHECK;
 void service_sweep_drop(struct service *service, uint16_t slot);
 void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state);
 /* Queues the replica for deletion. The caller knows it is useless at this or any older version. */
@@ -82,15 +95,9 @@ void service_delete_replica(struct service *service, struct chunk *chunk, uint16
  * op->detail says more: end with op_fail(op, err, 0, op->detail).
  */
 void service_cow_begin(struct op *op, const struct chunk *chunk);
-/* True if a copy on write is creating this handle: not in the chunk map yet, but no orphan. */
-bool service_cow_makes(const struct service *service, uint64_t handle);
-void service_cow_stop(struct service *service);
-void service_cow_free(struct service *service);
+size_t service_cow_count(const struct service *service); /* under way */
 
 /* ---- service_convert*.c: conversions between replicas and parts ---- */
-enum gfs_err service_convert_init(struct service *service) GFS_MUST_CHECK;
-void service_convert_stop(struct service *service);
-void service_convert_free(struct service *service);
 /* True if a writer of this range must call service_overlay_begin before it gets a lease. */
 bool service_overlay_is_needed(const struct service *service, const struct chunk *chunk,
                                uint32_t offset, uint32_t length_bytes);
@@ -110,17 +117,12 @@ enum convert_holder {
 void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder);
 /* Call when a file may have to survive more than before. */
 void service_convert_policies_changed(struct service *service);
-/* The label of the chunk's owner, and the most racks that any of its files needs. */
-struct spread_policy service_spread_policy(const struct service *service,
-                                           const struct chunk *chunk);
 const struct convert_status *service_convert_status(const struct service *service);
 /* What the file's policy asks of this chunk, and what is in the way. */
 struct convert_verdict service_convert_verdict(struct service *service, const struct inode *file,
                                                const struct chunk *chunk);
 
 /* ---- service_direct.c ---- */
-/* Loads the reservations. May return CORRUPT. */
-enum gfs_err service_direct_init(struct service *service) GFS_MUST_CHECK;
 /* The code of direct stripes in this directory, or for this file with a name; zeroed: none. goal:
  * of a new file, or 0. */
 struct code service_direct_code(const struct service *service, const struct inode *inode,
@@ -128,25 +130,11 @@ struct code service_direct_code(const struct service *service, const struct inod
 /* The stages `check` and `apply` of STRIPES_COMMIT. */
 enum gfs_err service_direct_check(struct op *op, struct request *request) GFS_MUST_CHECK;
 enum gfs_err service_direct_commit(struct op *op, struct request *request) GFS_MUST_CHECK;
-/* True if a client is writing this part: it is not in the chunk map yet, but no orphan. */
-bool service_direct_makes(const struct service *service, uint64_t handle);
-/* Ends the reservations that will not be committed. */
-void service_direct_tick(struct service *service);
-void service_direct_free(struct service *service);
 
 /* ---- service_snapshot.c ---- */
 /* True while a pending snapshot holds this file. Leases, fresh chunks and truncation must then be
  * answered BUSY. */
 bool service_snapshot_holds(const struct service *service, const struct inode *inode);
-/* Call before changing an inode, so that running snapshots copy its old state. May return BUSY. */
-enum gfs_err service_snapshot_touch(struct service *service,
-                                    const struct inode *inode) GFS_MUST_CHECK;
-/* Call before a name is added, removed or replaced; may return BUSY. */
-enum gfs_err service_snapshot_touch_name(struct service *service,
-                                         const struct ns_resolved *at) GFS_MUST_CHECK;
-/* The same for what else the change of an object key may move or prune. */
-enum gfs_err service_snapshot_touch_key(struct service *service,
-                                        const struct ns_resolved *at) GFS_MUST_CHECK;
 /* Work on a file or a tree whose leases have ended as for a snapshot, and that gets no new ones. */
 struct service_hold {
     /* One slice. `walk` begins at the top, and `copy` is zeroed at first; both are released when
@@ -160,27 +148,16 @@ void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t ea
                         const struct service_hold *hold);
 /* Whether such work includes the inode; with only_begun, work that has made a step. */
 bool service_hold_covers(const struct service *service, const struct inode *inode, bool only_begun);
-/* Call after a name was added, with the path as it resolved before. */
-void service_snapshot_entered(struct service *service, const struct ns_resolved *before);
 /* True if a snapshot is copying part of this tree. */
 bool service_snapshot_overlaps(const struct service *service, uint64_t top_id);
-/* The chunk needs a settle round: pending snapshots that include it must wait for one. */
-void service_snapshot_doubts(struct service *service, uint64_t handle);
 /* The server went down or registered again. Its leases may still be live, and writes under them may
  * have reached only some replicas, so those chunks are marked as in doubt. Call before
  * lease_server_down. */
 void service_snapshot_server_down(struct service *service, const struct registry_server *server);
-/* True if some server may have replicas, or writes to them, that this master does not know of. */
-bool service_is_somebody_unheard(const struct service *service);
-void service_snapshot_stop(struct service *service);
 /* The unnamed snapshot of this session; NULL: it has none. */
 const struct ns_snapshot *service_snapshot_of(const struct service *service, uint64_t session);
-/* Frees those whose sessions have ended, and all if the service stops. */
-void service_snapshot_drop_unnamed(struct service *service);
 
 /* ---- service_removed.c ---- */
-/* Ends the leases of files that were moved to the trash or whose permissions changed. */
-void service_removed_tick(struct service *service);
 /* Asks for another scan: a removed file may have been granted a lease since the last one. */
 void service_removed_look_again(struct service *service);
 /* Notes changed permissions of an inode and all below it. While service_rights_full, answer BUSY
@@ -189,15 +166,10 @@ bool service_rights_full(const struct service *service);
 void service_rights_changed(struct service *service, const struct inode *inode);
 /* True if the lease may be extended: the chunk's file has not been removed. */
 bool service_removed_extends(const struct service *service, uint64_t handle);
-enum gfs_err service_removed_init(struct service *service) GFS_MUST_CHECK;
-void service_removed_free(struct service *service);
 
 /* ---- service_retain.c ---- */
-enum gfs_err service_retain_init(struct service *service) GFS_MUST_CHECK;
 /* The last session that had the file open for writing has closed it. */
 void service_retain_closed(struct service *service, struct inode *file);
-void service_retain_tick(struct service *service);
-void service_retain_free(struct service *service);
 
 /* ---- service_data.c ---- */
 /* As ns_check_data, with the cause in op->detail. */
@@ -213,9 +185,6 @@ void service_settle_want(struct service *service, uint64_t handle);
 bool service_settle_is_wanted(const struct service *service, uint64_t handle);
 /* True if a round is wanted and has not waited so long that it seems blocked. */
 bool service_settle_is_likely(const struct service *service, uint64_t handle);
-enum gfs_err service_settle_init(struct service *service) GFS_MUST_CHECK;
-void service_settle_tick(struct service *service);
-void service_settle_free(struct service *service);
 
 /* ---- service_revoke.c ---- */
 struct service_revocation {
@@ -243,33 +212,23 @@ void service_stable_note_extension(struct service *service, uint64_t handle);
 void service_stable_note_commit(struct service *service, uint64_t inode);
 /* The chunk may change without a commit during the next lease_ms. */
 void service_stable_expect_change(struct service *service, const struct chunk *chunk);
-void service_stable_tick(struct service *service);
-void service_stable_free(struct service *service);
 /* Answers ChunksRequest.for_cache in a reply that is otherwise complete. REQUIRES: a leader. */
 void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksReply *reply);
 
-/* ---- service_fence.c ---- */
-typedef void service_fenced_fn(struct service *service, uint64_t session);
-/* Calls `done` from a later tick, once no write of the session to these files can be applied.
- * unknown_files: it may have others open, through an earlier leader. NO_MEMORY.
- * REQUIRES: the session gets no lease any more, not even for a request that is waiting. */
-enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
-                           size_t file_count, bool unknown_files,
-                           service_fenced_fn *done) GFS_MUST_CHECK;
-enum gfs_err service_fence_init(struct service *service) GFS_MUST_CHECK;
-/* The caller runs the effects. */
-void service_fence_tick(struct service *service);
-void service_fence_free(struct service *service);
-
 /* ---- service_heat.c ---- */
-enum gfs_err service_heat_init(struct service *service) GFS_MUST_CHECK;
-void service_heat_free(struct service *service);
+struct service_heat {
+    struct heat *core;
+    bool is_unsaved; /* the hot chunks changed since they were last saved */
+};
+
+static inline struct heat *service_heat(const struct service *service)
+{
+    return module_heat(service)->core;
+}
+
 void service_heat_told(struct service *service, uint16_t slot, const Gfs__HeartbeatRequest *msg);
-/* Each second. */
-void service_heat_tick(struct service *service);
 
 /* ---- service_repair.c ---- */
-enum gfs_err service_repair_init(struct service *service) GFS_MUST_CHECK;
 struct repair *service_repair_core(const struct service *service);
 struct repair_view;
 /* How repair sees the cluster now. */
@@ -278,8 +237,6 @@ void service_repair_view(const struct service *service, struct repair_view *ret_
 const struct repair_copy *service_repair_copy(const struct service *service, uint64_t handle);
 /* A client waits for the chunk. */
 void service_repair_hurry(struct service *service, uint64_t handle);
-void service_repair_stop(struct service *service);
-void service_repair_free(struct service *service);
 
 /* ---- service_count.c: chunks below their goal, and lost ones ---- */
 struct replica_counts {
@@ -291,7 +248,6 @@ struct replica_counts {
     int64_t saved_bytes;                /* by those, compared with their goal of replicas */
     uint64_t replicas[CHUNK_LOCATION_STATES];
 };
-enum gfs_err service_count_init(struct service *service) GFS_MUST_CHECK;
 /* The result of the last complete walk. */
 const struct replica_counts *service_replica_counts(const struct service *service);
 /* True unless it is known that any one machine may be stopped without risk to chunks that await
@@ -330,13 +286,12 @@ struct redundancy redundancy_of(const struct chunkmap *map, const struct chunk *
 Gfs__CodingStatus *service_coding_status(struct op *op);
 
 /* ---- service_grow.c ---- */
-/* Makes the chunk, and its file, so long. The change is left in service->changes. */
+/* Makes the chunk, and its file, so long. The change is left in service_changes. */
 enum gfs_err service_append_commit(struct service *service, const struct chunk *chunk,
                                    uint32_t length_bytes, uint64_t *ret_inode) GFS_MUST_CHECK;
 
 /* ---- service_spares.c ---- */
-enum gfs_err service_spares_init(struct service *service) GFS_MUST_CHECK;
-/* Call for each CREATE of an anonymous file with a first chunk, while service->changes is empty.
+/* Call for each CREATE of an anonymous file with a first chunk, while service_changes is empty.
  * Makes spares if many such requests come in a row. */
 void service_spares_restock(struct service *service, const struct ns_resolved *at,
                             const struct ns_create_args *args);
@@ -347,12 +302,8 @@ struct inode *service_spare_find(struct service *service, const struct ns_create
 void service_spare_offered(struct service *service, const struct ns_create_args *args, bool taken);
 /* Each is one file and one chunk, which totals leave out. */
 uint64_t service_spare_count(const struct service *service);
-/* Drops old spares; all of them when the service stops. */
-void service_spares_tick(struct service *service);
 
 /* ---- service_lazy.c ---- */
-/* Loads the chunks whose lengths must be recovered. May return CORRUPT. */
-enum gfs_err service_lazy_init(struct service *service) GFS_MUST_CHECK;
 /* Call for each chunk of an APPENDED, with its result. True: the chunk is listed. */
 bool service_lazy_note_append(struct service *service, uint64_t handle, enum gfs_err err);
 /* Then op_commit, or a reply at once if the lengths can be recovered. */
@@ -364,7 +315,7 @@ bool service_lazy_recovers_chunk(const struct service *service, uint64_t handle)
 /* A good replica of this length was reported. */
 void service_lazy_note_report(struct service *service, const struct chunk *chunk, uint16_t slot,
                               uint32_t length_bytes);
-/* Call before a round's version goes to the journal, while service->changes is empty. */
+/* Call before a round's version goes to the journal, while service_changes is empty. */
 void service_lazy_note_round(struct service *service, uint64_t handle, uint32_t version,
                              uint32_t agreed_bytes);
 /* Also when the service stops. want_round is called for chunks whose recovery needs a round. */
@@ -375,7 +326,6 @@ void service_lazy_tick(struct service *service, service_round_fn *want_round);
 /* A good replica of the chunk was reported. */
 void service_lengths_note(struct service *service, const struct chunk *chunk, uint16_t slot,
                           const Gfs__ChunkState *state);
-void service_lengths_tick(struct service *service);
-void service_lengths_free(struct service *service);
+bool service_lengths_are_pending(const struct service *service);
 
 #endif

@@ -72,8 +72,8 @@ static struct chunk_viewer viewer_of(struct op *op, const struct request *reques
     if (viewer.is_follower) {
         viewer.view = *request->follower;
     } else {
-        viewer.view.registry = &op->service->registry;
-        viewer.view.mint = may_read(request) ? op->service->parts.mint : NULL;
+        viewer.view.registry = service_registry(op->service);
+        viewer.view.mint = may_read(request) ? service_parts(op->service)->mint : NULL;
     }
     return viewer;
 }
@@ -124,8 +124,9 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
         }
         /* A writer may still have a lease of an earlier leader. */
         if (chunk != NULL && request->session != NULL &&
-            chunk->version >> LEASE_EPOCH_SHIFT < op->service->first_epoch &&
-            loop_now_ms() < op->service->started_ms + op->service->parts.options->lease_ms) {
+            chunk->version >> LEASE_EPOCH_SHIFT < module_lineage(op->service)->first_epoch &&
+            loop_now_ms() <
+                module_servers(op->service)->started_ms + service_options(op->service)->lease_ms) {
             service_stable_expect_change(op->service, chunk);
         }
         part_count += infos[i].stripes != NULL ? infos[i].stripes->n_parts : 0;
@@ -146,7 +147,7 @@ Gfs__ChunksReply *service_first_chunk(struct op *op, const struct request *reque
     }
     const struct chunk *chunk = ns_chunk_at(request->ns, inode, 0);
     if (chunk == NULL || ns_pending_chunk(request->ns, chunk->handle) >
-                             journal_durable(op->service->parts.journal)) {
+                             journal_durable(service_journal(op->service))) {
         return NULL;
     }
     Gfs__ChunksRequest first = GFS__CHUNKS_REQUEST__INIT;

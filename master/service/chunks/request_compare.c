@@ -40,7 +40,6 @@ struct job {
 struct service_compares {
     struct job *jobs; /* the least recently used first */
     struct compare_totals totals;
-    struct voters voters;
 };
 
 struct hash_call {
@@ -68,27 +67,27 @@ static bool is_background(const struct op *op)
 
 static const struct chunk *live_chunk(const struct op *op)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(op->service->parts.ns), op->handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(op->service)), op->handle);
     return chunk != NULL && !chunk_released(chunk) ? chunk : NULL;
 }
 
 static const char *addr_of(const struct service *service, const struct compare_replica *replica)
 {
-    return registry_get(&service->registry, replica->slot)->addr;
+    return registry_get(service_registry(service), replica->slot)->addr;
 }
 
 /* ---- jobs ---- */
 
 static void job_free(struct service *service, struct job *take_job)
 {
-    HASH_DEL(service->compares->jobs, take_job);
+    HASH_DEL(module_compare(service)->jobs, take_job);
     free(take_job);
 }
 
 /* NULL: it is in use, or memory is out. */
 static struct job *job_take(struct service *service, uint64_t key)
 {
-    struct service_compares *self = service->compares;
+    struct service_compares *self = module_compare(service);
     struct job *job = NULL;
     HASH_FIND(hh, self->jobs, &key, sizeof(key), job);
     if (job == NULL && HASH_COUNT(self->jobs) >= JOBS_MAX) {
@@ -122,7 +121,7 @@ static bool has_unreported_server(const struct registry *registry)
 
 static void job_begin(const struct service *service, struct job *job, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct compare *compare = &job->compare;
     job->version = chunk->version;
     job->cuts = chunk->cuts;
@@ -133,22 +132,23 @@ static void job_begin(const struct service *service, struct job *job, const stru
     for (uint32_t i = 0; i < chunk->location_count && compare->count < GFS_GOAL_MAX; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if (location.state == CHUNK_LOCATION_OK) {
-            bool is_up = registry_is_up(&service->registry, location.server);
+            bool is_up = registry_is_up(service_registry(service), location.server);
             compare_add(compare, location.server, is_up ? GFS_OK : GFS_ERR_CONN);
         }
     }
-    compare->lacks_replica = compare->count == 0 || (compare->count < chunk->goal &&
-                                                     has_unreported_server(&service->registry));
+    compare->lacks_replica =
+        compare->count == 0 ||
+        (compare->count < chunk->goal && has_unreported_server(service_registry(service)));
 }
 
 static bool job_is_valid(const struct service *service, const struct job *job,
                          const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct compare *compare = &job->compare;
     if (chunk->version != job->version || chunk->cuts != job->cuts ||
         chunk->length_bytes < compare->length_bytes ||
-        lease_is_moving(service->leases, chunk->handle)) {
+        lease_is_moving(service_leases(service), chunk->handle)) {
         return false;
     }
     uint32_t good = 0;
@@ -207,8 +207,8 @@ static void end_with_conflict(const struct step *step)
 {
     struct service *service = step->op->service;
     const struct compare *compare = &step->job->compare;
-    service->compares->totals.conflicts++;
-    voters_note_conflict(service->voters, step->op->handle, compare);
+    module_compare(service)->totals.conflicts++;
+    voters_note_conflict(module_voters(service), step->op->handle, compare);
     for (uint8_t i = 0; i < compare->count; i++) {
         if (compare->replicas[i].err == GFS_OK) {
             service_event(
@@ -236,13 +236,13 @@ static void repair_ended(struct op *op, enum gfs_err err, const struct lease_gra
     }
     for (uint8_t i = 0; i < compare->count; i++) {
         if (compare_is_outvoted(compare, i)) {
-            op->service->compares->totals.outvoted++;
+            module_compare(op->service)->totals.outvoted++;
             service_event(op->service, EVENT_REPLICA_OUTVOTED, "handle=%016llx addr=%s version=%u",
                           (unsigned long long)op->handle,
                           addr_of(op->service, &compare->replicas[i]), grant->version);
         }
     }
-    voters_forget(op->service->voters, op->handle);
+    voters_forget(module_voters(op->service), op->handle);
     step_end(step, GFS__COMPARE_REPLY__RESULT__REPAIRED);
 }
 
@@ -264,9 +264,9 @@ static void repair_begin(struct step *step, const struct chunk *chunk)
     step->op->state = step;
     step->op->leased = repair_ended;
     /* A chunk cannot be read while its new version waits for the journal. */
-    if (journal_stalled(service->parts.journal, &stall) ||
-        lease_ask(service->leases, &state, chunk->version, &step->op->waiter, loop_now_ms()) !=
-            GFS_OK) {
+    if (journal_stalled(service_journal(service), &stall) ||
+        lease_ask(service_leases(service), &state, chunk->version, &step->op->waiter,
+                  loop_now_ms()) != GFS_OK) {
         end_with_conflict(step);
         return;
     }
@@ -275,11 +275,11 @@ static void repair_begin(struct step *step, const struct chunk *chunk)
 
 static void conclude(struct step *step, const struct chunk *chunk)
 {
-    struct voters *voters = step->op->service->voters;
+    struct voters *voters = module_voters(step->op->service);
     voters_apply(voters, chunk->handle, &step->job->compare);
     switch (compare_verdict(&step->job->compare)) {
     case COMPARE_EQUAL:
-        step->op->service->compares->totals.equal++;
+        module_compare(step->op->service)->totals.equal++;
         voters_forget(voters, chunk->handle);
         step_end(step, GFS__COMPARE_REPLY__RESULT__EQUAL);
         break;
@@ -313,12 +313,12 @@ static void range_hashed(struct step *step)
     struct compare *compare = &step->job->compare;
     const struct chunk *chunk = live_chunk(step->op);
     op_spent(step->op, RPC_SPENT_NETWORK);
-    if (service->stopping || chunk == NULL) {
-        step_fail(step, service->stopping ? GFS_ERR_STOPPING : GFS_ERR_STALE_HANDLE);
+    if (service_is_stopping(service) || chunk == NULL) {
+        step_fail(step, service_is_stopping(service) ? GFS_ERR_STOPPING : GFS_ERR_STALE_HANDLE);
         return;
     }
     compare_take(compare, step->answers);
-    if (!job_is_valid(service, step->job, chunk) || service->saw_impossible) {
+    if (!job_is_valid(service, step->job, chunk) || service_is_outdated(service)) {
         step_end(step, GFS__COMPARE_REPLY__RESULT__CHANGING);
         return;
     }
@@ -354,7 +354,7 @@ static void hash_done(void *arg, const struct rpc_answer *answer)
         call->answer->changing = reply->changing;
         call->pause_ms = reply->pause_ms;
     }
-    loop_post(call->step->op->service->parts.loop, &call->task);
+    loop_post(service_loop(call->step->op->service), &call->task);
 }
 
 static void range_ask(struct step *step)
@@ -372,7 +372,7 @@ static void range_ask(struct step *step)
     step->digest_bytes = blocks * COMPARE_DIGEST_BYTES;
     for (uint8_t i = 0; i < compare->count; i++) {
         const struct registry_server *server =
-            registry_get(&service->registry, compare->replicas[i].slot);
+            registry_get(service_registry(service), compare->replicas[i].slot);
         if (compare->replicas[i].err != GFS_OK || !server->up) {
             step->answers[i].err = GFS_ERR_CONN;
             continue;
@@ -398,17 +398,17 @@ static void parts_verified(void *arg, enum gfs_err err, uint64_t stored_bytes)
 {
     const struct step *step = arg;
     struct service *service = step->op->service;
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct chunk *chunk = live_chunk(step->op);
-    if (service->stopping || chunk == NULL) {
-        step_fail(step, service->stopping ? GFS_ERR_STOPPING : GFS_ERR_STALE_HANDLE);
+    if (service_is_stopping(service) || chunk == NULL) {
+        step_fail(step, service_is_stopping(service) ? GFS_ERR_STOPPING : GFS_ERR_STALE_HANDLE);
         return;
     }
     const struct stripe_set *set = chunk_stripe_set(map, chunk);
     bool is_same = set != NULL && set->first_part == step->job->first_part;
     step->job->verified_bytes += VERIFY_BYTES;
     if (is_same && err == GFS_ERR_CORRUPT) {
-        service->compares->totals.conflicts++;
+        module_compare(service)->totals.conflicts++;
         service_event(
             service, EVENT_REPLICAS_DIFFER,
             "handle=%016llx hint=\"its parts disagree; gfsctl why HANDLE names the file\"",
@@ -422,7 +422,7 @@ static void parts_verified(void *arg, enum gfs_err err, uint64_t stored_bytes)
         /* The replicas of an overlay may differ where they are not filled. */
         step_end(step, GFS__COMPARE_REPLY__RESULT__CHANGING);
     } else {
-        service->compares->totals.equal++;
+        module_compare(service)->totals.equal++;
         step_end(step, GFS__COMPARE_REPLY__RESULT__EQUAL);
     }
 }
@@ -430,7 +430,7 @@ static void parts_verified(void *arg, enum gfs_err err, uint64_t stored_bytes)
 static void verify_parts(struct step *step, const struct stripe_set *set, bool resumes)
 {
     struct service *service = step->op->service;
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct chunk *parity = stripe_set_part(map, set, set->code.data);
     struct job *job = step->job;
     if (!resumes || job->first_part != set->first_part) {
@@ -463,7 +463,7 @@ static void verify_parts(struct step *step, const struct stripe_set *set, bool r
 /* Every server with a replica asks. The handle chooses one of them, which spreads the work. */
 static bool is_turn_of_caller(const struct op *op, const struct chunk *chunk)
 {
-    const struct registry *registry = &op->service->registry;
+    const struct registry *registry = service_registry(op->service);
     const struct registry_server *caller = registry_find(registry, op->request->peer_id);
     uint32_t count = 0;
     uint32_t rank = 0;
@@ -473,14 +473,14 @@ static bool is_turn_of_caller(const struct op *op, const struct chunk *chunk)
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location =
-            chunk_location(ns_chunkmap(op->service->parts.ns), chunk, i);
+            chunk_location(ns_chunkmap(service_ns(op->service)), chunk, i);
         if (location.state == CHUNK_LOCATION_OK && registry_is_up(registry, location.server)) {
             count++;
             rank += location.server < caller->slot;
             has_replica = has_replica || location.server == caller->slot;
         }
     }
-    bool has_parts = chunk_stripe_set(ns_chunkmap(op->service->parts.ns), chunk) != NULL;
+    bool has_parts = chunk_stripe_set(ns_chunkmap(service_ns(op->service)), chunk) != NULL;
     return has_replica && !has_parts && count > 1 && chunk->handle % count == rank;
 }
 
@@ -488,12 +488,12 @@ static void step_begin(struct step *step, const struct chunk *chunk, bool resume
 {
     struct service *service = step->op->service;
     struct job *job = step->job;
-    if (lease_is_moving(service->leases, chunk->handle)) {
+    if (lease_is_moving(service_leases(service), chunk->handle)) {
         pause_at_least(step, ROUND_PAUSE_MS);
         step_end(step, GFS__COMPARE_REPLY__RESULT__CHANGING);
         return;
     }
-    const struct stripe_set *set = chunk_stripe_set(ns_chunkmap(service->parts.ns), chunk);
+    const struct stripe_set *set = chunk_stripe_set(ns_chunkmap(service_ns(service)), chunk);
     if (set != NULL) {
         verify_parts(step, set, resumes);
         return;
@@ -551,30 +551,21 @@ const struct request_type request_compare = {.start = start};
 
 const struct compare_totals *service_compare_totals(const struct service *service)
 {
-    return &service->compares->totals;
+    return &module_compare(service)->totals;
 }
 
-enum gfs_err service_compare_init(struct service *service)
+static void service_compare_free(struct service *service)
 {
-    service->compares = service_alloc(service, sizeof(*service->compares));
-    if (service->compares == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->voters = &service->compares->voters;
-    return GFS_OK;
-}
-
-void service_compare_free(struct service *service)
-{
-    if (service->compares == NULL) {
-        return;
-    }
-    voters_release(service->voters);
-    struct job *job = service->compares->jobs;
-    HASH_CLEAR(hh, service->compares->jobs);
+    struct job *job = module_compare(service)->jobs;
+    HASH_CLEAR(hh, module_compare(service)->jobs);
     while (job != NULL) {
         struct job *next = job->hh.next;
         free(job);
         job = next;
     }
 }
+
+const struct master_module compare_module = {
+    .state_bytes = sizeof(struct service_compares),
+    .release = service_compare_free,
+};

@@ -7,7 +7,7 @@
 /* As many servers may be lost as with min_replicas, but one may always fail during the write. */
 static uint32_t least_parts(const struct service *service, struct code code)
 {
-    return code.data + (uint32_t)MIN(service->parts.options->min_replicas, code.parity) - 1;
+    return code.data + (uint32_t)MIN(service_options(service)->min_replicas, code.parity) - 1;
 }
 
 static void replicated(struct op *take_op, enum gfs_err err)
@@ -24,7 +24,7 @@ static void replicate(struct op *take_op, const struct request *request)
 {
     struct service *service = take_op->service;
     const struct chunk *chunk = ns_chunk_at(request->ns, request->file.inode, take_op->index);
-    journal_append(service->parts.journal, &service->changes, NULL);
+    service_save(service);
     take_op->inode = request->file.id;
     take_op->copied = replicated;
     service_overlay_begin(take_op, request->file.inode, chunk, 0, chunk->length_bytes);

@@ -12,18 +12,18 @@
 static enum gfs_err append_one(struct service *service, uint16_t slot,
                                const Gfs__AppendedChunk *told, uint64_t *ret_inode)
 {
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), told->handle);
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), told->handle);
     uint32_t version;
     uint16_t holder;
     if (chunk == NULL || chunk_released(chunk)) {
         return GFS_ERR_STALE_HANDLE;
     }
-    if (!lease_holder(service->leases, told->handle, &version, &holder) || holder != slot ||
+    if (!lease_holder(service_leases(service), told->handle, &version, &holder) || holder != slot ||
         version != told->version || chunk->version != version || chunk->references != 1) {
         return GFS_ERR_STALE_VERSION;
     }
-    const struct inode *file = ns_chunk_owner(service->parts.ns, chunk);
-    if (file != NULL && service_is_retained(service->parts.ns, file)) {
+    const struct inode *file = ns_chunk_owner(service_ns(service), chunk);
+    if (file != NULL && service_check_write(service, file, NULL) != GFS_OK) {
         return GFS_ERR_STALE_VERSION; /* the producer asks for a lease, and learns why */
     }
     return service_append_commit(service, chunk, told->length, ret_inode);
@@ -75,7 +75,8 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
 static void serve_appended(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__AppendedRequest *msg = (const void *)take_request->msg;
-    const struct registry_server *server = registry_find(&service->registry, take_request->peer_id);
+    const struct registry_server *server =
+        registry_find(service_registry(service), take_request->peer_id);
     if (server == NULL || !server->up || server->link != take_request->conn) {
         service_refuse(take_request, GFS_ERR_UNKNOWN_SERVER, "register first");
         return;

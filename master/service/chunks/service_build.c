@@ -63,17 +63,17 @@ static void fill_source(const struct chunk_viewer *viewer, const struct service_
 
 enum gfs_err service_build(struct service *service, const struct service_build *build)
 {
-    const struct registry_server *target = registry_get(&service->registry, build->target);
-    if (!target->up || !target->knows_coding || service->saw_impossible) {
+    const struct registry_server *target = registry_get(service_registry(service), build->target);
+    if (!target->up || !target->knows_coding || service_is_outdated(service)) {
         return GFS_ERR_CONN;
     }
     struct op op;
-    op_init(&op, service->parts.ns, NULL);
+    op_init(&op, service_ns(service), NULL);
     op.service = service;
     const struct chunk_viewer viewer = {.op = &op,
-                                        .map = ns_chunkmap(service->parts.ns),
-                                        .view = {.registry = &service->registry,
-                                                 .mint = service->parts.mint},
+                                        .map = ns_chunkmap(service_ns(service)),
+                                        .view = {.registry = service_registry(service),
+                                                 .mint = service_parts(service)->mint},
                                         .holder = target->link,
                                         .only_up = true};
     Gfs__BuildRequest msg = *build->msg;
@@ -91,7 +91,7 @@ enum gfs_err service_build(struct service *service, const struct service_build *
     enum gfs_err err = call != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
     if (call != NULL) {
         *call = (struct build_call){.task.fn = call_arrived,
-                                    .loop = service->parts.loop,
+                                    .loop = service_loop(service),
                                     .done = build->done,
                                     .arg = build->arg};
         const struct rpc_call_args args = {.type = GFS_MSG_BUILD,

@@ -29,12 +29,12 @@ static void describe_no_servers(const struct service *service, const struct inod
                                 char ret_text[SHORTAGE_TEXT_BYTES])
 {
     uint32_t copies = service_copies(service, inode);
-    uint32_t least = (uint32_t)service->parts.options->min_replicas;
+    uint32_t least = (uint32_t)service_options(service)->min_replicas;
     const struct placement_want want = {
         .least = least < copies ? least : copies,
-        .label = ns_label(service->parts.ns, inode),
+        .label = ns_label(service_ns(service), inode),
     };
-    shortage_describe_placement(&service->registry, &want, ret_text);
+    shortage_describe_placement(service_registry(service), &want, ret_text);
 }
 
 /* The index has no chunk, or one with no replicas and no committed bytes. */
@@ -42,7 +42,7 @@ static void ask_fresh(struct op *op, struct inode *inode)
 {
     struct service *service = op->service;
     struct fresh *fresh;
-    if (journal_full(service->parts.journal)) {
+    if (journal_full(service_journal(service))) {
         op_fail(op, GFS_ERR_BUSY, 0, "the journal's queue is full");
         return;
     }
@@ -55,7 +55,7 @@ static void ask_fresh(struct op *op, struct inode *inode)
         err = GFS_ERR_STARTING;
     }
     if (err != GFS_OK) {
-        changes_clear(&service->changes);
+        changes_clear(service_changes(service));
         char detail[SHORTAGE_TEXT_BYTES] = "";
         if (err == GFS_ERR_NO_SERVERS || err == GFS_ERR_STARTING) {
             describe_no_servers(service, inode, detail);
@@ -85,15 +85,16 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
     const struct service *service = op->service;
     uint32_t count = 0;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-        const struct registry_server *server = registry_get(&service->registry, location.server);
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        const struct registry_server *server =
+            registry_get(service_registry(service), location.server);
         bool is_awaited =
             asker_of(op)->has_uncommitted ||
             (asker_of(op)->may_be_shared && server->up && !registry_is_failing(server));
         count += is_awaited && location.state == CHUNK_LOCATION_OK && !server->forgotten &&
                  !server->load.read_only;
     }
-    return count >= chunk->goal || count >= service->parts.options->min_replicas;
+    return count >= chunk->goal || count >= service_options(service)->min_replicas;
 }
 
 /* No usable replica: wait for reports, replace an empty chunk, or try the excluded servers. */
@@ -115,14 +116,14 @@ static void ask_without_replicas(struct op *op, struct inode *inode, const struc
 static uint64_t room_of(const struct service *service, const struct inode *inode)
 {
     uint64_t room;
-    return ns_room(service->parts.ns, inode, POLICY_QUOTA_BYTES, &room) ? room + 1 : 0;
+    return ns_room(service_ns(service), inode, POLICY_QUOTA_BYTES, &room) ? room + 1 : 0;
 }
 
 /* True if the lease includes a forgotten server, which nobody can reach. */
 static bool names_forgotten(const struct service *service, const struct lease_grant *grant)
 {
     for (uint8_t i = 0; i < grant->count; i++) {
-        if (registry_get(&service->registry, grant->members[i])->forgotten) {
+        if (registry_get(service_registry(service), grant->members[i])->forgotten) {
             return true;
         }
     }
@@ -131,7 +132,7 @@ static bool names_forgotten(const struct service *service, const struct lease_gr
 
 static void add_coding(struct op *op, const struct chunk *chunk, Gfs__Lease *lease)
 {
-    const struct chunkmap *map = ns_chunkmap(op->service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(op->service));
     const struct layout layout = chunk_layout(map, chunk);
     lease->codings = chunk_codings(map, chunk);
     lease->stripes = layout.first_part != 0 ? op_alloc(op, 1, sizeof(*lease->stripes)) : NULL;
@@ -147,9 +148,9 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
     /* The file, or the permission to write it, may be gone by now. The scan that ends such leases
      * saw only those granted before it ran. */
     const struct ns_user user = service_user(op->request);
-    enum gfs_err gone = ns_inode_live(service->parts.ns, op->inode, &inode);
+    enum gfs_err gone = ns_inode_live(service_ns(service), op->inode, &inode);
     if (gone == GFS_OK) {
-        gone = service_retention_check_write(op, inode);
+        gone = service_check_write(op->service, inode, op->detail);
     }
     if (gone != GFS_OK) {
         service_removed_look_again(service);
@@ -157,13 +158,13 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
         gone = op_session_err(op);
     }
     if (gone == GFS_OK && !op_has_open(op, op->inode)) {
-        gone = ns_access_file(service->parts.ns, &user, op->inode, true);
+        gone = ns_access_file(service_ns(service), &user, op->inode, true);
     }
     if (gone != GFS_OK) {
         op_fail(op, gone, 0, NULL);
         return;
     }
-    const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, op->index);
+    const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, op->index);
     if (err == GFS_ERR_NO_REPLICA && chunk != NULL && chunk->handle == op->handle) {
         ask_without_replicas(op, inode, chunk);
         return;
@@ -185,11 +186,11 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
     Gfs__Lease *lease = op_make_lease(op, grant);
     if (reply != NULL && lease != NULL) {
         struct inode_attr attr;
-        ns_attr(service->parts.ns, inode, &attr);
+        ns_attr(service_ns(service), inode, &attr);
         lease->length = chunk->length_bytes;
         lease->cuts = chunk->cuts;
         lease->room = room_of(service, inode);
-        lease->family = ns_chunk_family(service->parts.ns, chunk);
+        lease->family = ns_chunk_family(service_ns(service), chunk);
         lease->chunk_size = attr.chunk_size_bytes;
         lease->may_stripe = service_direct_code(service, inode, 0).data != 0;
         add_coding(op, chunk, lease);
@@ -204,9 +205,9 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
 static void lease_copied(struct op *op, enum gfs_err err)
 {
     struct inode *inode;
-    enum gfs_err gone = ns_inode_live(op->service->parts.ns, op->inode, &inode);
+    enum gfs_err gone = ns_inode_live(service_ns(op->service), op->inode, &inode);
     const struct chunk *chunk =
-        gone == GFS_OK ? ns_chunk_at(op->service->parts.ns, inode, op->index) : NULL;
+        gone == GFS_OK ? ns_chunk_at(service_ns(op->service), inode, op->index) : NULL;
     if (err == GFS_ERR_NO_REPLICA && chunk != NULL && chunk->length_bytes == 0) {
         ask_without_replicas(op, inode, chunk);
     } else if (err != GFS_OK) {
@@ -239,9 +240,9 @@ static void ask(struct op *op, uint32_t failed_version)
 {
     struct service *service = op->service;
     struct inode *inode;
-    enum gfs_err err = ns_inode_live(service->parts.ns, op->inode, &inode);
+    enum gfs_err err = ns_inode_live(service_ns(service), op->inode, &inode);
     if (err == GFS_OK) {
-        err = service_retention_check_write(op, inode);
+        err = service_check_write(op->service, inode, op->detail);
     }
     if (err != GFS_OK) {
         op_fail(op, err, 0, NULL);
@@ -251,12 +252,12 @@ static void ask(struct op *op, uint32_t failed_version)
         op_fail(op, GFS_ERR_BUSY, 0, "a snapshot of it is being made");
         return;
     }
-    err = service_snapshot_touch(service, inode);
+    err = service_before_change(service, inode);
     if (err != GFS_OK) {
         op_fail(op, err, 0, "a snapshot of it is being made");
         return;
     }
-    struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, op->index);
+    struct chunk *chunk = ns_chunk_at(service_ns(service), inode, op->index);
     if (chunk == NULL) {
         ask_fresh(op, inode);
         return;
@@ -264,7 +265,7 @@ static void ask(struct op *op, uint32_t failed_version)
     if (begin_copy(op, inode, chunk)) {
         return;
     }
-    if (ns_chunk_claim(service->parts.ns, inode, chunk)) {
+    if (ns_chunk_claim(service_ns(service), inode, chunk)) {
         failed_version = chunk->version; /* any live lease is for another file, or for none */
     }
     op->handle = chunk->handle;
@@ -277,7 +278,7 @@ static void ask(struct op *op, uint32_t failed_version)
     if (asker_of(op)->exclude_count > 0 && failed_version == 0) {
         failed_version = chunk->version;
     }
-    err = lease_ask(service->leases, &state, failed_version, &op->waiter, loop_now_ms());
+    err = lease_ask(service_leases(service), &state, failed_version, &op->waiter, loop_now_ms());
     if (err == GFS_ERR_NO_REPLICA) {
         ask_without_replicas(op, inode, chunk);
     } else if (err != GFS_OK) {
@@ -296,7 +297,7 @@ static uint32_t tail_index(const struct service *service, const struct inode *in
     if (attr->chunk_count > last + 1) {
         last = attr->chunk_count - 1;
     }
-    chunk = ns_chunk_at(service->parts.ns, inode, (uint32_t)last);
+    chunk = ns_chunk_at(service_ns(service), inode, (uint32_t)last);
     bool full = chunk != NULL ? chunk->length_bytes >= attr->chunk_size_bytes
                               : attr->length_bytes > last * attr->chunk_size_bytes;
     return (uint32_t)last + full;
@@ -309,7 +310,7 @@ static bool appends_into_hole(const struct service *service, const struct inode 
 {
     return !msg->append && msg->append_bytes > 0 &&
            (uint64_t)msg->index * attr->chunk_size_bytes < attr->length_bytes &&
-           ns_chunk_at(service->parts.ns, inode, msg->index) == NULL;
+           ns_chunk_at(service_ns(service), inode, msg->index) == NULL;
 }
 
 /* Grant no lease if the quota would refuse the commit: for records, or a chunk past the end. */
@@ -319,7 +320,7 @@ static enum gfs_err check_room(struct service *service, struct inode *inode,
     if (append_bytes == 0 && (uint64_t)index * attr->chunk_size_bytes < attr->length_bytes) {
         return GFS_OK;
     }
-    return ns_quota_check(service->parts.ns, inode, append_bytes > 0 ? append_bytes : 1);
+    return ns_quota_check(service_ns(service), inode, append_bytes > 0 ? append_bytes : 1);
 }
 
 static void serve_lease(struct service *service, struct rpc_request *take_request)
@@ -348,7 +349,7 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     for (size_t i = 0; i < msg->n_failed && asker_of(op)->exclude_count < GFS_GOAL_MAX; i++) {
         const struct registry_server *server =
             msg->failed[i].len == GFS_UUID_BYTES
-                ? registry_find(&service->registry, msg->failed[i].data)
+                ? registry_find(service_registry(service), msg->failed[i].data)
                 : NULL;
         if (server != NULL) {
             asker_of(op)->exclude[asker_of(op)->exclude_count++] = server->slot;
@@ -356,10 +357,10 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
         }
     }
     struct inode *inode;
-    enum gfs_err err = ns_inode_live(service->parts.ns, msg->inode, &inode);
+    enum gfs_err err = ns_inode_live(service_ns(service), msg->inode, &inode);
     struct inode_attr attr;
     if (err == GFS_OK) {
-        ns_attr(service->parts.ns, inode, &attr);
+        ns_attr(service_ns(service), inode, &attr);
         err = attr.type == INODE_FILE ? service_begin_write(op, inode) : GFS_ERR_IS_DIR;
     }
     if (err != GFS_OK) {
@@ -370,13 +371,13 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     if (msg->append || is_punched) {
         op->index = tail_index(service, inode, &attr);
     }
-    ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
+    ns_anonymous_touch(service_ns(service), inode, ns_uptime_ms(service_ns(service)));
     err = check_room(service, inode, &attr, op->index, msg->append_bytes);
     if (err != GFS_OK) {
         op_fail(op, err, 0, NULL);
         return;
     }
-    const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, op->index);
+    const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, op->index);
     if (chunk != NULL && msg->failed_version != 0) {
         service_convert_hold(service, chunk->handle, CONVERT_HOLDER_RETRYING);
     }
@@ -429,11 +430,12 @@ static enum gfs_err apply_report_bad(struct op *op, struct request *request)
 {
     const Gfs__ReportBadRequest *msg = request->msg;
     struct service *service = op->service;
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct chunk *chunk = chunkmap_find(map, msg->handle);
-    const struct registry_server *server = msg->server.len == GFS_UUID_BYTES
-                                               ? registry_find(&service->registry, msg->server.data)
-                                               : NULL;
+    const struct registry_server *server =
+        msg->server.len == GFS_UUID_BYTES
+            ? registry_find(service_registry(service), msg->server.data)
+            : NULL;
     enum chunk_location_state state;
     enum gfs_err error = gfs_err_from_wire(msg->error);
     bool known = chunk != NULL && server != NULL && !chunk_released(chunk) &&

@@ -17,8 +17,6 @@
 #include "chunks.h"
 #include "master/repair/repair.h"
 
-#define CONVERT_CLAIMS (1U << 18)
-
 struct service_job;
 struct job_task {
     struct service_job *job;
@@ -44,14 +42,6 @@ struct service_job {
     struct service_job *prev, *next;
 };
 
-/* The most that any file of a shared chunk must survive, by this census and by the last one. Chunks
- * that share an entry, and a number that wraps, only keep a chunk safer than it need be. */
-struct claim {
-    uint8_t census;
-    bool has_last;
-    struct safety current, last;
-};
-
 struct service_converts {
     struct service *service;
     struct loop_timer timer;
@@ -69,8 +59,6 @@ struct service_converts {
     bool is_stalled;
     struct convert_holds holds;
     uint64_t counted_unsafe;
-    struct claim claims[CONVERT_CLAIMS];
-    uint8_t census_number;
     /* So far, when this census began, and when the last complete one did. */
     uint64_t policy_changes, counting_policy_changes, counted_policy_changes;
 };
@@ -146,7 +134,7 @@ void target_set_goal(const struct planner *planner, const struct chunk *chunk);
 void job_run(struct service_job *job);
 
 /* ---- service_convert_commit.c ---- */
-/* Leaves the changes in service->changes; on an error there are none. */
+/* Leaves the changes in service_changes; on an error there are none. */
 enum gfs_err job_commit(struct service_job *job, struct chunk *chunk) GFS_MUST_CHECK;
 
 #endif

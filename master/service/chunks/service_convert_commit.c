@@ -7,18 +7,18 @@
 static void locate(struct service *service, struct chunk *chunk, uint16_t slot,
                    enum chunk_location_state state)
 {
-    enum gfs_err err = chunk_add_location(ns_chunkmap(service->parts.ns), chunk, slot, state);
+    enum gfs_err err = chunk_add_location(ns_chunkmap(service_ns(service)), chunk, slot, state);
     (void)err;
 }
 
 static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
 {
     struct service *service = job->service;
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct convert_plan *plan = &job->core.plan;
     char detail[RPC_DETAIL_MAX_BYTES];
     for (uint32_t i = 0; i < plan->target_count; i++) {
-        if (!registry_is_up(&service->registry, plan->targets[i])) {
+        if (!registry_is_up(service_registry(service), plan->targets[i])) {
             return GFS_ERR_CONN;
         }
     }
@@ -35,7 +35,7 @@ static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
                                    .code = plan->code,
                                    .length_bytes = job->core.length_bytes,
                                    .encrypted = job->label == LABEL_ENCRYPTED};
-    err = ns_chunk_encode(service->parts.ns, chunk, &parts, &service->changes);
+    err = ns_chunk_encode(service_ns(service), chunk, &parts, service_changes(service));
     if (err != GFS_OK) {
         return err;
     }
@@ -57,22 +57,22 @@ static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
 static enum gfs_err commit_segments(struct service_job *job, struct chunk *chunk)
 {
     struct service *service = job->service;
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     const struct striping striping = chunk_layout(ns_chunkmap(ns), chunk).striping;
     segment_set segments = job->core.plan.segments;
     if ((striping_unfilled(&striping, 0, striping.coded_bytes) & ~segments) == 0) {
-        return ns_chunk_decode(ns, chunk, &service->changes);
+        return ns_chunk_decode(ns, chunk, service_changes(service));
     }
-    return ns_chunk_fill(ns, chunk, segments, &service->changes);
+    return ns_chunk_fill(ns, chunk, segments, service_changes(service));
 }
 
 static enum gfs_err commit_overlay(struct service_job *job, struct inode *file)
 {
     struct service *service = job->service;
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct chunk *overlay = NULL;
     enum gfs_err err = ns_chunk_replace(ns, file, job->index, job->made, service_wall_ms(),
-                                        &service->changes, &overlay);
+                                        service_changes(service), &overlay);
     if (err != GFS_OK) {
         return err;
     }
@@ -90,7 +90,7 @@ static enum gfs_err commit_overlay(struct service_job *job, struct inode *file)
 
 enum gfs_err job_commit(struct service_job *job, struct chunk *chunk)
 {
-    struct namespace *ns = job->service->parts.ns;
+    struct namespace *ns = service_ns(job->service);
     struct inode *file = NULL;
     bool needs_file = !job->is_for_writer || job->core.plan.kind == CONVERT_OVERLAY;
     if (needs_file &&

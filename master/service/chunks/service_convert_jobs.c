@@ -14,7 +14,7 @@
 void converts_wake(struct service_converts *converts, uint64_t at_ms)
 {
     uint64_t now_ms = loop_now_ms();
-    if (at_ms < converts->due_ms && !converts->service->stopping) {
+    if (at_ms < converts->due_ms && !service_is_stopping(converts->service)) {
         converts->due_ms = at_ms;
         loop_timer_arm(&converts->timer, at_ms > now_ms ? at_ms - now_ms : 0);
     }
@@ -42,10 +42,10 @@ struct service_job *converts_add(struct service_converts *converts, const struct
     }
     *job = *draft;
     job->service = job->round.service = converts->service;
-    job->attempt = placement_random(&job->service->random_state);
+    job->attempt = placement_random(service_random(job->service));
     for (uint32_t i = 0; i < plan->target_count; i++) {
         job->tasks[i].job = job;
-        placement_note(&job->service->registry, plan->targets[i]);
+        placement_note(service_registry(job->service), plan->targets[i]);
     }
     convert_begin(&job->core, plan);
     DL_APPEND(converts->jobs, job);
@@ -95,7 +95,7 @@ void job_answer(struct service_job *job, enum gfs_err err)
 bool service_convert_uses(const struct service *service, uint64_t handle)
 {
     const struct service_job *job = NULL;
-    DL_FOREACH (service->converts->jobs, job) {
+    DL_FOREACH (module_convert(service)->jobs, job) {
         if (job->core.plan.origin.handle == handle || handle - job->made < job_handle_count(job)) {
             return true;
         }
@@ -105,7 +105,7 @@ bool service_convert_uses(const struct service *service, uint64_t handle)
 
 void service_convert_hold(struct service *service, uint64_t handle, enum convert_holder holder)
 {
-    uint64_t leases = service->parts.options->code_retry_leases;
+    uint64_t leases = service_options(service)->code_retry_leases;
     if (holder == CONVERT_HOLDER_RETRYING) {
         leases = MAX(leases, RETRYING_LEASES);
     }
@@ -113,29 +113,29 @@ void service_convert_hold(struct service *service, uint64_t handle, enum convert
         return;
     }
     uint64_t now_ms = loop_now_ms();
-    uint64_t until_ms = now_ms + (1 + leases) * service->parts.options->lease_ms;
+    uint64_t until_ms = now_ms + (1 + leases) * service_options(service)->lease_ms;
     const struct convert_deadlines until = {.tracked_ms = until_ms,
                                             .untracked_ms =
                                                 holder == CONVERT_HOLDER_TRACKED ? 0 : until_ms};
-    convert_holds_add(&service->converts->holds, handle, until, now_ms);
+    convert_holds_add(&module_convert(service)->holds, handle, until, now_ms);
 }
 
 bool converts_may_be_retried(const struct service *service, const struct inode *file,
                              const struct chunk *chunk)
 {
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     uint64_t now_ms = loop_now_ms();
     /* The holds of the previous leader are lost. */
-    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < service->first_epoch;
+    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < module_lineage(service)->first_epoch;
     bool is_new_leader =
-        service_is_starting(service) ||
-        now_ms - service->started_ms < options->code_retry_leases * options->lease_ms;
+        service_is_starting(service) || now_ms - module_servers(service)->started_ms <
+                                            options->code_retry_leases * options->lease_ms;
     return (is_inherited && is_new_leader) ||
-           convert_is_held(&service->converts->holds, chunk->handle,
-                           sessions_has_writer(service->sessions, inode_id(file)), now_ms);
+           convert_is_held(&module_convert(service)->holds, chunk->handle,
+                           sessions_has_writer(service_sessions(service), inode_id(file)), now_ms);
 }
 
 const struct convert_status *service_convert_status(const struct service *service)
 {
-    return &service->converts->status;
+    return &module_convert(service)->status;
 }

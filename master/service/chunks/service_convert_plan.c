@@ -77,7 +77,7 @@ static struct placement_want want_for(const struct planner *planner, const struc
 static enum convert_wait place(const struct service *service, struct placement_want *want,
                                uint64_t *random_state, struct convert_plan *plan)
 {
-    const struct registry *registry = &service->registry;
+    const struct registry *registry = service_registry(service);
     plan->least = want->least;
     plan->target_count = (uint32_t)placement_choose(registry, want, random_state, plan->targets);
     if (plan->target_count < want->least && want->reserve_percent == RESERVE_FREEING_PERCENT) {
@@ -107,7 +107,7 @@ static enum convert_wait try_placing(struct planner *planner, const struct chunk
         known->reserve_percent != want.reserve_percent || known->bytes / 2 > want.bytes ||
         known->bytes < want.bytes / 2) {
         struct convert_plan plan;
-        uint64_t random_state = planner->service->random_state;
+        uint64_t random_state = *service_random(planner->service);
         planner->placed.is_known = true;
         planner->placed.want = want;
         planner->placed.wait = place(planner->service, &want, &random_state, &plan);
@@ -126,7 +126,7 @@ static enum convert_wait try_filling(const struct planner *planner, const struct
     bool needs_space = striping_unfilled(&layout->striping, 0, layout->striping.coded_bytes) != 0;
     take_replicas(service, chunk, &plan);
     for (uint32_t i = 0; i < plan.target_count && needs_space; i++) {
-        if (!placement_has_space(registry_get(&service->registry, plan.targets[i]), &want)) {
+        if (!placement_has_space(registry_get(service_registry(service), plan.targets[i]), &want)) {
             return CONVERT_WAIT_SPACE;
         }
     }
@@ -147,7 +147,7 @@ void planner_init(struct planner *ret_planner, struct service *service)
                           (service_awaits_reports(service) || !service_may_delete(service));
     if (awaits_servers || repair_is_urgent(service_repair_core(service))) {
         ret_planner->hold = CONVERT_WAIT_REPAIR;
-    } else if (!service_may_delete(service) || ns_origin(service->parts.ns)->keeps_unknown) {
+    } else if (!service_may_delete(service) || ns_origin(service_ns(service))->keeps_unknown) {
         ret_planner->hold = CONVERT_WAIT_METADATA;
     }
 }
@@ -155,7 +155,7 @@ void planner_init(struct planner *ret_planner, struct service *service)
 static void read_policy(struct planner *planner, const struct inode *file)
 {
     const struct service *service = planner->service;
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct policy_value value;
     struct inode_attr attr;
     ns_attr(ns, file, &attr);
@@ -172,10 +172,12 @@ static void read_policy(struct planner *planner, const struct inode *file)
 static bool is_written(const struct planner *planner, const struct chunk *chunk)
 {
     struct service *service = planner->service;
-    bool has_writers = sessions_has_writer(service->sessions, inode_id(planner->file.inode));
+    bool has_writers =
+        sessions_has_writer(service_sessions(service), inode_id(planner->file.inode));
     return service_lazy_recovers_chunk(service, chunk->handle) ||
-           (lease_is_live(service->leases, chunk->handle) &&
-            !lease_freeze(service->leases, chunk->handle, has_writers, planner->view.now_ms));
+           (lease_is_live(service_leases(service), chunk->handle) &&
+            !lease_freeze(service_leases(service), chunk->handle, has_writers,
+                          planner->view.now_ms));
 }
 
 /* Folding rewrites the whole chunk, so it waits for the next write. An overlay that a stream has
@@ -185,10 +187,10 @@ static bool expects_writes(const struct planner *planner, const struct chunk *ch
 {
     const struct service *service = planner->service;
     uint64_t quiet_ms = convert_quiet_ms(chunk_codings(planner->view.map, chunk),
-                                         service->parts.options->code_quiet_max_s * 1000);
+                                         service_options(service)->code_quiet_max_s * 1000);
     return code_equal(layout->striping.code, planner->target.code) &&
            planner->file.unchanged_ms < quiet_ms &&
-           (layout->striping.filled != 0 || ns_chunk_at(service->parts.ns, planner->file.inode,
+           (layout->striping.filled != 0 || ns_chunk_at(service_ns(service), planner->file.inode,
                                                         planner->file.chunk_count - 1) == chunk);
 }
 
@@ -218,14 +220,14 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
     }
     struct repair_health health;
     repair_health(&planner->view, chunk, &health);
-    if (health.lost || (encodes_replicas && voters_differ(service->voters, chunk->handle))) {
+    if (health.lost || (encodes_replicas && voters_differ(module_voters(service), chunk->handle))) {
         return CONVERT_WAIT_UNREADABLE;
     }
     enum convert_wait wait = kind == CONVERT_FILL ? try_filling(planner, chunk, layout)
                                                   : try_placing(planner, chunk, kind);
     /* The round needs enough replicas, and would make an awaited one stale. */
     bool lacks_replicas =
-        health.good.count < least(layout->replicas, service->parts.options->min_replicas) ||
+        health.good.count < least(layout->replicas, service_options(service)->min_replicas) ||
         (health.good.count < layout->replicas && health.awaited > 0);
     return wait == CONVERT_WAIT_TURN && lacks_replicas ? CONVERT_WAIT_REPAIR : wait;
 }
@@ -261,19 +263,19 @@ struct convert_verdict planner_judge(struct planner *planner, const struct inode
     if (planner->target.stays) {
         return verdict;
     }
-    uint32_t min_bytes = (uint32_t)service->parts.options->code_min_bytes;
+    uint32_t min_bytes = (uint32_t)service_options(service)->code_min_bytes;
     verdict.kind = convert_judge(&layout, chunk->length_bytes, verdict.code, min_bytes);
     verdict.is_small =
         verdict.code.data != 0 && layout.replicas > 0 && chunk->length_bytes < min_bytes;
     if (verdict.kind != CONVERT_NOTHING) {
-        verdict.is_running = converts_find(service->converts, chunk->handle) != NULL;
+        verdict.is_running = converts_find(module_convert(service), chunk->handle) != NULL;
         verdict.wait = verdict.is_running ? CONVERT_WAIT_TURN
                                           : find_wait(planner, chunk, &layout, verdict.kind);
     } else if (is_stuck_on_plain_disks(planner, chunk)) {
         verdict.kind = CONVERT_ENCODE;
         verdict.wait = CONVERT_WAIT_SERVERS;
     }
-    if (verdict.wait == CONVERT_WAIT_TURN && service->converts->failures >= FAILING_JOBS) {
+    if (verdict.wait == CONVERT_WAIT_TURN && module_convert(service)->failures >= FAILING_JOBS) {
         verdict.wait = CONVERT_WAIT_FAILING;
     }
     return verdict;
@@ -291,7 +293,7 @@ bool planner_begin(struct planner *planner, uint32_t index, const struct chunk *
                    enum convert_kind kind)
 {
     struct service *service = planner->service;
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct convert_plan plan = {.kind = kind,
                                 .origin = convert_origin_of(map, chunk),
                                 .code = planner->target.code};
@@ -301,7 +303,7 @@ bool planner_begin(struct planner *planner, uint32_t index, const struct chunk *
     if (kind == CONVERT_FILL) {
         take_replicas(service, chunk, &plan);
         plan.least = want.least;
-    } else if (place(service, &want, &service->random_state, &plan) != CONVERT_WAIT_TURN) {
+    } else if (place(service, &want, service_random(service), &plan) != CONVERT_WAIT_TURN) {
         return true;
     }
     const struct service_job draft = {.inode = inode_id(planner->file.inode),
@@ -309,7 +311,8 @@ bool planner_begin(struct planner *planner, uint32_t index, const struct chunk *
                                       .label = want.label,
                                       .uses_reserve =
                                           want.reserve_percent <= RESERVE_FREEING_PERCENT};
-    if (want.reserve_percent == RESERVE_LAST_PERCENT && service->converts->status.running > 0) {
+    if (want.reserve_percent == RESERVE_LAST_PERCENT &&
+        module_convert(service)->status.running > 0) {
         return false;
     }
     if (kind == CONVERT_DECODE) {
@@ -317,10 +320,10 @@ bool planner_begin(struct planner *planner, uint32_t index, const struct chunk *
     }
     /* From now on this file's policy decides, so that two policies do not undo each other. */
     if (!target_is_foreign(planner, chunk)) {
-        (void)ns_chunk_adopt(service->parts.ns, planner->file.inode,
+        (void)ns_chunk_adopt(service_ns(service), planner->file.inode,
                              chunkmap_find(map, chunk->handle));
     }
-    return converts_add(service->converts, &draft, &plan) != NULL;
+    return converts_add(module_convert(service), &draft, &plan) != NULL;
 }
 
 bool planner_allows(const struct service_job *job, const struct inode *file,
@@ -350,12 +353,12 @@ bool planner_allows(const struct service_job *job, const struct inode *file,
 bool service_overlay_is_needed(const struct service *service, const struct chunk *chunk,
                                uint32_t offset, uint32_t length_bytes)
 {
-    const struct layout layout = chunk_layout(ns_chunkmap(service->parts.ns), chunk);
+    const struct layout layout = chunk_layout(ns_chunkmap(service_ns(service)), chunk);
     if (layout.first_part == 0 || layout.replicas == 0) {
         return layout.first_part != 0;
     }
     /* A lease's round would spoil the fill that another writer waits for. */
-    const struct service_job *job = converts_find(service->converts, chunk->handle);
+    const struct service_job *job = converts_find(module_convert(service), chunk->handle);
     return chunk->references == 1 &&
            (striping_unfilled(&layout.striping, offset, length_bytes) != 0 ||
             (job != NULL && job->is_for_writer));
@@ -371,16 +374,16 @@ static enum gfs_err plan_for_writer(struct service *service, const struct inode 
     service_repair_view(service, &view);
     repair_health(&view, chunk, &health);
     struct placement_want want = {.goal = least(copies, GFS_GOAL_MAX),
-                                  .least = least(copies, service->parts.options->min_replicas),
+                                  .least = least(copies, service_options(service)->min_replicas),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
-                                                            : ns_label(service->parts.ns, file),
-                                  .racks = ns_placement(service->parts.ns, file).racks,
+                                                            : ns_label(service_ns(service), file),
+                                  .racks = ns_placement(service_ns(service), file).racks,
                                   .builds = true,
                                   .reserve_percent = is_cut ? PLACEMENT_ANY_SPACE : 0};
     enum gfs_err err = GFS_ERR_NO_REPLICA;
     if (plan->kind == CONVERT_FILL) {
         take_replicas(service, chunk, plan);
-    } else if (place(service, &want, &service->random_state, plan) != CONVERT_WAIT_TURN) {
+    } else if (place(service, &want, service_random(service), plan) != CONVERT_WAIT_TURN) {
         plan->target_count = 0;
         err = GFS_ERR_NO_SERVERS;
     }
@@ -399,11 +402,13 @@ static enum gfs_err begin_for_writer(struct op *op, const struct inode *file,
                                      struct service_job **ret_job)
 {
     struct service *service = op->service;
-    struct convert_plan plan = {.origin = convert_origin_of(ns_chunkmap(service->parts.ns), chunk)};
+    struct convert_plan plan = {.origin =
+                                    convert_origin_of(ns_chunkmap(service_ns(service)), chunk)};
     plan.kind = plan.origin.layout.replicas > 0 ? CONVERT_FILL : CONVERT_OVERLAY;
     plan.segments = convert_widen(&plan.origin.layout.striping, segments);
-    enum gfs_err err =
-        service->stopping ? GFS_ERR_STOPPING : plan_for_writer(service, file, chunk, is_cut, &plan);
+    enum gfs_err err = service_is_stopping(service)
+                           ? GFS_ERR_STOPPING
+                           : plan_for_writer(service, file, chunk, is_cut, &plan);
     if (err != GFS_OK) {
         return err;
     }
@@ -411,7 +416,7 @@ static enum gfs_err begin_for_writer(struct op *op, const struct inode *file,
                                       .index = op->index,
                                       .is_for_writer = true,
                                       .uses_reserve = is_cut};
-    *ret_job = converts_add(service->converts, &draft, &plan);
+    *ret_job = converts_add(module_convert(service), &draft, &plan);
     return *ret_job != NULL ? GFS_OK : GFS_ERR_BUSY;
 }
 
@@ -422,9 +427,9 @@ static void describe_refusal(struct op *op, const struct inode *file, const stru
     char text[SHORTAGE_TEXT_BYTES] = "too few of its parts or replicas are reachable";
     if (err == GFS_ERR_NO_SERVERS) {
         const struct placement_want want = {.least = least(service_copies(service, file),
-                                                           service->parts.options->min_replicas),
-                                            .label = ns_label(service->parts.ns, file)};
-        shortage_describe_placement(&service->registry, &want, text);
+                                                           service_options(service)->min_replicas),
+                                            .label = ns_label(service_ns(service), file)};
+        shortage_describe_placement(service_registry(service), &want, text);
     }
     bool has_cause = err == GFS_ERR_NO_SERVERS || err == GFS_ERR_NO_REPLICA;
     (void)snprintf(op->detail, sizeof(op->detail), "coded chunk %016llx needs replicas%s%.200s",
@@ -435,15 +440,15 @@ static void begin_overlay(struct op *op, const struct inode *file, const struct 
                           uint32_t offset, uint32_t length_bytes, bool is_cut)
 {
     struct service *service = op->service;
-    struct service_job *job = converts_find(service->converts, chunk->handle);
+    struct service_job *job = converts_find(module_convert(service), chunk->handle);
     enum gfs_err err = job != NULL && job->op_count >= JOB_OPS_MAX ? GFS_ERR_BUSY : GFS_OK;
     if (job != NULL && !job->is_for_writer) {
         convert_cancel(&job->core, GFS_ERR_CHANGED);
-        converts_wake(service->converts, 0);
+        converts_wake(module_convert(service), 0);
         job = NULL;
     }
     if (job == NULL) {
-        const struct layout layout = chunk_layout(ns_chunkmap(service->parts.ns), chunk);
+        const struct layout layout = chunk_layout(ns_chunkmap(service_ns(service)), chunk);
         err = begin_for_writer(op, file, chunk,
                                striping_unfilled(&layout.striping, offset, length_bytes), is_cut,
                                &job);

@@ -9,7 +9,7 @@
 
 static struct chunkmap *map_of(const struct service_job *job)
 {
-    return ns_chunkmap(job->service->parts.ns);
+    return ns_chunkmap(service_ns(job->service));
 }
 
 /* NULL: it is gone. */
@@ -31,7 +31,7 @@ static bool is_current(const struct service_job *job, const struct chunk *chunk)
                           job->core.step != CONVERT_SETTLE;
     return convert_is_current(&job->core, &now) &&
            !(reads_replicas &&
-             (chunk->truncating || lease_is_known(job->service->leases, chunk->handle)));
+             (chunk->truncating || lease_is_known(service_leases(job->service), chunk->handle)));
 }
 
 /* ---- rounds and journal entries ------------------------------------------------------------ */
@@ -52,7 +52,7 @@ static void round_ended(struct op *op, enum gfs_err err, const struct lease_gran
             convert_cancel(&job->core, GFS_ERR_CHANGED);
         }
     }
-    converts_wake(job->service->converts, 0);
+    converts_wake(module_convert(job->service), 0);
 }
 
 static enum gfs_err begin_round(struct service_job *job, const struct chunk *chunk)
@@ -60,8 +60,8 @@ static enum gfs_err begin_round(struct service_job *job, const struct chunk *chu
     struct service *service = job->service;
     struct lease_chunk state;
     struct journal_stall stall;
-    if (lease_is_moving(service->leases, chunk->handle) ||
-        journal_stalled(service->parts.journal, &stall)) {
+    if (lease_is_moving(service_leases(service), chunk->handle) ||
+        journal_stalled(service_journal(service), &stall)) {
         return GFS_ERR_BUSY;
     }
     service_lease_chunk(service, chunk, NULL, 0, &state);
@@ -71,9 +71,9 @@ static enum gfs_err begin_round(struct service_job *job, const struct chunk *chu
     }
     job->round.leased = round_ended;
     /* With a grant, the writer needs no round of its own. */
-    return job->is_for_writer ? lease_ask(service->leases, &state, chunk->version,
+    return job->is_for_writer ? lease_ask(service_leases(service), &state, chunk->version,
                                           &job->round.waiter, loop_now_ms())
-                              : lease_settle(service->leases, &state, &job->round.waiter);
+                              : lease_settle(service_leases(service), &state, &job->round.waiter);
 }
 
 static void durable(struct journal_wait *wait, enum gfs_err err)
@@ -81,25 +81,25 @@ static void durable(struct journal_wait *wait, enum gfs_err err)
     struct service_job *job =
         (struct service_job *)((char *)wait - offsetof(struct service_job, wait));
     convert_stepped(&job->core, err);
-    converts_wake(job->service->converts, 0);
+    converts_wake(module_convert(job->service), 0);
 }
 
 /* A replica with a handle that was never issued durably would prove the metadata outdated. */
 static enum gfs_err reserve(struct service_job *job)
 {
     struct service *service = job->service;
-    struct changes *changes = &service->changes;
+    struct changes *changes = service_changes(service);
     const struct convert_plan *plan = &job->core.plan;
     enum gfs_err err =
         plan->kind == CONVERT_ENCODE
-            ? ns_take_part_handles(service->parts.ns, plan->code, changes, &job->made)
-            : ns_take_handle(service->parts.ns, changes, &job->made);
+            ? ns_take_part_handles(service_ns(service), plan->code, changes, &job->made)
+            : ns_take_handle(service_ns(service), changes, &job->made);
     if (err != GFS_OK) {
         return err;
     }
     err = lineage_reserve_handle(job->made + job_handle_count(job) - 1, changes);
     job->wait.done = durable;
-    journal_append_aside(service->parts.journal, changes, err == GFS_OK ? &job->wait : NULL);
+    service_save_as(service, changes, SAVE_ASIDE, err == GFS_OK ? &job->wait : NULL);
     return err;
 }
 
@@ -112,7 +112,7 @@ static enum gfs_err commit(struct service_job *job, struct chunk *chunk)
     }
     job->is_committed = true;
     job->wait.done = durable;
-    journal_append(service->parts.journal, &service->changes, &job->wait);
+    service_save_as(service, service_changes(service), SAVE_NOW, &job->wait);
     job_answer(job, GFS_OK); /* their replies wait for the journal anyway */
     return GFS_OK;
 }
@@ -122,9 +122,9 @@ static uint32_t add_sources(const struct service *service, const struct chunk *c
                             uint16_t slots[CHUNK_LOCATIONS_MAX], uint32_t count)
 {
     for (uint32_t i = 0; i < chunk->location_count && count < CHUNK_LOCATIONS_MAX; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
         if (location.state == CHUNK_LOCATION_OK &&
-            registry_is_up(&service->registry, location.server)) {
+            registry_is_up(service_registry(service), location.server)) {
             slots[count++] = location.server;
         }
     }
@@ -162,7 +162,7 @@ static bool admit(void *arg, const struct convert_effect *slice)
     service_repair_view(service, &view);
     uint64_t due_ms = repair_admit(service_repair_core(service), &view, &transfer);
     if (due_ms > view.now_ms) {
-        converts_wake(service->converts, due_ms);
+        converts_wake(module_convert(service), due_ms);
     }
     return due_ms <= view.now_ms;
 }
@@ -176,7 +176,7 @@ static void built(void *arg, enum gfs_err err, uint64_t stored_bytes)
         job->data_bytes += stored_bytes;
     }
     convert_built(&job->core, index, err);
-    converts_wake(job->service->converts, 0);
+    converts_wake(module_convert(job->service), 0);
 }
 
 static void send_slice(struct service_job *job, const struct chunk *chunk,
@@ -226,9 +226,10 @@ static void discard(const struct service_job *job)
     struct chunk *chunk = live_chunk(job);
     for (uint32_t i = 0; i < plan->target_count; i++) {
         enum gfs_err err = GFS_OK;
-        if (job->made != 0 && registry_is_up(&service->registry, plan->targets[i])) {
+        if (job->made != 0 && registry_is_up(service_registry(service), plan->targets[i])) {
             uint64_t handle = job->made + (plan->kind == CONVERT_ENCODE ? i : 0);
-            err = collect_add(service->collect, plan->targets[i], handle, COLLECT_ANY_VERSION);
+            err = collect_add(service_collect(service), plan->targets[i], handle,
+                              COLLECT_ANY_VERSION);
         } else if (plan->kind == CONVERT_DECODE && chunk != NULL &&
                    !chunk_has_replicas(map_of(job), chunk)) {
             err = chunk_add_location(map_of(job), chunk, plan->targets[i], CHUNK_LOCATION_STALE);
@@ -240,7 +241,7 @@ static void discard(const struct service_job *job)
 static void count(const struct service_job *job)
 {
     struct service *service = job->service;
-    struct service_converts *converts = service->converts;
+    struct service_converts *converts = module_convert(service);
     struct convert_status *status = &converts->status;
     const struct convert_plan *plan = &job->core.plan;
     enum gfs_err err = job->core.err;
@@ -299,14 +300,14 @@ static void end(struct service_job *take_job)
     }
     count(take_job);
     job_answer(take_job, err_for_writers(err));
-    converts_remove(service->converts, take_job);
+    converts_remove(module_convert(service), take_job);
     if (!has_encoded || chunk == NULL ||
-        chunk_has_replicas(ns_chunkmap(service->parts.ns), chunk)) {
+        chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
         return;
     }
     for (uint32_t i = chunk->location_count; i-- > 0;) {
-        uint16_t slot = chunk_location(ns_chunkmap(service->parts.ns), chunk, i).server;
-        if (registry_is_up(&service->registry, slot)) {
+        uint16_t slot = chunk_location(ns_chunkmap(service_ns(service)), chunk, i).server;
+        if (registry_is_up(service_registry(service), slot)) {
             service_delete_replica(service, chunk, slot);
         }
     }
@@ -315,7 +316,7 @@ static void end(struct service_job *take_job)
 /* Returns the outcome of a step that did not begin. */
 static enum gfs_err begin_step(struct service_job *job, struct chunk *chunk, enum convert_step step)
 {
-    if (journal_full(job->service->parts.journal) || job->service->saw_impossible) {
+    if (journal_full(service_journal(job->service)) || service_is_outdated(job->service)) {
         return GFS_ERR_BUSY;
     }
     if (step == CONVERT_RESERVE) {

@@ -8,8 +8,8 @@ void target_read_file(struct planner *planner, const struct inode *file)
     const struct service *service = planner->service;
     planner->file.policy = service_safety_policy(service, file);
     planner->file.plan =
-        *safety_plan_cached(&planner->plans, &service->registry, &planner->file.policy);
-    planner->file.is_in_trash = ns_is_kept(service->parts.ns, file);
+        *safety_plan_cached(&planner->plans, service_registry(service), &planner->file.policy);
+    planner->file.is_in_trash = ns_is_kept(service_ns(service), file);
 }
 
 static struct target of_plan(const struct safety_plan *plan)
@@ -19,7 +19,8 @@ static struct target of_plan(const struct safety_plan *plan)
 
 static struct target of_policy(struct planner *planner, const struct safety_policy *policy)
 {
-    return of_plan(safety_plan_cached(&planner->other_plans, &planner->service->registry, policy));
+    return of_plan(
+        safety_plan_cached(&planner->other_plans, service_registry(planner->service), policy));
 }
 
 static bool can_reach(const struct planner *planner, struct code code, struct safety safety)
@@ -77,12 +78,12 @@ static struct target of_file(struct planner *planner, const struct chunk *chunk,
 static bool add_claim(const struct planner *planner, const struct chunk *chunk,
                       struct safety *inout_safety)
 {
-    struct service_converts *converts = planner->service->converts;
-    struct claim *claim =
-        &converts->claims[chunkmap_ref(planner->view.map, chunk) % CONVERT_CLAIMS];
-    if (claim->census != converts->census_number) {
-        *claim = (struct claim){.census = converts->census_number,
-                                .has_last = (uint8_t)(claim->census + 1) == converts->census_number,
+    const struct service_converts *converts = module_convert(planner->service);
+    struct service_claims *all = module_placement(planner->service);
+    struct claim *claim = &all->claims[chunkmap_ref(planner->view.map, chunk) % CONVERT_CLAIMS];
+    if (claim->census != all->census_number) {
+        *claim = (struct claim){.census = all->census_number,
+                                .has_last = (uint8_t)(claim->census + 1) == all->census_number,
                                 .last = claim->current};
     }
     claim->current = safety_most(claim->current, *inout_safety);
@@ -90,29 +91,9 @@ static bool add_claim(const struct planner *planner, const struct chunk *chunk,
     return claim->has_last && converts->counted_policy_changes == converts->policy_changes;
 }
 
-struct spread_policy service_spread_policy(const struct service *service, const struct chunk *chunk)
-{
-    const struct namespace *ns = service->parts.ns;
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    struct spread_policy policy = {.label = service_chunk_label(ns, chunk)};
-    if (policy.label == spread_strict_label(policy.label)) {
-        return policy;
-    }
-    policy.racks = ns_placement(ns, ns_chunk_owner(ns, chunk)).racks;
-    uint32_t ref =
-        chunk_is_part(chunk) ? chunk_stripe_set(map, chunk)->holder : chunkmap_ref(map, chunk);
-    if (chunkmap_at(map, ref)->references > 1) {
-        const struct claim *claim = &service->converts->claims[ref % CONVERT_CLAIMS];
-        bool is_recent = (uint8_t)(service->converts->census_number - claim->census) <= 1;
-        uint32_t claimed = MAX(claim->current.racks, claim->has_last ? claim->last.racks : 0) + 1U;
-        policy.racks = MAX(policy.racks != 0 ? policy.racks : 2, is_recent ? claimed : 2);
-    }
-    return policy;
-}
-
 bool target_is_foreign(const struct planner *planner, const struct chunk *chunk)
 {
-    const struct namespace *ns = planner->service->parts.ns;
+    const struct namespace *ns = service_ns(planner->service);
     const struct inode *owner = chunk->references > 1 ? ns_chunk_owner(ns, chunk) : NULL;
     return owner != NULL && owner != planner->file.inode && !ns_is_removed(ns, owner);
 }
@@ -153,7 +134,7 @@ static uint32_t least_copies(const struct planner *planner, const struct chunk *
     uint32_t copies = code.data != 0 ? code.parity + 1U : chunk->goal;
     struct policy_value goal;
     if (copies <= planner->file.plan.copies || planner->file.policy.code != CODE_NUMBER_NONE ||
-        !ns_policy(planner->service->parts.ns, planner->file.inode, POLICY_GOAL, &goal)) {
+        !ns_policy(service_ns(planner->service), planner->file.inode, POLICY_GOAL, &goal)) {
         return 0;
     }
     return MIN(copies, (uint32_t)goal.value);
@@ -180,17 +161,17 @@ void target_set_goal(const struct planner *planner, const struct chunk *chunk)
     struct service *service = planner->service;
     uint32_t goal = MIN(planner->target.copies, GFS_GOAL_MAX);
     bool may_lower = !service_is_starting(service) && service_may_delete(service);
-    if (goal == chunk->goal || (goal < chunk->goal && !may_lower) || service->saw_impossible ||
-        journal_full(service->parts.journal)) {
+    if (goal == chunk->goal || (goal < chunk->goal && !may_lower) || service_is_outdated(service) ||
+        journal_full(service_journal(service))) {
         return;
     }
-    struct chunk *changed = chunkmap_find(ns_chunkmap(service->parts.ns), chunk->handle);
-    if (ns_chunk_set_goal(service->parts.ns, changed, goal, &service->changes) == GFS_OK) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    struct chunk *changed = chunkmap_find(ns_chunkmap(service_ns(service)), chunk->handle);
+    if (ns_chunk_set_goal(service_ns(service), changed, goal, service_changes(service)) == GFS_OK) {
+        service_save(service);
     }
 }
 
 void service_convert_policies_changed(struct service *service)
 {
-    service->converts->policy_changes++;
+    module_convert(service)->policy_changes++;
 }

@@ -16,8 +16,8 @@ static bool walk(struct service *service, struct ns_check *place, ns_check_fn *v
     struct inode *root = NULL;
     planner_init(&planner, service);
     place->with_trash = true;
-    if (ns_inode(service->parts.ns, NS_ROOT_INODE, &root) == GFS_OK &&
-        ns_check_run(service->parts.ns, place, root, WALK_SLICE, visit, &planner)) {
+    if (ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
+        ns_check_run(service_ns(service), place, root, WALK_SLICE, visit, &planner)) {
         return true;
     }
     *place = (struct ns_check){0};
@@ -29,8 +29,8 @@ static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
                         const struct chunk *chunk)
 {
     struct planner *planner = arg;
-    struct service_converts *converts = planner->service->converts;
-    chunkmap_claim_parts(ns_chunkmap(planner->service->parts.ns), chunk);
+    struct service_converts *converts = module_convert(planner->service);
+    chunkmap_claim_parts(ns_chunkmap(service_ns(planner->service)), chunk);
     const struct convert_verdict verdict = planner_judge(planner, file, chunk);
     if (verdict.kind != CONVERT_NOTHING) {
         converts->counted_chunks[verdict.wait]++;
@@ -60,7 +60,7 @@ static void end_census(struct service_converts *converts)
     struct convert_status *status = &converts->status;
     enum convert_wait worst = CONVERT_WAIT_TURN;
     bool has_work = false;
-    converts->census_number++;
+    module_placement(converts->service)->census_number++;
     converts->counted_policy_changes = converts->counting_policy_changes;
     converts->counting_policy_changes = converts->policy_changes;
     status->unsafe_chunks = converts->counted_unsafe;
@@ -91,8 +91,8 @@ static void end_census(struct service_converts *converts)
 /* ---- beginning jobs ------------------------------------------------------------------------ */
 static bool has_room(const struct service *service)
 {
-    size_t most = service->registry.up_count / SERVERS_FOR_ONE;
-    uint32_t running = service->converts->status.running;
+    size_t most = service_registry(service)->up_count / SERVERS_FOR_ONE;
+    uint32_t running = module_convert(service)->status.running;
     return running < RUNNING_MIN || (running < most && running < RUNNING_MAX);
 }
 
@@ -127,7 +127,7 @@ static void on_timer(struct loop_timer *timer)
         (struct service_converts *)((char *)timer - offsetof(struct service_converts, timer));
     struct service *service = converts->service;
     converts->due_ms = UINT64_MAX;
-    if (journal_failed(service->parts.journal)) {
+    if (journal_failed(service_journal(service))) {
         return;
     }
     uint64_t done = converts->status.done;
@@ -151,42 +151,47 @@ static void on_timer(struct loop_timer *timer)
 }
 
 /* ---- life ---------------------------------------------------------------------------------- */
-enum gfs_err service_convert_init(struct service *service)
+static void chunk_leased(struct service *service, uint64_t handle, bool is_tracked)
 {
-    struct service_converts *converts = service_alloc(service, sizeof(*converts));
-    if (converts == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->converts = converts;
+    service_convert_hold(service, handle,
+                         is_tracked ? CONVERT_HOLDER_TRACKED : CONVERT_HOLDER_UNTRACKED);
+}
+
+static enum gfs_err service_convert_init(struct service *service)
+{
+    struct service_converts *converts = module_convert(service);
     converts->service = service;
     converts->due_ms = UINT64_MAX;
-    converts->census_number = 2; /* a zeroed claim is of no recent census */
-    enum gfs_err err = loop_timer_init(&converts->timer, service->parts.loop, on_timer);
+    module_placement(service)->census_number = 2; /* a zeroed claim is of no recent census */
+    enum gfs_err err = loop_timer_init(&converts->timer, service_loop(service), on_timer);
     if (err == GFS_OK) {
         converts_wake(converts, loop_now_ms() + WALK_MS);
     }
     return err;
 }
 
-void service_convert_stop(struct service *service)
+static void service_convert_stop(struct service *service)
 {
-    if (service->converts == NULL) {
-        return;
-    }
-    loop_timer_release(&service->converts->timer);
+    loop_timer_release(&module_convert(service)->timer);
     struct service_job *job = NULL;
-    DL_FOREACH (service->converts->jobs, job) {
+    DL_FOREACH (module_convert(service)->jobs, job) {
         job_answer(job, GFS_ERR_STOPPING); /* the job stays, since its calls may still return */
     }
 }
 
-void service_convert_free(struct service *service)
+static void service_convert_free(struct service *service)
 {
-    if (service->converts == NULL) {
-        return;
+    while (module_convert(service)->jobs != NULL) {
+        converts_remove(module_convert(service), module_convert(service)->jobs);
     }
-    while (service->converts->jobs != NULL) {
-        converts_remove(service->converts, service->converts->jobs);
-    }
-    convert_holds_release(&service->converts->holds);
+    convert_holds_release(&module_convert(service)->holds);
 }
+
+const struct master_module convert_module = {
+    .state_bytes = sizeof(struct service_converts),
+    .init = service_convert_init,
+    .stop = service_convert_stop,
+    .release = service_convert_free,
+    .uses_chunk = service_convert_uses,
+    .chunk_leased = chunk_leased,
+};

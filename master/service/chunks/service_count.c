@@ -15,25 +15,19 @@ struct service_count {
     bool partial_is_current, last_is_current; /* no server has gone down since its walk began */
 };
 
-enum gfs_err service_count_init(struct service *service)
-{
-    service->count = service_alloc(service, sizeof(*service->count));
-    return service->count != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
 const struct replica_counts *service_replica_counts(const struct service *service)
 {
-    return &service->count->last;
+    return &module_count(service)->last;
 }
 
 bool service_is_fragile(const struct service *service)
 {
-    return !service->count->last_is_current || service->count->last.fragile > 0;
+    return !module_count(service)->last_is_current || module_count(service)->last.fragile > 0;
 }
 
 void service_count_outdate(struct service *service)
 {
-    service->count->partial_is_current = service->count->last_is_current = false;
+    module_count(service)->partial_is_current = module_count(service)->last_is_current = false;
 }
 
 struct coded_space service_coded_space(const struct layout *layout, uint32_t length_bytes,
@@ -87,16 +81,16 @@ static void count_chunk(struct service *service, const struct repair_view *view,
     struct repair_health health;
     repair_health(view, chunk, &health);
     for (uint32_t state = 0; state < CHUNK_LOCATION_STATES; state++) {
-        service->count->partial.replicas[state] += health.replicas[state];
+        module_count(service)->partial.replicas[state] += health.replicas[state];
     }
     if (chunk_is_part(chunk)) {
         return;
     }
-    count_coded(view->map, chunk, &service->count->partial);
-    service->count->partial.fragile += is_fragile(view, chunk, &health);
-    service->count->partial.lost += health.lost;
-    service->count->partial.under_replicated += health.under;
-    service->count->partial.on_one_machine +=
+    count_coded(view->map, chunk, &module_count(service)->partial);
+    module_count(service)->partial.fragile += is_fragile(view, chunk, &health);
+    module_count(service)->partial.lost += health.lost;
+    module_count(service)->partial.under_replicated += health.under;
+    module_count(service)->partial.on_one_machine +=
         health.on_one_machine ||
         part_placement_is_crowded(&health.parts.servers, health.parts.code);
 }
@@ -104,30 +98,31 @@ static void count_chunk(struct service *service, const struct repair_view *view,
 /* Emits events for changed counts, but not during startup, when servers may still be coming. */
 static void tell_counts(struct service *service)
 {
-    uint64_t under = service->count->partial.under_replicated, lost = service->count->partial.lost;
+    uint64_t under = module_count(service)->partial.under_replicated,
+             lost = module_count(service)->partial.lost;
     if (service_is_starting(service)) {
         return;
     }
-    if (lost > service->count->told_lost) {
+    if (lost > module_count(service)->told_lost) {
         service_event(service, EVENT_CHUNKS_LOST, "lost=%llu before=%llu", (unsigned long long)lost,
-                      (unsigned long long)service->count->told_lost);
+                      (unsigned long long)module_count(service)->told_lost);
     }
-    if (under > 0 && service->count->told_under == 0) {
+    if (under > 0 && module_count(service)->told_under == 0) {
         service_event(service, EVENT_CHUNKS_UNDER, "under_replicated=%llu lost=%llu",
                       (unsigned long long)under, (unsigned long long)lost);
-    } else if (under == 0 && service->count->told_under > 0) {
+    } else if (under == 0 && module_count(service)->told_under > 0) {
         service_event(service, EVENT_CHUNKS_AT_GOAL, "under_replicated=0 lost=0");
     }
-    service->count->told_under = under;
-    service->count->told_lost = lost;
+    module_count(service)->told_under = under;
+    module_count(service)->told_lost = lost;
 }
 
 static void begin_round(struct service *service)
 {
-    service->count->at = 0;
-    service->count->partial_is_current =
+    module_count(service)->at = 0;
+    module_count(service)->partial_is_current =
         !service_is_starting(service) || !service_awaits_reports(service);
-    service->count->partial = (struct replica_counts){0};
+    module_count(service)->partial = (struct replica_counts){0};
 }
 
 /* True: a whole round has ended. */
@@ -136,11 +131,11 @@ static bool count_slice(struct service *service, uint32_t max)
     struct repair_view view;
     service_repair_view(service, &view);
     for (uint32_t i = 0; i < max; i++) {
-        const struct chunk *chunk = chunkmap_walk(view.map, &service->count->at);
+        const struct chunk *chunk = chunkmap_walk(view.map, &module_count(service)->at);
         if (chunk == NULL) {
             tell_counts(service);
-            service->count->last = service->count->partial;
-            service->count->last_is_current = service->count->partial_is_current;
+            module_count(service)->last = module_count(service)->partial;
+            module_count(service)->last_is_current = module_count(service)->partial_is_current;
             begin_round(service);
             return true;
         }
@@ -156,10 +151,15 @@ void service_count_slice(struct service *service)
 
 void service_count_replicas(struct service *service)
 {
-    if (ns_chunkmap(service->parts.ns)->live_count > COUNT_AT_ONCE_MAX) {
+    if (ns_chunkmap(service_ns(service))->live_count > COUNT_AT_ONCE_MAX) {
         return; /* use the result of the last background count */
     }
     begin_round(service);
     while (!count_slice(service, UINT32_MAX)) {
     }
 }
+
+const struct master_module count_module = {
+    .state_bytes = sizeof(struct service_count),
+    .tick = service_count_slice,
+};

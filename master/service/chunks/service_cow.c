@@ -61,6 +61,11 @@ struct service_cow {
     UT_hash_handle hh_copy;
 };
 
+struct service_cows {
+    struct service_cow *by_file;   /* and index */
+    struct service_cow *by_handle; /* of the new chunk */
+};
+
 struct cow_call {
     struct service_cow *cow;
     struct cow_replica *replica;
@@ -91,7 +96,7 @@ static void answer_ops(struct service_cow *cow, enum gfs_err err)
 
 static void end_cow(struct service_cow *take_cow, enum gfs_err err)
 {
-    HASH_DEL(take_cow->service->cows, take_cow);
+    HASH_DEL(module_cow(take_cow->service)->by_file, take_cow);
     answer_ops(take_cow, err);
     free(take_cow);
 }
@@ -108,7 +113,7 @@ static void replaced(struct journal_wait *wait, enum gfs_err err)
 static struct inode *find_file(const struct service_cow *cow)
 {
     struct inode *inode;
-    enum gfs_err err = ns_inode(cow->service->parts.ns, cow->key.inode, &inode);
+    enum gfs_err err = ns_inode(service_ns(cow->service), cow->key.inode, &inode);
     return err == GFS_OK ? inode : NULL;
 }
 
@@ -116,7 +121,8 @@ static struct inode *find_file(const struct service_cow *cow)
 static struct chunk *find_chunk(const struct service_cow *cow, const struct inode *inode)
 {
     struct chunk *chunk =
-        inode != NULL ? ns_chunk_at(cow->service->parts.ns, inode, (uint32_t)cow->key.index) : NULL;
+        inode != NULL ? ns_chunk_at(service_ns(cow->service), inode, (uint32_t)cow->key.index)
+                      : NULL;
     return chunk != NULL && chunk->references > 1 ? chunk : NULL;
 }
 
@@ -125,30 +131,30 @@ static void replace(struct service_cow *cow, struct inode *inode)
     struct service *service = cow->service;
     struct chunk *chunk;
     enum gfs_err err =
-        journal_full(service->parts.journal)
+        journal_full(service_journal(service))
             ? GFS_ERR_BUSY
-            : ns_chunk_replace(service->parts.ns, inode, (uint32_t)cow->key.index, cow->to_handle,
-                               service_wall_ms(), &service->changes, &chunk);
+            : ns_chunk_replace(service_ns(service), inode, (uint32_t)cow->key.index, cow->to_handle,
+                               service_wall_ms(), service_changes(service), &chunk);
     if (err != GFS_OK) {
-        changes_clear(&service->changes);
+        changes_clear(service_changes(service));
         end_cow(cow, err);
         return;
     }
     for (uint8_t i = 0; i < cow->count; i++) {
         if (cow->replicas[i].err == GFS_OK) {
             /* If memory runs out, a later report supplies the location. */
-            enum gfs_err added = chunk_add_location(ns_chunkmap(service->parts.ns), chunk,
+            enum gfs_err added = chunk_add_location(ns_chunkmap(service_ns(service)), chunk,
                                                     cow->replicas[i].slot, CHUNK_LOCATION_OK);
             (void)added;
         }
     }
     service_raise_goal(service, inode, chunk);
     service_keepers_begin(service, chunk);
-    voters_inherit(service->voters, cow->handle, cow->to_handle);
+    voters_inherit(module_voters(service), cow->handle, cow->to_handle);
     log_event(LOG_DEBUG, "chunk_copied", "handle=%016llx to=%016llx replicas=%u",
               (unsigned long long)cow->handle, (unsigned long long)cow->to_handle, cow->count);
     cow->wait.done = replaced;
-    journal_append(service->parts.journal, &service->changes, &cow->wait);
+    service_save_as(service, service_changes(service), SAVE_NOW, &cow->wait);
 }
 
 static bool are_alike(const struct service_cow *cow)
@@ -170,7 +176,7 @@ static bool are_alike(const struct service_cow *cow)
 static void copies_ended(struct service_cow *cow)
 {
     struct service *service = cow->service;
-    HASH_DELETE(hh_copy, service->copies, cow);
+    HASH_DELETE(hh_copy, module_cow(service)->by_handle, cow);
     struct inode *inode = find_file(cow);
     const struct chunk *chunk = find_chunk(cow, inode);
     uint8_t good = 0;
@@ -192,7 +198,7 @@ static void copies_ended(struct service_cow *cow)
         cow_try(cow);
         return;
     }
-    uint64_t least = service->parts.options->min_replicas;
+    uint64_t least = service_options(service)->min_replicas;
     least = least < chunk->goal ? least : chunk->goal;
     if (good == 0 || good < least) {
         end_cow(cow, GFS_ERR_NO_REPLICA);
@@ -233,13 +239,13 @@ static void copy_done(void *arg, const struct rpc_answer *answer)
         call->answer.serial = reply->serial;
     }
     call->task.fn = copy_arrived;
-    loop_post(call->cow->service->parts.loop, &call->task);
+    loop_post(service_loop(call->cow->service), &call->task);
 }
 
 static void copy_on(struct service_cow *cow, struct cow_replica *replica)
 {
     struct service *service = cow->service;
-    const struct registry_server *server = registry_get(&service->registry, replica->slot);
+    const struct registry_server *server = registry_get(service_registry(service), replica->slot);
     struct cow_call *call = server != NULL && server->up ? calloc(1, sizeof(*call)) : NULL;
     if (call == NULL) {
         replica->err = GFS_ERR_CONN;
@@ -256,7 +262,7 @@ static void copy_on(struct service_cow *cow, struct cow_replica *replica)
     struct rpc_call_args args = {
         .type = GFS_MSG_COPY_CHUNK,
         .msg = &msg.base,
-        .timeout_ms = (uint32_t)service->parts.options->set_version_timeout_ms,
+        .timeout_ms = (uint32_t)service_options(service)->set_version_timeout_ms,
         .done = copy_done,
         .arg = call,
     };
@@ -270,7 +276,7 @@ static void handle_durable(struct journal_wait *wait, enum gfs_err err)
     struct service_cow *cow =
         (struct service_cow *)((char *)wait - offsetof(struct service_cow, wait));
     for (uint8_t i = 0; i < cow->count; i++) {
-        if (err != GFS_OK || cow->service->saw_impossible) {
+        if (err != GFS_OK || service_is_outdated(cow->service)) {
             cow->replicas[i].err = GFS_ERR_CANCELLED;
         } else if (cow->replicas[i].err == GFS_OK) {
             copy_on(cow, &cow->replicas[i]);
@@ -282,16 +288,17 @@ static void handle_durable(struct journal_wait *wait, enum gfs_err err)
 static void copy_all(struct service_cow *cow, const struct lease_chunk *state)
 {
     struct service *service = cow->service;
-    enum gfs_err err = ns_take_handle(service->parts.ns, &service->changes, &cow->to_handle);
+    enum gfs_err err =
+        ns_take_handle(service_ns(service), service_changes(service), &cow->to_handle);
     if (err == GFS_OK) {
-        err = lineage_reserve_handle(cow->to_handle, &service->changes);
+        err = lineage_reserve_handle(cow->to_handle, service_changes(service));
     }
     if (err != GFS_OK) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
         end_cow(cow, err);
         return;
     }
-    HASH_ADD(hh_copy, service->copies, to_handle, sizeof(cow->to_handle), cow);
+    HASH_ADD(hh_copy, module_cow(service)->by_handle, to_handle, sizeof(cow->to_handle), cow);
     cow->version = state->version;
     cow->count = state->count;
     cow->pending = 1; /* until all calls are made */
@@ -302,7 +309,7 @@ static void copy_all(struct service_cow *cow, const struct lease_chunk *state)
         };
     }
     cow->wait.done = handle_durable;
-    journal_append_aside(service->parts.journal, &service->changes, &cow->wait);
+    service_save_as(service, service_changes(service), SAVE_ASIDE, &cow->wait);
 }
 
 /* ---- settling the source ------------------------------------------------------------------- */
@@ -325,7 +332,7 @@ static bool wants_settling(const struct service *service, const struct chunk *ch
                            const struct lease_chunk *state)
 {
     uint32_t known =
-        chunk_count_locations(ns_chunkmap(service->parts.ns), chunk, CHUNK_LOCATION_OK);
+        chunk_count_locations(ns_chunkmap(service_ns(service)), chunk, CHUNK_LOCATION_OK);
     return chunk->length_bytes == 0 || chunk->truncating || state->bad != 0 ||
            state->count < known || state->count < chunk->goal;
 }
@@ -333,14 +340,14 @@ static bool wants_settling(const struct service *service, const struct chunk *ch
 static enum gfs_err settle_source(struct service_cow *cow, const struct lease_chunk *state)
 {
     cow->settling.leased = source_settled;
-    return lease_settle(cow->service->leases, state, &cow->settling.waiter);
+    return lease_settle(service_leases(cow->service), state, &cow->settling.waiter);
 }
 
 static void cow_try(struct service_cow *cow)
 {
     struct service *service = cow->service;
     const struct chunk *chunk = find_chunk(cow, find_file(cow));
-    if (chunk == NULL || !chunk_has_replicas(ns_chunkmap(service->parts.ns), chunk)) {
+    if (chunk == NULL || !chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
         end_cow(cow, GFS_OK);
         return;
     }
@@ -348,14 +355,14 @@ static void cow_try(struct service_cow *cow)
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
     enum gfs_err err = GFS_OK;
-    if (service->stopping) {
+    if (service_is_stopping(service)) {
         err = GFS_ERR_STOPPING;
     } else if (service_awaits_replicas(service, &state, chunk->goal)) {
         err = GFS_ERR_STARTING;
     } else if (state.count == 0) {
         err = GFS_ERR_NO_REPLICA;
-    } else if (cow->tries++ >= COW_TRIES_MAX || journal_full(service->parts.journal) ||
-               lease_is_moving(service->leases, chunk->handle)) {
+    } else if (cow->tries++ >= COW_TRIES_MAX || journal_full(service_journal(service)) ||
+               lease_is_moving(service_leases(service), chunk->handle)) {
         err = GFS_ERR_BUSY;
     } else if (!cow->settled && (cow->must_settle || wants_settling(service, chunk, &state))) {
         err = settle_source(cow, &state);
@@ -375,11 +382,12 @@ static void cow_try(struct service_cow *cow)
 
 static struct service_cow *add_cow(struct service *service, const struct cow_key *key)
 {
-    struct service_cow *cow = HASH_COUNT(service->cows) < COWS_MAX ? calloc(1, sizeof(*cow)) : NULL;
+    struct service_cow *cow =
+        HASH_COUNT(module_cow(service)->by_file) < COWS_MAX ? calloc(1, sizeof(*cow)) : NULL;
     if (cow != NULL) {
         cow->service = service;
         cow->key = *key;
-        HASH_ADD(hh, service->cows, key, sizeof(cow->key), cow);
+        HASH_ADD(hh, module_cow(service)->by_file, key, sizeof(cow->key), cow);
     }
     return cow;
 }
@@ -389,7 +397,7 @@ void service_cow_begin(struct op *op, const struct chunk *chunk)
     struct service *service = op->service;
     struct cow_key key = {op->inode, op->index};
     struct service_cow *cow;
-    HASH_FIND(hh, service->cows, &key, sizeof(key), cow);
+    HASH_FIND(hh, module_cow(service)->by_file, &key, sizeof(key), cow);
     bool joins = cow != NULL;
     if (!joins) {
         cow = add_cow(service, &key);
@@ -408,27 +416,40 @@ void service_cow_begin(struct op *op, const struct chunk *chunk)
     }
 }
 
-bool service_cow_makes(const struct service *service, uint64_t handle)
+size_t service_cow_count(const struct service *service)
+{
+    return HASH_COUNT(module_cow(service)->by_file);
+}
+
+/* True if a copy on write is creating this handle: not in the chunk map yet, but no orphan. */
+static bool service_cow_makes(const struct service *service, uint64_t handle)
 {
     const struct service_cow *cow;
-    HASH_FIND(hh_copy, service->copies, &handle, sizeof(handle), cow);
+    HASH_FIND(hh_copy, module_cow(service)->by_handle, &handle, sizeof(handle), cow);
     return cow != NULL;
 }
 
-void service_cow_stop(struct service *service)
+static void service_cow_stop(struct service *service)
 {
     struct service_cow *cow, *tmp;
-    HASH_ITER (hh, service->cows, cow, tmp) {
+    HASH_ITER (hh, module_cow(service)->by_file, cow, tmp) {
         answer_ops(cow, GFS_ERR_STOPPING); /* the cow itself ends when its calls return */
     }
 }
 
-void service_cow_free(struct service *service)
+static void service_cow_free(struct service *service)
 {
     struct service_cow *cow, *tmp;
-    HASH_CLEAR(hh_copy, service->copies);
-    HASH_ITER (hh, service->cows, cow, tmp) {
-        HASH_DEL(service->cows, cow);
+    HASH_CLEAR(hh_copy, module_cow(service)->by_handle);
+    HASH_ITER (hh, module_cow(service)->by_file, cow, tmp) {
+        HASH_DEL(module_cow(service)->by_file, cow);
         free(cow);
     }
 }
+
+const struct master_module cow_module = {
+    .state_bytes = sizeof(struct service_cows),
+    .stop = service_cow_stop,
+    .release = service_cow_free,
+    .uses_chunk = service_cow_makes,
+};

@@ -33,16 +33,16 @@ static enum gfs_err drop_privileges(struct service *service, struct inode *inode
     struct ns_draft draft;
     struct changes changes;
     changes_init(&changes);
-    ns_draft_init(&draft, service->parts.ns, inode, &(struct ns_setattr_args){0});
+    ns_draft_init(&draft, service_ns(service), inode, &(struct ns_setattr_args){0});
     enum gfs_err err = ns_draft_drop_privileges(&draft);
     if (err == GFS_OK) {
-        err = service_snapshot_touch(service, inode);
+        err = service_before_change(service, inode);
     }
     if (err == GFS_OK) {
-        err = ns_setattr(service->parts.ns, inode, &draft.args, service_wall_ms(), &changes);
+        err = ns_setattr(service_ns(service), inode, &draft.args, service_wall_ms(), &changes);
     }
     if (err == GFS_OK) {
-        journal_append(service->parts.journal, &changes, NULL);
+        service_save_as(service, &changes, SAVE_NOW, NULL);
     }
     changes_release(&changes);
     ns_draft_release(&draft);
@@ -54,7 +54,7 @@ enum gfs_err service_begin_write(struct op *op, struct inode *inode)
     const struct ns_user user = service_user(op->request);
     enum gfs_err err = service_check_data(op, inode, true);
     if (err == GFS_OK) {
-        err = service_retention_check_write(op, inode);
+        err = service_check_write(op->service, inode, op->detail);
     }
     if (err == GFS_OK && ns_write_drops_privileges(op->ns, &user, inode)) {
         err = drop_privileges(op->service, inode);

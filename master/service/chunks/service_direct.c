@@ -16,7 +16,6 @@
 #include <uthash.h>
 
 #include "chunks.h"
-#include "common/kv/kv.h"
 #include "direct.pb-c.h"
 #include "store.pb-c.h"
 
@@ -45,13 +44,15 @@ struct service_direct {
 static struct reserved *find(const struct service *service, uint64_t first)
 {
     struct reserved *reservation = NULL;
-    HASH_FIND(hh, service->direct->by_first, &first, sizeof(first), reservation);
+    HASH_FIND(hh, module_direct(service)->by_first, &first, sizeof(first), reservation);
     return reservation;
 }
 
-bool service_direct_makes(const struct service *service, uint64_t handle)
+/* True if a client is writing this part: it is not in the chunk map yet, but no orphan. */
+static bool service_direct_makes(const struct service *service, uint64_t handle)
 {
-    for (uint32_t part = 0; part < CODE_PARTS_MAX && service->direct->by_first != NULL; part++) {
+    for (uint32_t part = 0; part < CODE_PARTS_MAX && module_direct(service)->by_first != NULL;
+         part++) {
         const struct reserved *reservation = find(service, handle - part);
         if (reservation != NULL) {
             return part < code_parts(reservation->code);
@@ -64,7 +65,8 @@ bool service_direct_makes(const struct service *service, uint64_t handle)
 static struct registry_server *server_of(const struct service *service,
                                          const struct reserved *reservation, uint32_t part)
 {
-    struct registry_server *server = registry_find(&service->registry, reservation->servers[part]);
+    struct registry_server *server =
+        registry_find(service_registry(service), reservation->servers[part]);
     return server != NULL && !server->forgotten ? server : NULL;
 }
 
@@ -80,7 +82,7 @@ static void add(struct service *service, struct reserved *take_reservation)
 {
     take_reservation->service = service;
     take_reservation->used_ms = loop_now_ms();
-    HASH_ADD(hh, service->direct->by_first, first, sizeof(uint64_t), take_reservation);
+    HASH_ADD(hh, module_direct(service)->by_first, first, sizeof(uint64_t), take_reservation);
 }
 
 /* These two need room for RECORD_MAX_BYTES. */
@@ -95,27 +97,28 @@ static void put_record(struct service *service, struct reserved *reservation)
     record.servers.data = reservation->servers[0];
     record.servers.len = (size_t)code_parts(reservation->code) * GFS_UUID_BYTES;
     size_t bytes = gfs__reservation_record__get_packed_size(&record);
-    gfs__reservation_record__pack(&record, changes_put(&service->changes, key, sizeof(key), bytes));
+    gfs__reservation_record__pack(&record,
+                                  changes_put(service_changes(service), key, sizeof(key), bytes));
 }
 
 static void end(struct service *service, struct reserved *reservation)
 {
     uint8_t key[KEY_BYTES];
     make_key(reservation->first, key);
-    changes_delete(&service->changes, key, sizeof(key));
-    HASH_DELETE(hh, service->direct->by_first, reservation);
+    changes_delete(service_changes(service), key, sizeof(key));
+    HASH_DELETE(hh, module_direct(service)->by_first, reservation);
 }
 
-static enum gfs_err load(struct service *service, uint64_t first, const uint8_t *value,
-                         size_t value_bytes)
+static enum gfs_err load(struct service *service, const struct change *stored)
 {
-    Gfs__ReservationRecord *record = gfs__reservation_record__unpack(NULL, value_bytes, value);
+    Gfs__ReservationRecord *record =
+        gfs__reservation_record__unpack(NULL, stored->value_bytes, stored->value);
     struct reserved *reservation = calloc(1, sizeof(*reservation));
     enum gfs_err err = reservation != NULL ? GFS_ERR_CORRUPT : GFS_ERR_NO_MEMORY;
     if (reservation != NULL && record != NULL &&
         code_from_number(record->code, &reservation->code) &&
         record->servers.len == (size_t)code_parts(reservation->code) * GFS_UUID_BYTES) {
-        reservation->first = first;
+        reservation->first = record_get_u64(stored->key + sizeof(KEY_PREFIX));
         reservation->inode = record->inode;
         reservation->index = record->index;
         memcpy(reservation->servers, record->servers.data, record->servers.len);
@@ -128,43 +131,10 @@ static enum gfs_err load(struct service *service, uint64_t first, const uint8_t 
     return err;
 }
 
-enum gfs_err service_direct_init(struct service *service)
+static void service_direct_free(struct service *service)
 {
-    service->direct = service_alloc(service, sizeof(*service->direct));
-    if (service->direct == NULL || service->parts.kv == NULL) {
-        return service->direct != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-    }
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, KEY_PREFIX, sizeof(KEY_PREFIX)); err == GFS_OK && kv_iter_valid(iter);
-         kv_iter_next(iter)) {
-        size_t key_bytes = 0;
-        size_t value_bytes = 0;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        if (key_bytes != KEY_BYTES || memcmp(key, KEY_PREFIX, sizeof(KEY_PREFIX)) != 0) {
-            break;
-        }
-        uint64_t first = record_get_u64(key + sizeof(KEY_PREFIX));
-        err = kv_iter_judge(iter, load(service, first, value, value_bytes));
-    }
-    if (err == GFS_OK) {
-        err = kv_iter_err(iter);
-    }
-    kv_iter_free(iter);
-    return err;
-}
-
-void service_direct_free(struct service *service)
-{
-    if (service->direct == NULL) {
-        return;
-    }
-    struct reserved *reservation = service->direct->by_first;
-    HASH_CLEAR(hh, service->direct->by_first);
+    struct reserved *reservation = module_direct(service)->by_first;
+    HASH_CLEAR(hh, module_direct(service)->by_first);
     while (reservation != NULL) {
         struct reserved *next = reservation->hh.next;
         free(reservation);
@@ -181,12 +151,12 @@ static void delete_parts(struct journal_wait *wait, enum gfs_err err)
         (struct reserved *)((char *)wait - offsetof(struct reserved, wait));
     struct service *service = reservation->service;
     bool deletes = err == GFS_OK && service_may_delete(service) &&
-                   !ns_origin(service->parts.ns)->keeps_unknown;
+                   !ns_origin(service_ns(service))->keeps_unknown;
     for (uint32_t i = 0; deletes && i < code_parts(reservation->code); i++) {
         const struct registry_server *server = server_of(service, reservation, i);
         if (server != NULL && server->up) {
             enum gfs_err queued =
-                collect_add(service->collect, server->slot, reservation->first + i, 1);
+                collect_add(service_collect(service), server->slot, reservation->first + i, 1);
             (void)queued;
         }
     }
@@ -195,7 +165,7 @@ static void delete_parts(struct journal_wait *wait, enum gfs_err err)
 
 static bool is_over(const struct service *service, const struct reserved *reservation)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct inode *inode = NULL;
     if (ns_inode_live(ns, reservation->inode, &inode) != GFS_OK ||
         ns_chunk_at(ns, inode, reservation->index) != NULL) {
@@ -204,19 +174,20 @@ static bool is_over(const struct service *service, const struct reserved *reserv
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
     return !attr.anonymous &&
-           loop_now_ms() - reservation->used_ms > service->parts.options->anonymous_ttl_s * 1000;
+           loop_now_ms() - reservation->used_ms > service_options(service)->anonymous_ttl_s * 1000;
 }
 
-void service_direct_tick(struct service *service)
+/* Ends the reservations that will not be committed. */
+static void service_direct_tick(struct service *service)
 {
     struct reserved *reservation;
     struct reserved *next;
-    HASH_ITER (hh, service->direct->by_first, reservation, next) {
-        if (is_over(service, reservation) && !journal_full(service->parts.journal) &&
-            changes_reserve(&service->changes, RECORD_MAX_BYTES) == GFS_OK) {
+    HASH_ITER (hh, module_direct(service)->by_first, reservation, next) {
+        if (is_over(service, reservation) && !journal_full(service_journal(service)) &&
+            changes_reserve(service_changes(service), RECORD_MAX_BYTES) == GFS_OK) {
             end(service, reservation);
             reservation->wait.done = delete_parts;
-            journal_append(service->parts.journal, &service->changes, &reservation->wait);
+            service_save_as(service, service_changes(service), SAVE_NOW, &reservation->wait);
         }
     }
 }
@@ -226,7 +197,7 @@ void service_direct_tick(struct service *service)
 struct code service_direct_code(const struct service *service, const struct inode *inode,
                                 uint32_t goal)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct policy_value after;
     if (!ns_says_code(ns) ||
         (ns_policy(ns, inode, POLICY_CODE_AFTER_S, &after) && after.value > 0)) {
@@ -236,12 +207,12 @@ struct code service_direct_code(const struct service *service, const struct inod
      */
     if (ns_file_format(inode) != NS_FORMAT_DIR &&
         ns_retention_has_default(ns, ns_parent(ns, inode)) &&
-        !sessions_has_writer(service->sessions, inode_id(inode))) {
+        !sessions_has_writer(service_sessions(service), inode_id(inode))) {
         return (struct code){0};
     }
     struct safety_policy policy = service_safety_policy(service, inode);
     policy.goal = goal != 0 ? MIN(goal, GFS_GOAL_MAX) : policy.goal;
-    return safety_plan(&service->registry, &policy).code;
+    return safety_plan(service_registry(service), &policy).code;
 }
 
 /* A new master does not know for which directory an anonymous file was made, and takes the client's
@@ -258,7 +229,7 @@ static struct safety_plan plan_for(const struct service *service, const struct r
         return (struct safety_plan){0};
     }
     policy.code = policy.code == CODE_NUMBER_NONE ? msg->code : policy.code;
-    return safety_plan(&service->registry, &policy);
+    return safety_plan(service_registry(service), &policy);
 }
 
 static bool place(struct service *service, const struct request *request,
@@ -282,13 +253,13 @@ static bool place(struct service *service, const struct request *request,
     for (size_t i = 0; i < MIN(msg->n_failed, CODE_PARTS_MAX); i++) {
         const struct registry_server *server =
             msg->failed[i].len == GFS_UUID_BYTES
-                ? registry_find(&service->registry, msg->failed[i].data)
+                ? registry_find(service_registry(service), msg->failed[i].data)
                 : NULL;
         if (server != NULL) {
             failed[want.exclude_count++] = server->slot;
         }
     }
-    return placement_choose(&service->registry, &want, &service->random_state, ret_slots) ==
+    return placement_choose(service_registry(service), &want, service_random(service), ret_slots) ==
            want.goal;
 }
 
@@ -302,10 +273,10 @@ static enum gfs_err reserve(struct op *op, struct request *request,
     const struct code code = plan.code;
     char detail[RPC_DETAIL_MAX_BYTES];
     uint16_t slots[GFS_GOAL_MAX];
-    if (code.data == 0 || msg->length < service->parts.options->code_min_bytes ||
+    if (code.data == 0 || msg->length < service_options(service)->code_min_bytes ||
         msg->index >= NS_FILE_CHUNKS_MAX ||
         ns_chunk_at(request->ns, request->file.inode, msg->index) != NULL ||
-        HASH_COUNT(service->direct->by_first) >= RESERVATIONS_MAX ||
+        HASH_COUNT(module_direct(service)->by_first) >= RESERVATIONS_MAX ||
         service_format_check(service, RECORD_FORMAT_CODING, detail) != GFS_OK ||
         !place(service, request, &plan, slots)) {
         return GFS_OK;
@@ -313,7 +284,7 @@ static enum gfs_err reserve(struct op *op, struct request *request,
     struct reserved made = {.inode = msg->inode, .index = msg->index, .code = code};
     enum gfs_err err = request_need_format(op, request, RECORD_FORMAT_CODING);
     if (err == GFS_OK) {
-        err = ns_take_part_handles(request->ns, code, &service->changes, &made.first);
+        err = ns_take_part_handles(request->ns, code, service_changes(service), &made.first);
     }
     if (err != GFS_OK) {
         return err;
@@ -321,16 +292,17 @@ static enum gfs_err reserve(struct op *op, struct request *request,
     /* From here on the changes must be journaled: they may have the new limit of handles. */
     struct reserved *reservation = malloc(sizeof(*reservation));
     if (reservation == NULL ||
-        lineage_reserve_handle(made.first + code_parts(code) - 1, &service->changes) != GFS_OK ||
-        changes_reserve(&service->changes, RECORD_MAX_BYTES) != GFS_OK) {
+        lineage_reserve_handle(made.first + code_parts(code) - 1, service_changes(service)) !=
+            GFS_OK ||
+        changes_reserve(service_changes(service), RECORD_MAX_BYTES) != GFS_OK) {
         free(reservation);
         return GFS_OK;
     }
     *reservation = made;
     for (uint32_t i = 0; i < code_parts(code); i++) {
-        memcpy(reservation->servers[i], registry_get(&service->registry, slots[i])->uuid,
+        memcpy(reservation->servers[i], registry_get(service_registry(service), slots[i])->uuid,
                GFS_UUID_BYTES);
-        placement_note(&service->registry, slots[i]);
+        placement_note(service_registry(service), slots[i]);
     }
     put_record(service, reservation);
     add(service, reservation);
@@ -352,7 +324,7 @@ static void describe(struct op *op, const struct reserved *reservation, uint32_t
     const struct token_wanted wanted = {op->request->conn,         server, TOKEN_WRITE,
                                         reservation->first + part, 0,      0};
     uint8_t token[TOKEN_BYTES];
-    if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
+    if (token_fill_make(service_parts(op->service)->mint, &wanted, token).len > 0) {
         ret_replica->token = op_copy(op, token, sizeof(token));
     }
 }
@@ -410,7 +382,7 @@ const struct request_type request_stripes_reserve = {
 static void locate_parts(struct service *service, const struct reserved *reservation,
                          uint32_t stored)
 {
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     for (uint32_t i = 0; i < code_parts(reservation->code); i++) {
         struct chunk *part = chunkmap_find(map, reservation->first + i);
         const struct registry_server *server = server_of(service, reservation, i);
@@ -458,14 +430,14 @@ enum gfs_err service_direct_commit(struct op *op, struct request *request)
                                    .encrypted = ns_label(request->ns, inode) == LABEL_ENCRYPTED};
     enum gfs_err err = service_begin_write(op, inode);
     if (err == GFS_OK) {
-        err = changes_hold(&service->changes, RECORD_MAX_BYTES);
+        err = changes_hold(service_changes(service), RECORD_MAX_BYTES);
     }
     if (err != GFS_OK) {
         return err;
     }
     err = ns_chunk_create_coded(request->ns, inode, reservation->index, &parts, msg->written_ns,
-                                request->now_ms, &service->changes);
-    changes_unhold(&service->changes, RECORD_MAX_BYTES);
+                                request->now_ms, service_changes(service));
+    changes_unhold(service_changes(service), RECORD_MAX_BYTES);
     if (err != GFS_OK) {
         return err;
     }
@@ -475,3 +447,11 @@ enum gfs_err service_direct_commit(struct op *op, struct request *request)
     free(reservation);
     return GFS_OK;
 }
+
+const struct master_module direct_module = {
+    .state_bytes = sizeof(struct service_direct),
+    .load = load,
+    .maintain = service_direct_tick,
+    .release = service_direct_free,
+    .uses_chunk = service_direct_makes,
+};

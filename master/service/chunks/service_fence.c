@@ -52,14 +52,8 @@ struct service_fences {
     uint32_t chunk_count;
 };
 
-enum gfs_err service_fence_init(struct service *service)
-{
-    service->fences = service_alloc(service, sizeof(*service->fences));
-    return service->fences != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
-enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
-                           size_t file_count, bool unknown_files, service_fenced_fn *done)
+static enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
+                                  size_t file_count, bool unknown_files, service_fenced_fn *done)
 {
     struct fence *fence = calloc(1, sizeof(*fence) + file_count * sizeof(*files));
     if (fence == NULL) {
@@ -72,28 +66,28 @@ enum gfs_err service_fence(struct service *service, uint64_t session, const uint
     if (file_count > 0) {
         memcpy(fence->files, files, file_count * sizeof(*files));
     }
-    DL_APPEND(service->fences->fences, fence);
+    DL_APPEND(module_fence(service)->fences, fence);
     return GFS_OK;
 }
 
 /* When all leases of earlier leaders have expired. This one extends none of them. */
 static uint64_t inherited_expiry_ms(const struct service *service)
 {
-    return service->started_ms + service->parts.options->lease_ms;
+    return module_servers(service)->started_ms + service_options(service)->lease_ms;
 }
 
 /* When the chunk's lease expires unless it is extended again; 0: it has none. */
 static uint64_t lease_expiry_ms(const struct service *service, const struct chunk *chunk,
                                 uint64_t now_ms)
 {
-    if (!chunk_has_replicas(ns_chunkmap(service->parts.ns), chunk)) {
+    if (!chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
         return 0;
     }
     /* The table forgets a lease whose primary has gone down, and the chunk is then in doubt. */
-    if (chunk->doubted || lease_is_known(service->leases, chunk->handle)) {
-        return now_ms + service->parts.options->lease_ms;
+    if (chunk->doubted || lease_is_known(service_leases(service), chunk->handle)) {
+        return now_ms + service_options(service)->lease_ms;
     }
-    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < service->first_epoch;
+    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < module_lineage(service)->first_epoch;
     return is_inherited ? inherited_expiry_ms(service) : 0;
 }
 
@@ -101,7 +95,7 @@ static uint64_t lease_expiry_ms(const struct service *service, const struct chun
 static bool add_chunk(struct service *service, struct fence *fence, const struct chunk *chunk,
                       uint64_t now_ms)
 {
-    struct service_fences *fences = service->fences;
+    struct service_fences *fences = module_fence(service);
     uint64_t expires_ms = lease_expiry_ms(service, chunk, now_ms);
     if (expires_ms <= now_ms || chunk->references > 1) { /* a shared chunk is never written */
         return true;
@@ -118,14 +112,14 @@ static bool add_chunk(struct service *service, struct fence *fence, const struct
     DL_APPEND(fences->chunks, fenced);
     fences->chunk_count++;
     fence->chunk_count++;
-    lease_stop_extending(service->leases, chunk->handle);
+    lease_stop_extending(service_leases(service), chunk->handle);
     return true;
 }
 
 static void scan(struct service *service, struct fence *fence, uint32_t *inout_budget,
                  uint64_t now_ms)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     for (; fence->next_file<fence->file_count && * inout_budget> 0; fence->next_file++) {
         struct inode *inode = NULL;
         struct inode_attr attr = {0};
@@ -150,9 +144,9 @@ static bool begin_round(struct service *service, const struct chunk *chunk)
 {
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
-    return !journal_full(service->parts.journal) &&
+    return !journal_full(service_journal(service)) &&
            !service_awaits_replicas(service, &state, chunk->goal) &&
-           lease_settle(service->leases, &state, NULL) == GFS_OK;
+           lease_settle(service_leases(service), &state, NULL) == GFS_OK;
 }
 
 static void remove_chunk(struct service_fences *fences, struct fenced_chunk *take_fenced)
@@ -168,13 +162,13 @@ static void raise_versions(struct service *service, uint64_t now_ms)
 {
     uint32_t rounds = 0;
     struct fenced_chunk *fenced, *next;
-    DL_FOREACH_SAFE (service->fences->chunks, fenced, next) {
-        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), fenced->handle);
+    DL_FOREACH_SAFE (module_fence(service)->chunks, fenced, next) {
+        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), fenced->handle);
         if (chunk == NULL || chunk_released(chunk) || chunk->version != fenced->version) {
-            remove_chunk(service->fences, fenced);
+            remove_chunk(module_fence(service), fenced);
         } else if (now_ms >= fenced->expires_ms) {
             service_settle_want(service, fenced->handle); /* a write may have ended halfway */
-            remove_chunk(service->fences, fenced);
+            remove_chunk(module_fence(service), fenced);
         } else if (rounds < FENCE_ROUNDS && now_ms >= fenced->retry_ms &&
                    begin_round(service, chunk)) {
             fenced->retry_ms = now_ms + FENCE_RETRY_MS;
@@ -187,21 +181,22 @@ static void raise_versions(struct service *service, uint64_t now_ms)
  * ETag has had no writer. */
 static bool was_being_written(const struct service *service, const struct inode *inode)
 {
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     struct inode_attr attr;
-    ns_attr(service->parts.ns, inode, &attr);
+    ns_attr(service_ns(service), inode, &attr);
     int64_t age_ms = service_wall_ms() - attr.mtime_ms;
     return age_ms >= 0 && (uint64_t)age_ms < options->session_timeout_ms + 3 * options->lease_ms &&
-           !ns_identify(service->parts.ns, inode).is_recorded;
+           !ns_identify(service_ns(service), inode).is_recorded;
 }
 
 /* True: it has come to the last file. */
 static bool touch_files(struct service *service, struct fence *fence, uint32_t *inout_budget)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     for (; fence->touched_count < fence->file_count; fence->touched_count++) {
         struct inode *inode = NULL;
-        if (*inout_budget == 0 || service->saw_impossible || journal_full(service->parts.journal)) {
+        if (*inout_budget == 0 || service_is_outdated(service) ||
+            journal_full(service_journal(service))) {
             return false;
         }
         --*inout_budget;
@@ -210,17 +205,18 @@ static bool touch_files(struct service *service, struct fence *fence, uint32_t *
             continue;
         }
         if (ns_touch(ns, inode, was_being_written(service, inode), service_wall_ms(),
-                     &service->changes) != GFS_OK) {
+                     service_changes(service)) != GFS_OK) {
             return false;
         }
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
     }
     return true;
 }
 
-void service_fence_tick(struct service *service)
+/* The caller runs the effects. */
+static void service_fence_tick(struct service *service)
 {
-    struct service_fences *fences = service->fences;
+    struct service_fences *fences = module_fence(service);
     if (fences->fences == NULL) {
         return;
     }
@@ -243,12 +239,9 @@ void service_fence_tick(struct service *service)
     }
 }
 
-void service_fence_free(struct service *service)
+static void service_fence_free(struct service *service)
 {
-    struct service_fences *fences = service->fences;
-    if (fences == NULL) {
-        return;
-    }
+    struct service_fences *fences = module_fence(service);
     while (fences->chunks != NULL) {
         remove_chunk(fences, fences->chunks);
     }
@@ -257,3 +250,10 @@ void service_fence_free(struct service *service)
         free(fence);
     }
 }
+
+const struct master_module fence_module = {
+    .state_bytes = sizeof(struct service_fences),
+    .maintain = service_fence_tick,
+    .release = service_fence_free,
+    .fence = service_fence,
+};

@@ -18,7 +18,6 @@
 #include <assert.h>
 
 #include "chunks.h"
-#include "common/kv/kv.h"
 #include "store.pb-c.h"
 
 #define LAZY_CHUNKS_MAX 64U
@@ -72,10 +71,10 @@ static void forget(struct service_lazy *lazy, struct lazy_chunk *entry)
     *entry = lazy->chunks[--lazy->count];
 }
 
-/* Adds the list to service->changes if it has changed. Without memory it stays unsaved. */
+/* Adds the list to service_changes if it has changed. Without memory it stays unsaved. */
 static void put_list(struct service *service)
 {
-    struct service_lazy *lazy = service->lazy;
+    struct service_lazy *lazy = module_lazy(service);
     if (!lazy->unsaved) {
         return;
     }
@@ -91,14 +90,14 @@ static void put_list(struct service *service)
         }
     }
     size_t bytes = gfs__appending_record__get_packed_size(&record);
-    if (changes_reserve(&service->changes, CHANGES_HEAD_BYTES + sizeof(LIST_KEY) + bytes) !=
+    if (changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + sizeof(LIST_KEY) + bytes) !=
         GFS_OK) {
         return;
     }
     if (record.n_handles == 0) {
-        changes_delete(&service->changes, LIST_KEY, sizeof(LIST_KEY));
+        changes_delete(service_changes(service), LIST_KEY, sizeof(LIST_KEY));
     } else {
-        gfs__appending_record__pack(&record, changes_put(&service->changes, LIST_KEY,
+        gfs__appending_record__pack(&record, changes_put(service_changes(service), LIST_KEY,
                                                          sizeof(LIST_KEY), bytes));
     }
     lazy->unsaved = false;
@@ -107,8 +106,8 @@ static void put_list(struct service *service)
 static void save(struct service *service)
 {
     put_list(service);
-    if (!changes_empty(&service->changes)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
     }
 }
 
@@ -119,16 +118,17 @@ static void save(struct service *service)
 static bool may_be_listed(const struct service *service, const struct chunk *chunk)
 {
     uint64_t room = 0;
-    const struct namespace *ns = service->parts.ns;
-    return service->parts.options->lazy_lengths_after > 0 && service->parts.group.leads == NULL &&
+    const struct namespace *ns = service_ns(service);
+    return service_options(service)->lazy_lengths_after > 0 &&
+           service_parts(service)->group.leads == NULL &&
            !ns_room(ns, ns_chunk_owner(ns, chunk), POLICY_QUOTA_BYTES, &room);
 }
 
 bool service_lazy_note_append(struct service *service, uint64_t handle, enum gfs_err err)
 {
-    struct service_lazy *lazy = service->lazy;
+    struct service_lazy *lazy = module_lazy(service);
     struct lazy_chunk *entry = find(lazy, handle);
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
     if (entry != NULL && entry->state == LAZY_RECOVERING) {
         return false;
     }
@@ -146,7 +146,7 @@ bool service_lazy_note_append(struct service *service, uint64_t handle, enum gfs
     }
     entry->used_ms = loop_now_ms();
     if (entry->state == LAZY_COUNTING &&
-        ++entry->run >= service->parts.options->lazy_lengths_after) {
+        ++entry->run >= service_options(service)->lazy_lengths_after) {
         entry->state = LAZY_LISTED;
         lazy->unsaved = true;
     }
@@ -156,12 +156,12 @@ bool service_lazy_note_append(struct service *service, uint64_t handle, enum gfs
 void service_lazy_commit(struct op *take_op, bool all_listed)
 {
     struct service *service = take_op->service;
-    struct journal *journal = service->parts.journal;
+    struct journal *journal = service_journal(service);
     /* The list must be durable, and so must whatever else made the appends acceptable. */
     bool list_is_durable =
-        !service->lazy->unsaved && journal_durable(journal) >= journal_told(journal);
+        !module_lazy(service)->unsaved && journal_durable(journal) >= journal_told(journal);
     if (all_listed && list_is_durable) {
-        journal_append_lazily(journal, &service->changes, NULL);
+        service_save_as(service, service_changes(service), SAVE_LAZILY, NULL);
         op_finish(take_op);
     } else {
         put_list(service);
@@ -173,12 +173,12 @@ void service_lazy_commit(struct op *take_op, bool all_listed)
 
 bool service_lazy_recovers_any(const struct service *service)
 {
-    return service->lazy->recovering > 0;
+    return module_lazy(service)->recovering > 0;
 }
 
 bool service_lazy_recovers(const struct service *service, uint64_t inode)
 {
-    const struct service_lazy *lazy = service->lazy;
+    const struct service_lazy *lazy = module_lazy(service);
     for (uint32_t i = 0; i < lazy->count; i++) {
         if (lazy->chunks[i].state == LAZY_RECOVERING && lazy->chunks[i].inode == inode) {
             return true;
@@ -190,15 +190,15 @@ bool service_lazy_recovers(const struct service *service, uint64_t inode)
 bool service_lazy_recovers_chunk(const struct service *service, uint64_t handle)
 {
     const struct lazy_chunk *entry =
-        service->lazy->recovering > 0 ? find(service->lazy, handle) : NULL;
+        module_lazy(service)->recovering > 0 ? find(module_lazy(service), handle) : NULL;
     return entry != NULL && entry->state == LAZY_RECOVERING;
 }
 
 /* The chunk of an entry, if it is still as the appends left it. */
 static struct chunk *chunk_of(const struct service *service, const struct lazy_chunk *entry)
 {
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), entry->handle);
-    bool is_same = chunk != NULL && ns_chunk_owner(service->parts.ns, chunk) != NULL &&
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), entry->handle);
+    bool is_same = chunk != NULL && ns_chunk_owner(service_ns(service), chunk) != NULL &&
                    chunk->references == 1 && !chunk->truncating && chunk->version <= entry->version;
     return is_same ? chunk : NULL;
 }
@@ -214,7 +214,7 @@ static bool finish(struct service *service, struct lazy_chunk *entry, const stru
             return false;
         }
     }
-    forget(service->lazy, entry);
+    forget(module_lazy(service), entry);
     save(service);
     if (inode != 0 && chunk->length_bytes == length_bytes) {
         service_wait_wake(service, inode);
@@ -228,7 +228,7 @@ void service_lazy_note_report(struct service *service, const struct chunk *chunk
                               uint32_t length_bytes)
 {
     struct lazy_chunk *entry =
-        service->lazy->recovering > 0 ? find(service->lazy, chunk->handle) : NULL;
+        module_lazy(service)->recovering > 0 ? find(module_lazy(service), chunk->handle) : NULL;
     if (entry == NULL || entry->state != LAZY_RECOVERING || entry->is_certain) {
         return;
     }
@@ -248,7 +248,7 @@ void service_lazy_note_report(struct service *service, const struct chunk *chunk
 void service_lazy_note_round(struct service *service, uint64_t handle, uint32_t version,
                              uint32_t agreed_bytes)
 {
-    struct lazy_chunk *entry = find(service->lazy, handle);
+    struct lazy_chunk *entry = find(module_lazy(service), handle);
     if (entry == NULL || entry->state != LAZY_RECOVERING) {
         return;
     }
@@ -256,15 +256,15 @@ void service_lazy_note_round(struct service *service, uint64_t handle, uint32_t 
     entry->is_certain = true;
     if (!finish(service, entry, chunk_of(service, entry))) {
         entry->version = version;
-        service->lazy->unsaved = true;
+        module_lazy(service)->unsaved = true;
         save(service);
     }
 }
 
 static bool all_have_reported(const struct service *service)
 {
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (!server->known && !server->forgotten) {
             return false;
         }
@@ -284,23 +284,24 @@ static bool is_decided(struct service *service, const struct lazy_chunk *entry,
         return all_have_reported(service); /* the chunk is lost */
     }
     want_round(service, entry->handle);
-    return !service_awaits_reports(service) && !lease_is_moving(service->leases, entry->handle);
+    return !service_awaits_reports(service) &&
+           !lease_is_moving(service_leases(service), entry->handle);
 }
 
 void service_lazy_tick(struct service *service, service_round_fn *want_round)
 {
-    struct service_lazy *lazy = service->lazy;
-    if (journal_full(service->parts.journal)) {
+    struct service_lazy *lazy = module_lazy(service);
+    if (journal_full(service_journal(service))) {
         return;
     }
     for (uint32_t i = lazy->count; i-- > 0;) {
         struct lazy_chunk *entry = &lazy->chunks[i];
         const struct chunk *chunk = chunk_of(service, entry);
         if (entry->state != LAZY_RECOVERING) {
-            if (service->stopping || loop_now_ms() - entry->used_ms >= LAZY_IDLE_MS) {
+            if (service_is_stopping(service) || loop_now_ms() - entry->used_ms >= LAZY_IDLE_MS) {
                 forget(lazy, entry);
             }
-        } else if (!service->stopping &&
+        } else if (!service_is_stopping(service) &&
                    (chunk == NULL || is_decided(service, entry, want_round))) {
             (void)finish(service, entry, chunk);
         }
@@ -310,35 +311,24 @@ void service_lazy_tick(struct service *service, service_round_fn *want_round)
 
 static void restore(struct service *service, uint64_t handle, uint32_t version)
 {
-    struct service_lazy *lazy = service->lazy;
+    struct service_lazy *lazy = module_lazy(service);
     struct lazy_chunk entry = {.handle = handle, .version = version, .state = LAZY_RECOVERING};
     struct chunk *chunk = chunk_of(service, &entry);
     if (chunk == NULL) {
         lazy->unsaved = true;
         return;
     }
-    entry.inode = inode_id(ns_chunk_owner(service->parts.ns, chunk));
+    entry.inode = inode_id(ns_chunk_owner(service_ns(service), chunk));
     chunk_doubt(chunk, true); /* so a snapshot begins with a round */
     assert(lazy->count < LAZY_CHUNKS_MAX);
     lazy->chunks[lazy->count++] = entry;
     lazy->recovering++;
 }
 
-enum gfs_err service_lazy_init(struct service *service)
+static enum gfs_err load(struct service *service, const struct change *stored)
 {
-    service->lazy = service_alloc(service, sizeof(*service->lazy));
-    if (service->lazy == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    struct kv_value value;
-    enum gfs_err err = service->parts.kv != NULL
-                           ? kv_get(service->parts.kv, LIST_KEY, sizeof(LIST_KEY), &value)
-                           : GFS_ERR_NOT_FOUND;
-    if (err != GFS_OK) {
-        return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
-    }
-    Gfs__AppendingRecord *record = gfs__appending_record__unpack(NULL, value.len_bytes, value.data);
-    kv_value_release(&value);
+    Gfs__AppendingRecord *record =
+        gfs__appending_record__unpack(NULL, stored->value_bytes, stored->value);
     bool is_valid = record != NULL && record->n_handles == record->n_versions &&
                     record->n_handles <= LAZY_CHUNKS_MAX;
     for (size_t i = 0; is_valid && i < record->n_handles; i++) {
@@ -347,3 +337,40 @@ enum gfs_err service_lazy_init(struct service *service)
     gfs__appending_record__free_unpacked(record, NULL);
     return is_valid ? GFS_OK : GFS_ERR_CORRUPT;
 }
+
+/* After a crash, a file may have acknowledged records beyond its recorded length (decision 70). A
+ * listing waits for that only during the start. */
+static bool needs_unknown_length(const struct service *service, const struct request *request)
+{
+    if (!service_lazy_recovers_any(service) || service_is_outdated(service)) {
+        return false;
+    }
+    if (request_has(request, REQUEST_LISTS_LENGTHS)) {
+        return service_is_starting(service);
+    }
+    if (!request_has(request, REQUEST_NEEDS_LENGTH)) {
+        return false;
+    }
+    struct inode *file = request->path_count > 0 ? request->paths[0].at.inode : NULL;
+    if (request->path_count == 0 && ns_inode_live(request->ns, request->file.id, &file) != GFS_OK) {
+        return false;
+    }
+    return file != NULL && service_lazy_recovers(service, inode_id(file));
+}
+
+static void guard(struct service *service, struct request *request)
+{
+    if (needs_unknown_length(service, request)) {
+        service_refuse(request->rpc, GFS_ERR_STARTING,
+                       "the master stopped during appends and waits for the chunkservers to report "
+                       "the file's length; see gfsctl servers");
+    } else {
+        pipeline_proceed(service, request);
+    }
+}
+
+const struct master_module lazy_module = {
+    .state_bytes = sizeof(struct service_lazy),
+    .load = load,
+    .guard = guard,
+};

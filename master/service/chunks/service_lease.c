@@ -26,13 +26,16 @@ static void call_outcome(struct service *service, const struct lease_call *call)
 {
     switch (call->type) {
     case GFS_MSG_SET_VERSION:
-        lease_raised(service->leases, call->handle, call->version, call->slot, &call->answer);
+        lease_raised(service_leases(service), call->handle, call->version, call->slot,
+                     &call->answer);
         break;
     case GFS_MSG_SYNC_CHUNK:
-        lease_synced(service->leases, call->handle, call->version, call->slot, call->answer.err);
+        lease_synced(service_leases(service), call->handle, call->version, call->slot,
+                     call->answer.err);
         break;
     default:
-        lease_acked(service->leases, call->handle, call->version, call->answer.err, loop_now_ms());
+        lease_acked(service_leases(service), call->handle, call->version, call->answer.err,
+                    loop_now_ms());
     }
 }
 
@@ -47,8 +50,8 @@ static void call_arrived(struct loop_task *task)
                       : call->type == GFS_MSG_SYNC_CHUNK ? "sync"
                                                          : "grant",
                       (unsigned long long)call->handle,
-                      registry_get(&call->service->registry, call->slot)->addr, call->version,
-                      gfs_err_name(call->answer.err));
+                      registry_get(service_registry(call->service), call->slot)->addr,
+                      call->version, gfs_err_name(call->answer.err));
     }
     call_outcome(call->service, call);
     service_run_effects(call->service);
@@ -66,14 +69,14 @@ static void call_done(void *arg, const struct rpc_answer *answer)
         call->answer.corrupt = reply->corrupt || reply->incoming;
     }
     call->task.fn = call_arrived;
-    loop_post(call->service->parts.loop, &call->task);
+    loop_post(service_loop(call->service), &call->task);
 }
 
 /* The trace of a request that waits for the chunk, or NULL. Waiters of internal rounds have no
  * request. */
 static struct rpc_trace *trace_of(const struct service *service, uint64_t handle)
 {
-    const struct lease_waiter *waiter = lease_waiter_of(service->leases, handle);
+    const struct lease_waiter *waiter = lease_waiter_of(service_leases(service), handle);
     const struct op *op =
         waiter != NULL ? (const struct op *)((const char *)waiter - offsetof(struct op, waiter))
                        : NULL;
@@ -83,7 +86,7 @@ static struct rpc_trace *trace_of(const struct service *service, uint64_t handle
 static void call_server(struct service *service, const struct lease_effect *effect,
                         enum gfs_msg type, const ProtobufCMessage *msg)
 {
-    const struct registry_server *server = registry_get(&service->registry, effect->slot);
+    const struct registry_server *server = registry_get(service_registry(service), effect->slot);
     bool is_up = server != NULL && server->up;
     struct lease_call made = {
         .service = service,
@@ -93,7 +96,7 @@ static void call_server(struct service *service, const struct lease_effect *effe
         .slot = effect->slot,
         .answer.err = GFS_ERR_CONN,
     };
-    struct lease_call *call = is_up && !service->saw_impossible ? malloc(sizeof(*call)) : NULL;
+    struct lease_call *call = is_up && !service_is_outdated(service) ? malloc(sizeof(*call)) : NULL;
     if (call == NULL) {
         call_outcome(service, &made);
         return;
@@ -102,9 +105,9 @@ static void call_server(struct service *service, const struct lease_effect *effe
     struct rpc_call_args args = {
         .type = type,
         .msg = msg,
-        .timeout_ms =
-            (uint32_t)(type == GFS_MSG_SYNC_CHUNK ? service->parts.options->sync_timeout_ms
-                                                  : service->parts.options->set_version_timeout_ms),
+        .timeout_ms = (uint32_t)(type == GFS_MSG_SYNC_CHUNK
+                                     ? service_options(service)->sync_timeout_ms
+                                     : service_options(service)->set_version_timeout_ms),
         .done = call_done,
         .arg = call,
         .trace = trace_of(service, effect->grant.handle),
@@ -116,23 +119,23 @@ static void call_server(struct service *service, const struct lease_effect *effe
 static void do_sync(struct service *service, const struct lease_effect *effect)
 {
     Gfs__SyncChunkRequest msg = GFS__SYNC_CHUNK_REQUEST__INIT;
-    struct registry_server *source = registry_get(&service->registry, effect->source);
+    struct registry_server *source = registry_get(service_registry(service), effect->source);
     msg.handle = effect->grant.handle;
     msg.version = effect->grant.version;
     msg.source = source->addr;
     msg.source_host = source->host;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), msg.handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), msg.handle);
     if (chunk != NULL && !chunk_released(chunk) && !chunk->truncating) {
         msg.from_version = chunk->version;
     }
     if (chunk != NULL) {
         service_note_copy(service, chunk, effect->slot);
     }
-    const struct registry_server *target = registry_get(&service->registry, effect->slot);
+    const struct registry_server *target = registry_get(service_registry(service), effect->slot);
     const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
                                         msg.handle,   msg.version, 0};
     uint8_t token[TOKEN_BYTES];
-    msg.token = token_fill_make(service->parts.mint, &wanted, token);
+    msg.token = token_fill_make(service_parts(service)->mint, &wanted, token);
     service_event(service, EVENT_REPLICA_SYNC, "handle=%016llx addr=%s version=%u source=%s",
                   (unsigned long long)msg.handle, target->addr, msg.version, source->addr);
     call_server(service, effect, GFS_MSG_SYNC_CHUNK, &msg.base);
@@ -172,7 +175,7 @@ static void cut_durable(struct journal_wait *wait, enum gfs_err err)
  * may never be, and the next leader would have the old length. */
 static void do_set_version(struct service *service, const struct lease_effect *effect)
 {
-    struct journal *journal = service->parts.journal;
+    struct journal *journal = service_journal(service);
     if (!effect->cut || journal_durable(journal) == journal_appended(journal)) {
         send_set_version(service, effect);
         return;
@@ -180,8 +183,8 @@ static void do_set_version(struct service *service, const struct lease_effect *e
     struct cut_wait *cut = malloc(sizeof(*cut));
     if (cut == NULL) { /* the round fails, and its version is remembered as tried */
         const struct lease_answer busy = {.err = GFS_ERR_BUSY};
-        lease_raised(service->leases, effect->grant.handle, effect->grant.version, effect->slot,
-                     &busy);
+        lease_raised(service_leases(service), effect->grant.handle, effect->grant.version,
+                     effect->slot, &busy);
         return;
     }
     *cut = (struct cut_wait){service, *effect, {.done = cut_durable}};
@@ -194,27 +197,29 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
     char *addrs[GFS_GOAL_MAX], *hosts[GFS_GOAL_MAX];
     ProtobufCBinaryData ids[GFS_GOAL_MAX], tokens[GFS_GOAL_MAX];
     uint8_t rooms[GFS_GOAL_MAX][TOKEN_BYTES];
-    const struct registry_server *primary = registry_get(&service->registry, effect->slot);
+    const struct registry_server *primary = registry_get(service_registry(service), effect->slot);
     const struct lease_grant *grant = &effect->grant;
     for (uint8_t i = 1; i < grant->count; i++) {
-        struct registry_server *server = registry_get(&service->registry, grant->members[i]);
+        struct registry_server *server = registry_get(service_registry(service), grant->members[i]);
         addrs[i - 1] = server->addr;
         hosts[i - 1] = server->host;
         ids[i - 1] = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = server->uuid};
         const struct token_wanted wanted = {primary->link, server,         TOKEN_ORDER,
                                             grant->handle, grant->version, 0};
-        tokens[i - 1] = token_fill_make(service->parts.mint, &wanted, rooms[i]);
+        tokens[i - 1] = token_fill_make(service_parts(service)->mint, &wanted, rooms[i]);
     }
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), effect->grant.handle);
+    const struct chunk *chunk =
+        chunkmap_find(ns_chunkmap(service_ns(service)), effect->grant.handle);
     if (chunk == NULL || chunk_released(chunk)) {
-        lease_drop(service->leases, grant->handle, GFS_ERR_STALE_HANDLE);
+        lease_drop(service_leases(service), grant->handle, GFS_ERR_STALE_HANDLE);
         return;
     }
     msg.handle = grant->handle;
     msg.version = grant->version;
     msg.fresh = effect->fresh;
-    msg.bind_producers = service->parts.mint != NULL && registry_all_bind(&service->registry);
-    msg.lease_ms = (uint32_t)service->parts.options->lease_ms;
+    msg.bind_producers =
+        service_parts(service)->mint != NULL && registry_all_bind(service_registry(service));
+    msg.lease_ms = (uint32_t)service_options(service)->lease_ms;
     msg.margin_ms = service_margin_ms(service);
     msg.chunk_size = chunk_size_bytes(chunk);
     msg.secondaries = addrs;
@@ -222,7 +227,7 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
     msg.secondary_ids = ids;
     msg.n_secondary_ids = grant->count - 1u;
     msg.tokens = tokens;
-    msg.n_tokens = service->parts.mint != NULL ? msg.n_secondaries : 0;
+    msg.n_tokens = service_parts(service)->mint != NULL ? msg.n_secondaries : 0;
     msg.secondary_hosts = hosts;
     msg.n_secondary_hosts = msg.n_tokens;
     call_server(service, effect, GFS_MSG_GRANT_LEASE, &msg.base);
@@ -242,7 +247,8 @@ static void version_durable(struct journal_wait *wait, enum gfs_err err)
     struct version_wait *version =
         (struct version_wait *)((char *)wait - offsetof(struct version_wait, wait));
     if (err == GFS_OK) {
-        lease_durable(version->service->leases, version->handle, version->version, loop_now_ms());
+        lease_durable(service_leases(version->service), version->handle, version->version,
+                      loop_now_ms());
         service_run_effects(version->service);
     }
     free(version);
@@ -262,10 +268,10 @@ static bool is_member(const struct lease_grant *grant, uint16_t slot)
 static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
                                   const struct lease_grant *grant)
 {
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     bool all_up = true;
     for (uint8_t i = 0; i < grant->count; i++) {
-        all_up = all_up && registry_is_up(&service->registry, grant->members[i]);
+        all_up = all_up && registry_is_up(service_registry(service), grant->members[i]);
     }
     if (chunk->doubted) { /* the round has completed or discarded a write */
         service_stable_expect_change(service, chunk);
@@ -293,7 +299,7 @@ static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
 static enum gfs_err journal_version(struct service *service, const struct lease_effect *effect)
 {
     const struct lease_grant *grant = &effect->grant;
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct chunk *chunk = chunkmap_find(map, grant->handle);
     if (chunk == NULL || chunk_released(chunk)) {
         return GFS_ERR_STALE_HANDLE;
@@ -304,10 +310,11 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     if (version == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    enum gfs_err err = !effect->cut ? ns_chunk_set_version_uncut(service->parts.ns, chunk,
-                                                                 grant->version, &service->changes)
-                                    : ns_chunk_set_version(service->parts.ns, chunk, grant->version,
-                                                           effect->length_bytes, &service->changes);
+    enum gfs_err err = !effect->cut
+                           ? ns_chunk_set_version_uncut(service_ns(service), chunk, grant->version,
+                                                        service_changes(service))
+                           : ns_chunk_set_version(service_ns(service), chunk, grant->version,
+                                                  effect->length_bytes, service_changes(service));
     if (err != GFS_OK) {
         free(version);
         return err;
@@ -320,7 +327,7 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     };
     service_keepers_set(service, chunk, grant->members, grant->count);
     err = set_locations(service, chunk, grant);
-    journal_append_aside(service->parts.journal, &service->changes, &version->wait);
+    service_save_as(service, service_changes(service), SAVE_ASIDE, &version->wait);
     return err;
 }
 
@@ -328,30 +335,32 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
 
 static void do_place(struct service *service, const struct lease_effect *effect)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), effect->grant.handle);
+    const struct chunk *chunk =
+        chunkmap_find(ns_chunkmap(service_ns(service)), effect->grant.handle);
     if (chunk == NULL || chunk_released(chunk)) {
-        lease_drop(service->leases, effect->grant.handle, GFS_ERR_STALE_HANDLE);
+        lease_drop(service_leases(service), effect->grant.handle, GFS_ERR_STALE_HANDLE);
         return;
     }
     const struct spread_policy policy = service_spread_policy(service, chunk);
     struct placement_want want = {
         .goal = chunk->goal < GFS_GOAL_MAX ? chunk->goal : GFS_GOAL_MAX,
-        .least = (uint32_t)service->parts.options->min_replicas,
+        .least = (uint32_t)service_options(service)->min_replicas,
         .label = policy.label,
         .racks = policy.racks,
         .exclude = &effect->slot,
         .exclude_count = 1,
     };
-    registry_doubt(&service->registry, effect->slot);
+    registry_doubt(service_registry(service), effect->slot);
     uint16_t slots[GFS_GOAL_MAX];
-    size_t count = placement_choose(&service->registry, &want, &service->random_state, slots);
-    lease_placed(service->leases, effect->grant.handle, slots, (uint8_t)count);
+    size_t count =
+        placement_choose(service_registry(service), &want, service_random(service), slots);
+    lease_placed(service_leases(service), effect->grant.handle, slots, (uint8_t)count);
 }
 
 void service_run_effects(struct service *service)
 {
     struct lease_effect effect;
-    while (lease_next_effect(service->leases, &effect)) {
+    while (lease_next_effect(service_leases(service), &effect)) {
         enum gfs_err err;
         struct op *op;
         switch (effect.kind) {
@@ -367,9 +376,9 @@ void service_run_effects(struct service *service)
         case LEASE_EFFECT_JOURNAL:
             err = journal_version(service, &effect);
             if (err == GFS_ERR_STALE_HANDLE) {
-                lease_drop(service->leases, effect.grant.handle, err);
+                lease_drop(service_leases(service), effect.grant.handle, err);
             } else if (err != GFS_OK) {
-                lease_unwritten(service->leases, effect.grant.handle, err);
+                lease_unwritten(service_leases(service), effect.grant.handle, err);
             }
             break;
         case LEASE_EFFECT_PLACE:
@@ -382,85 +391,6 @@ void service_run_effects(struct service *service)
             break;
         }
     }
-}
-
-static bool is_listed(const uint16_t *slots, size_t count, uint16_t slot)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (slots[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* How good a replica's server is as a member of a lease. */
-enum lease_fitness {
-    LEASE_FIT,
-    LEASE_BEHIND,  /* not as the primary: it will be down soon */
-    LEASE_LEAVING, /* no member if there are enough others: slow or draining */
-    LEASE_UNFIT,   /* only if the chunk cannot be written otherwise: failing disk */
-};
-
-static enum lease_fitness fitness_of(const struct registry_server *server)
-{
-    if (registry_is_failing(server)) {
-        return LEASE_UNFIT;
-    }
-    if (server->slow || server->duty == REGISTRY_DRAINING) {
-        return LEASE_LEAVING;
-    }
-    return server->duty == REGISTRY_MAINTENANCE ? LEASE_BEHIND : LEASE_FIT;
-}
-
-bool service_lease_shuns(const struct registry_server *server)
-{
-    return fitness_of(server) != LEASE_FIT;
-}
-
-static uint32_t least_members(const struct service *service, uint32_t goal)
-{
-    uint32_t least = (uint32_t)service->parts.options->min_replicas;
-    return least < goal ? least : goal;
-}
-
-void service_lease_chunk(const struct service *service, const struct chunk *chunk,
-                         const uint16_t *exclude, size_t exclude_count,
-                         struct lease_chunk *ret_chunk)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    memset(ret_chunk, 0, sizeof(*ret_chunk));
-    ret_chunk->handle = chunk->handle;
-    ret_chunk->version = chunk->version;
-    ret_chunk->length_bytes = chunk->length_bytes;
-    ret_chunk->cut = chunk->truncating;
-    if (!chunk_has_replicas(map, chunk)) {
-        return;
-    }
-    ret_chunk->goal = chunk->goal < GFS_GOAL_MAX ? (uint8_t)chunk->goal : GFS_GOAL_MAX;
-    /* Best servers first: the first becomes the primary. */
-    for (enum lease_fitness fitness = LEASE_FIT; fitness <= LEASE_UNFIT; fitness++) {
-        uint32_t enough = fitness == LEASE_UNFIT     ? least_members(service, ret_chunk->goal)
-                          : fitness == LEASE_LEAVING ? ret_chunk->goal
-                                                     : GFS_GOAL_MAX;
-        for (uint32_t i = 0; i < chunk->location_count && ret_chunk->count < enough; i++) {
-            struct chunk_location location = chunk_location(map, chunk, i);
-            const struct registry_server *server =
-                registry_get(&service->registry, location.server);
-            if (location.state == CHUNK_LOCATION_OK && server->up &&
-                fitness_of(server) == fitness &&
-                !is_listed(exclude, exclude_count, location.server)) {
-                ret_chunk->replicas[ret_chunk->count++] = location.server;
-            }
-        }
-    }
-}
-
-uint32_t service_margin_ms(const struct service *service)
-{
-    uint64_t lease_ms = service->parts.options->lease_ms;
-    uint64_t margin_ms = service->parts.options->lease_margin_ms;
-    return (uint32_t)(margin_ms < lease_ms / 2 ? margin_ms : lease_ms / 2);
 }
 
 /* ---- fresh chunks -------------------------------------------------------------------------- */
@@ -478,12 +408,12 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
                                    struct fresh **ret_fresh)
 {
     uint32_t copies = service_copies(service, inode);
-    uint32_t needed = least_members(service, copies);
+    uint32_t needed = service_least_members(service, copies);
     struct placement_want want = {
         .goal = copies < GFS_GOAL_MAX ? copies : GFS_GOAL_MAX,
         .least = needed,
-        .label = ns_label(service->parts.ns, inode),
-        .racks = ns_placement(service->parts.ns, inode).racks,
+        .label = ns_label(service_ns(service), inode),
+        .racks = ns_placement(service_ns(service), inode).racks,
         .exclude = exclude,
         .exclude_count = exclude_count,
     };
@@ -493,17 +423,17 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     }
     enum gfs_err err = GFS_ERR_NO_SERVERS;
     fresh->service = service;
-    fresh->count = (uint8_t)placement_choose(&service->registry, &want, &service->random_state,
-                                             fresh->members);
+    fresh->count = (uint8_t)placement_choose(service_registry(service), &want,
+                                             service_random(service), fresh->members);
     if (fresh->count < needed || (fresh->count < copies && service_is_starting(service) &&
-                                  fresh->count < registry_known_count(&service->registry))) {
+                                  fresh->count < registry_known_count(service_registry(service)))) {
         goto out;
     }
     struct chunk *chunk;
-    err = ns_chunk_at(service->parts.ns, inode, index) == NULL
-              ? ns_chunk_create(service->parts.ns, inode, index, &service->changes, &chunk)
-              : ns_chunk_renew(service->parts.ns, inode, index, service_wall_ms(),
-                               &service->changes, &chunk);
+    err = ns_chunk_at(service_ns(service), inode, index) == NULL
+              ? ns_chunk_create(service_ns(service), inode, index, service_changes(service), &chunk)
+              : ns_chunk_renew(service_ns(service), inode, index, service_wall_ms(),
+                               service_changes(service), &chunk);
     if (err != GFS_OK) {
         goto out;
     }
@@ -511,10 +441,10 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     fresh->handle = chunk->handle;
     for (uint8_t i = 0; i < fresh->count; i++) {
         /* If memory runs out, a later report supplies the location. */
-        enum gfs_err added = chunk_add_location(ns_chunkmap(service->parts.ns), chunk,
+        enum gfs_err added = chunk_add_location(ns_chunkmap(service_ns(service)), chunk,
                                                 fresh->members[i], CHUNK_LOCATION_OK);
         (void)added;
-        placement_note(&service->registry, fresh->members[i]);
+        placement_note(service_registry(service), fresh->members[i]);
     }
     service_keepers_begin(service, chunk);
     *ret_fresh = fresh;
@@ -529,7 +459,7 @@ static void fresh_durable(struct journal_wait *wait, enum gfs_err err)
     struct fresh *fresh = (struct fresh *)((char *)wait - offsetof(struct fresh, wait));
     struct service *service = fresh->service;
     if (err == GFS_OK) {
-        lease_durable(service->leases, fresh->handle, LEASE_VERSION_FIRST, loop_now_ms());
+        lease_durable(service_leases(service), fresh->handle, LEASE_VERSION_FIRST, loop_now_ms());
         service_run_effects(service);
     }
     free(fresh);
@@ -537,10 +467,10 @@ static void fresh_durable(struct journal_wait *wait, enum gfs_err err)
 
 void service_fresh_begin(struct service *service, struct fresh *take_fresh, struct op *op)
 {
-    enum gfs_err err = lease_fresh(service->leases, take_fresh->handle, take_fresh->members,
+    enum gfs_err err = lease_fresh(service_leases(service), take_fresh->handle, take_fresh->members,
                                    take_fresh->count, op != NULL ? &op->waiter : NULL);
     take_fresh->wait.done = fresh_durable;
-    journal_append(service->parts.journal, &service->changes, &take_fresh->wait);
+    service_save_as(service, service_changes(service), SAVE_NOW, &take_fresh->wait);
     if (err != GFS_OK && op != NULL) {
         op->leased(op, err, NULL);
     }
@@ -549,11 +479,11 @@ void service_fresh_begin(struct service *service, struct fresh *take_fresh, stru
 
 void service_fresh_begin_lazily(struct service *service, struct fresh *take_fresh)
 {
-    enum gfs_err err = lease_fresh(service->leases, take_fresh->handle, take_fresh->members,
+    enum gfs_err err = lease_fresh(service_leases(service), take_fresh->handle, take_fresh->members,
                                    take_fresh->count, NULL);
     (void)err; /* the chunk then has no lease */
     take_fresh->wait.done = fresh_durable;
-    journal_append_lazily(service->parts.journal, &service->changes, &take_fresh->wait);
+    service_save_as(service, service_changes(service), SAVE_LAZILY, &take_fresh->wait);
     service_run_effects(service);
 }
 
@@ -572,14 +502,16 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
     lease->index = op->index;
     lease->remaining_ms = grant->remaining_ms;
     uint8_t token[TOKEN_BYTES];
-    const struct registry_server *primary = registry_get(&op->service->registry, grant->members[0]);
+    const struct registry_server *primary =
+        registry_get(service_registry(op->service), grant->members[0]);
     const struct token_wanted wanted = {op->request->conn, primary,        TOKEN_WRITE,
                                         grant->handle,     grant->version, 0};
-    if (token_fill_make(op->service->parts.mint, &wanted, token).len > 0) {
+    if (token_fill_make(service_parts(op->service)->mint, &wanted, token).len > 0) {
         lease->token = op_copy(op, token, sizeof(token));
     }
     for (uint8_t i = 0; i < grant->count; i++) {
-        struct registry_server *server = registry_get(&op->service->registry, grant->members[i]);
+        struct registry_server *server =
+            registry_get(service_registry(op->service), grant->members[i]);
         gfs__replica__init(&replicas[i]);
         /* Copied: the reply may wait for the journal while the server registers again. */
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);

@@ -25,16 +25,20 @@ struct service_length {
     UT_hash_handle hh;
 };
 
+struct service_lengths {
+    struct service_length *table; /* chunks whose replicas are longer */
+};
+
 static void forget(struct service *service, struct service_length *take_length)
 {
-    HASH_DEL(service->lengths, take_length);
+    HASH_DEL(module_lengths(service)->table, take_length);
     free(take_length);
 }
 
 /* True if no master since the restore has let anybody write the chunk. */
 static bool is_from_before(const struct service *service, const struct chunk *chunk)
 {
-    const struct ns_origin *origin = ns_origin(service->parts.ns);
+    const struct ns_origin *origin = ns_origin(service_ns(service));
     if (!origin->keeps_unknown || chunk->version >> LEASE_EPOCH_SHIFT >= origin->epoch) {
         return false;
     }
@@ -44,12 +48,13 @@ static bool is_from_before(const struct service *service, const struct chunk *ch
 
 static struct service_length *add(struct service *service, const struct chunk *chunk)
 {
-    struct service_length *length =
-        HASH_COUNT(service->lengths) < LENGTHS_MAX ? calloc(1, sizeof(*length)) : NULL;
+    struct service_length *length = HASH_COUNT(module_lengths(service)->table) < LENGTHS_MAX
+                                        ? calloc(1, sizeof(*length))
+                                        : NULL;
     if (length != NULL) { /* otherwise it is reported again */
         length->handle = chunk->handle;
         length->cuts = chunk->cuts;
-        HASH_ADD(hh, service->lengths, handle, sizeof(length->handle), length);
+        HASH_ADD(hh, module_lengths(service)->table, handle, sizeof(length->handle), length);
     }
     return length;
 }
@@ -58,9 +63,9 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
                           const Gfs__ChunkState *state)
 {
     struct service_length *length = NULL;
-    HASH_FIND(hh, service->lengths, &chunk->handle, sizeof(chunk->handle), length);
+    HASH_FIND(hh, module_lengths(service)->table, &chunk->handle, sizeof(chunk->handle), length);
     /* While a chunk is being truncated, its replicas are longer until they are cut. */
-    if ((length == NULL && state->length <= chunk->length_bytes) || service->saw_impossible ||
+    if ((length == NULL && state->length <= chunk->length_bytes) || service_is_outdated(service) ||
         chunk->truncating || !is_from_before(service, chunk)) {
         return;
     }
@@ -89,7 +94,7 @@ static void grow(struct service *service, const struct chunk *chunk, uint32_t le
     uint64_t inode = 0;
     enum gfs_err err = service_append_commit(service, chunk, length_bytes, &inode);
     if (err == GFS_OK) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
         service_wait_wake(service, inode);
         service_event(service, EVENT_LATER_APPENDS_FOUND, "handle=%016llx length=%u",
                       (unsigned long long)chunk->handle, length_bytes);
@@ -99,7 +104,7 @@ static void grow(struct service *service, const struct chunk *chunk, uint32_t le
 /* False: more reports are awaited. */
 static bool decide(struct service *service, const struct service_length *length, bool awaited)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct chunk *chunk = chunkmap_find(map, length->handle);
     if (chunk == NULL || chunk->references != 1 || chunk->cuts != length->cuts ||
         length->shortest_bytes <= chunk->length_bytes) {
@@ -118,34 +123,45 @@ static bool decide(struct service *service, const struct service_length *length,
     return true;
 }
 
-void service_lengths_tick(struct service *service)
+static void service_lengths_tick(struct service *service)
 {
     uint32_t known = 0;
-    if (service->lengths == NULL) {
+    if (module_lengths(service)->table == NULL) {
         return;
     }
     bool awaited = service_is_starting(service) && service_lineage_missing(service, &known) > 0;
-    uint32_t count = HASH_COUNT(service->lengths);
-    for (uint32_t i = 0; i < count && i < LENGTHS_SLICE && service->lengths != NULL &&
-                         !journal_full(service->parts.journal);
+    uint32_t count = HASH_COUNT(module_lengths(service)->table);
+    for (uint32_t i = 0; i < count && i < LENGTHS_SLICE && module_lengths(service)->table != NULL &&
+                         !journal_full(service_journal(service));
          i++) {
-        struct service_length *length = service->lengths;
+        struct service_length *length = module_lengths(service)->table;
         if (decide(service, length, awaited)) {
             forget(service, length);
         } else { /* to the end of the list */
-            HASH_DEL(service->lengths, length);
-            HASH_ADD(hh, service->lengths, handle, sizeof(length->handle), length);
+            HASH_DEL(module_lengths(service)->table, length);
+            HASH_ADD(hh, module_lengths(service)->table, handle, sizeof(length->handle), length);
         }
     }
 }
 
-void service_lengths_free(struct service *service)
+bool service_lengths_are_pending(const struct service *service)
 {
-    struct service_length *length = service->lengths;
-    HASH_CLEAR(hh, service->lengths);
+    return module_lengths(service)->table != NULL;
+}
+
+static void service_lengths_free(struct service *service)
+{
+    struct service_length *length = module_lengths(service)->table;
+    HASH_CLEAR(hh, module_lengths(service)->table);
     while (length != NULL) {
         struct service_length *next = length->hh.next;
         free(length);
         length = next;
     }
 }
+
+const struct master_module lengths_module = {
+    .state_bytes = sizeof(struct service_lengths),
+    .maintain = service_lengths_tick,
+    .release = service_lengths_free,
+};

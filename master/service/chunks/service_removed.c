@@ -44,15 +44,15 @@ struct removed_lease {
 
 static const struct inode *owner_of(const struct service *service, uint64_t handle)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
-    return chunk != NULL ? ns_chunk_owner(service->parts.ns, chunk) : NULL;
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    return chunk != NULL ? ns_chunk_owner(service_ns(service), chunk) : NULL;
 }
 
 bool service_removed_extends(const struct service *service, uint64_t handle)
 {
     const struct inode *owner = owner_of(service, handle);
-    return owner != NULL && !ns_is_removed(service->parts.ns, owner) &&
-           !service_is_retained(service->parts.ns, owner);
+    return owner != NULL && !ns_is_removed(service_ns(service), owner) &&
+           service_check_write(service, owner, NULL) == GFS_OK;
 }
 
 /* The leases that are out, as they are now. */
@@ -64,7 +64,7 @@ static void collect(struct service *service, struct service_removed *removed)
     free(removed->handles);
     removed->handles = NULL;
     removed->count = removed->next = 0;
-    while (lease_next_granted(service->leases, &cursor, &grant)) {
+    while (lease_next_granted(service_leases(service), &cursor, &grant)) {
         if (removed->count == cap) {
             cap = cap == 0 ? REMOVED_FIRST_LEASES : 2 * cap;
             uint64_t *handles = realloc(removed->handles, cap * sizeof(*handles));
@@ -104,7 +104,7 @@ static bool end_lease(struct service *service, struct service_removed *removed,
     ended->why = why;
     ended->op.service = service;
     ended->op.leased = lease_ended;
-    if (lease_settle(service->leases, &state, &ended->op.waiter) != GFS_OK) {
+    if (lease_settle(service_leases(service), &state, &ended->op.waiter) != GFS_OK) {
         free(ended);
         return false;
     }
@@ -114,7 +114,7 @@ static bool end_lease(struct service *service, struct service_removed *removed,
 
 bool service_rights_full(const struct service *service)
 {
-    return service->removed->changed_count == REMOVED_CHANGED_MAX;
+    return module_removed(service)->changed_count == REMOVED_CHANGED_MAX;
 }
 
 /* True of a file with a lease, and where it would take too long to find out: of a very large file,
@@ -124,13 +124,14 @@ static bool may_have_leases(const struct service *service, const struct inode *i
     struct inode_attr attr;
     uint32_t version;
     uint16_t primary;
-    ns_attr(service->parts.ns, inode, &attr);
+    ns_attr(service_ns(service), inode, &attr);
     if (attr.chunk_count > REMOVED_LOOK) {
         return true;
     }
     for (uint32_t i = 0; i < attr.chunk_count; i++) {
-        const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, i);
-        if (chunk != NULL && lease_holder(service->leases, chunk->handle, &version, &primary)) {
+        const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, i);
+        if (chunk != NULL &&
+            lease_holder(service_leases(service), chunk->handle, &version, &primary)) {
             return true;
         }
     }
@@ -139,9 +140,9 @@ static bool may_have_leases(const struct service *service, const struct inode *i
 
 void service_rights_changed(struct service *service, const struct inode *inode)
 {
-    struct service_removed *removed = service->removed;
+    struct service_removed *removed = module_removed(service);
     /* Without a mint nobody has tokens. */
-    if (service->parts.mint != NULL && may_have_leases(service, inode)) {
+    if (service_parts(service)->mint != NULL && may_have_leases(service, inode)) {
         assert(!service_rights_full(service));
         removed->changed[removed->changed_count++] = inode_id(inode);
     }
@@ -150,15 +151,15 @@ void service_rights_changed(struct service *service, const struct inode *inode)
 /* Why the lease of a chunk of this file has to end, or NULL. */
 static const char *why_over(const struct service *service, const struct inode *owner)
 {
-    const struct service_removed *removed = service->removed;
-    if (ns_is_kept(service->parts.ns, owner) && !ns_is_held(owner)) {
+    const struct service_removed *removed = module_removed(service);
+    if (ns_is_kept(service_ns(service), owner) && !ns_is_held(owner)) {
         return "removed";
     }
-    if (service_is_retained(service->parts.ns, owner)) {
+    if (service_check_write(service, owner, NULL) != GFS_OK) {
         return "retained";
     }
     for (size_t i = 0; i < removed->covered; i++) {
-        if (ns_is_below(service->parts.ns, owner, removed->changed[i])) {
+        if (ns_is_below(service_ns(service), owner, removed->changed[i])) {
             return "rights";
         }
     }
@@ -168,7 +169,8 @@ static const char *why_over(const struct service *service, const struct inode *o
 /* Starts another pass over the leases, if one is needed. */
 static void look_again(struct service *service, struct service_removed *removed)
 {
-    uint64_t removals = ns_removals(service->parts.ns) + ns_retention_changes(service->parts.ns);
+    uint64_t removals =
+        ns_removals(service_ns(service)) + ns_retention_changes(service_ns(service));
     if (!removed->again) {
         removed->changed_count -= removed->covered;
         memmove(removed->changed, removed->changed + removed->covered,
@@ -185,12 +187,13 @@ static void look_again(struct service *service, struct service_removed *removed)
 
 void service_removed_look_again(struct service *service)
 {
-    service->removed->again = true;
+    module_removed(service)->again = true;
 }
 
-void service_removed_tick(struct service *service)
+/* Ends the leases of files that were moved to the trash or whose permissions changed. */
+static void service_removed_tick(struct service *service)
 {
-    struct service_removed *removed = service->removed;
+    struct service_removed *removed = module_removed(service);
     /* New removals do not wait for rounds that ask a dead server. Permission changes do: the old
      * tokens are known to be invalid only when every round has ended. */
     if (removed->next == removed->count && (removed->settling == 0 || removed->covered == 0)) {
@@ -198,31 +201,29 @@ void service_removed_tick(struct service *service)
     }
     for (uint32_t i = 0;
          i < REMOVED_LOOK && removed->next < removed->count &&
-         removed->settling < REMOVED_SETTLES_MAX && !journal_full(service->parts.journal);
+         removed->settling < REMOVED_SETTLES_MAX && !journal_full(service_journal(service));
          i++) {
         uint64_t handle = removed->handles[removed->next++];
         const struct inode *owner = owner_of(service, handle);
         const char *why = owner != NULL ? why_over(service, owner) : NULL;
         uint32_t version;
         uint16_t primary;
-        if (why != NULL && lease_holder(service->leases, handle, &version, &primary)) {
-            const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+        if (why != NULL && lease_holder(service_leases(service), handle, &version, &primary)) {
+            const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
             removed->again |= !end_lease(service, removed, chunk, why);
         }
     }
     service_run_effects(service);
 }
 
-enum gfs_err service_removed_init(struct service *service)
+static void service_removed_free(struct service *service)
 {
-    service->removed = calloc(1, sizeof(*service->removed));
-    return service->removed != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    free(module_removed(service)->handles);
 }
 
-void service_removed_free(struct service *service)
-{
-    if (service->removed != NULL) {
-        free(service->removed->handles);
-        free(service->removed);
-    }
-}
+const struct master_module removed_module = {
+    .state_bytes = sizeof(struct service_removed),
+    .maintain = service_removed_tick,
+    .release = service_removed_free,
+    .grace_ended = service_removed_look_again,
+};

@@ -33,8 +33,8 @@ struct service_repair {
 /* False if a server that is up has not finished its full report. */
 static bool all_reported(const struct service *service)
 {
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (server->up && !server->reported) {
             return false;
         }
@@ -64,11 +64,12 @@ static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_m
 {
     uint64_t until_ms = started_ms;
     /* Without records any server may still come, until the operator gives one up. */
-    if (service->known_at_start == 0 && service->registry.forgotten_count == 0) {
+    if (module_servers(service)->known_at_start == 0 &&
+        service_registry(service)->forgotten_count == 0) {
         return started_ms + grace_ms;
     }
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (server->forgotten || server->known) {
             continue;
         }
@@ -82,10 +83,10 @@ static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_m
 
 void service_repair_view(const struct service *service, struct repair_view *ret_view)
 {
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     uint64_t now_ms = loop_now_ms();
     uint64_t grace_ms = options->repair_grace_s * 1000;
-    uint64_t started_ms = service->started_ms + options->startup_wait_ms;
+    uint64_t started_ms = module_servers(service)->started_ms + options->startup_wait_ms;
     struct repair_limits limits = {
         .grace_ms = grace_ms,
         .source_rate = options->repair_source_rate,
@@ -101,10 +102,11 @@ void service_repair_view(const struct service *service, struct repair_view *ret_
     if (now_ms < limits.others_from_ms && !all_reported(service)) {
         limits.last_from_ms = limits.others_from_ms;
     }
-    repair_view_init(ret_view, ns_chunkmap(service->parts.ns), &service->registry, &limits, now_ms);
-    ret_view->heat = service->heat;
-    ret_view->voters = service->voters;
-    if (ns_says_label(service->parts.ns)) {
+    repair_view_init(ret_view, ns_chunkmap(service_ns(service)), service_registry(service), &limits,
+                     now_ms);
+    ret_view->heat = service_heat(service);
+    ret_view->voters = module_voters(service);
+    if (ns_says_label(service_ns(service))) {
         ret_view->label_of = label_of;
         ret_view->label_arg = service;
     }
@@ -124,7 +126,7 @@ struct slice_call {
 /* Records the partial replica, so that the next copy resumes there. */
 static void note_incoming(struct service *service, const struct slice_call *call)
 {
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct chunk *chunk = chunkmap_find(map, call->handle);
     enum chunk_location_state state = CHUNK_LOCATION_STALE;
     if (chunk == NULL || chunk_released(chunk)) {
@@ -147,7 +149,7 @@ static void slice_outcome(struct service *service, const struct slice_call *call
         note_incoming(service, call);
     }
     service_repair_view(service, &view);
-    repair_sliced(service->repair->core, &view, call->handle, &call->slice);
+    repair_sliced(module_repair(service)->core, &view, call->handle, &call->slice);
 }
 
 static void slice_arrived(struct loop_task *task)
@@ -158,13 +160,13 @@ static void slice_arrived(struct loop_task *task)
     if (call->slice.err != GFS_OK) {
         service_event(service, EVENT_COPY_FAILED, "handle=%016llx addr=%s err=%s",
                       (unsigned long long)call->handle,
-                      registry_get(&service->registry, call->target)->addr,
+                      registry_get(service_registry(service), call->target)->addr,
                       gfs_err_name(call->slice.err));
     }
     slice_outcome(service, call);
     free(call);
-    if (!service->stopping) {
-        loop_timer_arm(&service->repair->timer, 0);
+    if (!service_is_stopping(service)) {
+        loop_timer_arm(&module_repair(service)->timer, 0);
     }
 }
 
@@ -180,14 +182,14 @@ static void slice_done(void *arg, const struct rpc_answer *answer)
         call->slice.done = reply->done;
     }
     call->task.fn = slice_arrived;
-    loop_post(call->service->parts.loop, &call->task);
+    loop_post(service_loop(call->service), &call->task);
 }
 
 static void do_slice(struct service *service, const struct repair_effect *effect)
 {
-    const struct registry_server *source = registry_get(&service->registry, effect->source);
-    const struct registry_server *target = registry_get(&service->registry, effect->target);
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct registry_server *source = registry_get(service_registry(service), effect->source);
+    const struct registry_server *target = registry_get(service_registry(service), effect->target);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct chunk *chunk = chunkmap_find(map, effect->handle);
     struct slice_call made = {
         .service = service,
@@ -213,7 +215,7 @@ static void do_slice(struct service *service, const struct repair_effect *effect
     const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
                                         msg.handle,   msg.version, 0};
     uint8_t token[TOKEN_BYTES];
-    msg.token = token_fill_make(service->parts.mint, &wanted, token);
+    msg.token = token_fill_make(service_parts(service)->mint, &wanted, token);
     struct rpc_call_args args = {
         .type = GFS_MSG_CLONE_CHUNK,
         .msg = &msg.base,
@@ -234,7 +236,7 @@ static void rebuilt(void *arg, enum gfs_err err, uint64_t stored_bytes)
 
 static void do_rebuild(struct service *service, const struct repair_effect *effect)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct chunk *part = chunkmap_find(map, effect->handle);
     const struct stripe_set *set = part != NULL ? chunk_stripe_set(map, part) : NULL;
     struct slice_call *call = need_memory(sizeof(*call));
@@ -314,9 +316,9 @@ static struct repair_round *round_new(struct service *service, const struct repa
 static enum gfs_err ask_round(struct service *service, const struct lease_chunk *state,
                               struct repair_round *take_round)
 {
-    enum gfs_err err = lease_is_moving(service->leases, state->handle)
+    enum gfs_err err = lease_is_moving(service_leases(service), state->handle)
                            ? GFS_ERR_BUSY
-                           : lease_ask(service->leases, state, state->version,
+                           : lease_ask(service_leases(service), state, state->version,
                                        &take_round->op.waiter, loop_now_ms());
     if (err != GFS_OK) {
         free(take_round);
@@ -328,7 +330,7 @@ static void tell_joined(struct service *service, uint64_t handle, enum gfs_err e
 {
     struct repair_view view;
     service_repair_view(service, &view);
-    repair_joined(service->repair->core, &view, handle, err);
+    repair_joined(module_repair(service)->core, &view, handle, err);
 }
 
 static void joined(struct op *op, enum gfs_err err, const struct lease_grant *grant)
@@ -340,18 +342,18 @@ static void joined(struct op *op, enum gfs_err err, const struct lease_grant *gr
     }
     service_event(service, err == GFS_OK ? EVENT_REPLICA_JOINED : EVENT_COPY_FAILED,
                   "handle=%016llx addr=%s version=%u err=%s", (unsigned long long)round->handle,
-                  registry_get(&service->registry, round->slot)->addr, grant->version,
+                  registry_get(service_registry(service), round->slot)->addr, grant->version,
                   gfs_err_name(err));
     tell_joined(service, round->handle, err);
     free(round);
-    if (!service->stopping) {
-        loop_timer_arm(&service->repair->timer, 0);
+    if (!service_is_stopping(service)) {
+        loop_timer_arm(&module_repair(service)->timer, 0);
     }
 }
 
 static enum gfs_err begin_join(struct service *service, const struct repair_effect *effect)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), effect->handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), effect->handle);
     struct lease_chunk state;
     if (chunk == NULL || chunk_released(chunk)) {
         return GFS_ERR_STALE_HANDLE;
@@ -374,7 +376,7 @@ static void tell_trimmed(struct service *service, uint64_t handle, enum gfs_err 
 {
     struct repair_view view;
     service_repair_view(service, &view);
-    repair_trimmed(service->repair->core, &view, handle, err);
+    repair_trimmed(module_repair(service)->core, &view, handle, err);
 }
 
 /* The remaining replicas have the new version on disk; the surplus one has an older version. */
@@ -382,26 +384,26 @@ static void trimmed(struct op *op, enum gfs_err err, const struct lease_grant *g
 {
     struct repair_round *round = (struct repair_round *)op;
     struct service *service = op->service;
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), round->handle);
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), round->handle);
     enum chunk_location_state state;
     if (err == GFS_OK && chunk != NULL && !chunk_released(chunk) &&
-        chunk_find_location(ns_chunkmap(service->parts.ns), chunk, round->slot, &state) &&
+        chunk_find_location(ns_chunkmap(service_ns(service)), chunk, round->slot, &state) &&
         state == CHUNK_LOCATION_STALE) {
         service_event(service, EVENT_REPLICA_SUPERFLUOUS, "handle=%016llx addr=%s",
                       (unsigned long long)round->handle,
-                      registry_get(&service->registry, round->slot)->addr);
+                      registry_get(service_registry(service), round->slot)->addr);
         service_delete_replica(service, chunk, round->slot);
     }
     tell_trimmed(service, round->handle, err);
     free(round);
-    if (!service->stopping) {
-        loop_timer_arm(&service->repair->timer, 0);
+    if (!service_is_stopping(service)) {
+        loop_timer_arm(&module_repair(service)->timer, 0);
     }
 }
 
 static enum gfs_err begin_trim(struct service *service, const struct repair_effect *effect)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), effect->handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), effect->handle);
     struct lease_chunk state;
     if (chunk == NULL || chunk_released(chunk)) {
         return GFS_ERR_STALE_HANDLE;
@@ -425,7 +427,7 @@ static void run_effect(struct service *service, const struct repair_effect *effe
     enum gfs_err err;
     struct journal_stall stall;
     /* A chunk cannot be read while its new version waits for the journal. */
-    bool stalled = journal_stalled(service->parts.journal, &stall);
+    bool stalled = journal_stalled(service_journal(service), &stall);
     switch (effect->kind) {
     case REPAIR_EFFECT_SLICE:
         do_slice(service, effect);
@@ -456,10 +458,10 @@ static void on_timer(struct loop_timer *timer)
     struct repair_view view;
     struct repair_effect effect;
     uint64_t due_ms = 0;
-    if (service->stopping || journal_failed(service->parts.journal)) {
+    if (service_is_stopping(service) || journal_failed(service_journal(service))) {
         return;
     }
-    if (service->saw_impossible) {
+    if (service_is_outdated(service)) {
         loop_timer_arm(&self->timer, WALK_AGAIN_MS);
         return;
     }
@@ -479,17 +481,17 @@ static void on_timer(struct loop_timer *timer)
  * enough good replicas, or need none. */
 static void clean(struct service *service, struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    if (lease_is_moving(service->leases, chunk->handle) ||
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    if (lease_is_moving(service_leases(service), chunk->handle) ||
         service_settle_is_wanted(service, chunk->handle) ||
-        repair_copy_of(service->repair->core, chunk->handle) != NULL) {
+        repair_copy_of(module_repair(service)->core, chunk->handle) != NULL) {
         return;
     }
     for (uint32_t i = chunk->location_count; i-- > 0;) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if ((location.state != CHUNK_LOCATION_OK || !chunk_has_replicas(map, chunk)) &&
-            registry_is_up(&service->registry, location.server) &&
-            !lease_has_member(service->leases, chunk->handle, location.server)) {
+            registry_is_up(service_registry(service), location.server) &&
+            !lease_has_member(service_leases(service), chunk->handle, location.server)) {
             service_delete_replica(service, chunk, location.server);
         }
     }
@@ -498,7 +500,7 @@ static void clean(struct service *service, struct chunk *chunk)
 /* True if a round is running or about to start, which may change what the chunk needs. */
 static bool is_moving(const struct service *service, const struct chunk *chunk)
 {
-    return lease_is_moving(service->leases, chunk->handle) ||
+    return lease_is_moving(service_leases(service), chunk->handle) ||
            service_settle_is_likely(service, chunk->handle);
 }
 
@@ -527,28 +529,24 @@ static void on_walk(struct loop_timer *timer)
 
 struct repair *service_repair_core(const struct service *service)
 {
-    return service->repair->core;
+    return module_repair(service)->core;
 }
 
 void service_repair_hurry(struct service *service, uint64_t handle)
 {
-    repair_hurry(service->repair->core, handle);
+    repair_hurry(module_repair(service)->core, handle);
 }
 
-enum gfs_err service_repair_init(struct service *service)
+static enum gfs_err service_repair_init(struct service *service)
 {
-    struct service_repair *self = calloc(1, sizeof(*self));
-    if (self == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    struct service_repair *self = module_repair(service);
     self->service = service;
-    service->repair = self;
     enum gfs_err err = repair_new(&self->core);
     if (err == GFS_OK) {
-        err = loop_timer_init(&self->timer, service->parts.loop, on_timer);
+        err = loop_timer_init(&self->timer, service_loop(service), on_timer);
     }
     if (err == GFS_OK) {
-        err = loop_timer_init(&self->walk, service->parts.loop, on_walk);
+        err = loop_timer_init(&self->walk, service_loop(service), on_walk);
     }
     if (err == GFS_OK) {
         loop_timer_arm(&self->timer, 1);
@@ -557,25 +555,27 @@ enum gfs_err service_repair_init(struct service *service)
     return err;
 }
 
-void service_repair_stop(struct service *service)
+static void service_repair_stop(struct service *service)
 {
-    if (service->repair != NULL) {
-        loop_timer_release(&service->repair->timer);
-        loop_timer_release(&service->repair->walk);
-    }
+    loop_timer_release(&module_repair(service)->timer);
+    loop_timer_release(&module_repair(service)->walk);
 }
 
-void service_repair_free(struct service *service)
+static void service_repair_free(struct service *service)
 {
-    if (service->repair != NULL) {
-        repair_free(service->repair->core);
-        free(service->repair);
-    }
+    repair_free(module_repair(service)->core);
 }
 
 /* ---- one chunk's status ---------------------------------------------------------------------- */
 
 const struct repair_copy *service_repair_copy(const struct service *service, uint64_t handle)
 {
-    return repair_copy_of(service->repair->core, handle);
+    return repair_copy_of(module_repair(service)->core, handle);
 }
+
+const struct master_module repair_module = {
+    .state_bytes = sizeof(struct service_repair),
+    .init = service_repair_init,
+    .stop = service_repair_stop,
+    .release = service_repair_free,
+};

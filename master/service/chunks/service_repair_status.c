@@ -7,13 +7,13 @@
 
 static char *copy_addr(struct op *op, uint16_t slot)
 {
-    const struct registry_server *server = registry_get(&op->service->registry, slot);
+    const struct registry_server *server = registry_get(service_registry(op->service), slot);
     return op_copy_text(op, server != NULL ? server->addr : "");
 }
 
 static ProtobufCBinaryData copy_path(struct op *op, const struct chunk *chunk)
 {
-    const struct namespace *ns = op->service->parts.ns;
+    const struct namespace *ns = service_ns(op->service);
     ProtobufCBinaryData path = {0};
     const struct inode *owner = chunk_released(chunk) ? NULL : ns_chunk_owner(ns, chunk);
     if (owner == NULL) {
@@ -32,7 +32,7 @@ static ProtobufCBinaryData copy_path(struct op *op, const struct chunk *chunk)
 static void fill_copy(struct op *op, const struct repair_copy *copy, uint64_t now_ms,
                       Gfs__RepairCopy *info)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(op->service->parts.ns), copy->handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(op->service)), copy->handle);
     gfs__repair_copy__init(info);
     info->handle = copy->handle;
     if (chunk != NULL) {

@@ -43,23 +43,24 @@ static void set_location(struct service *service, struct chunk *chunk, uint16_t 
                          enum chunk_location_state state)
 {
     /* Full or out of memory: the replica stays unlisted until it is reported again. */
-    enum gfs_err err = chunk_add_location(ns_chunkmap(service->parts.ns), chunk, slot, state);
+    enum gfs_err err = chunk_add_location(ns_chunkmap(service_ns(service)), chunk, slot, state);
     (void)err;
 }
 
 static void believe(struct service *service, struct chunk *chunk, uint16_t slot, uint32_t version)
 {
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    if (lease_is_moving(service->leases, chunk->handle) || journal_full(service->parts.journal)) {
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
+    if (lease_is_moving(service_leases(service), chunk->handle) ||
+        journal_full(service_journal(service))) {
         return; /* it is reported again */
     }
     enum gfs_err err =
-        ns_chunk_set_version(service->parts.ns, chunk, version, 0, &service->changes);
+        ns_chunk_set_version(service_ns(service), chunk, version, 0, service_changes(service));
     if (err != GFS_OK) {
-        changes_clear(&service->changes);
+        changes_clear(service_changes(service));
         return;
     }
-    journal_append(service->parts.journal, &service->changes, NULL);
+    service_save(service);
     service_event(service, EVENT_LATER_VERSION_BELIEVED, "handle=%016llx version=%u",
                   (unsigned long long)chunk->handle, version);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
@@ -73,16 +74,16 @@ static void believe(struct service *service, struct chunk *chunk, uint16_t slot,
 
 void service_delete_replica(struct service *service, struct chunk *chunk, uint16_t slot)
 {
-    if (ns_origin(service->parts.ns)->keeps_unknown || !service_may_delete(service) ||
-        service_convert_uses(service, chunk->handle)) {
+    if (ns_origin(service_ns(service))->keeps_unknown || !service_may_delete(service) ||
+        service_uses_chunk(service, chunk->handle)) {
         return;
     }
     /* A failed round may have left the replica with a later version than the chunk's. */
-    uint32_t version = lease_version_over(service->leases, chunk->handle, chunk->version);
+    uint32_t version = lease_version_over(service_leases(service), chunk->handle, chunk->version);
     /* If the server's delete list is full, a later report retries. */
-    enum gfs_err err = collect_add(service->collect, slot, chunk->handle, version);
+    enum gfs_err err = collect_add(service_collect(service), slot, chunk->handle, version);
     if (err == GFS_OK) {
-        (void)chunk_remove_location(ns_chunkmap(service->parts.ns), chunk, slot);
+        (void)chunk_remove_location(ns_chunkmap(service_ns(service)), chunk, slot);
     }
 }
 
@@ -90,8 +91,8 @@ void service_delete_replica(struct service *service, struct chunk *chunk, uint16
 static void judge_stale(struct service *service, struct chunk *chunk, uint16_t slot)
 {
     if (service_good_replicas(service, chunk, slot) >= chunk->goal && service_may_delete(service) &&
-        !ns_origin(service->parts.ns)->keeps_unknown &&
-        !lease_is_live(service->leases, chunk->handle)) {
+        !ns_origin(service_ns(service))->keeps_unknown &&
+        !lease_is_live(service_leases(service), chunk->handle)) {
         service_delete_replica(service, chunk, slot);
     } else {
         set_location(service, chunk, slot, CHUNK_LOCATION_STALE);
@@ -101,23 +102,24 @@ static void judge_stale(struct service *service, struct chunk *chunk, uint16_t s
 static void tell_corrupt(struct service *service, const struct chunk *chunk, uint16_t slot)
 {
     enum chunk_location_state state;
-    if (chunk_find_location(ns_chunkmap(service->parts.ns), chunk, slot, &state) &&
+    if (chunk_find_location(ns_chunkmap(service_ns(service)), chunk, slot, &state) &&
         state == CHUNK_LOCATION_CORRUPT) {
         return; /* already logged */
     }
     service_event(service, EVENT_REPLICA_BAD, "handle=%016llx addr=%s err=CORRUPT",
-                  (unsigned long long)chunk->handle, registry_get(&service->registry, slot)->addr);
+                  (unsigned long long)chunk->handle,
+                  registry_get(service_registry(service), slot)->addr);
 }
 
 /* True if another server has a good replica. any_server: also one that has followed the fork. */
 static bool has_other_replica(const struct service *service, const struct chunk *chunk,
                               uint16_t slot, bool any_server)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if (location.state == CHUNK_LOCATION_OK && location.server != slot &&
-            (any_server || !service->lineage.diverged[location.server])) {
+            (any_server || !module_lineage(service)->diverged[location.server])) {
             return true;
         }
     }
@@ -131,8 +133,9 @@ static bool has_other_replica(const struct service *service, const struct chunk 
 static enum report_verdict judge_later(struct service *service, const struct chunk *chunk,
                                        uint16_t slot, enum report_verdict verdict)
 {
-    if (service->saw_impossible) {
-        bool is_foreign = service->lineage.forked && service->lineage.diverged[slot];
+    if (service_is_outdated(service)) {
+        bool is_foreign =
+            module_lineage(service)->forked && module_lineage(service)->diverged[slot];
         if (verdict == REPORT_BELIEVE || (verdict == REPORT_OK && is_foreign)) {
             return is_foreign ? REPORT_STALE : REPORT_EARLY;
         }
@@ -146,8 +149,8 @@ static enum report_verdict judge_later(struct service *service, const struct chu
     if (has_other_replica(service, chunk, slot, false)) {
         return REPORT_STALE;
     }
-    if (!service->lineage.confirmed) {
-        service->lineage.deferred = true;
+    if (!module_lineage(service)->confirmed) {
+        module_lineage(service)->deferred = true;
         return REPORT_STALE;
     }
     /* A server that has followed the fork still holds this history's replicas of the chunks that
@@ -165,27 +168,27 @@ static enum report_verdict judge_later(struct service *service, const struct chu
 /* An empty replica may be left of a chunk whose creation never became durable. */
 static bool was_never_issued(const struct service *service, const Gfs__ChunkState *state)
 {
-    return state->handle >= ns_handle_limit(service->parts.ns) ||
-           (service->parts.lineage != NULL && state->length > 0 &&
-            lineage_skipped(service->parts.lineage, state->handle));
+    return state->handle >= ns_handle_limit(service_ns(service)) ||
+           (service_parts(service)->lineage != NULL && state->length > 0 &&
+            lineage_skipped(service_parts(service)->lineage, state->handle));
 }
 
 static void note_unknown(struct service *service, uint16_t slot, uint64_t handle)
 {
-    const struct master_options *options = service->parts.options;
-    const struct registry_server *server = registry_get(&service->registry, slot);
+    const struct master_options *options = service_options(service);
+    const struct registry_server *server = registry_get(service_registry(service), slot);
     uint64_t limit = server->load.chunk_count * options->collect_unknown_percent / 100;
     limit = limit > options->collect_unknown_min ? limit : options->collect_unknown_min;
     limit += server->missed_deletions;
-    bool was_held = collect_unconfirmed(service->collect, slot) > 0;
-    collect_set_limit(service->collect, slot,
+    bool was_held = collect_unconfirmed(service_collect(service), slot) > 0;
+    collect_set_limit(service_collect(service), slot,
                       options->collect_unknown_percent > 0 ? limit : COLLECT_NO_LIMIT);
-    collect_unknown(service->collect, slot, handle, loop_now_ms());
-    if (!was_held && collect_unconfirmed(service->collect, slot) > 0) {
+    collect_unknown(service_collect(service), slot, handle, loop_now_ms());
+    if (!was_held && collect_unconfirmed(service_collect(service), slot) > 0) {
         service_event(service, EVENT_ORPHANS_HELD,
                       "addr=%s unknown=%zu chunks=%llu hint=\"if no files are missing: gfsctl "
                       "orphans give-up\"",
-                      server->addr, collect_unconfirmed(service->collect, slot),
+                      server->addr, collect_unconfirmed(service_collect(service), slot),
                       (unsigned long long)server->load.chunk_count);
     }
 }
@@ -199,12 +202,13 @@ static enum report_verdict distrust(const struct service *service, uint16_t slot
                                     enum report_verdict verdict)
 {
     bool counts = verdict == REPORT_OK || verdict == REPORT_CORRUPT || verdict == REPORT_BELIEVE;
-    if (service->parts.mint == NULL || !counts || ns_origin(service->parts.ns)->keeps_unknown ||
-        !keepers_exclude(&ns_chunkmap(service->parts.ns)->keepers, handle,
-                         registry_get(&service->registry, slot)->keeper)) {
+    if (service_parts(service)->mint == NULL || !counts ||
+        ns_origin(service_ns(service))->keeps_unknown ||
+        !keepers_exclude(&ns_chunkmap(service_ns(service))->keepers, handle,
+                         registry_get(service_registry(service), slot)->keeper)) {
         return verdict;
     }
-    return lease_is_moving(service->leases, handle) ? REPORT_EARLY : REPORT_STALE;
+    return lease_is_moving(service_leases(service), handle) ? REPORT_EARLY : REPORT_STALE;
 }
 
 /* For a report of an incoming replica. The commit of a part that a client wrote may overtake it. */
@@ -212,7 +216,7 @@ static bool predates_commit(const struct service *service, const struct chunk *c
 {
     enum chunk_location_state state;
     return chunk_is_part(chunk) && chunk->version == 1 &&
-           chunk_find_location(ns_chunkmap(service->parts.ns), chunk, slot, &state) &&
+           chunk_find_location(ns_chunkmap(service_ns(service)), chunk, slot, &state) &&
            state == CHUNK_LOCATION_OK;
 }
 
@@ -228,8 +232,8 @@ static enum report_verdict judge(struct service *service, uint16_t slot, const s
         known.released = chunk_released(chunk);
         known.version = chunk->version;
         known.length_bytes = known.released ? 0 : chunk->length_bytes;
-        known.lost_epoch = ns_origin(service->parts.ns)->epoch;
-        known.leased = lease_is_live(service->leases, chunk->handle);
+        known.lost_epoch = ns_origin(service_ns(service))->epoch;
+        known.leased = lease_is_live(service_leases(service), chunk->handle);
     }
     struct report_replica replica = {
         .version = state->version,
@@ -237,14 +241,14 @@ static enum report_verdict judge(struct service *service, uint16_t slot, const s
         .corrupt = state->corrupt,
         .incoming = state->incoming,
     };
-    enum report_verdict verdict = report_judge(&known, &replica, service->parts.epoch);
+    enum report_verdict verdict = report_judge(&known, &replica, service_parts(service)->epoch);
     verdict = distrust(service, slot, state->handle, verdict);
     if (chunk != NULL && state->version > chunk->version) {
         verdict = judge_later(service, chunk, slot, verdict);
     }
     if (chunk != NULL && !known.released && verdict != REPORT_IMPOSSIBLE &&
-        !chunk_has_replicas(ns_chunkmap(service->parts.ns), chunk)) {
-        verdict = service_convert_uses(service, chunk->handle) ? REPORT_EARLY : REPORT_STALE;
+        !chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
+        verdict = service_uses_chunk(service, chunk->handle) ? REPORT_EARLY : REPORT_STALE;
     }
     return verdict;
 }
@@ -252,7 +256,7 @@ static enum report_verdict judge(struct service *service, uint16_t slot, const s
 static enum report_verdict apply(struct service *service, uint16_t slot,
                                  const Gfs__ChunkState *state)
 {
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), state->handle);
     enum report_verdict verdict = judge(service, slot, chunk, state);
     switch (verdict) {
     case REPORT_OK:
@@ -283,14 +287,12 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
         set_location(service, chunk, slot, CHUNK_LOCATION_OK);
         break;
     case REPORT_UNKNOWN:
-        if (!service_cow_makes(service, state->handle) &&
-            !service_convert_uses(service, state->handle) &&
-            !service_direct_makes(service, state->handle)) {
+        if (!service_uses_chunk(service, state->handle)) {
             note_unknown(service, slot, state->handle);
         }
         break;
     case REPORT_IMPOSSIBLE:
-        service_lineage_impossible(service, registry_get(&service->registry, slot), state);
+        service_lineage_impossible(service, registry_get(service_registry(service), slot), state);
         break;
     case REPORT_EARLY:
         break;
@@ -302,10 +304,11 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
  * chunk's. A shadow knows no rounds, so its tokens do not cover that version. */
 static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState *state)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), state->handle);
-    return service->parts.mint != NULL && chunk != NULL && state->version > chunk->version &&
-           !lease_is_live(service->leases, state->handle) &&
-           !lease_is_moving(service->leases, state->handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), state->handle);
+    return service_parts(service)->mint != NULL && chunk != NULL &&
+           state->version > chunk->version &&
+           !lease_is_live(service_leases(service), state->handle) &&
+           !lease_is_moving(service_leases(service), state->handle);
 }
 
 /* An unsettled or corrupt replica needs a settle round. */
@@ -334,12 +337,12 @@ static int compare_handle(const void *key, const void *element)
 
 static void end_sweep(struct service *service, struct service_sweep *take_sweep)
 {
-    DL_DELETE(service->sweeps->list, take_sweep);
-    struct registry_server *server = registry_get(&service->registry, take_sweep->slot);
+    DL_DELETE(module_reports(service)->list, take_sweep);
+    struct registry_server *server = registry_get(service_registry(service), take_sweep->slot);
     if (take_sweep->ends_pass && !server->reported) {
         server->reported = true;
         server->known = true;
-        service->unheard[server->slot] = false;
+        module_servers(service)->unheard[server->slot] = false;
         service_event(service, EVENT_CHUNKSERVER_REPORTED, "addr=%s", server->addr);
     }
     const Gfs__ChunkReportRequest *msg = (const void *)take_sweep->request->msg;
@@ -348,7 +351,7 @@ static void end_sweep(struct service *service, struct service_sweep *take_sweep)
     for (size_t i = 0; unknown != NULL && i < msg->n_chunks; i++) {
         uint64_t handle = msg->chunks[i]->handle;
         if (reply.n_unknown < UNKNOWN_MAX &&
-            chunkmap_find(ns_chunkmap(service->parts.ns), handle) == NULL) {
+            chunkmap_find(ns_chunkmap(service_ns(service)), handle) == NULL) {
             unknown[reply.n_unknown++] = handle;
         }
     }
@@ -387,7 +390,7 @@ static bool report_lists(const Gfs__ChunkReportRequest *msg, uint64_t handle)
 static bool sweep_slice(struct service *service, struct service_sweep *sweep)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     for (uint32_t i = 0; i < SWEEP_SLICE; i++) {
         struct chunk *chunk;
         enum chunk_location_state state;
@@ -396,7 +399,8 @@ static bool sweep_slice(struct service *service, struct service_sweep *sweep)
         }
         if (chunk != NULL && chunk->handle >= msg->first && chunk->handle <= msg->last &&
             chunk_find_location(map, chunk, sweep->slot, &state) &&
-            !report_lists(msg, chunk->handle) && !lease_is_live(service->leases, chunk->handle)) {
+            !report_lists(msg, chunk->handle) &&
+            !lease_is_live(service_leases(service), chunk->handle)) {
             (void)chunk_remove_location(map, chunk, sweep->slot);
         }
     }
@@ -405,9 +409,9 @@ static bool sweep_slice(struct service *service, struct service_sweep *sweep)
 
 static void post_sweep(struct service *service)
 {
-    if (service->sweeps->list != NULL && !service->sweeps->posted) {
-        service->sweeps->posted = true;
-        loop_post(service->parts.loop, &service->sweeps->task);
+    if (module_reports(service)->list != NULL && !module_reports(service)->posted) {
+        module_reports(service)->posted = true;
+        loop_post(service_loop(service), &module_reports(service)->task);
     }
 }
 
@@ -415,37 +419,33 @@ static void run_sweeps(struct loop_task *task)
 {
     struct service *service =
         ((struct service_sweeps *)((char *)task - offsetof(struct service_sweeps, task)))->service;
-    service->sweeps->posted = false;
-    struct service_sweep *sweep = service->sweeps->list;
+    module_reports(service)->posted = false;
+    struct service_sweep *sweep = module_reports(service)->list;
     if (sweep == NULL) {
         return;
     }
     if (sweep_slice(service, sweep)) {
         end_sweep(service, sweep);
     } else { /* round-robin */
-        DL_DELETE(service->sweeps->list, sweep);
-        DL_APPEND(service->sweeps->list, sweep);
+        DL_DELETE(module_reports(service)->list, sweep);
+        DL_APPEND(module_reports(service)->list, sweep);
     }
     post_sweep(service);
 }
 
-enum gfs_err service_sweep_init(struct service *service)
+static enum gfs_err service_sweep_init(struct service *service)
 {
-    service->sweeps = service_alloc(service, sizeof(*service->sweeps));
-    if (service->sweeps == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->sweeps->service = service;
-    service->sweeps->task.fn = run_sweeps;
+    module_reports(service)->service = service;
+    module_reports(service)->task.fn = run_sweeps;
     return GFS_OK;
 }
 
 void service_sweep_drop(struct service *service, uint16_t slot)
 {
     struct service_sweep *sweep, *tmp;
-    DL_FOREACH_SAFE (service->sweeps->list, sweep, tmp) {
+    DL_FOREACH_SAFE (module_reports(service)->list, sweep, tmp) {
         if (sweep->slot == slot) {
-            DL_DELETE(service->sweeps->list, sweep);
+            DL_DELETE(module_reports(service)->list, sweep);
             service_refuse(sweep->request, GFS_ERR_UNKNOWN_SERVER, "register first");
             free(sweep);
         }
@@ -479,7 +479,7 @@ static bool is_located(const struct chunkmap *map, uint64_t handle, uint16_t slo
  * now has a location on this server. */
 static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkReportRequest *msg)
 {
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint64_t handles[INDEX_PREFETCH_MAX] = {0};
     bool all_located = true;
     for (size_t at = 0; at < msg->n_chunks; at += INDEX_PREFETCH_MAX) {
@@ -527,15 +527,16 @@ static void serve_chunk_report(struct service *service, struct rpc_request *take
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;
     }
-    const struct registry_server *server = registry_find(&service->registry, take_request->peer_id);
+    const struct registry_server *server =
+        registry_find(service_registry(service), take_request->peer_id);
     if (server == NULL || !server->up || server->link != take_request->conn) {
         service_refuse(take_request, GFS_ERR_UNKNOWN_SERVER, "register first");
         return;
     }
     size_t waiting;
     struct service_sweep *sweep;
-    DL_COUNT(service->sweeps->list, sweep, waiting);
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    DL_COUNT(module_reports(service)->list, sweep, waiting);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     size_t bytes = sizeof(*sweep) + map->tally.stripe_count * sizeof(sweep->spans[0]);
     sweep = waiting < SWEEPS_MAX ? calloc(1, bytes) : NULL;
     if (sweep == NULL) {
@@ -547,11 +548,16 @@ static void serve_chunk_report(struct service *service, struct rpc_request *take
     sweep->slot = server->slot;
     plan_sweep(map, sweep);
     sweep->ends_pass = msg->last == UINT64_MAX;
-    DL_APPEND(service->sweeps->list, sweep);
+    DL_APPEND(module_reports(service)->list, sweep);
     post_sweep(service);
 }
 
 const struct request_type request_chunk_report = {
     .flags = REQUEST_WHILE_OUTDATED,
     .serve = serve_chunk_report,
+};
+
+const struct master_module reports_module = {
+    .state_bytes = sizeof(struct service_sweeps),
+    .init = service_sweep_init,
 };

@@ -48,8 +48,8 @@ static void round_ended(struct op *op, enum gfs_err err, const struct lease_gran
 /* False: the lease is left to expire. It is not extended. */
 static bool begin_round(struct service *service, struct revoke_call *call)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), call->handle);
-    if (chunk == NULL || service->stopping || service->saw_impossible) {
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), call->handle);
+    if (chunk == NULL || service_is_stopping(service) || service_is_outdated(service)) {
         return false;
     }
     struct lease_chunk state;
@@ -59,7 +59,7 @@ static bool begin_round(struct service *service, struct revoke_call *call)
         state.cut = false;
     }
     call->round = (struct op){.service = service, .leased = round_ended};
-    return lease_settle(service->leases, &state, &call->round.waiter) == GFS_OK;
+    return lease_settle(service_leases(service), &state, &call->round.waiter) == GFS_OK;
 }
 
 static void call_arrived(struct loop_task *task)
@@ -86,8 +86,8 @@ static void call_done(void *arg, const struct rpc_answer *answer)
 static void call_send(struct revoke_call *take_call)
 {
     const struct service *service = take_call->revocation->op->service;
-    const struct registry_server *server = registry_get(&service->registry, take_call->slot);
-    if (server == NULL || !server->up || service->saw_impossible) {
+    const struct registry_server *server = registry_get(service_registry(service), take_call->slot);
+    if (server == NULL || !server->up || service_is_outdated(service)) {
         call_done(take_call, NULL);
         return;
     }
@@ -98,7 +98,7 @@ static void call_send(struct revoke_call *take_call)
     struct rpc_call_args args = {
         .type = GFS_MSG_GRANT_LEASE,
         .msg = &msg.base,
-        .timeout_ms = (uint32_t)service->parts.options->set_version_timeout_ms,
+        .timeout_ms = (uint32_t)service_options(service)->set_version_timeout_ms,
         .done = call_done,
         .arg = take_call,
     };
@@ -115,7 +115,7 @@ static void revoke_at(struct service_revocation *revocation, const struct chunk 
 {
     struct revoke_call *call = need_memory(sizeof(*call));
     *call = (struct revoke_call){.revocation = revocation,
-                                 .loop = revocation->op->service->parts.loop,
+                                 .loop = service_loop(revocation->op->service),
                                  .handle = chunk->handle,
                                  .length_bytes = chunk->length_bytes,
                                  .slot = slot};
@@ -134,17 +134,17 @@ static uint64_t grace_ms(const struct service *service, const struct chunk *chun
 {
     struct lease_grant grant;
     if (chunk->length_bytes > 0 ||
-        !lease_find_granted(service->leases, chunk->handle, loop_now_ms(), &grant)) {
+        !lease_find_granted(service_leases(service), chunk->handle, loop_now_ms(), &grant)) {
         return 0;
     }
-    uint64_t age_ms = service->parts.options->lease_ms - grant.remaining_ms;
+    uint64_t age_ms = service_options(service)->lease_ms - grant.remaining_ms;
     return age_ms < REVOKE_GRACE_MS ? REVOKE_GRACE_MS - age_ms : 0;
 }
 
 /* True while leases of an earlier master may be live. */
 static bool is_young(const struct service *service)
 {
-    return loop_now_ms() - service->started_ms < service->parts.options->lease_ms;
+    return loop_now_ms() - module_servers(service)->started_ms < service_options(service)->lease_ms;
 }
 
 static void revoke_chunk(struct service_revocation *revocation, const struct chunk *chunk)
@@ -152,18 +152,18 @@ static void revoke_chunk(struct service_revocation *revocation, const struct chu
     const struct service *service = revocation->op->service;
     uint32_t version = 0;
     uint16_t primary = 0;
-    if (lease_holder(service->leases, chunk->handle, &version, &primary)) {
+    if (lease_holder(service_leases(service), chunk->handle, &version, &primary)) {
         revoke_at(revocation, chunk, primary, grace_ms(service, chunk));
         return;
     }
-    if (chunk->references > 1 || !chunk_has_replicas(ns_chunkmap(service->parts.ns), chunk)) {
+    if (chunk->references > 1 || !chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
         return; /* it has no lease */
     }
     /* The lease from before a round, or from an earlier master, may be on any replica. */
-    if (is_young(service) || lease_is_known(service->leases, chunk->handle)) {
+    if (is_young(service) || lease_is_known(service_leases(service), chunk->handle)) {
         for (uint32_t i = 0; i < chunk->location_count; i++) {
             revoke_at(revocation, chunk,
-                      chunk_location(ns_chunkmap(service->parts.ns), chunk, i).server, 0);
+                      chunk_location(ns_chunkmap(service_ns(service)), chunk, i).server, 0);
         }
     }
     /* Or on a server that has not reported, or has gone down, which leaves the chunk in doubt. */
@@ -196,13 +196,14 @@ bool service_revoke_range_awaits_reports(const struct service *service, const st
                                          uint32_t first, uint32_t count)
 {
     bool is_starting = is_young(service) && service_is_starting(service);
-    bool has_lost_lease = service->doubted_ms != 0 &&
-                          loop_now_ms() < service->doubted_ms + service->parts.options->lease_ms;
+    bool has_lost_lease =
+        module_servers(service)->doubted_ms != 0 &&
+        loop_now_ms() < module_servers(service)->doubted_ms + service_options(service)->lease_ms;
     if (!is_starting && !has_lost_lease) {
         return false;
     }
     for (uint32_t i = first; i < first + count; i++) {
-        const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, i);
+        const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, i);
         if (chunk == NULL || chunk->references > 1) {
             continue;
         }
@@ -213,7 +214,7 @@ bool service_revoke_range_awaits_reports(const struct service *service, const st
         }
         /* No round can fence its lease, so that must expire, or the replicas return. */
         if (has_lost_lease && chunk->doubted &&
-            state.count < MIN(chunk->goal, service->parts.options->min_replicas)) {
+            state.count < MIN(chunk->goal, service_options(service)->min_replicas)) {
             return true;
         }
     }
@@ -223,7 +224,7 @@ bool service_revoke_range_awaits_reports(const struct service *service, const st
 bool service_revoke_awaits_reports(const struct service *service, const struct inode *inode,
                                    uint64_t length_bytes)
 {
-    struct dropped dropped = find_dropped(service->parts.ns, inode, length_bytes);
+    struct dropped dropped = find_dropped(service_ns(service), inode, length_bytes);
     return service_revoke_range_awaits_reports(service, inode, dropped.first,
                                                dropped.end - dropped.first);
 }
@@ -232,7 +233,7 @@ void service_revoke_range(struct service_revocation *revocation, const struct in
                           uint32_t first, uint32_t count)
 {
     for (uint32_t i = first + count; i > first; i--) {
-        const struct chunk *chunk = ns_chunk_at(revocation->op->service->parts.ns, inode, i - 1);
+        const struct chunk *chunk = ns_chunk_at(service_ns(revocation->op->service), inode, i - 1);
         if (chunk != NULL) {
             revoke_chunk(revocation, chunk);
         }
@@ -243,7 +244,7 @@ void service_revoke_dropped(struct service_revocation *revocation, const struct 
                             uint64_t length_bytes)
 {
     const struct service *service = revocation->op->service;
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct dropped dropped = find_dropped(ns, inode, length_bytes);
     service_revoke_range(revocation, inode, dropped.first, dropped.end - dropped.first);
     if (dropped.end - dropped.first < REVOKE_LOOK_CHUNKS) {
@@ -252,8 +253,8 @@ void service_revoke_dropped(struct service_revocation *revocation, const struct 
     /* A long file: go by the leases instead. Writers of the chunks that stay ask for new ones. */
     const void *cursor = NULL;
     struct lease_grant grant;
-    while (lease_next_granted(service->leases, &cursor, &grant)) {
-        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), grant.handle);
+    while (lease_next_granted(service_leases(service), &cursor, &grant)) {
+        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), grant.handle);
         if (chunk != NULL && ns_chunk_owner(ns, chunk) == inode) {
             revoke_at(revocation, chunk, grant.members[0], 0);
         }

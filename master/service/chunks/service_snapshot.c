@@ -83,24 +83,24 @@ static bool finish(struct service_snapshot *snapshot)
     }
     struct request request;
     struct ns_denial denial;
-    request_init(&request, service->parts.ns, snapshot->op->request);
+    request_init(&request, service_ns(service), snapshot->op->request);
     const struct ns_resolved *to = &request.paths[1].at;
     enum gfs_err err = ns_access(request.ns, &request.user, to, NS_ACCESS_REPLACE, &denial);
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, "the target's permissions have changed");
         return true;
     }
-    err = service_snapshot_touch_name(service, to);
+    err = service_before_name_change(service, to);
     if (err != GFS_OK) {
         return false; /* the target is in another snapshot, which has too many new entries */
     }
-    err = opwindow_reserve(&service->changes);
+    err = opwindow_reserve(service_changes(service));
     if (err == GFS_OK) {
-        err = ns_snapshot_finish(service->parts.ns, &snapshot->copy, to, service_wall_ms(),
-                                 &service->changes);
+        err = ns_snapshot_finish(service_ns(service), &snapshot->copy, to, service_wall_ms(),
+                                 service_changes(service));
     }
     if (err != GFS_OK) {
-        changes_clear(&service->changes);
+        changes_clear(service_changes(service));
         snapshot_fail(snapshot, err, snapshot_detail(err));
         return true;
     }
@@ -114,7 +114,7 @@ static bool finish(struct service_snapshot *snapshot)
                   (const char *)to_path.data, HASH_COUNT(snapshot->settled),
                   (unsigned long long)snapshot->copy.inodes);
     struct op *op = snapshot_let_go(snapshot);
-    service_snapshot_entered(service, to);
+    service_name_added(service, to);
     op_answer_empty(op);
     op_commit(op);
     return true;
@@ -160,7 +160,7 @@ static bool begin_copying(struct service_snapshot *snapshot)
         return snapshot->op != NULL;
     }
     struct request request; /* names may have changed during the wait */
-    request_init(&request, snapshot->service->parts.ns, snapshot->op->request);
+    request_init(&request, service_ns(snapshot->service), snapshot->op->request);
     enum gfs_err err =
         ns_snapshot_begin(request.ns, &request.paths[0].at, target_of(&request), &snapshot->copy);
     if (err == GFS_OK && snapshot->copy.walk.top != snapshot->root) {
@@ -180,9 +180,9 @@ static void copy_slice(struct service_snapshot *snapshot)
     bool more = !snapshot->copy.built;
     enum gfs_err err = GFS_OK;
     if (more) {
-        err = ns_snapshot_run(service->parts.ns, &snapshot->copy, SNAPSHOT_COPY_SLICE,
-                              service_wall_ms(), &service->changes, &more);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        err = ns_snapshot_run(service_ns(service), &snapshot->copy, SNAPSHOT_COPY_SLICE,
+                              service_wall_ms(), service_changes(service), &more);
+        service_save(service);
     }
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, snapshot_detail(err));
@@ -220,8 +220,8 @@ static bool step(struct service_snapshot *snapshot)
     }
     snapshot->todo_count = snapshot->todo_next = 0;
     if (snapshot->looked) {
-        bool again =
-            snapshot->look_again || snapshot->look_servers != snapshot->service->server_changes;
+        bool again = snapshot->look_again ||
+                     snapshot->look_servers != module_servers(snapshot->service)->server_changes;
         if (!(again ? snapshot_begin_look(snapshot) : begin_copying(snapshot))) {
             return false;
         }
@@ -292,10 +292,10 @@ static struct service_snapshot *add_snapshot(struct service *service, struct op 
 {
     size_t count;
     struct service_snapshot *snapshot;
-    DL_COUNT(service->snapshots, snapshot, count);
+    DL_COUNT(module_snapshots(service)->list, snapshot, count);
     snapshot = count < SNAPSHOTS_MAX ? calloc(1, sizeof(*snapshot)) : NULL;
     if (snapshot == NULL ||
-        loop_timer_init(&snapshot->timer, service->parts.loop, on_timer) != GFS_OK) {
+        loop_timer_init(&snapshot->timer, service_loop(service), on_timer) != GFS_OK) {
         free(snapshot);
         return NULL;
     }
@@ -306,7 +306,7 @@ static struct service_snapshot *add_snapshot(struct service *service, struct op 
     snapshot->op = op;
     snapshot->root = root;
     snapshot_more_time(snapshot);
-    DL_APPEND(service->snapshots, snapshot);
+    DL_APPEND(module_snapshots(service)->list, snapshot);
     return snapshot;
 }
 
@@ -317,7 +317,7 @@ static struct service_snapshot *find_first_try(const struct service *service,
 {
     const Gfs__SnapshotRequest *again = (const void *)retry->msg;
     struct service_snapshot *snapshot;
-    DL_FOREACH (service->snapshots, snapshot) {
+    DL_FOREACH (module_snapshots(service)->list, snapshot) {
         const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
         if (snapshot->hold == NULL && id.len > 0 && msg->op_id.len == id.len &&
             snapshot->op->request->type == retry->type &&
@@ -466,12 +466,28 @@ const struct request_type request_archive_snapshot = {
     .start = start_unnamed,
 };
 
-void service_snapshot_stop(struct service *service)
+static void service_snapshot_stop(struct service *service)
 {
     service_snapshot_drop_unnamed(service);
     struct service_snapshot *snapshot, *tmp;
-    DL_FOREACH_SAFE (service->snapshots, snapshot, tmp) {
+    DL_FOREACH_SAFE (module_snapshots(service)->list, snapshot, tmp) {
         snapshot_fail(snapshot, GFS_ERR_STOPPING, NULL);
         run(snapshot); /* its settle rounds, if any, end with the lease table */
     }
 }
+
+static bool is_copying(const struct service *service)
+{
+    return module_snapshots(service)->list != NULL;
+}
+
+const struct master_module snapshots_module = {
+    .state_bytes = sizeof(struct service_snapshots),
+    .maintain = service_snapshot_drop_unnamed,
+    .stop = service_snapshot_stop,
+    .before_change = service_snapshot_touch,
+    .before_name_change = service_snapshot_touch_name,
+    .name_added = service_snapshot_entered,
+    .is_copying = is_copying,
+    .chunk_in_doubt = service_snapshot_doubts,
+};

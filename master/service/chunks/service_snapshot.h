@@ -38,7 +38,7 @@ struct service_snapshot {
     uint64_t look_file; /* the file being scanned; look_chunk is its next chunk */
     uint32_t look_chunk;
     uint32_t look_left;    /* chunks left in this slice */
-    uint64_t look_servers; /* service->server_changes when the scan began */
+    uint64_t look_servers; /* module_servers(service)->server_changes when the scan began */
     bool look_unheard;     /* service_is_somebody_unheard when the scan began */
     bool looked;           /* the scan has reached the end */
     bool look_again;
@@ -59,7 +59,7 @@ struct service_snapshot {
 };
 
 /* ---- service_snapshot_end.c ---- */
-/* Adds the snapshot to service->works, or removes it. */
+/* Adds the snapshot to the work in slices, or removes it. */
 void snapshot_works(struct service_snapshot *snapshot, bool on);
 /* Releases the hold on the source and returns the op, which the caller must answer. */
 struct op *snapshot_let_go(struct service_snapshot *snapshot);
@@ -91,5 +91,21 @@ void snapshot_recheck_empty(struct service_snapshot *snapshot);
 void snapshot_more_time(struct service_snapshot *snapshot);
 /* The inode was created or moved, perhaps into the source tree. */
 void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inode);
+
+struct service_snapshots {
+    struct service_snapshot *list; /* under way */
+    struct unnamed_snapshot *unnamed;
+};
+
+/* The module's hooks. */
+enum gfs_err service_snapshot_touch(struct service *service,
+                                    const struct inode *inode) GFS_MUST_CHECK;
+enum gfs_err service_snapshot_touch_name(struct service *service,
+                                         const struct ns_resolved *at) GFS_MUST_CHECK;
+void service_snapshot_entered(struct service *service, const struct ns_resolved *before);
+/* The chunk needs a settle round: pending snapshots that include it must wait for one. */
+void service_snapshot_doubts(struct service *service, uint64_t handle);
+/* Frees those whose sessions have ended, and all if the service stops. */
+void service_snapshot_drop_unnamed(struct service *service);
 
 #endif

@@ -34,10 +34,10 @@ struct op *snapshot_let_go(struct service_snapshot *snapshot)
 {
     struct op *op = snapshot->op;
     snapshot->op = NULL;
-    DL_DELETE(snapshot->service->snapshots, snapshot);
+    DL_DELETE(module_snapshots(snapshot->service)->list, snapshot);
     loop_timer_disarm(&snapshot->timer);
     snapshot_works(snapshot, false);
-    ns_snapshot_release(snapshot->service->parts.ns, &snapshot->copy);
+    ns_snapshot_release(service_ns(snapshot->service), &snapshot->copy);
     return op;
 }
 

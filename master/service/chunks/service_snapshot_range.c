@@ -41,26 +41,26 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
     struct request request;
     struct ns_share share = {0};
     const char *why = NULL;
-    request_init(&request, service->parts.ns, snapshot->op->request);
+    request_init(&request, service_ns(service), snapshot->op->request);
     enum gfs_err err = find_share(service, &request, &share, &why);
     if (err == GFS_OK &&
-        (inode_id(share.from) != snapshot->root || journal_full(service->parts.journal))) {
+        (inode_id(share.from) != snapshot->root || journal_full(service_journal(service)))) {
         err = GFS_ERR_BUSY;
     }
     if (err == GFS_OK) {
         err = service_begin_write(snapshot->op, share.to);
     }
     if (err == GFS_OK) {
-        err = service_snapshot_touch(service, share.to);
+        err = service_before_change(service, share.to);
     }
     if (err == GFS_OK) {
-        err = opwindow_reserve(&service->changes);
+        err = opwindow_reserve(service_changes(service));
     }
     if (err == GFS_OK) {
-        err = ns_share(request.ns, &share, service_wall_ms(), &service->changes);
+        err = ns_share(request.ns, &share, service_wall_ms(), service_changes(service));
     }
     if (err != GFS_OK) {
-        changes_clear(&service->changes);
+        changes_clear(service_changes(service));
         snapshot_fail(snapshot, err, why);
         return;
     }

@@ -26,42 +26,32 @@ struct settle {
 /* True while leases from the previous master may still be live. */
 static bool is_young(const struct service *service)
 {
-    return loop_now_ms() - service->started_ms < service->parts.options->lease_ms;
+    return loop_now_ms() - module_servers(service)->started_ms < service_options(service)->lease_ms;
 }
 
 void service_snapshot_server_down(struct service *service, const struct registry_server *server)
 {
     const void *cursor = NULL;
     uint64_t handle;
-    while (lease_next_of(service->leases, server->slot, &cursor, &handle)) {
-        struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+    while (lease_next_of(service_leases(service), server->slot, &cursor, &handle)) {
+        struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
         if (chunk != NULL) {
             chunk_doubt(chunk, true);
-            service->doubted_ms = loop_now_ms();
+            module_servers(service)->doubted_ms = loop_now_ms();
         }
     }
     if (server->up || is_young(service)) {
-        service->unheard[server->slot] = true; /* until it has reported */
+        module_servers(service)->unheard[server->slot] = true; /* until it has reported */
     }
-    service->server_changes++;
+    module_servers(service)->server_changes++;
 }
 
 /* ---- what to settle ------------------------------------------------------------------------ */
 
 static bool may_have_lease(const struct service *service, const struct chunk *chunk)
 {
-    return chunk->truncating || is_young(service) || lease_is_known(service->leases, chunk->handle);
-}
-
-bool service_is_somebody_unheard(const struct service *service)
-{
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        if (!server->known || service->unheard[server->slot]) {
-            return true;
-        }
-    }
-    return false;
+    return chunk->truncating || is_young(service) ||
+           lease_is_known(service_leases(service), chunk->handle);
 }
 
 /* True if a replica may hold an unacknowledged write that the others lack: either the chunk is
@@ -71,7 +61,7 @@ static bool may_be_in_doubt(const struct service_snapshot *snapshot, const struc
 {
     const struct service *service = snapshot->service;
     if (chunk->doubted || !snapshot->look_unheard ||
-        chunk->version >> LEASE_EPOCH_SHIFT >= service->first_epoch) {
+        chunk->version >> LEASE_EPOCH_SHIFT >= module_lineage(service)->first_epoch) {
         return chunk->doubted;
     }
     return service_good_replicas(service, chunk, SERVICE_NO_SLOT) < chunk->goal;
@@ -79,7 +69,7 @@ static bool may_be_in_doubt(const struct service_snapshot *snapshot, const struc
 
 static bool wants_settling(const struct service_snapshot *snapshot, const struct chunk *chunk)
 {
-    if (!chunk_has_replicas(ns_chunkmap(snapshot->service->parts.ns), chunk)) {
+    if (!chunk_has_replicas(ns_chunkmap(service_ns(snapshot->service)), chunk)) {
         return false;
     }
     /* Once it is shared, its length cannot be recovered. A round while its file was in the trash
@@ -114,7 +104,7 @@ static void add_todo(struct service_snapshot *snapshot, uint64_t handle)
 static bool look_at_chunks(struct service_snapshot *snapshot, const struct inode *inode,
                            uint32_t *inout_index)
 {
-    const struct namespace *ns = snapshot->service->parts.ns;
+    const struct namespace *ns = service_ns(snapshot->service);
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
     for (; *inout_index < attr.chunk_count; (*inout_index)++) {
@@ -154,7 +144,7 @@ bool snapshot_begin_look(struct service_snapshot *snapshot)
     ns_walk_init(&snapshot->look, snapshot->root);
     snapshot->look_file = 0;
     snapshot->looked = snapshot->look_again = false;
-    snapshot->look_servers = snapshot->service->server_changes;
+    snapshot->look_servers = module_servers(snapshot->service)->server_changes;
     snapshot->look_unheard = service_is_somebody_unheard(snapshot->service);
     return true;
 }
@@ -164,7 +154,7 @@ bool snapshot_look_slice(struct service_snapshot *snapshot)
 {
     bool more = true;
     snapshot->look_left = SNAPSHOT_LOOK_CHUNKS;
-    enum gfs_err err = ns_walk_run(snapshot->service->parts.ns, &snapshot->look,
+    enum gfs_err err = ns_walk_run(service_ns(snapshot->service), &snapshot->look,
                                    SNAPSHOT_LOOK_SLICE, look_visit, snapshot, &more);
     if (snapshot->no_memory) {
         err = GFS_ERR_NO_MEMORY;
@@ -179,7 +169,7 @@ bool snapshot_look_slice(struct service_snapshot *snapshot)
 
 void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inode)
 {
-    const struct namespace *ns = snapshot->service->parts.ns;
+    const struct namespace *ns = service_ns(snapshot->service);
     if (snapshot->copying) {
         ns_snapshot_enters(ns, &snapshot->copy, inode);
     } else if (ns_is_below(ns, inode, snapshot->root)) {
@@ -198,13 +188,13 @@ void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inod
 void service_snapshot_doubts(struct service *service, uint64_t handle)
 {
     struct service_snapshot *snapshot;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
-    const struct inode *owner = service->snapshots != NULL && chunk != NULL
-                                    ? ns_chunk_owner(service->parts.ns, chunk)
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    const struct inode *owner = module_snapshots(service)->list != NULL && chunk != NULL
+                                    ? ns_chunk_owner(service_ns(service), chunk)
                                     : NULL;
-    DL_FOREACH (service->snapshots, snapshot) {
+    DL_FOREACH (module_snapshots(service)->list, snapshot) {
         if (!snapshot->copying && owner != NULL &&
-            ns_is_below(service->parts.ns, owner, snapshot->root)) {
+            ns_is_below(service_ns(service), owner, snapshot->root)) {
             add_todo(snapshot, handle);
         }
     }
@@ -214,7 +204,7 @@ void service_snapshot_doubts(struct service *service, uint64_t handle)
 
 static void fail_chunk(struct service_snapshot *snapshot, enum gfs_err err, uint64_t handle)
 {
-    struct namespace *ns = snapshot->service->parts.ns;
+    struct namespace *ns = service_ns(snapshot->service);
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(ns), handle);
     const struct inode *owner = chunk != NULL ? ns_chunk_owner(ns, chunk) : NULL;
     char path[120] = "";
@@ -266,7 +256,7 @@ static void skip_empty(struct service_snapshot *snapshot, const struct chunk *ch
 
 void snapshot_recheck_empty(struct service_snapshot *snapshot)
 {
-    struct chunkmap *chunks = ns_chunkmap(snapshot->service->parts.ns);
+    struct chunkmap *chunks = ns_chunkmap(service_ns(snapshot->service));
     for (struct settled_chunk **at = &snapshot->empty; *at != NULL;) {
         struct settled_chunk *settled = *at;
         const struct chunk *chunk = chunkmap_find(chunks, settled->handle);
@@ -285,7 +275,7 @@ void snapshot_recheck_empty(struct service_snapshot *snapshot)
 void snapshot_more_time(struct service_snapshot *snapshot)
 {
     snapshot->until_ms =
-        loop_now_ms() + snapshot->service->parts.options->lease_ms + SNAPSHOT_SLACK_MS;
+        loop_now_ms() + service_options(snapshot->service)->lease_ms + SNAPSHOT_SLACK_MS;
 }
 
 static void settle_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
@@ -294,7 +284,7 @@ static void settle_ended(struct op *op, enum gfs_err err, const struct lease_gra
     struct service_snapshot *snapshot = settle->snapshot;
     uint64_t handle = settle->handle;
     free(settle);
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(snapshot->service->parts.ns), handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(snapshot->service)), handle);
     snapshot->settling--;
     if (chunk != NULL && !chunk_released(chunk)) {
         if (err == GFS_OK) {
@@ -316,14 +306,14 @@ static void settle_ended(struct op *op, enum gfs_err err, const struct lease_gra
 static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handle)
 {
     struct service *service = snapshot->service;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
     if (chunk == NULL || chunk_released(chunk) || !wants_settling(snapshot, chunk)) {
         return GFS_OK;
     }
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
     if (service_awaits_replicas(service, &state, chunk->goal) ||
-        journal_full(service->parts.journal)) {
+        journal_full(service_journal(service))) {
         return GFS_ERR_BUSY;
     }
     if (state.count == 0 && is_empty(chunk)) {
@@ -338,7 +328,7 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
     settle->handle = handle;
     settle->op.service = service;
     settle->op.leased = settle_ended;
-    enum gfs_err err = lease_settle(service->leases, &state, &settle->op.waiter);
+    enum gfs_err err = lease_settle(service_leases(service), &state, &settle->op.waiter);
     if (err == GFS_OK) {
         snapshot->settling++;
         return GFS_OK;
@@ -350,7 +340,8 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
     }
     /* Only a previous master can have granted this lease: wait for it to expire. */
     bool ends = err == GFS_ERR_NO_REPLICA && is_young(service) &&
-                !may_be_in_doubt(snapshot, chunk) && !lease_is_known(service->leases, handle);
+                !may_be_in_doubt(snapshot, chunk) &&
+                !lease_is_known(service_leases(service), handle);
     return ends ? GFS_ERR_BUSY : err;
 }
 

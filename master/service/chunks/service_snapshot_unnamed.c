@@ -20,7 +20,7 @@ enum gfs_err snapshot_keep_unnamed(struct service *service, uint64_t session,
 {
     size_t count = 0;
     struct unnamed_snapshot *kept = NULL;
-    LL_COUNT(service->unnamed_snapshots, kept, count);
+    LL_COUNT(module_snapshots(service)->unnamed, kept, count);
     if (count >= UNNAMED_MAX) {
         return GFS_ERR_BUSY;
     }
@@ -31,27 +31,28 @@ enum gfs_err snapshot_keep_unnamed(struct service *service, uint64_t session,
     kept->session = session;
     kept->copy = *take_copy;
     *take_copy = (struct ns_snapshot){0};
-    LL_APPEND(service->unnamed_snapshots, kept);
+    LL_APPEND(module_snapshots(service)->unnamed, kept);
     return GFS_OK;
 }
 
 const struct ns_snapshot *service_snapshot_of(const struct service *service, uint64_t session)
 {
     const struct unnamed_snapshot *kept = NULL;
-    LL_SEARCH_SCALAR(service->unnamed_snapshots, kept, session, session);
+    LL_SEARCH_SCALAR(module_snapshots(service)->unnamed, kept, session, session);
     return kept != NULL ? &kept->copy : NULL;
 }
 
 void service_snapshot_drop_unnamed(struct service *service)
 {
-    for (struct unnamed_snapshot **at = &service->unnamed_snapshots; *at != NULL;) {
+    for (struct unnamed_snapshot **at = &module_snapshots(service)->unnamed; *at != NULL;) {
         struct unnamed_snapshot *kept = *at;
-        if (!service->stopping && sessions_find(service->sessions, kept->session) != NULL) {
+        if (!service_is_stopping(service) &&
+            sessions_find(service_sessions(service), kept->session) != NULL) {
             at = &kept->next;
             continue;
         }
         *at = kept->next;
-        ns_snapshot_release(service->parts.ns, &kept->copy);
+        ns_snapshot_release(service_ns(service), &kept->copy);
         free(kept);
     }
 }

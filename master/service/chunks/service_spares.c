@@ -43,12 +43,6 @@ struct service_spares {
     uint64_t halved_ms;
 };
 
-enum gfs_err service_spares_init(struct service *service)
-{
-    service->spares = service_alloc(service, sizeof(*service->spares));
-    return service->spares != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
 static struct spare_kind kind_of(const struct ns_create_args *args)
 {
     return (
@@ -86,11 +80,11 @@ static struct inode *spare_at(const struct service *service, const struct spare_
 {
     struct inode *inode = NULL;
     struct inode_attr attr;
-    if (ns_inode(service->parts.ns, pool->ring[(pool->first + i) % SPARES_MAX].inode, &inode) !=
+    if (ns_inode(service_ns(service), pool->ring[(pool->first + i) % SPARES_MAX].inode, &inode) !=
         GFS_OK) {
         return NULL;
     }
-    ns_attr(service->parts.ns, inode, &attr);
+    ns_attr(service_ns(service), inode, &attr);
     return attr.anonymous && attr.length_bytes == 0 && attr.chunk_count == 1 ? inode : NULL;
 }
 
@@ -104,9 +98,10 @@ static void pop(struct spare_pool *pool)
 /* Without memory the file stays until anonymous_ttl_s. */
 static void abandon(struct service *service, struct inode *inode)
 {
-    enum gfs_err err = ns_abandon(service->parts.ns, inode, service_wall_ms(), &service->changes);
+    enum gfs_err err =
+        ns_abandon(service_ns(service), inode, service_wall_ms(), service_changes(service));
     (void)err;
-    journal_append_lazily(service->parts.journal, &service->changes, NULL);
+    service_save_as(service, service_changes(service), SAVE_LAZILY, NULL);
 }
 
 static void drop_oldest(struct service *service, struct spare_pool *pool)
@@ -120,7 +115,7 @@ static void drop_oldest(struct service *service, struct spare_pool *pool)
 
 static bool oldest_has_expired(const struct service *service, const struct spare_pool *pool)
 {
-    uint64_t life_ms = MIN(SPARE_LIFE_MS, service->parts.options->lease_ms / 4);
+    uint64_t life_ms = MIN(SPARE_LIFE_MS, service_options(service)->lease_ms / 4);
     return loop_now_ms() - pool->ring[pool->first].made_ms >= life_ms;
 }
 
@@ -128,8 +123,8 @@ static bool oldest_has_expired(const struct service *service, const struct spare
 static bool find_lease(const struct service *service, const struct inode *inode,
                        struct lease_grant *ret_grant)
 {
-    const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, 0);
-    return lease_find_granted(service->leases, chunk->handle, loop_now_ms(), ret_grant);
+    const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, 0);
+    return lease_find_granted(service_leases(service), chunk->handle, loop_now_ms(), ret_grant);
 }
 
 /* Whether the oldest spare is ready, or will be, and is placed as well as a new chunk would be. */
@@ -140,17 +135,18 @@ static bool oldest_is_fit(const struct service *service, const struct spare_pool
     if (inode == NULL || oldest_has_expired(service, pool)) {
         return false;
     }
-    const struct chunk *chunk = ns_chunk_at(service->parts.ns, inode, 0);
+    const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, 0);
     if (!find_lease(service, inode, &grant)) {
-        return lease_is_moving(service->leases, chunk->handle);
+        return lease_is_moving(service_leases(service), chunk->handle);
     }
     for (uint8_t i = 0; i < grant.count; i++) {
-        const struct registry_server *server = registry_get(&service->registry, grant.members[i]);
+        const struct registry_server *server =
+            registry_get(service_registry(service), grant.members[i]);
         if (!registry_takes_chunks(server) || server->slow || server->doubts > 0) {
             return false;
         }
     }
-    return grant.count >= MIN(chunk->goal, service->registry.up_count);
+    return grant.count >= MIN(chunk->goal, service_registry(service)->up_count);
 }
 
 static bool make_one(struct service *service, struct spare_pool *pool, const struct ns_resolved *at,
@@ -159,11 +155,11 @@ static bool make_one(struct service *service, struct spare_pool *pool, const str
     struct inode *inode = NULL;
     struct fresh *fresh = NULL;
     bool created = false;
-    if (ns_create(service->parts.ns, at, args, service_wall_ms(), &service->changes, &inode,
-                  &created) != GFS_OK) {
+    if (ns_create(service_ns(service), at, args, service_wall_ms(), service_changes(service),
+                  &inode, &created) != GFS_OK) {
         return false;
     }
-    ns_anonymous_touch(service->parts.ns, inode, ns_uptime_ms(service->parts.ns));
+    ns_anonymous_touch(service_ns(service), inode, ns_uptime_ms(service_ns(service)));
     if (service_fresh_prepare(service, inode, 0, NULL, 0, &fresh) != GFS_OK) {
         abandon(service, inode);
         pool->run = 0;
@@ -179,11 +175,11 @@ static bool make_one(struct service *service, struct spare_pool *pool, const str
 void service_spares_restock(struct service *service, const struct ns_resolved *at,
                             const struct ns_create_args *args)
 {
-    assert(args->anonymous && args->spare == NULL && changes_empty(&service->changes));
-    uint64_t after = service->parts.options->spares_after;
+    assert(args->anonymous && args->spare == NULL && changes_empty(service_changes(service)));
+    uint64_t after = service_options(service)->spares_after;
     const struct spare_kind kind = kind_of(args);
-    struct spare_pool *pool = find_pool(service->spares, &kind);
-    pool = pool != NULL ? pool : add_pool(service->spares, &kind);
+    struct spare_pool *pool = find_pool(module_spares(service), &kind);
+    pool = pool != NULL ? pool : add_pool(module_spares(service), &kind);
     if (pool == NULL) {
         return;
     }
@@ -205,7 +201,7 @@ struct inode *service_spare_find(struct service *service, const struct ns_create
                                  struct lease_grant *ret_grant)
 {
     const struct spare_kind kind = kind_of(args);
-    const struct spare_pool *pool = find_pool(service->spares, &kind);
+    const struct spare_pool *pool = find_pool(module_spares(service), &kind);
     struct inode *inode = pool != NULL && pool->count > 0 ? spare_at(service, pool, 0) : NULL;
     return inode != NULL && find_lease(service, inode, ret_grant) ? inode : NULL;
 }
@@ -213,7 +209,7 @@ struct inode *service_spare_find(struct service *service, const struct ns_create
 void service_spare_offered(struct service *service, const struct ns_create_args *args, bool taken)
 {
     const struct spare_kind kind = kind_of(args);
-    struct spare_pool *pool = find_pool(service->spares, &kind);
+    struct spare_pool *pool = find_pool(module_spares(service), &kind);
     assert(pool != NULL && spare_at(service, pool, 0) == args->spare);
     if (taken) {
         pop(pool);
@@ -226,7 +222,7 @@ uint64_t service_spare_count(const struct service *service)
 {
     uint64_t count = 0;
     for (uint32_t i = 0; i < SPARE_POOLS; i++) {
-        const struct spare_pool *pool = &service->spares->pools[i];
+        const struct spare_pool *pool = &module_spares(service)->pools[i];
         for (uint32_t k = 0; k < pool->count; k++) {
             count += spare_at(service, pool, k) != NULL;
         }
@@ -234,10 +230,11 @@ uint64_t service_spare_count(const struct service *service)
     return count;
 }
 
-void service_spares_tick(struct service *service)
+/* Drops old spares; all of them when the service stops. */
+static void service_spares_tick(struct service *service)
 {
-    struct service_spares *spares = service->spares;
-    if (journal_full(service->parts.journal)) {
+    struct service_spares *spares = module_spares(service);
+    if (journal_full(service_journal(service))) {
         return;
     }
     uint64_t now_ms = loop_now_ms();
@@ -247,8 +244,22 @@ void service_spares_tick(struct service *service)
         struct spare_pool *pool = &spares->pools[i];
         pool->demand >>= halves;
         pool->run = now_ms - pool->used_ms < SPARE_RUN_MS ? pool->run : 0;
-        while (pool->count > 0 && (service->stopping || oldest_has_expired(service, pool))) {
+        while (pool->count > 0 &&
+               (service_is_stopping(service) || oldest_has_expired(service, pool))) {
             drop_oldest(service, pool);
         }
     }
 }
+
+static void stop(struct service *service)
+{
+    if (service_may_flush(service)) {
+        service_spares_tick(service);
+    }
+}
+
+const struct master_module spares_module = {
+    .state_bytes = sizeof(struct service_spares),
+    .maintain = service_spares_tick,
+    .stop = stop,
+};

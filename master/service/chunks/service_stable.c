@@ -33,6 +33,10 @@ struct service_leased_file {
     UT_hash_handle hh;
 };
 
+struct service_stable {
+    struct service_leased_file *files;
+};
+
 static uint64_t mtime_of(const struct namespace *ns, const struct inode *inode)
 {
     struct inode_attr attr;
@@ -42,39 +46,39 @@ static uint64_t mtime_of(const struct namespace *ns, const struct inode *inode)
 
 static void prolong(struct service *service, struct service_leased_file *file)
 {
-    file->until_ms = loop_now_ms() + service->parts.options->lease_ms;
-    HASH_ADD(hh, service->leased_files, inode, sizeof(file->inode), file);
+    file->until_ms = loop_now_ms() + service_options(service)->lease_ms;
+    HASH_ADD(hh, module_stable(service)->files, inode, sizeof(file->inode), file);
 }
 
 /* False: not now. */
 static bool commit_for_writer(struct service *service, const struct service_leased_file *file)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct inode *inode = NULL;
     if (ns_inode(ns, file->inode, &inode) != GFS_OK || ns_is_removed(ns, inode) ||
         mtime_of(ns, inode) != file->mtime_ns) {
         return true;
     }
-    if (sessions_has_writer(service->sessions, file->inode) || service->saw_impossible ||
-        journal_full(service->parts.journal) ||
-        ns_touch(ns, inode, true, service_wall_ms(), &service->changes) != GFS_OK) {
+    if (sessions_has_writer(service_sessions(service), file->inode) ||
+        service_is_outdated(service) || journal_full(service_journal(service)) ||
+        ns_touch(ns, inode, true, service_wall_ms(), service_changes(service)) != GFS_OK) {
         return false;
     }
-    journal_append(service->parts.journal, &service->changes, NULL);
+    service_save(service);
     return true;
 }
 
 static void end_oldest(struct service *service, bool is_early)
 {
-    struct service_leased_file *file = service->leased_files;
-    const struct inode_change change = {.sequence = journal_appended(service->parts.journal),
+    struct service_leased_file *file = module_stable(service)->files;
+    const struct inode_change change = {.sequence = journal_appended(service_journal(service)),
                                         .inode = file->inode,
                                         .data = true};
-    if (file->outdates_pages && sessions_is_watched(service->sessions, file->inode)) {
-        sessions_changed(service->sessions, &change);
+    if (file->outdates_pages && sessions_is_watched(service_sessions(service), file->inode)) {
+        sessions_changed(service_sessions(service), &change);
     }
     assert(file->hh.prev == NULL);
-    HASH_DEL(service->leased_files, file);
+    HASH_DEL(module_stable(service)->files, file);
     if (!is_early && file->awaits_commit && !commit_for_writer(service, file)) {
         file->outdates_pages = false;
         prolong(service, file);
@@ -86,18 +90,18 @@ static void end_oldest(struct service *service, bool is_early)
 static struct service_leased_file *find(const struct service *service, uint64_t inode)
 {
     struct service_leased_file *file;
-    HASH_FIND(hh, service->leased_files, &inode, sizeof(inode), file);
+    HASH_FIND(hh, module_stable(service)->files, &inode, sizeof(inode), file);
     return file;
 }
 
 static struct service_leased_file *note_lease(struct service *service, uint64_t inode)
 {
-    if (HASH_COUNT(service->leased_files) >= LEASED_FILES_MAX) {
+    if (HASH_COUNT(module_stable(service)->files) >= LEASED_FILES_MAX) {
         end_oldest(service, true);
     }
     struct service_leased_file *file = find(service, inode);
     if (file != NULL) {
-        HASH_DEL(service->leased_files, file);
+        HASH_DEL(module_stable(service)->files, file);
     } else {
         file = need_memory(sizeof(*file));
         *file = (struct service_leased_file){.inode = inode};
@@ -108,7 +112,7 @@ static struct service_leased_file *note_lease(struct service *service, uint64_t 
 
 void service_stable_expect_change(struct service *service, const struct chunk *chunk)
 {
-    const struct inode *owner = chunk != NULL ? ns_chunk_owner(service->parts.ns, chunk) : NULL;
+    const struct inode *owner = chunk != NULL ? ns_chunk_owner(service_ns(service), chunk) : NULL;
     if (owner != NULL) {
         note_lease(service, inode_id(owner))->outdates_pages = true;
     }
@@ -122,20 +126,20 @@ void service_stable_note_commit(struct service *service, uint64_t inode)
     }
 }
 
-void service_stable_tick(struct service *service)
+static void service_stable_tick(struct service *service)
 {
     uint64_t now_ms = loop_now_ms();
-    for (uint32_t i = 0; i < LEASED_SLICE && service->leased_files != NULL &&
-                         service->leased_files->until_ms <= now_ms;
+    for (uint32_t i = 0; i < LEASED_SLICE && module_stable(service)->files != NULL &&
+                         module_stable(service)->files->until_ms <= now_ms;
          i++) {
         end_oldest(service, false);
     }
 }
 
-void service_stable_free(struct service *service)
+static void service_stable_free(struct service *service)
 {
-    struct service_leased_file *file = service->leased_files;
-    HASH_CLEAR(hh, service->leased_files);
+    struct service_leased_file *file = module_stable(service)->files;
+    HASH_CLEAR(hh, module_stable(service)->files);
     while (file != NULL) {
         struct service_leased_file *next = file->hh.next;
         free(file);
@@ -145,17 +149,17 @@ void service_stable_free(struct service *service)
 
 void service_stable_note_extension(struct service *service, uint64_t handle)
 {
-    if (lease_is_untracked(service->leases, handle)) {
+    if (lease_is_untracked(service_leases(service), handle)) {
         service_stable_expect_change(service,
-                                     chunkmap_find(ns_chunkmap(service->parts.ns), handle));
+                                     chunkmap_find(ns_chunkmap(service_ns(service)), handle));
     }
 }
 
 /* The end of a writer shows as the release of its handle, or as the publication of its file. */
 void service_stable_note_holder(const struct op *op, const struct lease_grant *grant)
 {
-    const struct namespace *ns = op->service->parts.ns;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(op->service->parts.ns), grant->handle);
+    const struct namespace *ns = service_ns(op->service);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(op->service)), grant->handle);
     const struct inode *owner = chunk != NULL ? ns_chunk_owner(ns, chunk) : NULL;
     struct inode_attr attr = {0};
     if (owner != NULL) {
@@ -166,11 +170,15 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
         file->awaits_commit = true;
         file->mtime_ns = mtime_of(ns, owner);
     }
-    if (op_has_open(op, attr.inode)) {
-        service_convert_hold(op->service, grant->handle, CONVERT_HOLDER_TRACKED);
-    } else if (!attr.anonymous) {
-        lease_note_untracked(op->service->leases, grant);
-        service_convert_hold(op->service, grant->handle, CONVERT_HOLDER_UNTRACKED);
+    bool is_tracked = op_has_open(op, attr.inode);
+    if (!is_tracked && attr.anonymous) {
+        return;
+    }
+    FOR_MODULES_WITH (chunk_leased) {
+        module->chunk_leased(op->service, grant->handle, is_tracked);
+    }
+    if (!is_tracked) {
+        lease_note_untracked(service_leases(op->service), grant);
         service_stable_expect_change(op->service, chunk);
     }
 }
@@ -178,31 +186,32 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
 static bool is_stable(struct service *service, const struct chunk *chunk, bool has_writers)
 {
     uint64_t now_ms = loop_now_ms();
-    uint64_t lease_ms = service->parts.options->lease_ms;
-    if (!chunk_has_replicas(ns_chunkmap(service->parts.ns), chunk)) {
+    uint64_t lease_ms = service_options(service)->lease_ms;
+    if (!chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
         return true;
     }
     /* The table forgets a lease whose primary has gone down. */
-    if (chunk->truncating || (chunk->doubted && now_ms < service->doubted_ms + lease_ms)) {
+    if (chunk->truncating ||
+        (chunk->doubted && now_ms < module_servers(service)->doubted_ms + lease_ms)) {
         return false;
     }
-    if (lease_is_known(service->leases, chunk->handle)) {
-        return lease_freeze(service->leases, chunk->handle, has_writers, now_ms);
+    if (lease_is_known(service_leases(service), chunk->handle)) {
+        return lease_freeze(service_leases(service), chunk->handle, has_writers, now_ms);
     }
     /* An earlier leader's lease may be live, unless the chunk is shared and so never written. */
-    return chunk->references > 1 || now_ms >= service->started_ms + lease_ms;
+    return chunk->references > 1 || now_ms >= module_servers(service)->started_ms + lease_ms;
 }
 
 void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksReply *reply)
 {
     struct service *service = op->service;
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     uint8_t cluster_id[GFS_UUID_BYTES];
     ns_cluster_id(ns, cluster_id);
     reply->cluster_id = op_copy(op, cluster_id, sizeof(cluster_id));
-    bool has_writers = sessions_has_writer(service->sessions, inode_id(inode));
+    bool has_writers = sessions_has_writer(service_sessions(service), inode_id(inode));
     bool needs_encryption =
-        service->parts.options->require_encryption || ns_label(ns, inode) == LABEL_ENCRYPTED;
+        service_options(service)->require_encryption || ns_label(ns, inode) == LABEL_ENCRYPTED;
     for (size_t i = 0; i < reply->n_chunks; i++) {
         Gfs__ChunkInfo *info = reply->chunks[i];
         const struct chunk *chunk = ns_chunk_at(ns, inode, info->index);
@@ -212,3 +221,9 @@ void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksRe
         }
     }
 }
+
+const struct master_module stable_module = {
+    .state_bytes = sizeof(struct service_stable),
+    .tick = service_stable_tick,
+    .release = service_stable_free,
+};

@@ -3,22 +3,22 @@
 
 bool service_is_starting(const struct service *service)
 {
-    uint64_t age_ms = loop_now_ms() - service->started_ms;
-    return age_ms < service->parts.options->startup_wait_ms;
+    uint64_t age_ms = loop_now_ms() - module_servers(service)->started_ms;
+    return age_ms < service_options(service)->startup_wait_ms;
 }
 
 /* True shortly after a start without server records: unknown servers may still register. */
 static bool knows_nobody(const struct service *service)
 {
-    return service->known_at_start == 0 &&
-           loop_now_ms() - service->started_ms < SERVICE_STRANGERS_MS;
+    return module_servers(service)->known_at_start == 0 &&
+           loop_now_ms() - module_servers(service)->started_ms < SERVICE_STRANGERS_MS;
 }
 
 bool service_awaits_reports(const struct service *service)
 {
     uint64_t now_ms = loop_now_ms();
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (!server->known &&
             (server->up || registry_may_come_back(server, now_ms, SERVICE_COMES_BACK_MS))) {
             return true;
@@ -27,9 +27,13 @@ bool service_awaits_reports(const struct service *service)
     return knows_nobody(service);
 }
 
-bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
-                             uint32_t goal)
+bool service_is_somebody_unheard(const struct service *service)
 {
-    return chunk->goal > 0 && chunk->count < goal && service_is_starting(service) &&
-           !lease_is_live(service->leases, chunk->handle) && service_awaits_reports(service);
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        if (!server->known || module_servers(service)->unheard[server->slot]) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -18,7 +18,7 @@ struct suspect_ping {
 static void ping_answered(struct loop_task *task)
 {
     struct suspect_ping *ping = (struct suspect_ping *)task;
-    registry_get(&ping->service->registry, ping->slot)->doubts = 0;
+    registry_get(service_registry(ping->service), ping->slot)->doubts = 0;
     free(ping);
 }
 
@@ -27,7 +27,7 @@ static void ping_done(void *arg, const struct rpc_answer *answer)
 {
     struct suspect_ping *ping = arg;
     if (answer->err == GFS_OK) {
-        loop_post(ping->service->parts.loop, &ping->task);
+        loop_post(service_loop(ping->service), &ping->task);
     } else {
         free(ping);
     }
@@ -36,9 +36,9 @@ static void ping_done(void *arg, const struct rpc_answer *answer)
 void service_suspect(struct service *service, const struct registry_server *server)
 {
     static const Gfs__Ping msg = GFS__PING__INIT;
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     bool is_new = server->doubts == 0;
-    registry_doubt(&service->registry, server->slot);
+    registry_doubt(service_registry(service), server->slot);
     struct suspect_ping *ping = is_new && server->up ? malloc(sizeof(*ping)) : NULL;
     if (ping == NULL) {
         return;

@@ -7,10 +7,20 @@ void service_note_copy(struct service *service, const struct chunk *chunk, uint1
     uint16_t holders[CHUNK_LOCATIONS_MAX];
     size_t count = 0;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
         if (location.state == CHUNK_LOCATION_OK) {
             holders[count++] = location.server;
         }
     }
-    voters_note_copy(service->voters, chunk->handle, holders, count, target);
+    voters_note_copy(module_voters(service), chunk->handle, holders, count, target);
 }
+
+static void release(struct service *service)
+{
+    voters_release(module_voters(service));
+}
+
+const struct master_module voters_module = {
+    .state_bytes = sizeof(struct voters),
+    .release = release,
+};

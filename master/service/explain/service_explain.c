@@ -106,11 +106,11 @@ bool explain_is_early(const struct service *service)
     if (service_is_starting(service)) {
         return true;
     }
-    if (loop_now_ms() - service->started_ms >= EXPLAIN_EARLY_MS) {
+    if (loop_now_ms() - module_servers(service)->started_ms >= EXPLAIN_EARLY_MS) {
         return false;
     }
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (server->up && !server->reported) {
             return true;
         }
@@ -121,7 +121,7 @@ bool explain_is_early(const struct service *service)
 ProtobufCBinaryData explain_path(struct op *op, const struct inode *inode)
 {
     uint8_t path[GFS_PATH_MAX_BYTES];
-    size_t len = ns_path(op->service->parts.ns, inode, path, sizeof(path));
+    size_t len = ns_path(service_ns(op->service), inode, path, sizeof(path));
     return op_copy(op, path, len <= sizeof(path) ? len : 0);
 }
 
@@ -131,13 +131,14 @@ static void add_replicas(struct op *op, const struct chunk *chunk, Gfs__CheckedC
     struct service *service = op->service;
     Gfs__Replica *replicas = op_alloc(op, chunk->location_count, sizeof(*replicas));
     for (uint32_t i = 0; replicas != NULL && i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-        const struct registry_server *server = registry_get(&service->registry, location.server);
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        const struct registry_server *server =
+            registry_get(service_registry(service), location.server);
         gfs__replica__init(&replicas[i]);
         replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
         replicas[i].addr = op_copy_text(op, server->addr);
         replicas[i].rack = op_copy_text(op, server->rack);
-        replicas[i].state = service_replica_state(&service->registry, &location);
+        replicas[i].state = service_replica_state(service_registry(service), &location);
         checked->replicas[checked->n_replicas++] = &replicas[i];
     }
 }
@@ -146,7 +147,7 @@ static void add_replicas(struct op *op, const struct chunk *chunk, Gfs__CheckedC
 static bool fill_replicas(struct op *op, const struct chunk *chunk, struct code code,
                           Gfs__CheckedChunk *checked)
 {
-    const struct chunkmap *map = ns_chunkmap(op->service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(op->service));
     const struct chunk *pieces[CODE_PARTS_MAX];
     uint32_t count = code.data > 0 ? code_parts(code) : 1;
     size_t locations = 0;
@@ -169,7 +170,7 @@ Gfs__CheckedChunk *explain_chunk(struct op *op, const struct inode *file, uint32
         return NULL;
     }
     gfs__checked_chunk__init(checked);
-    if (file != NULL && !ns_is_removed(op->service->parts.ns, file)) {
+    if (file != NULL && !ns_is_removed(service_ns(op->service), file)) {
         checked->path = explain_path(op, file);
     }
     checked->index = index;

@@ -33,7 +33,7 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     struct fsck *fsck = arg;
     struct explain_health health;
     const struct ns_user user = service_user(fsck->op->request);
-    if (!ns_may_list(fsck->op->service->parts.ns, &user, fsck->top, file)) {
+    if (!ns_may_list(service_ns(fsck->op->service), &user, fsck->top, file)) {
         return true;
     }
     fsck->coded += chunk_stripe_set(fsck->view.map, chunk) != NULL;
@@ -69,7 +69,7 @@ static bool fsck_files(struct fsck *fsck, const Gfs__CheckPlace *from)
         return false;
     }
     bool more =
-        ns_check_run(op->service->parts.ns, &place, fsck->top, FSCK_SLICE, fsck_chunk, fsck);
+        ns_check_run(service_ns(op->service), &place, fsck->top, FSCK_SLICE, fsck_chunk, fsck);
     fsck->reply->files = place.files;
     fsck->reply->chunks = place.chunks;
     fsck->reply->next->inode = place.inode;
@@ -89,9 +89,10 @@ static bool fsck_orphans(struct fsck *fsck, uint64_t from)
         return true;
     }
     uint64_t at = from, now_ms = loop_now_ms();
-    size_t count = collect_orphans(service->collect, &at, list, FSCK_ORPHANS_PAGE);
+    size_t count = collect_orphans(service_collect(service), &at, list, FSCK_ORPHANS_PAGE);
     for (size_t i = 0; i < count; i++) {
-        const struct registry_server *server = registry_get(&service->registry, list[i].slot);
+        const struct registry_server *server =
+            registry_get(service_registry(service), list[i].slot);
         gfs__orphan__init(&orphans[i]);
         orphans[i].handle = list[i].handle;
         orphans[i].addr = op_copy_text(op, server->addr);

@@ -21,14 +21,8 @@ struct service_recount {
 
 static enum gfs_err begin(struct service *service)
 {
-    if (service->recount == NULL) {
-        service->recount = calloc(1, sizeof(*service->recount));
-    }
-    struct service_recount *counts = service->recount;
-    if (counts == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = recount_new(service->parts.ns, &counts->recount);
+    struct service_recount *counts = module_recount(service);
+    enum gfs_err err = recount_new(service_ns(service), &counts->recount);
     counts->id += err == GFS_OK;
     return err;
 }
@@ -59,7 +53,7 @@ static void fill(struct op *op, const struct recount_found *found, Gfs__Miscount
     to->is = found->is;
     if (found->kind == RECOUNT_HOLDERS) {
         to->handle = found->id;
-    } else if (ns_inode(op->service->parts.ns, found->id, &dir) == GFS_OK) {
+    } else if (ns_inode(service_ns(op->service), found->id, &dir) == GFS_OK) {
         to->path = explain_path(op, dir);
     }
 }
@@ -82,15 +76,14 @@ static void fill_all(struct op *op, const struct service_recount *counts, Gfs__F
 bool service_recount_run(struct op *op, uint64_t id, Gfs__FsckReply *reply)
 {
     struct service *service = op->service;
-    struct service_recount *counts = service->recount;
-    bool has_ended = counts != NULL && id != 0 && id == counts->ended;
-    if (!has_ended && (counts == NULL || counts->recount == NULL)) {
+    struct service_recount *counts = module_recount(service);
+    bool has_ended = id != 0 && id == counts->ended;
+    if (!has_ended && counts->recount == NULL) {
         enum gfs_err err = begin(service);
         if (err != GFS_OK) {
             op->err = err;
             return false;
         }
-        counts = service->recount;
     }
     if (!has_ended) {
         counts->asked_ms = loop_now_ms();
@@ -104,20 +97,23 @@ bool service_recount_run(struct op *op, uint64_t id, Gfs__FsckReply *reply)
     return true;
 }
 
-void service_recount_tick(struct service *service)
+/* Drops a recount that no client is continuing. */
+static void service_recount_tick(struct service *service)
 {
-    struct service_recount *counts = service->recount;
-    if (counts != NULL && counts->recount != NULL &&
-        loop_now_ms() - counts->asked_ms >= RECOUNT_IDLE_MS) {
+    struct service_recount *counts = module_recount(service);
+    if (counts->recount != NULL && loop_now_ms() - counts->asked_ms >= RECOUNT_IDLE_MS) {
         recount_free(counts->recount);
         counts->recount = NULL;
     }
 }
 
-void service_recount_free(struct service *service)
+static void service_recount_free(struct service *service)
 {
-    if (service->recount != NULL) {
-        recount_free(service->recount->recount);
-        free(service->recount);
-    }
+    recount_free(module_recount(service)->recount);
 }
+
+const struct master_module recount_module = {
+    .state_bytes = sizeof(struct service_recount),
+    .each_second = service_recount_tick,
+    .release = service_recount_free,
+};

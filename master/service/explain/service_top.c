@@ -34,20 +34,20 @@ static const char *type_name(uint32_t type)
     }
 }
 
-enum gfs_err service_top_init(struct service *service)
+static void guard(struct service *service, struct request *request)
 {
-    service->top = service_alloc(service, sizeof(*service->top));
-    return service->top != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
-void service_top_end(struct service *service, uint32_t type, uint64_t began_us)
-{
+    uint32_t type = request->rpc->type; /* the handler may free the request */
+    uint64_t began_us = service_load(service).request_us;
+    pipeline_proceed(service, request);
+    if (request->saved != NULL) {
+        return; /* it has been counted */
+    }
     uint64_t took_us = clock_now_us() - began_us;
-    service->top->busy_us += took_us;
+    module_top(service)->busy_us += took_us;
     service_history_request(service);
     if (type < TOP_TYPES) {
-        service->top->ops[type].count++;
-        service->top->ops[type].busy_us += took_us;
+        module_top(service)->ops[type].count++;
+        module_top(service)->ops[type].busy_us += took_us;
     }
 }
 
@@ -55,7 +55,7 @@ void service_top_end(struct service *service, uint32_t type, uint64_t began_us)
 
 static void fill_ops(struct op *op, Gfs__TopReply *reply)
 {
-    const struct service_top *top = op->service->top;
+    const struct service_top *top = module_top(op->service);
     Gfs__OpLoad **pointers = op_alloc(op, TOP_TYPES, sizeof(*pointers));
     Gfs__OpLoad *loads = op_alloc(op, TOP_TYPES, sizeof(*loads));
     reply->ops = pointers;
@@ -74,7 +74,7 @@ static void fill_ops(struct op *op, Gfs__TopReply *reply)
 
 static void fill_servers(struct op *op, Gfs__TopReply *reply)
 {
-    const struct registry *registry = &op->service->registry;
+    const struct registry *registry = service_registry(op->service);
     uint64_t now_ms = loop_now_ms();
     Gfs__ServerLoad **pointers = op_alloc(op, registry->count, sizeof(*pointers));
     Gfs__ServerLoad *loads = op_alloc(op, registry->count, sizeof(*loads));
@@ -126,15 +126,15 @@ static void fill_clients(struct op *op, Gfs__TopReply *reply)
 static void fill_hot(struct op *op, Gfs__TopReply *reply)
 {
     struct heat_kept kept[HEAT_CHUNKS_MAX];
-    size_t count = heat_keep(op->service->heat, kept);
+    size_t count = heat_keep(service_heat(op->service), kept);
     Gfs__HotLoad **pointers = op_alloc(op, TOP_HOT_MAX, sizeof(*pointers));
     Gfs__HotLoad *loads = op_alloc(op, TOP_HOT_MAX, sizeof(*loads));
     reply->hot = pointers;
     for (size_t i = 0; pointers != NULL && loads != NULL && i < count; i++) {
         const struct chunk *chunk =
-            chunkmap_find(ns_chunkmap(op->service->parts.ns), kept[i].handle);
+            chunkmap_find(ns_chunkmap(service_ns(op->service)), kept[i].handle);
         const struct inode *owner =
-            chunk != NULL ? ns_chunk_owner(op->service->parts.ns, chunk) : NULL;
+            chunk != NULL ? ns_chunk_owner(service_ns(op->service), chunk) : NULL;
         if (owner == NULL || reply->n_hot == TOP_HOT_MAX) {
             continue;
         }
@@ -153,14 +153,14 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
     Gfs__TopReply *reply = op_alloc(op, 1, sizeof(*reply));
     if (reply != NULL) {
         struct journal_stat stat;
-        journal_stat(service->parts.journal, &stat);
+        journal_stat(service_journal(service), &stat);
         gfs__top_reply__init(reply);
-        reply->uptime_ms = loop_now_ms() - service->started_ms;
+        reply->uptime_ms = loop_now_ms() - module_servers(service)->started_ms;
         char cluster_id[37];
-        uuid_format(service->parts.cluster_id, cluster_id);
+        uuid_format(service_parts(service)->cluster_id, cluster_id);
         reply->cluster_id = (char *)op_copy(op, cluster_id, sizeof(cluster_id)).data;
         reply->version = (char *)version_number();
-        reply->busy_us = service->top->busy_us;
+        reply->busy_us = module_top(service)->busy_us;
         if (((const Gfs__TopRequest *)op->request->msg)->history) {
             service_history_fill(op, reply);
             fill_hot(op, reply);
@@ -169,8 +169,8 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
             fill_servers(op, reply);
             fill_clients(op, reply);
         }
-        reply->waiting = service->op_count;
-        reply->leases = lease_count(service->leases);
+        reply->waiting = service_load(service).op_count;
+        reply->leases = lease_count(service_leases(service));
         reply->journal_commits = stat.commits;
         reply->journal_bytes = stat.bytes;
         service_count_replicas(service);
@@ -182,3 +182,8 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
 }
 
 const struct request_type request_top = {.flags = REQUEST_STATUS, .apply = apply_top};
+
+const struct master_module top_module = {
+    .state_bytes = sizeof(struct service_top),
+    .guard = guard,
+};

@@ -25,7 +25,7 @@ struct whatif {
 
 static enum gfs_err mark_servers(struct whatif *whatif, const char *name)
 {
-    const struct registry *registry = &whatif->op->service->registry;
+    const struct registry *registry = service_registry(whatif->op->service);
     char detail[REGISTRY_NAME_DETAIL_BYTES] = "";
     struct registry_selection selection;
     enum gfs_err err = registry_select(registry, name, &selection, detail);
@@ -53,7 +53,7 @@ static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *m
             return err;
         }
     }
-    const struct registry *registry = &whatif->op->service->registry;
+    const struct registry *registry = service_registry(whatif->op->service);
     for (size_t i = 0; i < registry->count; i++) {
         whatif->away[i] = !whatif->down[i] && registry->servers[i]->duty == REGISTRY_MAINTENANCE;
         whatif->down[i] |= whatif->away[i];
@@ -64,7 +64,7 @@ static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *m
 static void fill_servers(struct whatif *whatif)
 {
     struct op *op = whatif->op;
-    const struct registry *registry = &op->service->registry;
+    const struct registry *registry = service_registry(op->service);
     Gfs__Replica **pointers = op_alloc(op, registry->count, sizeof(*pointers));
     Gfs__Replica *servers = op_alloc(op, registry->count, sizeof(*servers));
     if (pointers == NULL || servers == NULL) {
@@ -108,7 +108,7 @@ static void add_example(struct whatif *whatif, const struct chunk *chunk,
     health.good = left.code.data > 0 ? now->parts.good : now->good.count;
     gfs__whatif_chunk__init(example);
     example->chunk =
-        explain_chunk(op, ns_chunk_owner(op->service->parts.ns, chunk), 0, chunk, &health);
+        explain_chunk(op, ns_chunk_owner(service_ns(op->service), chunk), 0, chunk, &health);
     example->left = left.good;
     if (example->chunk != NULL) {
         whatif->reply->examples[whatif->reply->n_examples++] = example;
@@ -180,7 +180,7 @@ static void look(struct whatif *whatif, const struct chunk *chunk)
         return;
     }
     struct redundancy left = redundancy_of(whatif->then.map, chunk, &then);
-    uint64_t needed = whatif->op->service->parts.options->min_replicas;
+    uint64_t needed = service_options(whatif->op->service)->min_replicas;
     needed = needed < chunk->goal ? needed : chunk->goal;
     bool is_unavailable = chunk_has_replicas(whatif->then.map, chunk) && then.good.count < needed;
     bool is_endangered = redundancy_copies(left) == 1 && left.wanted > 1;
@@ -203,7 +203,7 @@ static void look(struct whatif *whatif, const struct chunk *chunk)
 
 static void look_at_slice(struct whatif *whatif, uint32_t from)
 {
-    const struct chunkmap *map = ns_chunkmap(whatif->op->service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(whatif->op->service));
     uint32_t at = from;
     whatif->reply->examples = op_alloc(whatif->op, WHATIF_EXAMPLES_MAX, sizeof(Gfs__WhatifChunk *));
     for (uint32_t i = 0; whatif->reply->examples != NULL && i < WHATIF_SLICE; i++) {
@@ -242,7 +242,7 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
         whatif.then = whatif.now;
         repair_view_assume_down(&whatif.then, whatif.down);
         whatif.reply->rate_bytes = repair_expected_rate(&whatif.then);
-        whatif.reply->grace_s = (uint32_t)service->parts.options->repair_grace_s;
+        whatif.reply->grace_s = (uint32_t)service_options(service)->repair_grace_s;
         struct shortage_claims *claims = &whatif.shortages.claims;
         if (msg->claims.len == sizeof(*claims)) {
             memcpy(claims, msg->claims.data, sizeof(*claims));

@@ -35,8 +35,8 @@ static bool has_replica_at(const struct service *service, const struct chunk *ch
                            const char *addr)
 {
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-        if (strcmp(registry_get(&service->registry, location.server)->addr, addr) == 0) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        if (strcmp(registry_get(service_registry(service), location.server)->addr, addr) == 0) {
             return true;
         }
     }
@@ -47,7 +47,7 @@ static bool has_replica_at(const struct service *service, const struct chunk *ch
 static bool holds(const struct why *why, const char *addr)
 {
     const struct service *service = why->op->service;
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct stripe_set *set = chunk_stripe_set(map, why->chunk);
     for (uint32_t i = 0; set != NULL && i < code_parts(set->code); i++) {
         if (has_replica_at(service, stripe_set_part(map, set, i), addr)) {
@@ -60,7 +60,7 @@ static bool holds(const struct why *why, const char *addr)
 static bool is_part_of(const struct why *why, uint64_t handle)
 {
     const struct stripe_set *set =
-        why->chunk != NULL ? chunk_stripe_set(ns_chunkmap(why->op->service->parts.ns), why->chunk)
+        why->chunk != NULL ? chunk_stripe_set(ns_chunkmap(service_ns(why->op->service)), why->chunk)
                            : NULL;
     return set != NULL && handle - set->first_part < code_parts(set->code);
 }
@@ -73,9 +73,9 @@ static bool is_about(const struct why *why, const struct event *event)
     uint64_t handle = has_handle ? strtoull(value, NULL, 16) : 0;
     if (why->file != NULL) {
         const struct chunk *chunk =
-            handle != 0 ? chunkmap_find(ns_chunkmap(service->parts.ns), handle) : NULL;
+            handle != 0 ? chunkmap_find(ns_chunkmap(service_ns(service)), handle) : NULL;
         return chunk != NULL && !chunk_released(chunk) &&
-               ns_chunk_owner(service->parts.ns, chunk) == why->file;
+               ns_chunk_owner(service_ns(service), chunk) == why->file;
     }
     if (why->handle != 0 && has_handle) {
         return handle == why->handle || is_part_of(why, handle);
@@ -97,7 +97,7 @@ static bool is_about(const struct why *why, const struct event *event)
 
 static void fill_history(struct why *why)
 {
-    const struct events *events = why->op->service->events;
+    const struct events *events = service_events(why->op->service);
     uint64_t found[WHY_HISTORY_MAX], count = 0;
     struct event event;
     for (uint64_t at = events_last(events, WHY_LOOKS_MAX); events_find(events, at, &event);
@@ -167,7 +167,7 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
                     chunk->goal);
     } else if (health->misplaced == REPAIR_MISPLACED_LABEL) {
         why_verdict(why, "replicas are on chunkservers without its label, %s",
-                    service_chunk_label_word(why->op->service->parts.ns, chunk));
+                    service_chunk_label_word(service_ns(why->op->service), chunk));
     } else if (health->misplaced == REPAIR_MISPLACED_MACHINES) {
         why_verdict(why, "its replicas are on fewer machines (%u) than they could be",
                     health->machines);
@@ -183,7 +183,7 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
 static bool label_fact(struct why *why, const struct repair_view *view, const struct chunk *chunk,
                        const struct explain_health *judged)
 {
-    const struct namespace *ns = why->op->service->parts.ns;
+    const struct namespace *ns = service_ns(why->op->service);
     uint64_t label = service_chunk_label(ns, chunk);
     if (label == 0 || judged->misplaced != REPAIR_WELL_PLACED) {
         return false;
@@ -219,13 +219,14 @@ static void chunk_facts(struct why *why, const struct chunk *chunk)
     why_fact(why, "length", "%u", chunk->length_bytes);
     why_fact(why, "goal", "%u", chunk->goal);
     why_fact(why, "files", "%u", chunk->references);
-    if (lease_holder(service->leases, chunk->handle, &version, &primary)) {
+    if (lease_holder(service_leases(service), chunk->handle, &version, &primary)) {
         why_fact(why, "lease", "version %u, its primary is %s", version,
-                 registry_get(&service->registry, primary)->addr);
+                 registry_get(service_registry(service), primary)->addr);
     } else {
         why_fact(why, "lease", "%s",
-                 lease_is_moving(service->leases, chunk->handle) ? "a version change is in progress"
-                                                                 : "none");
+                 lease_is_moving(service_leases(service), chunk->handle)
+                     ? "a version change is in progress"
+                     : "none");
     }
     if (service_settle_is_wanted(service, chunk->handle)) {
         why_planned(why, "its replicas will be compared and resynchronized");
@@ -241,7 +242,7 @@ static void safety_fact(struct why *why, const char *name, struct safety safety)
 /* Nothing for a file that is unknown or in the trash. */
 static struct safety promised_by(const struct service *service, const struct inode *inode)
 {
-    return inode != NULL && !ns_is_removed(service->parts.ns, inode)
+    return inode != NULL && !ns_is_removed(service_ns(service), inode)
                ? service_safety_plan(service, inode).promised
                : (struct safety){0};
 }
@@ -249,7 +250,7 @@ static struct safety promised_by(const struct service *service, const struct ino
 static void why_chunk(struct why *why, const struct chunk *chunk)
 {
     struct op *op = why->op;
-    const struct inode *file = ns_chunk_owner(op->service->parts.ns, chunk);
+    const struct inode *file = ns_chunk_owner(service_ns(op->service), chunk);
     char name[WHY_HANDLE_CHARS + 1];
     snprintf(name, sizeof(name), "%016" PRIx64, chunk->handle);
     why->handle = chunk->handle;
@@ -259,7 +260,7 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     if (chunk_released(chunk)) {
         why_verdict(why, "it no longer belongs to a file");
         why_planned(why, "deletion of its replicas, %" PRIu64 " s after the file's removal",
-                    chunk->released_s != 0 ? op->service->parts.options->collect_delay_s : 0);
+                    chunk->released_s != 0 ? service_options(op->service)->collect_delay_s : 0);
         return;
     }
     struct explain_health health;
@@ -293,7 +294,7 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
     struct safety least = {UINT8_MAX, UINT8_MAX, UINT8_MAX};
     service_repair_view(op->service, &view);
     for (uint32_t cost = 0; i < count && cost < WHY_LOOKS_MAX; i++, cost++) {
-        const struct chunk *chunk = ns_chunk_at(op->service->parts.ns, file, i);
+        const struct chunk *chunk = ns_chunk_at(service_ns(op->service), file, i);
         struct explain_health health;
         if (chunk == NULL) {
             continue;
@@ -328,7 +329,7 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
 static void why_path(struct why *why, const struct inode *inode)
 {
     struct inode_attr attr;
-    ns_attr(why->op->service->parts.ns, inode, &attr);
+    ns_attr(service_ns(why->op->service), inode, &attr);
     why->reply->name = explain_path(why->op, inode);
     why_fact(why, "inode", "%" PRIu64, attr.inode);
     why_fact(why, "goal", "%u", attr.goal);
@@ -375,7 +376,8 @@ static void server_facts(struct why *why, const struct registry_server *server)
         why_fact(why, "heard_s_ago", "%" PRIu64, (now_ms - server->heard_ms) / 1000);
     }
     why_fact(why, "reported", "%s", server->reported ? "yes" : "no");
-    why_fact(why, "to_delete", "%zu", collect_due_count(why->op->service->collect, server->slot));
+    why_fact(why, "to_delete", "%zu",
+             collect_due_count(service_collect(why->op->service), server->slot));
 }
 
 static void drain_reasons(struct why *why, const struct drain *drain)
@@ -387,7 +389,7 @@ static void drain_reasons(struct why *why, const struct drain *drain)
     why_planned(why, "its replicas go to other chunkservers; gfsctl undrain reverses this");
     if (drain->left.blocked > 0) {
         char advice[SHORTAGE_TEXT_BYTES];
-        shortage_describe(drain->left.shortage, &why->op->service->registry, NULL, advice);
+        shortage_describe(drain->left.shortage, service_registry(why->op->service), NULL, advice);
         why_blocked(why, "%" PRIu64 " of %" PRIu64 " chunk%s cannot be moved: %s",
                     drain->left.blocked, drain->left.chunks, drain->left.chunks == 1 ? "" : "s",
                     advice);
@@ -466,7 +468,7 @@ static void why_server(struct why *why, const struct registry_server *server)
 
 static void why_machine(struct why *why, const struct registry_selection *selection)
 {
-    const struct registry *registry = &why->op->service->registry;
+    const struct registry *registry = service_registry(why->op->service);
     const char *name = registry_get(registry, selection->slot)->machine;
     uint32_t servers = 0, up = 0;
     why->reply->kind = (char *)(uintptr_t) "host";
@@ -511,14 +513,15 @@ static enum gfs_err explain_what(struct why *why, const struct request *request)
         }
         return at->err;
     }
-    const struct chunk *chunk =
-        parse_handle(name, &handle) ? chunkmap_find(ns_chunkmap(service->parts.ns), handle) : NULL;
+    const struct chunk *chunk = parse_handle(name, &handle)
+                                    ? chunkmap_find(ns_chunkmap(service_ns(service)), handle)
+                                    : NULL;
     if (chunk != NULL) {
         why_chunk(why, chunk);
         return GFS_OK;
     }
     struct registry_selection selection;
-    enum gfs_err err = registry_select(&service->registry, name, &selection, op->detail);
+    enum gfs_err err = registry_select(service_registry(service), name, &selection, op->detail);
     if (err == GFS_OK && selection.kind == REGISTRY_RACK) {
         snprintf(op->detail, sizeof(op->detail), "for a rack, use gfsctl whatif --down");
         return GFS_ERR_INVAL;
@@ -526,7 +529,7 @@ static enum gfs_err explain_what(struct why *why, const struct request *request)
     if (err == GFS_OK && selection.kind == REGISTRY_MACHINE) {
         why_machine(why, &selection);
     } else if (err == GFS_OK) {
-        why_server(why, registry_get(&service->registry, selection.slot));
+        why_server(why, registry_get(service_registry(service), selection.slot));
     } else if (err == GFS_ERR_NO_SUCH_SERVER && machine_of_argument(name) == NULL) {
         snprintf(op->detail, sizeof(op->detail),
                  "no chunkserver, chunk handle or path matches \"%.40s\"", name);

@@ -32,13 +32,13 @@ static void say_verdict(struct why *why, const struct convert_verdict *verdict)
                  "shared with a file that must survive more failures than the code does");
     } else if (verdict->is_small) {
         why_fact(why, "not_converted", "a chunk is shorter than code_min_bytes (%" PRIu64 ")",
-                 why->op->service->parts.options->code_min_bytes);
+                 service_options(why->op->service)->code_min_bytes);
     }
 }
 
 void explain_chunk_coding(struct why *why, const struct inode *file, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(why->op->service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(why->op->service));
     const struct stripe_set *set = chunk_stripe_set(map, chunk);
     char code[CODE_TEXT_BYTES];
     if (set != NULL) {
@@ -70,9 +70,9 @@ static uint32_t weight(const struct convert_verdict *verdict)
 bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chunk_count)
 {
     struct service *service = why->op->service;
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     const struct safety_policy asked = service_safety_policy(service, file);
-    const struct safety_plan plan = safety_plan(&service->registry, &asked);
+    const struct safety_plan plan = safety_plan(service_registry(service), &asked);
     const struct code wanted = plan.code;
     struct convert_verdict shown = {.kind = CONVERT_NOTHING};
     uint32_t looks = chunk_count < LOOKS_MAX ? chunk_count : LOOKS_MAX;
@@ -84,7 +84,7 @@ bool explain_file_coding(struct why *why, const struct inode *file, uint32_t chu
             continue;
         }
         const struct striping striping =
-            chunk_layout(ns_chunkmap(service->parts.ns), chunk).striping;
+            chunk_layout(ns_chunkmap(service_ns(service)), chunk).striping;
         coded += striping.code.data > 0;
         bool differs = striping.has_overlay || !code_equal(striping.code, wanted);
         bool may_be_on_plain_disks = asked.label == LABEL_ENCRYPTED && i < VERDICTS_MAX / 2;

@@ -8,7 +8,7 @@
 
 static const char *addr_of(const struct service *service, uint16_t slot)
 {
-    const struct registry_server *server = registry_get(&service->registry, slot);
+    const struct registry_server *server = registry_get(service_registry(service), slot);
     return server != NULL ? server->addr : "?";
 }
 
@@ -61,7 +61,8 @@ static void say_awaited(const struct service *service, const struct repair_view 
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(view->map, chunk, i);
-        const struct registry_server *server = registry_get(&service->registry, location.server);
+        const struct registry_server *server =
+            registry_get(service_registry(service), location.server);
         uint64_t until_ms = server->down_since_ms + view->limits.grace_ms;
         if (server->up) {
             continue;

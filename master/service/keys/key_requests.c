@@ -54,7 +54,7 @@ static const struct auth_subject *sender(const struct op *op)
 /* While a cluster switches to credentials, it serves peers without one as administrators. */
 static bool is_unproven(const struct op *op)
 {
-    return op->service->parts.options->auth != NULL && sender(op) == NULL;
+    return service_options(op->service)->auth != NULL && sender(op) == NULL;
 }
 
 const char *key_requests_check_reach(const struct auth_subject *who,
@@ -224,7 +224,7 @@ static enum gfs_err replay_add(struct op *op, struct request *request)
 /* Only a CA in a directory names users in its revocation list, which gfsctl may not have. */
 static bool is_revoked(const struct op *op, const char *name)
 {
-    struct auth *auth = op->service->parts.options->auth;
+    struct auth *auth = service_options(op->service)->auth;
     struct auth_revoked_user user;
     for (size_t i = 0; auth != NULL && auth_revoked_user(auth, i, &user); i++) {
         if (strcmp(user.name, name) == 0) {
@@ -256,7 +256,7 @@ static enum gfs_err check_add(struct op *op, struct request *request)
     if (key_table_find(op->service, msg->access_key) != NULL) {
         return msg->replace ? GFS_OK : GFS_ERR_EXISTS;
     }
-    if (op->service->access_keys->count >= KEY_TABLE_MAX) {
+    if (module_keys(op->service)->count >= KEY_TABLE_MAX) {
         snprintf(op->detail, sizeof(op->detail), "a cluster has at most %u access keys; %s",
                  KEY_TABLE_MAX, limit_remedy(LIMIT_ACCESS_KEYS));
         return GFS_ERR_TOO_LARGE;
@@ -268,7 +268,7 @@ static enum gfs_err check_add(struct op *op, struct request *request)
 static enum gfs_err find_ids(struct op *op, const struct access_key *admin, const char *user,
                              struct auth_ids *ret_ids)
 {
-    const struct service_access_keys *keys = op->service->access_keys;
+    const struct service_access_keys *keys = module_keys(op->service);
     const Gfs__AccessKeyRecord *newest = NULL;
     for (size_t i = 0; i < keys->count; i++) {
         const Gfs__AccessKeyRecord *record = keys->list[i].record;
@@ -458,7 +458,7 @@ static enum gfs_err apply_delete(struct op *op, struct request *request)
     if (key == NULL || !manages(op, admin, key)) {
         return GFS_ERR_NOT_FOUND;
     }
-    err = op->service->access_keys->reserve_ids(op, key->record);
+    err = module_keys(op->service)->reserve_ids(op, key->record);
     return err == GFS_OK ? remove_keys(op, msg->access_key, true, msg->admin_key) : err;
 }
 
@@ -472,7 +472,7 @@ const struct request_type request_access_key_delete = {
 static enum gfs_err apply_user(struct op *op, struct request *request)
 {
     const Gfs__AccessKeyUserRequest *msg = request->msg;
-    const struct service_access_keys *keys = op->service->access_keys;
+    const struct service_access_keys *keys = module_keys(op->service);
     enum gfs_err err = check_gateway(op);
     for (size_t i = 0; err == GFS_OK && i < keys->count; i++) {
         const Gfs__AccessKeyRecord *record = keys->list[i].record;
@@ -496,7 +496,7 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
         return err;
     }
     if (service_peer_format(op->request->conn) < RECORD_FORMAT) {
-        struct service_access_keys *keys = op->service->access_keys;
+        struct service_access_keys *keys = module_keys(op->service);
         snprintf(keys->older_gateway, sizeof(keys->older_gateway), "%s",
                  rpc_conn_peer_addr(op->request->conn));
         keys->older_gateway_ms = loop_now_ms();
@@ -515,7 +515,7 @@ const struct request_type request_access_key_get = {.flags = REQUEST_READ_ONLY, 
 static enum gfs_err apply_list(struct op *op, struct request *request)
 {
     const Gfs__AccessKeysRequest *msg = request->msg;
-    const struct service_access_keys *keys = op->service->access_keys;
+    const struct service_access_keys *keys = module_keys(op->service);
     const struct access_key *admin = NULL;
     enum gfs_err err = key_requests_authorize(op, msg->admin_key, &admin);
     if (err != GFS_OK) {

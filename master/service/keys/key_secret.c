@@ -26,7 +26,7 @@ bool key_secret_is_whole(const Gfs__AccessKeyRecord *record)
 static enum gfs_err derive(struct op *op, const char *purpose, const uint8_t salt[SALT_BYTES],
                            uint8_t ret_mac[AUTH_HMAC_BYTES])
 {
-    struct auth *auth = op->service->parts.options->auth;
+    struct auth *auth = service_options(op->service)->auth;
     uint8_t masters_key[AUTH_MASTERS_KEY_BYTES] = {0};
     if (auth != NULL && !auth_masters_key(auth, masters_key)) {
         snprintf(op->detail, sizeof(op->detail),

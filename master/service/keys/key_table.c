@@ -13,12 +13,12 @@
 
 struct limit_use service_access_keys_use(const struct service *service)
 {
-    return (struct limit_use){service->access_keys->count, KEY_TABLE_MAX};
+    return (struct limit_use){module_keys(service)->count, KEY_TABLE_MAX};
 }
 
 size_t key_table_after(const struct service *service, const char *id)
 {
-    const struct service_access_keys *keys = service->access_keys;
+    const struct service_access_keys *keys = module_keys(service);
     size_t low = 0, high = keys->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -33,7 +33,7 @@ size_t key_table_after(const struct service *service, const char *id)
 
 const struct access_key *key_table_find(const struct service *service, const char *id)
 {
-    const struct access_key *list = service->access_keys->list;
+    const struct access_key *list = module_keys(service)->list;
     size_t after = key_table_after(service, id);
     return after > 0 && strcmp(list[after - 1].id, id) == 0 ? &list[after - 1] : NULL;
 }
@@ -66,7 +66,7 @@ static bool uses_tags(const struct access_key *key)
 /* Takes the key if it succeeds. */
 static enum gfs_err insert(struct service *service, struct access_key key)
 {
-    struct service_access_keys *keys = service->access_keys;
+    struct service_access_keys *keys = module_keys(service);
     size_t at = key_table_after(service, key.id);
     if (key_table_find(service, key.id) != NULL) {
         keys->tag_policy_count += uses_tags(&key);
@@ -91,12 +91,12 @@ static enum gfs_err insert(struct service *service, struct access_key key)
     return GFS_OK;
 }
 
-static enum gfs_err insert_packed(struct service *service, const uint8_t *name, size_t name_bytes,
-                                  const uint8_t *value, size_t value_bytes)
+static enum gfs_err insert_packed(struct service *service, const struct change *stored)
 {
+    size_t name_bytes = stored->key_bytes;
     struct access_key key = {
-        .id = strndup((const char *)name + 1, name_bytes - 1),
-        .record = gfs__access_key_record__unpack(NULL, value_bytes, value),
+        .id = strndup((const char *)stored->key + 1, name_bytes - 1),
+        .record = gfs__access_key_record__unpack(NULL, stored->value_bytes, stored->value),
     };
     enum gfs_err err = key.id == NULL ? GFS_ERR_NO_MEMORY : GFS_ERR_CORRUPT;
     if (key.id != NULL && key.record != NULL && strlen(key.id) == name_bytes - 1 &&
@@ -110,21 +110,9 @@ static enum gfs_err insert_packed(struct service *service, const uint8_t *name, 
     return err;
 }
 
-enum gfs_err service_access_keys_init(struct service *service)
+static void service_access_keys_free(struct service *service)
 {
-    service->access_keys = service_alloc(service, sizeof(*service->access_keys));
-    if (service->access_keys == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    return service_load_kind(service, RECORD_KIND_ACCESS_KEY, insert_packed);
-}
-
-void service_access_keys_free(struct service *service)
-{
-    struct service_access_keys *keys = service->access_keys;
-    if (keys == NULL) {
-        return;
-    }
+    struct service_access_keys *keys = module_keys(service);
     for (size_t i = 0; i < keys->count; i++) {
         release(&keys->list[i]);
     }
@@ -150,12 +138,13 @@ enum gfs_err key_table_put(struct service *service, const struct access_key *key
         return GFS_ERR_NO_MEMORY;
     }
     gfs__access_key_record__pack(key->record, packed);
-    enum gfs_err err = changes_reserve(&service->changes, CHANGES_HEAD_BYTES + name_bytes + bytes);
+    enum gfs_err err =
+        changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + name_bytes + bytes);
     if (err == GFS_OK) {
-        err = insert_packed(service, name, name_bytes, packed, bytes);
+        err = insert_packed(service, &(struct change){true, name, name_bytes, packed, bytes});
     }
     if (err == GFS_OK) {
-        memcpy(changes_put(&service->changes, name, name_bytes, bytes), packed, bytes);
+        memcpy(changes_put(service_changes(service), name, name_bytes, bytes), packed, bytes);
     }
     free(packed);
     return err;
@@ -163,7 +152,7 @@ enum gfs_err key_table_put(struct service *service, const struct access_key *key
 
 size_t key_table_count_of_user(const struct service *service, const char *user)
 {
-    const struct service_access_keys *keys = service->access_keys;
+    const struct service_access_keys *keys = module_keys(service);
     size_t count = 0;
     for (size_t i = 0; i < keys->count; i++) {
         count += strcmp(keys->list[i].record->name, user) == 0;
@@ -174,10 +163,10 @@ size_t key_table_count_of_user(const struct service *service, const char *user)
 static enum gfs_err remove_until(struct service *service, const char *name, bool is_id,
                                  int64_t until_ms)
 {
-    struct service_access_keys *keys = service->access_keys;
+    struct service_access_keys *keys = module_keys(service);
     size_t count = is_id ? 1 : key_table_count_of_user(service, name), kept = 0;
-    enum gfs_err err =
-        changes_reserve(&service->changes, count * (CHANGES_HEAD_BYTES + RECORD_KEY_MAX_BYTES));
+    enum gfs_err err = changes_reserve(service_changes(service),
+                                       count * (CHANGES_HEAD_BYTES + RECORD_KEY_MAX_BYTES));
     if (err != GFS_OK) {
         return err;
     }
@@ -186,7 +175,7 @@ static enum gfs_err remove_until(struct service *service, const char *name, bool
         uint8_t stored[RECORD_KEY_MAX_BYTES];
         if (strcmp(is_id ? key->id : key->record->name, name) == 0 &&
             key->record->created_ms <= until_ms) {
-            changes_delete(&service->changes, stored, record_key(key->id, stored));
+            changes_delete(service_changes(service), stored, record_key(key->id, stored));
             keys->tag_policy_count -= uses_tags(key);
             release(key);
         } else {
@@ -204,31 +193,38 @@ enum gfs_err key_table_remove(struct service *service, const char *name, bool is
 
 enum gfs_err key_table_revoke(struct service *service, const char *user, int64_t until_ms)
 {
-    size_t before = service->access_keys->count;
+    size_t before = module_keys(service)->count;
     enum gfs_err err = remove_until(service, user, false, until_ms);
-    if (service->access_keys->count < before) {
+    if (module_keys(service)->count < before) {
         service_event(service, EVENT_ACCESS_KEY_REMOVED, "user=%s count=%zu", user,
-                      before - service->access_keys->count);
+                      before - module_keys(service)->count);
     }
     return err;
 }
 
 /* It goes round the list, so a failure is made up for, as is a restore from an older backup. */
-void service_access_keys_tick(struct service *service)
+static void service_access_keys_tick(struct service *service)
 {
-    struct service_access_keys *keys = service->access_keys;
-    struct auth *auth = service->parts.options->auth;
+    struct service_access_keys *keys = module_keys(service);
+    struct auth *auth = service_options(service)->auth;
     struct auth_revoked_user user;
     for (unsigned i = 0;
-         auth != NULL && i < REVOKED_PER_TICK && !journal_full(service->parts.journal); i++) {
+         auth != NULL && i < REVOKED_PER_TICK && !journal_full(service_journal(service)); i++) {
         if (!auth_revoked_user(auth, keys->next_revoked++, &user)) {
             keys->next_revoked = 0;
             return;
         }
         if (key_table_count_of_user(service, user.name) > 0 &&
             key_table_revoke(service, user.name, user.revoked_s * 1000 + 999) == GFS_OK &&
-            !changes_empty(&service->changes)) {
-            journal_append(service->parts.journal, &service->changes, NULL);
+            !changes_empty(service_changes(service))) {
+            service_save(service);
         }
     }
 }
+
+const struct master_module keys_module = {
+    .state_bytes = sizeof(struct service_access_keys),
+    .load = insert_packed,
+    .maintain = service_access_keys_tick,
+    .release = service_access_keys_free,
+};

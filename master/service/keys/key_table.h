@@ -25,13 +25,9 @@ struct service_access_keys {
     size_t next_revoked; /* the index for auth_revoked_user */
 };
 
-enum gfs_err service_access_keys_init(struct service *service) GFS_MUST_CHECK;
-void service_access_keys_free(struct service *service);
 struct limit_use service_access_keys_use(const struct service *service);
 
-/* Removes the keys that users had when the authority's directory revoked them. */
-void service_access_keys_tick(struct service *service);
-/* Removes the keys of a revoked user that were made until then, and fills service->changes. */
+/* Removes the keys of a revoked user that were made until then, and fills service_changes. */
 enum gfs_err key_table_revoke(struct service *service, const char *user,
                               int64_t until_ms) GFS_MUST_CHECK;
 
@@ -39,9 +35,9 @@ enum gfs_err key_table_revoke(struct service *service, const char *user,
 size_t key_table_after(const struct service *service, const char *id);
 /* NULL: there is none. Valid until the next change. */
 const struct access_key *key_table_find(const struct service *service, const char *id);
-/* Adds or replaces a copy of the key, and fills service->changes. */
+/* Adds or replaces a copy of the key, and fills service_changes. */
 enum gfs_err key_table_put(struct service *service, const struct access_key *key) GFS_MUST_CHECK;
-/* Removes the key of that id, or the keys of that user, and fills service->changes. */
+/* Removes the key of that id, or the keys of that user, and fills service_changes. */
 enum gfs_err key_table_remove(struct service *service, const char *name, bool is_id) GFS_MUST_CHECK;
 size_t key_table_count_of_user(const struct service *service, const char *user);
 /* What is wrong with the user, directory or scope; NULL: nothing. */

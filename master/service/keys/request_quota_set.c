@@ -55,7 +55,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
             (struct policy_change){.key = key, .unset = change->unset, .value = change->value};
     }
     return ns_policy_set(request->ns, request->paths[0].at.inode, list, msg->n_changes,
-                         service_wall_ms(), &op->service->changes);
+                         service_wall_ms(), service_changes(op->service));
 }
 
 const struct request_type request_quota_set = {.parse = parse, .check = check, .apply = apply};

@@ -19,7 +19,6 @@
 
 struct close_wait {
     struct rpc_request *request;
-    service_admit_fn *resume;
     uint64_t inode;
     uint64_t until_ms;
     bool is_released;
@@ -59,7 +58,8 @@ static bool is_closing(const struct close_waits *waits, const struct request *re
     };
     struct lock_range held;
     return lock_table_test(waits->table, &test, &held) != GFS_OK &&
-           service_session_writes(service, sessions_find(service->sessions, held.owner.session),
+           service_session_writes(service,
+                                  sessions_find(service_sessions(service), held.owner.session),
                                   inode);
 }
 
@@ -75,8 +75,7 @@ static void arm(struct close_waits *waits)
     }
 }
 
-bool close_waits_admit(struct close_waits *waits, const struct request *request,
-                       service_admit_fn *resume)
+bool close_waits_admit(struct close_waits *waits, const struct request *request)
 {
     uint64_t inode = opened_file(request);
     if (inode == 0 || !is_closing(waits, request, inode)) {
@@ -92,7 +91,6 @@ bool close_waits_admit(struct close_waits *waits, const struct request *request,
     uint64_t now_ms = loop_now_ms();
     uint64_t left_ms = rpc->deadline_ms > now_ms ? rpc->deadline_ms - now_ms : 0;
     *wait = (struct close_wait){.request = rpc,
-                                .resume = resume,
                                 .inode = inode,
                                 .until_ms = now_ms + MIN(left_ms / 2, WAIT_MAX_MS)};
     rpc->is_patient = true;
@@ -126,7 +124,7 @@ static void on_timer(struct loop_timer *timer)
         }
         waits->count--;
         if (wait->is_released) {
-            wait->resume(waits->service, wait->request);
+            pipeline_restart(waits->service, wait->request, true);
         } else {
             refuse(wait->request);
         }
@@ -138,7 +136,7 @@ static void on_timer(struct loop_timer *timer)
 enum gfs_err close_waits_init(struct close_waits *waits, struct service *service,
                               const struct lock_table *table)
 {
-    enum gfs_err err = loop_timer_init(&waits->timer, service->parts.loop, on_timer);
+    enum gfs_err err = loop_timer_init(&waits->timer, service_loop(service), on_timer);
     waits->service = err == GFS_OK ? service : NULL;
     waits->table = table;
     return err;

@@ -18,8 +18,7 @@ enum gfs_err close_waits_init(struct close_waits *waits, struct service *service
 /* Refuses the waiting requests. Safe on zeroed memory. */
 void close_waits_stop(struct close_waits *waits);
 /* As service_locks_admit. */
-bool close_waits_admit(struct close_waits *waits, const struct request *request,
-                       service_admit_fn *resume);
+bool close_waits_admit(struct close_waits *waits, const struct request *request);
 /* The file's close lock was released. Its requests go on in a later turn of the loop. */
 void close_waits_released(struct close_waits *waits, uint64_t inode);
 

@@ -17,12 +17,12 @@ static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
 static bool follows_restore(const struct service *service)
 {
     const struct lineage_run *origin = service_lineage_origin(service);
-    uint64_t timeout_ms = service->parts.options->session_timeout_ms;
-    uint64_t age_ms = loop_now_ms() - service->started_ms;
+    uint64_t timeout_ms = service_options(service)->session_timeout_ms;
+    uint64_t age_ms = loop_now_ms() - module_servers(service)->started_ms;
     if (origin == NULL || age_ms >= timeout_ms) {
         return false;
     }
-    return lineage_is_first_run(service->parts.lineage) ||
+    return lineage_is_first_run(service_parts(service)->lineage) ||
            service_wall_ms() < origin->changed_ms + (int64_t)timeout_ms;
 }
 
@@ -30,7 +30,7 @@ static bool follows_restore(const struct service *service)
 static enum gfs_err check_nesting(struct op *op, const struct request *request,
                                   const struct lock_request *lock)
 {
-    const struct sessions *sessions = op->service->sessions;
+    const struct sessions *sessions = service_sessions(op->service);
     const struct inode *dir = NULL;
     if (lock->in_grace || (dir = service_lock_dir(op->service, lock->inode)) == NULL) {
         return GFS_OK;
@@ -82,12 +82,13 @@ static enum gfs_err check_request(struct op *op, const struct request *request,
                       is_shared ? "a shared range needs a file that is open for reading"
                                 : "an exclusive range needs a file that is open for writing");
     }
-    *ret_lock = (struct lock_request){.inode = file->inode,
-                                      .range = range,
-                                      .sequence = msg->sequence,
-                                      .ticket = msg->ticket,
-                                      .in_grace = sessions_in_grace(op->service->sessions) ||
-                                                  follows_restore(op->service)};
+    *ret_lock =
+        (struct lock_request){.inode = file->inode,
+                              .range = range,
+                              .sequence = msg->sequence,
+                              .ticket = msg->ticket,
+                              .in_grace = sessions_in_grace(service_sessions(op->service)) ||
+                                          follows_restore(op->service)};
     return acquires ? check_nesting(op, request, ret_lock) : GFS_OK;
 }
 
@@ -117,11 +118,11 @@ static void show_file(struct op *op, const struct request *request, Gfs__LockRep
     const Gfs__LockRequest *msg = request->msg;
     struct service *service = op->service;
     uint64_t id = request->open_file->inode;
-    uint64_t durable = journal_durable(service->parts.journal);
+    uint64_t durable = journal_durable(service_journal(service));
     bool was_restored =
         service_is_starting(service) && ns_origin(request->ns)->kind == NS_ORIGIN_BACKUP;
     struct inode *inode = NULL;
-    if (!session_is_up_to_date(service->sessions, request->session) ||
+    if (!session_is_up_to_date(service_sessions(service), request->session) ||
         ns_inode(request->ns, id, &inode) != GFS_OK || ns_pending_attr(request->ns, id) > durable ||
         service_lazy_recovers_any(service) || was_restored) {
         return;

@@ -23,7 +23,7 @@ static ProtobufCBinaryData path_of(struct op *op, uint64_t id)
 static void describe(struct op *op, const struct lock_entry *entry, Gfs__LockInfo *ret_info)
 {
     const struct session *session =
-        sessions_find(op->service->sessions, entry->range.owner.session);
+        sessions_find(service_sessions(op->service), entry->range.owner.session);
     assert(session != NULL);
     gfs__lock_info__init(ret_info);
     ret_info->lock = op_make_lock(op, entry->inode, &entry->range);

@@ -37,15 +37,15 @@ struct service_locks {
 
 struct lock_table *service_lock_table(const struct service *service)
 {
-    return service->locks->table;
+    return module_locks(service)->table;
 }
 
 const struct inode *service_lock_dir(const struct service *service, uint64_t id)
 {
     struct inode *inode = NULL;
     struct inode_attr attr = {0};
-    if (ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
-        ns_attr(service->parts.ns, inode, &attr);
+    if (ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        ns_attr(service_ns(service), inode, &attr);
     }
     return attr.type == INODE_DIR ? inode : NULL;
 }
@@ -136,7 +136,7 @@ static struct poll *add_poll(struct service_locks *locks, uint64_t session)
 void service_locks_wait(struct service *service, struct rpc_request *take_request, uint64_t session,
                         uint64_t ticket, uint32_t wait_ms)
 {
-    struct service_locks *locks = service->locks;
+    struct service_locks *locks = module_locks(service);
     if (!lock_table_watch(locks->table, session, ticket, NULL) || wait_ms == 0) {
         answer_wait(take_request);
         return;
@@ -163,55 +163,50 @@ static void end_polls(struct service_locks *locks, uint64_t until_ms)
     }
 }
 
-bool service_locks_admit(struct service *service, const struct request *request,
-                         service_admit_fn *resume)
+/* A request that opens a file whose close lock another session holds waits once for its release. */
+static void guard(struct service *service, struct request *request)
 {
-    return close_waits_admit(&service->locks->close_waits, request, resume);
+    if (request->has_waited || close_waits_admit(&module_locks(service)->close_waits, request)) {
+        pipeline_proceed(service, request);
+    }
 }
 
 void service_locks_released(struct service *service, uint64_t inode, const struct lock_owner *owner)
 {
     if (owner->flock && owner->id == GFS_LOCK_OWNER_CLOSE) {
-        close_waits_released(&service->locks->close_waits, inode);
+        close_waits_released(&module_locks(service)->close_waits, inode);
     }
 }
 
 /* ---- life ---------------------------------------------------------------------------------- */
 
-enum gfs_err service_locks_init(struct service *service)
+static enum gfs_err service_locks_init(struct service *service)
 {
-    service->locks = service_alloc(service, sizeof(*service->locks));
-    if (service->locks == NULL) {
+    module_locks(service)->table = lock_table_new(wake);
+    if (module_locks(service)->table == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    service->locks->table = lock_table_new(wake);
-    if (service->locks->table == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    return close_waits_init(&service->locks->close_waits, service, service->locks->table);
+    return close_waits_init(&module_locks(service)->close_waits, service,
+                            module_locks(service)->table);
 }
 
-void service_locks_tick(struct service *service)
+static void service_locks_tick(struct service *service)
 {
     uint64_t now_ms = loop_now_ms();
-    lock_table_tick(service->locks->table, now_ms);
-    end_polls(service->locks, now_ms);
+    lock_table_tick(module_locks(service)->table, now_ms);
+    end_polls(module_locks(service), now_ms);
 }
 
-void service_locks_stop(struct service *service)
+static void service_locks_stop(struct service *service)
 {
-    if (service->locks != NULL) {
-        close_waits_stop(&service->locks->close_waits);
-        end_polls(service->locks, UINT64_MAX);
-        assert(service->locks->polls == NULL && service->locks->pollers == NULL);
-    }
+    close_waits_stop(&module_locks(service)->close_waits);
+    end_polls(module_locks(service), UINT64_MAX);
+    assert(module_locks(service)->polls == NULL && module_locks(service)->pollers == NULL);
 }
 
-void service_locks_free(struct service *service)
+static void service_locks_free(struct service *service)
 {
-    if (service->locks != NULL) {
-        lock_table_free(service->locks->table);
-    }
+    lock_table_free(module_locks(service)->table);
 }
 
 /* ---- for sessions -------------------------------------------------------------------------- */
@@ -223,28 +218,40 @@ enum gfs_err service_locks_reclaim(struct service *service, uint64_t session, co
         return GFS_ERR_INVAL;
     }
     if (service_lock_dir(service, lock->inode) != NULL) {
-        sessions_find(service->sessions, session)->locked_dir = lock->inode;
+        sessions_find(service_sessions(service), session)->locked_dir = lock->inode;
     }
-    return lock_table_reclaim(service->locks->table, lock->inode, &range);
+    return lock_table_reclaim(module_locks(service)->table, lock->inode, &range);
 }
 
-void service_locks_closed(struct service *service, uint64_t session, uint64_t inode)
+static void service_locks_closed(struct service *service, uint64_t session, uint64_t inode)
 {
-    lock_table_close(service->locks->table, session, inode, loop_now_ms());
+    lock_table_close(module_locks(service)->table, session, inode, loop_now_ms());
 }
 
 uint32_t service_locks_count(const struct service *service, uint64_t session)
 {
-    return lock_table_count(service->locks->table, session);
+    return lock_table_count(module_locks(service)->table, session);
 }
 
 void service_locks_measure(const struct service *service, struct limit_use inout_uses[LIMIT_COUNT])
 {
-    uint32_t total = lock_table_total(service->locks->table), most = 0;
-    for (uint32_t i = 0; total > 0 && i < sessions_counters(service->sessions)->sessions; i++) {
-        uint32_t count = service_locks_count(service, sessions_at(service->sessions, i)->record.id);
+    uint32_t total = lock_table_total(module_locks(service)->table), most = 0;
+    for (uint32_t i = 0; total > 0 && i < sessions_counters(service_sessions(service))->sessions;
+         i++) {
+        uint32_t count =
+            service_locks_count(service, sessions_at(service_sessions(service), i)->record.id);
         most = count > most ? count : most;
     }
     inout_uses[LIMIT_LOCKS] = (struct limit_use){total, LOCK_TABLE_MAX};
     inout_uses[LIMIT_SESSION_LOCKS] = (struct limit_use){most, LOCK_SESSION_MAX};
 }
+
+const struct master_module locks_module = {
+    .state_bytes = sizeof(struct service_locks),
+    .init = service_locks_init,
+    .tick = service_locks_tick,
+    .stop = service_locks_stop,
+    .release = service_locks_free,
+    .guard = guard,
+    .file_closed = service_locks_closed,
+};

@@ -58,12 +58,9 @@ enum gfs_err service_replay_name(struct op *op, struct request *request);
 void service_cut(struct service *service);
 
 /* ---- service_trash.c ---- */
-enum gfs_err service_trash_init(struct service *service) GFS_MUST_CHECK;
 /* Of the chunkservers that are up. The free_min that a full one keeps counts as used. */
 void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
                          uint64_t *ret_used_bytes);
-/* Frees trash entries that have expired. */
-void service_trash_tick(struct service *service);
 
 /* ---- service_policy_count.c ---- */
 /* Counts the tree below the path, then sends op->reply, a Gfs__PolicyGetReply. */

@@ -90,7 +90,7 @@ enum gfs_err publish_attrs_prepare(struct op *op, struct request *request,
         err = request_need_format(op, request, RECORD_FORMAT_LINKS);
     }
     if (err == GFS_OK) {
-        err = ns_setattr_prepare(request->ns, inode, &draft->args, &op->service->changes,
+        err = ns_setattr_prepare(request->ns, inode, &draft->args, service_changes(op->service),
                                  &ret_attrs->change);
     }
     if (err != GFS_OK) {
@@ -106,7 +106,7 @@ void publish_attrs_end(struct op *op, const struct request *request, struct publ
     if (!attrs->is_prepared) {
         return;
     }
-    struct changes *changes = &op->service->changes;
+    struct changes *changes = service_changes(op->service);
     if (is_published) {
         ns_setattr_apply(request->ns, request->file.inode, &attrs->change, now_ms, changes);
     } else {

@@ -13,7 +13,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (request->file.inode == NULL) {
         return GFS_OK; /* it is gone already, as wanted */
     }
-    return ns_abandon(request->ns, request->file.inode, service_wall_ms(), &op->service->changes);
+    return ns_abandon(request->ns, request->file.inode, service_wall_ms(),
+                      service_changes(op->service));
 }
 
 const struct request_type request_abandon = {

@@ -86,7 +86,7 @@ static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *sna
         return policy.goal;
     }
     policy.code = ns_placement(op->ns, top).code;
-    return safety_plan(&op->service->registry, &policy).copies;
+    return safety_plan(service_registry(op->service), &policy).copies;
 }
 
 /* A file that is older than the label has no mark. The label may be above the archived tree. */
@@ -176,7 +176,7 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    reply->cluster_id = op_copy(op, op->service->parts.cluster_id, GFS_UUID_BYTES);
+    reply->cluster_id = op_copy(op, service_parts(op->service)->cluster_id, GFS_UUID_BYTES);
     reply->entries = (Gfs__ArchiveEntry **)op_alloc(op, count, sizeof(Gfs__ArchiveEntry *));
     size_t bytes = 0, chunks = 0;
     for (size_t i = 0; i < count && bytes < PAGE_BYTES && chunks < PAGE_CHUNKS; i++) {

@@ -42,7 +42,7 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     bool keeps_mtime = attrs->mtime_ms == now.mtime_ms && attrs->mtime_sets == now.mtime_sets &&
                        attrs->mtime_extra_ns == now.mtime_extra_ns;
-    return keeps_mtime ? GFS_OK : service_retention_check_write(op, at->inode);
+    return keeps_mtime ? GFS_OK : service_check_write(op->service, at->inode, op->detail);
 }
 
 static bool equals(struct ns_bytes a, ProtobufCBinaryData b)
@@ -173,7 +173,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return err;
     }
     const struct ns_marks marks = {attrs->mtime_sets, attrs->implied, attrs->retention_due};
-    return ns_set_marks(request->ns, inode, marks, &op->service->changes);
+    return ns_set_marks(request->ns, inode, marks, service_changes(op->service));
 }
 
 const struct request_type request_archive_set = {.parse = parse, .check = check, .apply = apply};

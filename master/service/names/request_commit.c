@@ -26,8 +26,8 @@ enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__Commi
         };
     }
     service_stable_note_commit(op->service, inode_id(inode));
-    return ns_commit_written(op->service->parts.ns, inode, msg->length, chunks, msg->n_chunks,
-                             msg->written_ns, now_ms, &op->service->changes);
+    return ns_commit_written(service_ns(op->service), inode, msg->length, chunks, msg->n_chunks,
+                             msg->written_ns, now_ms, service_changes(op->service));
 }
 
 void service_committed(const struct request *request, const Gfs__CommitRequest *msg,
@@ -47,8 +47,8 @@ void service_committed(const struct request *request, const Gfs__CommitRequest *
 static bool changes_only_times(const struct service *service, const struct inode *inode,
                                const Gfs__CommitRequest *msg)
 {
-    const struct namespace *ns = service->parts.ns;
-    uint64_t durable = journal_durable(service->parts.journal);
+    const struct namespace *ns = service_ns(service);
+    uint64_t durable = journal_durable(service_journal(service));
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
     for (size_t i = 0; i < msg->n_chunks; i++) {
@@ -56,7 +56,7 @@ static bool changes_only_times(const struct service *service, const struct inode
         const struct chunk *chunk = ns_chunk_at(ns, inode, written->index);
         if (chunk == NULL || written->length > chunk->length_bytes ||
             ns_pending_chunk(ns, chunk->handle) > durable ||
-            !lease_is_unfrozen(service->leases, chunk->handle, written->version)) {
+            !lease_is_unfrozen(service_leases(service), chunk->handle, written->version)) {
             return false;
         }
     }
@@ -77,7 +77,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     enum gfs_err err = service_commit(op, inode, msg, request->now_ms);
     if (err == GFS_OK && ns_change(request->ns, inode) < msg->confirms) {
         err = ns_commit_times(request->ns, inode, msg->written_ns, request->now_ms,
-                              &op->service->changes);
+                              service_changes(op->service));
     }
     if (err == GFS_OK) {
         op->is_early = reply->is_early;

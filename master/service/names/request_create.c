@@ -84,7 +84,7 @@ static struct code direct_code(const struct service *service, const struct reque
 {
     const Gfs__CreateRequest *msg = request->msg;
     const struct inode *dir = request->paths[0].at.dir;
-    uint64_t min_bytes = service->parts.options->code_min_bytes;
+    uint64_t min_bytes = service_options(service)->code_min_bytes;
     if (!msg->anonymous || !msg->may_stripe || dir == NULL ||
         min_bytes > GFS_STRIPES_HELD_MAX_BYTES ||
         (msg->expected_bytes != 0 && msg->expected_bytes < min_bytes)) {
@@ -110,7 +110,7 @@ static enum gfs_err set_reply(struct op *op, const struct request *request)
         const struct code code = direct_code(op->service, request);
         if (code.data != 0) {
             reply->stripes_code = code_number(code);
-            reply->stripes_min_bytes = (uint32_t)op->service->parts.options->code_min_bytes;
+            reply->stripes_min_bytes = (uint32_t)service_options(op->service)->code_min_bytes;
         }
     }
     return reply != NULL && request->opens ? open_file(op, request, reply) : GFS_OK;
@@ -230,7 +230,7 @@ static bool may_use_spare(const struct service *service, const struct request *r
     }
     struct safety_policy policy = service_safety_policy(service, dir);
     policy.goal = goal_of(request) != 0 ? MIN(goal_of(request), GFS_GOAL_MAX) : policy.goal;
-    return safety_plan(&service->registry, &policy).copies == policy.goal;
+    return safety_plan(service_registry(service), &policy).copies == policy.goal;
 }
 
 static enum gfs_err check_tmpfile(struct op *op, const struct request *request)
@@ -256,10 +256,10 @@ static enum gfs_err check_encryption(struct op *op, const struct request *reques
     if (attr.goal == 0 && request->paths[0].at.dir != NULL) {
         ns_attr(request->ns, request->paths[0].at.dir, &attr);
     }
-    uint64_t needed = MAX(1, MIN(service->parts.options->min_replicas, attr.goal));
+    uint64_t needed = MAX(1, MIN(service_options(service)->min_replicas, attr.goal));
     uint64_t servers = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         servers += !server->forgotten && registry_has_label(server, LABEL_ENCRYPTED);
     }
     if (servers >= needed) {
@@ -305,7 +305,7 @@ static enum gfs_err make_tmpfile(struct op *op, struct request *request)
     *at = (struct ns_resolved){.err = GFS_ERR_NOT_FOUND, .dir = at->inode};
     const struct ns_create_args args = args_of(request);
     enum gfs_err err = ns_create_tmpfile(request->ns, at->dir, &args, request->now_ms,
-                                         &op->service->changes, &request->file.inode);
+                                         service_changes(op->service), &request->file.inode);
     if (err == GFS_OK) {
         request->result.inode = inode_id(request->file.inode);
         request->result.created = true;
@@ -325,8 +325,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
         args.spare = service_spare_find(op->service, &args, &grant);
     }
     enum gfs_err err =
-        ns_create(request->ns, &request->paths[0].at, &args, request->now_ms, &op->service->changes,
-                  &request->file.inode, &request->result.created);
+        ns_create(request->ns, &request->paths[0].at, &args, request->now_ms,
+                  service_changes(op->service), &request->file.inode, &request->result.created);
     if (err != GFS_OK) {
         return err;
     }

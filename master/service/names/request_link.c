@@ -37,7 +37,7 @@ static enum gfs_err check(struct op *op, struct request *request)
                               op->detail) != GFS_OK) {
         return GFS_ERR_TOO_MANY_LINKS;
     }
-    const struct service_group *group = &op->service->parts.group;
+    const struct service_group *group = &service_parts(op->service)->group;
     if (group->allows_many_links != NULL && !group->allows_many_links(group->arg)) {
         snprintf(op->detail, sizeof(op->detail),
                  "more than %u names need all masters to be up and upgraded; see gfsctl masters",
@@ -61,8 +61,8 @@ static enum gfs_err set_reply(struct op *op, struct request *request)
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     struct inode *file = request->paths[0].at.inode;
-    enum gfs_err err =
-        ns_link(request->ns, file, &request->paths[1].at, request->now_ms, &op->service->changes);
+    enum gfs_err err = ns_link(request->ns, file, &request->paths[1].at, request->now_ms,
+                               service_changes(op->service));
     if (err == GFS_ERR_PERM) {
         snprintf(op->detail, sizeof(op->detail), "a directory cannot have a second name");
     } else if (err == GFS_ERR_TOO_MANY_LINKS) {

@@ -65,7 +65,8 @@ static enum gfs_err check_knows_encryption(struct op *op, ProtobufCBinaryData na
 /* The count is only in memory, so it needs the epoch, which no two runs of a leader share. */
 static enum gfs_err show_generation(struct op *op, Gfs__LookupReply *reply)
 {
-    const uint64_t generation[] = {op->service->first_epoch, ns_bucket_changes(op->ns)};
+    const uint64_t generation[] = {module_lineage(op->service)->first_epoch,
+                                   ns_bucket_changes(op->ns)};
     reply->xattr = op_alloc(op, 1, sizeof(*reply->xattr));
     if (reply->xattr == NULL) {
         return GFS_ERR_NO_MEMORY;

@@ -43,7 +43,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     request_new_owner(request, &args.uid, &args.gid);
     enum gfs_err err =
-        ns_mkdir(request->ns, at, &args, request->now_ms, &op->service->changes, &dir);
+        ns_mkdir(request->ns, at, &args, request->now_ms, service_changes(op->service), &dir);
     if (err != GFS_OK) {
         return err;
     }

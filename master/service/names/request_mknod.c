@@ -40,7 +40,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     args.mode = ns_allowed_mode(&request->user, args.gid, msg->mode);
     struct inode *inode = NULL;
     enum gfs_err err = ns_mknod(request->ns, &request->paths[0].at, &args, request->now_ms,
-                                &op->service->changes, &inode);
+                                service_changes(op->service), &inode);
     if (err != GFS_OK) {
         return err;
     }

@@ -25,11 +25,11 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
     gfs__policy_get_reply__init(reply);
     for (uint32_t key = 0; key < POLICY_KEYS; key++) {
         struct policy_value value;
-        if (!ns_policy(op->service->parts.ns, inode, key, &value)) {
+        if (!ns_policy(service_ns(op->service), inode, key, &value)) {
             if (key != POLICY_TRASH_S) {
                 continue;
             }
-            value = (struct policy_value){op->service->parts.options->trash_s, NULL};
+            value = (struct policy_value){service_options(op->service)->trash_s, NULL};
         }
         Gfs__PolicyValue *said = &values[reply->n_values];
         gfs__policy_value__init(said);
@@ -39,7 +39,7 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
             said->from = service_policy_path(op, value.from);
         }
         if (key == POLICY_LABEL) {
-            const char *word = ns_label_word(op->service->parts.ns, value.from);
+            const char *word = ns_label_word(service_ns(op->service), value.from);
             said->word = op_copy_text(op, word);
         } else if (key == POLICY_CODE) {
             char word[CODE_TEXT_BYTES];
@@ -59,7 +59,7 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
 static void fill_quotas(struct op *op, const struct inode *inode, Gfs__PolicyGetReply *reply)
 {
     static const enum policy_key keys[] = {POLICY_QUOTA_BYTES, POLICY_QUOTA_FILES};
-    const struct namespace *ns = op->service->parts.ns;
+    const struct namespace *ns = service_ns(op->service);
     Gfs__PolicyQuota **list = op_alloc(op, POLICY_QUOTAS_MAX, sizeof(*list));
     Gfs__PolicyQuota *quotas = op_alloc(op, POLICY_QUOTAS_MAX, sizeof(*quotas));
     struct policy_value value;

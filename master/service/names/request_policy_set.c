@@ -23,12 +23,12 @@ static bool value_after(const struct service *service, const struct inode *dir,
                         uint64_t *ret_value)
 {
     struct policy_value value = {0};
-    bool is_said = ns_policy(service->parts.ns, dir, key, &value);
+    bool is_said = ns_policy(service_ns(service), dir, key, &value);
     for (size_t i = 0; i < count; i++) {
         if (list[i].key != key) {
             continue;
         }
-        is_said = list[i].unset ? ns_policy_above(service->parts.ns, dir, key, &value) : true;
+        is_said = list[i].unset ? ns_policy_above(service_ns(service), dir, key, &value) : true;
         value.value = list[i].unset ? value.value : list[i].value;
     }
     *ret_value = value.value;
@@ -40,14 +40,14 @@ static const char *label_after(const struct service *service, const struct inode
                                const struct policy_change *list, size_t count)
 {
     struct policy_value value;
-    bool is_said = ns_policy(service->parts.ns, dir, POLICY_LABEL, &value);
-    const char *word = is_said ? ns_label_word(service->parts.ns, value.from) : "";
+    bool is_said = ns_policy(service_ns(service), dir, POLICY_LABEL, &value);
+    const char *word = is_said ? ns_label_word(service_ns(service), value.from) : "";
     for (size_t i = 0; i < count; i++) {
         if (list[i].key == POLICY_LABEL && !list[i].unset) {
             word = list[i].word;
         } else if (list[i].key == POLICY_LABEL) {
-            is_said = ns_policy_above(service->parts.ns, dir, POLICY_LABEL, &value);
-            word = is_said ? ns_label_word(service->parts.ns, value.from) : "";
+            is_said = ns_policy_above(service_ns(service), dir, POLICY_LABEL, &value);
+            word = is_said ? ns_label_word(service_ns(service), value.from) : "";
         }
     }
     return word;
@@ -80,7 +80,7 @@ static bool is_combination_unmet(struct op *op, const struct inode *dir,
                                          .code = (uint32_t)after[POLICY_CODE],
                                          .goal = (uint32_t)MAX(after[POLICY_GOAL], 1),
                                          .racks = (uint32_t)after[POLICY_RACKS]};
-    const struct safety_plan plan = safety_plan(&op->service->registry, &policy);
+    const struct safety_plan plan = safety_plan(service_registry(op->service), &policy);
     if (sets_racks && policy.label == LABEL_ENCRYPTED && plan.safety.racks < plan.promised.racks) {
         (void)
             snprintf(op->detail, sizeof(op->detail),
@@ -198,9 +198,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
             service_convert_policies_changed(op->service);
         }
     }
-    return err != GFS_OK ? err
-                         : ns_policy_set(request->ns, request->paths[0].at.inode, list,
-                                         msg->n_changes, service_wall_ms(), &op->service->changes);
+    return err != GFS_OK
+               ? err
+               : ns_policy_set(request->ns, request->paths[0].at.inode, list, msg->n_changes,
+                               service_wall_ms(), service_changes(op->service));
 }
 
 const struct request_type request_policy_set = {.parse = parse, .check = check, .apply = apply};

@@ -116,7 +116,7 @@ static enum gfs_err make_parents(struct op *op, const struct request *request, i
     struct ns_mkdir_args args = {.uid = attr.uid, .gid = attr.gid};
     request_new_owner(request, &args.uid, &args.gid);
     return ns_publish_parents(request->ns, request->file.inode, inout_at, &args, now_ms,
-                              &op->service->changes);
+                              service_changes(op->service));
 }
 
 static enum gfs_err give_name(struct op *op, struct request *request)
@@ -132,7 +132,7 @@ static enum gfs_err give_name(struct op *op, struct request *request)
     return ns_publish_instead(request->ns, request->file.inode, &at, msg->replace,
                               removed != NULL ? removed->inode : NULL,
                               service_bin(op, &at, false, &store), request->now_ms,
-                              &op->service->changes);
+                              service_changes(op->service));
 }
 
 static enum gfs_err add_version(struct op *op, struct request *request)
@@ -146,7 +146,7 @@ static enum gfs_err add_version(struct op *op, struct request *request)
     struct object_identity identity = ns_identify(request->ns, request->file.inode);
     identity.id = plan.id;
     err = ns_identity_fix(request->ns, request->file.inode, &identity, request->now_ms,
-                          &op->service->changes);
+                          service_changes(op->service));
     return err == GFS_OK ? service_version_apply(op, request, &object, &plan, give_name) : err;
 }
 
@@ -173,8 +173,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     if (err == GFS_OK && removed != NULL) {
         /* Only a lack of memory fails here. The directory then stays, and the file is published. */
-        enum gfs_err ignored =
-            ns_remove(request->ns, removed, false, true, NULL, now_ms, &op->service->changes);
+        enum gfs_err ignored = ns_remove(request->ns, removed, false, true, NULL, now_ms,
+                                         service_changes(op->service));
         (void)ignored;
     }
     return err == GFS_OK ? set_reply(op, request) : err;

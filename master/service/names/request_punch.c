@@ -25,7 +25,7 @@ static bool covers_all_data(const struct service *service, const struct request 
     const struct chunk *chunk = ns_chunk_at(request->ns, request->file.inode, msg->first);
     return msg->count == 1 && (chunk == NULL || chunk->length_bytes <= msg->covered_bytes) &&
            request->session != NULL &&
-           !session_shares_open(service->sessions, request->session, msg->inode);
+           !session_shares_open(service_sessions(service), request->session, msg->inode);
 }
 
 static enum gfs_err check(struct op *op, struct request *request)
@@ -79,7 +79,7 @@ static void durable(struct journal_wait *wait, enum gfs_err err)
 static void answer_when_durable(struct op *take_op, const struct request *request)
 {
     take_op->wait.done = durable;
-    journal_append(take_op->service->parts.journal, &take_op->service->changes, &take_op->wait);
+    service_save_as(take_op->service, service_changes(take_op->service), SAVE_NOW, &take_op->wait);
 }
 
 static void fail_when_revoked(struct op *take_op, const struct request *request)
@@ -99,7 +99,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     service_revoke_range(&punch->revocation, inode, msg->first,
                          ns_punch_count(inode, msg->first, msg->count));
     punch->err = ns_punch(request->ns, inode, msg->first, msg->count, service_wall_ms(),
-                          &op->service->changes);
+                          service_changes(op->service));
     request->postponed = punch->err != GFS_OK; /* the op must outlive the revocations */
     request->then = request->postponed ? fail_when_revoked : answer_when_durable;
     return GFS_OK;

@@ -63,9 +63,9 @@ static void purge_slice(struct service_work *work)
     bool more = false;
     enum gfs_err err = GFS_ERR_TIMEOUT;
     if (purge->op->request->deadline_ms > loop_now_ms()) {
-        err = ns_trash_purge(service->parts.ns, &purge->purge, msg->path.data, msg->path.len,
-                             PURGE_SLICE, &service->changes, &more);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        err = ns_trash_purge(service_ns(service), &purge->purge, msg->path.data, msg->path.len,
+                             PURGE_SLICE, service_changes(service), &more);
+        service_save(service);
     }
     if (err != GFS_OK || !more) {
         purge_end(purge, err);
@@ -89,7 +89,7 @@ static void start(struct op *op, struct request *request)
     purge->work.slice = purge_slice;
     purge->work.stop = purge_stop;
     purge->op = op;
-    ns_purge_init(service->parts.ns, &purge->purge);
+    ns_purge_init(service_ns(service), &purge->purge);
     purge->user = request->user;
     purge->purge.user = &purge->user;
     service_work_begin(service, &purge->work);

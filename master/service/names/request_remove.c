@@ -29,7 +29,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const struct ns_bin *bin = msg->now ? NULL : service_bin(op, at, false, &store);
     const struct service_named named = service_named(request);
     enum gfs_err err = ns_remove(request->ns, at, msg->directory, msg->recursive, bin,
-                                 request->now_ms, &op->service->changes);
+                                 request->now_ms, service_changes(op->service));
     return err == GFS_OK ? service_reply_name(op, request, &named) : err;
 }
 

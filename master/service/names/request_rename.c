@@ -88,7 +88,7 @@ static enum gfs_err move(struct op *op, struct request *request)
     if (msg->exchange) {
         return ns_exchange(request->ns, from, to, service_bin(op, from, true, &from_store),
                            service_bin(op, to, true, &to_store), request->now_ms,
-                           &op->service->changes);
+                           service_changes(op->service));
     }
     struct ns_create_args whiteout = {.uid = msg->uid, .gid = msg->gid, .mode_is_exact = true};
     if (msg->whiteout) {
@@ -98,14 +98,14 @@ static enum gfs_err move(struct op *op, struct request *request)
                               service_bin(op, from, true, &from_store),
                               service_bin(op, to, false, &to_store),
                               msg->whiteout ? &whiteout : NULL, request->now_ms,
-                              &op->service->changes);
+                              service_changes(op->service));
 }
 
 /* The file gets the name and the restrictions of the one that it replaces, or neither. */
 static enum gfs_err replace_object(struct op *op, struct request *request)
 {
     struct inode *file = request->paths[0].at.inode;
-    struct changes *changes = &op->service->changes;
+    struct changes *changes = service_changes(op->service);
     struct ns_attr_change change;
     struct ns_draft draft;
     ns_draft_init(&draft, request->ns, file, &(struct ns_setattr_args){0});

@@ -41,7 +41,8 @@ static void goal_end(struct goal_work *take_goal, enum gfs_err err)
     bool recursive = take_goal->change.recursive;
     struct inode *top = NULL;
     if (err != GFS_ERR_STOPPING &&
-        ns_inode(op->service->parts.ns, take_goal->change.walk.top, &top) == GFS_OK && recursive) {
+        ns_inode(service_ns(op->service), take_goal->change.walk.top, &top) == GFS_OK &&
+        recursive) {
         service_rights_changed(op->service, top);
     }
     ns_goal_release(&take_goal->change);
@@ -64,9 +65,9 @@ static void goal_slice(struct service_work *work)
     }
     enum gfs_err err = goal->op->request->deadline_ms <= loop_now_ms()
                            ? GFS_ERR_TIMEOUT
-                           : ns_goal_run(service->parts.ns, &goal->change, GOAL_SLICE,
-                                         service_wall_ms(), &service->changes, &more);
-    journal_append(service->parts.journal, &service->changes, NULL);
+                           : ns_goal_run(service_ns(service), &goal->change, GOAL_SLICE,
+                                         service_wall_ms(), service_changes(service), &more);
+    service_save(service);
     if (goal->change.goal != 0) {
         service_convert_policies_changed(service);
     }
@@ -87,7 +88,7 @@ static void begin_goal(struct op *op, const struct request *request)
 {
     const Gfs__SetattrRequest *msg = request->msg;
     struct service *service = op->service;
-    journal_append(service->parts.journal, &service->changes, NULL);
+    service_save(service);
     struct goal_work *goal =
         service_work_count(service, goal_slice) < GOALS_MAX ? calloc(1, sizeof(*goal)) : NULL;
     if (goal == NULL) {
@@ -209,7 +210,7 @@ static bool gives_file_defaults(const struct service *service, const struct inod
            ((acl_kind(msg->acl[i]) & ACL_DEFAULT) == 0 || (msg->acl[i] & ACL_REMOVE) != 0)) {
         i++;
     }
-    ns_attr(service->parts.ns, inode, &attr);
+    ns_attr(service_ns(service), inode, &attr);
     return i < msg->n_acl && !msg->recursive && attr.type != INODE_DIR;
 }
 

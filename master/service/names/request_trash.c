@@ -24,7 +24,7 @@ static int64_t aging_since_ms(const struct ns_trash_entry *entry)
 
 static void fill_entry(struct op *op, const struct ns_trash_entry *entry, Gfs__TrashEntry *ret)
 {
-    uint64_t keep = entry->keep_s != 0 ? entry->keep_s : op->service->parts.options->trash_s;
+    uint64_t keep = entry->keep_s != 0 ? entry->keep_s : service_options(op->service)->trash_s;
     gfs__trash_entry__init(ret);
     ret->path = op_copy(op, entry->path, entry->path_bytes);
     ret->by = op_copy(op, entry->by, entry->by_bytes);
@@ -48,8 +48,8 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
         struct ns_trash_entry entry;
         size_t count;
         struct ns_trash_place before = place;
-        op->err = ns_trash_list(op->service->parts.ns, msg->path.data, msg->path.len, &place, look,
-                                &entry, 1, &count, &more);
+        op->err = ns_trash_list(service_ns(op->service), msg->path.data, msg->path.len, &place,
+                                look, &entry, 1, &count, &more);
         if (op->err != GFS_OK || count == 0) {
             break;
         }
@@ -57,9 +57,9 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
         if (entry.inner != NULL) {
             look -= msg->path.len / 2 < look ? msg->path.len / 2 : look; /* cost of the path walk */
         }
-        if (!ns_owns(op->service->parts.ns, &user, entry.inode) ||
+        if (!ns_owns(service_ns(op->service), &user, entry.inode) ||
             !ns_confine_has_path(user.ids, entry.path, entry.path_bytes) ||
-            (entry.inner != NULL && !ns_may_see(op->service->parts.ns, &user, entry.inner))) {
+            (entry.inner != NULL && !ns_may_see(service_ns(op->service), &user, entry.inner))) {
             continue;
         }
         bytes += entry.path_bytes;

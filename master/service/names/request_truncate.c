@@ -66,7 +66,7 @@ static void truncate_durable(struct journal_wait *wait, enum gfs_err err)
 {
     struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
     struct service *service = op->service;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service->parts.ns), op->handle);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), op->handle);
     if (err != GFS_OK || chunk == NULL || chunk_released(chunk) || !chunk->truncating) {
         truncate_cut(op, err, NULL);
         return;
@@ -76,7 +76,7 @@ static void truncate_durable(struct journal_wait *wait, enum gfs_err err)
     const struct cut *cut = op->state;
     state.cut_bytes = cut != NULL && cut->cuts == chunk->cuts ? cut->keep_bytes : 0;
     op->leased = truncate_cut;
-    err = lease_cut(service->leases, &state, &op->waiter);
+    err = lease_cut(service_leases(service), &state, &op->waiter);
     if (err != GFS_OK) {
         truncate_cut(op, err, NULL);
         return;
@@ -88,7 +88,7 @@ static void cut_when_durable(struct op *take_op, const struct request *request)
 {
     struct service *service = take_op->service;
     take_op->wait.done = truncate_durable;
-    journal_append(service->parts.journal, &service->changes, &take_op->wait);
+    service_save_as(service, service_changes(service), SAVE_NOW, &take_op->wait);
 }
 
 /* The chunk that this length ends inside; NULL at a chunk boundary or if there is none. */
@@ -133,7 +133,7 @@ static bool loses_only_own_writes(const struct service *service, const struct re
     struct inode_attr attr;
     ns_attr(request->ns, request->file.inode, &attr);
     return msg->length == attr.length_bytes && request->session != NULL &&
-           !session_shares_open(service->sessions, request->session, msg->inode);
+           !session_shares_open(service_sessions(service), request->session, msg->inode);
 }
 
 /* Checks first that the replicas can be cut, so that a failure changes nothing. */
@@ -149,11 +149,12 @@ static enum gfs_err check(struct op *op, struct request *request)
     if (err == GFS_OK && service_revoke_awaits_reports(service, inode, msg->length)) {
         return GFS_ERR_STARTING;
     }
-    const struct chunk *chunk = find_cut(service->parts.ns, inode, msg);
+    const struct chunk *chunk = find_cut(service_ns(service), inode, msg);
     if (err != GFS_OK || chunk == NULL) {
         return err;
     }
-    if (lease_is_moving(service->leases, chunk->handle) || service_snapshot_holds(service, inode)) {
+    if (lease_is_moving(service_leases(service), chunk->handle) ||
+        service_snapshot_holds(service, inode)) {
         return GFS_ERR_BUSY;
     }
     if (!chunk_has_replicas(ns_chunkmap(request->ns), chunk)) {
@@ -242,7 +243,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     enum gfs_err err =
         (msg->cuts_uncommitted ? ns_truncate_uncommitted
                                : ns_truncate)(request->ns, inode, msg->length, service_wall_ms(),
-                                              &op->service->changes, &chunk);
+                                              service_changes(op->service), &chunk);
     if (err != GFS_OK && revokes) { /* the op must outlive the calls */
         cut->err = err;
         request->then = fail_when_revoked;

@@ -47,8 +47,8 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     enum gfs_err err =
         msg->to.len == 0 ? object_access_check_undelete(op, request, &entry, inode) : GFS_OK;
-    return err == GFS_OK && op->service->snapshots != NULL
-               ? service_snapshot_touch(op->service, inode)
+    return err == GFS_OK && service_is_copying(op->service)
+               ? service_before_change(op->service, inode)
                : err;
 }
 
@@ -86,7 +86,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct inode *inode = NULL;
     request_new_owner(request, &args.uid, &args.gid);
     enum gfs_err err =
-        ns_undelete(request->ns, &args, service_wall_ms(), &op->service->changes, &inode);
+        ns_undelete(request->ns, &args, service_wall_ms(), service_changes(op->service), &inode);
     if (err != GFS_OK) {
         snprintf(op->detail, sizeof(op->detail), "%s", undelete_detail(err));
         return err;

@@ -19,7 +19,7 @@ static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
 
 static enum gfs_err check_period(struct op *op, uint64_t period_s)
 {
-    uint64_t max_s = op->service->parts.options->retention_max_s;
+    uint64_t max_s = service_options(op->service)->retention_max_s;
     if (period_s <= max_s) {
         return GFS_OK;
     }
@@ -81,7 +81,7 @@ static enum gfs_err draft_retention(struct op *op, const struct request *request
     enum gfs_err err =
         ns_draft_retention(draft, (enum gfs_retention_mode)change->mode, change->until_ms, now_ms,
                            service_retention_is_bypassed(request, draft->inode));
-    return err == GFS_OK ? err : service_retention_refuse(op, draft->inode);
+    return err == GFS_OK ? err : service_retention_refuse(op->ns, draft->inode, op->detail);
 }
 
 static enum gfs_err authorize_file(struct op *op, const struct request *request,

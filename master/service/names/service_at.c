@@ -27,7 +27,7 @@ static bool is_future(int64_t time_ms)
 static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
 {
     const struct service *service = op->service;
-    int64_t keep_ms = (int64_t)service->parts.options->trash_s * 1000;
+    int64_t keep_ms = (int64_t)service_options(service)->trash_s * 1000;
     int64_t now_ms = service_wall_ms();
     int64_t since_ms;
     char text[40];
@@ -38,7 +38,7 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
     if (is_proven) {
         return GFS_OK;
     }
-    if (!ns_history_begin(service->parts.ns, &since_ms) || keep_ms == 0) {
+    if (!ns_history_begin(service_ns(service), &since_ms) || keep_ms == 0) {
         snprintf(op->detail, sizeof(op->detail), "no history is kept: option trash-s is 0");
         return GFS_ERR_INVAL;
     }
@@ -82,7 +82,7 @@ enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, 
     const struct ns_user user = service_user(op->request);
     struct ns_trace trace = {0};
     enum gfs_err found =
-        ns_lookup_at(op->service->parts.ns, &user, address, at_ms, &trace, ret_inode);
+        ns_lookup_at(service_ns(op->service), &user, address, at_ms, &trace, ret_inode);
     enum gfs_err err = check_time(op, at_ms, found == GFS_OK && trace.is_dated && !lists);
     if (err == GFS_OK && found == GFS_ERR_NOT_FOUND) {
         err = check_dir_time(op, at_ms, trace.known_ms);

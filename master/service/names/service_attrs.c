@@ -129,7 +129,8 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
         err = request_need_format(op, request, RECORD_FORMAT_LINKS);
     }
     if (err == GFS_OK) {
-        err = ns_setattr(request->ns, inode, &draft->args, request->now_ms, &service->changes);
+        err =
+            ns_setattr(request->ns, inode, &draft->args, request->now_ms, service_changes(service));
     }
     if (err == GFS_OK && sets_rights) {
         service_tree_changed(service, inode);
@@ -156,7 +157,7 @@ static const char *newer_rule(const struct op *op, const struct ns_draft *draft,
         ns_file_format(draft->inode) != NS_FORMAT_DIR) {
         /* With credentials, the mode of a private object hides it too. */
         bool is_private = objects_text_is(value.data, value.len_bytes, OBJECT_PRIVATE_ACL);
-        return is_private && op->service->parts.options->auth != NULL ? NULL : "an object's ACL";
+        return is_private && service_options(op->service)->auth != NULL ? NULL : "an object's ACL";
     }
     return objects_text_is(name.data, name.len_bytes, BUCKET_OWNERSHIP_XATTR) ? "ownership controls"
                                                                               : NULL;
@@ -168,7 +169,7 @@ enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
     const ProtobufCBinaryData name = {edit->name.len_bytes, (uint8_t *)edit->name.data};
     const ProtobufCBinaryData value = {edit->value.len_bytes, (uint8_t *)edit->value.data};
     /* Release 0.3.0 would serve the ciphertext as the object. */
-    if (!ns_format_allows(op->service->parts.ns, RECORD_FORMAT_CODING)) {
+    if (!ns_format_allows(service_ns(op->service), RECORD_FORMAT_CODING)) {
         const char *feature = object_record_is_encrypted(name, value) ? "an encrypted object"
                                                                       : newer_rule(op, draft, edit);
         if (feature != NULL) {

@@ -56,13 +56,13 @@ static bool count_racks(struct policy_count *count, const struct inode *file, ui
     const struct service *service = count->op->service;
     struct inode_attr attr;
     struct repair_health health;
-    ns_attr(service->parts.ns, file, &attr);
+    ns_attr(service_ns(service), file, &attr);
     for (; count->chunk < attr.chunk_count; count->chunk++) {
         if (count->chunks_left == 0) {
             return false;
         }
         count->chunks_left--;
-        const struct chunk *chunk = ns_chunk_at(service->parts.ns, file, count->chunk);
+        const struct chunk *chunk = ns_chunk_at(service_ns(service), file, count->chunk);
         if (chunk != NULL && chunk->length_bytes > 0) {
             repair_health(&count->view, chunk, &health);
             count->reply->too_few_racks +=
@@ -98,7 +98,7 @@ static void count_faults(struct policy_count *count, const struct inode *dir)
 static enum ns_visit count_visit(void *arg, struct inode *inode)
 {
     struct policy_count *count = arg;
-    const struct namespace *ns = count->op->service->parts.ns;
+    const struct namespace *ns = service_ns(count->op->service);
     struct inode_attr attr;
     struct policy_value value;
     ns_attr(ns, inode, &attr);
@@ -135,7 +135,7 @@ static void count_slice(struct service_work *work)
     bool more = false;
     count->chunks_left = COUNT_CHUNKS;
     service_repair_view(count->op->service, &count->view);
-    enum gfs_err err = ns_walk_run(count->op->service->parts.ns, &count->walk, COUNT_SLICE,
+    enum gfs_err err = ns_walk_run(service_ns(count->op->service), &count->walk, COUNT_SLICE,
                                    count_visit, count, &more);
     if (err != GFS_OK || !more) {
         count->reply->counted = true;

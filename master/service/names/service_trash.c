@@ -18,12 +18,6 @@ struct service_trash {
     struct service_evicted for_limit, for_space;
 };
 
-enum gfs_err service_trash_init(struct service *service)
-{
-    service->trash = service_alloc(service, sizeof(*service->trash));
-    return service->trash != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
 /* ---- the clock ----------------------------------------------------------------------------- */
 
 static void report_evicted(struct service *service, struct service_evicted *sum, const char *cause,
@@ -38,8 +32,8 @@ void service_trash_space(const struct service *service, uint64_t *ret_capacity_b
                          uint64_t *ret_used_bytes)
 {
     *ret_capacity_bytes = *ret_used_bytes = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         const struct registry_load *load = &server->load;
         bool is_full = load->read_only && !registry_is_failing(server);
         if (server->up) {
@@ -52,19 +46,19 @@ void service_trash_space(const struct service *service, uint64_t *ret_capacity_b
 /* When free space is below the minimum, frees entries early. True: more are needed. */
 static bool make_space(struct service *service)
 {
-    const struct master_options *options = service->parts.options;
-    struct service_trash *trash = service->trash;
+    const struct master_options *options = service_options(service);
+    struct service_trash *trash = module_trash(service);
     uint64_t capacity = 0, used = 0, given = 0, now_ms = loop_now_ms();
     struct ns_counters before;
     service_trash_space(service, &capacity, &used);
     uint64_t wanted =
         pressure_wants(&trash->pressure, capacity, used, options->trash_free_min, now_ms);
-    ns_counters(service->parts.ns, &before);
+    ns_counters(service_ns(service), &before);
     bool evicts = wanted > 0 && before.kept_entries > 0 && !service_is_starting(service);
     if (evicts) {
-        given = ns_trash_give_back(service->parts.ns, wanted, PRESSURE_LOOK, service_wall_ms(),
-                                   &service->changes);
-        service_evicted_count(&trash->for_space, service->parts.ns, &before);
+        given = ns_trash_give_back(service_ns(service), wanted, PRESSURE_LOOK, service_wall_ms(),
+                                   service_changes(service));
+        service_evicted_count(&trash->for_space, service_ns(service), &before);
         pressure_gave(&trash->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS, now_ms);
     }
     report_evicted(service, &trash->for_space, "free_min_percent", options->trash_free_min);
@@ -74,13 +68,13 @@ static bool make_space(struct service *service)
 /* Frees records early when there are too many removals and moves. Returns how many. */
 static uint32_t trim(struct service *service)
 {
-    struct service_evicted *sum = &service->trash->for_limit;
+    struct service_evicted *sum = &module_trash(service)->for_limit;
     struct ns_counters before;
-    ns_counters(service->parts.ns, &before);
-    uint32_t done =
-        ns_trash_trim(service->parts.ns, EXPIRE_LOOK, service_wall_ms(), &service->changes);
+    ns_counters(service_ns(service), &before);
+    uint32_t done = ns_trash_trim(service_ns(service), EXPIRE_LOOK, service_wall_ms(),
+                                  service_changes(service));
     sum->records += done;
-    service_evicted_count(sum, service->parts.ns, &before);
+    service_evicted_count(sum, service_ns(service), &before);
     report_evicted(service, sum, "excess_records", sum->records);
     return done;
 }
@@ -95,11 +89,12 @@ static void stop_trimming(struct service_work *work)
 static void trim_slice(struct service_work *work)
 {
     struct service *service = ((struct service_trash *)work)->service;
-    bool goes_on = service_may_delete(service) && !service->saw_impossible &&
-                   !journal_failed(service->parts.journal) &&
+    bool goes_on = service_may_delete(service) && !service_is_outdated(service) &&
+                   !journal_failed(service_journal(service)) &&
                    (trim(service) > 0 || make_space(service));
-    goes_on = goes_on && !changes_empty(&service->changes); /* else the next tick tries again */
-    journal_append(service->parts.journal, &service->changes, NULL);
+    goes_on =
+        goes_on && !changes_empty(service_changes(service)); /* else the next tick tries again */
+    service_save(service);
     if (!goes_on) {
         stop_trimming(work);
     }
@@ -108,7 +103,7 @@ static void trim_slice(struct service_work *work)
 /* A mount removes files faster than one slice for each tick can evict them. */
 static void begin_trimming(struct service *service)
 {
-    struct service_trash *trash = service->trash;
+    struct service_trash *trash = module_trash(service);
     if (trash->service == NULL) {
         trash->service = service;
         trash->trimming = (struct service_work){.slice = trim_slice, .stop = stop_trimming};
@@ -116,26 +111,32 @@ static void begin_trimming(struct service *service)
     }
 }
 
-void service_trash_tick(struct service *service)
+/* Frees trash entries that have expired. */
+static void service_trash_tick(struct service *service)
 {
-    struct namespace *ns = service->parts.ns;
-    uint32_t keep = (uint32_t)service->parts.options->trash_s;
-    if (journal_full(service->parts.journal)) {
+    struct namespace *ns = service_ns(service);
+    uint32_t keep = (uint32_t)service_options(service)->trash_s;
+    if (journal_full(service_journal(service))) {
         return;
     }
-    if (ns_history_keep(ns, keep > 0, service_wall_ms(), &service->changes) == GFS_OK &&
+    if (ns_history_keep(ns, keep > 0, service_wall_ms(), service_changes(service)) == GFS_OK &&
         service_may_delete(service)) {
         uint32_t look = EXPIRE_LOOK - trim(service);
-        ns_trash_expire(ns, keep, look, service_wall_ms(), &service->changes);
+        ns_trash_expire(ns, keep, look, service_wall_ms(), service_changes(service));
         if (ns_trash_is_over_limit(ns)) {
             begin_trimming(service);
         }
     }
-    if (service->tick_count % PRESSURE_TICKS == 0 && service_may_delete(service) &&
+    if (service_load(service).tick_count % PRESSURE_TICKS == 0 && service_may_delete(service) &&
         make_space(service)) {
         begin_trimming(service);
     }
-    if (!changes_empty(&service->changes)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
     }
 }
+
+const struct master_module trash_module = {
+    .state_bytes = sizeof(struct service_trash),
+    .maintain = service_trash_tick,
+};

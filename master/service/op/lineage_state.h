@@ -5,8 +5,12 @@
 #include "master/journal/journal.h"
 #include "master/servers/servers.h"
 
-/* `saw_impossible` of struct service is the state "outdated". */
+struct service;
+
+/* The state "outdated" is service_is_outdated. */
 struct service_lineage {
+    struct service *service;
+    uint32_t first_epoch; /* versions of earlier epochs came from a previous master */
     bool confirmed;
     uint64_t since_ms;    /* when the current run began */
     bool told_wait;       /* servers are missing for longer than a start takes */

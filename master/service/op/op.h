@@ -5,6 +5,7 @@
 #ifndef MASTER_SERVICE_OP_ROOM_H
 #define MASTER_SERVICE_OP_ROOM_H
 
+#include "master/service/pipeline/pipeline.h"
 #include "request.h"
 #include "service_bin.h"
 #include "service_format.h"

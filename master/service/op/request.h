@@ -15,9 +15,14 @@
 #define SERVICE_ACCESS_BYTES 512U /* of the text of a denial */
 #define REQUEST_DENIAL_BYTES (SERVICE_ACCESS_BYTES + AUTH_NAME_BYTES)
 
+/* Of a function that only returns a field. */
+#define SERVICE_GETTER __attribute__((pure))
+
+struct early_plan;
 struct op;
 struct open_file;
 struct read_deps;
+struct replay_session;
 struct session;
 
 /* What a request does to one of its paths. Running snapshots save the old state first. */
@@ -128,7 +133,14 @@ struct request {
 
     int64_t now_ms; /* the wall time of its change */
 
-    /* What the context names; set by request_find_session. */
+    /* How far it has come. */
+    uint32_t next_guard;
+    bool has_waited;      /* for a close lock */
+    uint64_t checked_top; /* the tree below this inode has just been checked; 0: none */
+    const void *saved;    /* by the guard that has taken and continued it; NULL: none has */
+
+    /* What the context names; set by the hook `identify`. */
+    uint64_t session_id;               /* 0: none */
     struct session *session;           /* NULL: none */
     const struct open_file *open_file; /* NULL: none, or it is yet to be opened */
 
@@ -146,6 +158,10 @@ struct request {
     bool needs_format;       /* older releases would misread the change; `check` may set it too */
     uint8_t format_reserved; /* the format that it raises; 0: none (service_format.h) */
     uint32_t path_count;
+
+    /* Set by the module of early replies. */
+    struct replay_session *writer; /* owns the request's journal entries; may be NULL */
+    struct early_plan *early;      /* NULL: the reply cannot be early */
 
     /* Set by `apply`, and given to `replay`. */
     struct opwindow_result result;
@@ -204,7 +220,7 @@ struct request_type {
                                    const struct inode *dir, const struct inode *inode, bool is_top);
     request_stage_fn *replay; /* answers a retry of a finished request; default: an empty reply */
     request_stage_fn *check;  /* refuses the request before snapshots do work for it */
-    request_stage_fn *apply;  /* fills service->changes, and op->reply unless that is empty */
+    request_stage_fn *apply;  /* fills service_changes, and op->reply unless that is empty */
     /* For work in slices or rounds: takes the op after deduplication. */
     void (*start)(struct op *take_op, struct request *request);
     /* For requests that decide themselves when they need an op: called after authorization. */

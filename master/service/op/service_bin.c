@@ -8,7 +8,7 @@
 static bool find_keep_s(const struct service *service, const struct ns_resolved *at, bool moves,
                         uint32_t *ret_keep_s)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct policy_value said;
     uint64_t below_s = 0;
     bool is_said = false;
@@ -17,7 +17,7 @@ static bool find_keep_s(const struct service *service, const struct ns_resolved 
         is_said = ns_policy(ns, goes != NULL ? goes : at->dir, POLICY_TRASH_S, &said);
         below_s = goes != NULL ? ns_policy_highest_below(ns, goes, POLICY_TRASH_S) : 0;
     }
-    uint64_t keep_s = is_said ? said.value : service->parts.options->trash_s;
+    uint64_t keep_s = is_said ? said.value : service_options(service)->trash_s;
     *ret_keep_s = (uint32_t)(below_s > keep_s ? below_s : keep_s);
     return is_said || below_s > 0;
 }

@@ -6,7 +6,8 @@
 #include <string.h>
 
 #include "common/process/process.h"
-#include "service_op.h"
+#include "master/service/pipeline/pipeline.h"
+#include "service_core.h"
 
 #define CLIENT_SETS 256u
 #define CLIENT_WAYS 4u
@@ -18,13 +19,9 @@ struct service_clients {
     struct service_client list[CLIENT_SETS][CLIENT_WAYS];
 };
 
-enum gfs_err service_clients_init(struct service *service)
+static enum gfs_err service_clients_init(struct service *service)
 {
-    service->clients = service_alloc(service, sizeof(*service->clients));
-    if (service->clients == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->clients->wall_offset_ms = service_wall_ms() - (int64_t)loop_now_ms();
+    module_clients(service)->wall_offset_ms = service_wall_ms() - (int64_t)loop_now_ms();
     return GFS_OK;
 }
 
@@ -45,11 +42,12 @@ uint64_t service_retrier(const struct rpc_request *request)
 /* A step of the clock while this master leads does not change the age of a result. */
 static int64_t steady_wall_ms(const struct service *service)
 {
-    return service->clients->wall_offset_ms + (int64_t)loop_now_ms();
+    return module_clients(service)->wall_offset_ms + (int64_t)loop_now_ms();
 }
 
-bool service_retry_is_too_late(const struct service *service, const struct rpc_request *request,
-                               ProtobufCBinaryData id)
+/* It is a retry whose first try may have been done and forgotten. */
+static bool service_retry_is_too_late(const struct service *service,
+                                      const struct rpc_request *request, ProtobufCBinaryData id)
 {
     const struct opwindow *window = service->parts.window;
     struct opwindow_result result;
@@ -101,7 +99,7 @@ static struct service_client *find_client(struct service_clients *clients,
 void service_client_dismiss(struct service *service, const struct rpc_request *successor,
                             const uint8_t id[GFS_UUID_BYTES])
 {
-    struct service_client *client = find_client(service->clients, successor, id);
+    struct service_client *client = find_client(module_clients(service), successor, id);
     client->count++;
     client->last_ms = loop_now_ms();
     client->conn_number = UINT64_MAX;
@@ -112,7 +110,7 @@ bool service_client_heard(struct service *service, const struct rpc_request *req
     if (request->peer_role != GFS_ROLE_CLIENT) {
         return true;
     }
-    struct service_client *client = find_client(service->clients, request, request->peer_id);
+    struct service_client *client = find_client(module_clients(service), request, request->peer_id);
     uint64_t number = rpc_conn_number(request->conn);
     client->count++;
     client->last_ms = loop_now_ms();
@@ -125,7 +123,7 @@ bool service_client_heard(struct service *service, const struct rpc_request *req
 
 const struct service_client *service_client_next(const struct service *service, size_t *inout_at)
 {
-    const struct service_client *list = &service->clients->list[0][0];
+    const struct service_client *list = &module_clients(service)->list[0][0];
     while (*inout_at < (size_t)CLIENT_SETS * CLIENT_WAYS) {
         const struct service_client *client = &list[(*inout_at)++];
         if (client->count > 0) {
@@ -134,3 +132,29 @@ const struct service_client *service_client_next(const struct service *service, 
     }
     return NULL;
 }
+
+static void guard(struct service *service, struct request *request)
+{
+    if (service_retry_is_too_late(service, request->rpc, request->op_id)) {
+        service_refuse(request->rpc, GFS_ERR_TOO_LATE, NULL);
+        return;
+    }
+    char detail[RPC_DETAIL_MAX_BYTES];
+    struct opwindow_result result;
+    enum gfs_err err = request_check(request, detail);
+    /* A retry may find the file that its first try has protected. */
+    if (err == GFS_OK ||
+        (request->op_id.len > 0 &&
+         opwindow_find(service->parts.window, service_retrier(request->rpc), request->op_id.data,
+                       request->op_id.len, request->rpc->type, &result))) {
+        pipeline_proceed(service, request);
+    } else {
+        service_fail(service, request->rpc, err, detail);
+    }
+}
+
+const struct master_module clients_module = {
+    .state_bytes = sizeof(struct service_clients),
+    .init = service_clients_init,
+    .guard = guard,
+};

@@ -4,7 +4,7 @@
  */
 #include <stdlib.h>
 
-#include "service_op.h"
+#include "service_core.h"
 
 /* A longer gap counts as this much: a master that was stopped or suspended did not serve. */
 #define CLOCK_ADVANCE_MAX_MS 2000u
@@ -25,19 +25,16 @@ static void report_step(struct service *service, int64_t step_ms, const char *wh
                   when);
 }
 
-enum gfs_err service_clock_init(struct service *service)
+static enum gfs_err service_clock_init(struct service *service)
 {
-    struct service_clock *clock = service->clock = service_alloc(service, sizeof(*clock));
-    if (clock == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    struct service_clock *clock = module_clock(service);
     int64_t wall_ms = service_wall_ms();
     struct event last;
     clock->advanced_ms = loop_now_ms();
     clock->wall_offset_ms = wall_ms - (int64_t)clock->advanced_ms;
     ns_anonymous_begin(service->parts.ns, ns_uptime_ms(service->parts.ns));
     /* A clock that is ahead at the start cannot be told from downtime. */
-    if (events_find(service->events, events_last(service->events, 1), &last) &&
+    if (events_find(service_events(service), events_last(service_events(service), 1), &last) &&
         last.time_ms - wall_ms >= CLOCK_STEP_MIN_MS) {
         report_step(service, wall_ms - last.time_ms, "start");
     }
@@ -48,11 +45,11 @@ void service_clock_advance(struct service *service)
 {
     struct namespace *ns = service->parts.ns;
     uint64_t now_ms = loop_now_ms();
-    uint64_t passed_ms = now_ms - service->clock->advanced_ms;
+    uint64_t passed_ms = now_ms - module_clock(service)->advanced_ms;
     if (passed_ms > CLOCK_ADVANCE_MAX_MS) {
         passed_ms = CLOCK_ADVANCE_MAX_MS;
     }
-    service->clock->advanced_ms = now_ms;
+    module_clock(service)->advanced_ms = now_ms;
     ns_uptime_set(ns, ns_uptime_ms(ns) + (int64_t)passed_ms);
 }
 
@@ -62,11 +59,11 @@ static void save_uptime(struct service *service)
     uint64_t every_ms = service->parts.options->trash_s * 1000 / 10;
     every_ms = every_ms < CLOCK_SAVE_MIN_MS ? CLOCK_SAVE_MIN_MS : every_ms;
     every_ms = every_ms > CLOCK_SAVE_MAX_MS ? CLOCK_SAVE_MAX_MS : every_ms;
-    if (uptime_ms - service->clock->saved_uptime_ms >= (int64_t)every_ms &&
+    if (uptime_ms - module_clock(service)->saved_uptime_ms >= (int64_t)every_ms &&
         !journal_full(service->parts.journal) &&
         ns_uptime_save(service->parts.ns, &service->changes) == GFS_OK) {
-        journal_append_aside(service->parts.journal, &service->changes, NULL);
-        service->clock->saved_uptime_ms = uptime_ms;
+        service_save_as(service, &service->changes, SAVE_ASIDE, NULL);
+        module_clock(service)->saved_uptime_ms = uptime_ms;
     }
 }
 
@@ -77,16 +74,23 @@ static void watch_wall_clock(struct service *service)
     if (loop_now_ms() - before_ms > CLOCK_ADVANCE_MAX_MS) {
         return; /* the process was stopped between the two readings */
     }
-    int64_t step_ms = offset_ms - service->clock->wall_offset_ms;
-    service->clock->wall_offset_ms = offset_ms;
+    int64_t step_ms = offset_ms - module_clock(service)->wall_offset_ms;
+    module_clock(service)->wall_offset_ms = offset_ms;
     if (llabs(step_ms) >= CLOCK_STEP_MIN_MS) {
         report_step(service, step_ms, "running");
     }
 }
 
-void service_clock_tick(struct service *service)
+/* Advances and saves the uptime, and reports steps of the wall clock. */
+static void service_clock_tick(struct service *service)
 {
     service_clock_advance(service);
     save_uptime(service);
     watch_wall_clock(service);
 }
+
+const struct master_module clock_module = {
+    .state_bytes = sizeof(struct service_clock),
+    .init = service_clock_init,
+    .tick = service_clock_tick,
+};

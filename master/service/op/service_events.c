@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "service_op.h"
 
@@ -16,7 +15,9 @@
 #define EVENTS_BYTES_MIN_MAX (64u << 10)
 
 struct service_event_log {
-    struct changes changes; /* not service->changes, since events occur in the middle of requests */
+    struct events *events;
+    uint64_t damaged;       /* records */
+    struct changes changes; /* not service_changes, since events occur in the middle of requests */
     bool stall_reported;    /* the last event about the journal was journal_stalled */
 };
 #define EVENTS_STALL_MS 5000u /* a commit that is merely slow is an event after this long */
@@ -34,6 +35,11 @@ static enum log_level log_level_of(enum event_kind kind)
     return LOG_INFO;
 }
 
+struct events *service_events(const struct service *service)
+{
+    return module_events(service)->events;
+}
+
 void service_event(struct service *service, enum event_kind kind, const char *fmt, ...)
 {
     char text[EVENTS_TEXT_MAX_BYTES + 1];
@@ -42,7 +48,7 @@ void service_event(struct service *service, enum event_kind kind, const char *fm
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
     log_event(log_level_of(kind), event_name(kind), "%s", text);
-    events_add(service->events, kind, service_wall_ms(), loop_now_ms(), text);
+    events_add(service_events(service), kind, service_wall_ms(), loop_now_ms(), text);
 }
 
 /* While the journal is stalled, events are shown without being saved: they say what is wrong. */
@@ -50,74 +56,65 @@ static void watch_journal(struct service *service)
 {
     struct journal_stall stall;
     char warning[SERVICE_WARNING_BYTES];
-    bool stalled = journal_stalled(service->parts.journal, &stall);
-    if (stalled && !service->event_log->stall_reported &&
+    bool stalled = journal_stalled(service_journal(service), &stall);
+    if (stalled && !module_events(service)->stall_reported &&
         (stall.cause != GFS_ERR_TIMEOUT || stall.for_ms >= EVENTS_STALL_MS) &&
         service_journal_warning(service, warning)) {
-        service->event_log->stall_reported = true;
+        module_events(service)->stall_reported = true;
         service_event(service, EVENT_JOURNAL_STALLED, "err=%s why=\"%s\"",
                       gfs_err_name(stall.cause), warning);
-    } else if (!stalled && service->event_log->stall_reported) {
-        service->event_log->stall_reported = false;
+    } else if (!stalled && module_events(service)->stall_reported) {
+        module_events(service)->stall_reported = false;
         service_event(service, EVENT_JOURNAL_RESUMED, "durable=%llu",
-                      (unsigned long long)journal_durable(service->parts.journal));
+                      (unsigned long long)journal_durable(service_journal(service)));
     }
-    events_show_unsaved(service->events, stalled);
+    events_show_unsaved(service_events(service), stalled);
 }
 
 void service_events_save(struct service *service)
 {
     watch_journal(service);
-    events_tick(service->events, service_wall_ms(), loop_now_ms());
-    if (!events_unsaved(service->events) || journal_full(service->parts.journal) ||
-        journal_failed(service->parts.journal)) {
+    events_tick(service_events(service), service_wall_ms(), loop_now_ms());
+    if (!events_unsaved(service_events(service)) || journal_full(service_journal(service)) ||
+        journal_failed(service_journal(service))) {
         return;
     }
-    if (events_save(service->events, &service->event_log->changes) == GFS_OK) {
-        journal_append_aside(service->parts.journal, &service->event_log->changes, NULL);
+    if (events_save(service_events(service), &module_events(service)->changes) == GFS_OK) {
+        service_save_as(service, &module_events(service)->changes, SAVE_ASIDE, NULL);
     }
 }
 
 /* ---- start --------------------------------------------------------------------------------- */
 
 /* Events are only informational, so a damaged one is skipped. */
-static enum gfs_err restore(struct service *service)
+static enum gfs_err restore(struct service *service, const struct change *record)
 {
-    const uint8_t kind = RECORD_KIND_EVENT;
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    uint64_t bad = 0;
-    for (kv_iter_seek(iter, &kind, 1); kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t key_bytes, value_bytes;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        if (key_bytes == 0 || key[0] != kind) {
-            break;
-        }
-        bad += events_restore(service->events, key, key_bytes, value, value_bytes) != GFS_OK;
-    }
-    enum gfs_err err = kv_iter_err(iter);
-    kv_iter_free(iter);
-    if (bad > 0) {
-        log_event(LOG_WARN, "events_damaged", "count=%llu", (unsigned long long)bad);
-    }
-    return err;
+    struct service_event_log *log = module_events(service);
+    log->damaged += events_restore(log->events, record->key, record->key_bytes, record->value,
+                                   record->value_bytes) != GFS_OK;
+    return GFS_OK;
 }
 
-enum gfs_err service_events_init(struct service *service)
+static void report_damage(struct service *service)
 {
-    uint64_t max = service->parts.options->events_max;
+    uint64_t count = module_events(service)->damaged;
+    if (count > 0) {
+        log_event(LOG_WARN, "events_damaged", "count=%llu", (unsigned long long)count);
+    }
+}
+
+static enum gfs_err service_events_init(struct service *service)
+{
+    uint64_t max = service_options(service)->events_max;
     struct events_limits limits = {.count_max = (uint32_t)max,
                                    .bytes_max = max * EVENTS_BYTES_PER + EVENTS_BYTES_MIN_MAX};
-    service->event_log = service_alloc(service, sizeof(*service->event_log));
-    if (service->event_log == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    changes_init(&service->event_log->changes);
-    enum gfs_err err = events_new(&limits, &service->events);
-    return err == GFS_OK && service->parts.kv != NULL ? restore(service) : err;
+    changes_init(&module_events(service)->changes);
+    return events_new(&limits, &module_events(service)->events);
+}
+
+static void release(struct service *service)
+{
+    events_free(service_events(service));
 }
 
 /* ---- what clients ask ---------------------------------------------------------------------- */
@@ -135,7 +132,7 @@ void service_events_fill(struct op *op, const struct event *event, Gfs__Event *r
 static void fill_events(struct op *op, uint64_t from, uint32_t limit, Gfs__EventsReply *reply)
 {
     const Gfs__EventsRequest *msg = (const void *)op->request->msg;
-    struct events *events = op->service->events;
+    struct events *events = service_events(op->service);
     Gfs__Event **pointers = op_alloc(op, limit, sizeof(*pointers));
     Gfs__Event *infos = op_alloc(op, limit, sizeof(*infos));
     reply->next = from;
@@ -164,7 +161,7 @@ static enum gfs_err apply_events(struct op *op, struct request *request)
     if (reply != NULL) {
         bool last = msg->from == 0 && msg->last > 0;
         gfs__events_reply__init(reply);
-        fill_events(op, last ? events_last(service->events, msg->last) : msg->from,
+        fill_events(op, last ? events_last(service_events(service), msg->last) : msg->from,
                     msg->limit < EVENTS_PAGE_MAX ? msg->limit : EVENTS_PAGE_MAX, reply);
         op->reply = &reply->base;
     }
@@ -174,4 +171,12 @@ static enum gfs_err apply_events(struct op *op, struct request *request)
 const struct request_type request_events = {
     .flags = REQUEST_STATUS | REQUEST_SHOWS_EVENTS,
     .apply = apply_events,
+};
+
+const struct master_module events_module = {
+    .state_bytes = sizeof(struct service_event_log),
+    .init = service_events_init,
+    .load = restore,
+    .start = report_damage,
+    .release = release,
 };

@@ -12,7 +12,7 @@
 
 size_t service_foreign_count(const struct service *service)
 {
-    return service->parts.foreign != NULL ? service->parts.foreign->count : 0;
+    return service_parts(service)->foreign != NULL ? service_parts(service)->foreign->count : 0;
 }
 
 bool service_looks_empty(const struct service *service)
@@ -21,8 +21,9 @@ bool service_looks_empty(const struct service *service)
         return false;
     }
     struct ns_counters counters;
-    ns_counters(service->parts.ns, &counters);
-    return foreign_master_looks_empty(service->parts.foreign, &service->registry, counters.chunks);
+    ns_counters(service_ns(service), &counters);
+    return foreign_master_looks_empty(service_parts(service)->foreign, service_registry(service),
+                                      counters.chunks);
 }
 
 void service_foreign_text(const struct service *service, char ret_text[SERVICE_FOREIGN_TEXT_BYTES])
@@ -32,7 +33,7 @@ void service_foreign_text(const struct service *service, char ret_text[SERVICE_F
     if (count == 0) {
         return;
     }
-    const struct foreign_server *first = &service->parts.foreign->servers[0];
+    const struct foreign_server *first = &service_parts(service)->foreign->servers[0];
     char id[37], cluster[37], more[32] = "";
     uuid_format(first->id, id);
     uuid_format(first->cluster_id, cluster);
@@ -65,15 +66,23 @@ static bool depends_on_namespace(const struct request *request)
            (request->flags & (REQUEST_WHILE_OUTDATED | REQUEST_WHILE_EMPTY)) == 0;
 }
 
-bool service_foreign_admits(const struct service *service, const struct request *request)
+static bool receive(struct service *service, struct rpc_request *rpc)
 {
-    if (!service_looks_empty(service) || !depends_on_namespace(request)) {
+    struct request request;
+    if (!service_looks_empty(service)) {
+        return true;
+    }
+    request_parse(&request, rpc->type, rpc->msg);
+    request.rpc = rpc;
+    if (!depends_on_namespace(&request)) {
         return true;
     }
     /* Clients wait, as for a master that is down. A backup job should fail at once. */
-    service_refuse(request->rpc,
-                   request_has(request, REQUEST_COPIES_METADATA) ? GFS_ERR_CANCELLED
-                                                                 : GFS_ERR_STARTING,
+    service_refuse(rpc,
+                   request_has(&request, REQUEST_COPIES_METADATA) ? GFS_ERR_CANCELLED
+                                                                  : GFS_ERR_STARTING,
                    FOREIGN_EMPTY_TEXT " See gfsctl df");
     return false;
 }
+
+const struct master_module foreign_module = {.receive = receive};

@@ -10,32 +10,23 @@
 
 static bool is_raised(const struct service *service, uint32_t format)
 {
-    return ns_format_number(service->parts.ns) >= format;
+    return ns_format_number(service_ns(service)) >= format;
 }
 
 static enum gfs_err ask_group(const struct service *service, uint32_t format,
                               struct ns_readers *ret_readers, char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    const struct service_group *group = &service->parts.group;
-    *ret_readers = *ns_format_readers(service->parts.ns, format);
+    const struct service_group *group = &service_parts(service)->group;
+    *ret_readers = *ns_format_readers(service_ns(service), format);
     return group->format_readers != NULL
                ? group->format_readers(group->arg, format, ret_readers, ret_detail)
                : GFS_OK;
 }
 
-uint32_t service_peer_format(const struct rpc_conn *conn)
-{
-    uint64_t features = rpc_conn_peer_features(conn);
-    if ((features & GFS_FEATURE_FORMAT_4) != 0) {
-        return RECORD_FORMAT_4;
-    }
-    return (features & GFS_FEATURE_CODING) != 0 ? RECORD_FORMAT_CODING : RECORD_FORMAT_LINKS;
-}
-
 static enum gfs_err check_chunkservers(const struct service *service, uint32_t format,
                                        char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    const struct registry *registry = &service->registry;
+    const struct registry *registry = service_registry(service);
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
         if (server->up && server->newest_format < format) {
@@ -57,7 +48,8 @@ enum gfs_err service_format_check_daemons(const struct service *service, uint32_
         return GFS_OK;
     }
     enum gfs_err err = ask_group(service, format, &readers, ret_detail);
-    if (err == GFS_ERR_STARTING && loop_now_ms() - service->started_ms >= FORMAT_MEETING_MS) {
+    if (err == GFS_ERR_STARTING &&
+        loop_now_ms() - module_servers(service)->started_ms >= FORMAT_MEETING_MS) {
         return GFS_ERR_UNSUPPORTED;
     }
     if (err == GFS_OK && format > RECORD_FORMAT_LINKS) {
@@ -69,7 +61,7 @@ enum gfs_err service_format_check_daemons(const struct service *service, uint32_
 enum gfs_err service_upgrade_check(const struct service *service, uint32_t format,
                                    const char *feature, char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    if (ns_format_allows(service->parts.ns, format)) {
+    if (ns_format_allows(service_ns(service), format)) {
         return GFS_OK;
     }
     snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
@@ -92,7 +84,7 @@ enum gfs_err service_upgrade_reserve(struct service *service, uint32_t format,
     if (err != GFS_OK || is_raised(service, format)) {
         return err;
     }
-    return ns_format_reserve(&service->changes);
+    return ns_format_reserve(service_changes(service));
 }
 
 enum gfs_err service_format_reserve(struct service *service, uint32_t format,
@@ -105,7 +97,7 @@ enum gfs_err service_format_reserve(struct service *service, uint32_t format,
 void service_format_raise(struct service *service, uint32_t format)
 {
     if (!is_raised(service, format)) {
-        ns_format_raise(service->parts.ns, format, &service->changes);
+        ns_format_raise(service_ns(service), format, service_changes(service));
         service_event(service, EVENT_FORMAT_RAISED, "format=%u", format);
     }
 }
@@ -126,10 +118,10 @@ enum gfs_err request_need_format(struct op *op, struct request *request, uint8_t
 
 static void record_readers(struct service *service, uint32_t format)
 {
-    const struct ns_readers *recorded = ns_format_readers(service->parts.ns, format);
+    const struct ns_readers *recorded = ns_format_readers(service_ns(service), format);
     struct ns_readers readers;
     char detail[RPC_DETAIL_MAX_BYTES];
-    if (is_raised(service, format) || journal_full(service->parts.journal)) {
+    if (is_raised(service, format) || journal_full(service_journal(service))) {
         return;
     }
     (void)ask_group(service, format, &readers, detail);
@@ -137,14 +129,32 @@ static void record_readers(struct service *service, uint32_t format)
         memcmp(readers.ids, recorded->ids, readers.count * sizeof(readers.ids[0])) == 0) {
         return;
     }
-    if (ns_format_set_readers(service->parts.ns, format, &readers, &service->changes) == GFS_OK) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    if (ns_format_set_readers(service_ns(service), format, &readers, service_changes(service)) ==
+        GFS_OK) {
+        service_save(service);
     }
 }
 
-void service_format_tick(struct service *service)
+/* Journals which masters read a format, so that it can be raised while one of them is down. */
+static void service_format_tick(struct service *service)
 {
     for (uint32_t format = RECORD_FORMAT_LINKS; format <= RECORD_FORMAT; format++) {
         record_readers(service, format);
     }
 }
+
+static enum gfs_err prepare(struct op *op, struct request *request)
+{
+    return request->needs_format ? request_need_format(op, request, RECORD_FORMAT_LINKS) : GFS_OK;
+}
+
+static void applied(struct service *service, const struct request *request)
+{
+    service_format_raise(service, request->format_reserved);
+}
+
+const struct master_module format_module = {
+    .maintain = service_format_tick,
+    .prepare = prepare,
+    .applied = applied,
+};

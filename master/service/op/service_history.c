@@ -22,25 +22,21 @@ struct service_history {
     uint64_t began_ms;
 };
 
-enum gfs_err service_history_init(struct service *service)
+static enum gfs_err service_history_init(struct service *service)
 {
-    service->history = service_alloc(service, sizeof(*service->history));
-    if (service->history == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->history->began_ms = loop_now_ms();
+    module_history(service)->began_ms = loop_now_ms();
     return GFS_OK;
 }
 
 void service_history_request(struct service *service)
 {
-    service->history->sums.requests++;
+    module_history(service)->sums.requests++;
 }
 
 void service_history_heard(struct service *service, const struct registry_load *before,
                            const struct registry_load *now)
 {
-    struct sample *sums = &service->history->sums;
+    struct sample *sums = &module_history(service)->sums;
     if (!before->counts) {
         return; /* no baseline yet: its counters run from its own start */
     }
@@ -61,9 +57,9 @@ static uint32_t mean_us(const struct registry *registry, bool of_commits)
     return count > 0 ? (uint32_t)(sum / count) : 0;
 }
 
-void service_history_tick(struct service *service)
+static void service_history_tick(struct service *service)
 {
-    struct service_history *history = service->history;
+    struct service_history *history = module_history(service);
     uint64_t now_ms = loop_now_ms();
     uint64_t span_ms = now_ms - history->began_ms;
     if (span_ms < SAMPLE_MS) {
@@ -73,8 +69,8 @@ void service_history_tick(struct service *service)
         .read_bytes = history->sums.read_bytes * 1000 / span_ms,
         .written_bytes = history->sums.written_bytes * 1000 / span_ms,
         .requests = history->sums.requests * 1000 / span_ms,
-        .read_us = mean_us(&service->registry, false),
-        .commit_us = mean_us(&service->registry, true),
+        .read_us = mean_us(service_registry(service), false),
+        .commit_us = mean_us(service_registry(service), true),
     };
     history->next = (history->next + 1) % SAMPLES;
     history->count += history->count < SAMPLES;
@@ -84,7 +80,7 @@ void service_history_tick(struct service *service)
 
 void service_history_fill(struct op *op, Gfs__TopReply *reply)
 {
-    const struct service_history *history = op->service->history;
+    const struct service_history *history = module_history(op->service);
     Gfs__LoadSample **pointers = op_alloc(op, history->count, sizeof(*pointers));
     Gfs__LoadSample *samples = op_alloc(op, history->count, sizeof(*samples));
     if (pointers == NULL || samples == NULL) {
@@ -103,3 +99,9 @@ void service_history_fill(struct op *op, Gfs__TopReply *reply)
         pointers[reply->n_history] = sample;
     }
 }
+
+const struct master_module history_module = {
+    .state_bytes = sizeof(struct service_history),
+    .init = service_history_init,
+    .each_second = service_history_tick,
+};

@@ -1,6 +1,6 @@
 /*
  * service_keepers: records which hosts were given a chunk (master/chunks/keepers.h). Floor 6. Does
- * nothing without credentials. Changes go to service->changes.
+ * nothing without credentials. Changes go to service_changes.
  */
 #ifndef MASTER_SERVICE_KEEPERS_H
 #define MASTER_SERVICE_KEEPERS_H

@@ -13,23 +13,23 @@
 
 bool service_may_delete(const struct service *service)
 {
-    return service->lineage.confirmed && !service->saw_impossible;
+    return module_lineage(service)->confirmed && !service_is_outdated(service);
 }
 
 bool service_may_export(const struct service *service)
 {
-    return service->lineage.exports && !service->saw_impossible;
+    return module_lineage(service)->exports && !service_is_outdated(service);
 }
 
 uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_known)
 {
     uint32_t missing = 0;
     *ret_known = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         if (!server->forgotten && !server->only_heard) {
             ++*ret_known;
-            missing += !server->known || service->unheard[server->slot];
+            missing += !server->known || module_servers(service)->unheard[server->slot];
         }
     }
     return missing;
@@ -37,21 +37,24 @@ uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_kn
 
 const struct lineage_run *service_lineage_origin(const struct service *service)
 {
-    return service->parts.lineage != NULL ? lineage_origin_run(service->parts.lineage) : NULL;
+    return service_parts(service)->lineage != NULL
+               ? lineage_origin_run(service_parts(service)->lineage)
+               : NULL;
 }
 
 bool service_lineage_is_restore(const struct service *service)
 {
     const struct lineage_run *origin = service_lineage_origin(service);
-    return origin != NULL && !origin->accepted && lineage_is_first_run(service->parts.lineage) &&
-           ns_origin(service->parts.ns)->keeps_unknown;
+    return origin != NULL && !origin->accepted &&
+           lineage_is_first_run(service_parts(service)->lineage) &&
+           ns_origin(service_ns(service))->keeps_unknown;
 }
 
 /* ---- status -------------------------------------------------------------------------------- */
 
 static void outdated_text(const struct service *service, char ret_text[SERVICE_LINEAGE_TEXT_BYTES])
 {
-    const struct lineage *lineage = service->parts.lineage;
+    const struct lineage *lineage = service_parts(service)->lineage;
     time_t as_of = lineage != NULL ? (time_t)(lineage_as_of_ms(lineage) / 1000) : 0;
     char when[64] = "";
     struct tm parts;
@@ -59,20 +62,20 @@ static void outdated_text(const struct service *service, char ret_text[SERVICE_L
         strftime(when, sizeof(when), " (last changed %Y-%m-%d %H:%M:%S UTC)", &parts) == 0) {
         when[0] = '\0';
     }
-    (void)
-        snprintf(ret_text, SERVICE_LINEAGE_TEXT_BYTES,
-                 "the master's metadata%s is outdated: chunkserver %.63s has seen changes that it "
-                 "lacks. The master's directory is an old copy%s. The cluster is read-only and "
-                 "nothing is deleted: " WAYS_OUT,
-                 when, service->lineage.witness,
-                 service->lineage.forked ? ", or a master has run on an old copy meanwhile" : "");
+    (void)snprintf(
+        ret_text, SERVICE_LINEAGE_TEXT_BYTES,
+        "the master's metadata%s is outdated: chunkserver %.63s has seen changes that it "
+        "lacks. The master's directory is an old copy%s. The cluster is read-only and "
+        "nothing is deleted: " WAYS_OUT,
+        when, module_lineage(service)->witness,
+        module_lineage(service)->forked ? ", or a master has run on an old copy meanwhile" : "");
 }
 
 static void held_text(const struct service *service, char ret_text[SERVICE_LINEAGE_TEXT_BYTES])
 {
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        size_t count = collect_unconfirmed(service->collect, server->slot);
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        size_t count = collect_unconfirmed(service_collect(service), server->slot);
         if (count > 0 && !server->forgotten) {
             (void)snprintf(ret_text, SERVICE_LINEAGE_TEXT_BYTES,
                            "%zu of the %llu chunks on %.63s belong to no file, too many to delete "
@@ -88,14 +91,14 @@ void service_lineage_text(const struct service *service, char ret_text[SERVICE_L
     uint32_t known = 0;
     uint32_t missing = service_lineage_missing(service, &known);
     ret_text[0] = '\0';
-    if (service->lineage.accepting) {
+    if (module_lineage(service)->accepting) {
         return;
     }
-    if (service->saw_impossible) {
+    if (service_is_outdated(service)) {
         outdated_text(service, ret_text);
-    } else if (service->lineage.confirmed) {
+    } else if (module_lineage(service)->confirmed) {
         held_text(service, ret_text);
-    } else if (service->lineage.told_wait) {
+    } else if (module_lineage(service)->told_wait) {
         (void)snprintf(ret_text, SERVICE_LINEAGE_TEXT_BYTES,
                        "nothing is deleted %s: %u of %u chunkservers have not reported since the "
                        "master started, and may know of newer metadata; start them, or run 'gfsctl "
@@ -112,9 +115,9 @@ void service_lineage_fill(struct op *op, Gfs__StatfsReply *reply)
         service_lineage_text(service, text);
         reply->metadata_warning = text;
     }
-    if (service->saw_impossible) {
+    if (service_is_outdated(service)) {
         reply->metadata_state = GFS__METADATA_STATE__METADATA_OUTDATED;
-    } else if (service->lineage.confirmed) {
+    } else if (module_lineage(service)->confirmed) {
         reply->metadata_state = GFS__METADATA_STATE__METADATA_CURRENT;
     } else {
         reply->metadata_state = GFS__METADATA_STATE__METADATA_UNCONFIRMED;
@@ -125,17 +128,18 @@ void service_lineage_fill(struct op *op, Gfs__StatfsReply *reply)
 
 Gfs__HistoryMark *service_lineage_order_mark(struct service *service, struct lineage_mark *ret_mark)
 {
-    if (service->parts.lineage == NULL || service->saw_impossible) {
+    if (service_parts(service)->lineage == NULL || service_is_outdated(service)) {
         return NULL;
     }
-    return lineage_mark(service->parts.lineage, ret_mark);
+    return lineage_mark(service_parts(service)->lineage, ret_mark);
 }
 
 Gfs__HistoryMark *service_lineage_mark(struct service *service, struct lineage_mark *ret_mark)
 {
     Gfs__HistoryMark *mark = service_lineage_order_mark(service, ret_mark);
-    return mark != NULL && (mark->points[0]->position > 0 || service->lineage.partial) ? mark
-                                                                                       : NULL;
+    return mark != NULL && (mark->points[0]->position > 0 || module_lineage(service)->partial)
+               ? mark
+               : NULL;
 }
 
 /* ---- proof --------------------------------------------------------------------------------- */
@@ -143,19 +147,20 @@ Gfs__HistoryMark *service_lineage_mark(struct service *service, struct lineage_m
 /* No master gets near the last epoch, and accepting such a number would use up all others. */
 static void see_epoch(struct service *service, uint32_t epoch)
 {
-    if (epoch > service->lineage.seen_epoch && epoch < service->parts.epoch + EPOCH_MAX / 8) {
-        service->lineage.seen_epoch = epoch;
+    if (epoch > module_lineage(service)->seen_epoch &&
+        epoch < service_parts(service)->epoch + EPOCH_MAX / 8) {
+        module_lineage(service)->seen_epoch = epoch;
     }
 }
 
 static void become_outdated(struct service *service, const char *addr)
 {
-    struct service_lineage *state = &service->lineage;
-    if (service->saw_impossible) {
+    struct service_lineage *state = module_lineage(service);
+    if (service_is_outdated(service)) {
         return;
     }
-    service->saw_impossible = true;
-    collect_hold(service->collect, true);
+    service_set_outdated(service, true);
+    collect_hold(service_collect(service), true);
     (void)snprintf(state->witness, sizeof(state->witness), "%s", addr);
     /* A restore is an acceptance already. It meets such proof if the same backup was restored
      * before, because both restores then begin at the same epoch. */
@@ -169,9 +174,9 @@ static void become_outdated(struct service *service, const char *addr)
 static void on_leadership(void *arg, bool leads)
 {
     struct service *service = arg;
-    service->lineage.confirming = false;
-    if (leads && !service->stopping) {
-        become_outdated(service, service->lineage.asked_for);
+    module_lineage(service)->confirming = false;
+    if (leads && !service_is_stopping(service)) {
+        become_outdated(service, module_lineage(service)->asked_for);
     }
 }
 
@@ -179,9 +184,9 @@ static void on_leadership(void *arg, bool leads)
  * proof only if a majority still follows this master after the mark has arrived. */
 static bool is_proof(struct service *service, const Gfs__RegisterRequest *msg)
 {
-    struct service_lineage *state = &service->lineage;
-    const struct service_group *group = &service->parts.group;
-    if (group->confirm == NULL || service->saw_impossible) {
+    struct service_lineage *state = module_lineage(service);
+    const struct service_group *group = &service_parts(service)->group;
+    if (group->confirm == NULL || service_is_outdated(service)) {
         return true;
     }
     if (!state->confirming) {
@@ -203,15 +208,16 @@ bool service_lineage_resets_term(const struct service *service, const Gfs__Regis
 bool service_lineage_check(struct service *service, const Gfs__RegisterRequest *msg, uint32_t term,
                            enum lineage_verdict *ret_verdict)
 {
-    struct lineage *lineage = service->parts.lineage;
+    struct lineage *lineage = service_parts(service)->lineage;
     enum lineage_verdict verdict =
         lineage != NULL ? lineage_judge(lineage, msg->mark) : LINEAGE_KNOWN;
-    if (verdict == LINEAGE_KNOWN && service->parts.group.confirm != NULL && msg->mark != NULL &&
-        msg->term > term && !service_lineage_resets_term(service, msg, term)) {
+    if (verdict == LINEAGE_KNOWN && service_parts(service)->group.confirm != NULL &&
+        msg->mark != NULL && msg->term > term && !service_lineage_resets_term(service, msg, term)) {
         verdict = LINEAGE_FORKED; /* it took a term of another history, and no mark yet */
     }
     if (verdict == LINEAGE_BEHIND || verdict == LINEAGE_FORKED) {
-        service->lineage.forked = service->lineage.forked || verdict == LINEAGE_FORKED;
+        module_lineage(service)->forked =
+            module_lineage(service)->forked || verdict == LINEAGE_FORKED;
         see_epoch(service, msg->mark->epoch);
         if (!is_proof(service, msg)) {
             return false;
@@ -225,20 +231,21 @@ bool service_lineage_check(struct service *service, const Gfs__RegisterRequest *
 void service_lineage_impossible(struct service *service, struct registry_server *server,
                                 const Gfs__ChunkState *state)
 {
-    if (state->handle > service->lineage.seen_handle) {
-        service->lineage.seen_handle = state->handle;
+    if (state->handle > module_lineage(service)->seen_handle) {
+        module_lineage(service)->seen_handle = state->handle;
     }
-    service->lineage.diverged[server->slot] = true;
+    module_lineage(service)->diverged[server->slot] = true;
     see_epoch(service, state->version >> LEASE_EPOCH_SHIFT);
     become_outdated(service, server->addr);
-    if (server->impossible_handle == 0 && !service->lineage.accepting) {
+    if (server->impossible_handle == 0 && !module_lineage(service)->accepting) {
         server->impossible_handle = state->handle;
         server->impossible_version = state->version;
         service_event(
             service, EVENT_IMPOSSIBLE_CHUNK,
             "handle=%016llx version=%u epoch=%u addr=%s hint=\"the master's directory is an old "
             "copy, or the chunkserver's belongs to another cluster; nothing is deleted\"",
-            (unsigned long long)state->handle, state->version, service->parts.epoch, server->addr);
+            (unsigned long long)state->handle, state->version, service_parts(service)->epoch,
+            server->addr);
     }
 }
 
@@ -254,7 +261,7 @@ struct own_version {
 static struct own_version *find_own_version(const struct service *service, uint64_t handle)
 {
     struct own_version *own = NULL;
-    HASH_FIND(hh, service->lineage.own_versions, &handle, sizeof(handle), own);
+    HASH_FIND(hh, module_lineage(service)->own_versions, &handle, sizeof(handle), own);
     return own;
 }
 
@@ -275,17 +282,29 @@ bool service_lineage_save_own_version(struct service *service, const struct chun
     }
     own->handle = chunk->handle;
     own->version = chunk->version;
-    HASH_ADD(hh, service->lineage.own_versions, handle, sizeof(own->handle), own);
+    HASH_ADD(hh, module_lineage(service)->own_versions, handle, sizeof(own->handle), own);
     return true;
 }
 
 void service_lineage_free_own_versions(struct service *service)
 {
-    struct own_version *own = service->lineage.own_versions;
-    HASH_CLEAR(hh, service->lineage.own_versions);
+    struct own_version *own = module_lineage(service)->own_versions;
+    HASH_CLEAR(hh, module_lineage(service)->own_versions);
     while (own != NULL) {
         struct own_version *next = own->hh.next;
         free(own);
         own = next;
     }
 }
+
+static void start(struct service *service)
+{
+    module_lineage(service)->service = service;
+    module_lineage(service)->first_epoch = service_parts(service)->epoch;
+}
+
+const struct master_module lineage_module = {
+    .state_bytes = sizeof(struct service_lineage),
+    .start = start,
+    .release = service_lineage_free_own_versions,
+};

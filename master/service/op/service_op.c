@@ -7,34 +7,10 @@
 #include <time.h>
 #include <utlist.h>
 
-#include "master/sessions/sessions.h"
+#include "service_core.h"
 
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
-
-struct service_block {
-    struct service_block *next;
-    max_align_t data[];
-};
-
-void *service_alloc(struct service *service, size_t bytes)
-{
-    struct service_block *block = calloc(1, sizeof(*block) + bytes);
-    if (block == NULL) {
-        return NULL;
-    }
-    LL_PREPEND(service->blocks, block);
-    return block->data;
-}
-
-void service_free_blocks(struct service *service)
-{
-    while (service->blocks != NULL) {
-        struct service_block *block = service->blocks;
-        service->blocks = block->next;
-        free(block);
-    }
-}
 
 int64_t service_wall_ms(void)
 {
@@ -176,36 +152,16 @@ struct rpc_request *op_give_up_request(struct op *take_op)
     return request;
 }
 
-/* NULL: the request has no session that has had early replies. */
-static struct replay_session *replay_of(const struct op *op)
+static void send_reply(struct op *op)
 {
-    const struct session *session = op->service->replays.sessions != NULL ? op_session(op) : NULL;
-    return session != NULL ? session->replay : NULL;
-}
-
-/* A late reply also says what has become durable, which spares an fsync its SYNC. */
-static void reply_with_receipt(struct op *op, struct replay_session *replay)
-{
-    Gfs__Receipt receipt = GFS__RECEIPT__INIT;
-    if (op->receipt != NULL) {
-        receipt = *op->receipt;
-    }
-    if (replay != NULL) {
-        uint64_t told = replay->told_number;
-        receipt.durable = replay_tell(replay, journal_durable(op->service->parts.journal));
-        if (receipt.number == 0 && receipt.durable == told) {
-            rpc_reply(op->request, op->reply, NULL);
-            return;
+    if (op->committed || op->receipt != NULL) {
+        FOR_MODULES_WITH (reply) {
+            if (module->reply(op)) {
+                return;
+            }
         }
     }
-    uint8_t *bytes = malloc(gfs__receipt__get_packed_size(&receipt));
-    if (bytes == NULL) {
-        service_refuse(op->request, GFS_ERR_NO_MEMORY, NULL);
-        return;
-    }
-    const struct rpc_piece piece = {bytes, gfs__receipt__pack(&receipt, bytes)};
-    const struct rpc_payload payload = {&piece, 1, free, bytes};
-    rpc_reply(op->request, op->reply, &payload);
+    rpc_reply(op->request, op->reply, NULL);
 }
 
 static void op_answer(struct op *op, bool leads)
@@ -213,13 +169,10 @@ static void op_answer(struct op *op, bool leads)
     if (leads && op->err == GFS_OK && op->sending != NULL) {
         op->sending(op);
     }
-    struct replay_session *replay = op->committed || op->receipt != NULL ? replay_of(op) : NULL;
     if (!leads) {
         rpc_reply_not_leader(op->request, NULL, "this master lost touch with the others");
-    } else if (op->err == GFS_OK && (replay != NULL || op->receipt != NULL)) {
-        reply_with_receipt(op, replay);
     } else if (op->err == GFS_OK) {
-        rpc_reply(op->request, op->reply, NULL);
+        send_reply(op);
     } else {
         rpc_reply_error(op->request, op->err, op->retry_ms,
                         op->detail[0] != '\0' ? op->detail : NULL);
@@ -279,8 +232,9 @@ static void read_finish(struct op *op)
 {
     struct service *service = op->service;
     struct journal_stall stall;
-    const struct replay_session *replay = replay_of(op);
-    ns_pending_ignore(service->parts.ns, replay != NULL ? replay_owns : NULL, replay);
+    FOR_MODULES_WITH (read) {
+        module->read(op);
+    }
     op->needs =
         service_read_needs(&service->parts, op->request, op->err == GFS_OK ? op->reply : NULL);
     ns_pending_ignore(service->parts.ns, NULL, NULL);
@@ -303,26 +257,13 @@ static void read_end_wait(struct op *op)
     read_cut_short(op);
 }
 
-bool op_overwrites_foreign(struct service *service, const struct replay_session *session,
-                           const struct changes *changes)
-{
-    ns_pending_ignore(service->parts.ns, replay_owns, session);
-    uint64_t sequence = ns_pending_overwritten(service->parts.ns, changes);
-    ns_pending_ignore(service->parts.ns, NULL, NULL);
-    return sequence != 0;
-}
-
 static void on_appended(void *arg, const struct changes *changes, uint64_t sequence)
 {
     struct service *service = arg;
-    if (service->writer != NULL && !op_overwrites_foreign(service, service->writer, changes)) {
-        replay_advance(service->writer, journal_durable(service->parts.journal));
-        replay_add_write(service->writer, sequence);
+    FOR_MODULES_WITH (appended) {
+        module->appended(service, changes, sequence, service->is_saving_early);
     }
     ns_pending_add(service->parts.ns, changes, sequence, !changes_empty(&service->changes));
-    if (service->observer.appended != NULL) {
-        service->observer.appended(service->observer.arg, changes, sequence);
-    }
 }
 
 static void on_durable(void *arg, uint64_t sequence)
@@ -330,8 +271,8 @@ static void on_durable(void *arg, uint64_t sequence)
     struct service *service = arg;
     struct op *op, *next;
     ns_pending_set_durable(service->parts.ns, sequence);
-    if (service->observer.durable != NULL) {
-        service->observer.durable(service->observer.arg, sequence);
+    FOR_MODULES_WITH (durable) {
+        module->durable(service);
     }
     DL_FOREACH_SAFE2(service->reads, op, next, read_next)
     {
@@ -418,8 +359,10 @@ void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const ch
     } else if (detail != op->detail) {
         snprintf(op->detail, sizeof(op->detail), "%s", detail != NULL ? detail : "");
     }
-    if (op->service != NULL && op->service->explain_limit != NULL) {
-        op->service->explain_limit(op);
+    if (op->service != NULL) {
+        FOR_MODULES_WITH (explain) {
+            module->explain(op);
+        }
     }
     if (retry_ms == 0 && gfs_err_class(op->err) == GFS_ERR_CLASS_RETRY) {
         op->retry_ms = SERVICE_RETRY_MS;
@@ -459,37 +402,32 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
 
 void op_commit(struct op *op)
 {
-    struct journal *journal = op->service->parts.journal;
-    if (op->receipt != NULL) {
-        op->service->early_sequence = journal_appended(journal) + 1;
-        journal_append_deferred(journal, &op->service->changes);
-        op_finish_after(op, 0);
-        return;
-    }
-    if (op->is_early) {
-        journal_append(journal, &op->service->changes, NULL);
+    struct service *service = op->service;
+    if (op->receipt != NULL || op->is_early) {
+        service_save_as(service, &service->changes, op->receipt != NULL ? SAVE_EARLY : SAVE_NOW,
+                        NULL);
         op_finish_after(op, 0);
         return;
     }
     op->wait.done = op_durable;
     op->since_us = clock_now_us();
     op->committed = true;
-    journal_append(journal, &op->service->changes, &op->wait);
+    service_save_as(service, &service->changes, SAVE_NOW, &op->wait);
+}
+
+uint32_t service_peer_format(const struct rpc_conn *conn)
+{
+    uint64_t features = rpc_conn_peer_features(conn);
+    if ((features & GFS_FEATURE_FORMAT_4) != 0) {
+        return RECORD_FORMAT_4;
+    }
+    return (features & GFS_FEATURE_CODING) != 0 ? RECORD_FORMAT_CODING : RECORD_FORMAT_LINKS;
 }
 
 void op_answer_empty(struct op *op)
 {
     static const Gfs__EmptyReply empty = GFS__EMPTY_REPLY__INIT;
     op->reply = &empty.base;
-}
-
-struct session *op_session(const struct op *op)
-{
-    const Gfs__Context *context =
-        op->service != NULL && op->request != NULL ? request_context(op->request->msg) : NULL;
-    struct session *session =
-        context != NULL ? sessions_find(op->service->sessions, context->session) : NULL;
-    return session != NULL && session->state == SESSION_ACTIVE ? session : NULL;
 }
 
 bool op_has_xattrs(const struct namespace *ns, const struct inode *inode)
@@ -503,10 +441,6 @@ void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_
     struct inode_attr attr;
     ns_attr(ns, inode, &attr);
     const Gfs__RareRecord *rare = ns_rare(ns, inode);
-    struct session *session = op_session(op);
-    if (session != NULL) {
-        session_watch(op->service->sessions, session, attr.inode, service_user(op->request).ids);
-    }
     gfs__attr__init(ret_attr);
     ret_attr->inode = attr.inode;
     ret_attr->type = (Gfs__FileType)attr.type;
@@ -533,8 +467,8 @@ void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_
     ret_attr->chunk_count = attr.chunk_count;
     ret_attr->entry_count = attr.entry_count;
     ret_attr->nlink = attr.nlink;
-    if (rare->retention != NULL) {
-        ns_retention_show(ns, inode, service_wall_ms(), ret_attr);
+    FOR_MODULES_WITH (describe) {
+        module->describe(op, inode, ret_attr);
     }
     if (attr.type != INODE_DIR) {
         return;
@@ -565,35 +499,4 @@ void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor)
         op->reply = reply;
     }
     return reply;
-}
-
-uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
-                               uint16_t but_slot)
-{
-    const struct chunkmap *map = ns_chunkmap(service->parts.ns);
-    uint32_t good = 0;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        good += location.server != but_slot && location.state == CHUNK_LOCATION_OK &&
-                registry_is_up(&service->registry, location.server);
-    }
-    return good;
-}
-
-Gfs__ReplicaState service_replica_state(const struct registry *registry,
-                                        const struct chunk_location *location)
-{
-    if (!registry_is_up(registry, location->server)) {
-        return GFS__REPLICA_STATE__REPLICA_MISSING;
-    }
-    switch (location->state) {
-    case CHUNK_LOCATION_OK:
-        return GFS__REPLICA_STATE__REPLICA_OK;
-    case CHUNK_LOCATION_STALE:
-        return GFS__REPLICA_STATE__REPLICA_STALE;
-    case CHUNK_LOCATION_INCOMING:
-        return GFS__REPLICA_STATE__REPLICA_INCOMING;
-    default:
-        return GFS__REPLICA_STATE__REPLICA_CORRUPT;
-    }
 }

@@ -1,5 +1,5 @@
 /*
- * service_op: a request in progress at the master, and the service's internal state. Floor 6.
+ * service_op: a request in progress at the master, and what the core offers to modules. Floor 6.
  * Part of op.h.
  */
 #ifndef MASTER_SERVICE_OP_H
@@ -14,12 +14,14 @@
 #include "master/backup/backup.h"
 #include "master/replay/replay.h"
 #include "master/service/service.h"
+#include "module.h"
 #include "repair.pb-c.h"
 #include "replay.pb-c.h"
 #include "request.h"
 #include "rpc.pb-c.h"
 #include "service_reads.h"
 
+#define SERVICE_TICK_MS        100U
 #define SERVICE_RETRY_MS       100u
 #define SERVICE_CHUNKS_MAX     256u /* in one reply, so that it fits a message */
 #define SERVICE_OP_FIRST_BYTES 512u
@@ -36,97 +38,73 @@ struct service_work {
     struct service_work *prev, *next;
 };
 
-/* All fields: the metadata loop. */
-struct service {
-    /* Shared by all modules. */
-    struct service_parts parts;
-    struct registry registry;
-    struct lease_table *leases;
-    struct collect *collect;
-    struct events *events;
-    struct sessions *sessions;
-    struct replay_table replays;
-    struct replay_session *writer;    /* owns the entries of the current request; may be NULL */
-    uint64_t early_sequence;          /* the last entry whose reply was early */
-    struct journal_observer observer; /* is told after the reads; zeroed: none */
-    struct changes changes;           /* of the current request; empty between requests */
-    /* Rewrites a failure that a limit of the namespace caused: see service_yield.c. */
-    void (*explain_limit)(struct op *op);
-    uint64_t random_state;
-    uint64_t request_us; /* when the current handler began */
-    uint64_t started_ms;
-    uint64_t tick_count;
-    uint32_t first_epoch; /* versions of earlier epochs came from a previous master */
+/* ---- service_get.c: struct service is private to the core ---- */
+const struct service_parts *service_parts(const struct service *service) SERVICE_GETTER;
+struct namespace *service_ns(const struct service *service) SERVICE_GETTER;
+
+static inline struct journal *service_journal(const struct service *service)
+{
+    return service_parts(service)->journal;
+}
+
+static inline struct master_options *service_options(const struct service *service)
+{
+    return service_parts(service)->options;
+}
+
+static inline struct loop *service_loop(const struct service *service)
+{
+    return service_parts(service)->loop;
+}
+
+/* The changes of the current request or tick; empty in between. */
+struct changes *service_changes(struct service *service) SERVICE_GETTER;
+uint64_t *service_random(struct service *service) SERVICE_GETTER;
+/* The request that is being executed; NULL: none. Its message may be gone. */
+const struct request *service_current_request(const struct service *service);
+struct service_load {
     uint32_t op_count;
-    bool stopping;
-
-    /* What is known about the chunkservers as a whole. */
-    bool saw_impossible; /* a chunkserver has proved that the metadata is outdated */
-    struct service_lineage lineage;
-    uint64_t server_changes; /* counts servers coming and going */
-    uint64_t came_back_ms;   /* when a server last registered */
-    uint64_t doubted_ms;     /* when a member of a lease last went down or came back */
-    uint32_t known_at_start; /* number of servers loaded from records */
-    uint32_t term_told;      /* highest later term seen from a server and logged */
-    /* By slot: the server may hold unacknowledged writes that this master does not know of. */
-    bool unheard[REGISTRY_SERVERS_MAX];
-
-    /* The state of one module each. A type named service_* is defined only inside its module. */
-    struct service_block *blocks; /* from service_alloc */
-    struct op *reads;             /* whose replies wait for the journal */
-    struct service_access_keys *access_keys;
-    struct service_adopt *adopt;
-    struct backup_giver backups;
-    struct service_ca *ca;
-    struct service_clients *clients;
-    struct service_clock *clock;
-    struct service_compares *compares;
-    struct voters *voters; /* a part of compares */
-    struct service_converts *converts;
-    struct service_count *count;
-    struct service_cow *cows;   /* copies on write under way, by file and index */
-    struct service_cow *copies; /* the same, by the handle of the new chunk */
-    struct service_direct *direct;
-    struct service_drain *drain;
-    struct service_epoch *epoch_under_way;
-    struct service_event_log *event_log;
-    struct service_fences *fences;
-    struct service_leased_file *leased_files; /* see service_stable.c */
-    struct heat *heat;
-    bool heat_unsaved; /* the hot chunks changed since they were last saved */
-    struct service_history *history;
-    struct service_last *last; /* the one walk of service_last.c */
-    struct service_lazy *lazy;
-    struct service_length *lengths; /* chunks whose replicas are longer, after a restore */
-    struct service_limits *limits;
-    struct service_locks *locks;
-    struct service_maintain *maintain;
-    struct service_recount *recount; /* NULL: never asked for */
-    struct service_removed *removed;
-    struct service_repair *repair;
-    struct service_retain *retain;
-    struct service_sessions *session_state;
-    struct service_set_options *set_options;
-    struct service_settles *settles;
-    struct service_snapshot *snapshots; /* under way */
-    struct unnamed_snapshot *unnamed_snapshots;
-    struct service_spares *spares;
-    struct service_status *status;
-    struct service_sweeps *sweeps;
-    struct service_tell *tell;
-    struct service_tenants *tenants;
-    struct service_top *top;
-    struct service_trash *trash;
-    struct service_tree *trees; /* permission checks under way */
-    struct service_version_writer *version_writers;
-    struct service_waits *waits;
-    struct service_works *works;
-    struct service_yield *yield;
+    uint64_t request_us; /* when the latest request began, by clock_now_us */
+    uint64_t tick_count;
 };
+struct service_load service_load(const struct service *service);
+bool service_is_stopping(const struct service *service);
+/* A chunkserver has proved that the metadata is outdated, so nothing may change it. */
+bool service_is_outdated(const struct service *service);
+/* For a module's `stop`: whether it may still journal what it has put off. */
+bool service_may_flush(const struct service *service);
+void service_set_outdated(struct service *service, bool is_outdated);
+void service_set_epoch(struct service *service, uint32_t epoch);
 
-/* Zeroed memory for a module's state, freed by service_free_blocks. NULL: out of memory. */
-void *service_alloc(struct service *service, size_t bytes);
-void service_free_blocks(struct service *service);
+/* ---- service_change.c ---- */
+/* The ways of journal_append and its variants. */
+enum service_saving { SAVE_NOW, SAVE_ASIDE, SAVE_LAZILY, SAVE_EARLY };
+/* Every change of the metadata passes here. It leaves `changes` empty. wait may be NULL. */
+void service_save_as(struct service *service, struct changes *changes, enum service_saving how,
+                     struct journal_wait *wait);
+/* The same for service_changes, now and without a wait. */
+void service_save(struct service *service);
+/* Call before a file's data may change. ret_detail has RPC_DETAIL_MAX_BYTES, or is NULL. */
+enum gfs_err service_check_write(const struct service *service, const struct inode *file,
+                                 char *ret_detail) GFS_MUST_CHECK;
+/* Call before changing an inode, so that running snapshots copy its old state. May return BUSY. */
+enum gfs_err service_before_change(struct service *service,
+                                   const struct inode *inode) GFS_MUST_CHECK;
+/* Call before a name is added, removed or replaced; may return BUSY. */
+enum gfs_err service_before_name_change(struct service *service,
+                                        const struct ns_resolved *at) GFS_MUST_CHECK;
+/* The same for what else the change of an object key may move or prune. */
+enum gfs_err service_before_key_change(struct service *service,
+                                       const struct ns_resolved *at) GFS_MUST_CHECK;
+/* Call after a name was added, with the path as it resolved before. */
+void service_name_added(struct service *service, const struct ns_resolved *before);
+/* For the hook of that name: the inodes that have got a name, and their number. */
+size_t service_added_inodes(const struct service *service, const struct ns_resolved *before,
+                            struct inode *ret_inodes[2]);
+/* True while a snapshot, or other work that holds a tree, is under way. */
+bool service_is_copying(const struct service *service);
+/* True while a module works on this chunk, or is creating this handle. Its replicas must stay. */
+bool service_uses_chunk(const struct service *service, uint64_t handle);
 
 /* A request from its admission to its reply. It may wait: for the journal, or for a chunk. */
 struct op {
@@ -152,7 +130,7 @@ struct op {
     void (*leased)(struct op *op, enum gfs_err err, const struct lease_grant *grant);
     void (*copied)(struct op *op, enum gfs_err err); /* after service_cow_begin */
     struct op *cow_next;
-    /* A read in service->reads */
+    /* A read that waits for the journal */
     struct read_needs needs;
     struct op *read_prev, *read_next;
     struct msg_arena arena;
@@ -171,12 +149,6 @@ void *op_alloc(struct op *op, size_t count, size_t bytes);
 void op_finish(struct op *op);
 /* The same for a reply that reveals no change after this journal entry. */
 void op_finish_after(struct op *op, uint64_t sequence);
-/* Starts to track the journal's changes for op_finish. NO_MEMORY. */
-enum gfs_err op_reads_init(struct service *service) GFS_MUST_CHECK;
-/* Ends the waits of reads that a stalled journal would block. Called each tick. */
-void op_reads_tick(struct service *service);
-/* Answers waiting reads with STOPPING. Safe without op_reads_init. */
-void op_reads_stop(struct service *service);
 /* Frees the op without a reply, for a request that waits under limits of its own. */
 struct rpc_request *op_give_up_request(struct op *take_op);
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
@@ -186,11 +158,10 @@ void op_name_paths(struct op *op, const struct request *request);
 void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Call when a wait ends: charges the time waited to `spent`. */
 void op_spent(struct op *op, enum rpc_spent spent);
-/* Appends service->changes to the journal, then as op_finish. */
+/* Appends service_changes to the journal, then as op_finish. */
 void op_commit(struct op *op);
-/* Whether the changes overwrite a pending one that is not the session's. */
-bool op_overwrites_foreign(struct service *service, const struct replay_session *session,
-                           const struct changes *changes);
+/* The newest format of the release that a client or chunkserver runs; at least 2. */
+uint32_t service_peer_format(const struct rpc_conn *conn);
 void op_answer_empty(struct op *op);
 /* Sends an error without an op or a wait. The error must not depend on state not yet durable. */
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail);
@@ -199,8 +170,6 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
                   const char *detail);
 /* True: the journal is full, and the request was answered BUSY. */
 bool service_is_full(struct service *service, struct rpc_request *take_request);
-/* The active session that the request names; NULL: none. */
-struct session *op_session(const struct op *op);
 /* Fills in the attributes that the requester may see. Its session is told when they change. */
 void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_attr);
 /* The same in the op's memory; NULL as from op_alloc. */
@@ -214,39 +183,24 @@ int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
 /* NULL as from op_alloc. */
 char *op_copy_text(struct op *op, const char *text);
-#define SERVICE_NO_SLOT UINT16_MAX
-/* Counts up-to-date replicas on servers that are up, except the one on but_slot. */
-uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
-                               uint16_t but_slot);
-/* The state that clients are shown. */
-Gfs__ReplicaState service_replica_state(const struct registry *registry,
-                                        const struct chunk_location *location);
 
 /* ---- service_clock.c ---- */
-/* Call after service_events_init. */
-enum gfs_err service_clock_init(struct service *service) GFS_MUST_CHECK;
-/* Brings ns_uptime_ms up to date. Called before each request. */
-void service_clock_advance(struct service *service);
-/* Advances and saves the uptime, and reports steps of the wall clock. */
-void service_clock_tick(struct service *service);
 
 /* ---- service_events.c ---- */
 /* Logs one line and stores it as an event: see include/gfs_events.tbl. */
 void service_event(struct service *service, enum event_kind kind, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-enum gfs_err service_events_init(struct service *service) GFS_MUST_CHECK;
+struct events *service_events(const struct service *service);
 /* Appends new events to the journal, and reports a journal that stalls. Called each tick. */
 void service_events_save(struct service *service);
 
 void service_events_fill(struct op *op, const struct event *event, Gfs__Event *ret_event);
 
 /* ---- service_history.c ---- */
-enum gfs_err service_history_init(struct service *service) GFS_MUST_CHECK;
 void service_history_request(struct service *service); /* counts one request */
 /* Adds the difference between a chunkserver's previous and current counters. */
 void service_history_heard(struct service *service, const struct registry_load *before,
                            const struct registry_load *now);
-void service_history_tick(struct service *service); /* each second */
 void service_history_fill(struct op *op, Gfs__TopReply *reply);
 
 /* ---- service_client.c ---- */
@@ -258,22 +212,15 @@ struct service_client {
     uint64_t last_ms;
     uint64_t conn_number; /* of its newest connection */
 };
-enum gfs_err service_clients_init(struct service *service) GFS_MUST_CHECK;
 /* A number for the role and name in the requester's certificate; 0: there is none. Clients choose
  * their own ids, so an id counts only together with this number. */
 uint64_t service_requester(const struct rpc_request *request);
 /* The same for the requester together with its caller, to whom an operation id belongs. */
 uint64_t service_retrier(const struct rpc_request *request);
-/* It is a retry whose first try may have been done and forgotten. */
-bool service_retry_is_too_late(const struct service *service, const struct rpc_request *request,
-                               ProtobufCBinaryData id);
 /* opwindow_find and opwindow_record, for the op's retrier and type of request. */
 bool op_find_done(const struct op *op, ProtobufCBinaryData id, struct opwindow_result *ret_result);
 void op_record_done(const struct op *op, ProtobufCBinaryData id,
                     const struct opwindow_result *result);
-/* False: the request is stale. Its client has given this connection up for a newer one, and may
- * already have the answer to a retry. */
-bool service_client_heard(struct service *service, const struct rpc_request *request);
 /* Makes all further requests of a dead client stale, if it had the successor's credential. */
 void service_client_dismiss(struct service *service, const struct rpc_request *successor,
                             const uint8_t id[GFS_UUID_BYTES]);
@@ -281,11 +228,6 @@ void service_client_dismiss(struct service *service, const struct rpc_request *s
 const struct service_client *service_client_next(const struct service *service, size_t *inout_at);
 
 /* ---- service_tree.c ---- */
-typedef void service_tree_done_fn(struct service *service, struct rpc_request *take_request,
-                                  uint64_t top_id);
-/* Checks permissions on the tree below `top` in slices, then refuses the request or calls done. */
-void service_tree_authorize(struct service *service, struct rpc_request *take_request,
-                            const struct inode *top, service_tree_done_fn *done);
 /* Call when an inode is created or moved, or its permissions change. */
 void service_tree_changed(struct service *service, struct inode *inode);
 
@@ -294,8 +236,6 @@ void service_work_begin(struct service *service, struct service_work *work);
 void service_work_end(struct service *service, struct service_work *work);
 /* How many jobs with this slice function are under way; NULL: with any. */
 size_t service_work_count(const struct service *service, void (*slice)(struct service_work *work));
-enum gfs_err service_work_init(struct service *service) GFS_MUST_CHECK;
-void service_work_stop(struct service *service);
 
 /* ---- service_wait.c ---- */
 /* The file may have grown. Call it after the change is in the journal: not before journal_append or
@@ -303,21 +243,32 @@ void service_work_stop(struct service *service);
 void service_wait_wake(struct service *service, uint64_t inode);
 /* Files may have been removed or replaced. */
 void service_wait_check(struct service *service);
-void service_wait_forget(struct service *service, const struct rpc_conn *conn);
-enum gfs_err service_wait_init(struct service *service) GFS_MUST_CHECK;
-/* Answers all waiters with STOPPING. */
-void service_wait_stop(struct service *service);
-void service_wait_free(struct service *service);
 
 /* ---- service_records.c: what is kept of chunkservers ---- */
-/* Loads the servers known from earlier runs. May return CORRUPT. */
-enum gfs_err service_records_load(struct service *service) GFS_MUST_CHECK;
-typedef enum gfs_err service_load_fn(struct service *service, const uint8_t *key, size_t key_bytes,
-                                     const uint8_t *value, size_t value_bytes);
-/* At the start: passes each stored record of one kind to `load`. */
-enum gfs_err service_load_kind(struct service *service, uint8_t kind,
-                               service_load_fn *load) GFS_MUST_CHECK;
-/* Reserves room in service->changes for one put or delete below. */
+struct service_servers {
+    struct registry registry;
+    struct collect *collect;
+    uint64_t started_ms;     /* since when reports are awaited */
+    uint64_t server_changes; /* counts servers coming and going */
+    uint64_t came_back_ms;   /* when a server last registered */
+    uint64_t doubted_ms;     /* when a member of a lease last went down or came back */
+    uint32_t known_at_start; /* number of servers loaded from records */
+    uint32_t term_told;      /* highest later term seen from a server and logged */
+    /* By slot: the server may hold unacknowledged writes that this master does not know of. */
+    bool unheard[REGISTRY_SERVERS_MAX];
+};
+
+static inline struct registry *service_registry(const struct service *service)
+{
+    return &module_servers(service)->registry;
+}
+
+static inline struct collect *service_collect(const struct service *service)
+{
+    return module_servers(service)->collect;
+}
+
+/* Reserves room in service_changes for one put or delete below. */
 enum gfs_err service_records_reserve(struct service *service) GFS_MUST_CHECK;
 void service_records_put(struct service *service, struct registry_server *server);
 void service_records_delete(struct service *service, const struct registry_server *server);
@@ -339,6 +290,13 @@ char *service_warnings(struct op *op);
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES]);
 /* Adds the space and the status to the reply. */
 void service_fill_status(struct op *op, Gfs__StatfsReply *reply);
+#define SERVICE_NO_SLOT UINT16_MAX
+/* Counts up-to-date replicas on servers that are up, except the one on but_slot. */
+uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
+                               uint16_t but_slot);
+/* The state that clients are shown. */
+Gfs__ReplicaState service_replica_state(const struct registry *registry,
+                                        const struct chunk_location *location);
 /* Names of server states, the most severe first. */
 #define SERVICE_STATES 7u
 extern const char *const service_states[SERVICE_STATES];
@@ -350,17 +308,29 @@ unsigned service_state_of(const struct registry_server *server);
 size_t service_foreign_count(const struct service *service);
 /* What those servers mean, and what to do; "": there are none. */
 void service_foreign_text(const struct service *service, char ret_text[SERVICE_FOREIGN_TEXT_BYTES]);
-/* False: the master looks empty, and the request has been refused. */
-bool service_foreign_admits(const struct service *service, const struct request *request);
 
 /* ---- service_epoch.c ---- */
 /* Writes the next epoch, above `least`, on another thread, then switches to it. */
 void service_epoch_begin(struct service *service, uint32_t least);
-/* Blocks until it is written. */
-void service_epoch_join(struct service *service);
-void service_epoch_free(struct service *service);
 
 /* ---- service_policy_met.c ---- */
+#define CONVERT_CLAIMS (1U << 18)
+/* The most that any file of a shared chunk must survive, by this census and by the last one. Chunks
+ * that share an entry, and a number that wraps, only keep a chunk safer than it need be. */
+struct claim {
+    uint8_t census;
+    bool has_last;
+    struct safety current, last;
+};
+
+/* The census of chunks/coding fills it. */
+struct service_claims {
+    struct claim claims[CONVERT_CLAIMS];
+    uint8_t census_number;
+};
+/* The label of the chunk's owner, and the most racks that any of its files needs. */
+struct spread_policy service_spread_policy(const struct service *service,
+                                           const struct chunk *chunk);
 /* True if the servers that are up, or current usage, cannot meet the value; ret_text says why. */
 bool service_policy_unmet(const struct service *service, const struct inode *dir,
                           enum policy_key key, uint64_t value, char *ret_text, size_t text_bytes);
@@ -386,7 +356,7 @@ struct safety_policy service_safety_policy(const struct service *service,
 struct safety_plan service_safety_plan(const struct service *service, const struct inode *inode);
 /* The plan's `copies`. */
 uint32_t service_copies(const struct service *service, const struct inode *inode);
-/* Gives a chunk of the file at least that goal. The change is left in service->changes. */
+/* Gives a chunk of the file at least that goal. The change is left in service_changes. */
 void service_raise_goal(struct service *service, const struct inode *file, struct chunk *chunk);
 
 #endif

@@ -1,12 +1,13 @@
 /* Checks whether the available chunkservers can meet a policy. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "service_op.h"
 
 ProtobufCBinaryData service_policy_path(struct op *op, const struct inode *inode)
 {
-    const struct namespace *ns = op->service->parts.ns;
+    const struct namespace *ns = service_ns(op->service);
     size_t bytes = ns_path(ns, inode, NULL, 0);
     ProtobufCBinaryData path = {.len = bytes, .data = op_alloc(op, bytes, 1)};
     if (path.data == NULL) {
@@ -26,8 +27,8 @@ static bool counts(const struct registry_server *server)
 static uint64_t count_servers(const struct service *service)
 {
     uint64_t servers = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        servers += counts(service->registry.servers[i]);
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        servers += counts(service_registry(service)->servers[i]);
     }
     return servers;
 }
@@ -35,8 +36,8 @@ static uint64_t count_servers(const struct service *service)
 static uint64_t count_labelled(const struct service *service, uint64_t label)
 {
     uint64_t servers = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         servers += counts(server) && registry_has_label(server, label);
     }
     return servers;
@@ -46,11 +47,12 @@ static uint64_t count_labelled(const struct service *service, uint64_t label)
 static uint64_t count_racks(const struct service *service)
 {
     uint64_t racks = 0;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
         size_t before = 0;
-        while (before < i && (!counts(service->registry.servers[before]) ||
-                              service->registry.servers[before]->rack_id != server->rack_id)) {
+        while (before < i &&
+               (!counts(service_registry(service)->servers[before]) ||
+                service_registry(service)->servers[before]->rack_id != server->rack_id)) {
             before++;
         }
         racks += counts(server) && before == i;
@@ -60,10 +62,10 @@ static uint64_t count_racks(const struct service *service)
 
 struct safety_policy service_safety_policy(const struct service *service, const struct inode *inode)
 {
-    const struct ns_placement placement = ns_placement(service->parts.ns, inode);
+    const struct ns_placement placement = ns_placement(service_ns(service), inode);
     return (struct safety_policy){.label = placement.label,
                                   .code = placement.code,
-                                  .goal = ns_goal_of(service->parts.ns, inode),
+                                  .goal = ns_goal_of(service_ns(service), inode),
                                   .nearer_goal = placement.nearer_goal,
                                   .racks = placement.racks};
 }
@@ -71,14 +73,14 @@ struct safety_policy service_safety_policy(const struct service *service, const 
 struct safety_plan service_safety_plan(const struct service *service, const struct inode *inode)
 {
     const struct safety_policy policy = service_safety_policy(service, inode);
-    return safety_plan(&service->registry, &policy);
+    return safety_plan(service_registry(service), &policy);
 }
 
 uint32_t service_copies(const struct service *service, const struct inode *inode)
 {
     const struct safety_policy policy = service_safety_policy(service, inode);
     return policy.code == CODE_NUMBER_NONE ? policy.goal
-                                           : safety_plan(&service->registry, &policy).copies;
+                                           : safety_plan(service_registry(service), &policy).copies;
 }
 
 void service_raise_goal(struct service *service, const struct inode *file, struct chunk *chunk)
@@ -86,7 +88,8 @@ void service_raise_goal(struct service *service, const struct inode *file, struc
     uint32_t copies = service_copies(service, file);
     if (chunk->goal < copies) {
         /* If memory runs out, the walk of conversion raises it. */
-        enum gfs_err err = ns_chunk_set_goal(service->parts.ns, chunk, copies, &service->changes);
+        enum gfs_err err =
+            ns_chunk_set_goal(service_ns(service), chunk, copies, service_changes(service));
         (void)err;
     }
 }
@@ -146,10 +149,11 @@ bool service_code_unmet(const struct service *service, const struct safety_polic
     if (!code_from_number(policy->code, &code)) {
         return false;
     }
-    if (part_placement_unmet(&service->registry, code, policy->label, ret_text, text_bytes)) {
+    if (part_placement_unmet(service_registry(service), code, policy->label, ret_text,
+                             text_bytes)) {
         return true;
     }
-    const struct safety_plan plan = safety_plan(&service->registry, policy);
+    const struct safety_plan plan = safety_plan(service_registry(service), policy);
     if (plan.refusal != SAFETY_ACCEPTED) {
         safety_describe_refusal(policy, &plan, ret_text, text_bytes);
     }
@@ -161,7 +165,7 @@ bool service_policy_unmet(const struct service *service, const struct inode *dir
 {
     uint64_t bytes, inodes;
     struct policy_value goal = {0};
-    ns_use(service->parts.ns, dir, &bytes, &inodes);
+    ns_use(service_ns(service), dir, &bytes, &inodes);
     switch (key) {
     case POLICY_GOAL:
         return is_above(value, count_servers(service), "goal", "chunkservers are up", ret_text,
@@ -170,8 +174,8 @@ bool service_policy_unmet(const struct service *service, const struct inode *dir
         return is_above(value, count_racks(service), "racks", "racks have chunkservers that are up",
                         ret_text, text_bytes);
     case POLICY_LABEL:
-        return ns_policy(service->parts.ns, dir, POLICY_GOAL, &goal) &&
-               service_label_unmet(service, ns_label_word(service->parts.ns, dir), goal.value,
+        return ns_policy(service_ns(service), dir, POLICY_GOAL, &goal) &&
+               service_label_unmet(service, ns_label_word(service_ns(service), dir), goal.value,
                                    ret_text, text_bytes);
     case POLICY_CODE: {
         const struct safety_policy policy = service_safety_policy(service, dir);
@@ -197,13 +201,35 @@ bool service_policy_fault(const struct service *service, const struct inode *dir
                           enum policy_key key, char *ret_text, size_t text_bytes)
 {
     struct policy_value value;
-    if (!ns_policy(service->parts.ns, dir, key, &value) || value.from != dir) {
+    if (!ns_policy(service_ns(service), dir, key, &value) || value.from != dir) {
         return false;
     }
     /* The root's default goal is no fault: nobody set it. */
     if (key == POLICY_GOAL && inode_id(dir) == NS_ROOT_INODE &&
-        value.value == service->parts.options->goal) {
+        value.value == service_options(service)->goal) {
         return false;
     }
     return service_policy_unmet(service, dir, key, value.value, ret_text, text_bytes);
 }
+
+struct spread_policy service_spread_policy(const struct service *service, const struct chunk *chunk)
+{
+    const struct namespace *ns = service_ns(service);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    struct spread_policy policy = {.label = service_chunk_label(ns, chunk)};
+    if (policy.label == spread_strict_label(policy.label)) {
+        return policy;
+    }
+    policy.racks = ns_placement(ns, ns_chunk_owner(ns, chunk)).racks;
+    uint32_t ref =
+        chunk_is_part(chunk) ? chunk_stripe_set(map, chunk)->holder : chunkmap_ref(map, chunk);
+    if (chunkmap_at(map, ref)->references > 1) {
+        const struct claim *claim = &module_placement(service)->claims[ref % CONVERT_CLAIMS];
+        bool is_recent = (uint8_t)(module_placement(service)->census_number - claim->census) <= 1;
+        uint32_t claimed = MAX(claim->current.racks, claim->has_last ? claim->last.racks : 0) + 1U;
+        policy.racks = MAX(policy.racks != 0 ? policy.racks : 2, is_recent ? claimed : 2);
+    }
+    return policy;
+}
+
+const struct master_module placement_module = {.state_bytes = sizeof(struct service_claims)};

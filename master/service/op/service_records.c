@@ -5,7 +5,6 @@
  */
 #include <string.h>
 
-#include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "service_op.h"
 #include "store.pb-c.h"
@@ -23,7 +22,7 @@ static void fill_key(const struct registry_server *server, uint8_t ret_key[RECOR
 
 enum gfs_err service_records_reserve(struct service *service)
 {
-    return changes_reserve(&service->changes, RECORDS_MAX_BYTES);
+    return changes_reserve(service_changes(service), RECORDS_MAX_BYTES);
 }
 
 void service_records_put(struct service *service, struct registry_server *server)
@@ -53,7 +52,7 @@ void service_records_put(struct service *service, struct registry_server *server
     server->down_saved = !server->up;
     size_t bytes = gfs__server_record__get_packed_size(&record);
     gfs__server_record__pack(&record,
-                             changes_put(&service->changes, key, RECORDS_KEY_BYTES, bytes));
+                             changes_put(service_changes(service), key, RECORDS_KEY_BYTES, bytes));
     server->unsaved = false;
 }
 
@@ -61,22 +60,22 @@ void service_records_delete(struct service *service, const struct registry_serve
 {
     uint8_t key[RECORDS_KEY_BYTES];
     fill_key(server, key);
-    changes_delete(&service->changes, key, RECORDS_KEY_BYTES);
+    changes_delete(service_changes(service), key, RECORDS_KEY_BYTES);
 }
 
 void service_records_save(struct service *service)
 {
-    if (journal_full(service->parts.journal)) {
+    if (journal_full(service_journal(service))) {
         return;
     }
-    for (size_t i = 0; i < service->registry.count; i++) {
-        struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        struct registry_server *server = service_registry(service)->servers[i];
         if (registry_is_to_save(server) && service_records_reserve(service) == GFS_OK) {
             service_records_put(service, server);
         }
     }
-    if (!changes_empty(&service->changes)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
     }
 }
 
@@ -94,15 +93,19 @@ static uint64_t from_wall(const struct service *service, int64_t wall_ms)
 {
     int64_t ago_ms = service_wall_ms() - wall_ms;
     if (ago_ms <= 0) {
-        return service->started_ms;
+        return module_servers(service)->started_ms;
     }
-    return (uint64_t)ago_ms < service->started_ms ? service->started_ms - (uint64_t)ago_ms : 0;
+    return (uint64_t)ago_ms < module_servers(service)->started_ms
+               ? module_servers(service)->started_ms - (uint64_t)ago_ms
+               : 0;
 }
 
-static enum gfs_err restore(struct service *service, const uint8_t *key, size_t key_bytes,
-                            const uint8_t *value, size_t value_bytes)
+static enum gfs_err restore(struct service *service, const struct change *change)
 {
-    Gfs__ServerRecord *stored = gfs__server_record__unpack(NULL, value_bytes, value);
+    const uint8_t *key = change->key;
+    size_t key_bytes = change->key_bytes;
+    Gfs__ServerRecord *stored =
+        gfs__server_record__unpack(NULL, change->value_bytes, change->value);
     enum gfs_err err = GFS_ERR_CORRUPT;
     if (is_sane(stored, key_bytes)) {
         int64_t left_ms = stored->maintenance_until_ms - service_wall_ms();
@@ -124,14 +127,15 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
         };
         if (record.duty == REGISTRY_MAINTENANCE) {
             record.maintenance_until_ms =
-                service->started_ms + (left_ms > 0 ? (uint64_t)left_ms : 0);
+                module_servers(service)->started_ms + (left_ms > 0 ? (uint64_t)left_ms : 0);
         }
         if (stored->down_since_ms > 0) {
             record.down = true;
             record.down_since_ms = from_wall(service, stored->down_since_ms);
         }
-        err = registry_restore(&service->registry, &record, service->started_ms);
-        service->known_at_start += err == GFS_OK && !record.forgotten;
+        err = registry_restore(service_registry(service), &record,
+                               module_servers(service)->started_ms);
+        module_servers(service)->known_at_start += err == GFS_OK && !record.forgotten;
     }
     if (err != GFS_OK) {
         char text[37] = "?";
@@ -144,33 +148,59 @@ static enum gfs_err restore(struct service *service, const uint8_t *key, size_t 
     return err;
 }
 
-enum gfs_err service_load_kind(struct service *service, uint8_t kind, service_load_fn *load)
+/* ---- the module ---------------------------------------------------------------------------- */
+
+static enum gfs_err init(struct service *service)
 {
-    if (service->parts.kv == NULL) {
-        return GFS_OK;
-    }
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, &kind, 1); err == GFS_OK && kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t key_bytes, value_bytes;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        if (key_bytes == 0 || key[0] != kind) {
-            break;
+    const struct master_options *options = service_options(service);
+    struct service_servers *state = module_servers(service);
+    struct registry *known = service_parts(service)->registry;
+    state->started_ms = loop_now_ms();
+    registry_init(&state->registry, options->heartbeat_ms * options->dead_missed);
+    if (known != NULL) {
+        state->registry = *known;
+        registry_lead(&state->registry);
+        memset(known, 0, sizeof(*known));
+        /* The shadow knew where replicas were, but not their current state or unfinished writes:
+         * that needs a new report. */
+        for (size_t i = 0; i < state->registry.count; i++) {
+            state->unheard[state->registry.servers[i]->slot] = true;
         }
-        err = kv_iter_judge(iter, load(service, key, key_bytes, value, value_bytes));
     }
+    enum gfs_err err = collect_new(options->collect_quarantine_s * 1000, &state->collect);
     if (err == GFS_OK) {
-        err = kv_iter_err(iter);
+        collect_hold(state->collect, ns_origin(service_ns(service))->keeps_unknown);
     }
-    kv_iter_free(iter);
     return err;
 }
 
-enum gfs_err service_records_load(struct service *service)
+static void configure(struct service *service)
 {
-    return service_load_kind(service, RECORD_KIND_SERVER, restore);
+    const struct master_options *options = service_options(service);
+    service_registry(service)->dead_after_ms = options->heartbeat_ms * options->dead_missed;
+    collect_set_quarantine(service_collect(service), options->collect_quarantine_s * 1000);
 }
+
+static void each_second(struct service *service)
+{
+    registry_decay(service_registry(service));
+    if (service_parts(service)->foreign != NULL) {
+        foreign_expire(service_parts(service)->foreign, service_registry(service), loop_now_ms());
+    }
+    collect_tick(service_collect(service), loop_now_ms());
+}
+
+static void release(struct service *service)
+{
+    collect_free(service_collect(service));
+    registry_release(service_registry(service));
+}
+
+const struct master_module servers_module = {
+    .state_bytes = sizeof(struct service_servers),
+    .init = init,
+    .load = restore,
+    .configure = configure,
+    .each_second = each_second,
+    .release = release,
+};

@@ -28,19 +28,20 @@ bool service_is_retained(const struct namespace *ns, const struct inode *file)
            ns_retention_check(ns, file, service_wall_ms(), false) != GFS_OK;
 }
 
-enum gfs_err service_retention_refuse(struct op *op, const struct inode *inode)
+enum gfs_err service_retention_refuse(const struct namespace *ns, const struct inode *inode,
+                                      char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    const size_t cap = sizeof(op->detail);
+    const size_t cap = RPC_DETAIL_MAX_BYTES;
     if (ns_file_format(inode) == NS_FORMAT_DIR) {
-        (void)snprintf(op->detail, cap, "protected files below the directory: %" PRIu64,
-                       ns_retention_count(op->ns, inode));
+        (void)snprintf(ret_detail, cap, "protected files below the directory: %" PRIu64,
+                       ns_retention_count(ns, inode));
         return GFS_ERR_RETAINED;
     }
-    const Gfs__RetentionRecord *record = ns_rare(op->ns, inode)->retention;
-    int64_t uptime_left_ms = (int64_t)record->end_uptime_ms - ns_uptime_ms(op->ns);
+    const Gfs__RetentionRecord *record = ns_rare(ns, inode)->retention;
+    int64_t uptime_left_ms = (int64_t)record->end_uptime_ms - ns_uptime_ms(ns);
     bool is_past = service_wall_ms() >= record->until_ms;
     if (record->legal_hold && is_past && uptime_left_ms <= 0) {
-        (void)snprintf(op->detail, cap, "it has a legal hold");
+        (void)snprintf(ret_detail, cap, "it has a legal hold");
         return GFS_ERR_RETAINED;
     }
     const time_t until_s = record->until_ms / 1000;
@@ -53,14 +54,14 @@ enum gfs_err service_retention_refuse(struct op *op, const struct inode *inode)
         (void)snprintf(delay, sizeof(delay), ", and for %" PRId64 " s more of the cluster's uptime",
                        (uptime_left_ms + 999) / 1000);
     }
-    (void)snprintf(op->detail, cap, "it has %s%s retention until %s%s",
+    (void)snprintf(ret_detail, cap, "it has %s%s retention until %s%s",
                    record->legal_hold ? "a legal hold, and " : "",
                    retention_mode_name(record->mode), date, delay);
     return GFS_ERR_RETAINED;
 }
 
-enum gfs_err service_retention_check(struct op *op, const struct request *request,
-                                     const struct inode *inode)
+enum gfs_err service_retention_check(const struct request *request, const struct inode *inode,
+                                     char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     int64_t now_ms = service_wall_ms();
     if (inode == NULL || ns_retention_check(request->ns, inode, now_ms, false) == GFS_OK) {
@@ -73,17 +74,21 @@ enum gfs_err service_retention_check(struct op *op, const struct request *reques
     if (ns_retention_check(request->ns, inode, now_ms, bypass) == GFS_OK) {
         return GFS_OK;
     }
-    enum gfs_err err = service_retention_refuse(op, inode);
+    enum gfs_err err = service_retention_refuse(request->ns, inode, ret_detail);
     if (asks_for_bypass(request) && !bypass) {
-        size_t used = strlen(op->detail);
-        (void)snprintf(op->detail + used, sizeof(op->detail) - used, "; you may not bypass it");
+        size_t used = strlen(ret_detail);
+        (void)snprintf(ret_detail + used, RPC_DETAIL_MAX_BYTES - used, "; you may not bypass it");
     }
     return err;
 }
 
-enum gfs_err service_retention_check_write(struct op *op, const struct inode *file)
+enum gfs_err service_retention_check_write(const struct namespace *ns, const struct inode *file,
+                                           char *ret_detail)
 {
-    return service_is_retained(op->ns, file) ? service_retention_refuse(op, file) : GFS_OK;
+    if (!service_is_retained(ns, file)) {
+        return GFS_OK;
+    }
+    return ret_detail != NULL ? service_retention_refuse(ns, file, ret_detail) : GFS_ERR_RETAINED;
 }
 
 /* ---- the stage of the pipeline ---- */
@@ -101,7 +106,8 @@ static bool is_checked(const struct request *request, uint32_t index)
     return !(is_rename && index == 0 && ns_retention_in_grace(request->ns, inode));
 }
 
-static enum gfs_err check_names(struct op *op, const struct request *request)
+static enum gfs_err check_names(const struct request *request,
+                                char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     enum gfs_err err = GFS_OK;
     for (uint32_t i = 0; err == GFS_OK && i < request->path_count; i++) {
@@ -109,24 +115,26 @@ static enum gfs_err check_names(struct op *op, const struct request *request)
         if (!request_changes_name(path) || path->access == NS_ACCESS_CREATE) {
             continue;
         }
-        err = service_retention_check(op, request, ns_key_shadowed_file(request->ns, &path->at));
+        err = service_retention_check(request, ns_key_shadowed_file(request->ns, &path->at),
+                                      ret_detail);
         if (err == GFS_OK && is_checked(request, i)) {
-            err = service_retention_check(op, request, path->at.inode);
+            err = service_retention_check(request, path->at.inode, ret_detail);
         }
     }
     return err;
 }
 
-static enum gfs_err check_xattr(struct op *op, const struct inode *inode,
-                                const struct request_change *change)
+static enum gfs_err check_xattr(const struct namespace *ns, const struct inode *inode,
+                                const struct request_change *change,
+                                char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     const Gfs__Xattr *xattr = change->xattr;
     const struct ns_xattr_edit edit = {.name = {xattr->name.data, xattr->name.len},
                                        .value = {xattr->value.data, xattr->value.len},
                                        .remove = change->removes_xattr};
-    enum gfs_err err = ns_retention_check_xattr(op->ns, inode, &edit, service_wall_ms());
+    enum gfs_err err = ns_retention_check_xattr(ns, inode, &edit, service_wall_ms());
     if (err != GFS_OK) {
-        (void)snprintf(op->detail, sizeof(op->detail), "%s",
+        (void)snprintf(ret_detail, RPC_DETAIL_MAX_BYTES, "%s",
                        ns_file_format(inode) == NS_FORMAT_DIR
                            ? "a bucket with object lock keeps its versioning"
                            : "the attribute describes a locked object");
@@ -135,16 +143,16 @@ static enum gfs_err check_xattr(struct op *op, const struct inode *inode,
 }
 
 /* Of the inode at the request's first path. A further name could not be removed again. */
-static enum gfs_err check_inode(struct op *op, const struct request *request,
-                                const struct inode *inode)
+static enum gfs_err check_inode(const struct request *request, const struct inode *inode,
+                                char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     const struct request_change *change = &request->change;
     bool links = change->source == REQUEST_LINKED;
     if (change->xattr != NULL) {
-        return check_xattr(op, inode, change);
+        return check_xattr(request->ns, inode, change, ret_detail);
     }
     if (change->write == REQUEST_OPENS_TO_WRITE) {
-        return service_retention_check_write(op, inode);
+        return service_retention_check_write(request->ns, inode, ret_detail);
     }
     if (links && request_restores(request)) {
         return GFS_OK;
@@ -152,43 +160,30 @@ static enum gfs_err check_inode(struct op *op, const struct request *request,
     const struct inode *dir = links ? ns_parent(request->ns, inode) : NULL;
     if (dir != NULL && !ns_retention_has_default(request->ns, dir) &&
         ns_retention_has_default(request->ns, request->paths[1].at.dir)) {
-        (void)snprintf(op->detail, sizeof(op->detail),
+        (void)snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
                        "the directory has a default retention, which would freeze the file under "
                        "its other name too; copy it instead");
         return GFS_ERR_PERM;
     }
     return (change->mtime.is_set || links) && !ns_retention_in_grace(request->ns, inode)
-               ? service_retention_check_write(op, inode)
+               ? service_retention_check_write(request->ns, inode, ret_detail)
                : GFS_OK;
 }
 
-enum gfs_err service_retention_check_request(struct op *op, const struct request *request)
+enum gfs_err service_retention_check_request(const struct request *request,
+                                             char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
+    if (!ns_retention_is_used(request->ns)) {
+        return GFS_OK;
+    }
     struct inode *file = NULL;
-    enum gfs_err err = check_names(op, request);
+    enum gfs_err err = check_names(request, ret_detail);
     if (err == GFS_OK && request->path_count > 0 && request->paths[0].at.inode != NULL) {
-        err = check_inode(op, request, request->paths[0].at.inode);
+        err = check_inode(request, request->paths[0].at.inode, ret_detail);
     }
     if (err == GFS_OK && request->file.access == REQUEST_FILE_WRITE &&
         ns_inode(request->ns, request->file.id, &file) == GFS_OK) {
-        err = service_retention_check_write(op, file);
+        err = service_retention_check_write(request->ns, file, ret_detail);
     }
     return err;
-}
-
-bool service_retention_admit(struct service *service, const struct request *request)
-{
-    if (!ns_retention_is_used(request->ns)) {
-        return true;
-    }
-    struct op probe = {.service = service, .ns = request->ns, .request = request->rpc};
-    struct opwindow_result result;
-    enum gfs_err err = service_retention_check_request(&probe, request);
-    /* A retry may find the file that its first try has protected. */
-    if (err == GFS_OK ||
-        (request->op_id.len > 0 && op_find_done(&probe, request->op_id, &result))) {
-        return true;
-    }
-    service_fail(service, request->rpc, err, probe.detail);
-    return false;
 }

@@ -12,22 +12,21 @@
 
 #include "request.h"
 
-/* For the pipeline, before anything is done for a request. False: it has been refused. */
-bool service_retention_admit(struct service *service, const struct request *request);
-
-/* These return RETAINED, with the cause in op->detail. */
+/* These return RETAINED, with the cause in ret_detail. */
 
 /* REQUIRES: the inode is protected. */
-enum gfs_err service_retention_refuse(struct op *op, const struct inode *inode) GFS_MUST_CHECK;
-/* What service_retention_admit checks. */
-enum gfs_err service_retention_check_request(struct op *op,
-                                             const struct request *request) GFS_MUST_CHECK;
+enum gfs_err service_retention_refuse(const struct namespace *ns, const struct inode *inode,
+                                      char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
+/* The hook `check`. */
+enum gfs_err service_retention_check_request(const struct request *request,
+                                             char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 /* Call before a file or tree loses a name. It honours the request's bypass of governance retention,
  * if its user has that permission. `inode` may be NULL. */
-enum gfs_err service_retention_check(struct op *op, const struct request *request,
-                                     const struct inode *inode) GFS_MUST_CHECK;
-/* Call before a file's data may change. Nothing bypasses this. */
-enum gfs_err service_retention_check_write(struct op *op, const struct inode *file) GFS_MUST_CHECK;
+enum gfs_err service_retention_check(const struct request *request, const struct inode *inode,
+                                     char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
+/* The hook `check_write`. Nothing bypasses it. */
+enum gfs_err service_retention_check_write(const struct namespace *ns, const struct inode *file,
+                                           char *ret_detail) GFS_MUST_CHECK;
 
 /* An anonymous file is not: a failed PUBLISH may have left it a retention. */
 bool service_is_retained(const struct namespace *ns, const struct inode *file);

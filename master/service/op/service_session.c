@@ -1,11 +1,16 @@
 #include "service_session.h"
 
-#include "service_op.h"
+#include "master/service/sessions/sessions_impl.h"
+
+struct sessions *service_sessions(const struct service *service)
+{
+    return module_sessions(service)->table;
+}
 
 enum gfs_err service_session_find(const struct service *service, const struct rpc_request *rpc,
                                   uint64_t id, struct session **ret_session, const char **ret_why)
 {
-    struct session *session = sessions_find(service->sessions, id);
+    struct session *session = sessions_find(service_sessions(service), id);
     if (session == NULL || session->state >= SESSION_ENDING) {
         *ret_why = "it was silent for too long, evicted or closed, or the metadata was restored";
         return GFS_ERR_SESSION_EXPIRED;
@@ -29,8 +34,8 @@ enum gfs_err service_session_renew(struct service *service, const struct rpc_req
     if (session->state == SESSION_RECLAIMING) {
         return GFS_ERR_RECLAIM;
     }
-    sessions_advance(service->sessions, loop_now_ms());
-    session_renew(service->sessions, session);
+    sessions_advance(service_sessions(service), loop_now_ms());
+    session_renew(service_sessions(service), session);
     *ret_session = session;
     return GFS_OK;
 }
@@ -41,7 +46,7 @@ static enum gfs_err find_open_file(const struct service *service, struct request
     const struct request_file *target = &request->file;
     const struct open_file *file =
         request->session != NULL
-            ? session_file(service->sessions, request->session, request->context->handle)
+            ? session_file(service_sessions(service), request->session, request->context->handle)
             : NULL;
     if (file == NULL) {
         *ret_why = "the session has no such open file";
@@ -65,7 +70,7 @@ static enum gfs_err find_open_file(const struct service *service, struct request
 bool service_session_writes(const struct service *service, const struct session *session,
                             uint64_t inode)
 {
-    if (session == NULL || !session_has_open(service->sessions, session, inode)) {
+    if (session == NULL || !session_has_open(service_sessions(service), session, inode)) {
         return false;
     }
     const struct open_file *file = session->open_files;
@@ -94,6 +99,7 @@ enum gfs_err request_find_session(struct service *service, struct request *reque
     if (context != NULL && context->session != 0) {
         err = service_session_renew(service, request->rpc, context->session, &request->session,
                                     ret_why);
+        request->session_id = err == GFS_OK ? context->session : 0;
     }
     if (err == GFS_OK && context != NULL && context->handle != 0) {
         err = find_open_file(service, request, ret_why);
@@ -107,6 +113,15 @@ enum gfs_err request_find_session(struct service *service, struct request *reque
 
 /* ---- ops that outlive a turn --------------------------------------------------------------- */
 
+struct session *op_session(const struct op *op)
+{
+    const Gfs__Context *context =
+        op->service != NULL && op->request != NULL ? request_context(op->request->msg) : NULL;
+    struct session *session =
+        context != NULL ? sessions_find(service_sessions(op->service), context->session) : NULL;
+    return session != NULL && session->state == SESSION_ACTIVE ? session : NULL;
+}
+
 enum gfs_err op_session_err(const struct op *op)
 {
     const Gfs__Context *context = request_context(op->request->msg);
@@ -117,7 +132,8 @@ enum gfs_err op_session_err(const struct op *op)
     if (session == NULL) {
         return GFS_ERR_SESSION_EXPIRED;
     }
-    return context->handle == 0 || session_file(op->service->sessions, session, context->handle)
+    return context->handle == 0 ||
+                   session_file(service_sessions(op->service), session, context->handle)
                ? GFS_OK
                : GFS_ERR_BAD_HANDLE;
 }
@@ -128,7 +144,16 @@ bool op_has_open(const struct op *op, uint64_t inode)
     if (session == NULL) {
         return false;
     }
-    const struct open_file *file =
-        session_file(op->service->sessions, session, request_context(op->request->msg)->handle);
+    const struct open_file *file = session_file(service_sessions(op->service), session,
+                                                request_context(op->request->msg)->handle);
     return file != NULL && file->inode == inode;
+}
+
+enum gfs_err session_fence(struct service *service, uint64_t session, const uint64_t *files,
+                           size_t file_count, bool unknown_files, service_fenced_fn *done)
+{
+    FOR_MODULES_WITH (fence) {
+        return module->fence(service, session, files, file_count, unknown_files, done);
+    }
+    return GFS_ERR_UNSUPPORTED;
 }

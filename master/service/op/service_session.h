@@ -1,6 +1,5 @@
 /*
  * service_session: the session and the open file that a request names. Floor 6. Part of op.h.
- * The table is service->sessions; master/service/sessions drives it.
  */
 #ifndef MASTER_SERVICE_SESSION_H
 #define MASTER_SERVICE_SESSION_H
@@ -8,6 +7,9 @@
 #include "master/sessions/sessions.h"
 #include "request.h"
 
+struct sessions *service_sessions(const struct service *service) SERVICE_GETTER;
+/* The active session that the request names; NULL: none. */
+struct session *op_session(const struct op *op);
 /* Finds a session of the sender that has not ended; it may still have to reclaim. SESSION_EXPIRED,
  * ACCESS, with *ret_why. */
 enum gfs_err service_session_find(const struct service *service, const struct rpc_request *rpc,

@@ -26,7 +26,7 @@ static void why_draining(const struct service *service, const struct registry_se
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: counting its replicas");
     } else if (left->blocked > 0) {
         char advice[SHORTAGE_TEXT_BYTES];
-        shortage_describe(left->shortage, &service->registry, NULL, advice);
+        shortage_describe(left->shortage, service_registry(service), NULL, advice);
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "draining: blocked: %" PRIu64 " of %" PRIu64 " chunk%s cannot be moved: %.140s",
                  left->blocked, left->chunks, left->chunks == 1 ? "" : "s", advice);
@@ -61,7 +61,7 @@ static void fill_why(const struct service *service, const struct registry_server
     } else if (server->up && registry_is_failing(server)) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "failing: disk: %s",
                  server->load.failing[0] != '\0' ? server->load.failing : "it does not answer");
-    } else if (service->parts.options->require_encryption &&
+    } else if (service_options(service)->require_encryption &&
                !registry_has_label(server, LABEL_ENCRYPTED)) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "refused: it does not encrypt, and the master has --require-encryption");
@@ -102,7 +102,7 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
         return NULL;
     }
     char advice[SHORTAGE_TEXT_BYTES];
-    shortage_describe(worst, &op->service->registry, assumed_down, advice);
+    shortage_describe(worst, service_registry(op->service), assumed_down, advice);
     gfs__blocked_copies__init(blocked);
     blocked->chunks = shortage_blocked_chunks(count);
     blocked->bytes = count->blocked_bytes;
@@ -157,7 +157,7 @@ static void warn_of_foreign(struct warnings *warnings, const struct service *ser
     service_foreign_text(service, strchr(warnings->text, '\0'));
     *strchr(warnings->text, '\0') = '\n';
     for (size_t i = 0; i < count; i++) {
-        const struct foreign_server *server = &service->parts.foreign->servers[i];
+        const struct foreign_server *server = &service_parts(service)->foreign->servers[i];
         char id[37], cluster[37];
         uuid_format(server->id, id);
         uuid_format(server->cluster_id, cluster);
@@ -171,7 +171,7 @@ static void warn_of_foreign(struct warnings *warnings, const struct service *ser
 
 char *service_warnings(struct op *op)
 {
-    const struct master_options *options = op->service->parts.options;
+    const struct master_options *options = service_options(op->service);
     struct warnings warnings = {.count = 0};
     if (service_journal_warning(op->service, warnings.text)) {
         *strchr(warnings.text, '\0') = '\n';
@@ -185,8 +185,8 @@ char *service_warnings(struct op *op)
     warn_of_foreign(&warnings, op->service);
     warnings.has_ca = options->auth != NULL && auth_schedule(options->auth).version != 0;
     warn_of(&warnings, "the master", credential_state(options->auth, options->insecure));
-    for (size_t i = 0; i < op->service->registry.count; i++) {
-        const struct registry_server *server = op->service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(op->service)->count; i++) {
+        const struct registry_server *server = service_registry(op->service)->servers[i];
         const struct credential_state state = {server->load.is_open,
                                                server->load.credential_until_s,
                                                server->load.credential_renews};
@@ -204,18 +204,18 @@ char *service_warnings(struct op *op)
 
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES])
 {
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     const struct placement_want want = {.least =
                                             (uint32_t)MIN(options->min_replicas, options->goal)};
-    struct space space = space_count(&service->registry, NULL);
+    struct space space = space_count(service_registry(service), NULL);
     ret_blocker[0] = '\0';
-    if (service->saw_impossible || service_looks_empty(service)) {
+    if (service_is_outdated(service) || service_looks_empty(service)) {
         space.writable_bytes = 0;
         snprintf(ret_blocker, SERVICE_BLOCKER_BYTES, "the master's metadata is %s",
-                 service->saw_impossible ? "outdated" : "missing");
+                 service_is_outdated(service) ? "outdated" : "missing");
     } else if (space.writable_servers < want.least) {
         char shortage[SHORTAGE_TEXT_BYTES];
-        shortage_describe_placement(&service->registry, &want, shortage);
+        shortage_describe_placement(service_registry(service), &want, shortage);
         snprintf(ret_blocker, SERVICE_BLOCKER_BYTES, "too few chunkservers: %s", shortage);
     }
     return space;
@@ -238,7 +238,7 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
     status->foreign_servers = (uint32_t)service_foreign_count(op->service);
     status->looks_empty = service_looks_empty(op->service);
     status->foreign_warning = op_copy_text(op, warning);
-    status->keeps_orphans = ns_origin(op->service->parts.ns)->keeps_unknown;
+    status->keeps_orphans = ns_origin(service_ns(op->service))->keeps_unknown;
     reply->capacity_bytes = space.capacity_bytes;
     reply->used_bytes = space.used_bytes;
     reply->status = status;
@@ -254,6 +254,37 @@ static void fill_drain(const struct registry_server *server, Gfs__ServerInfo *in
     info->drain_open = drain->left.open;
     info->drain_blocked = drain->left.blocked;
     info->drain_eta_ms = drain_eta_ms(drain);
+}
+
+uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
+                               uint16_t but_slot)
+{
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    uint32_t good = 0;
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        good += location.server != but_slot && location.state == CHUNK_LOCATION_OK &&
+                registry_is_up(service_registry(service), location.server);
+    }
+    return good;
+}
+
+Gfs__ReplicaState service_replica_state(const struct registry *registry,
+                                        const struct chunk_location *location)
+{
+    if (!registry_is_up(registry, location->server)) {
+        return GFS__REPLICA_STATE__REPLICA_MISSING;
+    }
+    switch (location->state) {
+    case CHUNK_LOCATION_OK:
+        return GFS__REPLICA_STATE__REPLICA_OK;
+    case CHUNK_LOCATION_STALE:
+        return GFS__REPLICA_STATE__REPLICA_STALE;
+    case CHUNK_LOCATION_INCOMING:
+        return GFS__REPLICA_STATE__REPLICA_INCOMING;
+    default:
+        return GFS__REPLICA_STATE__REPLICA_CORRUPT;
+    }
 }
 
 void service_fill_server(struct op *op, const struct registry_server *server, Gfs__ServerInfo *info)

@@ -17,6 +17,7 @@
 #include <utlist.h>
 
 #include "common/process/process.h"
+#include "master/service/pipeline/pipeline.h"
 #include "service_op.h"
 
 #define TREE_SLICE 1000u
@@ -26,18 +27,21 @@ struct service_tree {
     struct service_work work;
     struct service *service;
     struct rpc_request *request;
-    service_tree_done_fn *done;
     struct ns_user user;
     struct ns_walk walk;
     const char *refused; /* the reason; NULL: not refused */
     struct service_tree *prev, *next;
 };
 
+struct service_trees {
+    struct service_tree *list; /* the checks under way */
+};
+
 static enum ns_visit check(struct service_tree *tree, const struct inode *dir,
                            const struct inode *inode)
 {
     const struct request_type *type = request_type_of(tree->request->type);
-    const char *why = type->authorize_below(tree->service->parts.ns, &tree->user, dir, inode,
+    const char *why = type->authorize_below(service_ns(tree->service), &tree->user, dir, inode,
                                             inode_id(inode) == tree->walk.top);
     if (why != NULL) {
         tree->refused = why;
@@ -48,7 +52,7 @@ static enum ns_visit check(struct service_tree *tree, const struct inode *dir,
 static enum ns_visit visit(void *arg, struct inode *inode)
 {
     struct service_tree *tree = arg;
-    return check(tree, ns_dentry_dir(tree->service->parts.ns, tree->walk.at), inode);
+    return check(tree, ns_dentry_dir(service_ns(tree->service), tree->walk.at), inode);
 }
 
 /* ---- the request --------------------------------------------------------------------------- */
@@ -56,7 +60,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
 static struct rpc_request *let_go(struct service_tree *take_tree)
 {
     struct rpc_request *request = take_tree->request;
-    DL_DELETE(take_tree->service->trees, take_tree);
+    DL_DELETE(module_tree_check(take_tree->service)->list, take_tree);
     service_work_end(take_tree->service, &take_tree->work);
     ns_walk_release(&take_tree->walk);
     free(take_tree);
@@ -77,9 +81,9 @@ static void refuse(struct service_tree *take_tree, enum gfs_err err)
 static void pass(struct service_tree *take_tree)
 {
     struct service *service = take_tree->service;
-    service_tree_done_fn *done = take_tree->done;
     uint64_t top_id = take_tree->walk.top;
-    done(service, let_go(take_tree), top_id);
+    /* Meanwhile the path may lead elsewhere, or have other permissions. */
+    pipeline_continue(service, let_go(take_tree), top_id, NULL);
 }
 
 static void slice(struct service_work *work)
@@ -87,7 +91,7 @@ static void slice(struct service_work *work)
     struct service_tree *tree = (struct service_tree *)work;
     bool more = false;
     enum gfs_err err =
-        ns_walk_run(tree->service->parts.ns, &tree->walk, TREE_SLICE, visit, tree, &more);
+        ns_walk_run(service_ns(tree->service), &tree->walk, TREE_SLICE, visit, tree, &more);
     if (tree->request->deadline_ms <= loop_now_ms()) {
         refuse(tree, GFS_ERR_TIMEOUT);
     } else if (tree->refused != NULL) {
@@ -104,13 +108,13 @@ static void stop(struct service_work *work)
     refuse((struct service_tree *)work, GFS_ERR_STOPPING);
 }
 
-void service_tree_authorize(struct service *service, struct rpc_request *take_request,
-                            const struct inode *top, service_tree_done_fn *done)
+static void begin(struct service *service, struct rpc_request *take_request,
+                  const struct inode *top)
 {
     assert(request_type_of(take_request->type)->authorize_below != NULL);
     size_t count;
     struct service_tree *tree;
-    DL_COUNT(service->trees, tree, count);
+    DL_COUNT(module_tree_check(service)->list, tree, count);
     tree = count < TREES_MAX ? calloc(1, sizeof(*tree)) : NULL;
     if (tree == NULL) {
         service_refuse(take_request, GFS_ERR_BUSY, "too many trees are being checked");
@@ -120,19 +124,30 @@ void service_tree_authorize(struct service *service, struct rpc_request *take_re
     tree->work.stop = stop;
     tree->service = service;
     tree->request = take_request;
-    tree->done = done;
     tree->user = service_user(take_request);
     ns_walk_init(&tree->walk, inode_id(top));
-    DL_APPEND(service->trees, tree);
+    DL_APPEND(module_tree_check(service)->list, tree);
     service_work_begin(service, &tree->work);
+}
+
+static void guard(struct service *service, struct request *request)
+{
+    bool is_checked = request->recursive && request->user.ids != NULL;
+    assert(!is_checked || request->path_count > 0);
+    const struct inode *top = is_checked ? request->paths[0].at.inode : NULL;
+    if (top == NULL || !ns_is_populated(top) || inode_id(top) == request->checked_top) {
+        pipeline_proceed(service, request);
+    } else {
+        begin(service, request->rpc, top);
+    }
 }
 
 void service_tree_changed(struct service *service, struct inode *inode)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct service_tree *tree;
-    DL_FOREACH (service->trees, tree) {
-        if (tree->refused != NULL || !ns_is_below(service->parts.ns, inode, tree->walk.top)) {
+    DL_FOREACH (module_tree_check(service)->list, tree) {
+        if (tree->refused != NULL || !ns_is_below(service_ns(service), inode, tree->walk.top)) {
             continue;
         }
         /* The directories that are made for a new file need no new walk. */
@@ -155,3 +170,19 @@ void service_tree_changed(struct service *service, struct inode *inode)
         }
     }
 }
+
+static void name_added(struct service *service, const struct ns_resolved *before)
+{
+    struct inode *added[2];
+    size_t count =
+        module_tree_check(service)->list != NULL ? service_added_inodes(service, before, added) : 0;
+    for (size_t i = 0; i < count; i++) {
+        service_tree_changed(service, added[i]);
+    }
+}
+
+const struct master_module tree_check_module = {
+    .state_bytes = sizeof(struct service_trees),
+    .guard = guard,
+    .name_added = name_added,
+};

@@ -161,20 +161,20 @@ static void answer(struct service *service, struct rpc_request *take_request,
 static struct inode *find_file(const struct service *service, uint64_t id)
 {
     struct inode *inode;
-    enum gfs_err err = ns_inode(service->parts.ns, id, &inode);
-    return err == GFS_OK && !ns_is_removed(service->parts.ns, inode) ? inode : NULL;
+    enum gfs_err err = ns_inode(service_ns(service), id, &inode);
+    return err == GFS_OK && !ns_is_removed(service_ns(service), inode) ? inode : NULL;
 }
 
 static uint64_t length_of(const struct service *service, const struct inode *inode)
 {
     struct inode_attr attr;
-    ns_attr(service->parts.ns, inode, &attr);
+    ns_attr(service_ns(service), inode, &attr);
     return attr.length_bytes;
 }
 
 void service_wait_wake(struct service *service, uint64_t inode_number)
 {
-    struct service_waits *waits = service->waits;
+    struct service_waits *waits = module_wait(service);
     struct wait_file *file;
     HASH_FIND(hh, waits->by_inode, &inode_number, sizeof(inode_number), file);
     if (file == NULL) {
@@ -213,7 +213,7 @@ static uint64_t end_late(struct service *service, struct wait_file *file, uint64
     while (waiter != NULL) {
         struct waiter *next = waiter->next;
         if (inode == NULL || now_ms >= waiter->until_ms) {
-            answer(service, take_waiter(service->waits, waiter), inode);
+            answer(service, take_waiter(module_wait(service), waiter), inode);
         } else {
             next_ms = waiter->until_ms < next_ms ? waiter->until_ms : next_ms;
         }
@@ -242,7 +242,7 @@ static void on_timer(struct loop_timer *timer)
 
 void service_wait_check(struct service *service)
 {
-    struct service_waits *waits = service->waits;
+    struct service_waits *waits = module_wait(service);
     if (waits->count > 0 && !waits->removals) {
         waits->removals = true;
         arm(waits, 0);
@@ -261,7 +261,7 @@ static void serve_wait(struct service *service, struct rpc_request *take_request
         return;
     }
     struct inode_attr attr;
-    ns_attr(service->parts.ns, inode, &attr);
+    ns_attr(service_ns(service), inode, &attr);
     if (attr.type != INODE_FILE) {
         service_refuse(take_request, GFS_ERR_IS_DIR, NULL);
         return;
@@ -273,11 +273,11 @@ static void serve_wait(struct service *service, struct rpc_request *take_request
     /* Nobody listens any more after the deadline. */
     uint64_t until_ms = now_ms + msg->timeout_ms;
     until_ms = until_ms < take_request->deadline_ms ? until_ms : take_request->deadline_ms;
-    if (!add_waiter(service->waits, take_request, msg->inode, msg->offset, until_ms)) {
+    if (!add_waiter(module_wait(service), take_request, msg->inode, msg->offset, until_ms)) {
         service_refuse(take_request, GFS_ERR_BUSY, "too many clients are waiting for appends");
         return;
     }
-    arm(service->waits, until_ms);
+    arm(module_wait(service), until_ms);
 }
 
 static void parse_wait(struct request *request)
@@ -294,9 +294,9 @@ const struct request_type request_wait = {
 
 /* ---- life ---------------------------------------------------------------------------------- */
 
-void service_wait_forget(struct service *service, const struct rpc_conn *of)
+static void service_wait_forget(struct service *service, struct rpc_conn *of)
 {
-    struct service_waits *waits = service->waits;
+    struct service_waits *waits = module_wait(service);
     struct wait_conn *conn;
     HASH_FIND_PTR(waits->by_conn, &of, conn);
     for (uint32_t left = conn != NULL ? conn->count : 0; left > 0; left--) {
@@ -304,37 +304,38 @@ void service_wait_forget(struct service *service, const struct rpc_conn *of)
     }
 }
 
-enum gfs_err service_wait_init(struct service *service)
+static enum gfs_err service_wait_init(struct service *service)
 {
-    struct service_waits *waits = calloc(1, sizeof(*waits));
-    if (waits == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    struct service_waits *waits = module_wait(service);
     waits->service = service;
     waits->wakes_ms = UINT64_MAX;
-    enum gfs_err err = loop_timer_init(&waits->timer, service->parts.loop, on_timer);
-    if (err != GFS_OK) {
-        free(waits);
-        return err;
-    }
-    service->waits = waits;
-    return GFS_OK;
+    return loop_timer_init(&waits->timer, service_loop(service), on_timer);
 }
 
-void service_wait_stop(struct service *service)
+/* Answers all waiters with STOPPING. */
+static void service_wait_stop(struct service *service)
 {
-    struct service_waits *waits = service->waits;
-    if (waits == NULL) {
-        return;
-    }
+    struct service_waits *waits = module_wait(service);
     loop_timer_release(&waits->timer);
     while (waits->by_inode != NULL) {
         service_refuse(take_waiter(waits, waits->by_inode->waiters), GFS_ERR_STOPPING, NULL);
     }
 }
 
-void service_wait_free(struct service *service)
+static void committed(struct service *service, const struct request *request)
 {
-    free(service->waits);
-    service->waits = NULL;
+    if (request_has(request, REQUEST_GROWS_FILE)) {
+        service_wait_wake(service, request->file.id);
+    }
+    if (request_has(request, REQUEST_UNLINKS)) {
+        service_wait_check(service);
+    }
 }
+
+const struct master_module wait_module = {
+    .state_bytes = sizeof(struct service_waits),
+    .init = service_wait_init,
+    .stop = service_wait_stop,
+    .committed = committed,
+    .closed = service_wait_forget,
+};

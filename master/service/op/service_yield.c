@@ -1,4 +1,4 @@
-#include "service_yield.h"
+#include "op.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -52,7 +52,7 @@ static struct yield_limit *next_due(struct service_yield *state)
 {
     for (unsigned i = 0; i < LIMITS_OF_TRASH; i++) {
         struct yield_limit *limit = &state->limits[(state->turn + i) % LIMITS_OF_TRASH];
-        if (!limit->is_resting && ns_yield_is_due(state->service->parts.ns, &limit->yield)) {
+        if (!limit->is_resting && ns_yield_is_due(service_ns(state->service), &limit->yield)) {
             return limit;
         }
     }
@@ -71,35 +71,37 @@ static void slice(struct service_work *work)
     struct service_yield *state = (struct service_yield *)work;
     struct service *service = state->service;
     struct yield_limit *limit = next_due(state);
-    if (limit == NULL || service->saw_impossible || journal_failed(service->parts.journal)) {
+    if (limit == NULL || service_is_outdated(service) || journal_failed(service_journal(service))) {
         stop(work);
         return;
     }
     struct ns_counters before;
-    ns_counters(service->parts.ns, &before);
-    bool more = ns_yield_run(service->parts.ns, &limit->yield, service_may_delete(service),
-                             YIELD_LOOK, service_wall_ms(), &service->changes);
-    limit->is_resting = !more && changes_empty(&service->changes);
+    ns_counters(service_ns(service), &before);
+    bool more = ns_yield_run(service_ns(service), &limit->yield, service_may_delete(service),
+                             YIELD_LOOK, service_wall_ms(), service_changes(service));
+    limit->is_resting = !more && changes_empty(service_changes(service));
     state->turn = limit->yield.limit + 1;
-    service_evicted_count(&limit->evicted, service->parts.ns, &before);
-    if (!changes_empty(&service->changes)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    service_evicted_count(&limit->evicted, service_ns(service), &before);
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
     }
 }
 
-void service_yield_check(struct service *service)
+/* Begins the work if a limit is nearly used up. Call after each change. */
+static void service_yield_check(struct service *service)
 {
-    struct service_yield *state = service->yield;
-    (void)ns_take_excess(service->parts.ns); /* of work that no request waited for */
-    if (!state->is_working && !service->stopping && next_due(state) != NULL) {
+    struct service_yield *state = module_yield(service);
+    (void)ns_take_excess(service_ns(service)); /* of work that no request waited for */
+    if (!state->is_working && !service_is_stopping(service) && next_due(state) != NULL) {
         state->is_working = true;
         service_work_begin(service, &state->work);
     }
 }
 
-void service_yield_tick(struct service *service)
+/* The same, and reports evictions. */
+static void service_yield_tick(struct service *service)
 {
-    struct service_yield *state = service->yield;
+    struct service_yield *state = module_yield(service);
     for (enum limit limit = 0; limit < LIMITS_OF_TRASH; limit++) {
         state->limits[limit].is_resting = false;
         service_evicted_report(service, &state->limits[limit].evicted, "limit", limit_name(limit));
@@ -114,9 +116,10 @@ enum gfs_err service_yield_link(struct service *service, const struct inode *fil
         return GFS_ERR_TOO_MANY_LINKS;
     }
     struct ns_counters before;
-    ns_counters(service->parts.ns, &before);
-    enum gfs_err err = ns_yield_link(service->parts.ns, file, service_wall_ms(), &service->changes);
-    service_evicted_count(&service->yield->for_links, service->parts.ns, &before);
+    ns_counters(service_ns(service), &before);
+    enum gfs_err err =
+        ns_yield_link(service_ns(service), file, service_wall_ms(), service_changes(service));
+    service_evicted_count(&module_yield(service)->for_links, service_ns(service), &before);
     return err;
 }
 
@@ -127,19 +130,19 @@ enum gfs_err service_yield_link(struct service *service, const struct inode *fil
 static void explain_limit(struct op *op)
 {
     struct service *service = op->service;
-    struct ns_excess excess = ns_take_excess(service->parts.ns);
+    struct ns_excess excess = ns_take_excess(service_ns(service));
     if (excess.err == GFS_OK || excess.err != op->err) {
         return;
     }
-    struct limit_use use = ns_limit_use(service->parts.ns, excess.limit);
+    struct limit_use use = ns_limit_use(service_ns(service), excess.limit);
     limit_describe(excess.limit, use, op->detail, sizeof(op->detail));
     if (excess.limit >= LIMITS_OF_TRASH) {
         return;
     }
-    struct yield_limit *limit = &service->yield->limits[excess.limit];
+    struct yield_limit *limit = &module_yield(service)->limits[excess.limit];
     /* A snapshot's need is unknown, so its retries could empty the trash and still fail. */
     if ((request_type_of(op->request->type)->flags & REQUEST_UNBOUNDED) == 0 &&
-        ns_yield_ask(service->parts.ns, &limit->yield, excess.more)) {
+        ns_yield_ask(service_ns(service), &limit->yield, excess.more)) {
         size_t len = strlen(op->detail);
         snprintf(op->detail + len, sizeof(op->detail) - len, "; waiting for the trash to shrink%s",
                  service_may_delete(service) ? "" : ", which is on hold: see gfsctl rollback");
@@ -154,25 +157,37 @@ static void explain_limit(struct op *op)
     }
 }
 
-enum gfs_err service_yield_init(struct service *service)
+static enum gfs_err service_yield_init(struct service *service)
 {
-    struct service_yield *state = service_alloc(service, sizeof(*state));
-    if (state == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    struct service_yield *state = module_yield(service);
     state->work = (struct service_work){.slice = slice, .stop = stop};
     state->service = service;
     for (enum limit limit = 0; limit < LIMITS_OF_TRASH; limit++) {
         state->limits[limit].yield.limit = limit;
     }
-    service->yield = state;
-    service->explain_limit = explain_limit;
     return GFS_OK;
 }
 
-void service_yield_free(struct service *service)
+static void service_yield_free(struct service *service)
 {
-    for (unsigned i = 0; service->yield != NULL && i < LIMITS_OF_TRASH; i++) {
-        ns_yield_release(&service->yield->limits[i].yield);
+    for (unsigned i = 0; i < LIMITS_OF_TRASH; i++) {
+        ns_yield_release(&module_yield(service)->limits[i].yield);
     }
 }
+
+static void guard(struct service *service, struct request *request)
+{
+    pipeline_proceed(service, request);
+    if (!request_has(request, REQUEST_READ_ONLY)) {
+        service_yield_check(service);
+    }
+}
+
+const struct master_module yield_module = {
+    .state_bytes = sizeof(struct service_yield),
+    .init = service_yield_init,
+    .maintain = service_yield_tick,
+    .release = service_yield_free,
+    .guard = guard,
+    .explain = explain_limit,
+};

@@ -17,14 +17,7 @@ void service_evicted_count(struct service_evicted *sum, const struct namespace *
 void service_evicted_report(struct service *service, struct service_evicted *sum, const char *cause,
                             const char *value);
 
-enum gfs_err service_yield_init(struct service *service) GFS_MUST_CHECK;
-/* Safe without service_yield_init. */
-void service_yield_free(struct service *service);
-/* Begins the work if a limit is nearly used up. Call after each change. */
-void service_yield_check(struct service *service);
-/* The same, and reports evictions. */
-void service_yield_tick(struct service *service);
-/* As ns_yield_link, into service->changes. */
+/* As ns_yield_link, into service_changes. */
 enum gfs_err service_yield_link(struct service *service, const struct inode *file) GFS_MUST_CHECK;
 
 #endif

@@ -1,11 +1,11 @@
 /* Decides which replies are early, and holds other clients back until a replay. Layer 6. */
 #include "early.h"
 
+#include <assert.h>
 #include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 #include <utlist.h>
 
-#include "common/kv/kv.h"
 #include "master/replay/replay.h"
 
 #define REQUEST_MAX_BYTES 6000U /* so that its receipt fits GFS_RECEIPT_MAX_BYTES */
@@ -24,7 +24,7 @@ static const struct inode *dir_of(const struct namespace *ns, const struct inode
 
 static bool awaits_replay(const struct service *service, const struct replay_session *replay)
 {
-    const struct session *session = sessions_find(service->sessions, replay->id);
+    const struct session *session = sessions_find(service_sessions(service), replay->id);
     /* Until its end is durable, a later leader would accept its replay. */
     return session != NULL && session->unknown && session->state <= SESSION_ENDING;
 }
@@ -82,33 +82,36 @@ static bool conflicts(const struct request *request, const struct replay_session
            is_dirty(replay, dir_of(request->ns, file->inode));
 }
 
-enum gfs_err early_admit(struct op *op, const struct request *request)
+/* A change must wait for another session's replay. */
+static bool early_admit(struct op *op, const struct request *request)
 {
     const struct service *service = op->service;
     const struct replay_session *replay;
-    if (!sessions_in_grace(service->sessions)) {
-        return GFS_OK;
+    if (!sessions_in_grace(service_sessions(service))) {
+        return true;
     }
-    DL_FOREACH (service->replays.sessions, replay) {
+    DL_FOREACH (module_replay(service)->sessions, replay) {
         if (replay->mark_count > 0 && awaits_replay(service, replay) &&
             conflicts(request, replay)) {
             snprintf(op->detail, sizeof(op->detail),
                      "session %016llx has yet to replay its changes of the directory; see gfsctl "
                      "sessions",
                      (unsigned long long)replay->id);
-            return GFS_ERR_BUSY;
+            op_fail(op, GFS_ERR_BUSY, 0, op->detail);
+            return false;
         }
     }
-    return GFS_OK;
+    return true;
 }
 
 /* ---- which replies are early ---- */
 
-struct replay_session *early_writer(const struct request *request)
+/* The reads of a writing session need not wait for the entries of its writes. */
+static void enter(struct service *service, struct request *request)
 {
     bool writes =
         request->change.write == REQUEST_LEASES || request->change.write == REQUEST_COMMITS;
-    return writes && request->session != NULL ? request->session->replay : NULL;
+    request->writer = writes && request->session != NULL ? request->session->replay : NULL;
 }
 
 /* Others can use up a quota, or make a directory an ancestor of its new parent. */
@@ -186,7 +189,7 @@ static bool reads_foreign_change(const struct request *request, const struct rep
 static bool is_ready(const struct service *service, const struct request *request,
                      const struct early_plan *plan)
 {
-    uint64_t durable = journal_durable(service->parts.journal);
+    uint64_t durable = journal_durable(service_journal(service));
     replay_advance(plan->session, durable);
     for (uint32_t i = 0; i < plan->dir_count; i++) {
         if (!replay_is_marked(plan->session, plan->dirs[i], durable)) {
@@ -197,30 +200,46 @@ static bool is_ready(const struct service *service, const struct request *reques
            !reads_foreign_change(request, plan->session);
 }
 
-void early_plan(struct service *service, const struct request *request, struct early_plan *ret_plan)
+static bool may_be_early(const struct service *service, const struct request *request)
 {
-    const struct service_group *group = &service->parts.group;
+    const struct service_group *group = &service_parts(service)->group;
+    return request->session != NULL && request->session->wants_early_replies &&
+           request_has(request, REQUEST_REPLAYABLE) && !service_is_copying(service) &&
+           (group->replays == NULL || group->replays(group->arg));
+}
+
+static enum gfs_err early_plan(struct op *op, struct request *request)
+{
+    struct service *service = op->service;
     struct session *session = request->session;
-    *ret_plan = (struct early_plan){0};
-    if (session == NULL || !session->wants_early_replies || service->snapshots != NULL ||
-        !request_has(request, REQUEST_REPLAYABLE) ||
-        (group->replays != NULL && !group->replays(group->arg))) {
-        return;
+    struct early_plan plan = {0};
+    if (request->early != NULL) {
+        assert(request->early->is_replayed);
+        ns_draw_again(request->ns, &request->early->draw);
+        return replay_reserve(request->early->session, 1, service_changes(service));
+    }
+    if (!may_be_early(service, request)) {
+        return GFS_OK;
     }
     for (uint32_t i = 0; i < request->path_count; i++) {
-        if (!add_dirs(request->ns, &request->paths[i], ret_plan)) {
-            return;
+        if (!add_dirs(request->ns, &request->paths[i], &plan)) {
+            return GFS_OK;
         }
     }
     if (may_fail_later(request)) {
-        return;
+        return GFS_OK;
     }
     if (session->replay == NULL) {
-        session->replay = replay_session_new(&service->replays, session->record.id);
+        session->replay = replay_session_new(module_replay(service), session->record.id);
     }
-    ret_plan->session = session->replay;
-    ret_plan->is_ready = session->replay != NULL && is_ready(service, request, ret_plan);
-    ret_plan->draw = ns_next_draw(request->ns);
+    if (session->replay == NULL) {
+        return GFS_OK;
+    }
+    plan.session = session->replay;
+    plan.is_ready = is_ready(service, request, &plan);
+    plan.draw = ns_next_draw(request->ns);
+    request->early = (struct early_plan *)op_copy(op, &plan, sizeof(plan)).data;
+    return request->early != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
 /* ---- receipts ---- */
@@ -290,25 +309,84 @@ static void mark_new_dir(struct service *service, const struct request *request,
 {
     if (request->change.source == REQUEST_NEW_DIR) {
         const struct replay_mark mark = {.dir = request->result.inode, .used_ms = loop_now_ms()};
-        replay_mark(&service->replays, session, &mark, may_evict, &service->changes);
+        replay_mark(module_replay(service), session, &mark, may_evict, service_changes(service));
     }
 }
 
-void early_commit(struct op *op, const struct request *request, const struct early_plan *plan)
+/* NULL: the request has no session that has had early replies. */
+static struct replay_session *replay_of(const struct op *op)
 {
+    const struct session *session =
+        module_replay(op->service)->sessions != NULL ? op_session(op) : NULL;
+    return session != NULL ? session->replay : NULL;
+}
+
+/* A late reply also says what has become durable, which spares an fsync its SYNC. */
+static void reply_with_receipt(struct op *op, struct replay_session *replay)
+{
+    Gfs__Receipt receipt = GFS__RECEIPT__INIT;
+    if (op->receipt != NULL) {
+        receipt = *op->receipt;
+    }
+    if (replay != NULL) {
+        uint64_t told = replay->told_number;
+        receipt.durable = replay_tell(replay, journal_durable(service_journal(op->service)));
+        if (receipt.number == 0 && receipt.durable == told) {
+            rpc_reply(op->request, op->reply, NULL);
+            return;
+        }
+    }
+    uint8_t *bytes = malloc(gfs__receipt__get_packed_size(&receipt));
+    if (bytes == NULL) {
+        service_refuse(op->request, GFS_ERR_NO_MEMORY, NULL);
+        return;
+    }
+    const struct rpc_piece piece = {bytes, gfs__receipt__pack(&receipt, bytes)};
+    const struct rpc_payload payload = {&piece, 1, free, bytes};
+    rpc_reply(op->request, op->reply, &payload);
+}
+
+static bool op_overwrites_foreign(struct service *service, const struct replay_session *session,
+                                  const struct changes *changes)
+{
+    ns_pending_ignore(service_ns(service), replay_owns, session);
+    uint64_t sequence = ns_pending_overwritten(service_ns(service), changes);
+    ns_pending_ignore(service_ns(service), NULL, NULL);
+    return sequence != 0;
+}
+
+static void early_commit_again(struct service *service, const struct request *request,
+                               struct replay_session *session)
+{
+    replay_unhold(1, service_changes(service));
+    mark_new_dir(service, request, session, false);
+    replay_add_change(session, journal_appended(service_journal(service)) + 1,
+                      service_changes(service));
+}
+
+/* Marks the directories, and sets op->receipt if the reply is early. */
+static void early_commit(struct op *op, const struct request *request)
+{
+    const struct early_plan *plan = request->early;
+    if (plan == NULL) {
+        return;
+    }
     struct service *service = op->service;
     struct replay_session *session = plan->session;
-    struct changes *changes = &service->changes;
-    if (session == NULL || changes_empty(changes) ||
-        replay_reserve(session, plan->dir_count + 1, changes) != GFS_OK) {
+    struct changes *changes = service_changes(service);
+    if (plan->is_replayed) {
+        early_commit_again(service, request, session);
+        return;
+    }
+    if (changes_empty(changes) || replay_reserve(session, plan->dir_count + 1, changes) != GFS_OK) {
         return;
     }
     replay_unhold(plan->dir_count + 1, changes);
-    struct replay_mark mark = {.sequence = journal_appended(service->parts.journal) + 1,
+    struct replay_mark mark = {.sequence = journal_appended(service_journal(service)) + 1,
                                .used_ms = loop_now_ms()};
     for (uint32_t i = 0; i < plan->dir_count; i++) {
         mark.dir = plan->dirs[i];
-        replay_mark(&service->replays, session, &mark, true, changes);
+        replay_mark(module_replay(service), session, &mark, true, changes);
     }
     mark_new_dir(service, request, session, true);
     if (!plan->is_ready || op_overwrites_foreign(service, session, changes)) {
@@ -319,16 +397,39 @@ void early_commit(struct op *op, const struct request *request, const struct ear
         replay_add_change(session, mark.sequence, changes);
     }
     if (session->entry_count >= GFS_EARLY_CHANGES_MAX / 2) {
-        journal_hurry(service->parts.journal);
+        journal_hurry(service_journal(service));
     }
 }
 
-void early_commit_again(struct service *service, const struct request *request,
-                        struct replay_session *session)
+static bool reply(struct op *op)
 {
-    replay_unhold(1, &service->changes);
-    mark_new_dir(service, request, session, false);
-    replay_add_change(session, journal_appended(service->parts.journal) + 1, &service->changes);
+    struct replay_session *replay = replay_of(op);
+    if (replay == NULL && op->receipt == NULL) {
+        return false;
+    }
+    reply_with_receipt(op, replay);
+    return true;
+}
+
+/* ---- a session does not wait for its own entries ---- */
+
+static void ignore_own(const struct op *op)
+{
+    const struct replay_session *replay = replay_of(op);
+    if (replay != NULL) {
+        ns_pending_ignore(service_ns(op->service), replay_owns, replay);
+    }
+}
+
+static void appended(struct service *service, const struct changes *changes, uint64_t sequence,
+                     bool is_early)
+{
+    const struct request *request = service_current_request(service);
+    struct replay_session *writer = request != NULL ? request->writer : NULL;
+    if (writer != NULL && !op_overwrites_foreign(service, writer, changes)) {
+        replay_advance(writer, journal_durable(service_journal(service)));
+        replay_add_write(writer, sequence);
+    }
 }
 
 /* ---- start and timer ---- */
@@ -336,30 +437,31 @@ void early_commit_again(struct service *service, const struct request *request,
 /* REQUIRES: the session has reclaimed, or is of this leader. */
 static void tidy(struct service *service, struct replay_session *replay)
 {
-    const struct journal *journal = service->parts.journal;
+    const struct journal *journal = service_journal(service);
     replay_advance(replay, journal_durable(journal));
-    if (replay_is_inherited(replay) &&
-        (replay->durable_number < replay->number ||
-         replay_resume(replay, journal_appended(journal) + 1, &service->changes) != GFS_OK)) {
+    if (replay_is_inherited(replay) && (replay->durable_number < replay->number ||
+                                        replay_resume(replay, journal_appended(journal) + 1,
+                                                      service_changes(service)) != GFS_OK)) {
         return;
     }
-    replay_unmark_idle(&service->replays, replay, loop_now_ms(), &service->changes);
+    replay_unmark_idle(module_replay(service), replay, loop_now_ms(), service_changes(service));
 }
 
-void early_tick(struct service *service)
+static void early_tick(struct service *service)
 {
     struct replay_session *replay;
     struct replay_session *next;
-    if (service->replays.sessions == NULL || journal_full(service->parts.journal)) {
+    if (module_replay(service)->sessions == NULL || journal_full(service_journal(service))) {
         return;
     }
-    DL_FOREACH_SAFE (service->replays.sessions, replay, next) {
-        struct session *session = sessions_find(service->sessions, replay->id);
-        if (service->changes.count >= TICK_CHANGES_MAX) {
+    DL_FOREACH_SAFE (module_replay(service)->sessions, replay, next) {
+        struct session *session = sessions_find(service_sessions(service), replay->id);
+        if (service_changes(service)->count >= TICK_CHANGES_MAX) {
             break;
         }
         if (session == NULL || session->state > SESSION_ENDING) {
-            if (replay_session_delete(&service->replays, replay, &service->changes) == GFS_OK &&
+            if (replay_session_delete(module_replay(service), replay, service_changes(service)) ==
+                    GFS_OK &&
                 session != NULL) {
                 session->replay = NULL;
             }
@@ -367,41 +469,41 @@ void early_tick(struct service *service)
             tidy(service, replay);
         }
     }
-    journal_append_lazily(service->parts.journal, &service->changes, NULL);
+    service_save_as(service, service_changes(service), SAVE_LAZILY, NULL);
 }
 
-static enum gfs_err load(struct service *service, struct kv_iter *iter)
+static enum gfs_err load(struct service *service, const struct change *record)
 {
-    const uint8_t prefix[] = {RECORD_PREFIX(REPLAY)};
-    for (kv_iter_seek(iter, prefix, sizeof(prefix)); kv_iter_valid(iter); kv_iter_next(iter)) {
-        struct change record = {.put = true};
-        record.key = kv_iter_key(iter, &record.key_bytes);
-        record.value = kv_iter_value(iter, &record.value_bytes);
-        if (!record_is(RECORD_TYPE_REPLAY, record.key, record.key_bytes)) {
-            break;
-        }
-        enum gfs_err err = replay_load(&service->replays, &record, loop_now_ms());
-        if (err != GFS_OK) {
-            return kv_iter_judge(iter, err);
-        }
-    }
-    return kv_iter_err(iter);
+    return replay_load(module_replay(service), record, loop_now_ms());
 }
 
-enum gfs_err early_init(struct service *service)
+static void start(struct service *service)
 {
-    if (service->parts.kv == NULL) {
-        return GFS_OK;
-    }
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    enum gfs_err err = iter != NULL ? load(service, iter) : GFS_ERR_NO_MEMORY;
-    kv_iter_free(iter);
     struct replay_session *replay;
-    DL_FOREACH (service->replays.sessions, replay) {
-        struct session *session = sessions_find(service->sessions, replay->id);
+    DL_FOREACH (module_replay(service)->sessions, replay) {
+        struct session *session = sessions_find(service_sessions(service), replay->id);
         if (session != NULL) {
             session->replay = replay;
         }
     }
-    return err;
 }
+
+static void release(struct service *service)
+{
+    replay_table_release(module_replay(service));
+}
+
+const struct master_module replay_module = {
+    .state_bytes = sizeof(struct replay_table),
+    .load = load,
+    .start = start,
+    .maintain = early_tick,
+    .release = release,
+    .enter = enter,
+    .admit = early_admit,
+    .prepare = early_plan,
+    .commit = early_commit,
+    .read = ignore_own,
+    .reply = reply,
+    .appended = appended,
+};

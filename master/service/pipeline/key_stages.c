@@ -2,8 +2,6 @@
 
 #include <stdio.h>
 
-#include "master/service/chunks/chunks.h"
-
 static bool changes_key(const struct request_path *path)
 {
     return ns_is_key(&path->address) && ns_resolved_has_name(&path->at) &&
@@ -27,18 +25,18 @@ enum gfs_err key_stages_check(struct op *op, const struct request *request)
 
 enum gfs_err key_stages_touch(struct service *service, const struct request_path *path)
 {
-    return changes_key(path) ? service_snapshot_touch_key(service, &path->at) : GFS_OK;
+    return changes_key(path) ? service_before_key_change(service, &path->at) : GFS_OK;
 }
 
 static enum gfs_err make_parents(struct op *op, struct request *request,
                                  const struct ns_resolved *at)
 {
     struct service_bin store;
-    size_t count_before = op->service->changes.count;
+    size_t count_before = service_changes(op->service)->count;
     enum gfs_err err = ns_key_make_parents(request->ns, at, service_bin(op, at, true, &store),
-                                           service_wall_ms(), &op->service->changes);
-    if (op->service->changes.count != count_before) {
-        service_snapshot_entered(op->service, at);
+                                           service_wall_ms(), service_changes(op->service));
+    if (service_changes(op->service)->count != count_before) {
+        service_name_added(op->service, at);
         request_resolve_keys(request); /* the file that was moved may be the source of a rename */
     }
     return err;
@@ -49,7 +47,7 @@ static void prune(struct op *op, const struct request *request, const struct ns_
                   const struct inode *stop, const struct ns_bin *bin)
 {
     enum gfs_err ignored = ns_key_prune(request->ns, &request->user, at->dir, stop, bin,
-                                        service_wall_ms(), &op->service->changes);
+                                        service_wall_ms(), service_changes(op->service));
     (void)ignored;
 }
 
@@ -62,7 +60,7 @@ static enum gfs_err clean_up(struct op *op, const struct request *request,
     const struct ns_resolved *at = &path->at;
     const struct ns_bin *bin = request->skips_trash ? NULL : service_bin(op, at, true, &store);
     enum gfs_err err = ns_key_remove_shadowed(request->ns, &request->user, at, bin,
-                                              service_wall_ms(), &op->service->changes);
+                                              service_wall_ms(), service_changes(op->service));
     if (path->effect != REQUEST_REMOVES_NAME) {
         return GFS_OK;
     }
@@ -72,7 +70,7 @@ static enum gfs_err clean_up(struct op *op, const struct request *request,
 
 enum gfs_err key_stages_apply(struct op *op, struct request *request)
 {
-    const struct changes *changes = &op->service->changes;
+    const struct changes *changes = service_changes(op->service);
     /* Only the last path of a request can be one that does not exist yet. */
     const struct request_path *last = &request->paths[request->path_count - 1];
     const struct inode *existing = last->at.dir;

@@ -6,51 +6,67 @@
 
 #include "common/audit/audit.h"
 #include "key_stages.h"
-#include "master/service/chunks/chunks.h"
-#include "master/service/sessions/sessions.h"
-#include "master/service/versions/versions.h"
+#include "master/service/op/service_core.h"
 
-/* ---- authorize ----------------------------------------------------------------------------- */
+static const struct master_module *const GUARDS[] = {
+#define GUARD(name) &name##_module,
+#include "master/service/op/guards.tbl"
+#undef GUARD
+};
 
-bool pipeline_authorize(struct service *service, struct request *request)
+enum guard_id {
+#define GUARD(name) GUARD_##name,
+#include "master/service/op/guards.tbl"
+#undef GUARD
+    GUARD_COUNT
+};
+
+/* ---- the modules' part in a stage ---------------------------------------------------------- */
+
+static enum gfs_err identify(struct service *service, struct request *request, const char **ret_why)
 {
-    char buffer[REQUEST_DENIAL_BYTES];
-    const char *detail = NULL;
-    enum gfs_err err = request_find_session(service, request, &detail);
-    if (err == GFS_OK) {
-        err = request_authorize(request, buffer, &detail);
+    enum gfs_err err = GFS_OK;
+    FOR_MODULES_WITH (identify) {
+        err = err == GFS_OK ? module->identify(service, request, ret_why) : err;
     }
-    if (err != GFS_OK) { /* the denial waits until the permissions behind it are durable */
-        service_fail(service, request->rpc, err, detail);
-    }
-    return err == GFS_OK;
+    return err;
 }
 
-/* Meanwhile the path may lead elsewhere, or have other permissions. */
-static void tree_checked(struct service *service, struct rpc_request *take_request, uint64_t top_id)
+/* One request may resume another. The result is for `leave`. */
+static const struct request *enter(struct service *service, struct request *request)
 {
-    struct request request;
-    request_init(&request, service->parts.ns, take_request);
-    if (pipeline_authorize(service, &request) &&
-        pipeline_authorize_tree(service, &request, top_id)) {
-        service->request_us = clock_now_us();
-        pipeline_execute(service, &request);
+    const struct request *outer = service->current;
+    service->current = request;
+    FOR_MODULES_WITH (enter) {
+        module->enter(service, request);
+    }
+    return outer;
+}
+
+static void leave(struct service *service, const struct request *outer)
+{
+    service->current = outer;
+    FOR_MODULES_WITH (leave) {
+        module->leave(service);
     }
 }
 
-bool pipeline_authorize_tree(struct service *service, const struct request *request,
-                             uint64_t checked_top)
+/* False: the op has ended. */
+static bool admit(struct op *take_op, const struct request *request)
 {
-    if (!request->recursive || request->user.ids == NULL) {
-        return true;
+    FOR_MODULES_WITH (admit) {
+        if (!module->admit(take_op, request)) {
+            return false;
+        }
     }
-    assert(request->path_count > 0);
-    const struct inode *top = request->paths[0].at.inode;
-    if (top == NULL || !ns_is_populated(top) || inode_id(top) == checked_top) {
-        return true;
+    return true;
+}
+
+static void committed(struct service *service, const struct request *request)
+{
+    FOR_MODULES_WITH (committed) {
+        module->committed(service, request);
     }
-    service_tree_authorize(service, request->rpc, top, tree_checked);
-    return false;
 }
 
 /* ---- stages with an op --------------------------------------------------------------------- */
@@ -73,15 +89,15 @@ static enum gfs_err before_change(struct service *service, const struct request 
 {
     enum gfs_err err = GFS_OK;
     if (request->file.changes) {
-        err = service_snapshot_touch(service, request->file.inode);
+        err = service_before_change(service, request->file.inode);
     }
     for (uint32_t i = 0; err == GFS_OK && i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
         if (path->effect == REQUEST_CHANGES_INODE) {
             err = path->at.err != GFS_OK ? path->at.err
-                                         : service_snapshot_touch(service, path->at.inode);
+                                         : service_before_change(service, path->at.inode);
         } else if (path->effect != REQUEST_READS) {
-            err = service_snapshot_touch_name(service, &path->at);
+            err = service_before_name_change(service, &path->at);
             err = err == GFS_OK ? key_stages_touch(service, path) : err;
         }
     }
@@ -122,32 +138,16 @@ static void record(struct op *op, struct request *request)
     struct service *service = op->service;
     for (uint32_t i = 0; i < request->path_count; i++) {
         if (request->paths[i].effect == REQUEST_ADDS_NAME && !changes_empty(&service->changes)) {
-            service_snapshot_entered(service, &request->paths[i].at);
+            service_name_added(service, &request->paths[i].at);
         }
     }
     if (request->op_id.len > 0) {
         request->result.kind = op->request->type;
         op_record_done(op, request->op_id, &request->result);
     }
-}
-
-static void wake_readers(struct service *service, const struct request *request)
-{
-    if ((request->type->flags & REQUEST_GROWS_FILE) != 0) {
-        service_wait_wake(service, request->file.id);
+    FOR_MODULES_WITH (commit) {
+        module->commit(op, request);
     }
-    if ((request->type->flags & REQUEST_UNLINKS) != 0) {
-        service_wait_check(service);
-    }
-}
-
-static void commit(struct op *take_op, struct request *request, const struct early_plan *plan)
-{
-    struct service *service = take_op->service;
-    record(take_op, request);
-    early_commit(take_op, request, plan);
-    reply(take_op, request, op_commit);
-    wake_readers(service, request);
 }
 
 static enum gfs_err check_base_xattr(struct op *op, const struct request *request,
@@ -202,77 +202,78 @@ static enum gfs_err check_condition(struct op *op, const struct request *request
     return GFS_ERR_PRECONDITION;
 }
 
-static void change(struct op *take_op, struct request *request)
+/* The stages from `check` to `apply`. */
+static enum gfs_err apply(struct op *op, struct request *request)
 {
-    struct service *service = take_op->service;
+    struct service *service = op->service;
     const struct request_type *type = request->type;
-    struct early_plan plan = {0};
-    enum gfs_err err = request->condition != NULL ? check_condition(take_op, request) : GFS_OK;
+    enum gfs_err err = request->condition != NULL ? check_condition(op, request) : GFS_OK;
     bool has_keys = request->path_count > 0 &&
                     request->paths[request->path_count - 1].address.follow == NS_FOLLOW_KEY;
     if (err == GFS_OK && has_keys) {
-        err = key_stages_check(take_op, request);
+        err = key_stages_check(op, request);
     }
     if (err == GFS_OK && type->check != NULL) {
-        err = type->check(take_op, request);
+        err = type->check(op, request);
     }
     if (err == GFS_OK) {
         err = before_change(service, request);
     }
-    if (err == GFS_OK && request->needs_format) {
-        err = request_need_format(take_op, request, RECORD_FORMAT_LINKS);
+    FOR_MODULES_WITH (prepare) {
+        err = err == GFS_OK ? module->prepare(op, request) : err;
+    }
+    if (err != GFS_OK) {
+        return err;
     }
     size_t count_before = service->changes.count;
-    if (err == GFS_OK) {
-        early_plan(service, request, &plan);
-        ns_set_restoring(request->ns, request_restores(request));
-        err = has_keys ? key_stages_apply(take_op, request) : type->apply(take_op, request);
-        ns_set_restoring(request->ns, false);
-    }
+    ns_set_restoring(request->ns, request_restores(request));
+    err = has_keys ? key_stages_apply(op, request) : type->apply(op, request);
+    ns_set_restoring(request->ns, false);
     if (service->changes.count != count_before) {
-        service_format_raise(service, request->format_reserved);
+        assert(err != GFS_OK || !request->postponed);
+        FOR_MODULES_WITH (applied) {
+            module->applied(service, request);
+        }
     }
+    return err;
+}
+
+static void change(struct op *take_op, struct request *request)
+{
+    struct service *service = take_op->service;
+    enum gfs_err err = apply(take_op, request);
     if (err != GFS_OK) {
         fail(take_op, err);
     } else if (request->postponed) {
-        assert(request->then != NULL && service->changes.count == count_before);
+        assert(request->then != NULL);
         changes_clear(&service->changes);
         request->then(take_op, request);
     } else {
-        commit(take_op, request, &plan);
+        record(take_op, request);
+        reply(take_op, request, op_commit);
+        committed(service, request);
     }
 }
 
-enum gfs_err pipeline_replay(struct op *op, struct request *request, struct replay_session *session,
-                             const struct ns_draw *draw)
+enum gfs_err pipeline_replay(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    request->opens = false; /* the session reclaims its files afterwards */
-    enum gfs_err err = request->type->check != NULL ? request->type->check(op, request) : GFS_OK;
+    request->opens = false;    /* the session reclaims its files afterwards */
+    request->condition = NULL; /* it held when the change was acknowledged */
+    const struct request *outer = enter(service, request);
+    enum gfs_err err = request_check(request, op->detail);
     if (err == GFS_OK) {
-        err = service_retention_check_request(op, request);
+        err = apply(op, request);
     }
     if (err == GFS_OK) {
-        err = before_change(service, request);
+        record(op, request);
     }
-    if (err == GFS_OK) {
-        err = replay_reserve(session, 1, &service->changes);
-    }
-    if (err == GFS_OK) {
-        struct session_actor outer = service_sessions_enter(service, request);
-        ns_draw_again(request->ns, draw);
-        err = request->type->apply(op, request);
-        ns_draw_again(request->ns, NULL);
-        if (err == GFS_OK) {
-            record(op, request);
-            early_commit_again(service, request, session);
-            journal_append(service->parts.journal, &service->changes, NULL);
-            wake_readers(service, request);
-        }
-        service_sessions_leave(service, outer);
-    }
-    journal_append(service->parts.journal, &service->changes, NULL); /* what snapshots have saved */
+    service_save(service);
     changes_clear(&service->changes);
+    if (err == GFS_OK) {
+        committed(service, request);
+    }
+    leave(service, outer);
     return err;
 }
 
@@ -298,9 +299,6 @@ static void run(struct op *take_op, struct request *request)
     }
     request->now_ms = service_wall_ms();
     enum gfs_err err = request_find_file(request);
-    if (err == GFS_OK) {
-        err = early_admit(take_op, request);
-    }
     if (err != GFS_OK) {
         fail(take_op, err);
         return;
@@ -310,7 +308,7 @@ static void run(struct op *take_op, struct request *request)
     }
     if (request->op_id.len > 0 && op_find_done(take_op, request->op_id, &request->result)) {
         answer(take_op, request, type->replay);
-    } else if ((type->flags & REQUEST_READ_ONLY) == 0 && !service_leases_admit(take_op, request)) {
+    } else if ((type->flags & REQUEST_READ_ONLY) == 0 && !admit(take_op, request)) {
         return;
     } else if (type->start != NULL) {
         type->start(take_op, request);
@@ -322,35 +320,9 @@ static void run(struct op *take_op, struct request *request)
     }
 }
 
-/* After a crash, a file may have acknowledged records beyond its recorded length (decision 70). A
- * listing waits for that only during the start. */
-static bool needs_unknown_length(const struct service *service, const struct request *request)
-{
-    if (!service_lazy_recovers_any(service) || service->saw_impossible) {
-        return false;
-    }
-    if (request_has(request, REQUEST_LISTS_LENGTHS)) {
-        return service_is_starting(service);
-    }
-    if (!request_has(request, REQUEST_NEEDS_LENGTH)) {
-        return false;
-    }
-    struct inode *file = request->path_count > 0 ? request->paths[0].at.inode : NULL;
-    if (request->path_count == 0 && ns_inode_live(request->ns, request->file.id, &file) != GFS_OK) {
-        return false;
-    }
-    return file != NULL && service_lazy_recovers(service, inode_id(file));
-}
-
 static void execute(struct service *service, struct request *request)
 {
     const struct request_type *type = request->type;
-    if (needs_unknown_length(service, request)) {
-        service_refuse(request->rpc, GFS_ERR_STARTING,
-                       "the master stopped during appends and waits for the chunkservers to report "
-                       "the file's length; see gfsctl servers");
-        return;
-    }
     if (type->serve != NULL) {
         type->serve(service, request->rpc);
         return;
@@ -364,45 +336,77 @@ static void execute(struct service *service, struct request *request)
     }
 }
 
-static versions_resume_fn versions_copied;
+/* ---- stages without an op ------------------------------------------------------------------ */
 
-static void guard(struct service *service, struct request *request,
-                  const struct versions_kept *kept)
+void pipeline_proceed(struct service *service, struct request *request)
 {
-    struct versions_after after;
-    if (service_retry_is_too_late(service, request->rpc, request->op_id)) {
-        service_refuse(request->rpc, GFS_ERR_TOO_LATE, NULL);
+    if (request->next_guard < GUARD_COUNT) {
+        GUARDS[request->next_guard++]->guard(service, request);
         return;
     }
-    if (!service_retention_admit(service, request) ||
-        !service_versions_admit(service, request, kept, versions_copied, &after)) {
-        return;
-    }
-    struct session_actor outer = service_sessions_enter(service, request);
-    struct replay_session *outer_writer = service->writer;
-    service->writer = early_writer(request);
+    const struct request *outer = enter(service, request);
     execute(service, request);
-    service->writer = outer_writer;
-    service_sessions_leave(service, outer);
-    service_versions_end(service, request, &after);
+    leave(service, outer);
 }
 
-/* A tree has not changed since it was authorized, because it was held. */
-static void versions_copied(struct service *service, struct rpc_request *take_request,
-                            const struct versions_kept *kept)
+static void authorize(struct service *service, struct request *request)
+{
+    char buffer[REQUEST_DENIAL_BYTES];
+    const char *detail = NULL;
+    service->request_us = clock_now_us();
+    service_clock_advance(service);
+    enum gfs_err err = identify(service, request, &detail);
+    if (err == GFS_OK) {
+        err = request_authorize(request, buffer, &detail);
+    }
+    if (err == GFS_OK) {
+        pipeline_proceed(service, request);
+    } else { /* the denial waits until the permissions behind it are durable */
+        service_fail(service, request->rpc, err, detail);
+    }
+}
+
+void pipeline_continue(struct service *service, struct rpc_request *take_request,
+                       uint64_t checked_top, const void *saved)
 {
     struct request request;
     request_init(&request, service->parts.ns, take_request);
-    if (pipeline_authorize(service, &request) &&
-        pipeline_authorize_tree(service, &request, kept->tops[0])) {
-        service->request_us = clock_now_us();
-        guard(service, &request, kept);
+    request.next_guard = GUARD_tree_check;
+    request.checked_top = checked_top;
+    request.saved = saved;
+    authorize(service, &request);
+}
+
+void pipeline_restart(struct service *service, struct rpc_request *take_request, bool has_waited)
+{
+    if (service->stopping) {
+        service_refuse(take_request, GFS_ERR_STOPPING, NULL);
+    } else if (journal_failed(service->parts.journal)) {
+        service_refuse(take_request, GFS_ERR_IO, "the master's journal failed");
+    } else if (loop_now_ms() >= take_request->deadline_ms) {
+        service_refuse(take_request, GFS_ERR_TIMEOUT, "waited too long at the master");
+    } else if (!service_client_heard(service, take_request)) {
+        service_refuse(take_request, GFS_ERR_CONN, "the client has a newer connection");
+    } else {
+        struct request request;
+        request_init(&request, service->parts.ns, take_request);
+        request.has_waited = has_waited;
+        authorize(service, &request);
     }
 }
 
-void pipeline_execute(struct service *service, struct request *request)
+void pipeline_receive(struct service *service, struct rpc_request *take_request)
 {
-    guard(service, request, &(struct versions_kept){0});
+    if (request_type_of(take_request->type) == NULL) {
+        service_refuse(take_request, GFS_ERR_PROTO, "not a request to a master");
+        return;
+    }
+    FOR_MODULES_WITH (receive) {
+        if (!service->stopping && !module->receive(service, take_request)) {
+            return;
+        }
+    }
+    pipeline_restart(service, take_request, false);
 }
 
 void pipeline_resume(struct op *take_op)
@@ -415,15 +419,15 @@ void pipeline_resume(struct op *take_op)
     struct service *service = take_op->service;
     const char *why = NULL;
     request_init(&request, service->parts.ns, take_op->request);
-    enum gfs_err err = request_find_session(service, &request, &why);
-    if (err == GFS_OK && !service_versions_readmit(service, &request)) {
-        err = GFS_ERR_BUSY;
+    enum gfs_err err = identify(service, &request, &why);
+    FOR_MODULES_WITH (may_resume) {
+        err = err == GFS_OK && !module->may_resume(service, &request) ? GFS_ERR_BUSY : err;
     }
     if (err != GFS_OK) {
         op_fail(take_op, err, 0, why);
         return;
     }
-    struct session_actor outer = service_sessions_enter(service, &request);
+    const struct request *outer = enter(service, &request);
     run(take_op, &request);
-    service_sessions_leave(service, outer);
+    leave(service, outer);
 }

@@ -1,18 +1,19 @@
 /*
  * pipeline: the stages of every request on the leader. Door of master/service/pipeline. Floor 6.
- * The words in brackets are members of its struct request_type (op/request.h).
+ * The words in brackets are members of its struct request_type (request.h), and those in braces are
+ * hooks of modules (module.h).
  *
- *   resolve        [parse] names paths, a file and an operation id; each path is walked once
- *   session        the session and the open file of its context, if it has one
- *   authorize      declared access modes or [authorize]; trees in slices, by [authorize_below]
- *   admit          outdated metadata, close locks (service_life.c); versions of objects that it
- *                  would destroy are copied --> [serve]; a full journal; too many ops
- *   deduplicate    a retry of a finished request --> [replay]; otherwise --> [start], or
- *   before-change  its condition, [check], then running snapshots save what is about to change
- *   apply          [apply] changes memory and fills service->changes; for keys see key_stages.h
- *   journal        the changes and the operation id, as one entry
- *   notify         snapshots and tree checks of new names; readers that follow a file
- *   audit, reply   once the entry is durable, or at once (early.h); the rpc layer audits by
+ *   receive        {receive}; a master that stops; the deadline
+ *   resolve        [parse] says what the request does; each path is walked once
+ *   authorize      {identify} its session; then the declared access modes, or [authorize]
+ *   guard          {guard}, in the order of guards.tbl; among them [authorize_below] and {check}
+ *   execute        {enter} --> [serve]; a full journal; too many ops
+ *   deduplicate    a retry of a finished request --> [replay]; otherwise {admit} --> [start], or
+ *   before-change  its condition, [check], {before_change} for each target, {prepare}
+ *   apply          [apply] changes memory and fills service_changes; {applied}; for keys see
+ *                  key_stages.h
+ *   journal        {name_added}, {commit}; the changes and the operation id, as one entry;
+ * {committed} audit, reply   once the entry is durable, or early; the rpc layer audits by
  * gfs_msg.tbl
  *
  * Invariant: whatever `apply` changed in memory is journaled, even if it then failed.
@@ -20,22 +21,21 @@
 #ifndef MASTER_SERVICE_PIPELINE_H
 #define MASTER_SERVICE_PIPELINE_H
 
-#include "early.h"
-#include "master/service/op/op.h"
+#include "master/service/op/service_op.h"
 
-/* These two return false if they have taken the request: it was refused, or its tree is being
- * checked, after which it goes on by itself. */
-bool pipeline_authorize(struct service *service, struct request *request);
-/* checked_top: the tree below this inode has just been checked; 0: none. */
-bool pipeline_authorize_tree(struct service *service, const struct request *request,
-                             uint64_t checked_top);
-/* Runs the remaining stages of an authorized request. */
-void pipeline_execute(struct service *service, struct request *request);
+void pipeline_receive(struct service *service, struct rpc_request *take_request);
+/* For a request that was taken before it was authorized, or that has_waited for a close lock. */
+void pipeline_restart(struct service *service, struct rpc_request *take_request, bool has_waited);
+/* For a guard: runs the remaining stages. The request's message may be gone afterwards. */
+void pipeline_proceed(struct service *service, struct request *request);
+/* For a guard that has taken a request and done work for it: authorizes it again, and goes on at
+ * the check of its tree. The arguments become the request's fields of these names. */
+void pipeline_continue(struct service *service, struct rpc_request *take_request,
+                       uint64_t checked_top, const void *saved);
 /* Runs a postponed request again, from deduplication on. */
 void pipeline_resume(struct op *take_op);
-/* Checks, applies and journals the session's next change as an earlier leader did, without a reply.
+/* Checks, applies and journals a change that an earlier leader has acknowledged, without a reply.
  */
-enum gfs_err pipeline_replay(struct op *op, struct request *request, struct replay_session *session,
-                             const struct ns_draw *draw) GFS_MUST_CHECK;
+enum gfs_err pipeline_replay(struct op *op, struct request *request) GFS_MUST_CHECK;
 
 #endif

@@ -10,7 +10,7 @@ static void serve(struct service *service, struct rpc_request *take_request)
         return;
     }
     for (size_t at = 0; at < ids.len; at += OPWINDOW_ID_BYTES) {
-        opwindow_ack(service->parts.window, ids.data + at);
+        opwindow_ack(service_parts(service)->window, ids.data + at);
     }
     const Gfs__EmptyReply reply = GFS__EMPTY_REPLY__INIT;
     rpc_reply(take_request, &reply.base, NULL);

@@ -20,11 +20,11 @@ static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
 /* The session may have ended while the reply waited. */
 static uint64_t durable_number(const struct op *op, uint64_t id)
 {
-    const struct session *session = sessions_find(op->service->sessions, id);
+    const struct session *session = sessions_find(service_sessions(op->service), id);
     if (session == NULL || session->replay == NULL) {
         return 0;
     }
-    return replay_tell(session->replay, journal_durable(op->service->parts.journal));
+    return replay_tell(session->replay, journal_durable(service_journal(op->service)));
 }
 
 /* ---- REPLAY ---- */
@@ -80,20 +80,23 @@ static enum gfs_err apply_change(struct op *op, struct session *session,
     rpc.msg = type != NULL ? protobuf_c_message_unpack(type, &op->arena.allocator,
                                                        change->request.len, change->request.data)
                            : NULL;
-    if (!is_replayable(&rpc) || !ns_may_draw_again(service->parts.ns, &draw)) {
+    if (!is_replayable(&rpc) || !ns_may_draw_again(service_ns(service), &draw)) {
         return refuse(op, GFS_ERR_INVAL, "no master has issued this receipt");
     }
-    replay_advance(session->replay, journal_durable(service->parts.journal));
-    if (replay_is_full(session->replay) || journal_full(service->parts.journal)) {
+    replay_advance(session->replay, journal_durable(service_journal(service)));
+    if (replay_is_full(session->replay) || journal_full(service_journal(service))) {
         return GFS_ERR_BUSY;
     }
     struct request request;
-    request_init(&request, service->parts.ns, &rpc);
+    request_init(&request, service_ns(service), &rpc);
     request.now_ms = change->now_ms;
+    request.early =
+        &(struct early_plan){.session = session->replay, .is_replayed = true, .draw = draw};
     struct op inner;
-    op_init(&inner, service->parts.ns, &rpc);
+    op_init(&inner, service_ns(service), &rpc);
     inner.service = service;
-    enum gfs_err err = pipeline_replay(&inner, &request, session->replay, &draw);
+    enum gfs_err err = pipeline_replay(&inner, &request);
+    ns_draw_again(service_ns(service), NULL);
     msg_arena_release(&inner.arena);
     return err == GFS_OK ? err : refuse(op, err, inner.detail);
 }
@@ -148,8 +151,8 @@ static enum gfs_err replay_all(struct op *op, const Gfs__ReplayRequest *msg)
     if (reply == NULL || refusal == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    sessions_advance(service->sessions, loop_now_ms());
-    session_renew(service->sessions, session);
+    sessions_advance(service_sessions(service), loop_now_ms());
+    session_renew(service_sessions(service), session);
     for (size_t i = 0; err == GFS_OK && i < msg->n_receipts; i++) {
         err = replay_one(op, session, msg->receipts[i]);
     }

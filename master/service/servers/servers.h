@@ -29,8 +29,6 @@ const char *service_register_fault(const struct master_options *options, const s
 /* The claim of a REGISTER that passed service_register_fault; it points into the request. */
 struct registry_claim service_register_claim(const struct rpc_request *request);
 void service_forget_link(struct service *service, struct rpc_conn *conn);
-/* Marks long-silent servers as down; servers with late heartbeats get no new chunks. */
-void service_drop_silent(struct service *service);
 
 /* ---- service_credentials.c ---- */
 /* Notes a server that is down, and whose credential has expired. */
@@ -38,8 +36,6 @@ void service_check_credential(struct service *service, struct registry_server *s
 /* Notes whether a server that is down has refused this master because of its own clock. */
 void service_check_clock(struct service *service, struct registry_server *server,
                          const char *refusal);
-/* Any thread. Notes a server whose certificate was refused. */
-void service_post_denial(struct service *service, const struct rpc_denied *denied);
 
 /* ---- service_last.c ---- */
 /* True if a replica on this server counts as surviving the removal of the other server. */
@@ -51,44 +47,27 @@ void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
                         service_last_done_fn *done);
 
 /* ---- service_drain.c ---- */
-enum gfs_err service_drain_init(struct service *service) GFS_MUST_CHECK;
-/* Counts a slice of the chunks left to drain, and moves leases off servers that should lose
- * them. */
-void service_drain_tick(struct service *service);
 /* Finishes the op once the op's servers can stop without disturbing writes: none is primary of a
  * lease that could move, or is in a running round. After a timeout, finishes it anyway. */
 void service_leaving_add(struct op *take_op);
-void service_leaving_stop(struct service *service);
 
 /* ---- service_drain_check.c ---- */
 /* Calls done if the op's servers may be drained. Otherwise answers CANNOT_MEET or UNSAFE. */
 void service_drain_check(struct op *take_op, bool force, service_last_done_fn *done);
 
 /* ---- service_duty.c ---- */
-/* Drops the replicas that a new leader, as a follower, saw on servers that were then forgotten. */
-enum gfs_err service_duty_init(struct service *service) GFS_MUST_CHECK;
-void service_duty_tick(struct service *service);
 
 /* ---- service_adopt.c ---- */
-enum gfs_err service_adopt_init(struct service *service) GFS_MUST_CHECK;
-void service_adopt_free(struct service *service);
 /* True: chunks have got later layouts, and all servers must report again. */
 bool service_adopt_tick(struct service *service);
 /* True while the metadata copies may name parts that this master does not know yet. */
 bool service_adopt_is_busy(const struct service *service);
 
 /* ---- service_tell.c ---- */
-/* Call after the registry is set up. Does nothing without an inbox. */
-enum gfs_err service_tell_init(struct service *service) GFS_MUST_CHECK;
-void service_tell_stop(struct service *service);
-void service_tell_join(struct service *service);
-void service_tell_free(struct service *service);
-/* Sets told, waiting and pass. REQUIRES: service->tell. */
+/* Sets told, waiting and pass. REQUIRES: parts.inbox. */
 void service_tell_progress(const struct service *service, Gfs__RebuildReply *ret_reply);
 /* True if chunkservers have been sent all durable records and know that the set is complete. */
 bool service_tell_is_done(const struct service *service);
-/* Call before a released chunk is dropped: see tell_outlives_record. */
-void service_tell_collected(struct service *service, const struct chunk *chunk);
 /* The server has registered: check whether the records it keeps are current. */
 void service_tell_server_up(struct service *service, uint16_t slot);
 

@@ -83,8 +83,8 @@ static struct finding *finding_of(struct service_adopt *adopt, uint64_t handle)
 static enum gfs_err note_chunk(struct service_adopt *adopt, uint64_t handle,
                                const Gfs__ChunkRecord *record)
 {
-    const struct namespace *ns = adopt->service->parts.ns;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(adopt->service->parts.ns), handle);
+    const struct namespace *ns = service_ns(adopt->service);
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(adopt->service)), handle);
     if (record->codings == 0 ||
         (chunk != NULL ? !ns_chunk_is_outdated(ns, chunk, record) : record->family == 0)) {
         return GFS_OK;
@@ -118,7 +118,7 @@ static enum gfs_err note_place(struct service_adopt *adopt, uint64_t inode, uint
                                uint64_t handle)
 {
     struct inode *file = NULL;
-    const struct chunk *chunk = chunk_in(adopt->service->parts.ns, inode, index, &file);
+    const struct chunk *chunk = chunk_in(service_ns(adopt->service), inode, index, &file);
     if (chunk == NULL || handle <= chunk->handle) {
         return GFS_OK;
     }
@@ -218,17 +218,17 @@ static void page_done(void *arg, const struct rpc_answer *answer)
         free(bytes);
     }
     reading->task.fn = page_arrived;
-    loop_post(reading->adopt->service->parts.loop, &reading->task);
+    loop_post(service_loop(reading->adopt->service), &reading->task);
 }
 
 static void ask(struct reading *reading)
 {
     const struct service *service = reading->adopt->service;
-    const struct registry_server *server = registry_get(&service->registry, reading->slot);
+    const struct registry_server *server = registry_get(service_registry(service), reading->slot);
     Gfs__FactsRequest msg = GFS__FACTS_REQUEST__INIT;
     msg.after.data = reading->after;
     msg.after.len = reading->after_bytes;
-    reading->is_used = server->up && !service->stopping;
+    reading->is_used = server->up && !service_is_stopping(service);
     if (reading->is_used) {
         rpc_call(server->link, &(struct rpc_call_args){.type = GFS_MSG_FACTS,
                                                        .msg = &msg.base,
@@ -262,7 +262,7 @@ static void page_arrived(struct loop_task *task)
     struct reading *reading = (struct reading *)((char *)task - offsetof(struct reading, task));
     struct service_adopt *adopt = reading->adopt;
     bool more = false;
-    enum gfs_err err = adopt->service->stopping ? GFS_ERR_CONN : reading->err;
+    enum gfs_err err = service_is_stopping(adopt->service) ? GFS_ERR_CONN : reading->err;
     if (err == GFS_OK) {
         err = take_page(reading, &more);
     }
@@ -276,19 +276,20 @@ static void page_arrived(struct loop_task *task)
     } else if (err != GFS_ERR_CONN) { /* two other servers have the same copies */
         adopt->tries_left[reading->slot]--;
         log_event(LOG_WARN, "facts_refused", "addr=%s error=%s",
-                  registry_get(&adopt->service->registry, reading->slot)->addr, gfs_err_name(err));
+                  registry_get(service_registry(adopt->service), reading->slot)->addr,
+                  gfs_err_name(err));
     }
 }
 
 static bool is_unread(const struct service_adopt *adopt, uint16_t slot)
 {
-    const struct registry_server *server = registry_get(&adopt->service->registry, slot);
+    const struct registry_server *server = registry_get(service_registry(adopt->service), slot);
     return server->up && server->knows_coding && adopt->tries_left[slot] > 0;
 }
 
 static bool has_unread(const struct service_adopt *adopt)
 {
-    for (size_t slot = 0; slot < adopt->service->registry.count; slot++) {
+    for (size_t slot = 0; slot < service_registry(adopt->service)->count; slot++) {
         if (is_unread(adopt, (uint16_t)slot)) {
             return true;
         }
@@ -334,9 +335,9 @@ static bool is_readable(const struct chunkmap *map, const struct chunk *chunk)
 static bool is_wanted(const struct service *service, const struct chunk *chunk,
                       const struct finding *finding)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     const Gfs__ChunkRecord *record = &finding->record;
-    bool readable = is_readable(ns_chunkmap(service->parts.ns), chunk);
+    bool readable = is_readable(ns_chunkmap(service_ns(service)), chunk);
     if (chunk->handle != finding->handle) {
         return !readable;
     }
@@ -349,10 +350,10 @@ static bool is_wanted(const struct service *service, const struct chunk *chunk,
 
 static void drop_leases(struct service *service, const struct chunk *chunk)
 {
-    const struct layout layout = chunk_layout(ns_chunkmap(service->parts.ns), chunk);
-    lease_drop(service->leases, chunk->handle, GFS_ERR_STALE_VERSION);
+    const struct layout layout = chunk_layout(ns_chunkmap(service_ns(service)), chunk);
+    lease_drop(service_leases(service), chunk->handle, GFS_ERR_STALE_VERSION);
     for (uint32_t i = 0; i < code_parts(layout.striping.code); i++) {
-        lease_drop(service->leases, layout.first_part + i, GFS_ERR_STALE_VERSION);
+        lease_drop(service_leases(service), layout.first_part + i, GFS_ERR_STALE_VERSION);
     }
 }
 
@@ -360,7 +361,7 @@ static void drop_leases(struct service *service, const struct chunk *chunk)
 static bool adopt_one(struct service_adopt *adopt, const struct finding *finding)
 {
     struct service *service = adopt->service;
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct inode *file = NULL;
     char detail[RPC_DETAIL_MAX_BYTES];
     struct chunk *chunk = chunkmap_find(ns_chunkmap(ns), finding->handle);
@@ -372,17 +373,17 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         return true;
     }
     /* The parts prove that the format was raised, even if this metadata is from before that. */
-    if (lease_is_moving(service->leases, chunk->handle) ||
+    if (lease_is_moving(service_leases(service), chunk->handle) ||
         service_upgrade_reserve(service, RECORD_FORMAT_CODING, detail) != GFS_OK) {
         return false;
     }
     drop_leases(service, chunk);
     enum gfs_err err = file != NULL
                            ? ns_layout_adopt_copy(ns, file, finding->index, finding->handle,
-                                                  &finding->record, &service->changes)
-                           : ns_layout_adopt(ns, chunk, &finding->record, &service->changes);
+                                                  &finding->record, service_changes(service))
+                           : ns_layout_adopt(ns, chunk, &finding->record, service_changes(service));
     if (err != GFS_OK) {
-        changes_clear(&service->changes);
+        changes_clear(service_changes(service));
         return err == GFS_ERR_INVAL;
     }
     service_format_raise(service, RECORD_FORMAT_CODING);
@@ -394,8 +395,8 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         err = service_append_commit(service, chunk, finding->record.length, &inode);
         (void)err;
     }
-    journal_append(service->parts.journal, &service->changes, NULL);
-    adopt->sequence = journal_appended(service->parts.journal);
+    service_save(service);
+    adopt->sequence = journal_appended(service_journal(service));
     adopt->adopted++;
     return true;
 }
@@ -407,7 +408,7 @@ static void adopt_slice(struct service_adopt *adopt)
     struct finding *next = NULL;
     uint32_t count = 0;
     HASH_ITER (hh, adopt->findings, finding, next) {
-        if (count++ == ADOPT_SLICE || journal_full(service->parts.journal) ||
+        if (count++ == ADOPT_SLICE || journal_full(service_journal(service)) ||
             !adopt_one(adopt, finding)) {
             return;
         }
@@ -421,29 +422,30 @@ static void adopt_slice(struct service_adopt *adopt)
 
 static bool is_needed(const struct service *service)
 {
-    const struct ns_origin *origin = ns_origin(service->parts.ns);
-    return origin->kind == NS_ORIGIN_BACKUP && origin->keeps_unknown && service->adopt != NULL;
+    const struct ns_origin *origin = ns_origin(service_ns(service));
+    return origin->kind == NS_ORIGIN_BACKUP && origin->keeps_unknown &&
+           service_parts(service)->inbox != NULL;
 }
 
 bool service_adopt_is_busy(const struct service *service)
 {
-    const struct service_adopt *adopt = service->adopt;
+    const struct service_adopt *adopt = module_adopt(service);
     return is_needed(service) &&
-           (adopt->origin_epoch != ns_origin(service->parts.ns)->epoch || adopt->findings != NULL ||
-            adopt->adopted > 0 || has_unread(adopt));
+           (adopt->origin_epoch != ns_origin(service_ns(service))->epoch ||
+            adopt->findings != NULL || adopt->adopted > 0 || has_unread(adopt));
 }
 
 bool service_adopt_tick(struct service *service)
 {
-    struct service_adopt *adopt = service->adopt;
+    struct service_adopt *adopt = module_adopt(service);
     if (!service_adopt_is_busy(service)) {
         return false;
     }
-    if (adopt->origin_epoch != ns_origin(service->parts.ns)->epoch) {
-        adopt->origin_epoch = ns_origin(service->parts.ns)->epoch;
+    if (adopt->origin_epoch != ns_origin(service_ns(service))->epoch) {
+        adopt->origin_epoch = ns_origin(service_ns(service))->epoch;
         memset(adopt->tries_left, ADOPT_TRIES, sizeof(adopt->tries_left));
     }
-    for (size_t slot = 0; slot < service->registry.count; slot++) {
+    for (size_t slot = 0; slot < service_registry(service)->count; slot++) {
         if (is_unread(adopt, (uint16_t)slot)) {
             begin_reading(adopt, (uint16_t)slot);
         }
@@ -453,7 +455,7 @@ bool service_adopt_tick(struct service *service)
     }
     adopt_slice(adopt);
     if (adopt->findings != NULL || adopt->adopted == 0 ||
-        journal_durable(service->parts.journal) < adopt->sequence) {
+        journal_durable(service_journal(service)) < adopt->sequence) {
         return false;
     }
     service_event(service, EVENT_LATER_LAYOUTS_FOUND, "chunks=%llu",
@@ -462,25 +464,18 @@ bool service_adopt_tick(struct service *service)
     return true;
 }
 
-enum gfs_err service_adopt_init(struct service *service)
+static enum gfs_err service_adopt_init(struct service *service)
 {
-    if (service->parts.inbox == NULL) {
+    if (service_parts(service)->inbox == NULL) {
         return GFS_OK;
     }
-    service->adopt = service_alloc(service, sizeof(*service->adopt));
-    if (service->adopt == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->adopt->service = service;
-    return tell_seal_new(service->parts.options->auth, &service->adopt->seal);
+    module_adopt(service)->service = service;
+    return tell_seal_new(service_options(service)->auth, &module_adopt(service)->seal);
 }
 
-void service_adopt_free(struct service *service)
+static void service_adopt_free(struct service *service)
 {
-    struct service_adopt *adopt = service->adopt;
-    if (adopt == NULL) {
-        return;
-    }
+    struct service_adopt *adopt = module_adopt(service);
     struct finding *finding = adopt->findings;
     HASH_CLEAR(hh, adopt->findings);
     while (finding != NULL) {
@@ -493,3 +488,9 @@ void service_adopt_free(struct service *service)
     }
     seal_free(adopt->seal);
 }
+
+const struct master_module adopt_module = {
+    .state_bytes = sizeof(struct service_adopt),
+    .init = service_adopt_init,
+    .release = service_adopt_free,
+};

@@ -29,7 +29,7 @@ void service_check_credential(struct service *service, struct registry_server *s
     }
     char at[AUTH_TIME_BYTES], fault[REGISTRY_FAULT_MAX_BYTES];
     auth_format_time(server->credential_until_s, at);
-    struct auth *auth = service->parts.options->auth;
+    struct auth *auth = service_options(service)->auth;
     bool has_ca = auth != NULL && auth_schedule(auth).version != 0;
     snprintf(fault, sizeof(fault), "its certificate or CA expired at %s: %s", at,
              has_ca
@@ -65,7 +65,7 @@ struct denial {
 static void denial_task(struct loop_task *task)
 {
     struct denial *denial = (struct denial *)task;
-    struct registry_server *server = registry_find(&denial->service->registry, denial->id);
+    struct registry_server *server = registry_find(service_registry(denial->service), denial->id);
     if (server != NULL && !server->up && !server->forgotten) {
         char whose[AUTH_DETAIL_BYTES], fault[REGISTRY_FAULT_MAX_BYTES];
         size_t len = (size_t)snprintf(whose, sizeof(whose), "the certificate of chunkserver %s ",
@@ -78,8 +78,10 @@ static void denial_task(struct loop_task *task)
     free(denial);
 }
 
-void service_post_denial(struct service *service, const struct rpc_denied *denied)
+/* Any thread. Notes a server whose certificate was refused. */
+void service_on_denied(void *arg, const struct rpc_denied *denied)
 {
+    struct service *service = arg;
     static struct per_second limit;
     uint32_t left_out;
     if (denied->server_id == NULL ||
@@ -93,5 +95,27 @@ void service_post_denial(struct service *service, const struct rpc_denied *denie
     *denial = (struct denial){.task.fn = denial_task, .service = service};
     memcpy(denial->id, denied->server_id, GFS_UUID_BYTES);
     snprintf(denial->why, sizeof(denial->why), "%s", denied->why);
-    loop_post(service->parts.loop, &denial->task);
+    loop_post(service_loop(service), &denial->task);
+}
+
+const char *service_next_down(const struct service *service, size_t *inout_cursor)
+{
+    while (*inout_cursor < service_registry(service)->count) {
+        const struct registry_server *server =
+            service_registry(service)->servers[(*inout_cursor)++];
+        if (!server->up && !server->forgotten) {
+            return server->addr;
+        }
+    }
+    return NULL;
+}
+
+void service_note_probe(struct service *service, const char *addr, const char *detail)
+{
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        struct registry_server *server = service_registry(service)->servers[i];
+        if (!server->up && !server->forgotten && strcmp(server->addr, addr) == 0) {
+            service_check_clock(service, server, detail);
+        }
+    }
 }

@@ -65,8 +65,8 @@ static bool is_weakened(const struct registry *registry, const struct registry *
 static enum gfs_err judge(struct drain_check *check, char *ret_text, size_t text_bytes)
 {
     struct op *op = check->op;
-    const struct namespace *ns = op->service->parts.ns;
-    const struct registry *registry = &op->service->registry;
+    const struct namespace *ns = service_ns(op->service);
+    const struct registry *registry = service_registry(op->service);
     const struct registry_selection *drained = &service_duty_of(op)->servers;
     struct registry_server **servers =
         op_alloc(op, registry->count, sizeof(struct registry_server *));
@@ -135,7 +135,7 @@ static bool note_policy(void *arg, const struct inode *file, uint32_t index,
 static void slice(struct service_work *work)
 {
     struct drain_check *check = (struct drain_check *)work;
-    const struct namespace *ns = check->op->service->parts.ns;
+    const struct namespace *ns = service_ns(check->op->service);
     struct inode *root = NULL;
     check->file = NULL;
     if (ns_inode(ns, NS_ROOT_INODE, &root) != GFS_OK ||

@@ -17,9 +17,9 @@ static bool select_servers(struct op *op, const char *name)
 {
     char detail[REGISTRY_NAME_DETAIL_BYTES] = "";
     struct service_duty *duty = op->state = op_alloc(op, 1, sizeof(*duty));
-    enum gfs_err err = duty != NULL
-                           ? registry_select(&op->service->registry, name, &duty->servers, detail)
-                           : GFS_ERR_NO_MEMORY;
+    enum gfs_err err =
+        duty != NULL ? registry_select(service_registry(op->service), name, &duty->servers, detail)
+                     : GFS_ERR_NO_MEMORY;
     if (err != GFS_OK) {
         op_fail(op, err, 0, detail);
     }
@@ -28,7 +28,8 @@ static bool select_servers(struct op *op, const char *name)
 
 static struct registry_server *next_server(const struct op *op, size_t *inout_at)
 {
-    return registry_next_selected(&op->service->registry, &service_duty_of(op)->servers, inout_at);
+    return registry_next_selected(service_registry(op->service), &service_duty_of(op)->servers,
+                                  inout_at);
 }
 
 static void fill_reply(struct op *op, const struct registry_server *server)
@@ -53,7 +54,7 @@ static void keep(struct service *service, struct registry_server *server)
     service_event(service, EVENT_SERVER_DUTY, "server=%s addr=%s duty=\"%s\"", text, server->addr,
                   duty_text(server->duty));
     service_records_put(service, server);
-    journal_append(service->parts.journal, &service->changes, NULL);
+    service_save(service);
 }
 
 /* Changes one server, or leaves it as it is and says why. */
@@ -231,10 +232,11 @@ static void forget_end(struct service_work *work)
 static void forget_slice(struct service_work *work)
 {
     struct service_forget *forget = (struct service_forget *)work;
-    struct chunkmap *map = ns_chunkmap(forget->service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(forget->service));
     for (uint32_t i = 0; i < DUTY_FORGET_SLICE; i++) {
         struct chunk *chunk = chunkmap_walk(map, &forget->at);
-        if (chunk == NULL || !registry_get(&forget->service->registry, forget->slot)->forgotten) {
+        if (chunk == NULL ||
+            !registry_get(service_registry(forget->service), forget->slot)->forgotten) {
             forget_end(work); /* done, or the server is back and reports its replicas */
             return;
         }
@@ -250,11 +252,12 @@ static void forget_begin(struct service *service, struct service_forget *take_fo
     service_work_begin(service, &take_forget->work);
 }
 
-enum gfs_err service_duty_init(struct service *service)
+/* Drops the replicas that a new leader, as a follower, saw on servers that were then forgotten. */
+static enum gfs_err service_duty_init(struct service *service)
 {
-    for (size_t i = 0; i < service->registry.count; i++) {
-        const struct registry_server *server = service->registry.servers[i];
-        if (server->forgotten && service->unheard[server->slot]) {
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        if (server->forgotten && module_servers(service)->unheard[server->slot]) {
             struct service_forget *forget = malloc(sizeof(*forget));
             if (forget == NULL) {
                 return GFS_ERR_NO_MEMORY;
@@ -269,7 +272,7 @@ static void do_forget(struct op *op)
 {
     struct service *service = op->service;
     struct registry_server *server =
-        registry_get(&service->registry, service_duty_of(op)->servers.slot);
+        registry_get(service_registry(service), service_duty_of(op)->servers.slot);
     struct service_forget *forget = calloc(1, sizeof(*forget));
     const char *why = NULL;
     enum gfs_err err = forget == NULL ? GFS_ERR_NO_MEMORY : duty_forget(server, &why);
@@ -285,8 +288,8 @@ static void do_forget(struct op *op)
     uuid_format(server->uuid, text);
     service_event(service, EVENT_SERVER_FORGOTTEN, "server=%s addr=%s", text, server->addr);
     fill_reply(op, server);
-    registry_forget(&service->registry, server);
-    if (service->registry.forgotten_count <= REGISTRY_FORGOTTEN_MAX) {
+    registry_forget(service_registry(service), server);
+    if (service_registry(service)->forgotten_count <= REGISTRY_FORGOTTEN_MAX) {
         service_records_put(service, server); /* to recognize it if it comes back after all */
     } else {
         service_records_delete(service, server);
@@ -313,7 +316,7 @@ static void start_forget(struct op *op, struct request *request)
         return;
     }
     const struct registry_server *server =
-        registry_get(&service->registry, service_duty_of(op)->servers.slot);
+        registry_get(service_registry(service), service_duty_of(op)->servers.slot);
     const char *why = NULL;
     enum gfs_err err = duty_forget(server, &why);
     if (err != GFS_OK) {
@@ -336,11 +339,11 @@ const struct request_type request_forget = {.flags = REQUEST_WHILE_OUTDATED, .st
 
 /* ---- time ---------------------------------------------------------------------------------- */
 
-void service_duty_tick(struct service *service)
+static void service_duty_tick(struct service *service)
 {
     uint64_t now_ms = loop_now_ms();
-    for (size_t i = 0; i < service->registry.count; i++) {
-        struct registry_server *server = service->registry.servers[i];
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        struct registry_server *server = service_registry(service)->servers[i];
         if (duty_tick(server, now_ms)) {
             char text[37];
             uuid_format(server->uuid, text);
@@ -350,3 +353,8 @@ void service_duty_tick(struct service *service)
     }
     service_records_save(service);
 }
+
+const struct master_module duty_module = {
+    .init = service_duty_init,
+    .tick = service_duty_tick,
+};

@@ -23,14 +23,19 @@ struct service_last {
     uint64_t named[LAST_NAMED];
 };
 
+struct service_lasts {
+    struct service_last *walk; /* the one that is under way; NULL: none */
+};
+
 /* True if a good replica stays. Otherwise, *inout_affected is set if one goes. */
 static bool keeps_replica(const struct service_last *last, const struct chunk *chunk,
                           bool *inout_affected)
 {
     const struct service *service = last->op->service;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service->parts.ns), chunk, i);
-        const struct registry_server *server = registry_get(&service->registry, location.server);
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        const struct registry_server *server =
+            registry_get(service_registry(service), location.server);
         if (location.state != CHUNK_LOCATION_OK) {
             continue;
         }
@@ -45,7 +50,7 @@ static bool keeps_replica(const struct service_last *last, const struct chunk *c
 
 static bool is_missed(const struct service_last *last, const struct chunk *chunk)
 {
-    const struct chunkmap *map = ns_chunkmap(last->op->service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(last->op->service));
     if (chunk_released(chunk) || chunk->length_bytes == 0 || chunk_is_part(chunk)) {
         return false;
     }
@@ -82,7 +87,7 @@ static void end(struct service_last *take_last, enum gfs_err err)
 {
     struct service *service = take_last->op->service;
     service_work_end(service, &take_last->work);
-    service->last = NULL;
+    module_last(service)->walk = NULL;
     if (err != GFS_OK) {
         op_fail(take_last->op, err, 0, NULL);
     } else if (take_last->count > 0) {
@@ -96,7 +101,7 @@ static void end(struct service_last *take_last, enum gfs_err err)
 static void slice(struct service_work *work)
 {
     struct service_last *last = (struct service_last *)work;
-    const struct chunkmap *map = ns_chunkmap(last->op->service->parts.ns);
+    const struct chunkmap *map = ns_chunkmap(service_ns(last->op->service));
     for (uint32_t i = 0; i < LAST_SLICE; i++) {
         const struct chunk *chunk = chunkmap_walk(map, &last->at);
         if (chunk == NULL) {
@@ -123,9 +128,9 @@ void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
                         service_last_done_fn *done)
 {
     struct service *service = take_op->service;
-    if (service->last != NULL || service_is_starting(service)) {
-        op_fail(take_op, service->last != NULL ? GFS_ERR_BUSY : GFS_ERR_STARTING, 0,
-                service->last != NULL ? "another server is being checked" : NULL);
+    if (module_last(service)->walk != NULL || service_is_starting(service)) {
+        op_fail(take_op, module_last(service)->walk != NULL ? GFS_ERR_BUSY : GFS_ERR_STARTING, 0,
+                module_last(service)->walk != NULL ? "another server is being checked" : NULL);
         return;
     }
     struct service_last *last = calloc(1, sizeof(*last));
@@ -138,6 +143,8 @@ void service_last_begin(struct op *take_op, service_last_keeps_fn *keeps,
     last->op = take_op;
     last->keeps = keeps;
     last->done = done;
-    service->last = last;
+    module_last(service)->walk = last;
     service_work_begin(service, &last->work);
 }
+
+const struct master_module last_module = {.state_bytes = sizeof(struct service_lasts)};

@@ -138,14 +138,14 @@ static void reply_registered(struct service *service, struct rpc_request *take_r
     Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
     struct lineage_mark mark;
     reply.mark = service_lineage_mark(service, &mark);
-    reply.outdated = service->saw_impossible;
+    reply.outdated = service_is_outdated(service);
     reply.resets_term = !reply.outdated && has_abandoned_term(service, take_request);
-    reply.cluster_id.data = service->parts.cluster_id;
+    reply.cluster_id.data = (uint8_t *)(uintptr_t)service_parts(service)->cluster_id;
     reply.cluster_id.len = GFS_UUID_BYTES;
-    reply.heartbeat_ms = (uint32_t)service->parts.options->heartbeat_ms;
-    reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
+    reply.heartbeat_ms = (uint32_t)service_options(service)->heartbeat_ms;
+    reply.lease_ms = (uint32_t)service_options(service)->lease_ms;
     struct token_fill tokens;
-    token_fill_keys(service->parts.mint, take_request, msg->key_box, NULL, &tokens);
+    token_fill_keys(service_parts(service)->mint, take_request, msg->key_box, NULL, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -174,10 +174,11 @@ static bool is_of_other_term(struct rpc_request *take_request, uint32_t theirs)
 static void tell_term(struct service *service, const struct rpc_request *request, uint32_t theirs)
 {
     uint32_t ours = rpc_conn_term(request->conn);
-    if (service->parts.group.leads != NULL || theirs <= ours || theirs <= service->term_told) {
+    if (service_parts(service)->group.leads != NULL || theirs <= ours ||
+        theirs <= module_servers(service)->term_told) {
         return;
     }
-    service->term_told = theirs;
+    module_servers(service)->term_told = theirs;
     log_event(LOG_WARN, "term_too_low",
               "term=%u servers_obeyed=%u hint=\"chunkservers stay down: if no newer master "
               "remains, start this one with --term %u\"",
@@ -199,7 +200,7 @@ static bool fits_history(struct service *service, struct rpc_request *take_reque
         }
         return false;
     }
-    if ((service->saw_impossible && msg->mark != NULL) ||
+    if ((service_is_outdated(service) && msg->mark != NULL) ||
         has_abandoned_term(service, take_request)) {
         return true;
     }
@@ -228,18 +229,19 @@ static void tell_disk(struct service *service, const struct registry_server *ser
 
 static void drop_deletions(struct service *service, const struct registry_server *server)
 {
-    registry_miss_deletions(&service->registry, server->slot,
-                            collect_due_count(service->collect, server->slot));
-    collect_server_down(service->collect, server->slot);
+    registry_miss_deletions(service_registry(service), server->slot,
+                            collect_due_count(service_collect(service), server->slot));
+    collect_server_down(service_collect(service), server->slot);
 }
 
 static void serve_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     enum lineage_verdict verdict = LINEAGE_KNOWN;
-    const char *fault = msg->shadow ? "this master leads"
-                                    : service_register_fault(service->parts.options,
-                                                             service->parts.ns, take_request, msg);
+    const char *fault = msg->shadow
+                            ? "this master leads"
+                            : service_register_fault(service_options(service), service_ns(service),
+                                                     take_request, msg);
     if (fault != NULL) {
         service_refuse(take_request, GFS_ERR_INVAL, fault);
         return;
@@ -252,14 +254,15 @@ static void serve_register(struct service *service, struct rpc_request *take_req
     uuid_format(msg->server_id.data, text);
     struct registry_server *server;
     void *old;
-    const struct registry_server *known = registry_find(&service->registry, claim.uuid);
+    const struct registry_server *known = registry_find(service_registry(service), claim.uuid);
     bool same_link = known != NULL && known->link == claim.link;
     bool was_forgotten = known != NULL && known->forgotten;
-    const struct registry_server *holder = registry_holder(&service->registry, &claim);
+    const struct registry_server *holder = registry_holder(service_registry(service), &claim);
     bool is_told = holder != NULL ? holder->displaced
                                   : known != NULL && registry_has_rival(known, loop_now_ms()) &&
                                         strcmp(known->rival, claim.addr) == 0;
-    enum gfs_err err = registry_register(&service->registry, &claim, loop_now_ms(), &server, &old);
+    enum gfs_err err =
+        registry_register(service_registry(service), &claim, loop_now_ms(), &server, &old);
     if (err != GFS_OK) {
         holder = holder != NULL ? holder : known;
         if (!is_told) {
@@ -269,10 +272,10 @@ static void serve_register(struct service *service, struct rpc_request *take_req
         return;
     }
     if (!same_link) {
-        service->came_back_ms = loop_now_ms();
+        module_servers(service)->came_back_ms = loop_now_ms();
         rpc_conn_ref(claim.link);
         service_snapshot_server_down(service, server);
-        lease_server_down(service->leases, server->slot);
+        lease_server_down(service_leases(service), server->slot);
         /* Replies to calls on the old connection no longer count. */
         drop_deletions(service, server);
         service_sweep_drop(service, server->slot);
@@ -288,7 +291,7 @@ static void serve_register(struct service *service, struct rpc_request *take_req
     service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu", text,
                   server->addr, server->rack, (unsigned long long)msg->chunk_count);
     tell_disk(service, server, &(struct registry_load){0});
-    service->lineage.diverged[server->slot] |= verdict != LINEAGE_KNOWN;
+    module_lineage(service)->diverged[server->slot] |= verdict != LINEAGE_KNOWN;
     service_tell_server_up(service, server->slot);
     service_records_save(service); /* before it gets chunks: the next leader must know it */
     reply_registered(service, take_request);
@@ -307,7 +310,7 @@ static void server_is_down(struct service *service, const struct registry_server
     service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", text,
                   server->addr, why);
     service_snapshot_server_down(service, server);
-    lease_server_down(service->leases, server->slot);
+    lease_server_down(service_leases(service), server->slot);
     drop_deletions(service, server);
     service_sweep_drop(service, server->slot);
     service_count_outdate(service);
@@ -316,28 +319,29 @@ static void server_is_down(struct service *service, const struct registry_server
 void service_forget_link(struct service *service, struct rpc_conn *conn)
 {
     const struct registry_server *server =
-        registry_disconnect(&service->registry, conn, loop_now_ms());
+        registry_disconnect(service_registry(service), conn, loop_now_ms());
     if (server != NULL) {
         server_is_down(service, server, "connection closed");
         rpc_conn_unref(conn);
     }
 }
 
-void service_drop_silent(struct service *service)
+/* Marks long-silent servers as down; servers with late heartbeats get no new chunks. */
+static void service_drop_silent(struct service *service)
 {
     uint64_t now_ms = loop_now_ms();
     size_t cursor = 0;
     struct registry_server *server;
-    while ((server = registry_next_silent(&service->registry, now_ms, &cursor)) != NULL) {
+    while ((server = registry_next_silent(service_registry(service), now_ms, &cursor)) != NULL) {
         struct rpc_conn *conn = server->link;
-        (void)registry_disconnect(&service->registry, conn, now_ms);
+        (void)registry_disconnect(service_registry(service), conn, now_ms);
         server_is_down(service, server, "silent");
         rpc_conn_close(conn);
         rpc_conn_unref(conn);
     }
-    uint64_t late_ms = 3 * service->parts.options->heartbeat_ms;
-    for (size_t i = 0; i < service->registry.count; i++) {
-        server = service->registry.servers[i];
+    uint64_t late_ms = 3 * service_options(service)->heartbeat_ms;
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        server = service_registry(service)->servers[i];
         service_check_credential(service, server);
         if (server->up && now_ms > server->heard_ms && now_ms - server->heard_ms > late_ms) {
             service_suspect(service, server);
@@ -360,11 +364,11 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     reply.is_fragile = service_is_fragile(service);
     reply.clock_ms = (uint32_t)now_ms;
     /* A new leader counts on all earlier leases to end within lease_ms of its start. */
-    const struct service_group *group = &service->parts.group;
+    const struct service_group *group = &service_parts(service)->group;
     bool leads = group->leads == NULL || group->leads(group->arg);
     for (size_t i = 0; leads && extended != NULL && i < count; i++) {
-        if (!service->saw_impossible && service_removed_extends(service, msg->extend[i]) &&
-            lease_extend(service->leases, msg->extend[i], slot, now_ms)) {
+        if (!service_is_outdated(service) && service_removed_extends(service, msg->extend[i]) &&
+            lease_extend(service_leases(service), msg->extend[i], slot, now_ms)) {
             extended[reply.n_extended++] = msg->extend[i];
             service_stable_note_extension(service, msg->extend[i]);
         }
@@ -372,10 +376,10 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     struct lineage_mark mark;
     reply.mark = service_lineage_mark(service, &mark);
     reply.extended = extended;
-    reply.lease_ms = (uint32_t)service->parts.options->lease_ms;
+    reply.lease_ms = (uint32_t)service_options(service)->lease_ms;
     reply.margin_ms = service_margin_ms(service);
     struct token_fill tokens;
-    token_fill_keys(service->parts.mint, take_request, msg->key_box, msg, &tokens);
+    token_fill_keys(service_parts(service)->mint, take_request, msg->key_box, msg, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -405,12 +409,12 @@ static void tell_clock(struct service *service, struct registry_server *server,
 
 static void look_whether_slow(struct service *service, struct registry_server *server)
 {
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     struct slow_limits limits = {
         .slow_ms = (uint32_t)options->slow_ms,
         .slow_after_ms = options->slow_after_s * 1000,
     };
-    if (slow_look(&service->registry, server, &limits, loop_now_ms())) {
+    if (slow_look(service_registry(service), server, &limits, loop_now_ms())) {
         char text[37];
         uuid_format(server->uuid, text);
         service_event(service, server->slow ? EVENT_SERVER_SLOW : EVENT_SERVER_QUICK,
@@ -444,9 +448,10 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
         .written_bytes = msg->written_bytes,
     };
     snprintf(load.failing, sizeof(load.failing), "%s", msg->failing);
-    struct registry_server *server = registry_find(&service->registry, take_request->peer_id);
+    struct registry_server *server =
+        registry_find(service_registry(service), take_request->peer_id);
     struct registry_load before = server != NULL ? server->load : load;
-    enum gfs_err err = registry_heartbeat(&service->registry, take_request->peer_id,
+    enum gfs_err err = registry_heartbeat(service_registry(service), take_request->peer_id,
                                           take_request->conn, &load, loop_now_ms(), &server);
     if (err != GFS_OK) {
         service_refuse(take_request, err, "register first");
@@ -458,12 +463,12 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
     tell_clock(service, server, &before);
     service_history_heard(service, &before, &server->load);
     for (size_t i = 0; i < msg->n_peers && i < PEERS_TOLD_MAX; i++) {
-        registry_view(&service->registry, server, msg->peers[i]->addr, msg->peers[i]->answer_ms,
-                      loop_now_ms());
+        registry_view(service_registry(service), server, msg->peers[i]->addr,
+                      msg->peers[i]->answer_ms, loop_now_ms());
     }
     look_whether_slow(service, server);
     service_heat_told(service, server->slot, msg);
-    struct chunkmap *map = ns_chunkmap(service->parts.ns);
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
     for (size_t i = 0; i < msg->n_gone; i++) {
         struct chunk *chunk = chunkmap_find(map, msg->gone[i]);
         if (chunk != NULL) {
@@ -490,7 +495,7 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
     if (reply != NULL) {
         struct ns_counters counters;
         service_count_replicas(service);
-        ns_counters(service->parts.ns, &counters);
+        ns_counters(service_ns(service), &counters);
         gfs__statfs_reply__init(reply);
         service_fill_status(op, reply);
         reply->files = counters.files - counters.kept_files - counters.anonymous;
@@ -500,14 +505,14 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         reply->trash_directories = counters.kept_directories;
         reply->trash_bytes = counters.kept_bytes;
         reply->chunks = counters.chunks - service_spare_count(service);
-        reply->servers_up = (uint32_t)service->registry.up_count;
-        reply->servers_down =
-            (uint32_t)(registry_known_count(&service->registry) - service->registry.up_count);
+        reply->servers_up = (uint32_t)service_registry(service)->up_count;
+        reply->servers_down = (uint32_t)(registry_known_count(service_registry(service)) -
+                                         service_registry(service)->up_count);
         reply->under_replicated = service_replica_counts(service)->under_replicated;
         reply->lost = service_replica_counts(service)->lost;
         reply->on_one_host = service_replica_counts(service)->on_one_machine;
         reply->unsafe_chunks = service_convert_status(service)->unsafe_chunks;
-        registry_count_machines(&service->registry, &reply->hosts_up, &reply->hosts_down);
+        registry_count_machines(service_registry(service), &reply->hosts_up, &reply->hosts_down);
         reply->memory_bytes = counters.memory_bytes;
         reply->coding = service_coding_status(op);
         service_lineage_fill(op, reply);
@@ -548,7 +553,7 @@ static enum gfs_err apply_servers(struct op *op, struct request *request)
 {
     struct service *service = op->service;
     const Gfs__ServersRequest *msg = request->msg;
-    const struct registry *registry = &service->registry;
+    const struct registry *registry = service_registry(service);
     const struct registry_server **servers = op_alloc(op, registry->count, sizeof(*servers));
     Gfs__ServersReply *reply = op_alloc(op, 1, sizeof(*reply));
     size_t count = 0;
@@ -576,3 +581,8 @@ static enum gfs_err apply_servers(struct op *op, struct request *request)
 }
 
 const struct request_type request_servers = {.flags = REQUEST_STATUS, .apply = apply_servers};
+
+const struct master_module control_module = {
+    .tick = service_drop_silent,
+    .closed = service_forget_link,
+};

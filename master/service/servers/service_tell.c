@@ -74,7 +74,7 @@ static void step(struct service_tell *tell);
 
 static bool takes_copies(const struct service_tell *tell, uint16_t slot)
 {
-    const struct registry_server *server = registry_get(&tell->service->registry, slot);
+    const struct registry_server *server = registry_get(service_registry(tell->service), slot);
     return server->up && !registry_is_first_release(server);
 }
 
@@ -84,7 +84,7 @@ static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at
 
 static void set_behind(struct service_tell *tell, uint16_t slot, bool behind)
 {
-    struct registry_server *server = registry_get(&tell->service->registry, slot);
+    struct registry_server *server = registry_get(service_registry(tell->service), slot);
     server->unsaved = server->unsaved || server->behind != behind;
     server->behind = behind;
 }
@@ -94,7 +94,7 @@ static void end_arrived(struct service_tell *tell, const struct tell_call *call)
     tell->pass_calls--;
     if (call->err != GFS_OK) {
         tell_pass_drop(tell->tell, call->slot);
-    } else if (call->at_bytes > 0 && !tell->service->stopping) {
+    } else if (call->at_bytes > 0 && !service_is_stopping(tell->service)) {
         send_end(tell, call->slot, call->at, call->at_bytes);
     } else {
         tell_pass_ended(tell->tell, call->slot);
@@ -149,14 +149,14 @@ static void call_done(void *arg, const struct rpc_answer *answer)
         }
     }
     call->task.fn = call_arrived;
-    loop_post(call->tell->service->parts.loop, &call->task);
+    loop_post(service_loop(call->tell->service), &call->task);
 }
 
 /* False: the server is down, or out of memory. */
 static bool send(struct service_tell *tell, enum call_kind kind, uint16_t slot,
                  const Gfs__TellRequest *msg)
 {
-    const struct registry_server *server = registry_get(&tell->service->registry, slot);
+    const struct registry_server *server = registry_get(service_registry(tell->service), slot);
     struct tell_call *call = takes_copies(tell, slot) && service_may_export(tell->service)
                                  ? calloc(1, sizeof(*call))
                                  : NULL;
@@ -185,7 +185,7 @@ static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at
     msg.ends_pass = true;
     msg.pass = tell_pass_stamp(tell->tell);
     /* After a metadata loss, chunkservers may hold records that this master lacks: keep them. */
-    msg.drops = !ns_origin(tell->service->parts.ns)->keeps_unknown;
+    msg.drops = !ns_origin(service_ns(tell->service))->keeps_unknown;
     msg.at.data = (uint8_t *)(uintptr_t)at;
     msg.at.len = at_bytes;
     if (send(tell, CALL_END, slot, &msg)) {
@@ -260,7 +260,7 @@ static void job_arrived(struct loop_task *task)
         tell->scan = job;
         tell->scan_slot = 0;
     } else {
-        if (job->ring == NULL && !tell->service->stopping) {
+        if (job->ring == NULL && !service_is_stopping(tell->service)) {
             send_names(tell, job);
         }
         tell_job_free(job); /* a failed scan is repeated */
@@ -320,7 +320,7 @@ static bool tell_one(struct service_tell *tell, uint16_t slot, uint64_t now_ms)
 
 static bool tell_somebody(struct service_tell *tell, uint64_t now_ms)
 {
-    size_t count = tell->service->registry.count;
+    size_t count = service_registry(tell->service)->count;
     for (size_t i = 0; i < count; i++) {
         uint16_t slot = (uint16_t)(tell->turn++ % count);
         if (tell_one(tell, slot, now_ms)) {
@@ -334,8 +334,8 @@ static bool tell_somebody(struct service_tell *tell, uint64_t now_ms)
  * bring them back in a rebuild after the master is lost. */
 static void mark_behind(struct service_tell *tell)
 {
-    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
-        if (!registry_get(&tell->service->registry, slot)->forgotten &&
+    for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
+        if (!registry_get(service_registry(tell->service), slot)->forgotten &&
             !tell_pass_has(tell->tell, slot) && tell_pass_of(tell->tell, slot) == 0) {
             set_behind(tell, slot, true);
         }
@@ -346,7 +346,7 @@ static void mark_behind(struct service_tell *tell)
 static void begin_pass(struct service_tell *tell)
 {
     bool up[TELL_SERVERS_MAX] = {false};
-    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+    for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
         up[slot] = takes_copies(tell, slot);
     }
     memset(&tell->cursor, 0, sizeof(tell->cursor));
@@ -358,7 +358,7 @@ static void begin_pass(struct service_tell *tell)
 
 static bool some_up_wants(const struct service_tell *tell)
 {
-    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+    for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
         if (takes_copies(tell, slot) && tell_knows_server(tell->tell, slot) &&
             tell_pass_of(tell->tell, slot) == 0) {
             return true;
@@ -371,7 +371,7 @@ static bool some_up_wants(const struct service_tell *tell)
  * ones while none has returned after the master's start. */
 static bool some_want_all(const struct service_tell *tell)
 {
-    const struct registry *registry = &tell->service->registry;
+    const struct registry *registry = service_registry(tell->service);
     for (uint16_t slot = 0; slot < registry->count; slot++) {
         if (takes_copies(tell, slot) && tell_pass_of(tell->tell, slot) == 0) {
             return true;
@@ -411,7 +411,7 @@ static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
     }
     if (!tell->ending) {
         tell->ending = true;
-        for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
+        for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
             if (tell_pass_has(tell->tell, slot)) {
                 send_end(tell, slot, NULL, 0);
             }
@@ -426,12 +426,14 @@ static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
                   (unsigned long long)tell->told);
 }
 
-void service_tell_collected(struct service *service, const struct chunk *chunk)
+/* Call before a released chunk is dropped: see tell_outlives_record. */
+static void service_tell_collected(struct service *service, const struct chunk *chunk)
 {
-    if (service->tell != NULL && chunk_codings(ns_chunkmap(service->parts.ns), chunk) > 0) {
+    if (service_parts(service)->inbox != NULL &&
+        chunk_codings(ns_chunkmap(service_ns(service)), chunk) > 0) {
         uint8_t key[RECORD_NAME_KEY_BYTES] = {RECORD_KIND_CHUNK};
         record_set_u64(key + 1, chunk->handle);
-        tell_note(service->tell->tell, key, sizeof(key));
+        tell_note(module_tell(service)->tell, key, sizeof(key));
     }
 }
 
@@ -440,7 +442,7 @@ static void note(struct service_tell *tell)
     const uint8_t *key;
     size_t key_bytes;
     if (!tell->has_mail) {
-        tell->has_mail = tell_inbox_take(tell->service->parts.inbox, &tell->mail);
+        tell->has_mail = tell_inbox_take(service_parts(tell->service)->inbox, &tell->mail);
     }
     for (unsigned i = 0; tell->has_mail && i < TELL_NOTE_SLICE; i++) {
         if (!tell_mail_next(&tell->mail, &key, &key_bytes)) {
@@ -449,7 +451,7 @@ static void note(struct service_tell *tell)
             }
             tell_mail_release(&tell->mail);
             tell->has_mail = false;
-        } else if (!tell_outlives_record(ns_chunkmap(tell->service->parts.ns), key, key_bytes)) {
+        } else if (!tell_outlives_record(ns_chunkmap(service_ns(tell->service)), key, key_bytes)) {
             tell_note(tell->tell, key, key_bytes);
         }
     }
@@ -461,20 +463,20 @@ static void note(struct service_tell *tell)
 static void pace_deletions(struct service_tell *tell)
 {
     struct service *service = tell->service;
-    bool may_convert = ns_format_number(service->parts.ns) >= RECORD_FORMAT_CODING;
+    bool may_convert = ns_format_number(service_ns(service)) >= RECORD_FORMAT_CODING;
     uint32_t stage = tell_next_stage(tell->tell), lag = 0;
-    for (uint16_t slot = 0; may_convert && slot < service->registry.count; slot++) {
+    for (uint16_t slot = 0; may_convert && slot < service_registry(service)->count; slot++) {
         if (takes_copies(tell, slot) && tell_lag(tell->tell, slot) > lag) {
             lag = tell_lag(tell->tell, slot);
         }
     }
-    collect_set_stages(service->collect, stage, stage - lag);
+    collect_set_stages(service_collect(service), stage, stage - lag);
 }
 
 static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
 {
-    for (uint16_t slot = 0; slot < tell->service->registry.count; slot++) {
-        const struct registry_server *server = registry_get(&tell->service->registry, slot);
+    for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
+        const struct registry_server *server = registry_get(service_registry(tell->service), slot);
         bool known = tell_knows_server(tell->tell, slot);
         bool gone = server->forgotten || registry_is_first_release(server) ||
                     (!server->up && now_ms - server->down_since_ms >= TELL_AWAY_MS);
@@ -491,11 +493,11 @@ static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
 static void step(struct service_tell *tell)
 {
     uint64_t now_ms = loop_now_ms();
-    if (tell->service->stopping || tell->job_under_way || !service_may_export(tell->service) ||
-        service_adopt_is_busy(tell->service)) {
+    if (service_is_stopping(tell->service) || tell->job_under_way ||
+        !service_may_export(tell->service) || service_adopt_is_busy(tell->service)) {
         return;
     }
-    uint64_t least = (uint64_t)tell->service->parts.epoch << TELL_EPOCH_SHIFT;
+    uint64_t least = (uint64_t)service_parts(tell->service)->epoch << TELL_EPOCH_SHIFT;
     tell->stamp = tell->stamp > least ? tell->stamp : least;
     if (tell_somebody(tell, now_ms)) {
         return;
@@ -522,24 +524,21 @@ static void on_timer(struct loop_timer *timer)
 
 /* ---- life ---------------------------------------------------------------------------------- */
 
-enum gfs_err service_tell_init(struct service *service)
+/* Call after the registry is set up. Does nothing without an inbox. */
+static enum gfs_err service_tell_init(struct service *service)
 {
-    if (service->parts.inbox == NULL) {
+    if (service_parts(service)->inbox == NULL) {
         return GFS_OK;
     }
-    struct service_tell *tell = calloc(1, sizeof(*tell));
-    if (tell == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    service->tell = tell;
+    struct service_tell *tell = module_tell(service);
     tell->service = service;
     enum gfs_err err = tell_new(&tell->tell);
     if (err == GFS_OK) {
-        err = tell_reader_new(service->parts.loop, service->parts.kv, service->parts.options->auth,
-                              &tell->reader);
+        err = tell_reader_new(service_loop(service), service_parts(service)->kv,
+                              service_options(service)->auth, &tell->reader);
     }
     if (err == GFS_OK) {
-        err = loop_timer_init(&tell->timer, service->parts.loop, on_timer);
+        err = loop_timer_init(&tell->timer, service_loop(service), on_timer);
     }
     if (err == GFS_OK) {
         loop_timer_arm(&tell->timer, TELL_TICK_MS);
@@ -547,48 +546,39 @@ enum gfs_err service_tell_init(struct service *service)
     return err;
 }
 
-void service_tell_stop(struct service *service)
+static void service_tell_stop(struct service *service)
 {
-    if (service->tell != NULL) {
-        loop_timer_release(&service->tell->timer);
-    }
+    loop_timer_release(&module_tell(service)->timer);
 }
 
-void service_tell_join(struct service *service)
+static void service_tell_join(struct service *service)
 {
-    if (service->tell != NULL) {
-        tell_reader_free(service->tell->reader);
-        service->tell->reader = NULL;
-    }
+    tell_reader_free(module_tell(service)->reader);
+    module_tell(service)->reader = NULL;
 }
 
-void service_tell_free(struct service *service)
+static void service_tell_free(struct service *service)
 {
-    if (service->tell != NULL) {
-        tell_reader_free(service->tell->reader);
-        tell_mail_release(&service->tell->mail);
-        tell_free(service->tell->tell);
-        tell_job_free(service->tell->spare);
-        tell_job_free(service->tell->scan);
-        free(service->tell->taken);
-        free(service->tell);
-    }
+    tell_reader_free(module_tell(service)->reader);
+    tell_mail_release(&module_tell(service)->mail);
+    tell_free(module_tell(service)->tell);
+    tell_job_free(module_tell(service)->spare);
+    tell_job_free(module_tell(service)->scan);
+    free(module_tell(service)->taken);
 }
 
 void service_tell_server_up(struct service *service, uint16_t slot)
 {
-    if (service->tell != NULL) {
-        service->tell->check[slot] = true;
-        service->tell->next_ms[slot] = 0;
-    }
+    module_tell(service)->check[slot] = true;
+    module_tell(service)->next_ms[slot] = 0;
 }
 
 void service_tell_progress(const struct service *service, Gfs__RebuildReply *ret_reply)
 {
-    const struct service_tell *tell = service->tell;
+    const struct service_tell *tell = module_tell(service);
     ret_reply->told = tell->told;
-    ret_reply->waiting =
-        tell_waiting(tell->tell) + (tell->has_mail || tell_inbox_has(service->parts.inbox));
+    ret_reply->waiting = tell_waiting(tell->tell) +
+                         (tell->has_mail || tell_inbox_has(service_parts(service)->inbox));
     ret_reply->pass = tell_pass_runs(tell->tell) || some_want_all(tell);
 }
 
@@ -598,3 +588,12 @@ bool service_tell_is_done(const struct service *service)
     service_tell_progress(service, &progress);
     return progress.waiting == 0 && !progress.pass;
 }
+
+const struct master_module tell_module = {
+    .state_bytes = sizeof(struct service_tell),
+    .init = service_tell_init,
+    .stop = service_tell_stop,
+    .join = service_tell_join,
+    .release = service_tell_free,
+    .chunk_collected = service_tell_collected,
+};

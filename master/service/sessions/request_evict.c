@@ -13,7 +13,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__EvictRequest *msg = request->msg;
     struct service *service = op->service;
-    struct session *session = sessions_find(service->sessions, msg->session);
+    struct session *session = sessions_find(service_sessions(service), msg->session);
     if (session == NULL) {
         snprintf(op->detail, sizeof(op->detail), "there is no session %016llx; see gfsctl sessions",
                  (unsigned long long)msg->session);

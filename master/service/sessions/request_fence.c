@@ -7,7 +7,7 @@
 
 static void fenced(struct service *service, uint64_t id)
 {
-    const struct session *session = sessions_find(service->sessions, id);
+    const struct session *session = sessions_find(service_sessions(service), id);
     if (session != NULL) {
         shell_of(session)->is_fencing = false;
     }
@@ -42,7 +42,7 @@ static enum gfs_err begin(struct op *op, const struct session *session,
             files[count++] = file->inode;
         }
     }
-    enum gfs_err err = service_fence(op->service, session->record.id, files, count, false, fenced);
+    enum gfs_err err = session_fence(op->service, session->record.id, files, count, false, fenced);
     if (err == GFS_OK) {
         shell_of(session)->is_fencing = true;
         shell_of(session)->fence_number = msg->number;

@@ -45,7 +45,7 @@ static void fill_invalidations(struct op *op, const struct invalidation_batch *b
         gfs__invalidation__init(&items[i]);
         items[i].inode = from->inode;
         items[i].data = from->data;
-        describe(op->service->parts.ns, &items[i]);
+        describe(service_ns(op->service), &items[i]);
         if (from->name != NULL) {
             items[i].name = op_copy(op, from->name, from->name_bytes);
         }
@@ -72,7 +72,8 @@ static void answer(struct service *service, struct session *session,
         reply->wall_ms = service_wall_ms();
         reply->takes_releases = true;
         if (session->replay != NULL) {
-            reply->durable = replay_tell(session->replay, journal_durable(service->parts.journal));
+            reply->durable =
+                replay_tell(session->replay, journal_durable(service_journal(service)));
         }
         fill_invalidations(op, &batch, reply);
     }
@@ -107,8 +108,9 @@ void session_poll_fail(struct service *service, struct session *session, enum gf
 
 void session_polls_wake(struct service *service)
 {
-    struct service_sessions *state = service->session_state;
-    if (sessions_any_ready(service->sessions) && !state->answers_are_armed && !service->stopping) {
+    struct service_sessions *state = module_sessions(service);
+    if (sessions_any_ready(service_sessions(service)) && !state->answers_are_armed &&
+        !service_is_stopping(service)) {
         uint64_t now_ms = loop_now_ms();
         state->answers_are_armed = true;
         loop_timer_arm(&state->answer_timer,
@@ -123,14 +125,15 @@ void session_polls_on_timer(struct loop_timer *timer)
                                     offsetof(struct service_sessions, answer_timer));
     struct service *service = state->service;
     uint64_t now_ms = loop_now_ms();
-    for (uint32_t work = 0; work < ANSWERS_SLICE && sessions_any_ready(service->sessions);) {
-        struct session *session = sessions_next_ready(service->sessions);
+    for (uint32_t work = 0;
+         work < ANSWERS_SLICE && sessions_any_ready(service_sessions(service));) {
+        struct session *session = sessions_next_ready(service_sessions(service));
         work += ANSWER_COST + session->queue.count;
         if (session_has_urgent(session) || now_ms >= shell_of(session)->poll_until_ms) {
             session_poll_answer(service, session);
         }
     }
-    if (!sessions_any_ready(service->sessions)) {
+    if (!sessions_any_ready(service_sessions(service))) {
         state->answers_from_ms = now_ms + ANSWERS_PAUSE_MS;
     }
     state->answers_are_armed = false;
@@ -151,7 +154,7 @@ static void serve(struct service *service, struct rpc_request *take_request)
     session->client_release = is_current ? SESSION_CLIENT_CURRENT : SESSION_CLIENT_OLDER;
     session->wants_early_replies = msg->early_replies;
     session->delays_own = msg->delays_own;
-    session_acknowledge(service->sessions, session, msg->acknowledged);
+    session_acknowledge(service_sessions(service), session, msg->acknowledged);
     session_poll_answer(service, session); /* the client has given that one up */
     session_barrier_release(service, session);
     if (msg->wait_ms == 0 || session->queue.count >= SESSION_BATCH_MAX ||

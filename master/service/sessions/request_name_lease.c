@@ -21,9 +21,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return GFS_ERR_NO_MEMORY;
     }
     /* Neither recalls leases: a snapshot gets its name at its end, and a replay must not wait. */
-    bool may_replay = sessions_in_grace(service->sessions) && service->replays.mark_count > 0;
-    if (service->snapshots == NULL && !may_replay &&
-        session_grant_lease(service->sessions, session)) {
+    bool may_replay =
+        sessions_in_grace(service_sessions(service)) && module_replay(service)->mark_count > 0;
+    if (!service_is_copying(service) && !may_replay &&
+        session_grant_lease(service_sessions(service), session)) {
         reply->duration_ms = SESSION_NAME_LEASE_MS;
     }
     return GFS_OK;
@@ -58,10 +59,10 @@ static bool recall_for_path(struct sessions *table, const struct request *reques
 bool service_leases_admit(struct op *take_op, const struct request *request)
 {
     struct service *service = take_op->service;
-    bool may_change =
-        !changes_any_directory(request) || sessions_recall_leases(service->sessions, 0, NULL);
+    bool may_change = !changes_any_directory(request) ||
+                      sessions_recall_leases(service_sessions(service), 0, NULL);
     for (uint32_t i = 0; i < request->path_count; i++) {
-        may_change &= recall_for_path(service->sessions, request, &request->paths[i]);
+        may_change &= recall_for_path(service_sessions(service), request, &request->paths[i]);
     }
     if (!may_change) {
         op_set_failure(take_op, GFS_ERR_BUSY, RECALL_RETRY_MS,

@@ -10,7 +10,7 @@
 
 static enum gfs_err reclaim_lock(struct op *op, struct session *session, const Gfs__Lock *lock)
 {
-    if (!session_has_open(op->service->sessions, session, lock->inode)) {
+    if (!session_has_open(service_sessions(op->service), session, lock->inode)) {
         snprintf(op->detail, sizeof(op->detail), "a lock of inode %llu, which is not open",
                  (unsigned long long)lock->inode);
         return GFS_ERR_BAD_HANDLE;
@@ -21,14 +21,14 @@ static enum gfs_err reclaim_lock(struct op *op, struct session *session, const G
 static enum gfs_err reclaim(struct op *op, struct session *session, const Gfs__ReclaimRequest *msg)
 {
     struct service *service = op->service;
-    sessions_advance(service->sessions, loop_now_ms());
-    session_renew(service->sessions, session);
+    sessions_advance(service_sessions(service), loop_now_ms());
+    session_renew(service_sessions(service), session);
     enum gfs_err err = session_reclaim_files(op, session, msg->files, msg->n_files);
     for (size_t i = 0; err == GFS_OK && i < msg->n_locks; i++) {
         err = reclaim_lock(op, session, msg->locks[i]);
     }
     if (err == GFS_OK && msg->last) {
-        session_reclaimed(service->sessions, session);
+        session_reclaimed(service_sessions(service), session);
         session_check_grace(service);
     }
     return err;
@@ -54,7 +54,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    reply->leader = op->service->session_state->leader;
+    reply->leader = module_sessions(op->service)->leader;
     bool is_ours = msg->leader == 0 || msg->leader == reply->leader;
     return is_ours && session->state == SESSION_RECLAIMING ? reclaim(op, session, msg) : GFS_OK;
 }

@@ -14,7 +14,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         for (size_t i = 0; i < msg->n_released && i < SESSION_REQUEST_ITEMS_MAX; i++) {
             session_close_file(op->service, session, msg->released[i]);
         }
-        session_return_lease(op->service->sessions, session);
+        session_return_lease(service_sessions(op->service), session);
         return session_end_by_request(op->service, session);
     }
     if (err == GFS_ERR_SESSION_EXPIRED) {

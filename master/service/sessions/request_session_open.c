@@ -14,7 +14,8 @@ static void parse(struct request *request)
 
 static enum gfs_err replay(struct op *op, struct request *request)
 {
-    const struct session *session = sessions_find(op->service->sessions, request->result.inode);
+    const struct session *session =
+        sessions_find(service_sessions(op->service), request->result.inode);
     if (session == NULL || session->state >= SESSION_ENDING) {
         return GFS_ERR_SESSION_EXPIRED;
     }
@@ -43,9 +44,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__SessionOpenRequest *msg = request->msg;
     const struct rpc_conn *conn = request->rpc->conn;
     struct session_record record = {
-        .id = make_id(op->service->sessions),
+        .id = make_id(service_sessions(op->service)),
         .owner = service_requester(request->rpc),
-        .timeout_ms = (uint32_t)op->service->parts.options->session_timeout_ms,
+        .timeout_ms = (uint32_t)service_options(op->service)->session_timeout_ms,
         .origin_epoch = ns_origin(request->ns)->epoch,
         .pid = msg->pid,
         .opened_ms = service_wall_ms(),

@@ -24,7 +24,7 @@ static void describe(struct op *op, const struct session *session, Gfs__SessionI
     info->name = op_copy_text(op, record->name);
     info->pid = record->pid;
     info->opened_ms = record->opened_ms;
-    info->silent_ms = session_silent_ms(op->service->sessions, session);
+    info->silent_ms = session_silent_ms(service_sessions(op->service), session);
     info->open_files = session->open_count;
     info->locks = service_locks_count(op->service, record->id);
     info->state = op_copy_text(op, state_text(session->state));
@@ -33,7 +33,7 @@ static void describe(struct op *op, const struct session *session, Gfs__SessionI
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__SessionsRequest *msg = request->msg;
-    const struct sessions *table = op->service->sessions;
+    const struct sessions *table = service_sessions(op->service);
     Gfs__SessionsReply *reply = op_make_reply(op, &gfs__sessions_reply__descriptor);
     Gfs__SessionInfo **list =
         (Gfs__SessionInfo **)op_alloc(op, SESSIONS_PAGE, sizeof(Gfs__SessionInfo *));

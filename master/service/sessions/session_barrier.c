@@ -19,7 +19,6 @@
 
 struct held_request {
     struct rpc_request *rpc;
-    session_resume_fn *resume;
     uint64_t mark;
     uint64_t until_ms;
     struct held_request *prev, *next;
@@ -32,12 +31,12 @@ void session_barrier_refuse(struct rpc_request *take_request)
 }
 
 void session_barrier_hold(struct service *service, struct session *session,
-                          struct rpc_request *take_request, session_resume_fn *resume)
+                          struct rpc_request *take_request)
 {
     struct session_shell *shell = shell_of(session);
-    struct service_sessions *state = service->session_state;
+    struct service_sessions *state = module_sessions(service);
     bool fits = shell->held_count < BARRIER_SESSION_MAX &&
-                state->held_count < service->parts.options->ops_max;
+                state->held_count < service_options(service)->ops_max;
     struct held_request *held = fits ? malloc(sizeof(*held)) : NULL;
     if (held == NULL) {
         session_barrier_refuse(take_request);
@@ -45,7 +44,6 @@ void session_barrier_hold(struct service *service, struct session *session,
     }
     *held = (struct held_request){
         .rpc = take_request,
-        .resume = resume,
         .mark = session->queue.mark,
         .until_ms = loop_now_ms() + BARRIER_WAIT_MAX_MS,
     };
@@ -58,11 +56,11 @@ static struct held_request take_first(struct service *service, struct session_sh
 {
     struct held_request *first = shell->held;
     const struct held_request held = *first;
-    assert(shell->held_count > 0 && service->session_state->held_count >= shell->held_count);
+    assert(shell->held_count > 0 && module_sessions(service)->held_count >= shell->held_count);
     DL_DELETE(shell->held, first);
     free(first);
     shell->held_count--;
-    service->session_state->held_count--;
+    module_sessions(service)->held_count--;
     return held;
 }
 
@@ -71,7 +69,7 @@ void session_barrier_release(struct service *service, struct session *session)
     struct session_shell *shell = shell_of(session);
     while (shell->held != NULL && session_has_handled(session, shell->held->mark)) {
         const struct held_request held = take_first(service, shell);
-        held.resume(service, held.rpc);
+        pipeline_restart(service, held.rpc, false);
     }
 }
 

@@ -8,8 +8,8 @@
 
 void session_work_soon(struct service *service)
 {
-    struct service_sessions *state = service->session_state;
-    if (!state->is_armed && !service->stopping) {
+    struct service_sessions *state = module_sessions(service);
+    if (!state->is_armed && !service_is_stopping(service)) {
         state->is_armed = true;
         loop_timer_arm(&state->timer, 0);
     }
@@ -21,39 +21,33 @@ static void watch_targets(struct service *service, const struct request *request
 {
     const struct auth_ids *ids = request->user.ids;
     if (request->file.access != REQUEST_NO_FILE) {
-        session_watch(service->sessions, request->session, request->file.id, ids);
+        session_watch(service_sessions(service), request->session, request->file.id, ids);
     }
     for (uint32_t i = 0; i < request->path_count; i++) {
         const struct ns_resolved *at = &request->paths[i].at;
         if (at->dir != NULL) { /* also if the name is missing: clients cache that */
-            session_watch(service->sessions, request->session, inode_id(at->dir), ids);
+            session_watch(service_sessions(service), request->session, inode_id(at->dir), ids);
         }
         if (at->inode != NULL) {
-            session_watch(service->sessions, request->session, inode_id(at->inode), ids);
+            session_watch(service_sessions(service), request->session, inode_id(at->inode), ids);
         }
     }
 }
 
-struct session_actor service_sessions_enter(struct service *service, const struct request *request)
+void session_enter(struct service *service, struct request *request)
 {
-    struct service_sessions *state = service->session_state;
-    struct session_actor outer = state->actor;
-    state->actor = (struct session_actor){
-        .file = request->file.id,
-        .has_paths = request->path_count > 0,
-        .keeps_contents = request_has(request, REQUEST_KEEPS_DATA),
-    };
     if (request->session != NULL) {
-        state->actor.session = request->session->record.id;
         watch_targets(service, request);
     }
-    return outer;
 }
 
-void service_sessions_leave(struct service *service, struct session_actor outer)
+void session_describe(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr)
 {
-    service->session_state->actor = outer;
-    session_polls_wake(service); /* watches may have been evicted */
+    struct session *session = op_session(op);
+    if (session != NULL) {
+        session_watch(service_sessions(op->service), session, inout_attr->inode,
+                      service_user(op->request).ids);
+    }
 }
 
 /* ---- the journal --------------------------------------------------------------------------- */
@@ -71,48 +65,51 @@ static bool is_directory(const struct namespace *ns, uint64_t id)
 /* A change of a file's data or attributes always writes its inode's record, with new times. A
  * request may also journal changes that its client cannot foresee: those have no origin. */
 static void note_change(const struct service *service, const struct change *change,
-                        uint64_t sequence)
+                        uint64_t sequence, bool is_early)
 {
-    const struct session_actor *actor = &service->session_state->actor;
+    static const struct request NO_REQUEST = {0};
+    const struct request *actor = service_current_request(service);
+    actor = actor != NULL ? actor : &NO_REQUEST;
     if (change->key_bytes < RECORD_NAME_KEY_BYTES) {
         return;
     }
     struct inode_change noted = {.sequence = sequence,
                                  .inode = record_get_u64(change->key + 1),
-                                 .author = actor->session};
+                                 .author = actor->session_id};
     bool is_name = change->key[0] == RECORD_KIND_NAME;
     if ((!is_name && change->key[0] != RECORD_KIND_INODE) ||
-        !sessions_is_watched(service->sessions, noted.inode)) {
+        !sessions_is_watched(service_sessions(service), noted.inode)) {
         return;
     }
     if (is_name) {
         noted.name = change->key + RECORD_NAME_KEY_BYTES;
         noted.name_bytes = (uint16_t)(change->key_bytes - RECORD_NAME_KEY_BYTES);
-        noted.origin = actor->has_paths ? actor->session : 0;
-        noted.is_early = sequence == service->early_sequence;
+        noted.origin = actor->path_count > 0 ? actor->session_id : 0;
+        noted.is_early = is_early;
     } else {
         noted.deleted = !change->put;
-        noted.data = !actor->keeps_contents && !is_directory(service->parts.ns, noted.inode);
-        noted.origin = noted.inode == actor->file ? actor->session : 0;
+        noted.data = !request_has(actor, REQUEST_KEEPS_DATA) &&
+                     !is_directory(service_ns(service), noted.inode);
+        noted.origin = noted.inode == actor->file.id ? actor->session_id : 0;
     }
-    sessions_changed(service->sessions, &noted);
+    sessions_changed(service_sessions(service), &noted);
 }
 
-void session_changes_appended(void *service, const struct changes *changes, uint64_t sequence)
+void session_changes_appended(struct service *service, const struct changes *changes,
+                              uint64_t sequence, bool is_early)
 {
-    const struct sessions_counters *counters =
-        sessions_counters(((struct service *)service)->sessions);
+    const struct sessions_counters *counters = sessions_counters(service_sessions(service));
     struct change change;
     size_t at = 0;
     while (counters->watches + counters->open_files > 0 && changes_next(changes, &at, &change)) {
-        note_change(service, &change, sequence);
+        note_change(service, &change, sequence, is_early);
     }
 }
 
-void session_changes_durable(void *arg, uint64_t sequence)
+void session_changes_durable(struct service *service)
 {
-    struct service *service = arg;
-    if (sessions_has_changes(service->sessions) || service->session_state->ending != NULL) {
+    if (sessions_has_changes(service_sessions(service)) ||
+        module_sessions(service)->ending != NULL) {
         session_work_soon(service);
     }
 }
@@ -127,19 +124,18 @@ static bool may_list(void *arg, const struct auth_ids *ids, uint64_t dir)
 
 bool session_changes_notify(struct service *service)
 {
-    return sessions_notify(service->sessions, journal_durable(service->parts.journal), NOTIFY_SLICE,
-                           may_list, service->parts.ns);
+    return sessions_notify(service_sessions(service), journal_durable(service_journal(service)),
+                           NOTIFY_SLICE, may_list, service_ns(service));
 }
 
 /* The request's session, if it has releases or invalidations to handle first; NULL: none. */
 static struct session *awaited_session(struct service *service, struct rpc_request *request)
 {
-    const Gfs__Context *context =
-        request_type_of(request->type) != NULL ? request_context(request->msg) : NULL;
+    const Gfs__Context *context = request_context(request->msg);
     struct session *session = NULL;
     const char *why = NULL;
     if (context == NULL || (!context->after_invalidations && context->n_released == 0) ||
-        service->stopping ||
+        service_is_stopping(service) ||
         service_session_find(service, request, context->session, &session, &why) != GFS_OK ||
         session->state != SESSION_ACTIVE) {
         return NULL; /* the pipeline refuses a session that is not active */
@@ -148,7 +144,7 @@ static struct session *awaited_session(struct service *service, struct rpc_reque
 }
 
 static bool admit_after_invalidations(struct service *service, struct session *session,
-                                      struct rpc_request *request, session_resume_fn *resume)
+                                      struct rpc_request *request)
 {
     bool has_backlog = session_changes_notify(service);
     session_polls_wake(service);
@@ -159,7 +155,7 @@ static bool admit_after_invalidations(struct service *service, struct session *s
     if (session_has_handled(session, session->queue.mark)) {
         return true;
     }
-    session_barrier_hold(service, session, request, resume);
+    session_barrier_hold(service, session, request);
     session_poll_answer(service, session);
     return false;
 }
@@ -168,38 +164,29 @@ static void early_changes_durable(struct journal_wait *wait, enum gfs_err err)
 {
     struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
     struct service *service = op->service;
-    session_resume_fn *resume = *(session_resume_fn **)op->state;
     struct rpc_request *request = op_give_up_request(op);
     if (err != GFS_OK) {
         service_refuse(request, GFS_ERR_STOPPING, NULL);
         return;
     }
     struct session *session = awaited_session(service, request);
-    if (session == NULL || admit_after_invalidations(service, session, request, resume)) {
-        resume(service, request);
+    if (session == NULL || admit_after_invalidations(service, session, request)) {
+        pipeline_restart(service, request, false);
     }
 }
 
 /* Another client knows of changes whose invalidations are not due yet. */
-static void await_early_changes(struct service *service, struct rpc_request *take_request,
-                                session_resume_fn *resume)
+static void await_early_changes(struct service *service, struct rpc_request *take_request)
 {
     struct op *op = op_new(service, take_request);
     if (op == NULL) {
         return;
     }
-    op->state = op_alloc(op, 1, sizeof(resume));
-    if (op->state == NULL) {
-        op_finish(op);
-        return;
-    }
-    *(session_resume_fn **)op->state = resume;
     op->wait.done = early_changes_durable;
-    journal_barrier(service->parts.journal, &op->wait);
+    journal_barrier(service_journal(service), &op->wait);
 }
 
-bool service_sessions_admit(struct service *service, struct rpc_request *request,
-                            session_resume_fn *resume)
+bool session_receive(struct service *service, struct rpc_request *request)
 {
     struct session *session = awaited_session(service, request);
     if (session == NULL) {
@@ -212,9 +199,9 @@ bool service_sessions_admit(struct service *service, struct rpc_request *request
     if (!context->after_invalidations) {
         return true;
     }
-    if (session->early_sequence > journal_durable(service->parts.journal)) {
-        await_early_changes(service, request, resume);
+    if (session->early_sequence > journal_durable(service_journal(service))) {
+        await_early_changes(service, request);
         return false;
     }
-    return admit_after_invalidations(service, session, request, resume);
+    return admit_after_invalidations(service, session, request);
 }

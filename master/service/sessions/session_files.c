@@ -51,16 +51,16 @@ static enum gfs_err add_file(struct op *op, struct session *session, uint64_t ha
                              unsigned access)
 {
     struct service *service = op->service;
-    enum gfs_err err = session_open_file(service->sessions, session, handle, id, access);
+    enum gfs_err err = session_open_file(service_sessions(service), session, handle, id, access);
     struct inode *inode = NULL;
     /* A reclaimed file may be gone; requests through its handle then get STALE_HANDLE. */
-    if (err == GFS_OK && ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
-        ns_hold(service->parts.ns, inode);
+    if (err == GFS_OK && ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        ns_hold(service_ns(service), inode);
     } else if (err == GFS_ERR_NO_FILES) {
         snprintf(op->detail, sizeof(op->detail),
                  "the session has %u open files, all sessions %u; see the master's options "
                  "session_open_files_max and open_files_max",
-                 session->open_count, sessions_counters(service->sessions)->open_files);
+                 session->open_count, sessions_counters(service_sessions(service))->open_files);
     } else if (err == GFS_ERR_BAD_HANDLE) {
         snprintf(op->detail, sizeof(op->detail), "handle %llu is 0, or has been used before",
                  (unsigned long long)handle);
@@ -100,7 +100,8 @@ static enum gfs_err check_open(struct op *op, const struct request *request,
     if (access == OPEN_READ) {
         return GFS_OK;
     }
-    return attr.type == INODE_DIR ? GFS_ERR_IS_DIR : service_retention_check_write(op, inode);
+    return attr.type == INODE_DIR ? GFS_ERR_IS_DIR
+                                  : service_check_write(op->service, inode, op->detail);
 }
 
 enum gfs_err service_open_file(struct op *op, const struct request *request, struct inode *inode,
@@ -150,23 +151,27 @@ enum gfs_err session_reclaim_files(struct op *op, struct session *session,
 
 void session_close_file(struct service *service, struct session *session, uint64_t handle)
 {
-    const struct open_file *file = session_file(service->sessions, session, handle);
+    const struct open_file *file = session_file(service_sessions(service), session, handle);
     bool could_write = file != NULL && (file->access & OPEN_WRITE) != 0;
-    uint64_t id = session_release_file(service->sessions, session, handle);
+    uint64_t id = session_release_file(service_sessions(service), session, handle);
     struct inode *inode = NULL;
-    if (could_write && !sessions_has_writer(service->sessions, id) &&
-        ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
-        service_retain_closed(service, inode);
+    if (could_write && !sessions_has_writer(service_sessions(service), id) &&
+        ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        FOR_MODULES_WITH (writers_closed) {
+            module->writers_closed(service, inode);
+        }
     }
-    ns_reservation_end(service->parts.ns, id, session->record.id, handle);
-    if (id == 0 || session_has_open(service->sessions, session, id)) {
+    ns_reservation_end(service_ns(service), id, session->record.id, handle);
+    if (id == 0 || session_has_open(service_sessions(service), session, id)) {
         return;
     }
-    service_locks_closed(service, session->record.id, id);
-    if (!sessions_is_open(service->sessions, id) &&
-        ns_inode(service->parts.ns, id, &inode) == GFS_OK) {
-        ns_unhold(service->parts.ns, inode);
-        if (ns_is_removed(service->parts.ns, inode)) {
+    FOR_MODULES_WITH (file_closed) {
+        module->file_closed(service, session->record.id, id);
+    }
+    if (!sessions_is_open(service_sessions(service), id) &&
+        ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        ns_unhold(service_ns(service), inode);
+        if (ns_is_removed(service_ns(service), inode)) {
             service_wait_check(service);
         }
     }

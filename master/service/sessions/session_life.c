@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#include "common/kv/kv.h"
 #include "common/process/process.h"
 #include "master/service/chunks/chunks.h"
 #include "sessions_impl.h"
@@ -36,13 +35,13 @@ static struct sessions_limits limits_of(const struct master_options *options)
 
 static void apply_options(struct service *service)
 {
-    const struct sessions_limits limits = limits_of(service->parts.options);
-    sessions_set_limits(service->sessions, &limits);
+    const struct sessions_limits limits = limits_of(service_options(service));
+    sessions_set_limits(service_sessions(service), &limits);
 }
 
 static bool may_journal(const struct service *service)
 {
-    return !service->saw_impossible && !journal_full(service->parts.journal);
+    return !service_is_outdated(service) && !journal_full(service_journal(service));
 }
 
 enum gfs_err session_begin(struct op *op, const struct session_record *record)
@@ -51,12 +50,13 @@ enum gfs_err session_begin(struct op *op, const struct session_record *record)
     struct session *session = NULL;
     bool of_user = false;
     struct session_shell *shell = calloc(1, sizeof(*shell));
-    enum gfs_err err = shell != NULL ? changes_reserve(&service->changes, SESSION_RECORD_MAX_BYTES)
-                                     : GFS_ERR_NO_MEMORY;
+    enum gfs_err err = shell != NULL
+                           ? changes_reserve(service_changes(service), SESSION_RECORD_MAX_BYTES)
+                           : GFS_ERR_NO_MEMORY;
     apply_options(service);
-    sessions_advance(service->sessions, loop_now_ms());
+    sessions_advance(service_sessions(service), loop_now_ms());
     if (err == GFS_OK) {
-        err = sessions_open(service->sessions, record, &of_user, &session);
+        err = sessions_open(service_sessions(service), record, &of_user, &session);
     }
     if (err == GFS_ERR_BUSY) {
         snprintf(op->detail, sizeof(op->detail),
@@ -69,7 +69,7 @@ enum gfs_err session_begin(struct op *op, const struct session_record *record)
     }
     shell->session = session;
     session->shell = shell;
-    session_record_put(record, &service->changes);
+    session_record_put(record, service_changes(service));
     return GFS_OK;
 }
 
@@ -77,18 +77,20 @@ enum gfs_err session_begin(struct op *op, const struct session_record *record)
 
 static void begin_grace(struct service *service)
 {
-    service->session_state->in_grace = true;
-    ns_hold_all(service->parts.ns, true);
+    module_sessions(service)->in_grace = true;
+    ns_hold_all(service_ns(service), true);
     service_event(service, EVENT_GRACE_BEGUN, "sessions=%u",
-                  sessions_counters(service->sessions)->sessions);
+                  sessions_counters(service_sessions(service))->sessions);
 }
 
 static void end_grace(struct service *service)
 {
-    const struct sessions_counters *counters = sessions_counters(service->sessions);
-    service->session_state->in_grace = false;
-    ns_hold_all(service->parts.ns, false);
-    service_removed_look_again(service); /* unlinked files that nobody has reclaimed are gone now */
+    const struct sessions_counters *counters = sessions_counters(service_sessions(service));
+    module_sessions(service)->in_grace = false;
+    ns_hold_all(service_ns(service), false);
+    FOR_MODULES_WITH (grace_ended) {
+        module->grace_ended(service);
+    }
     service_wait_check(service);
     service_event(service, EVENT_GRACE_ENDED, "sessions=%u open_files=%u", counters->sessions,
                   counters->open_files);
@@ -96,7 +98,7 @@ static void end_grace(struct service *service)
 
 void session_check_grace(struct service *service)
 {
-    if (service->session_state->in_grace && !sessions_in_grace(service->sessions)) {
+    if (module_sessions(service)->in_grace && !sessions_in_grace(service_sessions(service))) {
         end_grace(service);
     }
 }
@@ -106,8 +108,8 @@ void session_check_grace(struct service *service)
 /* From now on its requests are refused. */
 static void begin_end(struct service *service, struct session *session)
 {
-    session_end(service->sessions, session, SESSION_ENDING);
-    DL_APPEND(service->session_state->ending, shell_of(session));
+    session_end(service_sessions(service), session, SESSION_ENDING);
+    DL_APPEND(module_sessions(service)->ending, shell_of(session));
     session_poll_fail(service, session, GFS_ERR_SESSION_EXPIRED);
     session_work_soon(service);
 }
@@ -117,23 +119,23 @@ static bool needs_fence(const struct session *session)
     return session->unknown || session->open_count > 0;
 }
 
-/* The caller journals service->changes next. Room for SESSION_RECORD_MAX_BYTES. */
+/* The caller journals service_changes next. Room for SESSION_RECORD_MAX_BYTES. */
 static void put_end(struct service *service, struct session *session)
 {
     assert(session->state == SESSION_ENDING);
     if (needs_fence(session)) {
-        session_record_put(&session->record, &service->changes);
+        session_record_put(&session->record, service_changes(service));
     } else {
-        session_record_delete(session->record.id, &service->changes);
+        session_record_delete(session->record.id, service_changes(service));
     }
     shell_of(session)->has_record = needs_fence(session);
     shell_of(session)->end_journaled = true;
-    shell_of(session)->end_sequence = journal_appended(service->parts.journal) + 1;
+    shell_of(session)->end_sequence = journal_appended(service_journal(service)) + 1;
 }
 
 enum gfs_err session_end_by_request(struct service *service, struct session *session)
 {
-    enum gfs_err err = changes_reserve(&service->changes, SESSION_RECORD_MAX_BYTES);
+    enum gfs_err err = changes_reserve(service_changes(service), SESSION_RECORD_MAX_BYTES);
     if (err != GFS_OK) {
         return err;
     }
@@ -148,10 +150,10 @@ enum gfs_err session_end_by_request(struct service *service, struct session *ses
 
 static void fenced(struct service *service, uint64_t id)
 {
-    struct session *session = sessions_find(service->sessions, id);
+    struct session *session = sessions_find(service_sessions(service), id);
     assert(session != NULL && session->state == SESSION_FENCING);
-    session_end(service->sessions, session, SESSION_RELEASING);
-    DL_APPEND(service->session_state->ending, shell_of(session));
+    session_end(service_sessions(service), session, SESSION_RELEASING);
+    DL_APPEND(module_sessions(service)->ending, shell_of(session));
     session_work_soon(service);
 }
 
@@ -168,7 +170,7 @@ static enum gfs_err fence(struct service *service, const struct session *session
         }
     }
     enum gfs_err err =
-        service_fence(service, session->record.id, files, count, session->unknown, fenced);
+        session_fence(service, session->record.id, files, count, session->unknown, fenced);
     free(files);
     return err;
 }
@@ -177,18 +179,18 @@ static enum gfs_err fence(struct service *service, const struct session *session
 static void release(struct service *service, struct session *session)
 {
     struct session_shell *shell = shell_of(session);
-    struct service_sessions *state = service->session_state;
+    struct service_sessions *state = module_sessions(service);
     uint64_t id = session->record.id;
     for (uint32_t i = 0; i < FILES_SLICE && session->open_files != NULL; i++) {
         session_close_file(service, session, session->open_files->handle);
     }
     if (session->open_files != NULL ||
-        !sessions_remove(service->sessions, session, WATCHES_SLICE)) {
+        !sessions_remove(service_sessions(service), session, WATCHES_SLICE)) {
         return;
     }
     if (shell->has_record) {
-        session_record_delete(id, &service->changes);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        session_record_delete(id, service_changes(service));
+        service_save(service);
     }
     DL_DELETE(state->ending, shell);
     free(shell);
@@ -210,24 +212,24 @@ static bool is_large(const struct session *session)
 /* Takes a session of the list one step further. */
 static enum step step_ending(struct service *service, struct session_shell *shell)
 {
-    struct service_sessions *state = service->session_state;
+    struct service_sessions *state = module_sessions(service);
     struct session *session = shell->session;
     enum step step = is_large(session) ? STEP_LARGE : STEP_SMALL;
-    if (!may_journal(service) || shell->end_sequence > journal_durable(service->parts.journal) ||
-        changes_reserve(&service->changes, SESSION_RECORD_MAX_BYTES) != GFS_OK) {
+    if (!may_journal(service) || shell->end_sequence > journal_durable(service_journal(service)) ||
+        changes_reserve(service_changes(service), SESSION_RECORD_MAX_BYTES) != GFS_OK) {
         return STEP_BLOCKED;
     }
     if (session->state == SESSION_RELEASING) {
         release(service, session);
     } else if (!shell->end_journaled) {
         put_end(service, session);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
         DL_DELETE(state->ending, shell);
         DL_APPEND(state->ending, shell);
     } else if (!needs_fence(session)) {
-        session_end(service->sessions, session, SESSION_RELEASING);
+        session_end(service_sessions(service), session, SESSION_RELEASING);
     } else if (fence(service, session) == GFS_OK) {
-        session_end(service->sessions, session, SESSION_FENCING);
+        session_end(service_sessions(service), session, SESSION_FENCING);
         DL_DELETE(state->ending, shell);
     } else {
         return STEP_BLOCKED;
@@ -238,7 +240,7 @@ static enum step step_ending(struct service *service, struct session_shell *shel
 /* True: there is more to do at once. */
 static bool run_endings(struct service *service)
 {
-    const struct service_sessions *state = service->session_state;
+    const struct service_sessions *state = module_sessions(service);
     enum step step = STEP_SMALL;
     for (uint32_t i = 0; i < ENDING_SLICE && step == STEP_SMALL && state->ending != NULL; i++) {
         step = step_ending(service, state->ending);
@@ -254,7 +256,7 @@ static void on_timer(struct loop_timer *timer)
         (struct service_sessions *)((char *)timer - offsetof(struct service_sessions, timer));
     struct service *service = state->service;
     state->is_armed = false;
-    if (journal_failed(service->parts.journal)) {
+    if (journal_failed(service_journal(service))) {
         return;
     }
     bool more = session_changes_notify(service);
@@ -269,10 +271,10 @@ static void on_timer(struct loop_timer *timer)
 static const char *why_over(const struct service *service, const struct session *session)
 {
     if (session->state < SESSION_ENDING &&
-        session->record.origin_epoch != ns_origin(service->parts.ns)->epoch) {
+        session->record.origin_epoch != ns_origin(service_ns(service))->epoch) {
         return "restore";
     }
-    return session_is_overdue(service->sessions, session) ? "silence" : NULL;
+    return session_is_overdue(service_sessions(service), session) ? "silence" : NULL;
 }
 
 static void expire(struct service *service, struct session *session, const char *why)
@@ -283,10 +285,10 @@ static void expire(struct service *service, struct session *session, const char 
     begin_end(service, session);
 }
 
-void service_sessions_tick(struct service *service)
+static void service_sessions_tick(struct service *service)
 {
-    struct sessions *table = service->sessions;
-    const struct service_group *group = &service->parts.group;
+    struct sessions *table = service_sessions(service);
+    const struct service_group *group = &service_parts(service)->group;
     uint32_t count = sessions_counters(table)->sessions;
     if (count == 0) {
         return;
@@ -316,22 +318,19 @@ void service_sessions_tick(struct service *service)
 
 /* ---- start and stop ------------------------------------------------------------------------ */
 
-static enum gfs_err inherit(struct service *service, struct kv_iter *iter)
+static enum gfs_err inherit(struct service *service, const struct change *stored)
 {
-    size_t key_bytes = 0;
-    size_t value_bytes = 0;
-    const uint8_t *key = kv_iter_key(iter, &key_bytes);
-    const uint8_t *value = kv_iter_value(iter, &value_bytes);
     struct session_record record;
     struct session *session = NULL;
-    enum gfs_err err = session_record_parse(key, key_bytes, value, value_bytes, &record);
+    enum gfs_err err = session_record_parse(stored->key, stored->key_bytes, stored->value,
+                                            stored->value_bytes, &record);
     if (err != GFS_OK) {
         log_event(LOG_ERROR, "session_record", "err=%s", gfs_err_name(err));
         return err;
     }
     struct session_shell *shell = calloc(1, sizeof(*shell));
-    err =
-        shell != NULL ? sessions_inherit(service->sessions, &record, &session) : GFS_ERR_NO_MEMORY;
+    err = shell != NULL ? sessions_inherit(service_sessions(service), &record, &session)
+                        : GFS_ERR_NO_MEMORY;
     if (err != GFS_OK) {
         free(shell);
         return err;
@@ -342,85 +341,74 @@ static enum gfs_err inherit(struct service *service, struct kv_iter *iter)
     session->shell = shell;
     const char *why = why_over(service, session);
     if (record.ended) {
-        DL_APPEND(service->session_state->ending, shell);
+        DL_APPEND(module_sessions(service)->ending, shell);
     } else if (why != NULL) {
         expire(service, session, why);
     }
     return GFS_OK;
 }
 
-static enum gfs_err load(struct service *service)
+static enum gfs_err service_sessions_init(struct service *service)
 {
-    const uint8_t kind = RECORD_KIND_SESSION;
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, &kind, 1); err == GFS_OK && kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t key_bytes = 0;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        if (key_bytes == 0 || key[0] != kind) {
-            break;
-        }
-        err = kv_iter_judge(iter, inherit(service, iter));
-    }
-    if (err == GFS_OK) {
-        err = kv_iter_err(iter);
-    }
-    kv_iter_free(iter);
-    return err;
-}
-
-enum gfs_err service_sessions_init(struct service *service)
-{
-    const struct service_parts *parts = &service->parts;
+    const struct service_parts *parts = service_parts(service);
     const struct sessions_limits limits = limits_of(parts->options);
-    struct service_sessions *state = service_alloc(service, sizeof(*state));
-    enum gfs_err err =
-        state != NULL ? sessions_new(index_mix(parts->random_seed), &limits, &service->sessions)
-                      : GFS_ERR_NO_MEMORY;
-    if (err != GFS_OK) {
-        return err;
-    }
-    service->session_state = state;
+    struct service_sessions *state = module_sessions(service);
     state->service = service;
     state->leader = (uint64_t)parts->epoch + 1;
-    err = loop_timer_init(&state->timer, parts->loop, on_timer);
+    enum gfs_err err = sessions_new(index_mix(parts->random_seed), &limits, &state->table);
+    if (err == GFS_OK) {
+        err = loop_timer_init(&state->timer, parts->loop, on_timer);
+    }
     if (err == GFS_OK) {
         err = loop_timer_init(&state->answer_timer, parts->loop, session_polls_on_timer);
     }
-    if (err == GFS_OK && parts->kv != NULL) {
-        err = load(service);
-    }
-    if (err == GFS_OK && sessions_in_grace(service->sessions)) {
-        begin_grace(service);
-    }
-    service->observer =
-        (struct journal_observer){session_changes_appended, session_changes_durable, service};
     return err;
 }
 
-void service_sessions_stop(struct service *service)
+static void start(struct service *service)
 {
-    if (service->session_state == NULL) {
-        return;
-    }
-    service->observer = (struct journal_observer){0};
-    loop_timer_release(&service->session_state->timer);
-    loop_timer_release(&service->session_state->answer_timer);
-    for (uint32_t i = 0; i < sessions_counters(service->sessions)->sessions; i++) {
-        session_poll_fail(service, sessions_at(service->sessions, i), GFS_ERR_STOPPING);
+    if (sessions_in_grace(service_sessions(service))) {
+        begin_grace(service);
     }
 }
 
-void service_sessions_free(struct service *service)
+static void service_sessions_stop(struct service *service)
 {
-    if (service->sessions == NULL) {
+    if (service_sessions(service) == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < sessions_counters(service->sessions)->sessions; i++) {
-        free(sessions_at(service->sessions, i)->shell);
+    loop_timer_release(&module_sessions(service)->timer);
+    loop_timer_release(&module_sessions(service)->answer_timer);
+    for (uint32_t i = 0; i < sessions_counters(service_sessions(service))->sessions; i++) {
+        session_poll_fail(service, sessions_at(service_sessions(service), i), GFS_ERR_STOPPING);
     }
-    sessions_free(service->sessions);
 }
+
+static void service_sessions_free(struct service *service)
+{
+    if (service_sessions(service) == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < sessions_counters(service_sessions(service))->sessions; i++) {
+        free(sessions_at(service_sessions(service), i)->shell);
+    }
+    sessions_free(service_sessions(service));
+}
+
+const struct master_module sessions_module = {
+    .state_bytes = sizeof(struct service_sessions),
+    .init = service_sessions_init,
+    .load = inherit,
+    .start = start,
+    .tick = service_sessions_tick,
+    .stop = service_sessions_stop,
+    .release = service_sessions_free,
+    .receive = session_receive,
+    .identify = request_find_session,
+    .enter = session_enter,
+    .leave = session_polls_wake /* watches may have been evicted */,
+    .admit = service_leases_admit,
+    .describe = session_describe,
+    .appended = session_changes_appended,
+    .durable = session_changes_durable,
+};

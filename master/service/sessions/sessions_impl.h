@@ -24,11 +24,11 @@ struct session_shell {
 
 struct service_sessions {
     struct service *service;
+    struct sessions *table;
     uint64_t leader; /* tells this leader from others, in RECLAIM */
     bool in_grace;
     struct session_shell *ending; /* in state ENDING or RELEASING: there is work to do */
-    struct session_actor actor;
-    struct loop_timer timer; /* runs the next slice of work */
+    struct loop_timer timer;      /* runs the next slice of work */
     bool is_armed;
     struct loop_timer answer_timer; /* answers the KEEPALIVEs of ready sessions */
     bool answers_are_armed;
@@ -44,11 +44,27 @@ static inline struct session_shell *shell_of(const struct session *session)
 /* ---- session_changes.c ---- */
 /* Has the timer run soon. */
 void session_work_soon(struct service *service);
-/* The journal's observer. */
-void session_changes_appended(void *service, const struct changes *changes, uint64_t sequence);
-void session_changes_durable(void *service, uint64_t sequence);
+/* Hooks of the module. A request's session watches its targets from `enter` on. `receive` takes a
+ * request that must follow its session's invalidations. */
+void session_enter(struct service *service, struct request *request);
+void session_describe(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
+bool session_receive(struct service *service, struct rpc_request *request);
+void session_changes_appended(struct service *service, const struct changes *changes,
+                              uint64_t sequence, bool is_early);
+void session_changes_durable(struct service *service);
 /* Turns a slice of the durable changes into invalidations. True: there are more. */
 bool session_changes_notify(struct service *service);
+
+/* ---- service_session.c ---- */
+/* Calls the hook `fence`. */
+enum gfs_err session_fence(struct service *service, uint64_t session, const uint64_t *files,
+                           size_t file_count, bool unknown_files,
+                           service_fenced_fn *done) GFS_MUST_CHECK;
+
+/* ---- request_name_lease.c ---- */
+/* For a change that is about to be applied. False: it has refused the op with BUSY, and recalls the
+ * name leases that are in the way. */
+bool service_leases_admit(struct op *take_op, const struct request *request);
 
 /* ---- request_keepalive.c ---- */
 /* Call when sessions may have got invalidations. */
@@ -65,7 +81,7 @@ void session_poll_fail(struct service *service, struct session *session, enum gf
 void session_barrier_refuse(struct rpc_request *take_request);
 /* Holds the request for the invalidations that are queued now, or refuses it. */
 void session_barrier_hold(struct service *service, struct session *session,
-                          struct rpc_request *take_request, session_resume_fn *resume);
+                          struct rpc_request *take_request);
 /* Resumes the held requests whose invalidations are acknowledged. */
 void session_barrier_release(struct service *service, struct session *session);
 /* Refuses those that have waited too long. Their clients send them again. */
@@ -78,7 +94,7 @@ enum gfs_err session_reclaim_files(struct op *op, struct session *session,
 void session_close_file(struct service *service, struct session *session, uint64_t handle);
 
 /* ---- session_life.c ---- */
-/* Adds a session, and its record to service->changes. An error's detail goes into op->detail. */
+/* Adds a session, and its record to service_changes. An error's detail goes into op->detail. */
 enum gfs_err session_begin(struct op *op, const struct session_record *record) GFS_MUST_CHECK;
 /* Ends the session by a request, whose commit journals it. NO_MEMORY: nothing has changed. */
 enum gfs_err session_end_by_request(struct service *service,

@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "common/health/health.h"
-#include "common/kv/kv.h"
 #include "master/frontends/frontends.h"
 
 #define BACKUP_KINDS           2U
@@ -35,63 +34,25 @@ static void keep_backup(struct service_status *status, const Gfs__BackupInfo *in
     }
 }
 
-static enum gfs_err load(struct service *service, uint8_t tag,
-                         const ProtobufCMessageDescriptor *type)
+static enum gfs_err load(struct service *service, const struct change *stored)
 {
-    const uint8_t prefix[] = {RECORD_KIND_HEAT, tag};
-    struct kv_iter *iter = kv_iter_new(service->parts.kv);
-    if (iter == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    bool is_backup = record_is(RECORD_TYPE_LAST_BACKUP, stored->key, stored->key_bytes);
+    ProtobufCMessage *record = protobuf_c_message_unpack(is_backup ? &gfs__backup_info__descriptor
+                                                                   : &gfs__frontend__descriptor,
+                                                         NULL, stored->value_bytes, stored->value);
     enum gfs_err err = GFS_OK;
-    for (kv_iter_seek(iter, prefix, sizeof(prefix)); err == GFS_OK && kv_iter_valid(iter);
-         kv_iter_next(iter)) {
-        size_t key_bytes = 0;
-        size_t value_bytes = 0;
-        const uint8_t *key = kv_iter_key(iter, &key_bytes);
-        const uint8_t *value = kv_iter_value(iter, &value_bytes);
-        if (key_bytes < sizeof(prefix) || memcmp(key, prefix, sizeof(prefix)) != 0) {
-            break;
-        }
-        ProtobufCMessage *record = protobuf_c_message_unpack(type, NULL, value_bytes, value);
-        if (record == NULL) {
-            continue;
-        }
-        if (tag == RECORD_TAG_LAST_BACKUP) {
-            keep_backup(service->status, (const Gfs__BackupInfo *)record);
-        } else {
-            err = frontends_restore(&service->status->frontends, (const Gfs__Frontend *)record);
-        }
-        protobuf_c_message_free_unpacked(record, NULL);
+    if (record != NULL && is_backup) {
+        keep_backup(module_status(service), (const Gfs__BackupInfo *)record);
+    } else if (record != NULL) {
+        err = frontends_restore(&module_status(service)->frontends, (const Gfs__Frontend *)record);
     }
-    if (err == GFS_OK) {
-        err = kv_iter_err(iter);
-    }
-    kv_iter_free(iter);
+    protobuf_c_message_free_unpacked(record, NULL);
     return err;
 }
 
-enum gfs_err service_status_init(struct service *service)
+static void service_status_free(struct service *service)
 {
-    service->status = service_alloc(service, sizeof(*service->status));
-    if (service->status == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    if (service->parts.kv == NULL) {
-        return GFS_OK;
-    }
-    enum gfs_err err = load(service, RECORD_TAG_LAST_BACKUP, &gfs__backup_info__descriptor);
-    if (err != GFS_OK) {
-        return err;
-    }
-    return load(service, RECORD_TAG_FRONTEND, &gfs__frontend__descriptor);
-}
-
-void service_status_free(struct service *service)
-{
-    if (service->status != NULL) {
-        frontends_release(&service->status->frontends);
-    }
+    frontends_release(&module_status(service)->frontends);
 }
 
 /* ---- frontends ----------------------------------------------------------------------------- */
@@ -103,8 +64,8 @@ static bool is_gateway(const Gfs__Frontend *info)
 
 static void append_changes(struct service *service)
 {
-    if (!changes_empty(&service->changes)) {
-        journal_append(service->parts.journal, &service->changes, NULL);
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
     }
 }
 
@@ -114,11 +75,11 @@ static void report_down(void *arg, const Gfs__Frontend *info)
                   is_gateway(info) ? "gateway" : "mount", info->ip, info->id);
 }
 
-void service_status_tick(struct service *service)
+static void service_status_tick(struct service *service)
 {
-    if (!journal_full(service->parts.journal)) { /* otherwise heartbeats are refused */
-        frontends_tick(&service->status->frontends, service_wall_ms() / 1000, &service->changes,
-                       report_down, service);
+    if (!journal_full(service_journal(service))) { /* otherwise heartbeats are refused */
+        frontends_tick(&module_status(service)->frontends, service_wall_ms() / 1000,
+                       service_changes(service), report_down, service);
         append_changes(service);
     }
 }
@@ -148,10 +109,10 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
     info.ip = ip;
     info.user = (char *)user_of(take_request);
     info.timeout_s =
-        (uint32_t)MAX(service->parts.options->session_timeout_ms / 1000, TIMEOUT_MIN_S);
+        (uint32_t)MAX(service_options(service)->session_timeout_ms / 1000, TIMEOUT_MIN_S);
     info.down_since_s = 0;
-    enum gfs_err err =
-        frontends_heartbeat(&service->status->frontends, &info, msg->is_first, &service->changes);
+    enum gfs_err err = frontends_heartbeat(&module_status(service)->frontends, &info, msg->is_first,
+                                           service_changes(service));
     append_changes(service);
     if (err != GFS_OK) {
         service_refuse(take_request, err, NULL);
@@ -168,8 +129,8 @@ const struct request_type request_frontend_heartbeat = {.flags = REQUEST_WHILE_O
 static enum gfs_err apply_leave(struct op *op, struct request *request)
 {
     const Gfs__FrontendLeaveRequest *msg = request->msg;
-    return frontends_leave(&op->service->status->frontends, msg->id, user_of(op->request),
-                           &op->service->changes);
+    return frontends_leave(&module_status(op->service)->frontends, msg->id, user_of(op->request),
+                           service_changes(op->service));
 }
 
 const struct request_type request_frontend_leave = {.flags = REQUEST_WHILE_OUTDATED,
@@ -182,8 +143,8 @@ static enum gfs_err apply_clear(struct op *op, struct request *request)
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    reply->cleared =
-        frontends_clear(&op->service->status->frontends, msg->id, &op->service->changes);
+    reply->cleared = frontends_clear(&module_status(op->service)->frontends, msg->id,
+                                     service_changes(op->service));
     return GFS_OK;
 }
 
@@ -204,13 +165,13 @@ static enum gfs_err apply_backup_done(struct op *op, struct request *request)
     info.time_s = request->now_ms / 1000;
     const uint8_t key[] = {RECORD_PREFIX(LAST_BACKUP), (uint8_t)msg->kind};
     size_t bytes = gfs__backup_info__get_packed_size(&info);
-    struct changes *changes = &op->service->changes;
+    struct changes *changes = service_changes(op->service);
     enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + sizeof(key) + bytes);
     if (err != GFS_OK) {
         return err;
     }
     gfs__backup_info__pack(&info, changes_put(changes, key, sizeof(key), bytes));
-    keep_backup(op->service->status, &info);
+    keep_backup(module_status(op->service), &info);
     return GFS_OK;
 }
 
@@ -249,7 +210,7 @@ static enum rank rank_of(const Gfs__Frontend *info, int64_t now_s)
 
 static void fill_frontends(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
 {
-    const struct frontend *first = op->service->status->frontends.by_id;
+    const struct frontend *first = module_status(op->service)->frontends.by_id;
     reply->gateways = op_alloc(op, 1, sizeof(*reply->gateways));
     reply->mounts = op_alloc(op, 1, sizeof(*reply->mounts));
     reply->frontends = (Gfs__Frontend **)op_alloc(op, LISTED_MAX, sizeof(Gfs__Frontend *));
@@ -277,7 +238,7 @@ void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *repl
     Gfs__BackupInfo *infos = op_alloc(op, BACKUP_KINDS, sizeof(*infos));
     reply->backups = (Gfs__BackupInfo **)op_alloc(op, BACKUP_KINDS, sizeof(Gfs__BackupInfo *));
     for (unsigned kind = 0; op->err == GFS_OK && kind < BACKUP_KINDS; kind++) {
-        const struct last_backup *backup = &op->service->status->backups[kind];
+        const struct last_backup *backup = &module_status(op->service)->backups[kind];
         if (backup->time_s != 0) {
             gfs__backup_info__init(&infos[kind]);
             infos[kind].kind = (Gfs__BackupKind)kind;
@@ -287,3 +248,10 @@ void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *repl
         }
     }
 }
+
+const struct master_module status_module = {
+    .state_bytes = sizeof(struct service_status),
+    .load = load,
+    .each_second = service_status_tick,
+    .release = service_status_free,
+};

@@ -11,10 +11,6 @@
 #include "master/service/op/op.h"
 #include "status.pb-c.h"
 
-enum gfs_err service_status_init(struct service *service) GFS_MUST_CHECK;
-void service_status_free(struct service *service);
-/* Each second. */
-void service_status_tick(struct service *service);
 /* Adds the frontends and the backups. REQUIRES: reply->now_s is set. */
 void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply);
 

@@ -92,7 +92,7 @@ static void each_byte_limit(FILE *out, const char *name, const struct source *fr
 
 void service_tenants_metrics(const struct service *service, FILE *out)
 {
-    const struct master_options *options = service->parts.options;
+    const struct master_options *options = service_options(service);
     struct tenant_list list = tenant_table_list(service, false);
     bool only_users = options->auth != NULL && !options->http_tenant_names;
     while (only_users && list.count > 0 &&

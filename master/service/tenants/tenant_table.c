@@ -38,7 +38,7 @@ struct tenant_entry *tenant_table_find(const struct service *service, const stru
 {
     struct tenant_entry *entry = NULL;
     size_t key_bytes = tenant_key_bytes(tenant);
-    HASH_FIND(hh, service->tenants->entries, tenant, key_bytes, entry);
+    HASH_FIND(hh, module_tenants(service)->entries, tenant, key_bytes, entry);
     return entry;
 }
 
@@ -65,7 +65,7 @@ static void forget(struct service_tenants *tenants, struct tenant_entry *take_en
 static enum gfs_err put_limit(struct service *service, const struct tenant *tenant,
                               const Gfs__RateLimit *limit)
 {
-    struct service_tenants *tenants = service->tenants;
+    struct service_tenants *tenants = module_tenants(service);
     struct tenant_entry *entry = tenant_table_find(service, tenant);
     size_t limit_count = tenants->limit_count - (entry != NULL && is_limited(entry)) +
                          (limit->requests_per_s != 0 || limit->bytes_per_s != 0);
@@ -98,7 +98,8 @@ enum gfs_err tenant_table_set_limit(struct service *service, const struct tenant
     limit.requests_per_s = per_s[RATE_REQUESTS];
     limit.bytes_per_s = per_s[RATE_BYTES];
     size_t bytes = gfs__rate_limit__get_packed_size(&limit);
-    enum gfs_err err = changes_reserve(&service->changes, CHANGES_HEAD_BYTES + key_bytes + bytes);
+    enum gfs_err err =
+        changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + key_bytes + bytes);
     if (err == GFS_OK) {
         err = put_limit(service, tenant, &limit);
     }
@@ -106,22 +107,22 @@ enum gfs_err tenant_table_set_limit(struct service *service, const struct tenant
         return err;
     }
     if (bytes == 0) {
-        changes_delete(&service->changes, key, key_bytes);
+        changes_delete(service_changes(service), key, key_bytes);
     } else {
-        gfs__rate_limit__pack(&limit, changes_put(&service->changes, key, key_bytes, bytes));
+        gfs__rate_limit__pack(&limit, changes_put(service_changes(service), key, key_bytes, bytes));
     }
     return GFS_OK;
 }
 
-static enum gfs_err load_limit(struct service *service, const uint8_t *key, size_t key_bytes,
-                               const uint8_t *value, size_t value_bytes)
+static enum gfs_err load_limit(struct service *service, const struct change *stored)
 {
+    size_t key_bytes = stored->key_bytes;
     struct tenant tenant = {0};
     if (key_bytes > sizeof(tenant)) {
         return GFS_ERR_CORRUPT;
     }
-    memcpy(&tenant, key + 1, key_bytes - 1);
-    Gfs__RateLimit *limit = gfs__rate_limit__unpack(NULL, value_bytes, value);
+    memcpy(&tenant, stored->key + 1, key_bytes - 1);
+    Gfs__RateLimit *limit = gfs__rate_limit__unpack(NULL, stored->value_bytes, stored->value);
     bool is_valid = limit != NULL && limit->requests_per_s <= GFS_RATE_MAX &&
                     limit->bytes_per_s <= GFS_RATE_MAX && tenant.kind < TENANT_KINDS &&
                     tenant_key_bytes(&tenant) == key_bytes - 1;
@@ -130,19 +131,10 @@ static enum gfs_err load_limit(struct service *service, const uint8_t *key, size
     return err;
 }
 
-enum gfs_err service_tenants_init(struct service *service)
+static void service_tenants_free(struct service *service)
 {
-    service->tenants = service_alloc(service, sizeof(*service->tenants));
-    if (service->tenants == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    return service_load_kind(service, RECORD_KIND_RATE_LIMIT, load_limit);
-}
-
-void service_tenants_free(struct service *service)
-{
-    while (service->tenants != NULL && service->tenants->entries != NULL) {
-        forget(service->tenants, service->tenants->entries);
+    while (module_tenants(service)->entries != NULL) {
+        forget(module_tenants(service), module_tenants(service)->entries);
     }
 }
 
@@ -152,17 +144,18 @@ void tenant_table_count(struct service *service, const struct tenant *tenant,
                         const uint64_t counts[TENANT_COUNTERS])
 {
     struct tenant_entry *entry = tenant_table_find(service, tenant);
-    if (entry == NULL && weigh(counts) > 0 && unlimited_count(service->tenants) < UNLIMITED_MAX) {
-        entry = add(service->tenants, tenant);
+    if (entry == NULL && weigh(counts) > 0 &&
+        unlimited_count(module_tenants(service)) < UNLIMITED_MAX) {
+        entry = add(module_tenants(service), tenant);
     }
     for (size_t i = 0; entry != NULL && i < TENANT_COUNTERS; i++) {
         entry->counts[i] += counts[i];
     }
 }
 
-void service_tenants_tick(struct service *service)
+static void service_tenants_tick(struct service *service)
 {
-    struct service_tenants *tenants = service->tenants;
+    struct service_tenants *tenants = module_tenants(service);
     struct tenant_entry *entry, *next;
     size_t oldest = tenants->tick_count++ % TENANT_WINDOW_S;
     HASH_ITER (hh, tenants->entries, entry, next) {
@@ -196,7 +189,7 @@ static int compare(const void *a, const void *b)
 
 struct tenant_list tenant_table_list(const struct service *service, bool limited)
 {
-    struct service_tenants *tenants = service->tenants;
+    struct service_tenants *tenants = module_tenants(service);
     struct tenant_list list = {.entries = tenants->listed};
     size_t count = 0, of_kind[TENANT_KINDS] = {0};
     assert(HASH_COUNT(tenants->entries) <= TENANT_LIMITS_MAX + UNLIMITED_MAX);
@@ -220,9 +213,16 @@ uint64_t tenant_size_bytes(const struct service *service, const struct tenant *t
     }
     struct ns_resolved at;
     uint64_t bytes = 0, inodes = 0;
-    ns_resolve(service->parts.ns, (const uint8_t *)tenant->name, strlen(tenant->name), &at);
+    ns_resolve(service_ns(service), (const uint8_t *)tenant->name, strlen(tenant->name), &at);
     if (at.err == GFS_OK) {
-        ns_use(service->parts.ns, at.inode, &bytes, &inodes);
+        ns_use(service_ns(service), at.inode, &bytes, &inodes);
     }
     return bytes;
 }
+
+const struct master_module tenants_module = {
+    .state_bytes = sizeof(struct service_tenants),
+    .load = load_limit,
+    .each_second = service_tenants_tick,
+    .release = service_tenants_free,
+};

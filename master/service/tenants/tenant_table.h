@@ -25,17 +25,12 @@ struct tenant_list {
     size_t count;
 };
 
-enum gfs_err service_tenants_init(struct service *service) GFS_MUST_CHECK;
-void service_tenants_free(struct service *service);
-/* Each second. */
-void service_tenants_tick(struct service *service);
-
 /* NULL: it has no entry. */
 struct tenant_entry *tenant_table_find(const struct service *service, const struct tenant *tenant);
 /* Does nothing for a new tenant while the table is full of busy ones. */
 void tenant_table_count(struct service *service, const struct tenant *tenant,
                         const uint64_t counts[TENANT_COUNTERS]);
-/* Forgives the debt, and fills service->changes. TOO_LARGE: there are TENANT_LIMITS_MAX limits. */
+/* Forgives the debt, and fills service_changes. TOO_LARGE: there are TENANT_LIMITS_MAX limits. */
 enum gfs_err tenant_table_set_limit(struct service *service, const struct tenant *tenant,
                                     const uint64_t per_s[RATE_UNITS]) GFS_MUST_CHECK;
 /* As gfs_tenants. */

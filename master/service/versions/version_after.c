@@ -7,7 +7,7 @@
 static void order_arrival(struct service *service, uint64_t id, uint64_t change_before,
                           bool is_renamed)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct inode *file = NULL;
     struct ns_object object;
     struct ns_version version;
@@ -33,20 +33,20 @@ static void add_marker(struct service *service, const struct versions_after *aft
         service_version_prepare(service, change.object, &plan) == GFS_OK) {
         enum gfs_err ignored = ns_plan_apply(&change, &plan);
         (void)ignored;
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
     }
 }
 
 static void restore_id(struct service *service, const struct versions_after *after)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct inode *file = NULL;
     if (ns_inode(ns, after->relabeled, &file) == GFS_OK &&
         version_id_compare(ns_identify(ns, file).id, after->identity.id) != 0) {
-        enum gfs_err ignored =
-            ns_identity_fix(ns, file, &after->identity, service_wall_ms(), &service->changes);
+        enum gfs_err ignored = ns_identity_fix(ns, file, &after->identity, service_wall_ms(),
+                                               service_changes(service));
         (void)ignored;
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
     }
 }
 
@@ -67,12 +67,12 @@ void service_versions_end(struct service *service, const struct request *request
     }
     struct inode *file = NULL;
     if (after->creates && request->result.inode != 0 &&
-        ns_inode(service->parts.ns, request->result.inode, &file) == GFS_OK) {
+        ns_inode(service_ns(service), request->result.inode, &file) == GFS_OK) {
         order_arrival(service, request->result.inode, 0, false);
         const struct version_writer writer = {.writes = true,
                                               .only_created = true,
                                               .restores = after->restores,
-                                              .id = ns_identify(service->parts.ns, file).id};
+                                              .id = ns_identify(service_ns(service), file).id};
         version_set_writer(service, request->result.inode, after->client, writer);
     }
 }

@@ -71,11 +71,13 @@ static bool outdates_etag(const struct namespace *ns, const struct inode *file, 
 
 static enum gfs_err begin_version(struct service *service, struct inode *file, struct ns_begin how)
 {
-    enum gfs_err err =
-        journal_full(service->parts.journal) ? GFS_ERR_BUSY : service_snapshot_touch(service, file);
+    enum gfs_err err = journal_full(service_journal(service))
+                           ? GFS_ERR_BUSY
+                           : service_before_change(service, file);
     if (err == GFS_OK) {
-        err = ns_version_begin(service->parts.ns, file, how, service_wall_ms(), &service->changes);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        err = ns_version_begin(service_ns(service), file, how, service_wall_ms(),
+                               service_changes(service));
+        service_save(service);
     }
     return err;
 }

@@ -37,16 +37,16 @@ enum gfs_err service_version_check(struct op *op, const struct request *request,
     ns_version_resolve(request->ns, object, NULL, &name);
     const struct inode *current = name.at.inode;
     enum gfs_err err =
-        service_retention_check(op, request, ns_key_shadowed_file(request->ns, &name.at));
+        service_retention_check(request, ns_key_shadowed_file(request->ns, &name.at), op->detail);
     for (uint32_t i = 0; err == GFS_OK && i < plan->count; i++) {
         const struct ns_version_step *step = &plan->steps[i];
         if (step->kind == NS_STEP_ARCHIVE) {
             current = NULL;
         } else if (step->kind == NS_STEP_DROP) {
             ns_version_resolve(request->ns, object, &step->id, &name);
-            err = service_retention_check(op, request, name.at.inode);
+            err = service_retention_check(request, name.at.inode, op->detail);
         } else if (step->kind != NS_STEP_MARK) {
-            err = service_retention_check(op, request, current);
+            err = service_retention_check(request, current, op->detail);
         }
     }
     return err;
@@ -55,19 +55,19 @@ enum gfs_err service_version_check(struct op *op, const struct request *request,
 enum gfs_err version_prepare_name(struct service *service, const struct ns_object *object,
                                   const struct version_id *id)
 {
-    const struct namespace *ns = service->parts.ns;
+    const struct namespace *ns = service_ns(service);
     struct ns_version_name name;
     ns_version_resolve(ns, object, id, &name);
     bool may_change = true;
     for (const struct inode *dir = name.at.dir; dir != NULL;
          dir = dir != name.at.base ? ns_parent(ns, dir) : NULL) {
-        may_change &= sessions_recall_leases(service->sessions, inode_id(dir), NULL);
+        may_change &= sessions_recall_leases(service_sessions(service), inode_id(dir), NULL);
     }
     if (!may_change) {
         return GFS_ERR_BUSY;
     }
-    enum gfs_err err = service_snapshot_touch_name(service, &name.at);
-    return err == GFS_OK ? service_snapshot_touch_key(service, &name.at) : err;
+    enum gfs_err err = service_before_name_change(service, &name.at);
+    return err == GFS_OK ? service_before_key_change(service, &name.at) : err;
 }
 
 enum gfs_err service_version_prepare(struct service *service, const struct ns_object *object,
@@ -84,34 +84,34 @@ enum gfs_err service_version_prepare(struct service *service, const struct ns_ob
 
 enum gfs_err version_make_archive(struct service *service, const struct inode *bucket)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct ns_version_name name;
     ns_archive_resolve(ns, bucket, &name);
     if (ns_resolved_missing(&name.at) == 0) {
         return GFS_ERR_NOT_DIR;
     }
-    if (journal_full(service->parts.journal) ||
-        !sessions_recall_leases(service->sessions, inode_id(name.at.dir), NULL)) {
+    if (journal_full(service_journal(service)) ||
+        !sessions_recall_leases(service_sessions(service), inode_id(name.at.dir), NULL)) {
         return GFS_ERR_BUSY;
     }
-    enum gfs_err err = service_snapshot_touch_name(service, &name.at);
+    enum gfs_err err = service_before_name_change(service, &name.at);
     if (err == GFS_OK) {
-        err = ns_archive_make(ns, &name.at, service_wall_ms(), &service->changes);
-        service_snapshot_entered(service, &name.at);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        err = ns_archive_make(ns, &name.at, service_wall_ms(), service_changes(service));
+        service_name_added(service, &name.at);
+        service_save(service);
     }
     return err;
 }
 
 enum gfs_err version_order(struct service *service, const struct ns_object *object, bool is_new)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     const struct inode *file = ns_version_current(ns, object).file;
-    enum gfs_err err = file != NULL ? service_snapshot_touch(service, file) : GFS_OK;
+    enum gfs_err err = file != NULL ? service_before_change(service, file) : GFS_OK;
     if (err == GFS_OK) {
-        err = ns_version_order(ns, object, is_new, service_wall_ms(), &service->changes);
+        err = ns_version_order(ns, object, is_new, service_wall_ms(), service_changes(service));
     }
-    journal_append(service->parts.journal, &service->changes, NULL);
+    service_save(service);
     return err;
 }
 
@@ -124,15 +124,15 @@ static const struct ns_bin *no_bin(void *service, const struct ns_resolved *at, 
 
 static void entered(void *service, const struct ns_resolved *at)
 {
-    service_snapshot_entered(service, at);
+    service_name_added(service, at);
 }
 
 struct ns_version_change version_change_of(struct service *service, const struct ns_object *object)
 {
-    return (struct ns_version_change){.ns = service->parts.ns,
+    return (struct ns_version_change){.ns = service_ns(service),
                                       .object = object,
                                       .now_ms = service_wall_ms(),
-                                      .changes = &service->changes,
+                                      .changes = service_changes(service),
                                       .arg = service,
                                       .bin = no_bin,
                                       .entered = entered};

@@ -203,7 +203,7 @@ static enum gfs_err guard_next_version(struct guard *guard)
     if (err != GFS_OK || guard->unkept != NULL) {
         return err;
     }
-    return journal_full(guard->service->parts.journal)
+    return journal_full(service_journal(guard->service))
                ? GFS_ERR_BUSY
                : version_order(guard->service, &object, false);
 }
@@ -430,7 +430,7 @@ static enum gfs_err inspect(struct guard *guard)
 static bool is_held(const struct service *service, const struct request *request)
 {
     struct inode *file = NULL;
-    if (service->snapshots == NULL || (request->type->flags & REQUEST_READ_ONLY) != 0) {
+    if (!service_is_copying(service) || (request->type->flags & REQUEST_READ_ONLY) != 0) {
         return false;
     }
     if (request->file.access == REQUEST_FILE_WRITE &&
@@ -455,18 +455,19 @@ static bool is_done(const struct service *service, const struct request *request
 {
     struct opwindow_result result;
     return request->op_id.len > 0 &&
-           opwindow_find(service->parts.window, service_retrier(request->rpc), request->op_id.data,
-                         request->op_id.len, request->rpc->type, &result);
+           opwindow_find(service_parts(service)->window, service_retrier(request->rpc),
+                         request->op_id.data, request->op_id.len, request->rpc->type, &result);
 }
 
-bool service_versions_admit(struct service *service, const struct request *request,
-                            const struct versions_kept *kept, versions_resume_fn *resume,
-                            struct versions_after *ret_after)
+/* False: it has taken the request, and refuses it or continues it once the versions that it would
+ * destroy are copied. */
+static bool admit(struct service *service, const struct request *request,
+                  struct versions_after *ret_after)
 {
-    struct guard guard = {.service = service,
-                          .request = request,
-                          .keep = {.kept = *kept, .resume = resume},
-                          .after = ret_after};
+    struct guard guard = {.service = service, .request = request, .after = ret_after};
+    if (request->saved != NULL) {
+        guard.keep.kept = *(const struct versions_kept *)request->saved;
+    }
     memset(ret_after, 0, offsetof(struct versions_after, left.key));
     if (is_done(service, request)) {
         return true;
@@ -492,9 +493,23 @@ bool service_versions_admit(struct service *service, const struct request *reque
     return false;
 }
 
-bool service_versions_readmit(struct service *service, const struct request *request)
+static void guard_request(struct service *service, struct request *request)
+{
+    struct versions_after after;
+    if (admit(service, request, &after)) {
+        pipeline_proceed(service, request);
+        service_versions_end(service, request, &after);
+    }
+}
+
+static bool may_resume(struct service *service, const struct request *request)
 {
     struct versions_after after = {0};
     struct guard guard = {.service = service, .request = request, .after = &after};
     return !is_held(service, request) && inspect(&guard) == GFS_OK && guard.unkept == NULL;
 }
+
+const struct master_module versions_module = {
+    .guard = guard_request,
+    .may_resume = may_resume,
+};

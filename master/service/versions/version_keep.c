@@ -30,15 +30,15 @@ static enum ns_visit visit_inode(void *arg, struct inode *inode)
  * notice a write only if that drops an ETag. */
 static enum gfs_err fix_identity(struct service *service, struct inode *file)
 {
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     const struct object_identity identity = ns_identify(ns, file);
     if (identity.is_recorded) {
         return GFS_OK;
     }
-    enum gfs_err err = service_snapshot_touch(service, file);
+    enum gfs_err err = service_before_change(service, file);
     if (err == GFS_OK) {
-        err = ns_identity_fix(ns, file, &identity, service_wall_ms(), &service->changes);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        err = ns_identity_fix(ns, file, &identity, service_wall_ms(), service_changes(service));
+        service_save(service);
     }
     return err;
 }
@@ -75,7 +75,7 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
             keep->keep.rule == NS_KEEP_IDS) {
             err = ns_version_copy_lock(&change, file, added);
         }
-        journal_append(service->parts.journal, &service->changes, NULL);
+        service_save(service);
         if (added != NULL) {
             service_retain_closed(service, added);
         }
@@ -87,13 +87,14 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
 static enum gfs_err copy_some(struct op *op, struct ns_snapshot *copy)
 {
     struct service *service = op->service;
-    struct namespace *ns = service->parts.ns;
+    struct namespace *ns = service_ns(service);
     struct inode *file = NULL;
     bool more = !copy->built;
     enum gfs_err err = ns_inode_live(ns, copy->walk.top, &file);
     if (err == GFS_OK && more) {
-        err = ns_snapshot_run(ns, copy, COPY_SLICE, service_wall_ms(), &service->changes, &more);
-        journal_append(service->parts.journal, &service->changes, NULL);
+        err = ns_snapshot_run(ns, copy, COPY_SLICE, service_wall_ms(), service_changes(service),
+                              &more);
+        service_save(service);
     }
     if (err == GFS_OK && !more) {
         err = add_copy(op, file, copy);
@@ -128,7 +129,8 @@ static void done(struct op *take_op)
 {
     struct service *service = take_op->service;
     const struct version_keep keep = *(const struct version_keep *)take_op->state;
-    keep.resume(service, op_give_up_request(take_op), &keep.kept);
+    /* A tree has not changed since it was authorized, because it was held. */
+    pipeline_continue(service, op_give_up_request(take_op), keep.kept.tops[0], &keep.kept);
 }
 
 void version_keep_begin(struct op *take_op, const struct inode *top,

@@ -19,6 +19,10 @@ struct service_version_writer {
     UT_hash_handle hh;
 };
 
+struct service_version_writers {
+    struct service_version_writer *table;
+};
+
 static struct writer_key key_of(uint64_t inode, const uint8_t *client)
 {
     struct writer_key key = {.inode = inode};
@@ -30,9 +34,9 @@ static struct writer_key key_of(uint64_t inode, const uint8_t *client)
 static struct service_version_writer *take(struct service *service, struct writer_key key)
 {
     struct service_version_writer *writer = NULL;
-    HASH_FIND(hh, service->version_writers, &key, sizeof(key), writer);
+    HASH_FIND(hh, module_version_writers(service)->table, &key, sizeof(key), writer);
     if (writer != NULL) {
-        HASH_DEL(service->version_writers, writer);
+        HASH_DEL(module_version_writers(service)->table, writer);
     }
     return writer;
 }
@@ -42,7 +46,7 @@ struct version_writer version_get_writer(struct service *service, uint64_t inode
 {
     const struct writer_key key = key_of(inode, client);
     const struct service_version_writer *writer = NULL;
-    HASH_FIND(hh, service->version_writers, &key, sizeof(key), writer);
+    HASH_FIND(hh, module_version_writers(service)->table, &key, sizeof(key), writer);
     return writer != NULL ? writer->value : (struct version_writer){0};
 }
 
@@ -55,20 +59,26 @@ void version_set_writer(struct service *service, uint64_t inode, const uint8_t *
                         struct version_writer value)
 {
     version_remove_writer(service, inode, client);
-    struct service_version_writer *writer = HASH_COUNT(service->version_writers) < WRITERS_MAX
-                                                ? malloc(sizeof(*writer))
-                                                : take(service, service->version_writers->key);
+    struct service_version_writer *writer =
+        HASH_COUNT(module_version_writers(service)->table) < WRITERS_MAX
+            ? malloc(sizeof(*writer))
+            : take(service, module_version_writers(service)->table->key);
     if (writer != NULL) {
         writer->key = key_of(inode, client);
         writer->value = value;
         writer->value.changed_ms = loop_now_ms();
-        HASH_ADD(hh, service->version_writers, key, sizeof(writer->key), writer);
+        HASH_ADD(hh, module_version_writers(service)->table, key, sizeof(writer->key), writer);
     }
 }
 
-void service_versions_free(struct service *service)
+static void service_versions_free(struct service *service)
 {
-    while (service->version_writers != NULL) {
-        free(take(service, service->version_writers->key));
+    while (module_version_writers(service)->table != NULL) {
+        free(take(service, module_version_writers(service)->table->key));
     }
 }
+
+const struct master_module version_writers_module = {
+    .state_bytes = sizeof(struct service_version_writers),
+    .release = service_versions_free,
+};

@@ -5,6 +5,38 @@
 #include "master/service/chunks/chunks.h"
 #include "versions.h"
 
+/* ---- version_guard.c: a stage of every request ---- */
+
+/* What was done for a request just now. 0: none. */
+struct versions_kept {
+    uint64_t tops[REQUEST_PATHS_MAX]; /* directories whose files were kept */
+    uint64_t file;                    /* whose leases have ended */
+};
+
+/* What remains to be done after a request. */
+struct versions_after {
+    bool applies;
+    bool creates;
+    bool renames;  /* the files in `moved` get a name, and stay as they are */
+    bool restores; /* it creates the file in an archive */
+    uint8_t client[GFS_UUID_BYTES];
+    struct {
+        uint64_t inode; /* 0: none */
+        uint64_t change;
+    } moved[REQUEST_PATHS_MAX];
+    uint64_t relabeled; /* a file whose new record must not change its identity; 0: none */
+    struct object_identity identity;
+    /* The owner and the key of a file that may be leaving it; bucket is NULL if there is none. */
+    uint32_t uid, gid;
+    struct ns_object left; /* last: the key is not initialized */
+};
+
+/* ---- version_after.c ---- */
+
+/* In the same turn, when the request has run. Its message may be gone. */
+void service_versions_end(struct service *service, const struct request *request,
+                          const struct versions_after *after);
+
 /* ---- version_change.c ---- */
 
 /* For a change that is no request's own. It keeps no history of names. */
@@ -26,7 +58,6 @@ struct version_keep {
     bool only_leases; /* nothing is copied */
     bool frees_space; /* the request removes what is copied, so quotas do not apply */
     struct versions_kept kept;
-    versions_resume_fn *resume;
 };
 /* Copies the unkept versions at or below `top` into their archives, and then resumes the request.
  */

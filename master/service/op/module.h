@@ -1,0 +1,136 @@
+/*
+ * module: how a feature joins the master. Layer 6. docs/internals/master.md has the drawing.
+ *
+ * A module is a row of modules.tbl and a `const struct master_module`. The core calls no feature by
+ * name. A feature calls those that it needs through their headers, and the others through a hook.
+ */
+#ifndef MASTER_SERVICE_MODULE_H
+#define MASTER_SERVICE_MODULE_H
+
+#include <stddef.h>
+
+#include "request.h"
+
+typedef void service_fenced_fn(struct service *service, uint64_t session);
+
+/* All members are optional. Hooks run on the metadata loop, in the order of the table. */
+struct master_module {
+    size_t state_bytes; /* the core allocates it, zeroed, before any hook runs */
+
+    /* ---- life ---- */
+    enum gfs_err (*init)(struct service *service);
+    /* After `init`, for each stored record that records.tbl gives to the module. */
+    enum gfs_err (*load)(struct service *service, const struct change *record);
+    void (*start)(struct service *service);     /* after `load`, before the next module's `init` */
+    void (*configure)(struct service *service); /* after the start, and when an option changes */
+    /* Every 100 ms while the journal works, in four passes. */
+    void (*tick)(struct service *service);
+    void (*maintain)(struct service *service); /* not while the metadata is outdated */
+    void (*each_second)(struct service *service);
+    void (*end_tick)(struct service *service);
+    /* In reverse order, and also after an `init` that has failed. See service_stop and the like. */
+    void (*stop)(struct service *service);
+    void (*join)(struct service *service);
+    void (*release)(struct service *service);
+
+    /* ---- the stages of a request: pipeline.h ---- */
+    /* False: it has taken the request, to refuse it or to pass it to pipeline_restart. */
+    bool (*receive)(struct service *service, struct rpc_request *request);
+    /* Before authorization. *ret_why explains an error. */
+    enum gfs_err (*identify)(struct service *service, struct request *request,
+                             const char **ret_why);
+    /* In the order of guards.tbl. It calls pipeline_proceed, or takes the request. */
+    void (*guard)(struct service *service, struct request *request);
+    /* In its place, for a postponed change. False: the client must send it again. */
+    bool (*may_resume)(struct service *service, const struct request *request);
+    /* Refuses a change, also one that is replayed. */
+    enum gfs_err (*check)(const struct request *request, char ret_detail[RPC_DETAIL_MAX_BYTES]);
+    /* These bracket the turn of the loop in which the request is service_current_request. */
+    void (*enter)(struct service *service, struct request *request);
+    void (*leave)(struct service *service);
+    /* For a change that is no retry. False: it has ended the op, and the client tries again. */
+    bool (*admit)(struct op *take_op, const struct request *request);
+    /* Just before and after `apply`. `applied` also runs if that fails, but only after changes. */
+    request_stage_fn *prepare;
+    void (*applied)(struct service *service, const struct request *request);
+    /* Just before and after a successful change is journaled. Then its message may be gone. */
+    void (*commit)(struct op *op, const struct request *request);
+    void (*committed)(struct service *service, const struct request *request);
+
+    /* ---- replies ---- */
+    void (*describe)(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
+    void (*explain)(struct op *op); /* may rewrite op->err and op->detail */
+    /* Before a read's dependencies are found: may call ns_pending_ignore, which the core undoes. */
+    void (*read)(const struct op *op);
+    bool (*reply)(struct op *op); /* to a successful change. True: it has sent op->reply */
+    /* A connection that has carried a request with REQUEST_WATCHES_CONN. */
+    void (*closed)(struct service *service, struct rpc_conn *conn);
+
+    /* ---- the journal: as struct journal_observer ---- */
+    void (*appended)(struct service *service, const struct changes *changes, uint64_t sequence,
+                     bool is_early);
+    void (*durable)(struct service *service);
+
+    /* ---- inodes and names: see the functions service_before_change and the like ---- */
+    enum gfs_err (*check_write)(const struct namespace *ns, const struct inode *file,
+                                char *ret_detail);
+    enum gfs_err (*before_change)(struct service *service, const struct inode *inode);
+    enum gfs_err (*before_name_change)(struct service *service, const struct ns_resolved *at);
+    void (*name_added)(struct service *service, const struct ns_resolved *before);
+    bool (*is_copying)(const struct service *service);
+
+    /* ---- sessions ---- */
+    /* The last session that had the file open for writing has closed it. */
+    void (*writers_closed)(struct service *service, struct inode *file);
+    /* The session has closed its last handle of the file, or has ended and is fenced. */
+    void (*file_closed)(struct service *service, uint64_t session, uint64_t inode);
+    void (*grace_ended)(
+        struct service *service); /* unlinked files that nobody reclaimed are gone */
+    /* Calls `done` from a later tick, once no write of the session to these files can be applied.
+     * unknown_files: it may have others open, through an earlier leader. NO_MEMORY. One module has
+     * it. REQUIRES: the session gets no lease any more, not even for a request that is waiting. */
+    enum gfs_err (*fence)(struct service *service, uint64_t session, const uint64_t *files,
+                          size_t file_count, bool unknown_files, service_fenced_fn *done);
+
+    /* ---- chunks ---- */
+    /* True while the module works on this chunk, or is creating this handle. */
+    bool (*uses_chunk)(const struct service *service, uint64_t handle);
+    /* A client has got its lease. is_tracked: through a session that has the file open. */
+    void (*chunk_leased)(struct service *service, uint64_t handle, bool is_tracked);
+    void (*chunk_in_doubt)(struct service *service, uint64_t handle); /* it needs a settle round */
+    void (*chunk_collected)(struct service *service,
+                            const struct chunk *chunk); /* before it goes */
+};
+
+enum module_id {
+#define MODULE(name, state) MODULE_##name,
+#include "modules.tbl"
+#undef MODULE
+    MODULE_COUNT
+};
+
+void *service_module_state(const struct service *service, enum module_id id) SERVICE_GETTER;
+
+/* module_NAME(service) is the module's state. Most of the types are complete only in one file. */
+#define MODULE(name, state)                                           \
+    extern const struct master_module name##_module;                  \
+    static inline state *module_##name(const struct service *service) \
+    {                                                                 \
+        return service_module_state(service, MODULE_##name);          \
+    }
+#include "modules.tbl"
+#undef MODULE
+
+/* By the position of a hook in struct master_module: the modules that have it, and then NULL. */
+#define MODULE_HOOKS (sizeof(struct master_module) / sizeof(void (*)(void)))
+extern const struct master_module *modules_by_hook[MODULE_HOOKS][MODULE_COUNT + 1];
+
+/* Runs the statement that follows for each module that has the hook, which is in `module`. */
+#define FOR_MODULES_WITH(hook)                                                                  \
+    for (const struct master_module *const *                                                    \
+             next_module =                                                                      \
+                modules_by_hook[offsetof(struct master_module, hook) / sizeof(void (*)(void))], \
+            *module = *next_module;                                                             \
+         module != NULL; module = *++next_module)
+
+#endif
