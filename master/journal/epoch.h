@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "gfs_err.h"
-#include "master/lease/lease.h"
+#include "master/tables/tables.h"
 
 #define EPOCH_MAX (UINT32_MAX >> LEASE_EPOCH_SHIFT)
 

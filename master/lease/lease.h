@@ -43,8 +43,8 @@
 
 #include "gfs_err.h"
 #include "gfs_limits.h"
+#include "master/tables/tables.h"
 
-#define LEASE_EPOCH_SHIFT       12
 #define LEASE_OFFSET_LIMIT      (1u << (LEASE_EPOCH_SHIFT - 1))
 #define LEASE_VERSION_FIRST     1u /* of a fresh chunk */
 #define LEASE_CHUNK_WAITERS_MAX 256u
@@ -62,11 +62,6 @@ struct lease_options {
     /* Where a chunk's versions begin within an epoch; below LEASE_OFFSET_LIMIT. It is random: a
      * master on a copy of the directory has the same epoch. */
     uint32_t version_offset;
-};
-
-/* The shell embeds it in what it keeps of a request. */
-struct lease_waiter {
-    struct lease_waiter *next;
 };
 
 struct lease_grant {

@@ -50,12 +50,6 @@ struct ns_latecomer {
     UT_hash_handle hh;
 };
 
-/* ---- the beginning -------------------------------------------------------------------------- */
-uint64_t ns_removals(const struct namespace *ns)
-{
-    return ns->past.next_seq + ns->late_removals + 1;
-}
-
 /* Checks that a copy of the inode can get this name. */
 static enum gfs_err snapshot_check_target(const struct namespace *ns, uint64_t top_id,
                                           const struct ns_resolved *to)

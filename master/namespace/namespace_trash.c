@@ -203,3 +203,9 @@ struct inode *ns_anonymous_oldest(const struct namespace *ns, int64_t *ret_seen_
     }
     return inode;
 }
+
+/* ---- the beginning -------------------------------------------------------------------------- */
+uint64_t ns_removals(const struct namespace *ns)
+{
+    return ns->past.next_seq + ns->late_removals + 1;
+}

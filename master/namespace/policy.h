@@ -100,4 +100,10 @@ enum gfs_err ns_quota_reserve(struct namespace *ns, const struct inode *file,
 /* Describes the last QUOTA error: directory, limit, use. Call before the tree changes. */
 void ns_refusal_text(const struct namespace *ns, char *ret_text, size_t text_bytes);
 
+/* ---- retention_default.c ---- */
+/* Whether new files in the directory get a retention. `dir` may be NULL. */
+bool ns_retention_has_default(const struct namespace *ns, const struct inode *dir);
+/* A counter that changes whenever a file becomes protected. */
+uint64_t ns_retention_changes(const struct namespace *ns);
+
 #endif

@@ -71,17 +71,6 @@ bool ns_retention_is_used(const struct namespace *ns)
     return ns->retention.records > 0;
 }
 
-bool ns_retention_has_default(const struct namespace *ns, const struct inode *dir)
-{
-    const struct retention_rules rules = retention_rules_of(ns, dir);
-    return retention_applies(&rules);
-}
-
-uint64_t ns_retention_changes(const struct namespace *ns)
-{
-    return ns->retention.changes;
-}
-
 bool ns_retention_may_release(const struct namespace *ns, const struct ns_user *user,
                               const struct inode *file)
 {

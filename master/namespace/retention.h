@@ -34,10 +34,6 @@ void ns_retention_show(const struct namespace *ns, const struct inode *inode, in
 bool ns_retention_in_grace(const struct namespace *ns, const struct inode *file);
 /* False: no file has a retention or a legal hold, and no directory has object lock. */
 bool ns_retention_is_used(const struct namespace *ns);
-/* Whether new files in the directory get a retention. `dir` may be NULL. */
-bool ns_retention_has_default(const struct namespace *ns, const struct inode *dir);
-/* A counter that changes whenever a file becomes protected. */
-uint64_t ns_retention_changes(const struct namespace *ns);
 /* Whether the user may bypass the file's governance retention, and release its legal hold. */
 bool ns_retention_may_release(const struct namespace *ns, const struct ns_user *user,
                               const struct inode *file);

@@ -165,3 +165,14 @@ void retention_note_name(struct namespace *ns, struct inode *inode, const struct
         retention_set_due(ns, inode, true);
     }
 }
+
+bool ns_retention_has_default(const struct namespace *ns, const struct inode *dir)
+{
+    const struct retention_rules rules = retention_rules_of(ns, dir);
+    return retention_applies(&rules);
+}
+
+uint64_t ns_retention_changes(const struct namespace *ns)
+{
+    return ns->retention.changes;
+}

@@ -37,6 +37,7 @@
 #include "trash_yield.h"
 #include "uptime.h"
 #include "version_plan.h"
+#include "version_record.h"
 #include "versions.h"
 #include "xattr.h"
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "inode.h"
-#include "versions.h"
+#include "version_record.h"
 #include "xattr.h"
 
 static const struct ns_bytes NAME = {(const uint8_t *)OBJECT_RECORD_XATTR,

@@ -13,6 +13,7 @@
 
 #include "common/objects/objects.h"
 #include "keys.h"
+#include "version_record.h"
 
 /* A key in a bucket. The pointers are valid for one turn of the loop. */
 struct ns_object {
@@ -76,22 +77,5 @@ enum gfs_err ns_version_find_archived(const struct namespace *ns, const struct n
                                       struct ns_version *ret_version) GFS_MUST_CHECK;
 /* For a version made now, which is to be newer than `newest`. */
 uint64_t ns_version_stamp(const struct ns_version *newest, int64_t now_ms);
-
-/* ---- version_record.c: the record of a file ---- */
-
-struct object_identity ns_identify(const struct namespace *ns, const struct inode *file);
-/* As if the file had this record. */
-struct object_identity ns_identify_with(const struct inode *file, struct ns_bytes record);
-/* Whether its record has an ETag, even one that is not valid at present. */
-bool ns_has_etag(const struct namespace *ns, const struct inode *file);
-/* These fail as ns_setattr. See object_record_fix and object_record_outdate. */
-enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
-                             const struct object_identity *identity, int64_t now_ms,
-                             struct changes *changes) GFS_MUST_CHECK;
-/* As ns_identity_outdate, but only from the file's next commit on. REQUIRES: it is archived. */
-enum gfs_err ns_identity_outdate_later(struct namespace *ns, struct inode *file, uint64_t stamp,
-                                       int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
-enum gfs_err ns_identity_outdate(struct namespace *ns, struct inode *file, uint64_t stamp,
-                                 int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
 
 #endif

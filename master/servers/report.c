@@ -1,6 +1,6 @@
 #include "report.h"
 
-#include "master/lease/lease.h"
+#include "master/tables/tables.h"
 
 enum report_verdict report_judge(const struct report_chunk *chunk,
                                  const struct report_replica *replica, uint32_t epoch)

@@ -7,6 +7,7 @@
 
 #include "changes.h"
 #include "index.h"
+#include "lease_types.h"
 #include "records.h"
 #include "slab.h"
 

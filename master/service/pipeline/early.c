@@ -152,9 +152,6 @@ static bool add_dirs(const struct namespace *ns, const struct request_path *path
         ns_is_removed(ns, at->base)) {
         return false;
     }
-    if (ns_versioned_bucket(ns, at->dir != NULL ? at->dir : ns_parent(ns, at->base)) != NULL) {
-        return false; /* a replay would not keep the versions */
-    }
     if (at->dir != NULL) {
         plan->dirs[plan->dir_count++] = inode_id(at->dir);
     }
