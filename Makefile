@@ -86,7 +86,9 @@ rooms = $(wildcard $(1)/*/*.c $(1)/*/*/*.c)
 DAEMON_O  := $(call obj,$(wildcard common/http/*.c common/confine/*.c))
 READDIR_O := $(call obj,common/kv/kv_readdir.c)
 COMMON_O  := $(filter-out $(DAEMON_O) $(READDIR_O),$(call obj,$(call rooms,common)))
-MASTER_O  := $(call obj,master/master.c master/master_end.c master/master_foreign.c master/grow.c master/stamp.c $(call rooms,master))
+WEB_O     := $(call obj,$(wildcard master/cluster/web/*.c))
+MASTER_O  := $(filter-out $(WEB_O),$(call obj,master/master.c master/master_end.c master/master_foreign.c \
+             master/grow.c master/stamp.c $(call rooms,master)))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
 CLIENT_O  := $(call obj,$(call rooms,client/lib))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
@@ -141,7 +143,7 @@ $(BUILD)/.deps-%: tools/deps.sh tools/packages.txt
 $(BUILD)/.libraft: tools/libraft.sh | $(BUILD)/.deps-build
 	@tools/libraft.sh
 	@touch $@
-$(call obj,$(wildcard master/raft/*.c tests/raft/*.c)): | $(BUILD)/.libraft
+$(call obj,$(wildcard master/cluster/raft/*.c tests/raft/*.c)): | $(BUILD)/.libraft
 
 .PHONY: deps
 deps:
@@ -213,18 +215,18 @@ $(LIBGFS_SO): $(LIBGFS_SO).0
 MIXED := $(BUILD)/mixed
 $(MIXED)/raft.h: tools/other_libraft.sh | $(BUILD)/.libraft
 	$(Q)tools/other_libraft.sh $(MIXED)
-$(BUILD)/obj/mixed/%.o: master/raft/%.c $(MIXED)/raft.h | $(PROTO_H)
+$(BUILD)/obj/mixed/%.o: master/cluster/raft/%.c $(MIXED)/raft.h | $(PROTO_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CC) -I$(MIXED) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) -MMD -MP -c -o $@ $<
 $(MIXED)/gfs-master: RAFT_LIBS = $(MIXED)/libraft.a
-$(MIXED)/gfs-master: $(patsubst master/raft/%.c,$(BUILD)/obj/mixed/%.o,$(wildcard master/raft/*.c))
+$(MIXED)/gfs-master: $(patsubst master/cluster/raft/%.c,$(BUILD)/obj/mixed/%.o,$(wildcard master/cluster/raft/*.c))
 
 $(BIN)/gfs-master $(SHARED)/gfs-master $(MIXED)/gfs-master: \
     $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c \
-    health_metrics.c web.c web_json.c web_rights.c web_status.c probe.c)) \
+    health_metrics.c probe.c)) $(WEB_O) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
-$(BUILD)/obj/master/web.o: master/web.html
+$(BUILD)/obj/master/web.o: master/cluster/web/web.html
 $(BUILD)/obj/client/s3/console/console.o: $(wildcard client/s3/console/static/*)
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/network.c chunkserver/pages.c) \
@@ -310,7 +312,7 @@ $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)
 
 # The simulator of a group of masters, see tests/raft/raft_sim.h: the core alone.
 RAFT_SIM_O := $(call obj,$(wildcard tests/raft/raft_sim*.c))
-RAFT_CORE_O := $(call obj,$(wildcard master/raft/raft_co*.c master/raft/raft_lib*.c) master/raft/raft_wire.c) \
+RAFT_CORE_O := $(call obj,$(wildcard master/cluster/raft/raft_co*.c master/cluster/raft/raft_lib*.c) master/cluster/raft/raft_wire.c) \
                $(BUILD)/proto/raft.pb-c.o $(call obj,common/base/err.c common/base/need.c)
 raft_sim_link = $(CC) $(CFLAGS) $(LDFLAGS) -o $(1) $(2) $(PKG_LIBS) $(RAFT_LIBS)
 $(BUILD)/tests/test_raft_sim: $(RAFT_SIM_O)
@@ -327,7 +329,7 @@ SIM_O     := $(call obj,$(SIM_SRC)) $(HISTORY_O)
 SIM_OUT   := $(filter-out common/rpc/rpc_table.c common/rpc/rpc_stats.c \
              common/rpc/rpc_trace.c,$(wildcard common/rpc/rpc_*.c)) common/kv/kv.c common/kv/kv_error.c \
              common/kv/kv_iter.c common/kv/kv_scan.c common/kv/kv_sealed.c common/loop/loop.c \
-             common/kv/kv_reader.c common/kv/kv_io.c master/journal/epoch.c common/auth/auth_ca.c \
+             common/kv/kv_reader.c common/kv/kv_io.c master/core/journal/epoch.c common/auth/auth_ca.c \
              chunkserver/store/log/segment_file.c
 SIM_UNDER := $(filter-out $(call obj,$(SIM_OUT)),$(COMMON_O) $(MASTER_O) $(CS_O) $(CLIENT_O) $(VFS_O))
 SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \

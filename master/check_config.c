@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "master/group/group.h"
+#include "master/cluster/group/group.h"
 
 bool check_config_audit_dir(const struct master_options *options)
 {

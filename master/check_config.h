@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #include "common/process/process.h"
-#include "master/service/service.h"
+#include "master/core/service/core.h"
 
 #define CHECK_CONFIG_AUDIT_DIR "--audit-dir must exist and be writable"
 

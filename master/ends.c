@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "common/process/process.h"
-#include "master/backup/backup.h"
-#include "master/group/group.h"
-#include "master/rebuild/rebuild.h"
-#include "master/service/service.h"
+#include "master/cluster/backup/backup_module.h"
+#include "master/cluster/group/group.h"
+#include "master/cluster/rebuild/rebuild.h"
+#include "master/core/service/core.h"
 
 bool ends_backup(const struct master_options *options)
 {

@@ -3,7 +3,7 @@
 #include <stddef.h>
 
 #include "common/process/process.h"
-#include "master/group/group.h"
+#include "master/cluster/group/group.h"
 
 #define GROW_AGAIN_MS 500u
 

@@ -2,6 +2,7 @@
 
 #include "common/health/health.h"
 #include "common/metrics/metrics.h"
+#include "master/cluster/status/status.h"
 
 #define LABELS_BYTES (64U + HEALTH_VERSION_BYTES)
 

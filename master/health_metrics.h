@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "group.pb-c.h"
-#include "master/service/service.h"
+#include "master/core/service/core.h"
 
 /* masters NULL: they are not known yet. */
 void health_metrics_write(struct service *service, const Gfs__MastersReply *masters, FILE *out);

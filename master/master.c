@@ -5,13 +5,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/kv/kv.h"
 #include "common/metrics/metrics.h"
 #include "common/token/token.h"
 #include "gfs_facts.h"
-#include "master/tell/telling.h"
+#include "master/chunks/lease/lease.h"
+#include "master/cluster/copies/copies.h"
+#include "master/cluster/lineage/lineage_module.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/cluster/shadow/shadow.h"
+#include "master/fs/image/images.h"
 
 #define DAMAGE_ALONE                                                          \
     "; check the disk, keep this directory, and start with a new --data and " \
@@ -103,13 +107,6 @@ static uint64_t random_u64(void)
     return value ^ ((uint64_t)uuid[0] << 56) ^ ((uint64_t)uuid[1] << 48);
 }
 
-static int64_t wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static void prepare_memory(struct master *master)
 {
     master->metadata.kv = master->kv;
@@ -131,7 +128,7 @@ static enum gfs_err fill_memory(struct master *master, char *ret_detail)
     if (master->shadow != NULL) {
         shadow_set(master->shadow, NULL);
     }
-    return metadata_load(metadata, wall_ms(), ret_detail);
+    return metadata_load(metadata, clock_wall_ms(), ret_detail);
 }
 
 static bool load(struct master *master)
@@ -145,7 +142,7 @@ static bool load(struct master *master)
         ns_cluster_id(master->metadata.ns, cluster_id);
         err = start_ids(master);
     } else if (err == GFS_ERR_NOT_FOUND && uuid_is_zero(master->dir.cluster_id)) {
-        err = format(master, cluster_id, wall_ms());
+        err = format(master, cluster_id, clock_wall_ms());
     }
     if (err != GFS_OK) {
         return master_complain("metadata", err, detail[0] != '\0' ? detail : NULL);
@@ -202,7 +199,7 @@ static bool begin_run(struct master *master, uint32_t *ret_epoch)
     const struct lineage_start start = {
         .id = random_u64(),
         .random = random_u64(),
-        .now_ms = wall_ms(),
+        .now_ms = clock_wall_ms(),
         .epoch = *ret_epoch,
         .announced = master->group != NULL, /* a leader leaves its term on the chunkservers */
     };
@@ -358,7 +355,7 @@ static void on_news(void *arg, struct group_news *news)
     if (master->stopping) {
         return;
     }
-    metadata_follow(metadata, news, wall_ms());
+    metadata_follow(metadata, news, clock_wall_ms());
     if (metadata->damaged) {
         group_mend(master->group);
     }

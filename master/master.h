@@ -20,11 +20,12 @@
 #include "common/audit/audit.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
-#include "master/group/group.h"
+#include "master/cluster/group/group.h"
+#include "master/cluster/metadata/metadata.h"
+#include "master/cluster/servers/servers.h"
+#include "master/core/journal/journal.h"
+#include "master/core/service/core.h"
 #include "master/grow.h"
-#include "master/journal/journal.h"
-#include "master/metadata/metadata.h"
-#include "master/service/service.h"
 #include "master/stamp.h"
 
 #define MASTER_NET_MAX 16

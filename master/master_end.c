@@ -3,7 +3,9 @@
 
 #include "common/kv/kv.h"
 #include "common/token/token.h"
-#include "master/tell/telling.h"
+#include "master/cluster/copies/copies.h"
+#include "master/cluster/lineage/lineage_module.h"
+#include "master/cluster/shadow/shadow.h"
 
 #define LEAVE_MAX_MS       3000u
 #define LEAVE_HAND_OVER_MS 1000u

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "master.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/cluster/shadow/shadow.h"
 
 struct refusal {
     struct loop_task task;

@@ -2,7 +2,7 @@
 
 #include "common/metrics/metrics.h"
 #include "health_metrics.h"
-#include "web_status.h"
+#include "master/cluster/status/status.h"
 
 static void each_master(FILE *out, const char *name, const struct masters_seen *from)
 {
@@ -83,7 +83,7 @@ static void ask_status(void *arg, struct http_request *take_request)
 const struct http_page master_pages[] = {
     {"/", "text/html; charset=utf-8", write_page, NULL},
 #define WEB_CALL(path, type, request, hide) {"/api/" path, "application/json", NULL, ask},
-#include "web.tbl"
+#include "master/cluster/web/web.tbl"
 #undef WEB_CALL
     {"/api/status", "application/json", NULL, ask_status},
     {"/metrics", METRICS_TYPE, write_metrics, NULL},

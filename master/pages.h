@@ -4,8 +4,8 @@
 
 #include "common/http/http.h"
 #include "master.h"
+#include "master/cluster/web/web.h"
 #include "masters_seen.h"
-#include "web.h"
 
 /* The arg of all master_pages. */
 struct pages {

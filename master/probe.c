@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "master/cluster/servers/servers_module.h"
 #include "rpc.pb-c.h"
 
 #define CALLS_MAX  8U /* at once */

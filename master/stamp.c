@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "master/namespace/tree.h"
+#include "master/fs/tree/tree.h"
 
 _Static_assert(DAEMON_FORMAT_MASTER_MAX == RECORD_FORMAT,
                "the stamp repeats the metadata's format");

@@ -11,16 +11,31 @@ import re
 import floors
 
 CORE_FOLDERS = {
-    "chunkserver/mutation", "client/mount/nodes", "client/lib/replay", "client/lib/retry",
-    "master/chunks",
-    "common/coding", "common/objects", "master/convert", "master/events", "master/replay",
-    "master/heat", "master/lease", "master/limits", "master/locks", "master/namespace",
-    "common/health", "master/frontends",
-    "master/raft", "master/repair", "master/servers", "master/sessions", "master/tables",
-    "common/rate",
-    "master/ca",
+    "chunkserver/mutation", "client/lib/replay", "client/lib/retry", "client/mount/nodes",
+    "common/coding", "common/health", "common/objects", "common/rate",
+    "master/chunks/coding", "master/chunks/compare", "master/chunks/heat", "master/chunks/lease",
+    "master/chunks/map", "master/chunks/placement", "master/chunks/repair", "master/chunks/replicas",
+    "master/cluster/ca", "master/cluster/raft", "master/cluster/servers",
+    "master/core/events", "master/core/limits", "master/core/tables",
+    "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
+    "master/fs/retention", "master/fs/sessions", "master/fs/snapshots", "master/fs/trash",
+    "master/fs/tree", "master/objects/listing", "master/objects/versions",
 }
-SHELLS = ["master/namespace/image.c", "master/raft/raft_node*", "master/raft/raft_store.*"]
+SHELLS = [
+    "master/*/service_*", "master/*/request_*", "master/*_module.h",
+    "master/chunks/lease/chunk_viewer.*", "master/chunks/lease/leases.h",
+    "master/chunks/replicas/replicas.h",
+    "master/cluster/ca/ca_life.c", "master/cluster/ca/ca_*_requests.c", "master/cluster/ca/issuer*",
+    "master/cluster/raft/raft_node*", "master/cluster/raft/raft_store.*",
+    "master/cluster/servers/token_fill.*", "master/fs/image/image.c",
+    "master/fs/locks/close_waits.*", "master/fs/retention/retention_attrs.*",
+    "master/fs/sessions/early.*", "master/fs/sessions/sessions_shell.h",
+    *(f"master/fs/sessions/session_{name}.c" for name in ("barrier", "changes", "files", "life")),
+    "master/fs/snapshots/snapshots.h", "master/fs/trash/trash.h",
+    "master/objects/versions/versions_impl.h",
+    *(f"master/objects/versions/version_{name}.c"
+      for name in ("after", "alter", "change", "guard", "keep", "writers")),
+]
 IO_HEADER = re.compile(r"<(unistd|time|fcntl|dirent|poll|netdb|pthread|semaphore|signal|"
                        r"(sys|netinet|arpa)/[a-z]+)\.h>|\"common/(loop|rpc|kv|process|http)/")
 # I/O that the permitted headers declare: <stdio.h>, <stdlib.h> and common/base.

@@ -17,9 +17,9 @@ import log_events
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 METRICS = {"master/master_metrics.tbl": "Any master",
-           "master/service/service_metrics.tbl": "The master that leads",
+           "master/cluster/status/service_metrics.tbl": "The master that leads",
            "master/health_metrics.tbl": "Cluster health, from the master that leads",
-           "master/service/tenants/tenant_metrics.tbl": "Users, keys and buckets, on the leader",
+           "master/objects/tenants/tenant_metrics.tbl": "Users, keys and buckets, on the leader",
            "chunkserver/chunkserver_metrics.tbl": "Chunkservers",
            "common/metrics/common_metrics.tbl": "Masters and chunkservers",
            "client/mount/mount_metrics.tbl": "Mounts",

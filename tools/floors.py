@@ -13,6 +13,7 @@ import re
 
 FLOOR_DEFAULT = [
     ("include/", 0), ("client/gfsctl/", 7), ("client/examples/", 7), ("master/main.c", 7),
+    ("master/cluster/web/", 7),
     ("client/mount/vfs/", 6), ("client/mount/cache/", 6), ("client/mount/", 7),
     ("client/s3/", 7), ("client/csi/", 7),
     ("chunkserver/main.c", 7), ("master/", 6), ("chunkserver/", 6), ("client/", 6),

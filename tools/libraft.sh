@@ -1,5 +1,5 @@
 #!/bin/sh
-# Fails with one line unless master/raft/raft_lib.h supports the installed libraft. Who frees the
+# Fails with one line unless master/cluster/raft/raft_lib.h supports the installed libraft. Who frees the
 # memory of an event changes after 0.22.1, so a later release would compile and then crash.
 version=$(pkg-config --modversion raft 2>/dev/null)
 case $version in

@@ -1,9 +1,13 @@
 """The rooms check: a room is entered by its door, and nothing includes in a circle.
 
 A folder below common/, master/, chunkserver/ or client/ is a room. One header of it is its door: its
-opening comment says so ("Door of master/lease"). From outside only the door is included; tests may
+opening comment says so ("Door of common/kv"). From outside only the door is included; tests may
 include what they test. A room within a room (chunkserver/store/log) is open only to the outer one and
 to its other rooms; it may include the outer one's door, for the types that it works with.
+
+A room that has both a core and a shell has a second door, for other cores: "Public header of the core
+of master/chunks/lease". The cores of master/fs and master/objects may also include an "Internal
+header of" a room. Tables are open to all.
 
 A module is a .c file with the header of its name. Modules never include each other in a circle, and
 neither do rooms. A room within a room counts as one of its own.
@@ -13,13 +17,15 @@ import collections
 import os
 import re
 
+import cores
 import floors
 
 ROOTS = ("common/", "master/", "chunkserver/", "client/")
 # Programs: nobody includes from them.
 NO_ROOMS = ("client/gfsctl", "client/mount", "client/s3", "client/csi", "client/examples")
 # Folders that only group modules: those inside are open to all.
-GROUPS = ("client/lib",)
+GROUPS = ("client/lib", "master/core", "master/fs", "master/objects", "master/chunks",
+          "master/cluster")
 FREE = ("tests/", "bench/grow/grow_disk.c")  # it measures the parts of a store, as a test would
 
 
@@ -38,17 +44,30 @@ def rooms_of(paths):
 
 
 def doors_of(text):
-    """({folder: door}, findings)."""
+    """({folder: doors}, findings)."""
     doors = {}
     findings = []
     for room, headers in sorted(rooms_of(text).items()):
-        said = [path for path in headers
-                if re.search(rf"\b(Public header|Door) of {room}[.:,]", opening_comment(text[path]))]
+        said = claiming(text, headers, rf"(Public header|Door) of {room}")
+        of_core = claiming(text, headers, f"Public header of the core of {room}")
         if len(said) != 1:
             findings.append(f"{room}: {len(said)} headers say \"Public header of {room}\" in their opening "
                             "comment, one must")
-        doors[room] = said[0] if said else None
+        if [floors.said_floor(text[path]) for path in of_core] not in ([], [5]):
+            findings.append(f"{room}: its core may have one public header, of layer 5")
+        doors[room] = said[:1] + of_core
     return doors, findings
+
+
+def claiming(text, headers, claim):
+    return [path for path in headers
+            if re.search(rf"\b{claim}[.:,]", opening_comment(text[path]))]
+
+
+def is_open_internally(text, path, target):
+    is_core = os.path.dirname(path) == "master/fs/image" or cores.is_core(path, None)
+    return (is_core and path.startswith(("master/fs/", "master/objects/")) and
+            claiming(text, [target], f"Internal header of {os.path.dirname(target)}"))
 
 
 def includes(path, lines, text):
@@ -67,8 +86,10 @@ def check_doors(text):
             room = os.path.dirname(target)
             if room not in doors or room == folder or path.startswith(FREE):
                 continue
+            if target.endswith(".tbl") or is_open_internally(text, path, target):
+                continue
             outer = os.path.dirname(room)
-            if target != doors[room]:
+            if target not in doors[room]:
                 findings.append(f"{path}:{number}: {target} is not the door of {room}")
             elif "/" in outer and outer not in (*GROUPS, folder, os.path.dirname(folder)):
                 findings.append(f"{path}:{number}: {room} is open to {outer} only")

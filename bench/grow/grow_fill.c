@@ -7,8 +7,8 @@
 #include "common/base/base.h"
 #include "common/kv/kv.h"
 #include "grow.h"
-#include "master/journal/journal.h"
-#include "master/namespace/tree.h"
+#include "master/core/journal/journal.h"
+#include "master/fs/tree/tree.h"
 
 #define FILL_PER_DIR      1000u
 #define FILL_COMMIT_FILES 10000u

@@ -21,7 +21,7 @@
 #include "bench/bench_report.h"
 #include "common/base/base.h"
 #include "grow.h"
-#include "master/repair/repair.h"
+#include "master/chunks/repair/repair.h"
 
 /* As the daemons do it by default. */
 #define MODEL_HEARTBEAT_S   1.0

@@ -1,7 +1,7 @@
 /*
  * cs_mark: keeps the latest position in the master's history that this server has been sent, in
  * memory and in the file HISTORY. A master whose metadata lacks that position is outdated
- * (master/lineage/lineage.h). Control thread.
+ * (master/cluster/lineage/lineage.h). Control thread.
  *
  * The file is written at once when the master's run changes, otherwise at most every
  * MARK_SAVE_GAP_MS, and when the server stops. An older mark only proves less, so a write that

@@ -1,7 +1,7 @@
 /*
  * metrics: figures of a program as text that Prometheus reads. Door of common/metrics. Floor 4.
  *
- * A program lists its figures in X-macro files, e.g. master/service/service_metrics.tbl:
+ * A program lists its figures in X-macro files, e.g. master/cluster/status/service_metrics.tbl:
  *   METRIC(gfs_master_files, GAUGE, "files in the namespace", counters.files)
  *   METRIC_EACH(gfs_master_chunkservers, GAUGE, "chunkservers, by state", each_state)
  * The value is C, evaluated where the file is included; there `out` is the text, and `from` what

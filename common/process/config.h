@@ -1,7 +1,7 @@
 /*
  * config: a program's options from one table; parser, --help and manual come from it. Floor 4.
  *
- * A program lists its options in an X-macro file, e.g. master/service/master_options.tbl:
+ * A program lists its options in an X-macro file, e.g. master/core/service/master_options.tbl:
  *   OPT(listen, STRING, "127.0.0.1:7400", 0, 0, "ADDR:PORT", "where to serve; port 0: any")
  *   OPT(lease_ms, U64, "15000", 1000, 600000, "MS", "...")
  * makes its struct from it and a `struct config_option` array. On the command line underscores are

@@ -79,7 +79,7 @@ def one(tmp_path_factory):
 
 
 def test_every_option_of_the_table_is_shown(one):
-    with open(os.path.join(ROOT, "master/service/master_options.tbl")) as table:
+    with open(os.path.join(ROOT, "master/core/service/master_options.tbl")) as table:
         rows = re.findall(r"^OPT(_LIVE)?\((\w+),", table.read(), re.M)
     shown = options(one)
     assert list(shown) == [name for _, name in rows]

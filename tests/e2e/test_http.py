@@ -74,8 +74,8 @@ def test_every_figure_that_is_documented_is_told(make_cluster):
     cluster = make_cluster(master_options=HTTP, server_options=HTTP)
     common = ["common/metrics/common_metrics.tbl", "common/metrics/process_metrics.tbl"]
     assert set(metrics(cluster.master)) == declared(
-        "master/master_metrics.tbl", "master/health_metrics.tbl", "master/service/service_metrics.tbl",
-        "master/service/tenants/tenant_metrics.tbl", *common)
+        "master/master_metrics.tbl", "master/health_metrics.tbl", "master/cluster/status/service_metrics.tbl",
+        "master/objects/tenants/tenant_metrics.tbl", *common)
     assert set(metrics(cluster.servers[0])) == declared(
         "chunkserver/chunkserver_metrics.tbl", *common)
     tables = glob.glob(os.path.join(ROOT, "**", "*_metrics.tbl"), recursive=True)

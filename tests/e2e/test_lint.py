@@ -48,13 +48,13 @@ def test_what_is_forbidden_is_found(folder, includes, words):
 
 
 @pytest.mark.parametrize("path, text, finding", [
-    ("master/namespace/new.c", "#include <unistd.h>", "a core includes <unistd.h>"),
-    ("master/repair/new.c", '#include "common/loop/loop.h"', "a core includes"),
-    ("master/lease/new.c", "/* Floor 6. */ int n = rand();", "a core calls rand"),
-    ("master/backup/new.c", "/* Floor 5. */\n#include <time.h>", "a core includes <time.h>"),
-    ("master/lease/new.c", "snprintf(text, 8, ops->open());", None),
-    ("master/namespace/image.c", '#include "common/kv/kv.h"', None),
-    ("master/backup/new.c", "#include <time.h>", None),
+    ("master/fs/tree/new.c", "#include <unistd.h>", "a core includes <unistd.h>"),
+    ("master/chunks/repair/new.c", '#include "common/loop/loop.h"', "a core includes"),
+    ("master/chunks/lease/new.c", "/* Floor 6. */ int n = rand();", "a core calls rand"),
+    ("master/cluster/backup/new.c", "/* Floor 5. */\n#include <time.h>", "a core includes <time.h>"),
+    ("master/chunks/lease/new.c", "snprintf(text, 8, ops->open());", None),
+    ("master/fs/image/image.c", '#include "common/kv/kv.h"', None),
+    ("master/cluster/backup/new.c", "#include <time.h>", None),
 ])
 def test_io_in_a_core_is_found(folder, path, text, finding):
     os.makedirs(os.path.join(folder, os.path.dirname(path)))

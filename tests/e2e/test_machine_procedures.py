@@ -438,7 +438,7 @@ def test_a_cluster_that_was_set_up_by_hand_adopts_join(add):
 def test_the_commands_that_status_advises_run(add):
     """Other tests run those that need another machine, in the state in which they are advised."""
     source = "".join((Path(ROOT) / name).read_text() for name in (
-        "common/health/checks.tbl", "common/health/health.c", "master/limits/limits.tbl"))
+        "common/health/checks.tbl", "common/health/health.c", "master/core/limits/limits.tbl"))
     advised = {command.strip() for text in re.findall(r'"(.*?)"', source) for command in
                re.findall(r"gfsctl (.*?)(?=[,;]| (?:or|if|on|says|lists) |$)", text)}
     node = add()

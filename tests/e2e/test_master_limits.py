@@ -110,7 +110,7 @@ def test_a_quota_is_warned_about_once(make_cluster):
 
 
 def test_every_limit_is_measured_and_documented(make_cluster):
-    with open(os.path.join(ROOT, "master/limits/limits.tbl")) as table:
+    with open(os.path.join(ROOT, "master/core/limits/limits.tbl")) as table:
         names = re.findall(r"^LIMIT\(\w+, (\w+)", table.read(), re.M)
     with open(os.path.join(ROOT, "docs/reference/limits.md")) as page:
         text = page.read()

@@ -11,7 +11,7 @@ from waiting import SLOW
 
 DAEMONS = ("gfs-master", "gfs-chunkserver")
 TABLES = {
-    "gfs-master": "master/service/master_options.tbl",
+    "gfs-master": "master/core/service/master_options.tbl",
     "gfs-chunkserver": "chunkserver/server/chunkserver_options.tbl",
     "gfs-bench": "bench/bench_options.tbl",
 }

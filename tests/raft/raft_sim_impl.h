@@ -2,8 +2,8 @@
 #ifndef TESTS_RAFT_SIM_IMPL_H
 #define TESTS_RAFT_SIM_IMPL_H
 
-#include "master/raft/raft_core.h"
-#include "master/raft/raft_core_impl.h"
+#include "master/cluster/raft/raft_core.h"
+#include "master/cluster/raft/raft_core_impl.h"
 #include "raft_sim.h"
 
 #define SIM_MEMBERS_MAX 5

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/raft/raft_conf.h"
+#include "master/cluster/raft/raft_conf.h"
 #include "raft_sim_impl.h"
 
 #define SIM_TROUBLE_US (12U * 1000 * 1000)

@@ -7,8 +7,10 @@
 
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
-#include "master/repair/repair_impl.h"
-#include "master/service/service_impl.h"
+#include "master/chunks/repair/repair_impl.h"
+#include "master/chunks/repair/repair_module.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "sim_coding.h"
 #include "sim_disk.h"
 

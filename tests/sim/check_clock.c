@@ -1,7 +1,7 @@
 /* Promises that must hold whatever the wall clocks do, and when machines are suspended. */
 #include "check.h"
-#include "master/group/group_int.h"
-#include "master/namespace/tree.h"
+#include "master/cluster/group/group_int.h"
+#include "master/fs/tree/tree.h"
 #include "sim_int.h"
 
 /* Asks the master's own code, which reads the clock of its choice. */

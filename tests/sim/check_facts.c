@@ -7,8 +7,9 @@
 #include <string.h>
 
 #include "check.h"
-#include "master/service/service_impl.h"
-#include "master/tell/telling.h"
+#include "master/cluster/copies/copies.h"
+#include "master/cluster/copies/telling.h"
+#include "master/core/service/core.h"
 #include "sim_disk.h"
 
 #define FACT_HEAD_BYTES 9u /* stamp, gone */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "check.h"
-#include "master/group/group_int.h"
+#include "master/cluster/group/group_int.h"
 #include "sim_disk.h"
 
 #define GROUP_TERMS_MAX  4096u

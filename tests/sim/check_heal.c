@@ -5,8 +5,9 @@
 #include "check.h"
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
-#include "master/repair/repair_impl.h"
-#include "master/service/service_impl.h"
+#include "master/chunks/repair/repair_impl.h"
+#include "master/chunks/repair/repair_module.h"
+#include "master/core/service/core.h"
 #include "sim_disk.h"
 
 #define HEAL_QUARANTINE_US (SIM_S / 2) /* less than the shortest one, on the fastest clock */

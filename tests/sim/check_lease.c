@@ -9,8 +9,10 @@
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/mutation/mutation_impl.h"
 #include "chunkserver/store/store.h"
-#include "master/lease/lease_impl.h"
-#include "master/service/service_impl.h"
+#include "master/chunks/lease/lease_impl.h"
+#include "master/chunks/lease/lease_module.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "sim_disk.h"
 
 #define REMOVED_TICKS                                                           \

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "check.h"
-#include "master/namespace/tree.h"
+#include "master/fs/tree/tree.h"
 #include "work.h"
 
 #define PAGE 64u

@@ -10,7 +10,9 @@
 #include <sys/param.h>
 
 #include "check.h"
-#include "master/service/service_impl.h"
+#include "master/cluster/servers/servers.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "sim_coding.h"
 
 #define ANY 99U /* failures */

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "check.h"
-#include "master/namespace/image.h"
-#include "master/namespace/namespace.h"
-#include "master/namespace/opwindow.h"
-#include "master/namespace/policy.h"
-#include "master/namespace/versions.h"
-#include "master/service/service_impl.h"
+#include "master/core/service/core.h"
+#include "master/fs/image/image.h"
+#include "master/fs/inodes/namespace.h"
+#include "master/fs/inodes/policy.h"
+#include "master/fs/tree/opwindow.h"
+#include "master/objects/versions/versions.h"
 
 #define TREE_PATH_BYTES 256u
 

@@ -1,9 +1,9 @@
 """The planted bugs of erasure coding, in the format of mutants.py."""
 
-RUN = "master/service/chunks/service_convert_run.c"
-STRIPES = "master/namespace/stripes.c"
-DIRECT = "master/service/chunks/service_direct.c"
-SAFETY = "master/servers/safety.c"
+RUN = "master/chunks/coding/service_convert_run.c"
+STRIPES = "master/fs/files/stripes.c"
+DIRECT = "master/chunks/coding/service_direct.c"
+SAFETY = "master/chunks/placement/safety.c"
 
 CODING_MUTANTS = [
     ("coding: auto ignores racks", SAFETY,
@@ -12,10 +12,10 @@ CODING_MUTANTS = [
     ("coding: a code replaces any goal", SAFETY,
      "firm_goal = policy->goal > USUAL_GOAL", "firm_goal = false"),
     ("coding: an overlay has only the goal of its file",
-     "master/service/chunks/service_convert_commit.c",
+     "master/chunks/coding/service_convert_commit.c",
      "    service_raise_goal(service, file, overlay);\n", ""),
     ("coding: a conversion outlives the policy that asked for it",
-     "master/service/chunks/service_convert_commit.c",
+     "master/chunks/coding/service_convert_commit.c",
      "!job->is_for_writer && !planner_allows(job, file, chunk)", "false"),
     ("coding: a chunk that was written meanwhile is switched to its parts", RUN,
      "    return convert_is_current(&job->core, &now) &&\n",
@@ -26,12 +26,12 @@ CODING_MUTANTS = [
      "    service_save_as(service, service_changes(service), SAVE_NOW, &job->wait);\n",
      "    service_save(service);\n"
      "    durable(&job->wait, GFS_OK);\n",
-     "master/service/service_maintain.c",
+     "master/chunks/replicas/service_collect.c",
      "journal_barrier(service_journal(service), &module_collect(service)->wait);",
      "collect_released(&module_collect(service)->wait, GFS_OK);"),
-    ("coding: a machine gets one part too many", "master/servers/part_placement.c",
+    ("coding: a machine gets one part too many", "master/chunks/placement/part_placement.c",
      "machine_uses >= code.parity ||", "machine_uses > code.parity ||"),
-    ("coding: a server gets two parts", "master/servers/part_placement.c",
+    ("coding: a server gets two parts", "master/chunks/placement/part_placement.c",
      " || spread_has(others, server) ||", " ||"),
     ("coding: truncated bytes come back from the parts", STRIPES,
      "if (striping.coded_bytes > length_bytes) {", "if (false) {"),
@@ -39,7 +39,7 @@ CODING_MUTANTS = [
      "        striping.filled |= segments;\n",
      "        record_put_chunk(ns, chunk, changes);\n        striping.filled |= segments;\n"
      "        chunkmap_set_overlay(&ns->chunkmap, chunk, &striping);\n        return err;\n"),
-    ("coding: a replica that missed a fill stays good", "master/convert/convert_job.c",
+    ("coding: a replica that missed a fill stays good", "master/chunks/coding/convert_job.c",
      "if (kind == CONVERT_OVERLAY) {", "if (kind == CONVERT_OVERLAY || kind == CONVERT_FILL) {"),
     ("coding: a writer does not wait for the fill", "client/lib/write/write_window.c",
      "    return write_lease_allows(", "    return true || write_lease_allows("),
@@ -47,7 +47,7 @@ CODING_MUTANTS = [
      " || source->striping.has_overlay) {", ") {"),
     ("coding: a decoded block is not checked", "common/coding/stripe.c",
      "if ((coder->outputs >> part & 1) && bytes > 0 &&", "if (false &&"),
-    ("coding: a lost part is not rebuilt", "master/repair/repair_judge.c",
+    ("coding: a lost part is not rebuilt", "master/chunks/repair/repair_judge.c",
      "    if (view->now_ms < view->limits.last_from_ms) {\n        return REPAIR_AWAITED;\n    }\n"
      "    if (parts->sound", "    return REPAIR_AWAITED;\n    if (parts->sound"),
     ("coding: direct stripes have wrong CRCs", "client/lib/direct/direct_chunk.c",

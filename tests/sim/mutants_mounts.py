@@ -47,7 +47,7 @@ MOUNT_MUTANTS = [
      "if (op->err == GFS_ERR_STALE_HANDLE && node->attr.mode != 0) {", "if (false) {"),
     ("mounts: an abandoned listing leaks lookup counts", "client/mount/vfs/dirs.c",
      "if (op->err != GFS_OK || op->req->is_abandoned) {", "if (op->err != GFS_OK) {"),
-    ("mounts: a change does not wait for name leases", "master/sessions/name_leases.c",
+    ("mounts: a change does not wait for name leases", "master/fs/sessions/name_leases.c",
      "    return !waits;", "    return true;"),
     ("mounts: a name is missing without a lease", "client/mount/nodes/missing.c",
      "table->now_ms < table->lease_end_ms && ", ""),

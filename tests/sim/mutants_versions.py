@@ -1,8 +1,8 @@
 """The planted bugs of the versions of objects, in the format of mutants.py."""
 
-GUARD = "master/service/versions/version_guard.c"
-ALTER = "master/service/versions/version_alter.c"
-VERSIONS = "master/namespace/versions.c"
+GUARD = "master/objects/versions/version_guard.c"
+ALTER = "master/objects/versions/version_alter.c"
+VERSIONS = "master/objects/versions/versions.c"
 
 VERSIONS_MUTANTS = [
     ("versions: a file that is being written is moved into the archive", GUARD,
@@ -21,10 +21,10 @@ VERSIONS_MUTANTS = [
      "writer->writes && how != TRUNCATES", "writer->writes"),
     ("versions: a clock that goes back reorders them", VERSIONS,
      "ns_min(stamp > least ? stamp : least, VERSION_STAMP_MAX)", "stamp"),
-    ("versions: removing a delete marker brings nothing back", "master/namespace/version_plan.c",
+    ("versions: removing a delete marker brings nothing back", "master/objects/versions/version_plan.c",
      "(is_current || was_marker) && holds_data(&next)", "is_current && holds_data(&next)"),
-    ("versions: a locked one is removed by its id", "master/service/versions/version_change.c",
+    ("versions: a locked one is removed by its id", "master/objects/versions/version_change.c",
      "err = service_retention_check(request, name.at.inode, op->detail);", "err = GFS_OK;"),
-    ("versions: the journal forgets that the mtime was set", "master/namespace/attrs_record.c",
+    ("versions: the journal forgets that the mtime was set", "master/fs/inodes/attrs_record.c",
      "    record->mtime_sets = inode->mtime_sets;\n", ""),
 ]

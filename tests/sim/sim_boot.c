@@ -7,7 +7,7 @@
 #include "chunkserver/chunkserver.h"
 #include "common/process/config.h"
 #include "common/process/daemon.h"
-#include "master/group/group_int.h"
+#include "master/cluster/group/group_int.h"
 #include "master/master.h"
 #include "sim_disk.h"
 #include "sim_int.h"

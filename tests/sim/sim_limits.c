@@ -2,7 +2,8 @@
  * sim_limits: the masters' memory. In runs that do not rely on the trash, it yields to a tiny
  * metadata_memory. Requests keep the real limit, so none is refused.
  */
-#include "master/namespace/tree.h"
+#include "master/fs/trash/trash.h"
+#include "master/fs/tree/tree.h"
 #include "sim_int.h"
 
 #define RAM_BYTES  (8ULL << 30)

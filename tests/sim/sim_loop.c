@@ -79,7 +79,7 @@ static void run_as_task(void *arg)
         wake_soon(loop);
 }
 
-/* Threads that are there to wait: of master/group/replica.c, saved.c, state_copy.c. */
+/* Threads that are there to wait: of master/cluster/group/replica.c, saved.c, state_copy.c. */
 static bool is_of_disk(const struct loop *loop)
 {
     return strcmp(loop->name, "apply") == 0 || strcmp(loop->name, "saved") == 0 ||

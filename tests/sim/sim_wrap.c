@@ -15,8 +15,8 @@
 #include "common/base/addr.h"
 #include "common/process/daemon.h"
 #include "common/process/log.h"
-#include "master/journal/epoch.h"
-#include "master/lease/lease.h"
+#include "master/chunks/lease/lease.h"
+#include "master/core/journal/epoch.h"
 #include "sim_int.h"
 
 #define WRAP_SYNC_MIN_US      200u

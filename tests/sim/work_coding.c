@@ -7,7 +7,7 @@
  */
 #include "build.pb-c.h"
 #include "gfs.h"
-#include "master/service/service_impl.h"
+#include "master/core/service/core.h"
 #include "sim_coding.h"
 #include "sim_overload.h"
 #include "work.h"

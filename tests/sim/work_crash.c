@@ -6,8 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "master/namespace/namespace.h"
-#include "master/service/service_impl.h"
+#include "master/chunks/write/write.h"
+#include "master/core/service/core.h"
+#include "master/fs/inodes/namespace.h"
 #include "work.h"
 
 #define CRASH_LOG       "/crash-log"

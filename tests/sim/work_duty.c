@@ -5,7 +5,9 @@
  */
 #include <string.h>
 
-#include "master/service/service_impl.h"
+#include "master/cluster/servers/servers.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "work.h"
 
 #define DUTY_PAUSE_US   (3 * SIM_S)

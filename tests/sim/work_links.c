@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "master/namespace/namespace.h"
+#include "master/fs/inodes/namespace.h"
 #include "work_sessions.h"
 
 #define FILES_MAX 256U

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "master/service/locks/service_locks.h"
+#include "master/fs/locks/service_locks.h"
 #include "work_sessions.h"
 
 #define DATA_PATH   SESSIONS_DIR "/data"

@@ -8,7 +8,9 @@
 
 #include "check.h"
 #include "common/base/base.h"
-#include "master/service/service_impl.h"
+#include "master/cluster/servers/servers.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "sim_int.h"
 #include "work.h"
 

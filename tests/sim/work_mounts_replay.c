@@ -10,7 +10,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "master/service/op/op.h"
+#include "master/core/service/core.h"
+#include "master/fs/sessions/sessions.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "sim_fault.h"
 #include "work_mounts.h"
 #include "work_sessions.h"

@@ -11,7 +11,9 @@
 #include <string.h>
 
 #include "checksummed.h"
-#include "master/service/service_impl.h"
+#include "master/cluster/servers/servers.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "sim_coding.h"
 #include "sim_disk.h"
 #include "sim_int.h"

@@ -13,7 +13,8 @@
 #include "check.h"
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
-#include "master/service/service_impl.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
 #include "sim_disk.h"
 #include "work.h"
 

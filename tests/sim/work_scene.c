@@ -8,7 +8,7 @@
 
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/store/store.h"
-#include "master/namespace/namespace.h"
+#include "master/fs/inodes/namespace.h"
 #include "sim_coding.h"
 #include "sim_disk.h"
 #include "sim_overload.h"

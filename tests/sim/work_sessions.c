@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "master/service/service_impl.h"
+#include "master/core/service/core.h"
+#include "master/fs/sessions/sessions.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "sim_fault.h"
 
 #define CLIENTS      3U

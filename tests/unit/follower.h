@@ -8,12 +8,13 @@
 
 #include <inttypes.h>
 
-#include "master/namespace/attrs.h"
-#include "master/namespace/entries.h"
-#include "master/namespace/follow.h"
-#include "master/namespace/inode.h"
-#include "master/namespace/link_table.h"
-#include "master/namespace/policy_inner.h"
+#include "master/fs/image/follow.h"
+#include "master/fs/image/images.h"
+#include "master/fs/inodes/attrs.h"
+#include "master/fs/inodes/entries.h"
+#include "master/fs/inodes/inode.h"
+#include "master/fs/inodes/link_table.h"
+#include "master/fs/inodes/policy_inner.h"
 
 struct follower {
     struct namespace *ns;

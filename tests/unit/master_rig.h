@@ -11,13 +11,14 @@
 #include <pthread.h>
 #include <semaphore.h>
 
-#include "master/journal/journal.h"
-#include "master/service/service_impl.h"
+#include "master/core/journal/journal.h"
+#include "master/core/service/core.h"
 #include "rpc.pb-c.h"
 
 #include "chunk.pb-c.h"
 #include "control.pb-c.h"
 #include "master.pb-c.h"
+#include "master/cluster/servers/servers_module.h"
 
 #define RIG_SERVERS 3
 #define RIG_CHUNKS  64

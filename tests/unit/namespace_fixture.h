@@ -14,12 +14,12 @@
 #include <cmocka.h>
 
 #include "common/kv/kv.h"
-#include "master/namespace/access.h"
-#include "master/namespace/image.h"
-#include "master/namespace/links.h"
-#include "master/namespace/namespace.h"
-#include "master/namespace/opwindow.h"
-#include "master/namespace/policy.h"
+#include "master/fs/image/image.h"
+#include "master/fs/inodes/links.h"
+#include "master/fs/inodes/namespace.h"
+#include "master/fs/inodes/policy.h"
+#include "master/fs/tree/access.h"
+#include "master/fs/tree/opwindow.h"
 
 #define MAY_ALL (&(const struct ns_user){0})
 

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "master/repair/repair_impl.h"
+#include "master/chunks/repair/repair_impl.h"
 
 #define MIB      (1u << 20)
 #define GRACE_MS 10000u

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
-#include "master/namespace/access.h"
-#include "master/namespace/inode.h"
+#include "master/fs/inodes/inode.h"
+#include "master/fs/tree/access.h"
 #include "namespace_fixture.h"
 
 #define TRIALS   4000
@@ -47,13 +47,13 @@ static struct inode *find(const char *path)
 }
 
 /* ---- access control lists ---- */
-struct xattr_entry {
+struct posix_entry {
     uint16_t tag, rights;
     uint32_t id;
 };
 struct xattr {
     uint32_t version;
-    struct xattr_entry entries[ACL_ENTRIES_MAX + 3];
+    struct posix_entry entries[ACL_ENTRIES_MAX + 3];
 };
 
 static void xattr_add(struct xattr *xattr, size_t *count, unsigned tag, uint32_t id,
@@ -67,7 +67,7 @@ static void xattr_add(struct xattr *xattr, size_t *count, unsigned tag, uint32_t
         at--;
     }
     xattr->entries[at] =
-        (struct xattr_entry){(uint16_t)tag, (uint16_t)rights, is_named ? id : UINT32_MAX};
+        (struct posix_entry){(uint16_t)tag, (uint16_t)rights, is_named ? id : UINT32_MAX};
 }
 
 /* The list as the kernel has it: with what is in the mode. 0: there is none. */

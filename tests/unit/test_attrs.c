@@ -2,7 +2,7 @@
 #include "namespace_fixture.h"
 
 #include "follower.h"
-#include "master/namespace/tree.h"
+#include "master/fs/tree/tree.h"
 
 #define OK(call) assert_int_equal(call, GFS_OK)
 

@@ -15,10 +15,11 @@
 #include "common/base/base.h"
 #include "common/kv/kv.h"
 #include "common/process/process.h"
-#include "master/backup/backup.h"
-#include "master/lease/lease.h"
-#include "master/namespace/tree.h"
-#include "master/servers/servers.h"
+#include "master/chunks/lease/lease.h"
+#include "master/chunks/replicas/replicas.h"
+#include "master/cluster/backup/backup.h"
+#include "master/cluster/servers/servers.h"
+#include "master/fs/tree/tree.h"
 #include "store.pb-c.h"
 
 static const struct backup_head HEAD = {

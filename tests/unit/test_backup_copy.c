@@ -13,7 +13,7 @@
 #include "common/kv/kv.h"
 #include "common/loop/loop.h"
 #include "common/rpc/rpc.h"
-#include "master/backup/backup.h"
+#include "master/cluster/backup/backup.h"
 #include "store.pb-c.h"
 
 #define VALUE_BYTES  1000u

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "common/enrolment/enrolment.h"
-#include "master/ca/ca.h"
+#include "master/cluster/ca/ca.h"
 
 #define LIFETIME_S 100000
 #define MACHINES   6U

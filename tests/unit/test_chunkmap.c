@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "master/chunks/chunkmap.h"
+#include "master/chunks/map/chunkmap.h"
 
 #define CHUNKS 5000u
 

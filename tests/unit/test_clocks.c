@@ -7,9 +7,9 @@
 
 #include "client/lib/read/read_try.h"
 #include "common/loop/loop.h"
-#include "master/backup/backup.h"
-#include "master/namespace/inode.h"
-#include "master/namespace/record.h"
+#include "master/cluster/backup/backup.h"
+#include "master/fs/inodes/inode.h"
+#include "master/fs/inodes/record.h"
 
 #define KEEP_S  10
 #define KEEP_MS (KEEP_S * 1000LL)

@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
-#include "master/lease/lease.h"
-#include "master/servers/collect.h"
-#include "master/servers/report.h"
+#include "master/chunks/lease/lease.h"
+#include "master/chunks/replicas/report.h"
+#include "master/cluster/servers/collect.h"
 
 #define QUARANTINE_MS 60000u
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "master/compare/compare.h"
+#include "master/chunks/compare/compare.h"
 
 #define RANGE_BYTES (COMPARE_RANGE_BLOCKS * GFS_BLOCK_SIZE_BYTES)
 

@@ -1,9 +1,9 @@
 /* Symbolic links do not lead a user out of the directory that a credential confines them to. */
 #include "namespace_fixture.h"
 
-#include "master/namespace/attrs.h"
-#include "master/namespace/resolve.h"
-#include "master/namespace/setattr.h"
+#include "master/fs/inodes/attrs.h"
+#include "master/fs/tree/resolve.h"
+#include "master/fs/tree/setattr.h"
 
 static const struct auth_delegation JAIL = {.keeps_root = true, .directory = "/home/jail"};
 static const struct auth_ids IDS = {.has_uid = true, .uid = 7, .delegation = &JAIL};

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/convert/convert.h"
+#include "master/chunks/coding/convert.h"
 
 #define MIB (1U << 20)
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/convert/convert.h"
+#include "master/chunks/coding/convert.h"
 
 static void a_tracked_hold_ends_with_its_writers(void **state)
 {

@@ -14,7 +14,7 @@
 #include "chunkserver/server/cs_options.h"
 #include "common/base/cores.h"
 #include "common/base/ram.h"
-#include "master/service/service.h"
+#include "master/core/service/service.h"
 
 #define V2 "30 20 0:26 / v2 rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"
 

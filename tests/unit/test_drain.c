@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "master/servers/servers.h"
+#include "master/cluster/servers/servers.h"
 
 #define MIB      (1ull << 20)
 #define AFTER_MS 30000u

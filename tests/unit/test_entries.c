@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/namespace/entries.h"
+#include "master/fs/inodes/entries.h"
 #include "namespace_fixture.h"
 
 #define FILES     3000U

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "master/events/events.h"
+#include "master/core/events/events.h"
 
 #define COUNT_MAX 8u
 #define DISK_MAX  64u

@@ -3,7 +3,7 @@
 
 #include "follower.h"
 #include "gfs_msg.h"
-#include "master/namespace/tree.h"
+#include "master/fs/tree/tree.h"
 
 #define OK(call) assert_int_equal(call, GFS_OK)
 #define CHUNK    ((uint64_t)GFS_CHUNK_SIZE_MIN_BYTES)

@@ -3,7 +3,7 @@
 #include "namespace_fixture.h"
 
 #include "follower.h"
-#include "master/tables/index.h"
+#include "master/core/tables/index.h"
 
 static void make_file(struct fixture *fx, const char *path, uint32_t chunks)
 {

@@ -1,8 +1,11 @@
 /* Which replicas count after a fork of the master's history has been accepted. */
 #include "master_calls.h"
 
-#include "master/lineage/lineage.h"
-#include "master/service/op/service_core.h"
+#include "master/chunks/lease/lease.h"
+#include "master/chunks/lease/lease_module.h"
+#include "master/cluster/lineage/lineage.h"
+#include "master/cluster/lineage/lineage_module.h"
+#include "master/core/service/service_core.h"
 
 #define ACCEPTED_EPOCH 1003U
 #define FORK_VERSION   (2U << LEASE_EPOCH_SHIFT)

@@ -1,10 +1,10 @@
 /* The format number of the metadata, and which members of a group read it. */
-#include "master/namespace/inode.h"
+#include "master/fs/inodes/inode.h"
 #include "namespace_fixture.h"
 
-#include "master/group/formats.h"
-#include "master/namespace/format.h"
-#include "master/namespace/record_kind.h"
+#include "master/cluster/group/formats.h"
+#include "master/core/tables/record_kind.h"
+#include "master/fs/files/format.h"
 
 static void reload(struct fixture *fx)
 {

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "common/health/health.h"
-#include "master/frontends/frontends.h"
+#include "master/cluster/status/frontends.h"
 
 #define NOW_S     INT64_C(1800000000)
 #define TIMEOUT_S 3U

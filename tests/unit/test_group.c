@@ -13,11 +13,11 @@
 
 #include "common/kv/kv.h"
 #include "common/loop/loop.h"
-#include "master/group/entry.h"
-#include "master/group/form.h"
-#include "master/group/replica.h"
-#include "master/journal/journal.h"
-#include "master/raft/raft_node.h"
+#include "master/cluster/group/entry.h"
+#include "master/cluster/group/form.h"
+#include "master/cluster/group/replica.h"
+#include "master/cluster/raft/raft_node.h"
+#include "master/core/journal/journal.h"
 
 /* ---- the list ------------------------------------------------------------------------------ */
 

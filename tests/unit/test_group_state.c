@@ -13,12 +13,12 @@
 
 #include "common/kv/kv.h"
 #include "common/loop/loop.h"
-#include "master/group/group.h"
-#include "master/group/saved.h"
-#include "master/group/state.h"
-#include "master/journal/journal.h"
-#include "master/raft/raft_conf.h"
-#include "master/raft/raft_node.h"
+#include "master/cluster/group/group.h"
+#include "master/cluster/group/saved.h"
+#include "master/cluster/group/state.h"
+#include "master/cluster/raft/raft_conf.h"
+#include "master/cluster/raft/raft_node.h"
+#include "master/core/journal/journal.h"
 
 #define GROUP 4711
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/heat/heat.h"
+#include "master/chunks/heat/heat.h"
 
 #define GOAL 2u
 

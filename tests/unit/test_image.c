@@ -1,7 +1,7 @@
 /* The load against damaged databases, and what must hold over a restart. */
 #include "namespace_fixture.h"
 
-#include "master/tables/index.h"
+#include "master/core/tables/index.h"
 
 static void build(struct fixture *fx)
 {

@@ -19,7 +19,7 @@
 
 #include "common/kv/kv.h"
 #include "common/loop/loop.h"
-#include "master/journal/journal.h"
+#include "master/core/journal/journal.h"
 
 /* A backend that can be held back and made to fail. */
 struct disk {

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/chunks/keepers.h"
+#include "master/chunks/map/keepers.h"
 
 #define CHUNKS 3000u
 

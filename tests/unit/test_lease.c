@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "master/lease/lease.h"
+#include "master/chunks/lease/lease.h"
 
 #define HANDLE   77u
 #define LEASE_MS 15000u

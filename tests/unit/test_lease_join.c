@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/lease/lease.h"
+#include "master/chunks/lease/lease.h"
 
 #define HANDLE 77u
 #define EPOCH  3u

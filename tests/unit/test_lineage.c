@@ -1,7 +1,7 @@
 /* Which marks and handles prove that the metadata is outdated, and which do not. */
 #include "namespace_fixture.h"
 
-#include "master/lineage/lineage.h"
+#include "master/cluster/lineage/lineage.h"
 
 #define NOW_MS 1800000000000LL
 

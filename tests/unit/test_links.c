@@ -1,10 +1,10 @@
 /* Hard links, exchange and open files without a name: the rules of docs/reference/attributes.md. */
 #include "trash_fixture.h"
 
-#include "master/namespace/attrs.h"
-#include "master/namespace/link_table.h"
-#include "master/namespace/orphans.h"
-#include "master/namespace/recount.h"
+#include "master/fs/files/orphans.h"
+#include "master/fs/files/recount.h"
+#include "master/fs/inodes/attrs.h"
+#include "master/fs/inodes/link_table.h"
 
 static struct fixture fx;
 

@@ -6,9 +6,9 @@
 #include "trash_fixture.h"
 
 #include "follower.h"
-#include "master/namespace/orphans.h"
-#include "master/namespace/recount.h"
-#include "master/tables/index.h"
+#include "master/core/tables/index.h"
+#include "master/fs/files/orphans.h"
+#include "master/fs/files/recount.h"
 
 #define ROUNDS     12U
 #define STEPS      1500U

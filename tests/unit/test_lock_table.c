@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "master/locks/lock_table.h"
+#include "master/fs/locks/lock_table.h"
 
 #define NONE      LOCK_MODE_NONE
 #define SHARED    LOCK_MODE_SHARED

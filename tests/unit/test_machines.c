@@ -1,7 +1,7 @@
 /* Machines as failure domains: names, placement, repair, trimming, balancing, metadata copies. */
 #include <stdlib.h>
 
-#include "master/tell/tell.h"
+#include "master/cluster/copies/tell.h"
 #include "repair_rig.h"
 
 /* Server i is on machine i / disks. All are in one rack. */

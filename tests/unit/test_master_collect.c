@@ -1,7 +1,8 @@
 /* Which chunks the master has deleted, and when. */
 #include "master_calls.h"
 
-#include "master/namespace/past.h"
+#include "master/chunks/replicas/replicas.h"
+#include "master/fs/inodes/past.h"
 #include "rebuild.pb-c.h"
 
 #define POLLS_MAX 9000 /* of 10 ms */

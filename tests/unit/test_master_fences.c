@@ -2,7 +2,7 @@
  * how long it is. */
 #include "master_calls.h"
 
-#include "master/service/chunks/chunks.h"
+#include "master/chunks/lease/lease_module.h"
 #include "store.pb-c.h"
 #include "trash.pb-c.h"
 

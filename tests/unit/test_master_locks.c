@@ -1,7 +1,9 @@
 /* LOCK and LOCKS at the master, and the fencing of an evicted session. */
 #include "gfs_inode.h"
-#include "master/namespace/inode.h"
-#include "master/service/op/service_core.h"
+#include "master/chunks/lease/lease.h"
+#include "master/chunks/lease/lease_module.h"
+#include "master/core/service/service_core.h"
+#include "master/fs/inodes/inode.h"
 #include "master_calls.h"
 #include "session.pb-c.h"
 

@@ -6,10 +6,11 @@
 #include "master_calls.h"
 #include "master_explain.h"
 
-#include "master/repair/repair.h"
-#include "master/service/chunks/chunks.h"
-#include "master/service/explain/service_explain.h"
-#include "master/service/op/service_core.h"
+#include "master/chunks/lease/lease_module.h"
+#include "master/chunks/repair/repair.h"
+#include "master/chunks/repair/repair_module.h"
+#include "master/cluster/explain/service_explain.h"
+#include "master/core/service/service_core.h"
 
 #define CHUNKS_DEFAULT 200000u
 #define CHUNK_BYTES    ((uint64_t)GFS_CHUNK_SIZE_MIN_BYTES)

@@ -8,7 +8,7 @@
 #include "master_explain.h"
 
 #include "inode.pb-c.h"
-#include "master/namespace/inode.h"
+#include "master/fs/inodes/inode.h"
 #include "rebuild.pb-c.h"
 #include "servers.pb-c.h"
 

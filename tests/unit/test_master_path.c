@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "gfs_limits.h"
-#include "master/namespace/path.h"
+#include "master/fs/inodes/path.h"
 
 static enum gfs_err check(const char *text)
 {

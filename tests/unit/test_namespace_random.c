@@ -8,7 +8,7 @@
 
 #include "follower.h"
 
-#include "master/tables/index.h"
+#include "master/core/tables/index.h"
 
 #define TREE_MAX 1500u /* snapshots make it no larger */
 #define STARTS   64u   /* each of them claims 2^20 handles */

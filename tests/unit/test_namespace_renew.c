@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/namespace/namespace.h"
+#include "master/fs/inodes/namespace.h"
 
 static struct namespace *ns;
 static struct changes changes;

@@ -1,7 +1,7 @@
 /* The table of owners holds exactly the combinations that inodes have. */
 #include "trash_fixture.h"
 
-#include "master/namespace/inode.h"
+#include "master/fs/inodes/inode.h"
 
 static struct fixture fx;
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "master/servers/placement.h"
+#include "master/chunks/placement/placement.h"
 
 #define GIB (1ull << 30)
 

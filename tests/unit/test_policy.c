@@ -1,6 +1,6 @@
 /* What directories say of their files: inherited, overridden, taken back, kept over a restart. */
 #include "common/coding/coding.h"
-#include "master/namespace/inode.h"
+#include "master/fs/inodes/inode.h"
 #include "namespace_fixture.h"
 
 static struct inode *find(struct fixture *fx, const char *path)

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/servers/pressure.h"
+#include "master/cluster/servers/pressure.h"
 
 static void test_what_is_missing_is_asked_for_once(void **state)
 {

@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#include "master/tables/index.h"
+#include "master/core/tables/index.h"
 
 #define DIRS_MAX   4096u
 #define PATH_BYTES 256u
@@ -135,7 +135,7 @@ static void test_a_file_that_replaces_another_needs_the_difference(void **state)
 }
 
 /* ---- any operations ------------------------------------------------------------------------ */
-struct limit {
+struct drawn_limit {
     uint64_t dir;
     enum policy_key key;
     uint64_t limit, used;
@@ -144,7 +144,7 @@ struct limit {
 struct world {
     struct fixture fx;
     uint64_t random;
-    struct limit limits[2 * DIRS_MAX];
+    struct drawn_limit limits[2 * DIRS_MAX];
     size_t limit_count;
     uint32_t done, refused;
 };
@@ -193,7 +193,7 @@ static void count(struct world *world, struct inode *dir, uint64_t *ret_bytes, u
         struct policy_value said;
         if (ns_policy(world->fx.ns, dir, key, &said) && said.from == dir) {
             world->limits[world->limit_count++] =
-                (struct limit){inode_id(dir), key, said.value, i == 0 ? bytes : inodes};
+                (struct drawn_limit){inode_id(dir), key, said.value, i == 0 ? bytes : inodes};
         }
     }
     *ret_bytes = bytes;
@@ -260,7 +260,7 @@ static enum gfs_err operate(struct fixture *fx, uint64_t what, const char *a, co
     }
 }
 
-static void set_limit(struct world *world, const struct limit *limit, bool unset)
+static void set_limit(struct world *world, const struct drawn_limit *limit, bool unset)
 {
     struct fixture *fx = &world->fx;
     struct policy_change change = {limit->key, unset, limit->limit, NULL};
@@ -278,7 +278,8 @@ static void drop_limits(struct world *world)
 }
 
 /* How many of the limits noted before does something pass now that it did not need to pass then? */
-static size_t count_passed(struct world *world, const struct limit *before, size_t before_count)
+static size_t count_passed(struct world *world, const struct drawn_limit *before,
+                           size_t before_count)
 {
     size_t passed = 0;
     for (size_t i = 0; i < before_count; i++) {
@@ -297,7 +298,7 @@ static size_t count_passed(struct world *world, const struct limit *before, size
 static void step(struct world *world)
 {
     struct fixture *fx = &world->fx;
-    static struct limit before[2 * DIRS_MAX];
+    static struct drawn_limit before[2 * DIRS_MAX];
     char a[PATH_BYTES], b[PATH_BYTES];
     draw_path(world, a);
     draw_path(world, b);

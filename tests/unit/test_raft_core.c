@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "master/raft/raft_conf.h"
-#include "master/raft/raft_core.h"
-#include "master/raft/raft_lib.h"
-#include "master/raft/raft_wire.h"
+#include "master/cluster/raft/raft_conf.h"
+#include "master/cluster/raft/raft_core.h"
+#include "master/cluster/raft/raft_lib.h"
+#include "master/cluster/raft/raft_wire.h"
 
 #define ELECTION_MS  300
 #define HEARTBEAT_MS 60

@@ -11,9 +11,9 @@
 
 #include "common/kv/kv.h"
 #include "common/loop/loop.h"
-#include "master/raft/raft_conf.h"
-#include "master/raft/raft_node.h"
-#include "master/raft/raft_store.h"
+#include "master/cluster/raft/raft_conf.h"
+#include "master/cluster/raft/raft_node.h"
+#include "master/cluster/raft/raft_store.h"
 #include "steady_clock.h"
 
 #define MEMBERS  3

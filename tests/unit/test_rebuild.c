@@ -12,9 +12,9 @@
 #include <cmocka.h>
 
 #include "chunkserver/facts/facts_db.h"
-#include "master/rebuild/rebuild_chunks.h"
-#include "master/rebuild/rebuild_tree.h"
-#include "master/tell/tell.h"
+#include "master/cluster/copies/tell.h"
+#include "master/cluster/rebuild/rebuild_chunks.h"
+#include "master/cluster/rebuild/rebuild_tree.h"
 
 /* ---- the tree ------------------------------------------------------------------------------ */
 

@@ -16,7 +16,7 @@
 #include "common/loop/loop.h"
 #include "common/rpc/rpc.h"
 #include "control.pb-c.h"
-#include "master/rebuild/rebuild.h"
+#include "master/cluster/rebuild/rebuild.h"
 #include "rebuild.pb-c.h"
 
 #define END_S 60

@@ -11,10 +11,11 @@
 #include <cmocka.h>
 
 #include "common/kv/kv.h"
-#include "master/backup/backup.h"
-#include "master/lease/lease.h"
-#include "master/namespace/tree.h"
-#include "master/rebuild/rebuild_write.h"
+#include "master/chunks/lease/lease.h"
+#include "master/cluster/backup/backup.h"
+#include "master/cluster/rebuild/rebuild_write.h"
+#include "master/fs/image/images.h"
+#include "master/fs/tree/tree.h"
 #include "store.pb-c.h"
 
 #define SIZE    (1u << 20)

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/tables/tables.h"
+#include "master/core/tables/tables.h"
 
 static bool may_share_a_key(struct record_row one, struct record_row other)
 {

@@ -1,8 +1,8 @@
 /* Counts that the namespace keeps, counted anew: what differs is found, what changes is not. */
 #include "namespace_fixture.h"
 
-#include "master/namespace/inode.h"
-#include "master/namespace/recount.h"
+#include "master/fs/files/recount.h"
+#include "master/fs/inodes/inode.h"
 
 #define FILES 300u
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "master/servers/servers.h"
+#include "master/cluster/servers/servers.h"
 
 #define DEAD_MS 10000u
 

@@ -1,7 +1,7 @@
 /* The parts of coded chunks: where they are placed, and how repair judges and moves them. */
 #include "repair_rig.h"
 
-#include "master/servers/servers.h"
+#include "master/cluster/servers/servers.h"
 
 static const struct code FOUR_TWO = {4, 2};
 

@@ -1,4 +1,4 @@
-/* The cores of early replies: master/replay and client/lib/replay. */
+/* The cores of early replies: master/fs/sessions and client/lib/replay. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "client/lib/replay/replay_log.h"
-#include "master/replay/replay.h"
+#include "master/fs/sessions/replay.h"
 
 struct fixture {
     struct replay_table table;

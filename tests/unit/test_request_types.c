@@ -2,7 +2,7 @@
 #include "namespace_fixture.h"
 
 #include "common/rpc/rpc_table.h"
-#include "master/service/op/op.h"
+#include "master/core/service/core.h"
 
 static struct fixture fx;
 

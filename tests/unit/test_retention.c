@@ -3,7 +3,8 @@
 
 #include "follower.h"
 
-#include "master/namespace/tree.h"
+#include "master/fs/retention/retention.h"
+#include "master/fs/tree/tree.h"
 
 #define HOUR_MS 3600000LL
 #define YEAR_MS (HOUR_MS * 24 * 365)

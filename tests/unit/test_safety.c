@@ -1,7 +1,7 @@
 /* What a file must survive, the layout that follows from it, and placement that keeps to it. */
 #include "repair_rig.h"
 
-#include "master/convert/convert.h"
+#include "master/chunks/coding/convert.h"
 
 #define AUTO CODE_NUMBER_AUTO
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "master/namespace/scalars.h"
+#include "master/fs/image/scalars.h"
 #include "store.pb-c.h"
 
 #define BYTES_MAX 256u

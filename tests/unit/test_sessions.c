@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "master/sessions/sessions.h"
+#include "master/fs/sessions/sessions.h"
 
 #define TIMEOUT_MS 1000U
 #define ANN        11U

@@ -1,8 +1,9 @@
 /* Chunks in doubt are settled at once when nobody who may have them is missing. */
 #include "master_calls.h"
 
-#include "master/servers/servers.h"
-#include "master/service/chunks/chunks.h"
+#include "master/chunks/lease/lease.h"
+#include "master/chunks/lease/lease_module.h"
+#include "master/cluster/servers/servers.h"
 
 #define STRANGER 77u /* a server that is known, and down */
 

@@ -1,4 +1,6 @@
 /* Snapshots and copies on write, through the master's service. */
+#include "master/chunks/lease/lease.h"
+#include "master/chunks/lease/lease_module.h"
 #include "master_calls.h"
 
 static enum gfs_err snapshot_as(const char *from, const char *to, const char *id)

@@ -1,5 +1,5 @@
 /* Snapshots in the namespace: bounds, sharing, what is given back, what a restart finds. */
-#include "master/namespace/orphans.h"
+#include "master/fs/files/orphans.h"
 #include "namespace_fixture.h"
 
 #define SIZE GFS_CHUNK_SIZE_MIN_BYTES

@@ -7,7 +7,8 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "master/servers/servers.h"
+#include "master/chunks/placement/placing.h"
+#include "master/cluster/servers/servers.h"
 
 static struct registry registry;
 static struct foreign foreign;

@@ -2,8 +2,8 @@
 #include "namespace_fixture.h"
 
 #include "follower.h"
-#include "master/namespace/record.h"
-#include "master/namespace/tree.h"
+#include "master/fs/inodes/record.h"
+#include "master/fs/tree/tree.h"
 
 #define SIZE GFS_CHUNK_SIZE_MIN_BYTES
 

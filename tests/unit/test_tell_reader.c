@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "common/kv/kv.h"
-#include "master/service/servers/tell_reader.h"
-#include "master/tell/tell.h"
+#include "master/cluster/copies/tell.h"
+#include "master/cluster/copies/tell_reader.h"
 
 #define KEYS      5000u
 #define KEY_BYTES 6u

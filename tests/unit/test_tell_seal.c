@@ -1,6 +1,6 @@
 /* tell_seal: any master of the authority opens a fact, and nobody changes one. */
 #include "auth_fixture.h"
-#include "master/tell/tell_seal.h"
+#include "master/cluster/copies/tell_seal.h"
 
 static struct seal *seal_of(enum auth_role role, const char *name)
 {

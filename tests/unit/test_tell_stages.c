@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "master/tell/tell.h"
+#include "master/cluster/copies/tell.h"
 
 static void note(struct tell *tell, const char key[2])
 {

@@ -3,8 +3,8 @@
 
 #include <time.h>
 
-#include "master/namespace/inode.h"
-#include "master/namespace/policy.h"
+#include "master/fs/inodes/inode.h"
+#include "master/fs/inodes/policy.h"
 
 static void test_the_newest_of_a_path_comes_back(void **state)
 {

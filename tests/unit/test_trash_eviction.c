@@ -1,8 +1,8 @@
 /* What a full trash gives up first. */
 #include "trash_fixture.h"
 
-#include "master/namespace/access.h"
-#include "master/namespace/inode.h"
+#include "master/fs/inodes/inode.h"
+#include "master/fs/tree/access.h"
 
 #define LIMIT     160U /* so each lifetime keeps 10 */
 #define MINUTE_MS 60000LL

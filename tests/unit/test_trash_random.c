@@ -8,7 +8,7 @@
 
 #include "follower.h"
 
-#include "master/tables/index.h"
+#include "master/core/tables/index.h"
 
 #define BINS_MAX 512u
 #define KEEP_S   1000u

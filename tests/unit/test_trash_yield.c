@@ -1,8 +1,9 @@
 /* The trash yields to the limits that it counts against, and only when that helps. */
 #include "trash_fixture.h"
 
-#include "master/namespace/inode.h"
-#include "master/namespace/tree.h"
+#include "master/fs/inodes/inode.h"
+#include "master/fs/trash/trash.h"
+#include "master/fs/tree/tree.h"
 
 #define OK(call)    assert_int_equal(call, GFS_OK)
 #define LOOK        7U

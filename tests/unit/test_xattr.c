@@ -1,7 +1,7 @@
 /* Extended attributes follow Linux: namespaces, permissions, errors, and the form of ACLs. */
 #include "namespace_fixture.h"
 
-#include "master/namespace/tree.h"
+#include "master/fs/tree/tree.h"
 
 #define OK(call) assert_int_equal(call, GFS_OK)
 

@@ -4,8 +4,8 @@
 
 #include "namespace_fixture.h"
 
-#include "master/namespace/trash.h"
-#include "master/namespace/uptime.h"
+#include "master/fs/files/trash.h"
+#include "master/fs/inodes/uptime.h"
 
 static const struct ns_bin BIN = {.by = "10.0.0.9"};
 

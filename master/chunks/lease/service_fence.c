@@ -1,0 +1,261 @@
+/*
+ * Fencing: stops the writes of a session that has ended, before its locks pass on.
+ *
+ * A write needs a lease, which names one version of a chunk, and the session gets no new lease. So
+ * a chunk is fenced as soon as its version is higher than it was when the session ended: the
+ * replicas have then been reconciled, and refuse the old version. While too few replicas are
+ * reachable for a new version, the lease is not extended, and the chunk is fenced when it expires.
+ *
+ * Writes that were never committed may have reached the replicas. So the files' change counters
+ * move at the end, and clients drop their cached pages.
+ *
+ * The progress is not journaled. A new leader finds the session, and fences it again.
+ */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "lease_module.h"
+#include "master/cluster/lineage/lineage_module.h"
+#include "master/cluster/servers/servers_module.h"
+
+#define FENCE_CHUNKS_MAX 4096U  /* of all fences together; the scan waits for room */
+#define FENCE_SCAN       16384U /* files and chunks in one tick */
+#define FENCE_ROUNDS     64U    /* begun in one tick */
+#define FENCE_TOUCHES    1000U  /* in one tick */
+#define FENCE_RETRY_MS   1000U
+
+struct fence {
+    uint64_t session;
+    service_fenced_fn *done;
+    bool unknown_files;
+    uint32_t chunk_count; /* in service_fences.chunks */
+    size_t next_file, touched_count;
+    uint32_t next_index;
+    struct fence *prev, *next;
+    size_t file_count;
+    uint64_t files[];
+};
+
+/* A chunk that the session may be able to write. */
+struct fenced_chunk {
+    struct fence *fence;
+    uint64_t handle;
+    uint32_t version;
+    uint64_t expires_ms; /* its lease, at the latest */
+    uint64_t retry_ms;
+    struct fenced_chunk *prev, *next;
+};
+
+struct service_fences {
+    struct fence *fences;
+    struct fenced_chunk *chunks;
+    uint32_t chunk_count;
+};
+
+static enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
+                                  size_t file_count, bool unknown_files, service_fenced_fn *done)
+{
+    struct fence *fence = calloc(1, sizeof(*fence) + file_count * sizeof(*files));
+    if (fence == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    fence->session = session;
+    fence->done = done;
+    fence->unknown_files = unknown_files;
+    fence->file_count = file_count;
+    if (file_count > 0) {
+        memcpy(fence->files, files, file_count * sizeof(*files));
+    }
+    DL_APPEND(module_fence(service)->fences, fence);
+    return GFS_OK;
+}
+
+/* When all leases of earlier leaders have expired. This one extends none of them. */
+static uint64_t inherited_expiry_ms(const struct service *service)
+{
+    return module_servers(service)->started_ms + service_options(service)->lease_ms;
+}
+
+/* When the chunk's lease expires unless it is extended again; 0: it has none. */
+static uint64_t lease_expiry_ms(const struct service *service, const struct chunk *chunk,
+                                uint64_t now_ms)
+{
+    if (!chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
+        return 0;
+    }
+    /* The table forgets a lease whose primary has gone down, and the chunk is then in doubt. */
+    if (chunk->doubted || lease_is_known(service_leases(service), chunk->handle)) {
+        return now_ms + service_options(service)->lease_ms;
+    }
+    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < module_lineage(service)->first_epoch;
+    return is_inherited ? inherited_expiry_ms(service) : 0;
+}
+
+/* False: there is no room for it now. */
+static bool add_chunk(struct service *service, struct fence *fence, const struct chunk *chunk,
+                      uint64_t now_ms)
+{
+    struct service_fences *fences = module_fence(service);
+    uint64_t expires_ms = lease_expiry_ms(service, chunk, now_ms);
+    if (expires_ms <= now_ms || chunk->references > 1) { /* a shared chunk is never written */
+        return true;
+    }
+    struct fenced_chunk *fenced =
+        fences->chunk_count < FENCE_CHUNKS_MAX ? calloc(1, sizeof(*fenced)) : NULL;
+    if (fenced == NULL) {
+        return false;
+    }
+    *fenced = (struct fenced_chunk){.fence = fence,
+                                    .handle = chunk->handle,
+                                    .version = chunk->version,
+                                    .expires_ms = expires_ms};
+    DL_APPEND(fences->chunks, fenced);
+    fences->chunk_count++;
+    fence->chunk_count++;
+    lease_stop_extending(service_leases(service), chunk->handle);
+    return true;
+}
+
+static void scan(struct service *service, struct fence *fence, uint32_t *inout_budget,
+                 uint64_t now_ms)
+{
+    struct namespace *ns = service_ns(service);
+    for (; fence->next_file<fence->file_count && * inout_budget> 0; fence->next_file++) {
+        struct inode *inode = NULL;
+        struct inode_attr attr = {0};
+        if (ns_inode(ns, fence->files[fence->next_file], &inode) == GFS_OK) {
+            ns_attr(ns, inode, &attr);
+        }
+        for (; fence->next_index < attr.chunk_count; fence->next_index++) {
+            const struct chunk *chunk = ns_chunk_at(ns, inode, fence->next_index);
+            if (*inout_budget == 1 ||
+                (chunk != NULL && !add_chunk(service, fence, chunk, now_ms))) {
+                return;
+            }
+            --*inout_budget;
+        }
+        --*inout_budget;
+        fence->next_index = 0;
+    }
+}
+
+/* False: not now. */
+static bool begin_round(struct service *service, const struct chunk *chunk)
+{
+    struct lease_chunk state;
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    return !journal_full(service_journal(service)) &&
+           !service_awaits_replicas(service, &state, chunk->goal) &&
+           lease_settle(service_leases(service), &state, NULL) == GFS_OK;
+}
+
+static void remove_chunk(struct service_fences *fences, struct fenced_chunk *take_fenced)
+{
+    assert(take_fenced->fence->chunk_count > 0 && fences->chunk_count > 0);
+    take_fenced->fence->chunk_count--;
+    fences->chunk_count--;
+    DL_DELETE(fences->chunks, take_fenced);
+    free(take_fenced);
+}
+
+static void raise_versions(struct service *service, uint64_t now_ms)
+{
+    uint32_t rounds = 0;
+    struct fenced_chunk *fenced, *next;
+    DL_FOREACH_SAFE (module_fence(service)->chunks, fenced, next) {
+        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), fenced->handle);
+        if (chunk == NULL || chunk_released(chunk) || chunk->version != fenced->version) {
+            remove_chunk(module_fence(service), fenced);
+        } else if (now_ms >= fenced->expires_ms) {
+            service_settle_want(service, fenced->handle); /* a write may have ended halfway */
+            remove_chunk(module_fence(service), fenced);
+        } else if (rounds < FENCE_ROUNDS && now_ms >= fenced->retry_ms &&
+                   begin_round(service, chunk)) {
+            fenced->retry_ms = now_ms + FENCE_RETRY_MS;
+            rounds++;
+        }
+    }
+}
+
+/* A lease outlasts a commit, so more writes may have followed a recent one. But a file with a valid
+ * ETag has had no writer. */
+static bool was_being_written(const struct service *service, const struct inode *inode)
+{
+    const struct master_options *options = service_options(service);
+    struct inode_attr attr;
+    ns_attr(service_ns(service), inode, &attr);
+    int64_t age_ms = service_wall_ms() - attr.mtime_ms;
+    return age_ms >= 0 && (uint64_t)age_ms < options->session_timeout_ms + 3 * options->lease_ms &&
+           !ns_identify(service_ns(service), inode).is_recorded;
+}
+
+/* True: it has come to the last file. */
+static bool touch_files(struct service *service, struct fence *fence, uint32_t *inout_budget)
+{
+    struct namespace *ns = service_ns(service);
+    for (; fence->touched_count < fence->file_count; fence->touched_count++) {
+        struct inode *inode = NULL;
+        if (*inout_budget == 0 || service_is_outdated(service) ||
+            journal_full(service_journal(service))) {
+            return false;
+        }
+        --*inout_budget;
+        if (ns_inode(ns, fence->files[fence->touched_count], &inode) != GFS_OK ||
+            ns_is_removed(ns, inode)) {
+            continue;
+        }
+        if (ns_touch(ns, inode, was_being_written(service, inode), service_wall_ms(),
+                     service_changes(service)) != GFS_OK) {
+            return false;
+        }
+        service_save(service);
+    }
+    return true;
+}
+
+/* The caller runs the effects. */
+static void service_fence_tick(struct service *service)
+{
+    struct service_fences *fences = module_fence(service);
+    if (fences->fences == NULL) {
+        return;
+    }
+    uint64_t now_ms = loop_now_ms();
+    uint32_t budget = FENCE_SCAN;
+    struct fence *fence, *next;
+    DL_FOREACH (fences->fences, fence) {
+        scan(service, fence, &budget, now_ms);
+    }
+    raise_versions(service, now_ms);
+    budget = FENCE_TOUCHES;
+    DL_FOREACH_SAFE (fences->fences, fence, next) {
+        if (fence->next_file == fence->file_count && fence->chunk_count == 0 &&
+            (!fence->unknown_files || now_ms >= inherited_expiry_ms(service)) &&
+            touch_files(service, fence, &budget)) {
+            DL_DELETE(fences->fences, fence);
+            fence->done(service, fence->session);
+            free(fence);
+        }
+    }
+}
+
+static void service_fence_free(struct service *service)
+{
+    struct service_fences *fences = module_fence(service);
+    while (fences->chunks != NULL) {
+        remove_chunk(fences, fences->chunks);
+    }
+    struct fence *fence, *next;
+    DL_FOREACH_SAFE (fences->fences, fence, next) {
+        free(fence);
+    }
+}
+
+const struct master_module fence_module = {
+    .state_bytes = sizeof(struct service_fences),
+    .maintain = service_fence_tick,
+    .release = service_fence_free,
+    .fence = service_fence,
+};

@@ -1,0 +1,90 @@
+/* How the lease table sees a chunk and its servers. */
+#include "lease_module.h"
+#include "master/cluster/servers/servers_module.h"
+
+/* How good a replica's server is as a member of a lease. */
+enum lease_fitness {
+    LEASE_FIT,
+    LEASE_BEHIND,  /* not as the primary: it will be down soon */
+    LEASE_LEAVING, /* no member if there are enough others: slow or draining */
+    LEASE_UNFIT,   /* only if the chunk cannot be written otherwise: failing disk */
+};
+
+static bool is_listed(const uint16_t *slots, size_t count, uint16_t slot)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (slots[i] == slot) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum lease_fitness fitness_of(const struct registry_server *server)
+{
+    if (registry_is_failing(server)) {
+        return LEASE_UNFIT;
+    }
+    if (server->slow || server->duty == REGISTRY_DRAINING) {
+        return LEASE_LEAVING;
+    }
+    return server->duty == REGISTRY_MAINTENANCE ? LEASE_BEHIND : LEASE_FIT;
+}
+
+bool service_lease_shuns(const struct registry_server *server)
+{
+    return fitness_of(server) != LEASE_FIT;
+}
+
+uint32_t service_least_members(const struct service *service, uint32_t goal)
+{
+    uint32_t least = (uint32_t)service_options(service)->min_replicas;
+    return least < goal ? least : goal;
+}
+
+void service_lease_chunk(const struct service *service, const struct chunk *chunk,
+                         const uint16_t *exclude, size_t exclude_count,
+                         struct lease_chunk *ret_chunk)
+{
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    memset(ret_chunk, 0, sizeof(*ret_chunk));
+    ret_chunk->handle = chunk->handle;
+    ret_chunk->version = chunk->version;
+    ret_chunk->length_bytes = chunk->length_bytes;
+    ret_chunk->cut = chunk->truncating;
+    if (!chunk_has_replicas(map, chunk)) {
+        return;
+    }
+    ret_chunk->goal = chunk->goal < GFS_GOAL_MAX ? (uint8_t)chunk->goal : GFS_GOAL_MAX;
+    /* Best servers first: the first becomes the primary. */
+    for (enum lease_fitness fitness = LEASE_FIT; fitness <= LEASE_UNFIT; fitness++) {
+        uint32_t enough = fitness == LEASE_UNFIT ? service_least_members(service, ret_chunk->goal)
+                          : fitness == LEASE_LEAVING ? ret_chunk->goal
+                                                     : GFS_GOAL_MAX;
+        for (uint32_t i = 0; i < chunk->location_count && ret_chunk->count < enough; i++) {
+            struct chunk_location location = chunk_location(map, chunk, i);
+            const struct registry_server *server =
+                registry_get(service_registry(service), location.server);
+            if (location.state == CHUNK_LOCATION_OK && server->up &&
+                fitness_of(server) == fitness &&
+                !is_listed(exclude, exclude_count, location.server)) {
+                ret_chunk->replicas[ret_chunk->count++] = location.server;
+            }
+        }
+    }
+}
+
+uint32_t service_margin_ms(const struct service *service)
+{
+    uint64_t lease_ms = service_options(service)->lease_ms;
+    uint64_t margin_ms = service_options(service)->lease_margin_ms;
+    return (uint32_t)(margin_ms < lease_ms / 2 ? margin_ms : lease_ms / 2);
+}
+
+bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
+                             uint32_t goal)
+{
+    return chunk->goal > 0 && chunk->count < goal && service_is_starting(service) &&
+           !lease_is_live(service_leases(service), chunk->handle) &&
+           service_awaits_reports(service);
+}

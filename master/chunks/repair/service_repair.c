@@ -1,0 +1,587 @@
+/*
+ * Carries out master/chunks/repair's decisions: feeds it the chunks, sends CLONE_CHUNK, and runs
+ * the rounds that turn copies into replicas and drop surplus replicas. One timer drives it all, so
+ * repair runs at most once per turn of the loop, however many events arrive.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "master/chunks/heat/heat_module.h"
+#include "master/chunks/lease/lease_module.h"
+#include "master/chunks/placement/placement_module.h"
+#include "master/chunks/replicas/replicas.h"
+#include "master/cluster/servers/servers_module.h"
+#include "repair.h"
+#include "repair_impl.h"
+#include "repair_module.h"
+#include "service_build.h"
+
+#define WALK_SLICE       2000u
+#define WALK_GO_ON_MS    10u
+#define WALK_AGAIN_MS    100u
+#define EFFECTS_A_TURN   16u
+#define SLICE_TIMEOUT_MS 20000u
+#define START_WAIT_MS    5000u /* wait for servers after the master starts */
+
+_Static_assert(REPAIR_RATE_AUTO == CONFIG_AUTO, "the rate options are passed on as they are");
+
+struct service_repair {
+    struct service *service;
+    struct repair *core;
+    struct loop_timer timer;
+    struct loop_timer walk;
+    uint32_t walk_at;
+};
+
+/* ---- what the core is shown ---------------------------------------------------------------- */
+
+/* False if a server that is up has not finished its full report. */
+static bool all_reported(const struct service *service)
+{
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        if (server->up && !server->reported) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static uint64_t least(uint64_t one, uint64_t other)
+{
+    return one < other ? one : other;
+}
+
+static struct spread_policy label_of(const void *arg, const struct chunk *chunk)
+{
+    return service_spread_policy(arg, chunk);
+}
+
+static uint64_t most(uint64_t one, uint64_t other)
+{
+    return one > other ? one : other;
+}
+
+/* Until when to wait for servers not heard from since this master started: they may return with
+ * replicas that it does not know of. */
+static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_ms,
+                                 uint64_t started_ms)
+{
+    uint64_t until_ms = started_ms;
+    /* Without records any server may still come, until the operator gives one up. */
+    if (module_servers(service)->known_at_start == 0 &&
+        service_registry(service)->forgotten_count == 0) {
+        return started_ms + grace_ms;
+    }
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        if (server->forgotten || server->known) {
+            continue;
+        }
+        if (server->up || server->duty == REGISTRY_MAINTENANCE) {
+            return started_ms + grace_ms;
+        }
+        until_ms = most(until_ms, server->down_since_ms + grace_ms);
+    }
+    return until_ms;
+}
+
+void service_repair_view(const struct service *service, struct repair_view *ret_view)
+{
+    const struct master_options *options = service_options(service);
+    uint64_t now_ms = loop_now_ms();
+    uint64_t grace_ms = options->repair_grace_s * 1000;
+    uint64_t started_ms = module_servers(service)->started_ms + options->startup_wait_ms;
+    struct repair_limits limits = {
+        .grace_ms = grace_ms,
+        .source_rate = options->repair_source_rate,
+        .target_rate = options->repair_target_rate,
+        .cluster_rate = options->repair_cluster_rate,
+        .copies_server = (uint32_t)options->repair_copies_server,
+        .copies_max = (uint32_t)options->repair_copies,
+        .balance_percent = (uint32_t)options->balance_margin,
+        .last_from_ms = started_ms + least(grace_ms, START_WAIT_MS),
+    };
+    limits.others_from_ms =
+        most(limits.last_from_ms, unknown_until_ms(service, grace_ms, started_ms));
+    if (now_ms < limits.others_from_ms && !all_reported(service)) {
+        limits.last_from_ms = limits.others_from_ms;
+    }
+    repair_view_init(ret_view, ns_chunkmap(service_ns(service)), service_registry(service), &limits,
+                     now_ms);
+    ret_view->heat = service_heat(service);
+    ret_view->voters = module_voters(service);
+    if (ns_says_label(service_ns(service))) {
+        ret_view->label_of = label_of;
+        ret_view->label_arg = service;
+    }
+}
+
+/* ---- copying ------------------------------------------------------------------------------- */
+
+struct slice_call {
+    struct service *service;
+    uint64_t handle;
+    uint16_t target;
+    bool rebuilds;
+    struct repair_slice slice;
+    struct loop_task task;
+};
+
+/* Records the partial replica, so that the next copy resumes there. */
+static void note_incoming(struct service *service, const struct slice_call *call)
+{
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
+    struct chunk *chunk = chunkmap_find(map, call->handle);
+    enum chunk_location_state state = CHUNK_LOCATION_STALE;
+    if (chunk == NULL || chunk_released(chunk)) {
+        return;
+    }
+    (void)chunk_find_location(map, chunk, call->target, &state);
+    /* The good blocks of a corrupt part stay readable while it is rebuilt in place. */
+    if (state == CHUNK_LOCATION_OK || (call->rebuilds && state == CHUNK_LOCATION_CORRUPT)) {
+        return;
+    }
+    /* If memory runs out, a later report supplies the location. */
+    enum gfs_err err = chunk_add_location(map, chunk, call->target, CHUNK_LOCATION_INCOMING);
+    (void)err;
+}
+
+static void slice_outcome(struct service *service, const struct slice_call *call)
+{
+    struct repair_view view;
+    if (call->slice.err == GFS_OK) {
+        note_incoming(service, call);
+    }
+    service_repair_view(service, &view);
+    repair_sliced(module_repair(service)->core, &view, call->handle, &call->slice);
+}
+
+static void slice_arrived(struct loop_task *task)
+{
+    struct slice_call *call =
+        (struct slice_call *)((char *)task - offsetof(struct slice_call, task));
+    struct service *service = call->service;
+    if (call->slice.err != GFS_OK) {
+        service_event(service, EVENT_COPY_FAILED, "handle=%016llx addr=%s err=%s",
+                      (unsigned long long)call->handle,
+                      registry_get(service_registry(service), call->target)->addr,
+                      gfs_err_name(call->slice.err));
+    }
+    slice_outcome(service, call);
+    free(call);
+    if (!service_is_stopping(service)) {
+        loop_timer_arm(&module_repair(service)->timer, 0);
+    }
+}
+
+static void slice_done(void *arg, const struct rpc_answer *answer)
+{
+    struct slice_call *call = arg;
+    call->slice.err = answer->err;
+    if (answer->err == GFS_OK) {
+        const Gfs__CloneChunkReply *reply = (const Gfs__CloneChunkReply *)answer->msg;
+        call->slice.bytes = reply->bytes_copied;
+        call->slice.blocks_done = reply->blocks_done;
+        call->slice.blocks_total = reply->blocks_total;
+        call->slice.done = reply->done;
+    }
+    call->task.fn = slice_arrived;
+    loop_post(service_loop(call->service), &call->task);
+}
+
+static void do_slice(struct service *service, const struct repair_effect *effect)
+{
+    const struct registry_server *source = registry_get(service_registry(service), effect->source);
+    const struct registry_server *target = registry_get(service_registry(service), effect->target);
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    const struct chunk *chunk = chunkmap_find(map, effect->handle);
+    struct slice_call made = {
+        .service = service,
+        .handle = effect->handle,
+        .target = effect->target,
+        .slice.err = chunk == NULL || chunk_released(chunk) ? GFS_ERR_STALE_HANDLE : GFS_ERR_CONN,
+    };
+    bool possible = made.slice.err == GFS_ERR_CONN && source->up && target->up &&
+                    !registry_is_first_release(target);
+    struct slice_call *call = possible ? malloc(sizeof(*call)) : NULL;
+    if (call == NULL) {
+        slice_outcome(service, &made);
+        return;
+    }
+    *call = made;
+    Gfs__CloneChunkRequest msg = GFS__CLONE_CHUNK_REQUEST__INIT;
+    msg.handle = effect->handle;
+    msg.version = chunk->version;
+    msg.source = (char *)source->addr;
+    msg.source_host = (char *)source->host;
+    msg.max_bytes = effect->max_bytes;
+    msg.family = chunk_family(map, chunk);
+    const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
+                                        msg.handle,   msg.version, 0};
+    uint8_t token[TOKEN_BYTES];
+    msg.token = token_fill_make(service_parts(service)->mint, &wanted, token);
+    struct rpc_call_args args = {
+        .type = GFS_MSG_CLONE_CHUNK,
+        .msg = &msg.base,
+        .timeout_ms = SLICE_TIMEOUT_MS,
+        .done = slice_done,
+        .arg = call,
+    };
+    rpc_call(target->link, &args);
+}
+
+static void rebuilt(void *arg, enum gfs_err err, uint64_t stored_bytes)
+{
+    struct slice_call *call = arg;
+    call->slice.err = err;
+    call->slice.bytes = stored_bytes;
+    slice_arrived(&call->task);
+}
+
+static void do_rebuild(struct service *service, const struct repair_effect *effect)
+{
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    const struct chunk *part = chunkmap_find(map, effect->handle);
+    const struct stripe_set *set = part != NULL ? chunk_stripe_set(map, part) : NULL;
+    struct slice_call *call = need_memory(sizeof(*call));
+    *call = (struct slice_call){.service = service,
+                                .handle = effect->handle,
+                                .target = effect->target,
+                                .rebuilds = true};
+    enum gfs_err err = GFS_ERR_STALE_HANDLE;
+    if (set != NULL) {
+        uint32_t stripe_bytes = code_stripe_bytes(set->code);
+        uint64_t stripes = least(most(effect->max_bytes / GFS_BLOCK_SIZE_BYTES, 1),
+                                 GFS_BUILD_MAX_BYTES / stripe_bytes);
+        struct repair_slice *slice = &call->slice;
+        slice->blocks_total = (set->length_bytes + stripe_bytes - 1) / stripe_bytes;
+        slice->blocks_done = (uint32_t)least(effect->first_block + stripes, slice->blocks_total);
+        slice->done = slice->blocks_done == slice->blocks_total;
+        Gfs__BuildRequest msg = GFS__BUILD_REQUEST__INIT;
+        msg.kind = GFS__BUILD_REQUEST__KIND__PART;
+        msg.handle = part->handle;
+        msg.version = part->version;
+        msg.offset = effect->first_block * stripe_bytes;
+        msg.length =
+            (uint32_t)least(stripes * stripe_bytes, set->length_bytes - (uint64_t)msg.offset);
+        msg.attempt = effect->attempt;
+        msg.first = effect->first_block == 0;
+        msg.last = slice->done;
+        msg.code = code_number(set->code);
+        msg.part = (uint32_t)(part->handle - set->first_part);
+        msg.background = true;
+        const struct service_build build = {.msg = &msg,
+                                            .target = effect->target,
+                                            .source = part,
+                                            .length_bytes = set->length_bytes,
+                                            .done = rebuilt,
+                                            .arg = call};
+        err = service_build(service, &build);
+    }
+    if (err != GFS_OK) {
+        rebuilt(call, err, 0);
+    }
+}
+
+/* ---- rounds -------------------------------------------------------------------------------- */
+
+/* A round's waiter: an op without a request. */
+struct repair_round {
+    struct op op;
+    uint64_t handle;
+    uint16_t slot; /* the server that joins or is dropped */
+};
+
+static bool has_member(const struct lease_grant *grant, uint16_t slot)
+{
+    for (uint8_t i = 0; i < grant->count; i++) {
+        if (grant->members[i] == slot) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct repair_round *round_new(struct service *service, const struct repair_effect *effect,
+                                      void (*leased)(struct op *op, enum gfs_err err,
+                                                     const struct lease_grant *grant))
+{
+    struct repair_round *round = calloc(1, sizeof(*round));
+    if (round != NULL) {
+        round->op.service = service;
+        round->op.leased = leased;
+        round->handle = effect->handle;
+        round->slot = effect->target;
+    }
+    return round;
+}
+
+/* A round with a grant at its end, so that the primary tells the others what is settled. */
+static enum gfs_err ask_round(struct service *service, const struct lease_chunk *state,
+                              struct repair_round *take_round)
+{
+    enum gfs_err err = lease_is_moving(service_leases(service), state->handle)
+                           ? GFS_ERR_BUSY
+                           : lease_ask(service_leases(service), state, state->version,
+                                       &take_round->op.waiter, loop_now_ms());
+    if (err != GFS_OK) {
+        free(take_round);
+    }
+    return err;
+}
+
+static void tell_joined(struct service *service, uint64_t handle, enum gfs_err err)
+{
+    struct repair_view view;
+    service_repair_view(service, &view);
+    repair_joined(module_repair(service)->core, &view, handle, err);
+}
+
+static void joined(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    struct repair_round *round = (struct repair_round *)op;
+    struct service *service = op->service;
+    if (err == GFS_OK && !has_member(grant, round->slot)) {
+        err = GFS_ERR_REPLICA_FAILED;
+    }
+    service_event(service, err == GFS_OK ? EVENT_REPLICA_JOINED : EVENT_COPY_FAILED,
+                  "handle=%016llx addr=%s version=%u err=%s", (unsigned long long)round->handle,
+                  registry_get(service_registry(service), round->slot)->addr, grant->version,
+                  gfs_err_name(err));
+    tell_joined(service, round->handle, err);
+    free(round);
+    if (!service_is_stopping(service)) {
+        loop_timer_arm(&module_repair(service)->timer, 0);
+    }
+}
+
+static enum gfs_err begin_join(struct service *service, const struct repair_effect *effect)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), effect->handle);
+    struct lease_chunk state;
+    if (chunk == NULL || chunk_released(chunk)) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    service_lease_chunk(service, chunk, &effect->target, 1, &state);
+    if ((state.count == 0 && !effect->rebuilt) || state.count == GFS_GOAL_MAX) {
+        return GFS_ERR_NO_REPLICA;
+    }
+    state.least = effect->strict ? state.count + 1 : 0;
+    state.bad = state.join = effect->rebuilt ? 0 : (uint16_t)(1u << state.count);
+    state.replicas[state.count++] = effect->target;
+    struct repair_round *round = round_new(service, effect, joined);
+    if (round == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    return ask_round(service, &state, round);
+}
+
+static void tell_trimmed(struct service *service, uint64_t handle, enum gfs_err err)
+{
+    struct repair_view view;
+    service_repair_view(service, &view);
+    repair_trimmed(module_repair(service)->core, &view, handle, err);
+}
+
+/* The remaining replicas have the new version on disk; the surplus one has an older version. */
+static void trimmed(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+{
+    struct repair_round *round = (struct repair_round *)op;
+    struct service *service = op->service;
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), round->handle);
+    enum chunk_location_state state;
+    if (err == GFS_OK && chunk != NULL && !chunk_released(chunk) &&
+        chunk_find_location(ns_chunkmap(service_ns(service)), chunk, round->slot, &state) &&
+        state == CHUNK_LOCATION_STALE) {
+        service_event(service, EVENT_REPLICA_SUPERFLUOUS, "handle=%016llx addr=%s",
+                      (unsigned long long)round->handle,
+                      registry_get(service_registry(service), round->slot)->addr);
+        service_delete_replica(service, chunk, round->slot);
+    }
+    tell_trimmed(service, round->handle, err);
+    free(round);
+    if (!service_is_stopping(service)) {
+        loop_timer_arm(&module_repair(service)->timer, 0);
+    }
+}
+
+static enum gfs_err begin_trim(struct service *service, const struct repair_effect *effect)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), effect->handle);
+    struct lease_chunk state;
+    if (chunk == NULL || chunk_released(chunk)) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    service_lease_chunk(service, chunk, &effect->target, 1, &state);
+    if (state.count == 0 || state.count < state.goal) {
+        return GFS_ERR_NO_REPLICA;
+    }
+    state.least = state.count; /* one that does not answer may be the only one on its machine */
+    struct repair_round *round = round_new(service, effect, trimmed);
+    if (round == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    return ask_round(service, &state, round);
+}
+
+/* ---- turns --------------------------------------------------------------------------------- */
+
+static void run_effect(struct service *service, const struct repair_effect *effect)
+{
+    enum gfs_err err;
+    struct journal_stall stall;
+    /* A chunk cannot be read while its new version waits for the journal. */
+    bool stalled = journal_stalled(service_journal(service), &stall);
+    switch (effect->kind) {
+    case REPAIR_EFFECT_SLICE:
+        do_slice(service, effect);
+        break;
+    case REPAIR_EFFECT_REBUILD:
+        do_rebuild(service, effect);
+        break;
+    case REPAIR_EFFECT_JOIN:
+        err = stalled ? GFS_ERR_BUSY : begin_join(service, effect);
+        if (err != GFS_OK) {
+            tell_joined(service, effect->handle, err);
+        }
+        break;
+    case REPAIR_EFFECT_TRIM:
+        err = stalled ? GFS_ERR_BUSY : begin_trim(service, effect);
+        if (err != GFS_OK) {
+            tell_trimmed(service, effect->handle, err);
+        }
+        break;
+    }
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+    struct service_repair *self =
+        (struct service_repair *)((char *)timer - offsetof(struct service_repair, timer));
+    struct service *service = self->service;
+    struct repair_view view;
+    struct repair_effect effect;
+    uint64_t due_ms = 0;
+    if (service_is_stopping(service) || journal_failed(service_journal(service))) {
+        return;
+    }
+    if (service_is_outdated(service)) {
+        loop_timer_arm(&self->timer, WALK_AGAIN_MS);
+        return;
+    }
+    service_repair_view(service, &view);
+    repair_turn(self->core, &view);
+    for (uint32_t i = 0; i < EFFECTS_A_TURN; i++) {
+        if (!repair_next(self->core, &view, &effect, &due_ms)) {
+            break;
+        }
+        run_effect(service, &effect);
+    }
+    service_run_effects(service);
+    loop_timer_arm(&self->timer, due_ms > view.now_ms ? due_ms - view.now_ms : 1);
+}
+
+/* Deletes stale, corrupt and partial replicas on servers that are up. Called for chunks that have
+ * enough good replicas, or need none. */
+static void clean(struct service *service, struct chunk *chunk)
+{
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    if (lease_is_moving(service_leases(service), chunk->handle) ||
+        service_settle_is_wanted(service, chunk->handle) ||
+        repair_copy_of(module_repair(service)->core, chunk->handle) != NULL) {
+        return;
+    }
+    for (uint32_t i = chunk->location_count; i-- > 0;) {
+        struct chunk_location location = chunk_location(map, chunk, i);
+        if ((location.state != CHUNK_LOCATION_OK || !chunk_has_replicas(map, chunk)) &&
+            registry_is_up(service_registry(service), location.server) &&
+            !lease_has_member(service_leases(service), chunk->handle, location.server)) {
+            service_delete_replica(service, chunk, location.server);
+        }
+    }
+}
+
+/* True if a round is running or about to start, which may change what the chunk needs. */
+static bool is_moving(const struct service *service, const struct chunk *chunk)
+{
+    return lease_is_moving(service_leases(service), chunk->handle) ||
+           service_settle_is_likely(service, chunk->handle);
+}
+
+static void on_walk(struct loop_timer *timer)
+{
+    struct service_repair *self =
+        (struct service_repair *)((char *)timer - offsetof(struct service_repair, walk));
+    struct service *service = self->service;
+    struct repair_view view;
+    uint64_t next_ms = WALK_GO_ON_MS;
+    service_repair_view(service, &view);
+    for (uint32_t i = 0; i < WALK_SLICE; i++) {
+        struct chunk *chunk = chunkmap_walk(view.map, &self->walk_at);
+        if (chunk == NULL) {
+            self->walk_at = 0;
+            repair_round_over(self->core, &view);
+            next_ms = WALK_AGAIN_MS;
+            break;
+        }
+        if (!is_moving(service, chunk) && repair_look(self->core, &view, chunk)) {
+            clean(service, chunk);
+        }
+    }
+    loop_timer_arm(&self->walk, next_ms);
+}
+
+struct repair *service_repair_core(const struct service *service)
+{
+    return module_repair(service)->core;
+}
+
+void service_repair_hurry(struct service *service, uint64_t handle)
+{
+    repair_hurry(module_repair(service)->core, handle);
+}
+
+static enum gfs_err service_repair_init(struct service *service)
+{
+    struct service_repair *self = module_repair(service);
+    self->service = service;
+    enum gfs_err err = repair_new(&self->core);
+    if (err == GFS_OK) {
+        err = loop_timer_init(&self->timer, service_loop(service), on_timer);
+    }
+    if (err == GFS_OK) {
+        err = loop_timer_init(&self->walk, service_loop(service), on_walk);
+    }
+    if (err == GFS_OK) {
+        loop_timer_arm(&self->timer, 1);
+        loop_timer_arm(&self->walk, 1);
+    }
+    return err;
+}
+
+static void service_repair_stop(struct service *service)
+{
+    loop_timer_release(&module_repair(service)->timer);
+    loop_timer_release(&module_repair(service)->walk);
+}
+
+static void service_repair_free(struct service *service)
+{
+    repair_free(module_repair(service)->core);
+}
+
+/* ---- one chunk's status ---------------------------------------------------------------------- */
+
+const struct repair_copy *service_repair_copy(const struct service *service, uint64_t handle)
+{
+    return repair_copy_of(module_repair(service)->core, handle);
+}
+
+const struct master_module repair_module = {
+    .state_bytes = sizeof(struct service_repair),
+    .init = service_repair_init,
+    .stop = service_repair_stop,
+    .release = service_repair_free,
+};

@@ -1,0 +1,225 @@
+/* The authority's state in the leader. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/objects/keys/keys.h"
+#include "service_ca_impl.h"
+
+#define ROTATE_BEFORE_S (365 * INT64_C(86400))
+#define EXPIRY_CHECK_MS 60000U
+
+static struct ca_step step_of(struct service *service, char *ret_detail)
+{
+    return (struct ca_step){
+        .ca = &module_ca(service)->issuer.ca,
+        .now_s = service_wall_ms() / 1000,
+        .uptime_ms = loop_now_ms(),
+        .grace_s = (int64_t)service_options(service)->credential_grace_s,
+        .changes = service_changes(service),
+        .detail = ret_detail,
+    };
+}
+
+/* A group keeps an id taken. A user of the key's name would let a gateway define names. */
+static enum gfs_err reserve_id(const struct ca_step *step, uint32_t id)
+{
+    const struct ca_table *names = &step->ca->tables[CA_NAMES];
+    bool is_free = ca_state(step->ca) != NULL && id >= AUTH_FREE_ID_FIRST;
+    for (size_t i = 0; is_free && i < names->count; i++) {
+        is_free = ((const Gfs__CaName *)names->list[i])->id != id;
+    }
+    if (!is_free) {
+        return GFS_OK;
+    }
+    char text[sizeof("gs3-4294967295")];
+    Gfs__CaName name = GFS__CA_NAME__INIT, *list = &name;
+    Gfs__CaSetNamesRequest request = GFS__CA_SET_NAMES_REQUEST__INIT;
+    snprintf(text, sizeof(text), "gs3-%u", id);
+    name.name = text;
+    name.id = id;
+    request.names = &list;
+    request.n_names = 1;
+    request.names_version = ca_state(step->ca)->names_version;
+    return ca_set_names(step, &request);
+}
+
+/* A key can be removed even if the table of names is full. */
+static enum gfs_err reserve_ids(struct op *op, const Gfs__AccessKeyRecord *record)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    const struct ca_step step = step_of(op->service, detail);
+    enum gfs_err err = reserve_id(&step, record->uid);
+    for (size_t i = 0; err == GFS_OK && i < record->n_gids; i++) {
+        err = reserve_id(&step, record->gids[i]);
+    }
+    return err == GFS_ERR_TOO_LARGE ? GFS_OK : err;
+}
+
+static enum gfs_err service_ca_init(struct service *service)
+{
+    module_keys(service)->reserve_ids = reserve_ids;
+    struct issuer *issuer = &module_ca(service)->issuer;
+    issuer->auth = service_options(service)->auth;
+    issuer->ca.quiet_since_ms = loop_now_ms();
+    return GFS_OK;
+}
+
+static enum gfs_err load(struct service *service, const struct change *record)
+{
+    return ca_load(&module_ca(service)->issuer.ca, record);
+}
+
+static void service_ca_free(struct service *service)
+{
+    issuer_release(&module_ca(service)->issuer);
+}
+
+enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
+{
+    snprintf(op->detail, sizeof(op->detail), "%s", why);
+    return err;
+}
+
+enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call)
+{
+    *ret_call = (struct issuer_call){.issuer = &module_ca(op->service)->issuer,
+                                     .step = step_of(op->service, op->detail),
+                                     .request = op->request,
+                                     .allocator = &op->arena.allocator};
+    if (rpc_conn_subject(op->request->conn) == NULL) {
+        return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
+                                 "this needs credentials; see gfsctl help security");
+    }
+    return GFS_OK;
+}
+
+enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
+{
+    enum gfs_err err = service_ca_begin_import(op, ret_call);
+    if (err == GFS_OK && ca_state(ret_call->step.ca) == NULL) {
+        return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
+                                 "the masters do not hold the CA; run gfsctl ca import DIR");
+    }
+    return err;
+}
+
+enum gfs_err service_ca_configure(struct service *service, const struct ca_step *step)
+{
+    char masters[AUTH_MASTERS_BYTES];
+    auth_get_group(service_options(service)->auth, masters);
+    return ca_configure(step, service_options(service)->credential_lifetime_s, masters);
+}
+
+enum gfs_err service_ca_rotate(struct service *service, const struct ca_step *step, bool force)
+{
+    Gfs__CaAuthority next = GFS__CA_AUTHORITY__INIT;
+    bool begins = ca_state(step->ca)->phase == GFS__CA_PHASE__CA_STEADY;
+    enum gfs_err err = GFS_ERR_INVAL;
+    if (begins &&
+        !auth_ca_make_successor(service_options(service)->auth, ca_signer(step->ca), &next)) {
+        snprintf(step->detail, AUTH_DETAIL_BYTES, "the leader cannot decrypt the CA's key");
+    } else {
+        err = ca_rotate(step, &next, force);
+    }
+    if (err == GFS_OK && begins) {
+        service_event(service, EVENT_CA_ROTATION, "phase=trust");
+    }
+    free(next.certificate.data);
+    free(next.endorsement.data);
+    free(next.encrypted_key.data);
+    return err;
+}
+
+/* The copies have no S3 keys, so a user who is left without a credential loses those too. */
+static enum gfs_err note_adopted(struct service *service, enum ca_kind kind, const void *record)
+{
+    const Gfs__CaToken *token = record;
+    const Gfs__CaCredential *credential = record;
+    if (kind == CA_TOKENS && token->revoked) {
+        service_event(service, EVENT_TOKEN_REVOKED, "token=%s by=restore", token->id);
+    }
+    if (kind != CA_CREDENTIALS || credential->revoked_s == 0) {
+        return GFS_OK;
+    }
+    const char *name = credential->subject->name;
+    service_event(service, EVENT_CREDENTIAL_REVOKED, "name=%s by=restore", name);
+    if (credential->subject->role != AUTH_ROLE_USER ||
+        ca_has_valid(&module_ca(service)->issuer.ca, name)) {
+        return GFS_OK;
+    }
+    return key_table_revoke(service, name, credential->revoked_s * 1000 + 999);
+}
+
+enum gfs_err service_ca_adopt(struct service *service, const struct change *record)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    const struct ca_step step = step_of(service, detail);
+    struct ca later = {0};
+    enum gfs_err err = GFS_OK;
+    assert(changes_empty(step.changes));
+    if (ca_state(step.ca) != NULL && ca_load(&later, record) == GFS_OK) {
+        enum ca_kind kind = CA_STATE;
+        while (later.tables[kind].count == 0) {
+            kind++;
+        }
+        err = ca_adopt(&step, kind, later.tables[kind].list[0]);
+        if (err == GFS_OK && !changes_empty(step.changes)) {
+            err = note_adopted(service, kind, later.tables[kind].list[0]);
+        }
+    }
+    ca_release(&later);
+    if (!changes_empty(step.changes)) {
+        service_save_as(service, step.changes, SAVE_NOW, NULL);
+    }
+    return err == GFS_ERR_TOO_LARGE ? GFS_OK : err; /* a full table must not keep chunks unfound */
+}
+
+static enum gfs_err rotate_if_due(struct service *service, const struct ca_step *step)
+{
+    if (step->uptime_ms < module_ca(service)->next_expiry_check_ms ||
+        service_options(service)->auth == NULL ||
+        ca_state(step->ca)->phase != GFS__CA_PHASE__CA_STEADY) {
+        return GFS_OK;
+    }
+    module_ca(service)->next_expiry_check_ms = step->uptime_ms + EXPIRY_CHECK_MS;
+    bool is_due = auth_ca_until_s(ca_signer(step->ca)) - ROTATE_BEFORE_S <= step->now_s;
+    return is_due ? service_ca_rotate(service, step, false) : GFS_OK;
+}
+
+/* Begins and advances a rotation, and follows the lifetime option and the members of the group. */
+static void service_ca_tick(struct service *service)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    struct auth *auth = service_options(service)->auth;
+    if (ca_state(&module_ca(service)->issuer.ca) == NULL ||
+        journal_full(service_journal(service))) {
+        return;
+    }
+    const struct ca_step step = step_of(service, detail);
+    Gfs__CaPhase phase = ca_state(step.ca)->phase;
+    bool has_advanced = service_ca_configure(service, &step) == GFS_OK &&
+                        ca_advance(&step) == GFS_OK && ca_state(step.ca)->phase != phase;
+    (void)rotate_if_due(service, &step); /* after a failure it tries again */
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
+    }
+    if (has_advanced) {
+        service_event(service, EVENT_CA_ROTATION, "phase=%s",
+                      phase == GFS__CA_PHASE__CA_TRUST ? "reissue" : "done");
+    }
+    /* The leader renews its own credential, and its connections then spread the version. */
+    if (auth != NULL && module_ca(service)->noted_version != ca_state(step.ca)->version) {
+        module_ca(service)->noted_version = ca_state(step.ca)->version;
+        auth_hints(auth)->version = module_ca(service)->noted_version;
+    }
+}
+
+const struct master_module ca_module = {
+    .state_bytes = sizeof(struct service_ca),
+    .init = service_ca_init,
+    .load = load,
+    .maintain = service_ca_tick,
+    .release = service_ca_free,
+};

@@ -1,0 +1,55 @@
+/* SESSIONS: lists the sessions in the order of their ids, a page at a time. */
+#include <string.h>
+
+#include "master/fs/locks/locks_module.h"
+#include "master/fs/sessions/sessions_module.h"
+
+#define SESSIONS_PAGE 256U
+
+static const char *state_text(enum session_state state)
+{
+    if (state == SESSION_ACTIVE) {
+        return "active";
+    }
+    return state == SESSION_RECLAIMING ? "reclaiming" : "expiring";
+}
+
+static void describe(struct op *op, const struct session *session, Gfs__SessionInfo *info)
+{
+    const struct session_record *record = &session->record;
+    gfs__session_info__init(info);
+    info->session = record->id;
+    info->user = op_copy_text(op, record->user);
+    info->addr = op_copy_text(op, record->addr);
+    info->name = op_copy_text(op, record->name);
+    info->pid = record->pid;
+    info->opened_ms = record->opened_ms;
+    info->silent_ms = session_silent_ms(service_sessions(op->service), session);
+    info->open_files = session->open_count;
+    info->locks = service_locks_count(op->service, record->id);
+    info->state = op_copy_text(op, state_text(session->state));
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__SessionsRequest *msg = request->msg;
+    const struct sessions *table = service_sessions(op->service);
+    Gfs__SessionsReply *reply = op_make_reply(op, &gfs__sessions_reply__descriptor);
+    Gfs__SessionInfo **list =
+        (Gfs__SessionInfo **)op_alloc(op, SESSIONS_PAGE, sizeof(Gfs__SessionInfo *));
+    Gfs__SessionInfo *infos = op_alloc(op, SESSIONS_PAGE, sizeof(*infos));
+    if (reply == NULL || list == NULL || infos == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    const struct session *session = sessions_after(table, msg->after);
+    for (size_t i = 0; session != NULL && i < SESSIONS_PAGE; i++) {
+        describe(op, session, &infos[i]);
+        list[reply->n_sessions++] = &infos[i];
+        session = sessions_after(table, session->record.id);
+    }
+    reply->sessions = list;
+    reply->more = session != NULL;
+    return GFS_OK;
+}
+
+const struct request_type request_sessions = {.flags = REQUEST_STATUS, .apply = apply};

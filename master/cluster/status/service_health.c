@@ -1,0 +1,79 @@
+/* STATUS, and the input of common/health for the leader's own metrics. */
+#include <sys/param.h>
+
+#include "common/health/health.h"
+#include "common/process/process.h"
+#include "master/chunks/placement/placing.h"
+#include "master/cluster/servers/servers_module.h"
+#include "status.h"
+
+static void fill_limits(struct op *op, Gfs__StatusReply *reply)
+{
+    struct limit_use uses[LIMIT_COUNT];
+    service_limits_measure(op->service, uses);
+    Gfs__NearLimit *infos = op_alloc(op, LIMIT_COUNT, sizeof(*infos));
+    reply->limits = (Gfs__NearLimit **)op_alloc(op, LIMIT_COUNT, sizeof(Gfs__NearLimit *));
+    for (enum limit limit = 0; op->err == GFS_OK && limit < LIMIT_COUNT; limit++) {
+        if (!service_limit_is_near(op->service, limit, uses[limit])) {
+            continue;
+        }
+        Gfs__NearLimit *info = &infos[limit];
+        gfs__near_limit__init(info);
+        info->name = (char *)limit_name(limit);
+        info->remedy = (char *)limit_remedy(limit);
+        info->used = uses[limit].used;
+        info->max = uses[limit].max;
+        info->percent = limit_percent(uses[limit]);
+        reply->limits[reply->n_limits++] = info;
+    }
+}
+
+static enum gfs_err apply_status(struct op *op, struct request *request)
+{
+    const Gfs__StatusRequest *msg = request->msg;
+    const struct service *service = op->service;
+    const struct master_options *options = service_options(service);
+    Gfs__StatusReply *reply = op_make_reply(op, &gfs__status_reply__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    const struct space space = space_count(service_registry(service), NULL);
+    reply->now_s = service_wall_ms() / 1000;
+    reply->is_starting = service_is_starting(service);
+    reply->is_insecure = credential_state(options->auth, options->insecure).is_open;
+    reply->replicas = (uint32_t)MIN(options->goal, space.writable_servers);
+    reply->backup_max_age_s = options->backup_max_age_s;
+    reply->upgrade_unfinished = !ns_upgrade_is_finished(request->ns);
+    fill_limits(op, reply);
+    service_status_fill(op, msg->hide_paths || request->user.ids != NULL, reply);
+    return GFS_OK;
+}
+
+const struct request_type request_status = {.flags = REQUEST_STATUS, .apply = apply_status};
+
+/* The reply that a client would get, in the op's memory. */
+static const void *ask(struct op *op, enum gfs_msg type, const void *msg)
+{
+    struct request request = {.msg = msg, .ns = service_ns(op->service)};
+    enum gfs_err err = request_type_of(type)->apply(op, &request);
+    if (err != GFS_OK) {
+        op->err = err;
+    }
+    return op->reply;
+}
+
+void service_with_health(struct service *service,
+                         void (*use)(void *arg, const struct health_input *input), void *arg)
+{
+    struct op op;
+    struct health_input input = {0};
+    op_init(&op, service_ns(service), NULL);
+    op.service = service;
+    input.statfs = ask(&op, GFS_MSG_STATFS, &(Gfs__StatfsRequest)GFS__STATFS_REQUEST__INIT);
+    input.servers = ask(&op, GFS_MSG_SERVERS, &(Gfs__ServersRequest)GFS__SERVERS_REQUEST__INIT);
+    input.status = ask(&op, GFS_MSG_STATUS, &(Gfs__StatusRequest)GFS__STATUS_REQUEST__INIT);
+    if (op.err == GFS_OK) {
+        use(arg, &input);
+    }
+    msg_arena_release(&op.arena);
+}

@@ -1,0 +1,257 @@
+#include "status.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/health/health.h"
+#include "frontends.h"
+
+#define BACKUP_KINDS           2U
+#define LISTED_MAX             1000U /* so that a reply fits a message */
+#define TIMEOUT_MIN_S          2U
+#define HEARTBEATS_PER_TIMEOUT 3U
+
+struct last_backup {
+    int64_t time_s; /* 0: none */
+    char path[256];
+};
+
+struct service_status {
+    struct frontends frontends;
+    struct last_backup backups[BACKUP_KINDS];
+};
+
+/* ---- loading ------------------------------------------------------------------------------- */
+
+static void keep_backup(struct service_status *status, const Gfs__BackupInfo *info)
+{
+    if ((unsigned)info->kind < BACKUP_KINDS) {
+        struct last_backup *backup = &status->backups[info->kind];
+        backup->time_s = info->time_s;
+        COPY_TEXT(backup->path, info->path);
+    }
+}
+
+static enum gfs_err load(struct service *service, const struct change *stored)
+{
+    bool is_backup = record_is(RECORD_TYPE_LAST_BACKUP, stored->key, stored->key_bytes);
+    ProtobufCMessage *record = protobuf_c_message_unpack(is_backup ? &gfs__backup_info__descriptor
+                                                                   : &gfs__frontend__descriptor,
+                                                         NULL, stored->value_bytes, stored->value);
+    enum gfs_err err = GFS_OK;
+    if (record != NULL && is_backup) {
+        keep_backup(module_status(service), (const Gfs__BackupInfo *)record);
+    } else if (record != NULL) {
+        err = frontends_restore(&module_status(service)->frontends, (const Gfs__Frontend *)record);
+    }
+    protobuf_c_message_free_unpacked(record, NULL);
+    return err;
+}
+
+static void service_status_free(struct service *service)
+{
+    frontends_release(&module_status(service)->frontends);
+}
+
+/* ---- frontends ----------------------------------------------------------------------------- */
+
+static bool is_gateway(const Gfs__Frontend *info)
+{
+    return info->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY;
+}
+
+static void append_changes(struct service *service)
+{
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
+    }
+}
+
+static void report_down(void *arg, const Gfs__Frontend *info)
+{
+    service_event(arg, EVENT_FRONTEND_DOWN, "kind=%s ip=%s id=%016" PRIx64,
+                  is_gateway(info) ? "gateway" : "mount", info->ip, info->id);
+}
+
+static void service_status_tick(struct service *service)
+{
+    if (!journal_full(service_journal(service))) { /* otherwise heartbeats are refused */
+        frontends_tick(&module_status(service)->frontends, service_wall_ms() / 1000,
+                       service_changes(service), report_down, service);
+        append_changes(service);
+    }
+}
+
+static const char *user_of(const struct rpc_request *request)
+{
+    const struct auth_subject *subject = rpc_conn_subject(request->conn);
+    return subject != NULL ? subject->name : "";
+}
+
+/* The reply does not wait for the journal: the next heartbeat replaces a record that is lost. */
+static void serve_heartbeat(struct service *service, struct rpc_request *take_request)
+{
+    const Gfs__FrontendHeartbeatRequest *msg = (const void *)take_request->msg;
+    if (msg->frontend == NULL || msg->frontend->id == 0) {
+        service_refuse(take_request, GFS_ERR_INVAL, "a frontend needs an id");
+        return;
+    }
+    if (service_is_full(service, take_request)) {
+        return;
+    }
+    char ip[ADDR_TEXT_MAX_BYTES];
+    const char *addr = rpc_conn_peer_addr(take_request->conn);
+    const char *port = strrchr(addr, ':');
+    snprintf(ip, sizeof(ip), "%.*s", port != NULL ? (int)(port - addr) : 0, addr);
+    Gfs__Frontend info = *msg->frontend;
+    info.ip = ip;
+    info.user = (char *)user_of(take_request);
+    info.timeout_s =
+        (uint32_t)MAX(service_options(service)->session_timeout_ms / 1000, TIMEOUT_MIN_S);
+    info.down_since_s = 0;
+    enum gfs_err err = frontends_heartbeat(&module_status(service)->frontends, &info, msg->is_first,
+                                           service_changes(service));
+    append_changes(service);
+    if (err != GFS_OK) {
+        service_refuse(take_request, err, NULL);
+        return;
+    }
+    Gfs__FrontendHeartbeatReply reply = GFS__FRONTEND_HEARTBEAT_REPLY__INIT;
+    reply.interval_ms = info.timeout_s * 1000 / HEARTBEATS_PER_TIMEOUT;
+    rpc_reply(take_request, &reply.base, NULL);
+}
+
+const struct request_type request_frontend_heartbeat = {.flags = REQUEST_WHILE_OUTDATED,
+                                                        .serve = serve_heartbeat};
+
+static enum gfs_err apply_leave(struct op *op, struct request *request)
+{
+    const Gfs__FrontendLeaveRequest *msg = request->msg;
+    return frontends_leave(&module_status(op->service)->frontends, msg->id, user_of(op->request),
+                           service_changes(op->service));
+}
+
+const struct request_type request_frontend_leave = {.flags = REQUEST_WHILE_OUTDATED,
+                                                    .apply = apply_leave};
+
+static enum gfs_err apply_clear(struct op *op, struct request *request)
+{
+    const Gfs__FrontendClearRequest *msg = request->msg;
+    Gfs__FrontendClearReply *reply = op_make_reply(op, &gfs__frontend_clear_reply__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    reply->cleared = frontends_clear(&module_status(op->service)->frontends, msg->id,
+                                     service_changes(op->service));
+    return GFS_OK;
+}
+
+const struct request_type request_frontend_clear = {.flags = REQUEST_WHILE_OUTDATED,
+                                                    .apply = apply_clear};
+
+/* ---- backups ------------------------------------------------------------------------------- */
+
+static enum gfs_err apply_backup_done(struct op *op, struct request *request)
+{
+    const Gfs__BackupInfo *msg = request->msg;
+    if ((unsigned)msg->kind >= BACKUP_KINDS || strlen(msg->path) > GFS_PATH_MAX_BYTES) {
+        return GFS_ERR_INVAL;
+    }
+    Gfs__BackupInfo info = GFS__BACKUP_INFO__INIT;
+    info.kind = msg->kind;
+    info.path = msg->path;
+    info.time_s = request->now_ms / 1000;
+    const uint8_t key[] = {RECORD_PREFIX(LAST_BACKUP), (uint8_t)msg->kind};
+    size_t bytes = gfs__backup_info__get_packed_size(&info);
+    struct changes *changes = service_changes(op->service);
+    enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + sizeof(key) + bytes);
+    if (err != GFS_OK) {
+        return err;
+    }
+    gfs__backup_info__pack(&info, changes_put(changes, key, sizeof(key), bytes));
+    keep_backup(module_status(op->service), &info);
+    return GFS_OK;
+}
+
+const struct request_type request_backup_done = {.apply = apply_backup_done};
+
+/* ---- the reply to STATUS ------------------------------------------------------------------- */
+
+static void list_frontend(struct op *op, const Gfs__Frontend *info, bool hides_paths,
+                          Gfs__StatusReply *reply)
+{
+    Gfs__Frontend *copy = reply->n_frontends < LISTED_MAX ? op_alloc(op, 1, sizeof(*copy)) : NULL;
+    if (copy == NULL) {
+        return;
+    }
+    *copy = *info;
+    copy->host = op_copy_text(op, info->host);
+    copy->name = op_copy_text(op, hides_paths && !is_gateway(info) ? "" : info->name);
+    copy->version = op_copy_text(op, info->version);
+    copy->ip = op_copy_text(op, info->ip);
+    copy->user = op_copy_text(op, hides_paths ? "" : info->user);
+    reply->frontends[reply->n_frontends++] = copy;
+}
+
+enum rank { RANK_DOWN, RANK_EXPIRING, RANK_GATEWAY, RANK_MOUNT, RANKS };
+
+static enum rank rank_of(const Gfs__Frontend *info, int64_t now_s)
+{
+    if (info->down_since_s != 0) {
+        return RANK_DOWN;
+    }
+    if (health_is_expiring(info->credential_until_s, info->credential_renews, now_s)) {
+        return RANK_EXPIRING;
+    }
+    return is_gateway(info) ? RANK_GATEWAY : RANK_MOUNT;
+}
+
+static void fill_frontends(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
+{
+    const struct frontend *first = module_status(op->service)->frontends.by_id;
+    reply->gateways = op_alloc(op, 1, sizeof(*reply->gateways));
+    reply->mounts = op_alloc(op, 1, sizeof(*reply->mounts));
+    reply->frontends = (Gfs__Frontend **)op_alloc(op, LISTED_MAX, sizeof(Gfs__Frontend *));
+    if (op->err != GFS_OK) {
+        return;
+    }
+    gfs__frontend_counts__init(reply->gateways);
+    gfs__frontend_counts__init(reply->mounts);
+    for (enum rank rank = 0; rank < RANKS; rank++) {
+        for (const struct frontend *at = first; at != NULL; at = at->hh.next) {
+            if (rank_of(&at->info, reply->now_s) != rank) {
+                continue;
+            }
+            Gfs__FrontendCounts *counts = is_gateway(&at->info) ? reply->gateways : reply->mounts;
+            counts->up += rank != RANK_DOWN;
+            counts->down += rank == RANK_DOWN;
+            list_frontend(op, &at->info, hides_paths, reply);
+        }
+    }
+}
+
+void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
+{
+    fill_frontends(op, hides_paths, reply);
+    Gfs__BackupInfo *infos = op_alloc(op, BACKUP_KINDS, sizeof(*infos));
+    reply->backups = (Gfs__BackupInfo **)op_alloc(op, BACKUP_KINDS, sizeof(Gfs__BackupInfo *));
+    for (unsigned kind = 0; op->err == GFS_OK && kind < BACKUP_KINDS; kind++) {
+        const struct last_backup *backup = &module_status(op->service)->backups[kind];
+        if (backup->time_s != 0) {
+            gfs__backup_info__init(&infos[kind]);
+            infos[kind].kind = (Gfs__BackupKind)kind;
+            infos[kind].path = op_copy_text(op, hides_paths ? "" : backup->path);
+            infos[kind].time_s = backup->time_s;
+            reply->backups[reply->n_backups++] = &infos[kind];
+        }
+    }
+}
+
+const struct master_module status_module = {
+    .state_bytes = sizeof(struct service_status),
+    .load = load,
+    .each_second = service_status_tick,
+    .release = service_status_free,
+};

@@ -1,0 +1,180 @@
+#include "service.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/base.h"
+#include "common/process/process.h"
+#include "master/core/journal/journal.h"
+#include "pipeline.h"
+#include "service_core.h"
+
+/* ---- dispatch ------------------------------------------------------------------------------ */
+
+static void request_task(struct loop_task *task)
+{
+    struct rpc_request *request =
+        (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
+    pipeline_receive(request->arg, request);
+}
+
+/* Attached to connections of chunkservers and of clients that WAIT, so that the metadata loop
+ * learns when they close. */
+struct peer {
+    struct service *service;
+    struct rpc_conn *conn;
+    struct loop_task task;
+};
+
+static void watch_conn(struct service *service, struct rpc_conn *conn)
+{
+    if (rpc_conn_user(conn) != NULL) {
+        return;
+    }
+    struct peer *peer = calloc(1, sizeof(*peer));
+    if (peer != NULL) { /* without it, the heartbeat timeout notices the close */
+        peer->service = service;
+        peer->conn = conn;
+        rpc_conn_set_user(conn, peer);
+    }
+}
+
+void service_on_request(void *arg, struct rpc_request *take_request)
+{
+    struct service *service = arg;
+    const struct request_type *type = request_type_of(take_request->type);
+    if (type != NULL && (type->flags & REQUEST_WATCHES_CONN) != 0) {
+        watch_conn(service, take_request->conn);
+    }
+    if (loop_is_current(service->parts.loop)) {
+        pipeline_receive(service, take_request);
+        return;
+    }
+    take_request->arg = service;
+    take_request->task.fn = request_task;
+    loop_post(service->parts.loop, &take_request->task);
+}
+
+static void close_task(struct loop_task *task)
+{
+    struct peer *peer = (struct peer *)((char *)task - offsetof(struct peer, task));
+    FOR_MODULES_WITH (closed) {
+        module->closed(peer->service, peer->conn);
+    }
+    rpc_conn_unref(peer->conn);
+    free(peer);
+}
+
+void service_on_close(void *arg, struct rpc_conn *conn)
+{
+    struct service *service = arg;
+    struct peer *peer = rpc_conn_user(conn);
+    if (peer == NULL) {
+        return;
+    }
+    rpc_conn_set_user(conn, NULL);
+    rpc_conn_ref(conn);
+    peer->task.fn = close_task;
+    loop_post(service->parts.loop, &peer->task);
+}
+
+/* ---- life ---------------------------------------------------------------------------------- */
+
+/* Logs the rebuild once: a rebuilt database without events is on its first start. */
+static void tell_rebuilt(struct service *service)
+{
+    struct event event;
+    const struct ns_origin *origin = ns_origin(service->parts.ns);
+    if (origin->kind == NS_ORIGIN_CHUNKSERVERS &&
+        !events_find(service_events(service), 0, &event)) {
+        struct ns_counters counters;
+        ns_counters(service->parts.ns, &counters);
+        service_event(service, EVENT_METADATA_REBUILT, "files=%llu chunks=%llu",
+                      (unsigned long long)counters.files, (unsigned long long)counters.chunks);
+    }
+}
+
+static void on_tick(struct loop_timer *timer)
+{
+    struct service *service = (struct service *)((char *)timer - offsetof(struct service, timer));
+    if (!journal_failed(service->parts.journal)) {
+        modules_tick(service);
+        service_events_save(service);
+        journal_hurry(service->parts.journal);
+        op_reads_tick(service);
+    }
+    loop_timer_arm(&service->timer, SERVICE_TICK_MS);
+}
+
+enum gfs_err service_new(const struct service_parts *parts, struct service **ret_service)
+{
+    struct service *service = calloc(1, sizeof(*service));
+    if (service == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    service->parts = *parts;
+    service->random_state = parts->random_seed;
+    changes_init(&service->changes);
+    enum gfs_err err = loop_timer_init(&service->timer, parts->loop, on_tick);
+    if (err == GFS_OK) {
+        err = op_reads_init(service);
+    }
+    if (err == GFS_OK) {
+        err = service_work_init(service);
+    }
+    if (err == GFS_OK) {
+        err = modules_start(service);
+    }
+    if (err != GFS_OK) {
+        service_stop(service); /* in a group the loop goes on for a while */
+        service_free(service);
+        return err;
+    }
+    service->has_started = true;
+    modules_configure(service);
+    loop_timer_arm(&service->timer, SERVICE_TICK_MS);
+    tell_rebuilt(service);
+    service_event(service, EVENT_MASTER_STARTED, "epoch=%u version=%s", parts->epoch,
+                  version_number());
+    *ret_service = service;
+    return GFS_OK;
+}
+
+void service_stop(struct service *service)
+{
+    if (service->stopping) {
+        return;
+    }
+    service->stopping = true;
+    loop_timer_release(&service->timer);
+    op_reads_stop(service);
+    service_work_stop(service);
+    modules_stop(service);
+    if (service->has_started) {
+        journal_hurry(service->parts.journal);
+        service_events_save(service);
+    }
+}
+
+bool service_is_idle(const struct service *service)
+{
+    const struct journal *journal = service->parts.journal;
+    return service->op_count == 0 && journal_durable(journal) == journal_appended(journal);
+}
+
+void service_join(struct service *service)
+{
+    if (service != NULL) {
+        modules_join(service);
+    }
+}
+
+void service_free(struct service *service)
+{
+    if (service == NULL) {
+        return;
+    }
+    modules_release(service);
+    changes_release(&service->changes);
+    free(service);
+}

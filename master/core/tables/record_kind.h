@@ -1,0 +1,32 @@
+/*
+ * record_kind: keys of the namespace's records, behind their first letters
+ * (master/core/tables/records.h). Floor 5.
+ */
+#ifndef MASTER_RECORD_KIND_H
+#define MASTER_RECORD_KIND_H
+
+#include <stdint.h>
+
+#include "records.h"
+
+#define RECORD_FORMAT_BASE       1u /* see format.h */
+#define RECORD_FORMAT_LINKS      2U /* links, special files, extended attributes, sessions, keys */
+#define RECORD_FORMAT_CODING     3U /* coded chunks, retention, and their policy keys */
+#define RECORD_FORMAT_4          4U /* what release 0.4.0 would misread or ignore */
+#define RECORD_FORMAT            4U /* the newest */
+#define RECORD_NAME_KEY_BYTES    9u /* before the name; of chunks and inodes the whole */
+#define RECORD_SEGMENT_KEY_BYTES 13u
+
+#define NS_READERS_MAX 9U /* the size of the largest group of masters */
+
+/* Until a format is reached: the members of the group that are known to read it. */
+struct ns_readers {
+    uint64_t ids[NS_READERS_MAX];
+    size_t count;
+};
+
+uint64_t record_get_u64(const uint8_t *at); /* big-endian, as in keys */
+uint32_t record_get_u32(const uint8_t *at);
+void record_set_u64(uint8_t *at, uint64_t value);
+
+#endif

@@ -1,0 +1,43 @@
+/* Updates the files that have names in a tree that was removed or restored. See link_table.h. */
+#include "master/fs/inodes/inodes.h"
+#include "master/fs/inodes/internal.h"
+
+#define SWEEP_STEPS        60000U /* in one slice; a step is one entry on the way to the root */
+#define SWEEP_TABLE_STEPS  8U     /* the cache misses of a table */
+#define SWEEP_RECORD_STEPS 100U
+
+/* Takes the table's next part. Returns the number of steps taken. Room for RECORD_INODE. */
+static uint32_t sweep_table(struct namespace *ns, struct link_table *table, int64_t now_ms,
+                            struct changes *changes)
+{
+    struct inode *file = inode_at(ns, table->inode);
+    const struct link_table before = *table;
+    ns->links.sweep_order = link_recheck(table, ns->links.sweep_order);
+    uint32_t steps = SWEEP_TABLE_STEPS + link_refresh(ns, file);
+    if (changes == NULL ||
+        (file->has_links && table->nlink == before.nlink && table->primary == before.primary)) {
+        return steps;
+    }
+    ns_stamp(ns, file, NS_STAMP_CTIME, now_ms);
+    record_put_inode(ns, file, changes);
+    return steps + SWEEP_RECORD_STEPS;
+}
+
+void link_sweep(struct namespace *ns, int64_t now_ms, struct changes *changes)
+{
+    struct ns_links *links = &ns->links;
+    for (uint32_t steps = 0; links->sweep_rounds > 0 && steps < SWEEP_STEPS;) {
+        if (changes != NULL && changes_reserve(changes, RECORD_INODE_MAX_BYTES) != GFS_OK) {
+            return;
+        }
+        if (links->sweep_order == 0) {
+            links->sweep_at = slab_next_used(&links->tables, links->sweep_at + 1);
+            links->sweep_order = links->sweep_at != 0;
+        }
+        if (links->sweep_at == 0) {
+            links->sweep_rounds--;
+        } else {
+            steps += sweep_table(ns, slab_at(&links->tables, links->sweep_at), now_ms, changes);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+/* A look at every chunk of every file that has a name, in slices. */
+#include "master/fs/inodes/internal.h"
+
+#define CHECK_DEPTH_PER_STEP 64u /* steps up the tree cost as much as one look at a chunk */
+
+/* Is it the top, or below it? *inout_left pays for the way up. */
+static bool is_within(const struct namespace *ns, const struct inode *inode,
+                      const struct inode *top, uint32_t *inout_left)
+{
+    if (inode->has_links) {
+        uint32_t count = inode_links(ns, inode)->count;
+        uint32_t spare = *inout_left > 0 ? *inout_left - 1 : 0; /* one is left for a chunk */
+        *inout_left -= count < spare ? count : spare;
+        return ns_is_below(ns, inode, top->id);
+    }
+    uint32_t depth = 0;
+    while (inode != NULL && inode != top) {
+        inode = inode_parent(ns, inode);
+        depth++;
+    }
+    uint32_t cost = depth / CHECK_DEPTH_PER_STEP;
+    *inout_left -= cost < *inout_left ? cost : *inout_left;
+    return inode == top;
+}
+
+/* False: the slice is over, place tells where. */
+static bool check_file(const struct namespace *ns, struct ns_check *place, const struct inode *file,
+                       uint32_t *inout_left, ns_check_fn *visit, void *arg)
+{
+    uint32_t count = inode_chunk_count(file);
+    place->files += place->chunk == 0;
+    for (; place->chunk < count; place->chunk++) {
+        const struct chunk *chunk =
+            chunkmap_at(&ns->chunkmap, inode_chunk_ref(ns, file, place->chunk));
+        if (*inout_left == 0 || (chunk != NULL && !visit(arg, file, place->chunk, chunk))) {
+            /* The file is counted again when the next slice resumes at its first chunk. */
+            place->files -= place->chunk == 0;
+            return false;
+        }
+        place->chunks += chunk != NULL;
+        --*inout_left;
+    }
+    place->chunk = 0;
+    return true;
+}
+
+bool ns_check_run(const struct namespace *ns, struct ns_check *place, const struct inode *top,
+                  uint32_t max, ns_check_fn *visit, void *arg)
+{
+    uint32_t left = max;
+    if (!top->is_dir) {
+        return !check_file(ns, place, top, &left, visit, arg);
+    }
+    for (uint32_t ref = slab_next_used(&ns->inodes, place->inode > 0 ? place->inode : 1); ref != 0;
+         ref = slab_next_used(&ns->inodes, ref + 1)) {
+        const struct inode *inode = inode_at(ns, ref);
+        if (ref != place->inode) {
+            place->inode = ref;
+            place->chunk = 0;
+        }
+        if (left == 0) {
+            return true;
+        }
+        left--;
+        if (!inode->is_dir &&
+            (is_within(ns, inode, top, &left) || (place->with_trash && ns_is_kept(ns, inode))) &&
+            !check_file(ns, place, inode, &left, visit, arg)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,83 @@
+/* Policies of directories are set, and copied with them. */
+#include <stdio.h>
+#include <string.h>
+
+#include "master/fs/inodes/inodes.h"
+#include "master/fs/inodes/internal.h"
+
+enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct inode *to,
+                         struct changes *changes)
+{
+    const struct policy *said = policy_at(ns, from);
+    if (said == NULL) {
+        return GFS_OK;
+    }
+    struct policy *policy;
+    enum gfs_err err = policy_make(ns, to, &policy);
+    if (err == GFS_OK) {
+        /* Quotas and retention belong to the place, so they are not copied. */
+        policy->set = said->set & ~(1u << POLICY_QUOTA_BYTES | 1u << POLICY_QUOTA_FILES);
+        policy->set &= ~(1u << POLICY_RETAIN_S | 1u << POLICY_RETAIN_MODE);
+        memcpy(policy->values, said->values, sizeof(policy->values));
+        memcpy(policy->label, said->label, sizeof(policy->label));
+        policy_count_said(ns, 0, policy->set);
+        record_put_policy(policy, changes);
+        if (policy->set == 0) {
+            policy_drop(ns, to);
+        }
+    }
+    return err;
+}
+
+static void policy_set_one(const struct namespace *ns, struct inode *dir, struct policy *policy,
+                           const struct policy_change *change)
+{
+    if (change->key == POLICY_GOAL) {
+        bool is_root = inode_ref(ns, dir) == ns->root;
+        uint32_t above = is_root ? ns->options.goal_default : 0;
+        dir->goal = change->unset ? above : change->value;
+        dir->goal_is_set = !change->unset;
+    } else if (change->unset) {
+        policy->set &= ~(1u << change->key);
+    } else {
+        policy->set |= 1u << change->key;
+        policy->values[change->key] = change->value;
+        if (change->key == POLICY_LABEL) {
+            snprintf(policy->label, sizeof(policy->label), "%s", change->word);
+        }
+    }
+}
+
+enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
+                           const struct policy_change *list, size_t count, int64_t now_ms,
+                           struct changes *changes)
+{
+    if (!dir->is_dir) {
+        return GFS_ERR_NOT_DIR;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (!list[i].unset && !policy_allows(list[i].key, list[i].value, list[i].word)) {
+            return GFS_ERR_INVAL;
+        }
+    }
+    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
+    struct policy *policy = NULL;
+    if (err == GFS_OK) {
+        err = policy_make(ns, dir, &policy);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    uint32_t was_set = policy->set;
+    for (size_t i = 0; i < count; i++) {
+        policy_set_one(ns, dir, policy, &list[i]);
+    }
+    policy_count_said(ns, was_set, policy->set);
+    record_put_policy(policy, changes);
+    if (policy->set == 0) {
+        policy_drop(ns, dir);
+    }
+    ns_stamp(ns, dir, NS_STAMP_CTIME, now_ms);
+    record_put_inode(ns, dir, changes);
+    return GFS_OK;
+}

@@ -1,0 +1,134 @@
+#include "origins.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/fs/inodes/internal.h"
+
+#define ORIGINS_FIRST 256U
+
+struct origin {
+    uint64_t copy, inode;
+    struct ns_original *whole; /* NULL: the copy shows the rest */
+};
+
+/* The limit of inodes bounds it. */
+struct origins {
+    size_t count, cap;
+    struct origin list[];
+};
+
+static void describe(const struct namespace *ns, const struct inode *inode,
+                     struct ns_original *ret_original)
+{
+    const Gfs__RetentionRecord *retention = rare_of(ns, inode)->retention;
+    const struct policy *policy = inode->is_dir ? policy_at(ns, inode) : NULL;
+    *ret_original = (struct ns_original){
+        .inode = inode->id,
+        .marks = {inode->mtime_sets, inode->implied, inode->retention_due},
+        .has_links = inode->has_links,
+        .has_retention = retention != NULL,
+    };
+    if (retention != NULL) {
+        ret_original->retention = *retention;
+    }
+    if (policy != NULL) {
+        ret_original->policy_set = policy->set;
+        memcpy(ret_original->policy_values, policy->values, sizeof(policy->values));
+        memcpy(ret_original->label, policy->label, sizeof(policy->label));
+    }
+    if (inode->is_dir && inode->goal != 0) {
+        ret_original->policy_set |= 1U << POLICY_GOAL;
+        ret_original->policy_values[POLICY_GOAL] = inode->goal;
+    }
+}
+
+enum gfs_err origins_add(const struct namespace *ns, struct ns_snapshot *snapshot,
+                         const struct inode *from, const struct inode *copy)
+{
+    struct origins *origins = snapshot->origins;
+    size_t count = origins != NULL ? origins->count : 0;
+    if (origins == NULL || count == origins->cap) {
+        size_t cap = count > 0 ? 2 * count : ORIGINS_FIRST;
+        origins = realloc(origins, sizeof(*origins) + cap * sizeof(struct origin));
+        if (origins == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        *origins = (struct origins){.count = count, .cap = cap};
+        snapshot->origins = origins;
+    }
+    struct origin origin = {.copy = copy->id, .inode = from->id};
+    assert(count == 0 || origins->list[count - 1].copy < origin.copy);
+    if (from->has_policy || from->retention_due || rare_of(ns, from)->retention != NULL) {
+        origin.whole = malloc(sizeof(*origin.whole));
+        if (origin.whole == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        describe(ns, from, origin.whole);
+    }
+    origins->list[origins->count++] = origin;
+    return GFS_OK;
+}
+
+void origins_free(struct origins *origins)
+{
+    for (size_t i = 0; origins != NULL && i < origins->count; i++) {
+        free(origins->list[i].whole);
+    }
+    free(origins);
+}
+
+static int compare(const void *key, const void *element)
+{
+    uint64_t id = *(const uint64_t *)key;
+    const struct origin *origin = element;
+    return (id > origin->copy) - (id < origin->copy);
+}
+
+static const struct origin *find(const struct origins *origins, uint64_t id)
+{
+    return bsearch(&id, origins->list, origins->count, sizeof(struct origin), compare);
+}
+
+struct inode *ns_snapshot_inode(const struct namespace *ns, const struct ns_snapshot *snapshot,
+                                uint64_t id)
+{
+    return find(snapshot->origins, id) != NULL ? inode_find(ns, id) : NULL;
+}
+
+void ns_original(const struct namespace *ns, const struct ns_snapshot *snapshot,
+                 const struct inode *inode, struct ns_original *ret_original)
+{
+    describe(ns, inode, ret_original);
+    if (snapshot == NULL) {
+        return;
+    }
+    const struct origin *origin = find(snapshot->origins, inode->id);
+    assert(origin != NULL);
+    if (origin->whole != NULL) {
+        *ret_original = *origin->whole;
+    }
+    ret_original->inode = origin->inode;
+}
+
+enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_marks marks,
+                          struct changes *changes)
+{
+    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    if (err != GFS_OK) {
+        return err;
+    }
+    inode->mtime_sets = inode->is_dir ? 0 : marks.mtime_sets;
+    inode->implied = inode->is_dir && inode->id != NS_ROOT_INODE && marks.is_implied;
+    if (marks.is_retention_due) {
+        retention_set_due(ns, inode, true);
+    }
+    record_put_inode(ns, inode, changes);
+    return GFS_OK;
+}
+
+void ns_set_restoring(struct namespace *ns, bool is_on)
+{
+    ns->is_restoring = is_on;
+}

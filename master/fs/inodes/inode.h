@@ -1,0 +1,574 @@
+/*
+ * inode: how inodes lie in memory; for namespace*.c, entries.c, inode_chunks.c, record.c and
+ * image.c only. Floor 5.
+ *
+ * Ten million files must fit: an inode is one cache line, a directory entry (struct dentry) half of
+ * one, references are 32-bit slab numbers, and names live in slabs by size.
+ *
+ *   directory inode --first--> treap of dentries --inode--> inode --dentry--> its dentry
+ *          ^------------------------ parent ---'
+ *
+ * Every inode has a dentry. That of an inode without a name is disconnected (parent 0), as in
+ * Linux, and its fields serve the list that the inode is in. So losing a name needs no memory.
+ *
+ *   state      parent  name+name_next  left, right
+ *   named      parent  name            treap of the directory
+ *   anonymous  0       seen_ms         list of anonymous
+ *   kept       0       -               -
+ *   trash      0       at_once         list of trash
+ *   orphan     0       -               list of orphans; it may be kept as well (orphans.h)
+ *
+ * A file with several names has a table of dentries instead of one (link_table.h).
+ * `trash` is what is being given back; what users call the trash is `kept`.
+ */
+#ifndef MASTER_INODE_H
+#define MASTER_INODE_H
+
+#include "master/core/tables/tables.h"
+#include "namespace.h"
+#include "ns_limits.h"
+#include "past.h"
+#include "policy.h"
+
+#define NS_ID_MAX         ((1ull << 48) - 1)
+#define NS_LENGTH_MAX     ((1ull << 51) - 1)
+#define NS_OWNERS_MAX     65536u /* an inode has 16 bits for it */
+#define NS_ACLS_MAX       32768u /* owners with an ACL; leaves room for new users */
+#define NS_PLACEMENTS_MAX 1024u  /* more are forgotten until a file has its name */
+#define NS_NAME_SLABS     32u    /* names of 1..8, 9..16, ... 249..256 bytes */
+#define NS_SEGMENT        64u    /* chunk indexes in a segment */
+#define NS_TIME_MAX_MS    ((1ll << 47) - 1)
+
+#define NS_HISTORY_NONE (NS_TIME_MAX_MS + 1)
+#define NS_HANDLE_MAX   (UINT64_MAX - NS_ID_RANGE)
+
+struct inode {
+    uint64_t id : 48;
+    uint64_t is_dir : 1;
+    uint64_t anonymous : 1;
+    uint64_t trash : 1;
+    uint64_t has_table : 1;   /* chunks are in a table, not just one */
+    uint64_t has_policy : 1;  /* of a directory: it is in the table of policies */
+    uint64_t cutting : 1;     /* chunks behind its length are being given back: namespace_cut.c */
+    uint64_t encrypted : 1;   /* a file made under LABEL_ENCRYPTED, which it keeps wherever it is */
+    uint64_t has_links : 1;   /* `dentry` refers to a struct link_table */
+    uint64_t held : 1;        /* open. In this master's memory only */
+    uint64_t orphan : 1;      /* it lost its only name while it was open */
+    uint64_t implied : 1;     /* a directory that was made for an object key: keys.h */
+    uint64_t tmpfile : 1;     /* an orphan that never had a name, and may get one */
+    uint64_t goal_is_set : 1; /* on this inode itself, so that no code replaces it */
+    uint64_t goal_due : 1;    /* the files below it are to get at least their directory's goal */
+    uint64_t length_bytes : 51; /* of a directory: its slab reference of struct dir_more */
+    uint64_t goal : 8;          /* 0, of a directory: as the one above */
+    uint64_t chunk_shift : 5;
+    int64_t mtime_ms : 48;
+    uint64_t mode : 16;
+    int64_t ctime_ms : 48;
+    uint64_t owner : 16; /* index into the namespace's owners */
+    uint32_t dentry;
+    uint32_t id_next; /* the id index's */
+    uint32_t first;   /* file: chunk 0 or its table; directory: the root of its treap */
+    uint32_t count;   /* chunks, or entries */
+    int64_t atime_ms : 48;
+    uint64_t has_rare : 1;      /* it is in the table of rare attributes */
+    uint64_t mtime_sets : 12;   /* see struct inode_attr */
+    uint64_t retained : 1;      /* see retention.h. In this master's memory only */
+    uint64_t retention_due : 1; /* it, or the files below it, are to get a default retention */
+    uint64_t unclosed : 1;      /* written since a session last closed it. In memory only */
+    uint64_t : 0;
+    uint64_t mtime_extra_ns : 20; /* within the millisecond */
+    uint64_t ctime_extra_ns : 20;
+    uint64_t atime_extra_ns : 20;
+};
+
+_Static_assert(sizeof(struct inode) == 64, "an inode is one cache line");
+
+struct dentry {
+    uint32_t inode;
+    uint32_t parent; /* the directory's inode; 0: disconnected */
+    union {
+        struct {
+            uint32_t name;
+            uint32_t name_next; /* the name index's */
+        };
+        uint32_t at_once; /* trash: its chunks are not to wait. In this master's memory only */
+        uint32_t past;    /* kept: the slab reference of its record */
+        struct {          /* anonymous; a tmpfile has the placement too */
+            int64_t seen_ms : 48;
+            uint64_t placement_at : 16; /* number in ns->placements, from 1; 0: none */
+        };
+    };
+    uint32_t left;
+    uint32_t right;
+    /* Wall time at which it got its name; 0: unknown, long ago. Anonymous: see ns_confine_scope. */
+    uint64_t since_ms : 48;
+    uint64_t name_bytes : 8;
+    uint64_t kept : 1;     /* disconnected, held by a record of the past: see past.h */
+    uint64_t lifetime : 3; /* enum past_lifetime under earlier names; not stored */
+};
+
+_Static_assert(sizeof(struct dentry) == 32, "slab_ref needs a power of two");
+
+/* Memory with the index entries, without a name. */
+#define NS_INODE_BYTES (sizeof(struct inode) + sizeof(struct dentry) + 2 * sizeof(uint32_t))
+#define NS_CHUNK_BYTES (sizeof(struct chunk) + sizeof(uint32_t))
+
+/* The id of the directory whose quota counts an orphan; 0: none. It takes the place of since_ms. */
+static inline uint64_t orphan_quota_id(const struct dentry *dentry)
+{
+    return dentry->since_ms;
+}
+
+struct link {
+    uint64_t order; /* from 1, by age; LINK_ORDER_KEPT */
+    uint32_t dentry;
+    enum { LINK_UNCHECKED, LINK_LIVE, LINK_REMOVED } state; /* when it was last checked */
+};
+
+struct link_table {
+    struct link *links;
+    uint32_t inode;
+    uint32_t primary; /* a dentry */
+    uint16_t count, cap;
+    uint16_t nlink;           /* live entries; if there is none, connected ones */
+    uint16_t live, unchecked; /* entries in these states */
+};
+
+struct ns_links {
+    struct slab tables;
+    uint64_t bytes;        /* of their arrays */
+    uint32_t sweep_at;     /* the table that was swept last */
+    uint64_t sweep_order;  /* its entries from this order on are still to do; 0: none */
+    uint32_t sweep_rounds; /* to finish; 0: all tables are up to date */
+};
+
+/* What is below a directory, all the way down. */
+struct dir_use {
+    uint64_t bytes;       /* the files' lengths, each at its primary name */
+    uint64_t inodes;      /* each name of a file counts */
+    uint64_t directories; /* of them */
+    uint64_t linked;      /* of them, names of files that have several */
+    uint64_t retained;    /* of them, names of files with `retained` set */
+};
+
+/* What only directories have. */
+struct dir_more {
+    struct dir_use use;
+    int64_t forgotten_ms;  /* removed names are forgotten up to this time; 0: none */
+    uint64_t orphan_bytes; /* the part of use.bytes that orphans charge to this very directory */
+    uint32_t subdirectories;
+};
+
+/* Chunk references of a file with more than chunk 0. */
+struct chunk_table {
+    uint32_t *segments; /* slab references of struct chunk_segment, 0: all holes */
+    uint32_t segment_count;
+    uint32_t epoch;        /* stored_bytes is valid while this equals ns->stored_epoch */
+    uint64_t stored_bytes; /* the sum of the chunks' lengths */
+};
+struct chunk_segment {
+    uint32_t chunks[NS_SEGMENT];
+};
+
+/* Owner, group and ACL; shared by many inodes. */
+struct ns_owner {
+    uint32_t uid;
+    uint32_t gid;
+    struct acl *acl;      /* NULL: nobody else */
+    uint32_t inode_count; /* that have it; root's entry is not counted, and stays */
+};
+
+/* What an entry costs beside its packed bytes: the item, the unpacked struct, malloc's headers. */
+#define RARE_OVERHEAD_BYTES 160U
+
+/* See rare.h. */
+struct ns_rare_table {
+    struct slab items;
+    struct index by_inode;
+    uint64_t stored_bytes; /* of all records, packed */
+    uint64_t xattr_bytes;  /* what counts towards options.xattr_max_bytes */
+};
+
+/* See retention.h. */
+struct ns_retentions {
+    uint64_t records;          /* RetentionRecords, of files and directories */
+    uint32_t buckets;          /* of them, of directories */
+    uint32_t policies;         /* directories that set retain_s */
+    uint32_t due;              /* inodes with retention_due */
+    uint32_t due_at;           /* the inode that was looked at last */
+    uint32_t expire_at;        /* for rare_next; 0: no search is under way */
+    uint64_t expire_uptime_ms; /* no retention ends earlier */
+    uint64_t changes;
+};
+
+struct ns_ids {
+    uint64_t next;
+    uint64_t limit; /* as the super record says; 0: not started */
+};
+
+/* Why QUOTA was answered last. */
+struct ns_refusal {
+    uint64_t dir;
+    enum policy_key key;
+    uint64_t limit, used, more;
+};
+
+/* See reservations.h. */
+struct ns_reservations {
+    struct reservation *items; /* sorted by inode */
+    uint32_t count, cap;
+    uint64_t bytes; /* no quota is charged more */
+};
+
+/* A directory that is being counted anew (recount.c). */
+struct ns_recounted {
+    uint32_t dir; /* slab reference; 0: none */
+    bool changed; /* its contents changed during the count */
+};
+
+/* Of inodes without a name, linked through their dentries. */
+struct ns_inode_list {
+    uint32_t first;
+    uint32_t last;
+    uint64_t count;
+};
+
+struct namespace
+{
+    struct ns_options options;
+    struct slab inodes;
+    struct slab dentries;
+    struct slab uses;
+    struct slab names[NS_NAME_SLABS];
+    struct slab tables;
+    struct slab segments;
+    struct index by_id;
+    struct index by_name;
+    bool loads; /* by_name is made when all is there: entries_index */
+    struct chunkmap chunkmap;
+    struct ns_ids inode_ids;
+    uint64_t replayed_inode; /* the next inode's number (draw.h); 0: from inode_ids */
+    struct ns_ids handle_ids;
+    uint32_t root;
+    struct ns_inode_list anonymous; /* the longest silent first */
+    struct ns_inode_list trash;
+    struct ns_inode_list orphans;
+    bool holds_all;
+    uint64_t bucket_changes;
+    uint64_t late_removals; /* removed files that were closed */
+    struct ns_links links;
+    struct ns_recounted *recounted; /* NULL: nobody counts */
+    struct pending *pending;        /* NULL: changes are not tracked (pending.h) */
+    uint64_t *cutting;              /* ids of files that are, or were, being cut */
+    size_t cutting_count, cutting_cap;
+    uint64_t table_bytes;  /* of chunk tables' segment arrays */
+    uint32_t stored_epoch; /* see struct chunk_table */
+    struct ns_reservations reservations;
+    struct policy *policies; /* by inode */
+    uint32_t quota_count;    /* of them with a quota */
+    uint32_t label_count;    /* of them with a label */
+    uint32_t code_count;     /* of them with a code */
+    /* Those that anonymous files were made with, since the start. */
+    struct ns_placement placements[NS_PLACEMENTS_MAX];
+    uint32_t placements_known;
+    struct ns_refusal refusal;
+    struct {
+        uint32_t due; /* inodes with goal_due */
+        uint32_t at;  /* of the search for them */
+        struct ns_walk walk;
+    } goals;
+    bool is_restoring;   /* see ns_set_restoring */
+    bool ignores_quotas; /* while a deletion in a versioned bucket makes its names */
+    struct ns_excess excess;
+    struct ns_rare_table rare;
+    struct ns_retentions retention;
+    int64_t stamp_ms;     /* of the last ns_stamp */
+    uint32_t stamp_count; /* earlier ones within that millisecond */
+    struct past_table past;
+    int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
+    int64_t uptime_ms;  /* see uptime.h */
+    uint64_t files;
+    uint64_t directories;
+    uint64_t length_bytes;
+    uint8_t cluster_id[GFS_UUID_BYTES];
+    uint32_t format;
+    uint32_t allowed_format;                      /* as in SuperRecord */
+    struct ns_readers readers[RECORD_FORMAT + 1]; /* by format, while it is not raised */
+    struct ns_origin origin;
+    struct ns_owner *owners;
+    uint32_t owner_count; /* entries that were ever used */
+    uint16_t owner_free;  /* the first unused one of them, chained by owner_next; 0: none */
+    uint32_t owner_free_count;
+    /* These two arrays are a hash index of the owners. 0 ends a chain, so root is in none. */
+    uint16_t owner_buckets[NS_OWNERS_MAX], owner_next[NS_OWNERS_MAX];
+    uint32_t acl_count; /* owners that have an ACL */
+};
+
+static inline uint64_t ns_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+static inline struct inode *inode_at(const struct namespace *ns, uint32_t ref)
+{
+    return ref != 0 ? slab_at(&ns->inodes, ref) : NULL;
+}
+static inline uint32_t inode_ref(const struct namespace *ns, const struct inode *inode)
+{
+    return slab_ref(&ns->inodes, inode);
+}
+static inline struct dentry *dentry_at(const struct namespace *ns, uint32_t ref)
+{
+    return ref != 0 ? slab_at(&ns->dentries, ref) : NULL;
+}
+static inline uint32_t dentry_ref(const struct namespace *ns, const struct dentry *dentry)
+{
+    return slab_ref(&ns->dentries, dentry);
+}
+static inline struct inode *dentry_inode(const struct namespace *ns, const struct dentry *dentry)
+{
+    return slab_at(&ns->inodes, dentry->inode);
+}
+/* REQUIRES: file->has_links. */
+static inline struct link_table *inode_links(const struct namespace *ns, const struct inode *file)
+{
+    return slab_at(&ns->links.tables, file->dentry);
+}
+/* Its only or primary entry. */
+static inline struct dentry *inode_dentry(const struct namespace *ns, const struct inode *inode)
+{
+    return slab_at(&ns->dentries,
+                   inode->has_links ? inode_links(ns, inode)->primary : inode->dentry);
+}
+/* The entry of the directory that holds this one. REQUIRES: dentry->parent != 0. */
+static inline struct dentry *dentry_above(const struct namespace *ns, const struct dentry *dentry)
+{
+    return inode_dentry(ns, slab_at(&ns->inodes, dentry->parent));
+}
+/* NULL: the root, or an inode without a name. */
+static inline struct inode *inode_parent(const struct namespace *ns, const struct inode *inode)
+{
+    return inode_at(ns, inode_dentry(ns, inode)->parent);
+}
+struct inode *inode_find(const struct namespace *ns, uint64_t id);
+/* A hint that the id, known or not, is soon to be found or added. */
+void inode_prefetch(const struct namespace *ns, uint64_t id);
+/* The same for up to INDEX_PREFETCH_MAX existing inodes. */
+void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count);
+static inline struct dir_more *dir_more_at(const struct namespace *ns, const struct inode *dir)
+{
+    return slab_at(&ns->uses, (uint32_t)dir->length_bytes);
+}
+static inline struct dir_use *dir_use_at(const struct namespace *ns, const struct inode *dir)
+{
+    return &dir_more_at(ns, dir)->use;
+}
+/* For the index by id: the key of an item. */
+uint64_t inode_hash_item(const void *ns, const void *inode);
+/* Of the inode and all below it. */
+struct dir_use inode_use(const struct namespace *ns, const struct inode *inode);
+/* What the entry adds to the usage of its directory. */
+struct dir_use dentry_use(const struct namespace *ns, const struct dentry *dentry);
+/* Adds to the usage of the directories above the entry, and to the totals of the trash if it is
+ * there. */
+void dentry_use_add(struct namespace *ns, const struct dentry *dentry, const struct dir_use *more);
+/* Moves a disconnected entry, with all below it, into the totals of the trash or out of them. */
+void dentry_set_kept(struct namespace *ns, struct dentry *dentry, bool kept);
+/* As dentry_use_add, for any entry of this directory. */
+void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *more);
+void dir_use_take(struct namespace *ns, struct inode *dir, const struct dir_use *less);
+static inline uint32_t inode_type(const struct inode *inode)
+{
+    return inode->is_dir ? INODE_DIR : INODE_FILE;
+}
+
+/* The wall time at which the inode got its name; 0: unknown, long ago. */
+int64_t ns_since(const struct namespace *ns, const struct inode *inode);
+void ns_set_since(struct namespace *ns, const struct inode *inode, int64_t since_ms);
+void dentry_set_since(struct dentry *dentry, int64_t since_ms);
+bool dentry_is_below(const struct namespace *ns, const struct dentry *dentry, uint64_t above_id);
+/* Neither it nor a directory above it was removed. Adds its depth to *inout_steps. */
+bool dentry_is_live(const struct namespace *ns, const struct dentry *dentry, uint32_t *inout_steps);
+/* The inode's entries, in the trash or not; at least 1. */
+uint32_t inode_dentry_count(const struct namespace *ns, const struct inode *inode);
+struct dentry *inode_dentry_at(const struct namespace *ns, const struct inode *inode, uint32_t i);
+/* A live entry other than `except`, which may be NULL; the primary one if possible. NULL: none. */
+struct dentry *inode_live_dentry(const struct namespace *ns, const struct inode *inode,
+                                 const struct dentry *except);
+/* Call when the directory is removed or restored: see link_table.h. */
+void link_sweep_request(struct namespace *ns, const struct inode *dir);
+/* The directory that counts an orphan. NULL: it was under no quota, or that directory is gone. */
+struct inode *orphan_quota_dir(const struct namespace *ns, const struct inode *file);
+void orphan_charge(struct namespace *ns, const struct inode *file, uint64_t more_bytes);
+/* Room for `count` inodes. BUSY, NO_MEMORY. */
+enum gfs_err ns_reserve_slots(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
+/* Room for `count` inodes with their ids. STARTING, BUSY, NO_SPACE, NO_MEMORY. */
+enum gfs_err ns_reserve_inodes(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
+/* Finds or adds an entry, for ns_set_owner. acl may be NULL. CANNOT_MEET: too many different ones
+ * are in use. */
+enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
+                             const struct acl *acl, uint16_t *ret_owner) GFS_MUST_CHECK;
+/* Keeps an entry, as an inode does, until it is released. */
+void ns_hold_owner(struct namespace *ns, uint16_t owner);
+void ns_release_owner(struct namespace *ns, uint16_t owner);
+/* The only way to change inode->owner. The former entry is freed with its last inode. */
+void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner);
+/* A file or directory with this id, in the id index and the counters. After ns_reserve_inodes. */
+struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir);
+/* The next id; moves the persisted limit when half of the range is used. Room for RECORD_SUPER. */
+uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *changes);
+/* Out of the id index and the counters, memory freed: no name, no chunks, in no list. */
+void ns_drop_inode(struct namespace *ns, struct inode *inode);
+
+/* NULL: the list is empty. */
+struct inode *ns_list_first(const struct namespace *ns, const struct ns_inode_list *list);
+void ns_list_append(struct namespace *ns, struct ns_inode_list *list, struct inode *inode);
+void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct inode *inode);
+
+void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_bytes);
+int64_t ns_clamp_time(int64_t time_ms);
+/* GFS_OK if only the last component may be missing; else why the path does not lead to it. */
+enum gfs_err ns_check_parent(const struct ns_resolved *at) GFS_MUST_CHECK;
+
+/* ---- namespace_cut.c ----------------------------------------------------------------------- */
+/* Gives back what the file has from this index on. Room for ns_cut_room_bytes of as many. Chunk 0
+ * stands in the inode's record: the caller writes that. */
+void ns_cut_tail(struct namespace *ns, struct inode *file, uint32_t count, int64_t now_ms,
+                 struct changes *changes);
+size_t ns_cut_room_bytes(uint32_t chunks);
+enum gfs_err ns_cutting_reserve(struct namespace *ns) GFS_MUST_CHECK;
+/* The rest is given back by ns_cut_run. After ns_cutting_reserve. */
+void ns_cutting_add(struct namespace *ns, struct inode *file);
+/* For follow.c: another master has given the rest back. */
+void ns_cutting_remove(struct namespace *ns, struct inode *file);
+/* Whether this length would expose chunks that are still being cut off. */
+bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes);
+
+/* Releases the chunk at the index, which becomes a hole. Room for RECORD_CHUNK. */
+void ns_release_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
+                      int64_t now_ms, struct changes *changes);
+/* The same for a chunk that the file has replaced already. */
+void ns_let_go_chunk(struct namespace *ns, const struct inode *file, struct chunk *chunk,
+                     int64_t now_ms, struct changes *changes);
+/* Updates a directory's times after its entries changed. Room for RECORD_INODE. */
+void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
+                    struct changes *changes);
+/* Puts a chunk with a new handle into the hole, with one reference, not yet in the changes. After
+ * chunkmap_reserve and inode_chunks_reserve. */
+struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
+                           uint64_t handle);
+/* Writes what names the chunk at this index. Room for RECORD_INODE + RECORD_SEGMENT. */
+void ns_put_place(struct namespace *ns, const struct inode *file, uint32_t chunk_index,
+                  struct changes *changes);
+/* Releases a nameless file's chunk and drops it; with a table: hands it to the trash. An open file
+ * stays as an orphan. Room for RECORD_INODE + RECORD_CHUNK. */
+void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
+                     struct changes *changes);
+/* To the trash, with all that is in it. Room for RECORD_INODE. */
+void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes);
+/* Discards a nameless inode by one of the two above; an empty directory goes at once. Room as for
+ * ns_discard_file. now_ms may be CHUNK_AT_ONCE_MS. */
+void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes);
+/* Frees a disconnected entry, and discards the inode with its last one. Room and now_ms as for
+ * ns_discard. Returns the steps that link_refresh took. */
+uint32_t ns_release_dentry(struct namespace *ns, struct dentry *dentry, int64_t now_ms,
+                           struct changes *changes);
+/* Connects the entry, as a new name of its inode. After entries_reserve. Room for 2 RECORD_INODE +
+ * RECORD_NAME. */
+void ns_give_name(struct namespace *ns, struct dentry *dentry, struct inode *dir,
+                  const struct path_name *name, int64_t now_ms, struct changes *changes);
+
+/* ---- namespace_names.c --------------------------------------------------------------------- */
+/* Makes a file with the policies of from_dir; parent NULL: an anonymous one. Checks no quota. */
+enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const struct path_name *name,
+                          const struct ns_create_args *args, const struct inode *from_dir,
+                          int64_t now_ms, struct changes *changes,
+                          struct inode **ret_inode) GFS_MUST_CHECK;
+/* The caller gives the file another place, and writes its record. */
+void ns_end_anonymous(struct namespace *ns, struct inode *file);
+struct ns_memo;
+/* Takes away a name that is removed or replaced. An inode's last name goes to the trash if the memo
+ * has a text. Room as for ns_take_name and ns_discard. */
+void ns_displace(struct namespace *ns, const struct ns_resolved *at, struct ns_memo *take_memo,
+                 int64_t now_ms, struct changes *changes);
+
+/* ---- namespace_memo.c ---------------------------------------------------------------------- */
+/* A name that is about to be taken away, and what is to be remembered of it. */
+struct ns_memo {
+    uint8_t *text; /* NULL: nothing */
+    uint16_t text_bytes;
+    uint8_t name_bytes;
+    uint8_t by_bytes;
+    uint32_t keep_s;
+    bool forgets; /* without a text: see struct ns_bin */
+};
+/* bin NULL: nothing. whole: the path, for what is to be kept, else the name. Room for `count`
+ * memos of the operation, this one included. BUSY. */
+enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const struct path *path,
+                          bool whole, uint32_t count, struct ns_memo *ret_memo) GFS_MUST_CHECK;
+/* The same with the whole path of a name, however it was reached. */
+enum gfs_err ns_memo_init_at(struct namespace *ns, const struct ns_bin *bin,
+                             const struct ns_resolved *at, uint32_t count,
+                             struct ns_memo *ret_memo) GFS_MUST_CHECK;
+void ns_memo_release(struct ns_memo *memo);
+/* Disconnects the entry and remembers its name. Room for RECORD_NAME + RECORD_PAST. */
+void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
+                  int64_t now_ms, struct changes *changes);
+
+/* For the load: a record with its text, and the entry that it holds. After past_reserve. */
+void ns_restore_past(struct namespace *ns, const struct past *past, struct dentry *held);
+/* For follow.c. Detaches the entry that the record holds, if any; the record stays. */
+void ns_unhold_past(struct namespace *ns, struct past *past);
+
+/* ---- namespace_past.c ---------------------------------------------------------------------- */
+/* Drops the record early, and discards what it holds. NO_MEMORY. */
+enum gfs_err ns_evict_past(struct namespace *ns, struct past *past, int64_t now_ms,
+                           struct changes *changes) GFS_MUST_CHECK;
+
+/* ---- namespace_links.c --------------------------------------------------------------------- */
+/* Makes sure that ns_add_link and ns_give_name succeed; they must follow. TOO_MANY_LINKS, BUSY. */
+enum gfs_err ns_reserve_link(struct namespace *ns, const struct inode *file, uint32_t name_bytes,
+                             struct changes *changes, struct link **ret_room) GFS_MUST_CHECK;
+/* Returns a further entry of a named file, still disconnected. */
+struct dentry *ns_add_link(struct namespace *ns, struct inode *file, struct link *take_room,
+                           struct changes *changes);
+
+/* ---- orphans.c ----------------------------------------------------------------------------- */
+/* Whether the inode must stay when it has no name. */
+bool orphan_is_due(const struct namespace *ns, const struct inode *inode);
+/* Makes a nameless file an orphan, and charges it to that directory. Writes no record. */
+void orphan_begin(struct namespace *ns, struct inode *file, uint64_t quota_dir);
+/* The same in two steps, for a load, which may meet the directory later. */
+void orphan_mark(struct namespace *ns, struct inode *file, uint64_t quota_dir);
+void orphan_charge_all(struct namespace *ns);
+/* Undoes orphan_begin. Does nothing for other inodes. */
+void orphan_end(struct namespace *ns, struct inode *file);
+
+/* ---- namespace_at.c ------------------------------------------------------------------------ */
+/* Call before a record is dropped early: history is incomplete up to it. Room for RECORD_NAME. */
+void ns_history_ends(struct namespace *ns, const struct past *past, int64_t now_ms,
+                     struct changes *changes);
+/* The same for the record's directory alone, which may be gone. Room for RECORD_INODE. */
+void ns_dir_forgets(struct namespace *ns, const struct past *past, int64_t now_ms,
+                    struct changes *changes);
+/* Uptime since the record was made; 0 if that is not known. */
+int64_t ns_past_age_ms(const struct namespace *ns, const struct past *past);
+
+/* ---- inode_chunks.c ------------------------------------------------------------------------ */
+uint32_t inode_chunk_ref(const struct namespace *ns, const struct inode *file,
+                         uint32_t chunk_index);
+/* As inode_chunk_ref, also of what is being cut off. */
+uint32_t inode_chunk_held(const struct namespace *ns, const struct inode *file,
+                          uint32_t chunk_index);
+bool inode_has_segment(const struct namespace *ns, const struct inode *file, uint32_t segment);
+/* Makes room for a chunk at this index: the set after it cannot fail. */
+enum gfs_err inode_chunks_reserve(struct namespace *ns, struct inode *file,
+                                  uint32_t chunk_index) GFS_MUST_CHECK;
+void inode_chunk_set(struct namespace *ns, struct inode *file, uint32_t chunk_index,
+                     uint32_t chunk_ref);
+/* The only way to change the length of a chunk that a file holds. */
+void inode_chunk_set_length(struct namespace *ns, struct chunk *chunk, uint32_t length_bytes);
+/* Cuts the count: what lies behind must be holes already; gives memory back. */
+void inode_chunks_cut(struct namespace *ns, struct inode *file, uint32_t count);
+uint32_t inode_chunk_count(const struct inode *file);
+
+#endif

@@ -1,0 +1,53 @@
+/*
+ * record: keys and values of the master's database, into changes and out of bytes. Floor 5, pure.
+ * The layout is in docs/internals/disk-format-master.md, the values in include/proto/store.proto.
+ */
+#ifndef MASTER_RECORD_H
+#define MASTER_RECORD_H
+
+#include "common/base/base.h"
+#include "inode.h"
+#include "master/core/tables/tables.h"
+#include "policy.h"
+
+/* At most so many bytes of changes each, head and key included: for changes_reserve. */
+#define RECORD_SUPER_MAX_BYTES   (96u + 3u * 8u * NS_READERS_MAX)
+#define RECORD_ORIGIN_MAX_BYTES  64u
+#define RECORD_CHUNK_MAX_BYTES   (192u + 4u * GFS_GOAL_MAX)
+#define RECORD_INODE_MAX_BYTES   (205u + 8u * ACL_ENTRIES_MAX)
+#define RECORD_NAME_MAX_BYTES    (48u + GFS_NAME_MAX_BYTES)
+#define RECORD_OP_MAX_BYTES      160u
+#define RECORD_SEGMENT_MAX_BYTES (32u + 8u * NS_SEGMENT)
+#define RECORD_POLICY_MAX_BYTES  (32u + 16u * POLICY_KEYS + LABEL_TEXT_BYTES)
+#define RECORD_PAST_MAX_BYTES    (104u + GFS_PATH_MAX_BYTES + PAST_BY_MAX_BYTES)
+
+void record_put_super(const struct namespace *ns, struct changes *changes);
+void record_put_origin(const struct namespace *ns, struct changes *changes);
+void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
+                      struct changes *changes);
+void record_delete_chunk(const struct chunk *chunk, struct changes *changes);
+void record_put_inode(const struct namespace *ns, const struct inode *inode,
+                      struct changes *changes);
+/* The same record, of a directory of which only times have changed: reads below it need not wait.
+ */
+void record_put_times(const struct namespace *ns, const struct inode *inode,
+                      struct changes *changes);
+/* With its policy and rare attributes. Room for RECORD_INODE. */
+void record_delete_inode(const struct namespace *ns, const struct inode *inode,
+                         struct changes *changes);
+/* REQUIRES: the entry is connected. */
+void record_put_name(const struct namespace *ns, const struct dentry *dentry,
+                     struct changes *changes);
+void record_delete_name(const struct namespace *ns, const struct dentry *dentry,
+                        struct changes *changes);
+/* Deletes the key when nothing is set. */
+struct policy;
+void record_put_policy(const struct policy *policy, struct changes *changes);
+/* What the file has in this segment now; deletes the key when that is nothing. */
+void record_put_segment(const struct namespace *ns, const struct inode *file, uint32_t segment,
+                        struct changes *changes);
+void record_put_history(const struct namespace *ns, struct changes *changes);
+void record_put_past(const struct past *past, struct changes *changes);
+void record_delete_past(const struct past *past, struct changes *changes);
+
+#endif

@@ -1,0 +1,158 @@
+/*
+ * Opens that wait for the data of a file that a mount has closed early (decision 84). That mount
+ * holds the file's close lock until the data is committed.
+ *
+ * A request goes on at the first release, even if the lock has been taken again by then, so a file
+ * that is rewritten all the time cannot starve its readers. If the release takes long, the request
+ * gets BUSY and the client repeats it. That also covers a lock that ends with its session.
+ */
+#include "close_waits.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <utlist.h>
+
+#include "gfs_inode.h"
+#include "master/fs/sessions/sessions.h"
+#include "master/fs/sessions/sessions_module.h"
+
+#define WAITS_MAX   1024U
+#define WAIT_MAX_MS 1000U
+
+struct close_wait {
+    struct rpc_request *request;
+    uint64_t inode;
+    uint64_t until_ms;
+    bool is_released;
+    struct close_wait *prev, *next;
+};
+
+static void refuse(struct rpc_request *take_request)
+{
+    service_refuse(take_request, GFS_ERR_BUSY,
+                   "a mount with async_close is still writing the file; see gfsctl locks");
+}
+
+/* The file that the request opens or truncates; 0: none. */
+static uint64_t opened_file(const struct request *request)
+{
+    if (!request_has(request, REQUEST_OPENS_FILE)) {
+        return 0;
+    }
+    if (request->file.access != REQUEST_NO_FILE) {
+        return request->file.id;
+    }
+    const struct inode *inode = request->path_count > 0 ? request->paths[0].at.inode : NULL;
+    return inode != NULL ? inode_id(inode) : 0;
+}
+
+/* The lock counts only if its holder may write, since it blocks more than other locks. */
+static bool is_closing(const struct close_waits *waits, const struct request *request,
+                       uint64_t inode)
+{
+    const struct service *service = waits->service;
+    uint64_t asker = request->session != NULL ? request->session->record.id : 0;
+    const struct lock_request test = {
+        .inode = inode,
+        .range = {.owner = {.session = asker, .id = GFS_LOCK_OWNER_CLOSE, .flock = true},
+                  .end = LOCK_LAST_END,
+                  .mode = LOCK_MODE_EXCLUSIVE},
+    };
+    struct lock_range held;
+    return lock_table_test(waits->table, &test, &held) != GFS_OK &&
+           service_session_writes(service,
+                                  sessions_find(service_sessions(service), held.owner.session),
+                                  inode);
+}
+
+static void arm(struct close_waits *waits)
+{
+    uint64_t first_ms = UINT64_MAX, now_ms = loop_now_ms();
+    const struct close_wait *wait;
+    DL_FOREACH (waits->list, wait) {
+        first_ms = MIN(first_ms, wait->is_released ? 0 : wait->until_ms);
+    }
+    if (waits->list != NULL) {
+        loop_timer_arm(&waits->timer, first_ms > now_ms ? first_ms - now_ms : 0);
+    }
+}
+
+bool close_waits_admit(struct close_waits *waits, const struct request *request)
+{
+    uint64_t inode = opened_file(request);
+    if (inode == 0 || !is_closing(waits, request, inode)) {
+        return true;
+    }
+    struct rpc_request *rpc = request->rpc;
+    struct close_wait *wait = waits->count < WAITS_MAX ? malloc(sizeof(*wait)) : NULL;
+    if (wait == NULL) {
+        refuse(rpc);
+        return false;
+    }
+    /* The refusal names the cause, so it must reach the client before its deadline. */
+    uint64_t now_ms = loop_now_ms();
+    uint64_t left_ms = rpc->deadline_ms > now_ms ? rpc->deadline_ms - now_ms : 0;
+    *wait = (struct close_wait){.request = rpc,
+                                .inode = inode,
+                                .until_ms = now_ms + MIN(left_ms / 2, WAIT_MAX_MS)};
+    rpc->is_patient = true;
+    DL_APPEND(waits->list, wait);
+    waits->count++;
+    arm(waits);
+    return false;
+}
+
+void close_waits_released(struct close_waits *waits, uint64_t inode)
+{
+    struct close_wait *wait;
+    DL_FOREACH (waits->list, wait) {
+        wait->is_released |= wait->inode == inode;
+    }
+    arm(waits);
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+    struct close_waits *waits =
+        (struct close_waits *)((char *)timer - offsetof(struct close_waits, timer));
+    uint64_t now_ms = loop_now_ms();
+    struct close_wait *wait = waits->list;
+    waits->list = NULL;
+    for (struct close_wait *next; wait != NULL; wait = next) {
+        next = wait->next;
+        if (!wait->is_released && now_ms < wait->until_ms) {
+            DL_APPEND(waits->list, wait);
+            continue;
+        }
+        waits->count--;
+        if (wait->is_released) {
+            pipeline_restart(waits->service, wait->request, true);
+        } else {
+            refuse(wait->request);
+        }
+        free(wait);
+    }
+    arm(waits);
+}
+
+enum gfs_err close_waits_init(struct close_waits *waits, struct service *service,
+                              const struct lock_table *table)
+{
+    enum gfs_err err = loop_timer_init(&waits->timer, service_loop(service), on_timer);
+    waits->service = err == GFS_OK ? service : NULL;
+    waits->table = table;
+    return err;
+}
+
+void close_waits_stop(struct close_waits *waits)
+{
+    if (waits->service != NULL) {
+        loop_timer_release(&waits->timer);
+    }
+    for (struct close_wait *next; waits->list != NULL; waits->list = next) {
+        next = waits->list->next;
+        service_refuse(waits->list->request, GFS_ERR_STOPPING, NULL);
+        free(waits->list);
+    }
+    *waits = (struct close_waits){0};
+}

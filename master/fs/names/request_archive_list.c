@@ -1,0 +1,244 @@
+/* ARCHIVE_LIST: a page of a directory with all attributes, of an unnamed snapshot or the live tree.
+ */
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "archive.pb-c.h"
+#include "master/chunks/coding/coding_module.h"
+#include "master/chunks/repair/repair.h"
+#include "master/chunks/repair/repair_module.h"
+#include "master/cluster/servers/servers_module.h"
+#include "master/core/service/core.h"
+#include "master/fs/retention/retention_module.h"
+#include "master/fs/snapshots/snapshots.h"
+#include "master/objects/versions/versions_module.h"
+
+#define PAGE_ENTRIES 256U
+#define PAGE_BYTES   (GFS_MESSAGE_MAX_BYTES / 2)
+#define PAGE_CHUNKS  20000U /* whose replicas are counted */
+
+/* NULL, with op->err set: no memory. */
+static void *make(struct op *op, const ProtobufCMessageDescriptor *descriptor)
+{
+    void *msg = op_alloc(op, 1, descriptor->sizeof_message);
+    if (msg != NULL) {
+        protobuf_c_message_init(descriptor, msg);
+    }
+    return msg;
+}
+
+static void fill_xattrs(struct op *op, const struct inode *inode, Gfs__ArchiveAttrs *attrs)
+{
+    const struct ns_user root = {0};
+    struct ns_bytes names[NS_XATTR_NAMES_MAX];
+    size_t count = ns_xattr_names(op->ns, &root, inode, names);
+    attrs->xattrs = (Gfs__Xattr **)op_alloc(op, count, sizeof(Gfs__Xattr *));
+    for (size_t i = 0; attrs->xattrs != NULL && i < count; i++) {
+        uint8_t buffer[ACL_XATTR_MAX_BYTES];
+        struct ns_bytes value;
+        Gfs__Xattr *xattr = make(op, &gfs__xattr__descriptor);
+        if (xattr && ns_xattr_get(op->ns, &root, inode, names[i], buffer, &value) == GFS_OK) {
+            xattr->name = op_copy(op, names[i].data, names[i].len_bytes);
+            xattr->value = op_copy(op, value.data, value.len_bytes);
+            attrs->xattrs[attrs->n_xattrs++] = xattr;
+        }
+    }
+}
+
+static void fill_policy(struct op *op, const struct ns_original *original, Gfs__ArchiveEntry *entry)
+{
+    entry->policy = (Gfs__PolicyChange **)op_alloc(op, POLICY_KEYS, sizeof(Gfs__PolicyChange *));
+    for (uint32_t key = 0; entry->policy != NULL && key < POLICY_KEYS; key++) {
+        bool is_set = (original->policy_set >> key & 1U) != 0;
+        Gfs__PolicyChange *change = is_set ? make(op, &gfs__policy_change__descriptor) : NULL;
+        if (change == NULL) {
+            continue;
+        }
+        change->key = policy_number(key);
+        change->value = original->policy_values[key];
+        if (key == POLICY_LABEL) {
+            change->word = (char *)op_copy(op, original->label, sizeof(original->label)).data;
+        }
+        entry->policy[entry->n_policy++] = change;
+    }
+}
+
+static Gfs__ArchiveRetention *make_retention(struct op *op, const Gfs__RetentionRecord *record)
+{
+    Gfs__ArchiveRetention *retention = make(op, &gfs__archive_retention__descriptor);
+    if (retention != NULL) {
+        retention->mode = record->mode;
+        retention->until_ms = record->until_ms;
+        retention->legal_hold = record->legal_hold;
+        retention->by_policy = record->by_policy;
+        retention->days = record->days;
+        retention->years = record->years;
+    }
+    return retention;
+}
+
+/* A code from above the archived tree is not archived, so the goal must make up for it. */
+static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *snapshot,
+                              const struct inode *inode)
+{
+    struct safety_policy policy = {.goal = ns_goal_of(op->ns, inode)};
+    struct policy_value code;
+    struct inode *top = NULL;
+    if (snapshot == NULL || !ns_says_code(op->ns) || ns_file_format(inode) != NS_FORMAT_REGULAR ||
+        ns_policy(op->ns, inode, POLICY_CODE, &code) ||
+        ns_inode(op->ns, snapshot->walk.top, &top) != GFS_OK) {
+        return policy.goal;
+    }
+    policy.code = ns_placement(op->ns, top).code;
+    return safety_plan(service_registry(op->service), &policy).copies;
+}
+
+/* A file that is older than the label has no mark. The label may be above the archived tree. */
+static bool is_below_encrypted(const struct op *op, const struct ns_snapshot *snapshot,
+                               const struct inode *inode)
+{
+    struct inode *top = NULL;
+    if (snapshot == NULL || ns_file_format(inode) != NS_FORMAT_REGULAR) {
+        return false;
+    }
+    uint64_t label = ns_label(op->ns, inode);
+    if (label == 0 && ns_inode(op->ns, snapshot->walk.top, &top) == GFS_OK) {
+        label = ns_label(op->ns, top);
+    }
+    return label == LABEL_ENCRYPTED;
+}
+
+static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const struct inode *inode,
+                       Gfs__ArchiveEntry *entry)
+{
+    const Gfs__RareRecord *rare = ns_rare(op->ns, inode);
+    Gfs__ArchiveAttrs *attrs = entry->attrs;
+    struct inode_attr attr;
+    struct ns_original original;
+    ns_attr(op->ns, inode, &attr);
+    ns_original(op->ns, snapshot, inode, &original);
+    entry->inode = attr.inode;
+    entry->origin = original.inode;
+    entry->size = attr.length_bytes;
+    entry->goal = archived_goal(op, snapshot, inode);
+    entry->goal_is_set = attr.goal_is_set && attr.type != INODE_DIR;
+    entry->chunk_size = attr.chunk_size_bytes;
+    entry->encrypted = attr.encrypted || is_below_encrypted(op, snapshot, inode);
+    entry->has_links = original.has_links;
+    entry->rdev = rare->rdev;
+    if (rare->target.len > 0) {
+        entry->target = op_copy(op, rare->target.data, rare->target.len);
+    }
+    attrs->mode = attr.format | attr.mode;
+    attrs->uid = attr.uid;
+    attrs->gid = attr.gid;
+    attrs->mtime_ms = attr.mtime_ms;
+    attrs->mtime_extra_ns = attr.mtime_extra_ns;
+    attrs->atime_ms = attr.atime_ms;
+    attrs->atime_extra_ns = attr.atime_extra_ns;
+    attrs->mtime_sets = original.marks.mtime_sets;
+    attrs->implied = original.marks.is_implied;
+    attrs->retention_due = original.marks.is_retention_due;
+    attrs->retention = original.has_retention ? make_retention(op, &original.retention) : NULL;
+    fill_xattrs(op, inode, attrs);
+    if (original.policy_set != 0) {
+        fill_policy(op, &original, entry);
+    }
+}
+
+/* What a client must know before it keeps or replaces the file. Returns the chunks looked at. */
+static uint32_t fill_state(struct op *op, struct inode *file, Gfs__ArchiveEntry *entry)
+{
+    struct ns_object object;
+    struct ns_version version;
+    uint32_t cursor = 0;
+    if (service_is_retained(op->ns, file) &&
+        ns_next_version(op->ns, file, &cursor, &object, &version) && version.is_current) {
+        entry->bucket = inode_id(object.bucket);
+        entry->key = op_copy_text(op, object.key);
+    }
+    struct repair_view view;
+    struct inode_attr attr;
+    service_repair_view(op->service, &view);
+    ns_attr(op->ns, file, &attr);
+    uint32_t count = MIN(attr.chunk_count, PAGE_CHUNKS);
+    for (uint32_t index = 0; index < count; index++) {
+        const struct chunk *chunk = ns_chunk_at(op->ns, file, index);
+        struct repair_health health;
+        if (chunk != NULL && chunk->length_bytes > 0) {
+            repair_health(&view, chunk, &health);
+            entry->unreadable |= redundancy_copies(redundancy_of(view.map, chunk, &health)) == 0;
+        }
+    }
+    return count;
+}
+
+static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot,
+                               const struct ns_entry *entries, size_t count, bool more)
+{
+    Gfs__ArchiveListing *reply = op_make_reply(op, &gfs__archive_listing__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    reply->cluster_id = op_copy(op, service_parts(op->service)->cluster_id, GFS_UUID_BYTES);
+    reply->entries = (Gfs__ArchiveEntry **)op_alloc(op, count, sizeof(Gfs__ArchiveEntry *));
+    size_t bytes = 0, chunks = 0;
+    for (size_t i = 0; i < count && bytes < PAGE_BYTES && chunks < PAGE_CHUNKS; i++) {
+        Gfs__ArchiveEntry *entry = make(op, &gfs__archive_entry__descriptor);
+        Gfs__ArchiveAttrs *attrs = make(op, &gfs__archive_attrs__descriptor);
+        if (reply->entries == NULL || entry == NULL || attrs == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        entry->attrs = attrs;
+        entry->name = op_copy(op, entries[i].name.data, entries[i].name.len_bytes);
+        fill_entry(op, snapshot, entries[i].inode, entry);
+        if (snapshot == NULL && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
+            chunks += fill_state(op, entries[i].inode, entry);
+        }
+        if (entry->unreadable && service_is_starting(op->service)) {
+            return GFS_ERR_STARTING;
+        }
+        bytes += gfs__archive_entry__get_packed_size(entry);
+        reply->entries[reply->n_entries++] = entry;
+    }
+    reply->more = more || reply->n_entries < count;
+    return op->err;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__ArchiveListRequest *msg = request->msg;
+    const struct ns_snapshot *snapshot = service_snapshot_of(op->service, msg->snapshot);
+    struct inode *inode = NULL;
+    enum gfs_err err = request_is_privileged(request) ? GFS_OK : GFS_ERR_ACCESS;
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (msg->snapshot != 0 && snapshot == NULL) {
+        (void)snprintf(op->detail, sizeof(op->detail),
+                       "its snapshot ended with the session, or when the master restarted");
+        return GFS_ERR_SESSION_EXPIRED;
+    }
+    if (snapshot != NULL) {
+        inode = ns_snapshot_inode(op->ns, snapshot, msg->inode != 0 ? msg->inode : snapshot->copy);
+    } else {
+        err = ns_inode_live(op->ns, msg->inode, &inode);
+    }
+    if (err != GFS_OK || inode == NULL) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    struct ns_entry entries[PAGE_ENTRIES] = {{.name = {(const uint8_t *)"", 0}, .inode = inode}};
+    size_t count = 1;
+    bool more = false;
+    if (!msg->itself) {
+        err = ns_list(op->ns, inode, msg->after.data, msg->after.len, entries, PAGE_ENTRIES, &count,
+                      &more);
+    }
+    return err == GFS_OK ? reply_with(op, snapshot, entries, count, more) : err;
+}
+
+const struct request_type request_archive_list = {
+    .flags = REQUEST_STATUS | REQUEST_SHOWS_LENGTHS,
+    .apply = apply,
+};

@@ -1,0 +1,92 @@
+/* LINK: gives a file a further name. */
+#include <stdio.h>
+
+#include "inode.pb-c.h"
+#include "master/cluster/format/format_module.h"
+#include "master/core/service/core.h"
+#include "master/fs/attributes/attributes.h"
+#include "master/fs/trash/trash.h"
+
+static void parse(struct request *request)
+{
+    const Gfs__LinkRequest *msg = request->msg;
+    request_add_path_at(request, msg->from_base, msg->from, msg->follow, NS_ACCESS_STAT,
+                        REQUEST_CHANGES_INODE);
+    request_add_path_at(request, msg->to_base, msg->to, msg->follow, NS_ACCESS_CREATE,
+                        REQUEST_ADDS_NAME);
+    request->op_id = msg->op_id;
+    request->needs_format = true;
+    request->change.source = REQUEST_LINKED;
+}
+
+/* In the order of Linux's linkat. */
+static enum gfs_err check(struct op *op, struct request *request)
+{
+    const struct ns_resolved *from = &request->paths[0].at;
+    if (from->err != GFS_OK) {
+        return from->err;
+    }
+    if (request_path_is_free(&request->paths[1]) &&
+        !ns_may_link(request->ns, &request->user, from->inode)) {
+        snprintf(op->detail, sizeof(op->detail), "%s",
+                 "a link to another user's file needs read and write permission, and the file "
+                 "must be regular and neither setuid nor setgid");
+        return GFS_ERR_PERM;
+    }
+    if (ns_name_count(request->ns, from->inode) != NS_LINKS_OLD_MAX) {
+        return GFS_OK;
+    }
+    if (service_upgrade_check(op->service, RECORD_FORMAT_CODING, "more names for this file",
+                              op->detail) != GFS_OK) {
+        return GFS_ERR_TOO_MANY_LINKS;
+    }
+    const struct service_group *group = &service_parts(op->service)->group;
+    if (group->allows_many_links != NULL && !group->allows_many_links(group->arg)) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "more than %u names need all masters to be up and upgraded; see gfsctl masters",
+                 NS_LINKS_OLD_MAX);
+        return GFS_ERR_TOO_MANY_LINKS;
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err set_reply(struct op *op, struct request *request)
+{
+    struct inode *inode = NULL;
+    enum gfs_err err = ns_inode(request->ns, request->result.inode, &inode);
+    Gfs__AttrReply *reply = err == GFS_OK ? op_make_reply(op, &gfs__attr_reply__descriptor) : NULL;
+    if (reply != NULL) {
+        reply->attr = op_make_attr(op, inode);
+    }
+    return err;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    struct inode *file = request->paths[0].at.inode;
+    enum gfs_err err = ns_link(request->ns, file, &request->paths[1].at, request->now_ms,
+                               service_changes(op->service));
+    if (err == GFS_ERR_PERM) {
+        snprintf(op->detail, sizeof(op->detail), "a directory cannot have a second name");
+    } else if (err == GFS_ERR_TOO_MANY_LINKS) {
+        err = service_yield_link(op->service, file);
+        snprintf(op->detail, sizeof(op->detail),
+                 "a file has at most %u names, those in the trash included", NS_LINKS_MAX);
+    }
+    request->result.inode = inode_id(file);
+    if (err == GFS_OK) {
+        err = set_reply(op, request);
+    }
+    if (err == GFS_OK && op->reply != NULL) {
+        ((Gfs__AttrReply *)op->reply)->name_change = service_name_change(op, request, NULL);
+    }
+    return err;
+}
+
+const struct request_type request_link = {
+    .flags = REQUEST_KEEPS_DATA | REQUEST_REPLAYABLE,
+    .parse = parse,
+    .replay = set_reply,
+    .check = check,
+    .apply = apply,
+};

@@ -1,0 +1,13 @@
+/*
+ * policies: the requests about policies and quotas. Public header of master/fs/policies. Layer 6.
+ */
+#ifndef MASTER_FS_POLICIES_H
+#define MASTER_FS_POLICIES_H
+
+#include "master/core/service/core.h"
+
+/* ---- service_policy_count.c ---- */
+/* Counts the tree below the path, then sends op->reply, a Gfs__PolicyGetReply. */
+void service_policy_count(struct op *op, const struct request *request);
+
+#endif

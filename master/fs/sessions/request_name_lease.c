@@ -1,0 +1,74 @@
+/* NAME_LEASE, and the changes that have to wait for such leases. Layer 6. */
+#include <stdio.h>
+
+#include "sessions_impl.h"
+#include "sessions_shell.h"
+
+#define RECALL_RETRY_MS 1U
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__NameLeaseRequest *msg = request->msg;
+    struct service *service = op->service;
+    struct session *session = NULL;
+    const char *why = "";
+    enum gfs_err err = service_session_renew(service, request->rpc, msg->session, &session, &why);
+    if (err != GFS_OK) {
+        snprintf(op->detail, sizeof(op->detail), "%s", why);
+        return err;
+    }
+    Gfs__NameLeaseReply *reply = op_make_reply(op, &gfs__name_lease_reply__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    /* Neither recalls leases: a snapshot gets its name at its end, and a replay must not wait. */
+    bool may_replay =
+        sessions_in_grace(service_sessions(service)) && module_replay(service)->mark_count > 0;
+    if (!service_is_copying(service) && !may_replay &&
+        session_grant_lease(service_sessions(service), session)) {
+        reply->duration_ms = SESSION_NAME_LEASE_MS;
+    }
+    return GFS_OK;
+}
+
+const struct request_type request_name_lease = {.flags = REQUEST_READ_ONLY, .apply = apply};
+
+/* Their paths do not show all directories that they change. */
+static bool changes_any_directory(const struct request *request)
+{
+    return request->change.source == REQUEST_COPIED || request->change.source == REQUEST_RESTORED;
+}
+
+static bool recall_for_path(struct sessions *table, const struct request *request,
+                            const struct request_path *path)
+{
+    const struct ns_resolved *at = &path->at;
+    if (path->effect == REQUEST_CHANGES_INODE && at->inode != NULL &&
+        ns_file_format(at->inode) == NS_FORMAT_DIR) {
+        return sessions_recall_leases(table, inode_id(at->inode), request->session);
+    }
+    /* The directories of a key go with its last object. */
+    bool prunes = path->effect == REQUEST_REMOVES_NAME && path->address.follow == NS_FOLLOW_KEY;
+    bool may_change = true;
+    for (const struct inode *dir = request_changes_name(path) ? at->dir : NULL; dir != NULL;
+         dir = prunes && dir != at->base ? ns_parent(request->ns, dir) : NULL) {
+        may_change &= sessions_recall_leases(table, inode_id(dir), request->session);
+    }
+    return may_change;
+}
+
+bool service_leases_admit(struct op *take_op, const struct request *request)
+{
+    struct service *service = take_op->service;
+    bool may_change = !changes_any_directory(request) ||
+                      sessions_recall_leases(service_sessions(service), 0, NULL);
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        may_change &= recall_for_path(service_sessions(service), request, &request->paths[i]);
+    }
+    if (!may_change) {
+        op_set_failure(take_op, GFS_ERR_BUSY, RECALL_RETRY_MS,
+                       "a mount is giving up its cache of the directory");
+        op_finish_after(take_op, 0);
+    }
+    return may_change;
+}

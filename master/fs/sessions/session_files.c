@@ -1,0 +1,177 @@
+/*
+ * Opening and closing files. Permissions are checked once, at the open. The client gets a proof of
+ * that, an HMAC under the session's secret, which a later leader accepts in their place.
+ */
+#include <endian.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "master/fs/wait/wait.h"
+#include "sessions_shell.h"
+
+#define PROOF_BYTES 16U
+
+/* ---- proofs -------------------------------------------------------------------------------- */
+
+/* Without credentials there are no permissions to prove: *ret_key is NULL. */
+static enum gfs_err make_key(const struct session *session, struct auth_hmac **ret_key)
+{
+    *ret_key = session->record.owner != 0 ? auth_hmac_new(session->record.secret) : NULL;
+    return session->record.owner != 0 && *ret_key == NULL ? GFS_ERR_NO_MEMORY : GFS_OK;
+}
+
+static enum gfs_err make_proof(const struct auth_hmac *key, uint64_t handle, uint64_t inode,
+                               unsigned access, uint8_t ret_proof[AUTH_HMAC_BYTES])
+{
+    const uint64_t text[] = {htole64(handle), htole64(inode), htole64(access)};
+    memset(ret_proof, 0, AUTH_HMAC_BYTES);
+    return key == NULL || auth_hmac(key, text, sizeof(text), ret_proof) ? GFS_OK
+                                                                        : GFS_ERR_NO_MEMORY;
+}
+
+static enum gfs_err check_proof(const struct auth_hmac *key, const Gfs__OpenFile *file)
+{
+    uint8_t proof[AUTH_HMAC_BYTES];
+    enum gfs_err err =
+        make_proof(key, file->handle, file->inode, open_access_of(file->read, file->write), proof);
+    if (err != GFS_OK || key == NULL) {
+        return err;
+    }
+    unsigned differs = file->proof.len != PROOF_BYTES;
+    for (size_t i = 0; file->proof.len == PROOF_BYTES && i < PROOF_BYTES; i++) {
+        differs |= (unsigned)(proof[i] ^ file->proof.data[i]); /* in constant time */
+    }
+    return differs != 0 ? GFS_ERR_ACCESS : GFS_OK;
+}
+
+/* ---- opening ------------------------------------------------------------------------------- */
+
+static enum gfs_err add_file(struct op *op, struct session *session, uint64_t handle, uint64_t id,
+                             unsigned access)
+{
+    struct service *service = op->service;
+    enum gfs_err err = session_open_file(service_sessions(service), session, handle, id, access);
+    struct inode *inode = NULL;
+    /* A reclaimed file may be gone; requests through its handle then get STALE_HANDLE. */
+    if (err == GFS_OK && ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        ns_hold(service_ns(service), inode);
+    } else if (err == GFS_ERR_NO_FILES) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "the session has %u open files, all sessions %u; see the master's options "
+                 "session_open_files_max and open_files_max",
+                 session->open_count, sessions_counters(service_sessions(service))->open_files);
+    } else if (err == GFS_ERR_BAD_HANDLE) {
+        snprintf(op->detail, sizeof(op->detail), "handle %llu is 0, or has been used before",
+                 (unsigned long long)handle);
+    }
+    return err;
+}
+
+static bool may_open(const struct request *request, const struct inode *inode, unsigned access,
+                     bool created)
+{
+    const struct namespace *ns = request->ns;
+    if (request->open_file != NULL || (created && ns_owns(ns, &request->user, inode))) {
+        return true; /* the former is a repetition, or refused for its handle */
+    }
+    return ns_may_open(ns, &request->user, inode, (access & OPEN_READ) != 0,
+                       (access & OPEN_WRITE) != 0);
+}
+
+static enum gfs_err check_open(struct op *op, const struct request *request,
+                               const struct inode *inode, unsigned access, bool created)
+{
+    struct inode_attr attr;
+    if (request->session == NULL || access == 0) {
+        snprintf(op->detail, sizeof(op->detail),
+                 "a file is opened in a session, for reading, writing or both");
+        return GFS_ERR_INVAL;
+    }
+    if (!may_open(request, inode, access, created)) {
+        return GFS_ERR_ACCESS;
+    }
+    /* A file in the trash can be read, for views of the past. */
+    if (!created && ns_is_removed(request->ns, inode) &&
+        (access != OPEN_READ || !ns_is_kept(request->ns, inode))) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    ns_attr(request->ns, inode, &attr);
+    if (access == OPEN_READ) {
+        return GFS_OK;
+    }
+    return attr.type == INODE_DIR ? GFS_ERR_IS_DIR
+                                  : service_check_write(op->service, inode, op->detail);
+}
+
+enum gfs_err service_open_file(struct op *op, const struct request *request, struct inode *inode,
+                               unsigned access, bool created, ProtobufCBinaryData *ret_proof)
+{
+    struct auth_hmac *key = NULL;
+    uint8_t *proof = op_alloc(op, AUTH_HMAC_BYTES, 1);
+    enum gfs_err err =
+        proof != NULL ? check_open(op, request, inode, access, created) : GFS_ERR_NO_MEMORY;
+    if (err == GFS_OK) {
+        err = make_key(request->session, &key);
+    }
+    if (err == GFS_OK) {
+        err = make_proof(key, request->context->handle, inode_id(inode), access, proof);
+    }
+    auth_hmac_free(key);
+    if (err == GFS_OK) {
+        err = add_file(op, request->session, request->context->handle, inode_id(inode), access);
+    }
+    if (err == GFS_OK) {
+        *ret_proof = (ProtobufCBinaryData){PROOF_BYTES, proof};
+    }
+    return err;
+}
+
+enum gfs_err session_reclaim_files(struct op *op, struct session *session,
+                                   Gfs__OpenFile *const *files, size_t count)
+{
+    struct auth_hmac *key = NULL;
+    enum gfs_err err = make_key(session, &key);
+    for (size_t i = 0; err == GFS_OK && i < count; i++) {
+        const Gfs__OpenFile *file = files[i];
+        err = check_proof(key, file);
+        if (err == GFS_OK) {
+            err = add_file(op, session, file->handle, file->inode,
+                           open_access_of(file->read, file->write));
+        } else if (err == GFS_ERR_ACCESS) {
+            snprintf(op->detail, sizeof(op->detail), "the proof of handle %llu is wrong",
+                     (unsigned long long)file->handle);
+        }
+    }
+    auth_hmac_free(key);
+    return err;
+}
+
+/* ---- closing ------------------------------------------------------------------------------- */
+
+void session_close_file(struct service *service, struct session *session, uint64_t handle)
+{
+    const struct open_file *file = session_file(service_sessions(service), session, handle);
+    bool could_write = file != NULL && (file->access & OPEN_WRITE) != 0;
+    uint64_t id = session_release_file(service_sessions(service), session, handle);
+    struct inode *inode = NULL;
+    if (could_write && !sessions_has_writer(service_sessions(service), id) &&
+        ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        FOR_MODULES_WITH (writers_closed) {
+            module->writers_closed(service, inode);
+        }
+    }
+    ns_reservation_end(service_ns(service), id, session->record.id, handle);
+    if (id == 0 || session_has_open(service_sessions(service), session, id)) {
+        return;
+    }
+    FOR_MODULES_WITH (file_closed) {
+        module->file_closed(service, session->record.id, id);
+    }
+    if (!sessions_is_open(service_sessions(service), id) &&
+        ns_inode(service_ns(service), id, &inode) == GFS_OK) {
+        ns_unhold(service_ns(service), inode);
+        if (ns_is_removed(service_ns(service), inode)) {
+            service_wait_check(service);
+        }
+    }
+}

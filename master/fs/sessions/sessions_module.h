@@ -1,0 +1,57 @@
+/*
+ * sessions: the requests about sessions and open files, their expiry, and the delivery of
+ * invalidations. Door of master/fs/sessions. Floor 6. The tables are in master/fs/sessions, and
+ * docs/internals/sessions.md has the drawing.
+ */
+#ifndef MASTER_SERVICE_SESSIONS_ROOM_H
+#define MASTER_SERVICE_SESSIONS_ROOM_H
+
+#include "master/core/service/core.h"
+#include "replay.h"
+#include "session.pb-c.h"
+#include "sessions.h"
+
+#define SESSION_REQUEST_ITEMS_MAX 4096U /* handles, files or locks in one request */
+
+/* ---- service_session.c: the session and the open file that a request names ---- */
+struct sessions *service_sessions(const struct service *service) SERVICE_GETTER;
+/* The active session that the request names; NULL: none. */
+struct session *op_session(const struct op *op);
+/* Finds a session of the sender that has not ended; it may still have to reclaim. SESSION_EXPIRED,
+ * ACCESS, with *ret_why. */
+enum gfs_err service_session_find(const struct service *service, const struct rpc_request *rpc,
+                                  uint64_t id, struct session **ret_session,
+                                  const char **ret_why) GFS_MUST_CHECK;
+/* The same for an active one, which is renewed. RECLAIM too. */
+enum gfs_err service_session_renew(struct service *service, const struct rpc_request *rpc,
+                                   uint64_t id, struct session **ret_session,
+                                   const char **ret_why) GFS_MUST_CHECK;
+/* Sets request->session and request->open_file from the context. Errors as above, and BAD_HANDLE.
+ */
+enum gfs_err request_find_session(struct service *service, struct request *request,
+                                  const char **ret_why) GFS_MUST_CHECK;
+/* Whether the session, which may be NULL, has the file open for writing. */
+bool service_session_writes(const struct service *service, const struct session *session,
+                            uint64_t inode);
+/* For an op that has waited: whether its session has ended, or its handle was closed, meanwhile. */
+enum gfs_err op_session_err(const struct op *op) GFS_MUST_CHECK;
+/* True if the op's handle is open, and for this inode. */
+bool op_has_open(const struct op *op, uint64_t inode);
+
+/* ---- session_life.c ---- */
+/* Tells this leader from others, in RECLAIM. */
+uint64_t session_leader(const struct service *service);
+/* Ends the grace period if every session has reclaimed or is gone. */
+void session_check_grace(struct service *service);
+
+/* ---- session_files.c ---- */
+/* Adds open files of an earlier leader. ACCESS: a proof is wrong. */
+enum gfs_err session_reclaim_files(struct op *op, struct session *session,
+                                   Gfs__OpenFile *const *files, size_t count) GFS_MUST_CHECK;
+/* Opens the inode as the request's handle, and makes the proof in the op's memory. created: the
+ * request made it, so its mode does not bind its owner. An error's detail goes into op->detail. */
+enum gfs_err service_open_file(struct op *op, const struct request *request, struct inode *inode,
+                               unsigned access, bool created,
+                               ProtobufCBinaryData *ret_proof) GFS_MUST_CHECK;
+
+#endif

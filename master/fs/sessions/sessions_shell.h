@@ -1,0 +1,97 @@
+/* sessions_impl: what the files of master/fs/sessions share. Floor 6. */
+#ifndef MASTER_SERVICE_SESSIONS_IMPL_H
+#define MASTER_SERVICE_SESSIONS_IMPL_H
+
+#include "sessions_module.h"
+
+/* session->shell. */
+struct session_shell {
+    struct session *session;
+    struct rpc_request *poll; /* its KEEPALIVE that waits; NULL: none */
+    uint64_t poll_until_ms;
+    struct held_request *held; /* by session_barrier.c; the oldest first */
+    uint32_t held_count;
+    uint64_t fence_number; /* of its last FENCE */
+    bool is_fencing;
+    bool has_record; /* once its end is journaled */
+    bool end_journaled;
+    uint64_t end_sequence;             /* of that entry */
+    struct session_shell *prev, *next; /* in `ending` */
+};
+
+struct service_sessions {
+    struct service *service;
+    struct sessions *table;
+    uint64_t leader; /* tells this leader from others, in RECLAIM */
+    bool in_grace;
+    struct session_shell *ending; /* in state ENDING or RELEASING: there is work to do */
+    struct loop_timer timer;      /* runs the next slice of work */
+    bool is_armed;
+    struct loop_timer answer_timer; /* answers the KEEPALIVEs of ready sessions */
+    bool answers_are_armed;
+    uint64_t answers_from_ms;
+    uint32_t held_count; /* of all sessions */
+};
+
+static inline struct session_shell *shell_of(const struct session *session)
+{
+    return session->shell;
+}
+
+/* ---- session_changes.c ---- */
+/* Has the timer run soon. */
+void session_work_soon(struct service *service);
+/* Hooks of the module. A request's session watches its targets from `enter` on. `receive` takes a
+ * request that must follow its session's invalidations. */
+void session_enter(struct service *service, struct request *request);
+void session_describe(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
+bool session_receive(struct service *service, struct rpc_request *request);
+void session_changes_appended(struct service *service, const struct changes *changes,
+                              uint64_t sequence, bool is_early);
+void session_changes_durable(struct service *service);
+/* Turns a slice of the durable changes into invalidations. True: there are more. */
+bool session_changes_notify(struct service *service);
+
+/* ---- service_session.c ---- */
+/* Calls the hook `fence`. */
+enum gfs_err session_fence(struct service *service, uint64_t session, const uint64_t *files,
+                           size_t file_count, bool unknown_files,
+                           service_fenced_fn *done) GFS_MUST_CHECK;
+
+/* ---- request_name_lease.c ---- */
+/* For a change that is about to be applied. False: it has refused the op with BUSY, and recalls the
+ * name leases that are in the way. */
+bool service_leases_admit(struct op *take_op, const struct request *request);
+
+/* ---- request_keepalive.c ---- */
+/* Call when sessions may have got invalidations. */
+void session_polls_wake(struct service *service);
+/* The function of answer_timer. */
+void session_polls_on_timer(struct loop_timer *timer);
+/* Answers the session's waiting KEEPALIVE now, if it has one. */
+void session_poll_answer(struct service *service, struct session *session);
+/* The same with an error. It also refuses the session's held requests. */
+void session_poll_fail(struct service *service, struct session *session, enum gfs_err err);
+
+/* ---- session_barrier.c ---- */
+/* Answers BUSY. */
+void session_barrier_refuse(struct rpc_request *take_request);
+/* Holds the request for the invalidations that are queued now, or refuses it. */
+void session_barrier_hold(struct service *service, struct session *session,
+                          struct rpc_request *take_request);
+/* Resumes the held requests whose invalidations are acknowledged. */
+void session_barrier_release(struct service *service, struct session *session);
+/* Refuses those that have waited too long. Their clients send them again. */
+void session_barrier_expire(struct service *service, struct session *session, uint64_t now_ms);
+
+/* ---- session_files.c ---- */
+void session_close_file(struct service *service, struct session *session, uint64_t handle);
+
+/* ---- session_life.c ---- */
+/* Adds a session, and its record to service_changes. An error's detail goes into op->detail. */
+enum gfs_err session_begin(struct op *op, const struct session_record *record) GFS_MUST_CHECK;
+/* Ends the session by a request, whose commit journals it. NO_MEMORY: nothing has changed. */
+enum gfs_err session_end_by_request(struct service *service,
+                                    struct session *session) GFS_MUST_CHECK;
+
+#endif

@@ -1,0 +1,48 @@
+/*
+ * snapshots: snapshots, holds on a tree, and copy on write. Public header of master/fs/snapshots.
+ * Layer 6.
+ */
+#ifndef MASTER_FS_SNAPSHOTS_H
+#define MASTER_FS_SNAPSHOTS_H
+
+#include "master/cluster/servers/servers.h"
+#include "master/core/service/core.h"
+#include "share.h"
+
+/* ---- service_cow.c ---- */
+/*
+ * Gives the file op->inode its own copy of the shared chunk (references > 1) at op->index. Calls
+ * op->copied when done, perhaps before returning. On GFS_OK check everything again, including the
+ * snapshot hold: the file may have changed meanwhile. On an error nothing has changed and
+ * op->detail says more: end with op_fail(op, err, 0, op->detail).
+ */
+void service_cow_begin(struct op *op, const struct chunk *chunk);
+size_t service_cow_count(const struct service *service); /* under way */
+
+/* ---- service_snapshot.c ---- */
+/* True while a pending snapshot holds this file. Leases, fresh chunks and truncation must then be
+ * answered BUSY. */
+bool service_snapshot_holds(const struct service *service, const struct inode *inode);
+/* Work on a file or a tree whose leases have ended as for a snapshot, and that gets no new ones. */
+struct service_hold {
+    /* One slice. `walk` begins at the top, and `copy` is zeroed at first; both are released when
+     * the hold ends. BUSY: it is called again after a pause. Another error fails the op. */
+    enum gfs_err (*step)(struct op *op, struct ns_walk *walk, struct ns_snapshot *copy,
+                         bool *ret_more);
+    void (*done)(struct op *take_op); /* in the turn of the last step */
+};
+/* earlier_top: a tree that a hold of the same request has just left, and that stays held; or 0. */
+void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t earlier_top,
+                        const struct service_hold *hold);
+/* Whether such work includes the inode; with only_begun, work that has made a step. */
+bool service_hold_covers(const struct service *service, const struct inode *inode, bool only_begun);
+/* True if a snapshot is copying part of this tree. */
+bool service_snapshot_overlaps(const struct service *service, uint64_t top_id);
+/* The server went down or registered again. Its leases may still be live, and writes under them may
+ * have reached only some replicas, so those chunks are marked as in doubt. Call before
+ * lease_server_down. */
+void service_snapshot_server_down(struct service *service, const struct registry_server *server);
+/* The unnamed snapshot of this session; NULL: it has none. */
+const struct ns_snapshot *service_snapshot_of(const struct service *service, uint64_t session);
+
+#endif

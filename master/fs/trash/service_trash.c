@@ -1,0 +1,143 @@
+/* The trash: how long it keeps what is removed, and expiry. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/process/process.h"
+#include "master/cluster/lineage/lineage_module.h"
+#include "master/cluster/servers/servers_module.h"
+#include "trash.h"
+
+#define EXPIRE_LOOK    1000u /* at one tick */
+#define PRESSURE_LOOK  1000u /* records given back at once for lack of space */
+#define PRESSURE_TICKS 10u
+#define SETTLE_MS      60000u /* time for a store to free the space of deleted chunks */
+
+struct service_trash {
+    struct service_work trimming; /* while ticks cannot keep up with the removals */
+    struct service *service;      /* NULL: not trimming */
+    struct pressure pressure;
+    struct service_evicted for_limit, for_space;
+};
+
+/* ---- the clock ----------------------------------------------------------------------------- */
+
+static void report_evicted(struct service *service, struct service_evicted *sum, const char *cause,
+                           uint64_t value)
+{
+    char text[24];
+    snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
+    service_evicted_report(service, sum, cause, text);
+}
+
+void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
+                         uint64_t *ret_used_bytes)
+{
+    *ret_capacity_bytes = *ret_used_bytes = 0;
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        const struct registry_load *load = &server->load;
+        bool is_full = load->read_only && !registry_is_failing(server);
+        if (server->up) {
+            *ret_capacity_bytes += load->capacity_bytes;
+            *ret_used_bytes += is_full ? load->capacity_bytes : load->used_bytes;
+        }
+    }
+}
+
+/* When free space is below the minimum, frees entries early. True: more are needed. */
+static bool make_space(struct service *service)
+{
+    const struct master_options *options = service_options(service);
+    struct service_trash *trash = module_trash(service);
+    uint64_t capacity = 0, used = 0, given = 0, now_ms = loop_now_ms();
+    struct ns_counters before;
+    service_trash_space(service, &capacity, &used);
+    uint64_t wanted =
+        pressure_wants(&trash->pressure, capacity, used, options->trash_free_min, now_ms);
+    ns_counters(service_ns(service), &before);
+    bool evicts = wanted > 0 && before.kept_entries > 0 && !service_is_starting(service);
+    if (evicts) {
+        given = ns_trash_give_back(service_ns(service), wanted, PRESSURE_LOOK, service_wall_ms(),
+                                   service_changes(service));
+        service_evicted_count(&trash->for_space, service_ns(service), &before);
+        pressure_gave(&trash->pressure, given, options->collect_delay_s * 1000 + SETTLE_MS, now_ms);
+    }
+    report_evicted(service, &trash->for_space, "free_min_percent", options->trash_free_min);
+    return evicts && given < wanted;
+}
+
+/* Frees records early when there are too many removals and moves. Returns how many. */
+static uint32_t trim(struct service *service)
+{
+    struct service_evicted *sum = &module_trash(service)->for_limit;
+    struct ns_counters before;
+    ns_counters(service_ns(service), &before);
+    uint32_t done = ns_trash_trim(service_ns(service), EXPIRE_LOOK, service_wall_ms(),
+                                  service_changes(service));
+    sum->records += done;
+    service_evicted_count(sum, service_ns(service), &before);
+    report_evicted(service, sum, "excess_records", sum->records);
+    return done;
+}
+
+static void stop_trimming(struct service_work *work)
+{
+    struct service_trash *trash = (struct service_trash *)work;
+    service_work_end(trash->service, work);
+    trash->service = NULL;
+}
+
+static void trim_slice(struct service_work *work)
+{
+    struct service *service = ((struct service_trash *)work)->service;
+    bool goes_on = service_may_delete(service) && !service_is_outdated(service) &&
+                   !journal_failed(service_journal(service)) &&
+                   (trim(service) > 0 || make_space(service));
+    goes_on =
+        goes_on && !changes_empty(service_changes(service)); /* else the next tick tries again */
+    service_save(service);
+    if (!goes_on) {
+        stop_trimming(work);
+    }
+}
+
+/* A mount removes files faster than one slice for each tick can evict them. */
+static void begin_trimming(struct service *service)
+{
+    struct service_trash *trash = module_trash(service);
+    if (trash->service == NULL) {
+        trash->service = service;
+        trash->trimming = (struct service_work){.slice = trim_slice, .stop = stop_trimming};
+        service_work_begin(service, &trash->trimming);
+    }
+}
+
+/* Frees trash entries that have expired. */
+static void service_trash_tick(struct service *service)
+{
+    struct namespace *ns = service_ns(service);
+    uint32_t keep = (uint32_t)service_options(service)->trash_s;
+    if (journal_full(service_journal(service))) {
+        return;
+    }
+    if (ns_history_keep(ns, keep > 0, service_wall_ms(), service_changes(service)) == GFS_OK &&
+        service_may_delete(service)) {
+        uint32_t look = EXPIRE_LOOK - trim(service);
+        ns_trash_expire(ns, keep, look, service_wall_ms(), service_changes(service));
+        if (ns_trash_is_over_limit(ns)) {
+            begin_trimming(service);
+        }
+    }
+    if (service_load(service).tick_count % PRESSURE_TICKS == 0 && service_may_delete(service) &&
+        make_space(service)) {
+        begin_trimming(service);
+    }
+    if (!changes_empty(service_changes(service))) {
+        service_save(service);
+    }
+}
+
+const struct master_module trash_module = {
+    .state_bytes = sizeof(struct service_trash),
+    .maintain = service_trash_tick,
+};

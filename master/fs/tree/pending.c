@@ -1,0 +1,187 @@
+#include "pending.h"
+
+#include <assert.h>
+
+#include "keys.h"
+#include "master/core/tables/tables.h"
+#include "master/fs/inodes/internal.h"
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+enum gfs_err ns_pending_start(struct namespace *ns, uint64_t durable)
+{
+    assert(ns->pending == NULL);
+    ns->pending = pending_new(ns->options.seed, durable);
+    return ns->pending != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+void ns_pending_stop(struct namespace *ns)
+{
+    pending_free(ns->pending);
+    ns->pending = NULL;
+}
+
+/* ---- changes ------------------------------------------------------------------------------- */
+
+static void mark_key(struct pending *pending, const uint8_t *key, size_t key_bytes)
+{
+    if (key_bytes < RECORD_NAME_KEY_BYTES) {
+        return;
+    }
+    uint64_t id = record_get_u64(key + 1);
+    const struct path_name name = {key + RECORD_NAME_KEY_BYTES,
+                                   (uint32_t)(key_bytes - RECORD_NAME_KEY_BYTES)};
+    switch (key[0]) {
+    case RECORD_KIND_INODE:
+    case RECORD_KIND_SEGMENT:
+        pending_mark_id(pending, PENDING_INODE, id);
+        break;
+    case RECORD_KIND_NAME:
+        pending_mark_name(pending, id, name);
+        pending_mark_id(pending, PENDING_ENTRIES, id);
+        break;
+    case RECORD_KIND_POLICY:
+        pending_mark_id(pending, PENDING_INHERITED, id);
+        break;
+    case RECORD_KIND_CHUNK:
+        pending_mark_id(pending, PENDING_CHUNK, id);
+        break;
+    case RECORD_KIND_PAST:
+        pending_mark_id(pending, PENDING_TRASH, 0);
+        break;
+    default:
+        break; /* servers, events, options, operation ids: not part of the tree */
+    }
+}
+
+void ns_pending_add(struct namespace *ns, const struct changes *changes, uint64_t sequence,
+                    bool overtakes)
+{
+    struct pending *pending = ns->pending;
+    struct change change;
+    size_t at = 0;
+    while (changes_next(changes, &at, &change)) {
+        mark_key(pending, change.key, change.key_bytes);
+    }
+    pending_set_appended(pending, sequence);
+    if (overtakes) {
+        pending_mark_everything(pending); /* their marks have this entry's number */
+    }
+}
+
+void ns_pending_set_durable(struct namespace *ns, uint64_t sequence)
+{
+    pending_set_durable(ns->pending, sequence);
+}
+
+/* ---- reads --------------------------------------------------------------------------------- */
+
+void ns_pending_ignore(struct namespace *ns, bool (*is_own)(const void *arg, uint64_t sequence),
+                       const void *arg)
+{
+    pending_ignore(ns->pending, is_own, arg);
+}
+
+uint64_t ns_pending_overwritten(const struct namespace *ns, const struct changes *changes)
+{
+    uint64_t sequence = 0;
+    struct change change;
+    size_t at = 0;
+    while (changes_next(changes, &at, &change)) {
+        uint8_t kind = change.key_bytes >= RECORD_NAME_KEY_BYTES ? change.key[0] : 0;
+        if (kind == RECORD_KIND_INODE || kind == RECORD_KIND_SEGMENT || kind == RECORD_KIND_NAME) {
+            /* Any name in a directory is also among its entries. */
+            enum pending_part part = kind == RECORD_KIND_NAME ? PENDING_ENTRIES : PENDING_INODE;
+            uint64_t id = record_get_u64(change.key + 1);
+            sequence = later(sequence, pending_find_id(ns->pending, part, id));
+        }
+    }
+    return sequence;
+}
+
+/* Going from a directory to one of its names. */
+static uint64_t sequence_of_step(const struct pending *pending, const struct inode *dir,
+                                 struct path_name name)
+{
+    return later(pending_find_id(pending, PENDING_INHERITED, dir->id),
+                 pending_find_name(pending, dir->id, name));
+}
+
+struct path_steps {
+    const struct pending *pending;
+    uint64_t sequence;
+};
+
+static void add_step(void *arg, const struct inode *dir, struct path_name name, size_t dir_bytes)
+{
+    struct path_steps *steps = arg;
+    steps->sequence = later(steps->sequence, sequence_of_step(steps->pending, dir, name));
+}
+
+uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,
+                         const struct inode **ret_inode)
+{
+    struct path_steps steps = {.pending = ns->pending};
+    struct ns_resolved at;
+    if (address->base != 0) {
+        steps.sequence = ns_pending_id(ns, address->base, ret_inode);
+    }
+    uint8_t path[NS_KEY_PATH_MAX_BYTES];
+    ns_resolve_any(ns, address, add_step, &steps, path, &at);
+    *ret_inode = at.inode;
+    return steps.sequence;
+}
+
+uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct inode **ret_inode)
+{
+    const struct pending *pending = ns->pending;
+    const struct inode *inode = inode_find(ns, id);
+    *ret_inode = inode;
+    if (inode == NULL) {
+        return pending_find_id(pending, PENDING_INODE, id);
+    }
+    uint64_t sequence = 0;
+    for (const struct inode *dir; (dir = inode_parent(ns, inode)) != NULL; inode = dir) {
+        sequence = later(sequence, sequence_of_step(pending, dir, entries_name(ns, inode)));
+    }
+    if (inode->id != NS_ROOT_INODE) { /* removed, or not published yet */
+        sequence = later(sequence, pending_find_id(pending, PENDING_INODE, inode->id));
+    }
+    if (inode_dentry(ns, inode)->kept) {
+        sequence = later(sequence, pending_find_id(pending, PENDING_TRASH, 0));
+    }
+    return sequence;
+}
+
+uint64_t ns_pending_attr(const struct namespace *ns, uint64_t id)
+{
+    const struct pending *pending = ns->pending;
+    uint64_t sequence = pending_find_id(pending, PENDING_INODE, id);
+    sequence = later(sequence, pending_find_id(pending, PENDING_ENTRIES, id));
+    return later(sequence, pending_find_id(pending, PENDING_USAGE, id));
+}
+
+uint64_t ns_pending_entries(const struct namespace *ns, const struct inode *dir)
+{
+    return later(pending_find_id(ns->pending, PENDING_ENTRIES, dir->id),
+                 pending_find_id(ns->pending, PENDING_INHERITED, dir->id));
+}
+
+uint64_t ns_pending_policy(const struct namespace *ns, const struct inode *inode)
+{
+    return pending_find_id(ns->pending, inode->is_dir ? PENDING_INHERITED : PENDING_INODE,
+                           inode->id);
+}
+
+uint64_t ns_pending_chunk(const struct namespace *ns, uint64_t handle)
+{
+    return pending_find_id(ns->pending, PENDING_CHUNK, handle);
+}
+
+uint64_t ns_pending_any(const struct namespace *ns)
+{
+    return pending_find_any(ns->pending);
+}

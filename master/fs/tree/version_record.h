@@ -1,0 +1,24 @@
+/* version_record: the record that gives a file its identity as an object. Part of tree.h. Layer 5.
+ */
+#ifndef MASTER_VERSION_RECORD_H
+#define MASTER_VERSION_RECORD_H
+
+#include "common/objects/objects.h"
+#include "master/fs/inodes/inodes.h"
+
+struct object_identity ns_identify(const struct namespace *ns, const struct inode *file);
+/* As if the file had this record. */
+struct object_identity ns_identify_with(const struct inode *file, struct ns_bytes record);
+/* Whether its record has an ETag, even one that is not valid at present. */
+bool ns_has_etag(const struct namespace *ns, const struct inode *file);
+/* These fail as ns_setattr. See object_record_fix and object_record_outdate. */
+enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
+                             const struct object_identity *identity, int64_t now_ms,
+                             struct changes *changes) GFS_MUST_CHECK;
+/* As ns_identity_outdate, but only from the file's next commit on. REQUIRES: it is archived. */
+enum gfs_err ns_identity_outdate_later(struct namespace *ns, struct inode *file, uint64_t stamp,
+                                       int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
+enum gfs_err ns_identity_outdate(struct namespace *ns, struct inode *file, uint64_t stamp,
+                                 int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
+
+#endif

@@ -1,0 +1,578 @@
+/*
+ * The requests about access keys. Layer 6.
+ *
+ * Administrators manage all keys. A gateway manages keys on behalf of an admin key, whose signature
+ * it has verified. The master could learn nothing from that signature, since the gateway has the
+ * secret. It confines the gateway instead: to keys that its credential may fetch, and that lie
+ * inside the admin key's directory. So a new key never reaches further than the credential does.
+ */
+#include "key_requests.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "access_key.pb-c.h"
+#include "key_secret.h"
+#include "master/cluster/format/format_module.h"
+
+#define DEFAULT_DIRECTORY "/buckets"
+#define PAGE_KEYS         256U
+#define PAGE_BYTES        (GFS_MESSAGE_MAX_BYTES / 2)
+
+static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
+{
+    snprintf(op->detail, sizeof(op->detail), "%s", why);
+    return err;
+}
+
+static bool has_scope(const Gfs__AccessKeyRecord *record)
+{
+    return record->bucket[0] != '\0' || record->access != GFS_S3_READ_WRITE ||
+           record->policy[0] != '\0';
+}
+
+static bool is_generated_id(const char *id)
+{
+    return strlen(id) == GFS_ACCESS_KEY_CHARS &&
+           strspn(id, GFS_ACCESS_KEY_ALPHABET) == GFS_ACCESS_KEY_CHARS;
+}
+
+/* Older masters and gateways would ignore its scope, or use a wrong secret or id. */
+static bool is_newer_kind(const struct access_key *key)
+{
+    return has_scope(key->record) || key->record->encrypted_secret.len > 0 ||
+           !is_generated_id(key->id);
+}
+
+/* ---- permissions ---- */
+
+/* NULL: the peer has no credential. */
+static const struct auth_subject *sender(const struct op *op)
+{
+    return rpc_conn_subject(op->request->conn);
+}
+
+/* While a cluster switches to credentials, it serves peers without one as administrators. */
+static bool is_unproven(const struct op *op)
+{
+    return service_options(op->service)->auth != NULL && sender(op) == NULL;
+}
+
+const char *key_requests_check_reach(const struct auth_subject *who,
+                                     const Gfs__AccessKeyRecord *record)
+{
+    struct auth_ids ids;
+    if (who == NULL) {
+        return NULL;
+    }
+    if (!auth_allows_uid(&who->delegation, record->uid) ||
+        !auth_act_for(&who->delegation, record->uid, record->gids[0], NULL, 0, &ids)) {
+        return "may not act for the user of this access key";
+    }
+    /* With the secret, its holder could reach that directory through another gateway. */
+    return ns_confine_has_path(&ids, record->directory, strlen(record->directory))
+               ? NULL
+               : "may not have this access key, which is for a directory outside its own";
+}
+
+static enum gfs_err refuse_credential(struct op *op, const char *why)
+{
+    snprintf(op->detail, sizeof(op->detail), "the credential of %s %s", sender(op)->name, why);
+    return GFS_ERR_ACCESS;
+}
+
+static enum gfs_err check_gateway(struct op *op)
+{
+    const struct auth_subject *who = sender(op);
+    if (is_unproven(op) || (who != NULL && !auth_delegates(who))) {
+        return refuse(op, GFS_ERR_ACCESS,
+                      "access keys are only for a gateway credential with --caller-uids");
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
+                                      const struct access_key **ret_key)
+{
+    enum gfs_err err = check_gateway(op);
+    if (err != GFS_OK) {
+        return err;
+    }
+    const struct access_key *key = key_table_find(op->service, id);
+    if (key == NULL) {
+        return refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
+    }
+    const char *why = key_requests_check_reach(sender(op), key->record);
+    if (why != NULL) {
+        return refuse_credential(op, why);
+    }
+    *ret_key = key;
+    return GFS_OK;
+}
+
+enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
+                                    const struct access_key **ret_admin)
+{
+    const struct auth_subject *who = sender(op);
+    if (admin_key[0] == '\0') {
+        *ret_admin = NULL;
+        return who == NULL || who->role == AUTH_ROLE_MASTER ||
+                       auth_is_in_group(who, AUTH_GROUP_ADMIN)
+                   ? GFS_OK
+                   : refuse(
+                         op, GFS_ERR_ACCESS,
+                         "managing access keys requires membership of the group " AUTH_GROUP_ADMIN);
+    }
+    const struct access_key *admin = NULL;
+    if (fetch_for_gateway(op, admin_key, &admin) != GFS_OK || !admin->record->admin ||
+        key_secret_open(op, admin->record, NULL) != GFS_OK) {
+        return refuse(op, GFS_ERR_ACCESS, "that is not an admin key of this gateway");
+    }
+    *ret_admin = admin;
+    return GFS_OK;
+}
+
+static bool is_inside(const char *path, const char *directory)
+{
+    size_t len = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+    return strncmp(path, directory, len) == 0 && (path[len] == '/' || path[len] == '\0');
+}
+
+static bool manages(const struct op *op, const struct access_key *admin,
+                    const struct access_key *key)
+{
+    return admin == NULL || sender(op) == NULL ||
+           (key_requests_check_reach(sender(op), key->record) == NULL &&
+            is_inside(key->record->directory, admin->record->directory));
+}
+
+/* ---- replies ---- */
+
+static void describe(struct op *op, const struct access_key *key, Gfs__AccessKey *ret_info)
+{
+    const Gfs__AccessKeyRecord *record = key->record;
+    gfs__access_key__init(ret_info);
+    ret_info->usable = true;
+    ret_info->access_key = op_copy_text(op, key->id);
+    ret_info->name = op_copy_text(op, record->name);
+    ret_info->directory = op_copy_text(op, record->directory);
+    ret_info->uid = record->uid;
+    ret_info->gids = (uint32_t *)op_copy(op, record->gids, record->n_gids * sizeof(uint32_t)).data;
+    ret_info->n_gids = record->n_gids;
+    ret_info->created_ms = record->created_ms;
+    ret_info->admin = record->admin;
+    ret_info->imported = record->encrypted_secret.len > 0;
+    ret_info->bucket = op_copy_text(op, record->bucket);
+    ret_info->prefix = op_copy_text(op, record->prefix);
+    ret_info->access = record->access;
+    ret_info->policy = op_copy_text(op, record->policy);
+}
+
+/* Only a gateway gets an imported secret or the session key. */
+static enum gfs_err reply_with_key(struct op *op, const struct access_key *key, bool is_for_gateway)
+{
+    struct key_secrets secrets;
+    Gfs__AccessKey *reply = op_make_reply(op, &gfs__access_key__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    describe(op, key, reply);
+    enum gfs_err err = key_secret_open(op, key->record, &secrets);
+    if (err == GFS_OK && (is_for_gateway || !reply->imported)) {
+        reply->secret_key = op_copy_text(op, secrets.secret_key);
+    }
+    if (err == GFS_OK && is_for_gateway) {
+        reply->session_key = op_copy(op, secrets.session_key, sizeof(secrets.session_key));
+    }
+    explicit_bzero(&secrets, sizeof(secrets));
+    return err;
+}
+
+/* ---- ACCESS_KEY_ADD, ACCESS_KEY_CREATE ---- */
+
+static void parse_add(struct request *request)
+{
+    const Gfs__AccessKeyAddRequest *msg = request->msg;
+    request->op_id = msg->op_id;
+    request->needs_format = true;
+}
+
+static enum gfs_err authorize_add(struct op *op, const Gfs__AccessKeyAddRequest *msg,
+                                  const struct access_key **ret_admin)
+{
+    if (is_unproven(op)) {
+        return refuse(op, GFS_ERR_ACCESS, "adding an access key needs a credential");
+    }
+    if (msg->admin_key[0] != '\0' && (msg->replace || msg->secret_key[0] != '\0')) {
+        return refuse(op, GFS_ERR_ACCESS, "only an administrator may import an access key");
+    }
+    return key_requests_authorize(op, msg->admin_key, ret_admin);
+}
+
+static enum gfs_err replay_add(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyAddRequest *msg = request->msg;
+    const struct access_key *admin = NULL, *key = key_table_find(op->service, msg->access_key);
+    enum gfs_err err = authorize_add(op, msg, &admin);
+    if (err != GFS_OK) {
+        return err;
+    }
+    return key != NULL && manages(op, admin, key)
+               ? reply_with_key(op, key, false)
+               : refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
+}
+
+/* Only a CA in a directory names users in its revocation list, which gfsctl may not have. */
+static bool is_revoked(const struct op *op, const char *name)
+{
+    struct auth *auth = service_options(op->service)->auth;
+    struct auth_revoked_user user;
+    for (size_t i = 0; auth != NULL && auth_revoked_user(auth, i, &user); i++) {
+        if (strcmp(user.name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum gfs_err check_add(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyAddRequest *msg = request->msg;
+    const struct access_key *admin = NULL;
+    enum gfs_err err = authorize_add(op, msg, &admin);
+    if (err != GFS_OK) {
+        return err;
+    }
+    const char *why = auth_check_access_key(msg->access_key);
+    if (why == NULL && (msg->secret_key[0] != '\0' || msg->replace)) {
+        why = auth_check_secret_key(msg->secret_key);
+    }
+    if (why != NULL) {
+        return refuse(op, GFS_ERR_INVAL, why);
+    }
+    if (msg->secret_key[0] != '\0' && is_revoked(op, msg->name)) {
+        return refuse(op, GFS_ERR_PERM,
+                      "the user is revoked; issue a new credential before importing a key");
+    }
+    if (key_table_find(op->service, msg->access_key) != NULL) {
+        return msg->replace ? GFS_OK : GFS_ERR_EXISTS;
+    }
+    if (module_keys(op->service)->count >= KEY_TABLE_MAX) {
+        snprintf(op->detail, sizeof(op->detail), "a cluster has at most %u access keys; %s",
+                 KEY_TABLE_MAX, limit_remedy(LIMIT_ACCESS_KEYS));
+        return GFS_ERR_TOO_LARGE;
+    }
+    return GFS_OK;
+}
+
+/* A gateway has no names file, so it gets the ids of the user's newest key. */
+static enum gfs_err find_ids(struct op *op, const struct access_key *admin, const char *user,
+                             struct auth_ids *ret_ids)
+{
+    const struct service_access_keys *keys = module_keys(op->service);
+    const Gfs__AccessKeyRecord *newest = NULL;
+    for (size_t i = 0; i < keys->count; i++) {
+        const Gfs__AccessKeyRecord *record = keys->list[i].record;
+        if (strcmp(record->name, user) == 0 && manages(op, admin, &keys->list[i]) &&
+            (newest == NULL || record->created_ms > newest->created_ms)) {
+            newest = record;
+        }
+    }
+    if (newest == NULL && sender(op) != NULL) {
+        return refuse(op, GFS_ERR_INVAL, "the user has no key yet, so the new one needs a uid");
+    }
+    *ret_ids = (struct auth_ids){.uid = newest != NULL ? newest->uid : auth_made_up_uid(user)};
+    for (size_t i = 0; newest != NULL && i < newest->n_gids; i++) {
+        if (sender(op) == NULL || auth_allows_gid(&sender(op)->delegation, newest->gids[i])) {
+            ret_ids->gids[ret_ids->gid_count++] = newest->gids[i];
+        }
+    }
+    if (ret_ids->gid_count == 0) {
+        ret_ids->gids[ret_ids->gid_count++] = ret_ids->uid;
+    }
+    return GFS_OK;
+}
+
+static enum gfs_err check_delegated(struct op *op, const Gfs__AccessKeyRecord *record)
+{
+    const struct auth_subject *who = sender(op);
+    const char *why = key_requests_check_reach(who, record);
+    for (size_t i = 0; why == NULL && who != NULL && i < record->n_gids; i++) {
+        if (!auth_allows_gid(&who->delegation, record->gids[i])) {
+            why = "may not act for a group of this access key";
+        }
+    }
+    return why != NULL ? refuse_credential(op, why) : GFS_OK;
+}
+
+/* The record borrows from the message and from *ret_ids. */
+static enum gfs_err draft(struct op *op, const Gfs__AccessKeyAddRequest *msg,
+                          struct auth_ids *ret_ids, Gfs__AccessKeyRecord *ret_record)
+{
+    const struct access_key *admin = key_table_find(op->service, msg->admin_key);
+    gfs__access_key_record__init(ret_record);
+    ret_record->name = msg->name;
+    ret_record->uid = msg->uid;
+    ret_record->gids = msg->gids;
+    ret_record->n_gids = msg->n_gids;
+    ret_record->directory = msg->directory[0] != '\0' ? msg->directory : (char *)DEFAULT_DIRECTORY;
+    ret_record->created_ms = service_wall_ms();
+    ret_record->admin = msg->admin;
+    ret_record->bucket = msg->bucket;
+    ret_record->prefix = msg->prefix;
+    ret_record->access = msg->access;
+    ret_record->policy = msg->policy;
+    if (admin != NULL) {
+        ret_record->directory = admin->record->directory;
+    }
+    if (admin != NULL && msg->n_gids == 0) {
+        enum gfs_err err = find_ids(op, admin, msg->name, ret_ids);
+        if (err != GFS_OK) {
+            return err;
+        }
+        ret_record->uid = ret_ids->uid;
+        ret_record->gids = ret_ids->gids;
+        ret_record->n_gids = ret_ids->gid_count;
+    }
+    const char *why = key_table_check(ret_record);
+    if (why != NULL) {
+        return refuse(op, GFS_ERR_INVAL, why);
+    }
+    return admin != NULL ? check_delegated(op, ret_record) : GFS_OK;
+}
+
+/* Whether `old` is an imported key with this secret. */
+static bool has_secret(struct op *op, const struct access_key *old, const char *secret)
+{
+    struct key_secrets secrets;
+    bool is_same = old != NULL && old->record->encrypted_secret.len > 0 &&
+                   key_secret_open(op, old->record, &secrets) == GFS_OK &&
+                   strcmp(secrets.secret_key, secret) == 0;
+    explicit_bzero(&secrets, sizeof(secrets));
+    op->detail[0] = '\0';
+    return is_same;
+}
+
+static enum gfs_err apply_add(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyAddRequest *msg = request->msg;
+    const struct access_key *old = key_table_find(op->service, msg->access_key);
+    struct auth_ids ids;
+    Gfs__AccessKeyRecord record;
+    const struct access_key key = {msg->access_key, &record};
+    enum gfs_err err = draft(op, msg, &ids, &record);
+    if (err == GFS_OK && has_secret(op, old, msg->secret_key)) {
+        record.created_ms = old->record->created_ms;
+        record.salt = old->record->salt;
+        record.check = old->record->check;
+        record.encrypted_secret = old->record->encrypted_secret;
+    } else if (err == GFS_OK) {
+        err = key_secret_make(op, msg->secret_key, &record);
+    }
+    if (err == GFS_OK && is_newer_kind(&key)) {
+        err = request_need_format(op, request, RECORD_FORMAT_CODING);
+    }
+    if (err == GFS_OK) {
+        err = reply_with_key(op, &key, false);
+    }
+    if (err == GFS_OK) {
+        err = key_table_put(op->service, &key);
+    }
+    if (err == GFS_OK) {
+        service_event(op->service, EVENT_ACCESS_KEY_ADDED, "access_key=%s user=%s uid=%u%s%s%s",
+                      key.id, msg->name, record.uid, msg->admin ? " admin=1" : "",
+                      msg->admin_key[0] != '\0' ? " admin_key=" : "", msg->admin_key);
+    }
+    return err;
+}
+
+const struct request_type request_access_key_add = {
+    .parse = parse_add,
+    .replay = replay_add,
+    .check = check_add,
+    .apply = apply_add,
+};
+
+const struct request_type request_access_key_create = {
+    .parse = parse_add,
+    .replay = replay_add,
+    .check = check_add,
+    .apply = apply_add,
+};
+
+/* ---- ACCESS_KEY_REMOVE, ACCESS_KEY_DELETE ---- */
+
+static enum gfs_err remove_keys(struct op *op, const char *name, bool is_id, const char *admin_key)
+{
+    size_t count = is_id ? 1 : key_table_count_of_user(op->service, name);
+    if (count == 0) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    enum gfs_err err = key_table_remove(op->service, name, is_id);
+    if (err == GFS_OK) {
+        service_event(op->service, EVENT_ACCESS_KEY_REMOVED, "%s=%s count=%zu%s%s",
+                      is_id ? "access_key" : "user", name, count,
+                      admin_key[0] != '\0' ? " admin_key=" : "", admin_key);
+    }
+    return err;
+}
+
+static void parse_remove(struct request *request)
+{
+    const Gfs__AccessKeyRemoveRequest *msg = request->msg;
+    request->op_id = msg->op_id;
+}
+
+/* Imported keys are often named like their users. */
+static enum gfs_err apply_remove(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyRemoveRequest *msg = request->msg;
+    const struct access_key *key = key_table_find(op->service, msg->name);
+    if (key != NULL && key_table_count_of_user(op->service, msg->name) >
+                           (strcmp(key->record->name, msg->name) == 0 ? 1U : 0U)) {
+        return refuse(op, GFS_ERR_INVAL,
+                      "that is both an access key and the user of other keys; remove them one by "
+                      "one with gfsctl s3 key rm --access-key KEY");
+    }
+    return remove_keys(op, msg->name, key != NULL, "");
+}
+
+const struct request_type request_access_key_remove = {
+    .parse = parse_remove,
+    .apply = apply_remove,
+};
+
+static void parse_delete(struct request *request)
+{
+    const Gfs__AccessKeyDeleteRequest *msg = request->msg;
+    request->op_id = msg->op_id;
+}
+
+static enum gfs_err apply_delete(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyDeleteRequest *msg = request->msg;
+    const struct access_key *admin = NULL, *key = key_table_find(op->service, msg->access_key);
+    enum gfs_err err = key_requests_authorize(op, msg->admin_key, &admin);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (key == NULL || !manages(op, admin, key)) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    err = module_keys(op->service)->reserve_ids(op, key->record);
+    return err == GFS_OK ? remove_keys(op, msg->access_key, true, msg->admin_key) : err;
+}
+
+const struct request_type request_access_key_delete = {
+    .parse = parse_delete,
+    .apply = apply_delete,
+};
+
+/* ---- ACCESS_KEY_USER, ACCESS_KEY_GET ---- */
+
+static enum gfs_err apply_user(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyUserRequest *msg = request->msg;
+    const struct service_access_keys *keys = module_keys(op->service);
+    enum gfs_err err = check_gateway(op);
+    for (size_t i = 0; err == GFS_OK && i < keys->count; i++) {
+        const Gfs__AccessKeyRecord *record = keys->list[i].record;
+        if (strcmp(record->name, msg->name) == 0 &&
+            key_requests_check_reach(sender(op), record) == NULL) {
+            return GFS_OK;
+        }
+    }
+    return err == GFS_OK ? GFS_ERR_NOT_FOUND : err;
+}
+
+const struct request_type request_access_key_user = {.flags = REQUEST_READ_ONLY,
+                                                     .apply = apply_user};
+
+static enum gfs_err apply_get(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeyGetRequest *msg = request->msg;
+    const struct access_key *key = NULL;
+    enum gfs_err err = fetch_for_gateway(op, msg->access_key, &key);
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (service_peer_format(op->request->conn) < RECORD_FORMAT) {
+        struct service_access_keys *keys = module_keys(op->service);
+        snprintf(keys->older_gateway, sizeof(keys->older_gateway), "%s",
+                 rpc_conn_peer_addr(op->request->conn));
+        keys->older_gateway_ms = loop_now_ms();
+    }
+    if (!msg->knows_scopes && is_newer_kind(key)) {
+        return refuse(op, GFS_ERR_NOT_FOUND,
+                      "the access key is imported or has a scope, so it needs a newer gateway");
+    }
+    return reply_with_key(op, key, true);
+}
+
+const struct request_type request_access_key_get = {.flags = REQUEST_READ_ONLY, .apply = apply_get};
+
+/* ---- ACCESS_KEYS, ACCESS_KEY_LIST ---- */
+
+static enum gfs_err apply_list(struct op *op, struct request *request)
+{
+    const Gfs__AccessKeysRequest *msg = request->msg;
+    const struct service_access_keys *keys = module_keys(op->service);
+    const struct access_key *admin = NULL;
+    enum gfs_err err = key_requests_authorize(op, msg->admin_key, &admin);
+    if (err != GFS_OK) {
+        return err;
+    }
+    Gfs__AccessKeysReply *reply = op_make_reply(op, &gfs__access_keys_reply__descriptor);
+    Gfs__AccessKey **list = (Gfs__AccessKey **)op_alloc(op, PAGE_KEYS, sizeof(Gfs__AccessKey *));
+    Gfs__AccessKey *infos = op_alloc(op, PAGE_KEYS, sizeof(*infos));
+    if (reply == NULL || list == NULL || infos == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    size_t at = key_table_after(op->service, msg->after), bytes = 0;
+    reply->keys = list;
+    for (; at < keys->count && reply->n_keys < PAGE_KEYS && bytes < PAGE_BYTES; at++) {
+        const struct access_key *key = &keys->list[at];
+        if (!manages(op, admin, key)) {
+            continue;
+        }
+        err = key_secret_open(op, key->record, NULL);
+        if (err == GFS_ERR_NO_MEMORY) {
+            return err;
+        }
+        Gfs__AccessKey *info = &infos[reply->n_keys];
+        describe(op, key, info);
+        info->usable = err == GFS_OK;
+        list[reply->n_keys++] = info;
+        bytes += gfs__access_key_record__get_packed_size(key->record);
+    }
+    op->detail[0] = '\0';
+    reply->more = at < keys->count;
+    return GFS_OK;
+}
+
+const struct request_type request_access_keys = {.flags = REQUEST_STATUS, .apply = apply_list};
+const struct request_type request_access_key_list = {.flags = REQUEST_STATUS, .apply = apply_list};
+
+/* ---- ARCHIVE_KEYS ---- */
+
+static enum gfs_err apply_archive(struct op *op, struct request *request)
+{
+    if (is_unproven(op)) {
+        return refuse(op, GFS_ERR_ACCESS, "backing up access keys needs a credential");
+    }
+    enum gfs_err err = request_is_privileged(request) ? apply_list(op, request) : GFS_ERR_ACCESS;
+    const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)op->reply;
+    for (size_t i = 0; err == GFS_OK && op->err == GFS_OK && i < reply->n_keys; i++) {
+        Gfs__AccessKey *info = reply->keys[i];
+        struct key_secrets secrets = {0};
+        if (info->usable) {
+            const struct access_key *key = key_table_find(op->service, info->access_key);
+            err = key_secret_open(op, key->record, &secrets);
+            info->secret_key = op_copy_text(op, secrets.secret_key);
+        }
+        explicit_bzero(&secrets, sizeof(secrets));
+    }
+    return err;
+}
+
+const struct request_type request_archive_keys = {.flags = REQUEST_STATUS, .apply = apply_archive};
