@@ -249,11 +249,6 @@ void op_getxattr(struct op *op)
     }
 }
 
-void op_listxattr(struct op *op)
-{
-    op_getxattr(op);
-}
-
 /* The kernel leaves it to the daemon, and a master without credentials does not know the caller. */
 static enum gfs_err clear_setgid(struct op *op, struct op_call *storage)
 {
@@ -362,9 +357,4 @@ static void xattr_set(struct op *op)
 void op_setxattr(struct op *op)
 {
     op_run(op, NODE_CHANGES, set_xattr, xattr_set);
-}
-
-void op_removexattr(struct op *op)
-{
-    op_setxattr(op);
 }

@@ -18,7 +18,7 @@ static const struct {
     uint32_t flags;
     op_step_fn *first;
 } TYPES[] = {
-#define VFS_OP(NAME, name, flags) {#name, flags, op_##name},
+#define VFS_OP(NAME, name, first, flags) {#name, flags, first},
 #include "vfs_ops.tbl"
 #undef VFS_OP
 };

@@ -232,16 +232,6 @@ void op_mknod(struct op *op)
     op_run(op, NODE_CHANGES, make, made);
 }
 
-void op_mkdir(struct op *op)
-{
-    op_mknod(op);
-}
-
-void op_symlink(struct op *op)
-{
-    op_mknod(op);
-}
-
 static enum gfs_err make_link(struct op *op)
 {
     const struct vfs_op *req = op->req;
@@ -305,11 +295,6 @@ static void removed(struct op *op)
 void op_unlink(struct op *op)
 {
     op_run(op, NODE_CHANGES, remove_name, removed);
-}
-
-void op_rmdir(struct op *op)
-{
-    op_unlink(op);
 }
 
 static enum gfs_err move_name(struct op *op)

@@ -299,7 +299,7 @@ enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
 
 /* ---- the first step of each operation ---- */
 
-#define VFS_OP(NAME, name, flags) void op_##name(struct op *op);
+#define VFS_OP(NAME, name, first, flags) op_step_fn first;
 #include "vfs_ops.tbl"
 #undef VFS_OP
 

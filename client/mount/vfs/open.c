@@ -204,8 +204,3 @@ void op_release(struct op *op)
     }
     op_end(op, GFS_OK);
 }
-
-void op_releasedir(struct op *op)
-{
-    op_release(op);
-}

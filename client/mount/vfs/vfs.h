@@ -14,7 +14,7 @@
 #include "gfs_inode.h"
 
 enum vfs_op_type {
-#define VFS_OP(NAME, name, flags) VFS_##NAME,
+#define VFS_OP(NAME, name, first, flags) VFS_##NAME,
 #include "vfs_ops.tbl"
 #undef VFS_OP
     VFS_OP_TYPES
