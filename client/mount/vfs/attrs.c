@@ -113,8 +113,8 @@ static void set_now(struct op *op)
     bool syncs = (op->req->flags & GFS_SET_SIZE) != 0 && node->sync.is_wanted;
     if (node->deferred == NULL && !syncs) {
         begin_set(op);
-    } else if (op_then(op, begin_set)) {
-        node_wait_sync(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_sync, begin_set);
     }
 }
 
@@ -244,8 +244,8 @@ void op_getxattr(struct op *op)
 {
     if (!op_precedes_write(op->req) || op->task.node->resizers == NULL) {
         begin_get(op);
-    } else if (op_then(op, begin_get)) {
-        node_wait_resizers(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_resizers, begin_get);
     }
 }
 

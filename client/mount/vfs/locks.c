@@ -124,9 +124,7 @@ static void send_lock(struct op *op)
 
 static void synced(struct op *op)
 {
-    if (op_then(op, send_lock)) {
-        node_wait_closes(op->vfs->nodes, &op->task);
-    }
+    op_wait(op, node_wait_closes, send_lock);
 }
 
 /* close does not wait for the release of flock and OFD locks. And the kernel names the owner of an
@@ -184,8 +182,7 @@ static void note_owner(const struct op *op)
 
 static void pause_for_release(struct op *op)
 {
-    op->next = op->req->type == VFS_GETLK ? op_getlk : op_setlk;
-    node_pause(op->vfs->nodes, &op->task, RELEASE_PAUSE_MS);
+    op_pause(op, RELEASE_PAUSE_MS, op->req->type == VFS_GETLK ? op_getlk : op_setlk);
 }
 
 void op_getlk(struct op *op)

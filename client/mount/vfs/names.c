@@ -264,8 +264,8 @@ void op_link(struct op *op)
     const struct node *node = op->task.node;
     if (node->attr.nlink > 0 || (!node->sync.is_wanted && !node->sync.is_running)) {
         begin_link(op);
-    } else if (op_then(op, begin_link)) {
-        node_wait_sync(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_sync, begin_link);
     }
 }
 
@@ -364,9 +364,7 @@ static bool awaits_source_data(struct op *op)
     }
     vfs_handle_mark((struct vfs_handle *)writer, NULL);
     node_close_early(nodes, writer, false);
-    if (op_then(op, source_synced)) {
-        node_wait_closes(nodes, &op->task);
-    }
+    op_wait(op, node_wait_closes, source_synced);
     return true;
 }
 

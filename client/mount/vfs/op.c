@@ -280,21 +280,25 @@ static void run_job(struct job *job)
     op_worked(op, err);
 }
 
-void op_post(struct op *op)
+static void post(struct op *op, unsigned pool)
 {
-    unsigned pool = op->task.is_stalled ? VFS_STALLED : op->task.queue;
-    if (!op->task.has_place && op->req != NULL) {
-        pool = VFS_REFRESHES;
-    } else if (!op->task.has_place) {
-        pool = op->name != NULL              ? VFS_NAME_INVALIDATIONS
-               : op->offset != NODE_NO_PAGES ? VFS_INVALIDATIONS
-                                             : VFS_ATTR_INVALIDATIONS;
-    }
     if (pool == VFS_INVALIDATIONS) {
         size_invalidation_pool(op->vfs);
     }
     op->job.run = run_job;
     workers_post(&op->vfs->pools[pool], &op->job);
+}
+
+void op_post(struct op *op)
+{
+    post(op, op->task.is_stalled ? VFS_STALLED : op->task.queue);
+}
+
+void op_work_in(struct op *op, enum vfs_pool pool, op_work_fn *work, op_step_fn *next)
+{
+    op->work = work;
+    op->next = next;
+    post(op, pool);
 }
 
 void op_work(struct op *op, op_work_fn *work, op_step_fn *next)
@@ -319,6 +323,19 @@ bool op_then(struct op *op, op_step_fn *next)
         op_end(op, GFS_ERR_CANCELLED);
     }
     return !op->has_ended;
+}
+
+void op_wait(struct op *op, op_wait_fn *wait, op_step_fn *next)
+{
+    if (op_then(op, next)) {
+        wait(op->vfs->nodes, &op->task);
+    }
+}
+
+void op_pause(struct op *op, uint32_t pause_ms, op_step_fn *next)
+{
+    op->next = next;
+    node_pause(op->vfs->nodes, &op->task, pause_ms);
 }
 
 void op_queue(struct op *op, enum node_queue queue, op_step_fn *next)
@@ -410,11 +427,13 @@ static void begin_invalidation(struct vfs *vfs, const struct node_effect *effect
     vfs->invalidation_count++;
     if (vfs->is_stopped) {
         invalidated(op);
-        return;
+    } else if (effect->name != NULL) {
+        op_work_in(op, VFS_NAME_INVALIDATIONS, invalidate_name, invalidated);
+    } else if (effect->offset != NODE_NO_PAGES) {
+        op_work_in(op, VFS_INVALIDATIONS, invalidate_inode, invalidated);
+    } else {
+        op_work_in(op, VFS_ATTR_INVALIDATIONS, invalidate_inode, invalidated);
     }
-    op->work = effect->name != NULL ? invalidate_name : invalidate_inode;
-    op->next = invalidated;
-    op_post(op);
 }
 
 /* A thread that still waits for its reply looks like one that has returned. */
@@ -442,10 +461,7 @@ static void begin_check(struct vfs *vfs, uint32_t thread)
     struct op *op = op_begin(vfs, NULL, vfs->options.root.inode);
     op->task.thread = thread;
     op->thread_state = NODE_THREAD_RUNNABLE;
-    op->offset = NODE_NO_PAGES;
-    op->work = check_thread;
-    op->next = thread_checked;
-    op_post(op);
+    op_work_in(op, VFS_ATTR_INVALIDATIONS, check_thread, thread_checked);
 }
 
 void vfs_advance(struct vfs *vfs)

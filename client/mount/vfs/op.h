@@ -95,6 +95,7 @@ struct vfs_handle {
 
 typedef void op_step_fn(struct op *op);
 typedef enum gfs_err op_work_fn(struct op *op);
+typedef void op_wait_fn(struct node_table *table, struct node_task *task);
 
 struct op {
     struct node_task task; /* first */
@@ -208,6 +209,10 @@ void vfs_unlock_quietly(struct vfs *vfs);
 struct op *op_begin(struct vfs *vfs, struct vfs_op *req, uint64_t inode);
 /* True: the step goes on with one of the core's node_wait functions. Otherwise it has ended. */
 bool op_then(struct op *op, op_step_fn *next);
+/* op_then, and then that function. */
+void op_wait(struct op *op, op_wait_fn *wait, op_step_fn *next);
+/* For a step that has its place, which it keeps. */
+void op_pause(struct op *op, uint32_t pause_ms, op_step_fn *next);
 /* Pauses for a rate limit, without a thread or a place that other users need. */
 void op_wait_rate(struct op *op, uint32_t pause_ms, op_step_fn *next);
 void op_queue(struct op *op, enum node_queue queue, op_step_fn *next);
@@ -215,6 +220,8 @@ void op_queue(struct op *op, enum node_queue queue, op_step_fn *next);
 void op_work(struct op *op, op_work_fn *work, op_step_fn *next);
 /* op_queue, and then op_work. */
 void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *next);
+/* op_work for a step that has no place. The work runs even if the operation is abandoned. */
+void op_work_in(struct op *op, enum vfs_pool pool, op_work_fn *work, op_step_fn *next);
 /* Begins the work of an operation that was borrowed. */
 void op_post(struct op *op);
 /* The work has ended, on this thread. Sets op->why from the thread's error text. */

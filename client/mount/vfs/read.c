@@ -62,8 +62,7 @@ static void was_read(struct op *op)
         op_read(op);
         break;
     case NODE_READ_LATER:
-        op->next = op_read;
-        node_pause(op->vfs->nodes, &op->task, NODE_REPLY_MS);
+        op_pause(op, NODE_REPLY_MS, op_read);
         break;
     case NODE_READ_REFUSE:
         op_end(op, GFS_ERR_CANCELLED);

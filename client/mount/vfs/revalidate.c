@@ -9,8 +9,8 @@ static void check_size(struct op *op)
     if (node_admits_size(op->vfs->nodes, &op->task, op->attr.size_bytes) ||
         ++op->rounds >= DROPS_MAX) {
         op->afterwards(op);
-    } else if (op_then(op, check_size)) {
-        node_wait_drop(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_drop, check_size);
     }
 }
 
@@ -36,8 +36,8 @@ void op_revalidate(struct op *op, const struct gfs_file *file, op_step_fn *next)
     op->afterwards = next;
     if (!waits) {
         check_size(op);
-    } else if (op_then(op, check_size)) {
-        node_wait_drop(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_drop, check_size);
     }
 }
 
@@ -77,9 +77,7 @@ static void lock_revalidated(struct op *op)
     op->flags &= ~(uint32_t)OP_ORDERED; /* or that request could wait for this operation */
     node_task_leave(vfs->nodes, &op->task);
     vfs->invalidation_count++;
-    op->work = refresh_size;
-    op->next = size_refreshed;
-    op_post(op);
+    op_work_in(op, VFS_REFRESHES, refresh_size, size_refreshed);
 }
 
 void op_revalidate_lock(struct op *op)
@@ -93,8 +91,7 @@ bool op_pauses_reply(struct op *op, op_step_fn *next)
         !node_delays_reply(op->vfs->nodes, &op->attr)) {
         return false;
     }
-    op->next = next;
-    node_pause(op->vfs->nodes, &op->task, REPLY_PAUSE_MS);
+    op_pause(op, REPLY_PAUSE_MS, next);
     return true;
 }
 
@@ -117,7 +114,5 @@ static void refuse(struct op *op)
 /* The path may now lead to any file, and the kernel must accept that file's size at once. */
 void op_refuse_path(struct op *op)
 {
-    if (op_then(op, refuse)) {
-        node_wait_all_drops(op->vfs->nodes, &op->task);
-    }
+    op_wait(op, node_wait_all_drops, refuse);
 }

@@ -186,18 +186,14 @@ static void closes_synced(struct op *op)
 
 static void fsynced(struct op *op)
 {
-    if (op_then(op, closes_synced)) {
-        node_wait_closes(op->vfs->nodes, &op->task);
-    }
+    op_wait(op, node_wait_closes, closes_synced);
 }
 
 void op_fsync(struct op *op)
 {
     vfs_handle_mark(op->handle, NULL);
     node_ask_sync(op->task.node, (op->req->flags & VFS_DATA_ONLY) != 0);
-    if (op_then(op, fsynced)) {
-        node_wait_sync(op->vfs->nodes, &op->task);
-    }
+    op_wait(op, node_wait_sync, fsynced);
 }
 
 static void report_loss(struct op *op)
@@ -246,8 +242,8 @@ static void flushed(struct op *op)
         unlocked(op);
     } else if (!node->was_locked_exclusively && !op->vfs->options.async) {
         begin_unlock(op);
-    } else if (op_then(op, begin_unlock)) {
-        node_wait_closes(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_closes, begin_unlock);
     }
 }
 
@@ -255,9 +251,7 @@ static void flush_now(struct op *op)
 {
     vfs_handle_mark(op->handle, NULL);
     node_ask_sync(op->task.node, false);
-    if (op_then(op, flushed)) {
-        node_wait_sync(op->vfs->nodes, &op->task);
-    }
+    op_wait(op, node_wait_sync, flushed);
 }
 
 static enum gfs_err lock_close(struct op *op)
@@ -307,9 +301,7 @@ void op_flush(struct op *op)
 
 static void written_back(struct op *op)
 {
-    if (op_then(op, op->afterwards)) {
-        node_wait_sync(op->vfs->nodes, &op->task);
-    }
+    op_wait(op, node_wait_sync, op->afterwards);
 }
 
 /* The kernel writes dirty pages only if it is told to drop all. */
@@ -318,7 +310,7 @@ void op_write_back(struct op *op, op_step_fn *next)
     op->afterwards = next;
     if (!node_write_back(op->vfs->nodes, op->task.node)) {
         written_back(op);
-    } else if (op_then(op, written_back)) {
-        node_wait_drop(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_drop, written_back);
     }
 }

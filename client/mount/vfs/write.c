@@ -110,8 +110,8 @@ static void end_write(struct op *op)
     /* After other writes, the kernel sends an fsync for O_SYNC. */
     if (op->err != GFS_OK || !bypasses_pages(op) || !(req->flags & O_DSYNC)) {
         op_complete(op);
-    } else if (op_then(op, synced)) {
-        node_wait_sync(op->vfs->nodes, &op->task);
+    } else {
+        op_wait(op, node_wait_sync, synced);
     }
 }
 
@@ -126,9 +126,7 @@ static void written(struct op *op)
     } else if (bypasses_pages(op)) {
         if (node_wrote_directly(nodes, &op->task, req->offset, (uint64_t)op->offset, req->len_bytes,
                                 appends(req))) {
-            if (op_then(op, end_write)) {
-                node_wait_drop(nodes, &op->task);
-            }
+            op_wait(op, node_wait_drop, end_write);
             return;
         }
     } else if ((uint64_t)op->offset != req->offset) {
