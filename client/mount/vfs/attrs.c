@@ -211,29 +211,32 @@ static enum gfs_err get_xattr(struct op *op)
     return err;
 }
 
-/* A removed inode has none of those that the kernel itself checks. */
-static void got_xattr(struct op *op)
+static void end_get(struct op *op, bool has_none)
 {
-    const char *name = op->req->name != NULL ? op->req->name : "";
-    bool is_checked = strncmp(name, "system.", strlen("system.")) == 0 ||
-                      strncmp(name, "security.", strlen("security.")) == 0;
     node_give_xattr(op->task.node);
     if (op_precedes_write(op->req)) {
         node_announce_write(op->vfs->nodes, &op->task);
     }
-    if (op->has_no_xattrs ||
-        (op->err == GFS_ERR_STALE_HANDLE && (is_checked || !op->task.node->attr.has_xattrs))) {
+    if (has_none) {
         op_end(op, op->req->type == VFS_GETXATTR ? GFS_ERR_NO_ATTR : GFS_OK);
     } else {
         op_complete(op);
     }
 }
 
+/* A removed inode has none of those that the kernel itself checks. */
+static void got_xattr(struct op *op)
+{
+    const char *name = op->req->name != NULL ? op->req->name : "";
+    bool is_checked = strncmp(name, "system.", strlen("system.")) == 0 ||
+                      strncmp(name, "security.", strlen("security.")) == 0;
+    end_get(op, op->err == GFS_ERR_STALE_HANDLE && (is_checked || !op->task.node->attr.has_xattrs));
+}
+
 static void begin_get(struct op *op)
 {
-    op->has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
-    if (op->has_no_xattrs) {
-        got_xattr(op);
+    if (node_has_no_xattrs(op->vfs->nodes, op->task.node)) {
+        end_get(op, true);
     } else {
         op_run(op, NODE_QUERIES, get_xattr, got_xattr);
     }

@@ -128,7 +128,10 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
                                  : op->flags & OP_OPENS ? NODE_OPENS
                                                         : NODE_CHANGES_NAME;
         op->task.is_resent = req->is_resent;
-        op->repeated_flags = node_begin_request(vfs->nodes, &op->task, kind, req->name);
+        int repeated_flags = node_begin_request(vfs->nodes, &op->task, kind, req->name);
+        if (req->type == VFS_LOOKUP) {
+            op->lookup.repeated_flags = repeated_flags;
+        }
         /* After ESTALE, a change that has run would come again under another number. */
         bool changes = req->type != VFS_OPEN && req->type != VFS_OPENDIR;
         op->task.is_retry |=

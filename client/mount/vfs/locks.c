@@ -44,7 +44,7 @@ static enum gfs_err check_granted(struct op *op, enum gfs_err err)
 
 static void lock_set(struct op *op)
 {
-    if (op->req->lock.type == GFS_LOCK_NONE && !op->keeps_lock) {
+    if (op->req->lock.type == GFS_LOCK_NONE && !op->setlk.keeps_lock) {
         op_forget_holder(op);
     } else if (op->req->lock.type != GFS_LOCK_NONE && op->err == GFS_OK) {
         op->err = op_note_holder(op);
@@ -67,7 +67,7 @@ static enum gfs_err set_lock(struct op *op)
                                   .arg = &op->extras};
     const struct gfs_lock *lock = &op->req->lock;
     enum gfs_err err = gfs_setlk(op->handle->file, lock, 0, &call);
-    op->keeps_lock =
+    op->setlk.keeps_lock =
         (lock->start != 0 || lock->len_bytes != 0) && inode_holds_lock(op->handle->file, lock);
     if (err == GFS_OK && lock->type == GFS_LOCK_NONE) {
         err = inode_take_lost_changes(op->vfs->fs);
@@ -79,8 +79,8 @@ static enum gfs_err set_lock(struct op *op)
 static void end_part(struct op *op)
 {
     node_task_leave(op->vfs->nodes, &op->task);
-    if (--op->parts == 0) {
-        op->err = op->lock_err;
+    if (--op->setlk.running_parts == 0) {
+        op->err = op->setlk.wait_err;
         lock_set(op);
     }
 }
@@ -91,7 +91,7 @@ static void wait_ended(void *arg, enum gfs_err err)
     struct vfs *vfs = op->vfs;
     err = check_granted(op, err);
     vfs_lock(vfs);
-    op->lock_err = err;
+    op->setlk.wait_err = err;
     end_part(op);
     vfs_unlock(vfs);
 }
@@ -113,9 +113,8 @@ static enum gfs_err begin_wait(struct op *op)
 static void send_lock(struct op *op)
 {
     const struct vfs_op *req = op->req;
-    op->parts = 2;
-
     if ((req->flags & VFS_WAIT) && req->lock.type != GFS_LOCK_NONE) {
+        op->setlk.running_parts = 2;
         op_run(op, NODE_QUERIES, begin_wait, end_part);
     } else {
         op_run(op, NODE_QUERIES, set_lock, lock_set);

@@ -18,11 +18,12 @@ static bool is_dots(const char *name)
 static enum gfs_err open_pin(struct op *op, const struct gfs_call *call)
 {
     static const int GUESSES[] = {GFS_OPEN_READ | GFS_OPEN_WRITE, GFS_OPEN_WRITE, GFS_OPEN_READ};
-    size_t count = op->repeated_flags != 0 ? 1 : sizeof(GUESSES) / sizeof(GUESSES[0]);
+    struct lookup_state *self = &op->lookup;
+    size_t count = self->repeated_flags != 0 ? 1 : sizeof(GUESSES) / sizeof(GUESSES[0]);
     enum gfs_err err = GFS_ERR_ACCESS;
     for (size_t i = 0; i < count && err == GFS_ERR_ACCESS; i++) {
-        op->pin_flags = op->repeated_flags != 0 ? op->repeated_flags : GUESSES[i];
-        err = gfs_open_at(op->vfs->fs, op->attr.inode, "", op->pin_flags, NULL, &op->new_file,
+        self->pin_flags = self->repeated_flags != 0 ? self->repeated_flags : GUESSES[i];
+        err = gfs_open_at(op->vfs->fs, op->attr.inode, "", self->pin_flags, NULL, &op->new_file,
                           &op->attr, call);
         if (err == GFS_OK && i > 0 && op->attr.nlink == 0) {
             gfs_abandon(op->new_file);
@@ -35,6 +36,9 @@ static enum gfs_err open_pin(struct op *op, const struct gfs_call *call)
 
 static enum gfs_err look_up(struct op *op)
 {
+    if (op->lookup.wants_lease) {
+        inode_want_name_lease(op->vfs->fs);
+    }
     const struct vfs_op *req = op->req;
     struct op_call storage;
     const struct vfs_options *options = &op->vfs->options;
@@ -49,7 +53,8 @@ static enum gfs_err look_up(struct op *op)
         if (err == GFS_OK && is_dots(req->name) && strcmp(options->root_path, "/") != 0) {
             err = inode_check_within(op->vfs->fs, op->attr.inode, options->root.inode, call);
         }
-        if (err != GFS_OK || !(S_ISLNK(op->attr.mode) ? op->wants_target : op->task.is_retry)) {
+        if (err != GFS_OK ||
+            !(S_ISLNK(op->attr.mode) ? op->lookup.wants_target : op->task.is_retry)) {
             return err;
         }
         /* The open or readlink that may follow must not find the inode removed. It reports other
@@ -57,7 +62,7 @@ static enum gfs_err look_up(struct op *op)
         if (S_ISREG(op->attr.mode)) {
             err = open_pin(op, call);
         } else if (S_ISLNK(op->attr.mode)) {
-            err = gfs_readlink_at(op->vfs->fs, op->attr.inode, "", &op->target, call);
+            err = gfs_readlink_at(op->vfs->fs, op->attr.inode, "", &op->lookup.target, call);
         }
         if (err != GFS_ERR_STALE_HANDLE || tries == PIN_TRIES) {
             return GFS_OK;
@@ -69,7 +74,7 @@ static void note_found(struct op *op, uint64_t inode)
 {
     struct vfs_handle *pin = NULL;
     if (op->new_file != NULL) {
-        pin = vfs_handle_new(op->vfs, inode, op->new_file, op->pin_flags);
+        pin = vfs_handle_new(op->vfs, inode, op->new_file, op->lookup.pin_flags);
         pin->uid = op->req->uid;
         inode_tag_file(pin->file, VFS_PIN_TAG | op->task.thread);
         op->new_file = NULL;
@@ -114,8 +119,8 @@ static void looked_up(struct op *op)
     }
     bool is_cached = !op->task.is_retry && !is_dots(name);
     bool is_given = op_give_entry(op, op->task.node, is_cached ? name : NULL);
-    if (is_given && op->target != NULL) {
-        node_keep_target(op->vfs->nodes, op->attr.inode, &op->target);
+    if (is_given && op->lookup.target != NULL) {
+        node_keep_target(op->vfs->nodes, op->attr.inode, &op->lookup.target);
     }
     if (is_given && op->task.is_retry) {
         note_found(op, op->attr.inode);
@@ -140,9 +145,10 @@ void op_lookup(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     const char *name = op->req->name;
-    op->wants_target = op->task.is_retry || nodes_has_retries(nodes);
-    op->wants_lease = !is_dots(name) && node_lacks_name(nodes, &op->task, name) && may_search(op);
-    if (op->wants_lease && node_has_lease(nodes, &op->task)) {
+    op->lookup.wants_target = op->task.is_retry || nodes_has_retries(nodes);
+    op->lookup.wants_lease =
+        !is_dots(name) && node_lacks_name(nodes, &op->task, name) && may_search(op);
+    if (op->lookup.wants_lease && node_has_lease(nodes, &op->task)) {
         op->err = GFS_ERR_NOT_FOUND;
         found_nothing(op);
     } else {
@@ -175,11 +181,12 @@ void op_readlink(struct op *op)
 
 /* ---- new names ---- */
 
-enum gfs_err op_new_mode(struct op *op, const struct gfs_call *call, uint32_t *ret_mode)
+enum gfs_err op_new_mode(const struct op *op, bool dir_has_no_xattrs, const struct gfs_call *call,
+                         uint32_t *ret_mode)
 {
     const struct vfs_op *req = op->req;
     enum gfs_err err = GFS_ERR_NO_ATTR;
-    if (!op->has_no_xattrs) {
+    if (!dir_has_no_xattrs) {
         char *acl = NULL;
         size_t acl_bytes;
         err = gfs_getxattr_at(op->vfs->fs, req->inode, "", "system.posix_acl_default", &acl,
@@ -203,7 +210,7 @@ static enum gfs_err make(struct op *op)
         return gfs_symlink_at(fs, req->inode, req->name, req->name2, &op->attr, call);
     }
     uint32_t mode;
-    enum gfs_err err = op_new_mode(op, call, &mode);
+    enum gfs_err err = op_new_mode(op, op->mknod.dir_has_no_xattrs, call, &mode);
     if (err != GFS_OK) {
         return err;
     }
@@ -228,7 +235,7 @@ static void made(struct op *op)
 
 void op_mknod(struct op *op)
 {
-    op->has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
+    op->mknod.dir_has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
     op_run(op, NODE_CHANGES, make, made);
 }
 
@@ -323,15 +330,16 @@ static void moved(struct op *op)
     }
 }
 
-/* Round 1 is for the second name of an exchange. A resent rename may find none. */
+/* A resent rename may find none. */
 static enum gfs_err find_source(struct op *op)
 {
     const struct vfs_op *req = op->req;
     struct op_call storage;
+    bool is_second = op->rename.is_second_source;
     op->attr = (struct gfs_inode_attr)OP_ATTR_INIT;
     enum gfs_err err =
-        gfs_stat_at(op->vfs->fs, op->rounds == 0 ? req->inode : req->inode2,
-                    op->rounds == 0 ? req->name : req->name2, &op->attr, op_call(op, &storage));
+        gfs_stat_at(op->vfs->fs, is_second ? req->inode2 : req->inode,
+                    is_second ? req->name2 : req->name, &op->attr, op_call(op, &storage));
     return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
 }
 
@@ -351,10 +359,10 @@ static bool may_sync(const struct vfs_handle *handle)
 static bool awaits_source_data(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
-    if (!op->vfs->options.async || op->attr.inode == 0 || op->parts > op->rounds) {
+    if (!op->vfs->options.async || op->attr.inode == 0 || op->rename.has_awaited_data) {
         return false;
     }
-    op->parts = op->rounds + 1;
+    op->rename.has_awaited_data = true;
     struct node_handle *writer = node_handles_if_unsynced(nodes, op->attr.inode);
     while (writer != NULL && !may_sync((struct vfs_handle *)writer)) {
         writer = writer->next;
@@ -379,7 +387,8 @@ static void found_source(struct op *op)
     } else if (S_ISDIR(op->attr.mode) ? nodes_take_loss(nodes) != GFS_OK
                                       : node_has_loss(nodes, op->attr.inode)) {
         op_end(op, GFS_ERR_IO);
-    } else if (op->rounds++ == 0 && (op->req->flags & GFS_RENAME_EXCHANGE)) {
+    } else if (!op->rename.is_second_source && (op->req->flags & GFS_RENAME_EXCHANGE)) {
+        op->rename = (struct rename_state){.is_second_source = true};
         op_work(op, find_source, found_source);
     } else {
         op_work(op, move_name, moved);

@@ -13,8 +13,11 @@
 
 struct op *op_begin(struct vfs *vfs, struct vfs_op *req, uint64_t inode)
 {
-    struct op *op = need_memory(sizeof(*op));
-    *op = (struct op){.vfs = vfs, .req = req, .began_ms = vfs->nodes->now_ms, .attr = OP_ATTR_INIT};
+    struct op *op = memset(need_memory(sizeof(*op)), 0, sizeof(*op));
+    op->vfs = vfs;
+    op->req = req;
+    op->began_ms = vfs->nodes->now_ms;
+    op->attr.struct_size = sizeof(op->attr);
     node_task_begin(vfs->nodes, &op->task, inode, req != NULL ? req->thread : 0);
     vfs->busy_count++;
     return op;
@@ -58,7 +61,8 @@ static enum gfs_err stale_result(struct op *op)
         return GFS_ERR_NOT_FOUND;
     }
     if (op->handle == NULL) {
-        node_refuse(op->vfs->nodes, &op->task, op->open_flags);
+        bool opens_file = op->req->type == VFS_OPEN || op->req->type == VFS_CREATE;
+        node_refuse(op->vfs->nodes, &op->task, opens_file ? op->open.flags : 0);
     }
     return GFS_ERR_STALE_HANDLE;
 }
@@ -168,6 +172,11 @@ static void deliver(struct op *take_op)
     if (op->req != NULL) {
         struct vfs *vfs = op->vfs;
         void *result = op->req->result;
+        if (op->req->type == VFS_LOOKUP) {
+            free(op->lookup.target);
+        } else if (op->req->type == VFS_WRITE) {
+            free(op->write.openers.threads);
+        }
         vfs->host.done(vfs->host.arg, op->req);
         free(result);
         vfs->unsent[op->task.thread % OP_UNSENT_SLOTS]--; /* now the vfs may end */
@@ -176,8 +185,6 @@ static void deliver(struct op *take_op)
     for (size_t i = 0; i < sizeof(op->copies) / sizeof(op->copies[0]); i++) {
         free(op->copies[i]);
     }
-    free(op->target);
-    free(op->openers);
     free(op->why);
     free(op);
 }
@@ -268,11 +275,9 @@ void op_worked(struct op *op, enum gfs_err err)
 static void run_job(struct job *job)
 {
     struct op *op = CONTAINER_OF(job, struct op, job);
-    if (op->wants_lease) {
-        inode_want_name_lease(op->vfs->fs);
-    }
     inode_set_request(op->req != NULL ? op->req->number : 0);
-    bool opens_writer = (op->flags & OP_OPENS) && (op->open_flags & GFS_OPEN_WRITE);
+    bool opens_writer =
+        op->req != NULL && op->req->type == VFS_OPEN && (op->open.flags & GFS_OPEN_WRITE);
     inode_set_guard(op->is_changing || opens_writer ? op_guard : NULL, op);
     enum gfs_err err = op->work(op);
     inode_set_guard(NULL, NULL);
@@ -360,25 +365,26 @@ void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *
     op_queue(op, queue, begin_queued);
 }
 
-void op_list_readers(struct op *op)
+struct openers op_list_openers(const struct op *op)
 {
     const struct node_handle *first = op->task.node->handles, *core;
     size_t count;
     DL_COUNT(first, core, count);
-    op->openers = need_memory((count + 1) * sizeof(*op->openers));
+    struct openers openers = {.threads = need_memory((count + 1) * sizeof(uint32_t))};
     DL_FOREACH (first, core) {
         const struct vfs_handle *handle = (const struct vfs_handle *)core;
         if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) && !handle->bypasses_pages) {
-            op->openers[op->opener_count++] = handle->opener;
+            openers.threads[openers.count++] = handle->opener;
         }
     }
+    return openers;
 }
 
-void op_await_readers(const struct op *op)
+void op_await_readers(const struct op *op, const struct openers *openers)
 {
     const struct vfs_host *host = &op->vfs->host;
-    if (op->opener_count > 0) {
-        host->await_readers(host->arg, op->task.node->inode, op->openers, op->opener_count);
+    if (openers->count > 0) {
+        host->await_readers(host->arg, op->task.node->inode, openers->threads, openers->count);
     }
 }
 
@@ -387,15 +393,18 @@ void op_await_readers(const struct op *op)
 static enum gfs_err invalidate_inode(struct op *op)
 {
     const struct vfs_host *host = &op->vfs->host;
-    op->was_cached = host->invalidate_inode(host->arg, op->task.node->inode, op->offset);
-    if (op->offset != NODE_NO_PAGES) {
+    struct invalidation_state *self = &op->invalidation;
+    self->was_cached = host->invalidate_inode(host->arg, op->task.node->inode, self->offset);
+    if (self->offset != NODE_NO_PAGES) {
+        struct openers openers = {0};
         vfs_lock(op->vfs);
         /* Asked only now: a read may have filled the last page with zeros during the drop. */
         if (op->task.node->cache.size_limit != UINT64_MAX) {
-            op_list_readers(op);
+            openers = op_list_openers(op);
         }
         vfs_unlock_quietly(op->vfs);
-        op_await_readers(op);
+        op_await_readers(op, &openers);
+        free(openers.threads);
     }
     return GFS_OK;
 }
@@ -403,16 +412,16 @@ static enum gfs_err invalidate_inode(struct op *op)
 static enum gfs_err invalidate_name(struct op *op)
 {
     const struct vfs_host *host = &op->vfs->host;
-    host->invalidate_name(host->arg, op->task.node->inode, op->name);
+    host->invalidate_name(host->arg, op->task.node->inode, op->invalidation.name);
     return GFS_OK;
 }
 
 static void invalidated(struct op *op)
 {
-    if (op->name != NULL) {
+    if (op->invalidation.name != NULL) {
         node_name_invalidated(op->vfs->nodes, op->task.node);
     } else {
-        node_invalidated(op->vfs->nodes, op->task.node, op->was_cached);
+        node_invalidated(op->vfs->nodes, op->task.node, op->invalidation.was_cached);
     }
     op->vfs->invalidation_count--;
     op_complete(op);
@@ -421,9 +430,9 @@ static void invalidated(struct op *op)
 static void begin_invalidation(struct vfs *vfs, const struct node_effect *effect)
 {
     struct op *op = op_begin(vfs, NULL, effect->node->inode);
-    op->name = effect->name;
-    op->offset = effect->offset;
-    op->was_cached = true;
+    op->invalidation = (struct invalidation_state){.name = effect->name,
+                                                   .offset = effect->offset,
+                                                   .was_cached = true};
     vfs->invalidation_count++;
     if (vfs->is_stopped) {
         invalidated(op);
@@ -441,14 +450,16 @@ static enum gfs_err check_thread(struct op *op)
 {
     const struct vfs_host *host = &op->vfs->host;
     if (op->vfs->unsent[op->task.thread % OP_UNSENT_SLOTS] == 0) {
-        op->thread_state = host->thread_state(host->arg, op->task.thread, &op->cpu_ms);
+        op->thread_check.result =
+            host->thread_state(host->arg, op->task.thread, &op->thread_check.cpu_ms);
     }
     return GFS_OK;
 }
 
 static void thread_checked(struct op *op)
 {
-    nodes_thread_checked(op->vfs->nodes, &op->task, op->thread_state, op->cpu_ms);
+    nodes_thread_checked(op->vfs->nodes, &op->task, op->thread_check.result,
+                         op->thread_check.cpu_ms);
     op_complete(op);
 }
 
@@ -460,7 +471,7 @@ static void begin_check(struct vfs *vfs, uint32_t thread)
     }
     struct op *op = op_begin(vfs, NULL, vfs->options.root.inode);
     op->task.thread = thread;
-    op->thread_state = NODE_THREAD_RUNNABLE;
+    op->thread_check.result = NODE_THREAD_RUNNABLE;
     op_work_in(op, VFS_ATTR_INVALIDATIONS, check_thread, thread_checked);
 }
 

@@ -97,6 +97,80 @@ typedef void op_step_fn(struct op *op);
 typedef enum gfs_err op_work_fn(struct op *op);
 typedef void op_wait_fn(struct node_table *table, struct node_task *task);
 
+/* ---- the state of each operation ---- */
+
+/* The threads that have opened a file for reading through its pages. 0: one that is not known. */
+struct openers {
+    uint32_t *threads;
+    size_t count;
+};
+
+struct lookup_state {
+    bool wants_lease; /* a name lease would have spared it its request */
+    bool wants_target;
+    char *target;       /* of a symbolic link; freed at the end, unless a step takes it */
+    int repeated_flags; /* those of the open that the lookup belongs to */
+    int pin_flags;      /* of new_file */
+};
+
+struct opendir_state {
+    bool wants_lease; /* as for a lookup */
+};
+
+/* Also of MKDIR and SYMLINK. */
+struct mknod_state {
+    bool dir_has_no_xattrs;
+};
+
+/* Also of CREATE, which alone uses the last three. */
+struct open_state {
+    int flags; /* enum gfs_open_flags */
+    bool dir_has_no_xattrs, wants_chunk, was_created;
+};
+
+struct rename_state {
+    bool is_second_source; /* op->attr is that of name2, which an exchange moves too */
+    bool has_awaited_data; /* of that source */
+};
+
+struct read_state {
+    uint64_t len_bytes; /* of the request, without what is known to lie beyond the end of file */
+};
+
+struct write_state {
+    uint64_t offset; /* for an append, the size that the master has */
+    uint32_t mode;   /* of the file */
+    bool has_append_lock;
+    struct openers openers; /* whose readers it awaits; freed at the end */
+};
+
+struct setlk_state {
+    bool keeps_lock;        /* its owner still has a range after this unlock */
+    uint32_t running_parts; /* of a wait: the work, and libgfs's completion */
+    enum gfs_err wait_err;
+    /* The refresh of the kernel's size after the grant. */
+    uint32_t refreshing_thread;
+    bool has_kernel_size;
+    uint64_t kernel_size_bytes;
+};
+
+struct sync_state {
+    struct vfs_handle *handles, *append_holder, *close_holder; /* held */
+    struct node_deferred deferred;
+    bool is_data_only;
+};
+
+struct invalidation_state {
+    const char *name; /* NULL: of the attributes, and the pages from `offset` on */
+    int64_t offset;
+    bool was_cached;
+};
+
+struct thread_check_state {
+    enum node_thread_state result;
+    uint64_t cpu_ms;
+};
+
 struct op {
     struct node_task task; /* first */
     struct vfs *vfs;
@@ -104,13 +178,14 @@ struct op {
     uint32_t flags;     /* enum op_flags */
     uint64_t began_ms;
     struct node *node2;
-    struct vfs_handle *handle, *handle2;
+    struct vfs_handle *handle, *handle2; /* held until the end; an OPEN's second is its pin */
 
     op_step_fn *next;
     op_work_fn *work;        /* NULL: none is posted or running */
     op_work_fn *queued_work; /* these two follow a wait for a place, or a stall */
     op_step_fn *queued_next;
     op_step_fn *afterwards; /* of op_revalidate or op_write_back */
+    uint32_t size_tries;    /* of op_revalidate */
     struct job job;
     struct meter_ticket rate_ticket;
     bool may_stall;   /* the work is repeated if it fails with WOULD_BLOCK */
@@ -122,35 +197,26 @@ struct op {
     char *why;
     void *copies[3]; /* of the arguments */
 
-    /* for the steps */
+    /* For the calls of libgfs. */
+    struct gfs_cancel_token *cancel; /* NULL: they cannot be cancelled */
     struct gfs_inode_attr attr;
     struct inode_extras extras;
     struct gfs_file *new_file; /* closed at the end, unless a step takes it */
-    struct gfs_cancel_token *cancel;
-    struct node_deferred deferred;
-    struct vfs_handle *synced, *append_holder, *close_holder; /* held */
-    const char *name;
-    bool wants_target;
-    char *target;      /* of a symbolic link; freed at the end, unless a step takes it */
-    uint32_t *openers; /* of the readers that work awaits; freed at the end */
-    size_t opener_count;
-    uint32_t asker; /* the thread that has refreshed the size */
-    enum node_thread_state thread_state;
-    uint64_t cpu_ms;
-    int64_t offset;
-    uint64_t read_bytes;
-    int open_flags;     /* enum gfs_open_flags */
-    int repeated_flags; /* those of the open that a lookup belongs to */
-    int pin_flags;
-    uint32_t rounds, parts;
-    enum gfs_err lock_err;
-    bool was_cached;
-    bool has_no_xattrs; /* of its inode */
-    bool has_lock;      /* work has taken one of the mount's own */
-    bool keeps_lock;    /* its owner still has a range after this unlock */
-    bool wants_chunk, was_created;
-    bool is_data_only; /* of a sync */
-    bool wants_lease;  /* a name lease would have spared it its request */
+
+    /* By req->type, or by the effect. It is zeroed at first. */
+    union {
+        struct lookup_state lookup;
+        struct opendir_state opendir;
+        struct mknod_state mknod;
+        struct open_state open;
+        struct rename_state rename;
+        struct read_state read;
+        struct write_state write;
+        struct setlk_state setlk;
+        struct sync_state sync;
+        struct invalidation_state invalidation;
+        struct thread_check_state thread_check;
+    };
 
     struct op *next_ended;
     struct op *prev_held, *next_held;
@@ -227,8 +293,8 @@ void op_post(struct op *op);
 /* The work has ended, on this thread. Sets op->why from the thread's error text. */
 void op_worked(struct op *op, enum gfs_err err);
 /* A step, and then work: the host's await_readers for the operation's inode. */
-void op_list_readers(struct op *op);
-void op_await_readers(const struct op *op);
+struct openers op_list_openers(const struct op *op);
+void op_await_readers(const struct op *op, const struct openers *openers);
 void op_end(struct op *op, enum gfs_err err);
 /* A step: op_end with the result of the work. */
 void op_complete(struct op *op);
@@ -327,7 +393,7 @@ bool op_try_write(struct op *op, enum gfs_err *ret_err);
 enum gfs_err op_check_access(struct op *op, const struct gfs_caller *user,
                              unsigned wanted) GFS_MUST_CHECK;
 /* names.c. Work: the permissions of a new inode, where a default ACL overrides the umask. */
-enum gfs_err op_new_mode(struct op *op, const struct gfs_call *call,
+enum gfs_err op_new_mode(const struct op *op, bool dir_has_no_xattrs, const struct gfs_call *call,
                          uint32_t *ret_mode) GFS_MUST_CHECK;
 
 /* revalidate.c: brings the kernel up to op->attr, which work has just fetched. `file` may be NULL.

@@ -19,10 +19,10 @@ static struct vfs_handle *give_handle(struct op *op)
 {
     struct vfs_op *req = op->req;
     struct vfs_handle *handle =
-        vfs_handle_new(op->vfs, op->attr.inode, op->new_file, op->open_flags);
+        vfs_handle_new(op->vfs, op->attr.inode, op->new_file, op->open.flags);
     op->new_file = NULL;
     /* Through its pages, the kernel would split an append at a page boundary. */
-    handle->bypasses_pages = ((op->open_flags & GFS_OPEN_WRITE) && (req->flags & O_APPEND)) ||
+    handle->bypasses_pages = ((op->open.flags & GFS_OPEN_WRITE) && (req->flags & O_APPEND)) ||
                              (req->flags & VFS_UNCACHED);
     handle->uid = req->uid;
     handle->opener = req->thread;
@@ -38,7 +38,7 @@ static enum gfs_err open_inode(struct op *op)
     struct op_call storage;
     struct gfs_call *call = op_call_with_extras(op, &storage);
     call->flags |= GFS_CALL_AFTER_INVALIDATIONS;
-    return gfs_open_at(op->vfs->fs, op->req->inode, "", op->open_flags, NULL, &op->new_file,
+    return gfs_open_at(op->vfs->fs, op->req->inode, "", op->open.flags, NULL, &op->new_file,
                        &op->attr, call);
 }
 
@@ -72,8 +72,8 @@ void op_open(struct op *op)
 {
     const struct node *node = op->task.node;
     struct vfs_handle *pin = node_take_pin(op->vfs->nodes, &op->task);
-    op->open_flags = open_flags(op->req->flags);
-    if (pin == NULL || pin->flags != op->open_flags || pin->uid != op->req->uid ||
+    op->open.flags = open_flags(op->req->flags);
+    if (pin == NULL || pin->flags != op->open.flags || pin->uid != op->req->uid ||
         ((pin->flags & GFS_OPEN_WRITE) &&
          inode_file_session(pin->file) != op->vfs->guarded_session)) {
         op->handle2 = pin;
@@ -110,15 +110,15 @@ static bool is_tmpfile(const struct vfs_op *req)
 static enum gfs_err open_existing(struct op *op, struct op_call *storage)
 {
     const struct vfs_op *req = op->req;
-    enum gfs_err err = gfs_open_at(op->vfs->fs, req->inode, req->name, op->open_flags, NULL,
+    enum gfs_err err = gfs_open_at(op->vfs->fs, req->inode, req->name, op->open.flags, NULL,
                                    &op->new_file, &op->attr, &storage->call);
     if (err == GFS_OK && !op->vfs->options.identity.is_proven && req->uid != 0) {
         op_read_groups(op, storage);
         err = op_check_access(op, &storage->caller,
-                              (op->open_flags & GFS_OPEN_READ ? R_OK : 0) |
-                                  (op->open_flags & GFS_OPEN_WRITE ? W_OK : 0));
+                              (op->open.flags & GFS_OPEN_READ ? R_OK : 0) |
+                                  (op->open.flags & GFS_OPEN_WRITE ? W_OK : 0));
     }
-    if (err != GFS_OK || !(req->flags & O_TRUNC) || !(op->open_flags & GFS_OPEN_WRITE)) {
+    if (err != GFS_OK || !(req->flags & O_TRUNC) || !(op->open.flags & GFS_OPEN_WRITE)) {
         return err;
     }
     const struct gfs_inode_attr empty = OP_ATTR_INIT;
@@ -131,19 +131,20 @@ static enum gfs_err create(struct op *op)
 {
     const struct vfs_op *req = op->req;
     struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
-                                    .first_chunk = op->wants_chunk};
+                                    .first_chunk = op->open.wants_chunk};
     struct op_call storage;
-    enum gfs_err err = op_new_mode(op, op_call_with_extras(op, &storage), &new_file.mode);
+    enum gfs_err err = op_new_mode(op, op->open.dir_has_no_xattrs,
+                                   op_call_with_extras(op, &storage), &new_file.mode);
     new_file.mode &= ALLPERMS;
     if (err == GFS_OK && is_tmpfile(req)) {
-        return gfs_tmpfile_at(op->vfs->fs, req->inode, "", op->open_flags, &new_file, &op->new_file,
+        return gfs_tmpfile_at(op->vfs->fs, req->inode, "", op->open.flags, &new_file, &op->new_file,
                               &op->attr, &storage.call);
     }
     for (uint32_t tries = 0; err == GFS_OK; tries++) {
         err = gfs_open_at(op->vfs->fs, req->inode, req->name,
-                          op->open_flags | GFS_OPEN_CREATE | GFS_OPEN_EXCLUSIVE, &new_file,
+                          op->open.flags | GFS_OPEN_CREATE | GFS_OPEN_EXCLUSIVE, &new_file,
                           &op->new_file, &op->attr, &storage.call);
-        op->was_created = err == GFS_OK;
+        op->open.was_created = err == GFS_OK;
         /* The reply was lost, and the file removed before the request was repeated. */
         if (err == GFS_ERR_STALE_HANDLE && op->task.is_retry && tries == 0) {
             err = GFS_OK;
@@ -173,7 +174,7 @@ static void created(struct op *op)
     }
     if (op_give_entry(op, op->task.node, is_tmpfile(op->req) ? NULL : op->req->name)) {
         struct vfs_handle *handle = give_handle(op);
-        if (op->was_created) {
+        if (op->open.was_created) {
             node_note_creator(op->vfs->nodes, &handle->core);
         }
     }
@@ -182,11 +183,11 @@ static void created(struct op *op)
 
 void op_create(struct op *op)
 {
-    op->open_flags = open_flags(op->req->flags);
+    op->open.flags = open_flags(op->req->flags);
     /* The reply to a create with a chunk is never early. */
-    op->wants_chunk =
+    op->open.wants_chunk =
         expects_write(&op->vfs->create_run, op->req->thread) && !op->vfs->options.async;
-    op->has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
+    op->open.dir_has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
     op_run(op, NODE_CHANGES, create, created);
 }
 

@@ -29,7 +29,7 @@ static enum gfs_err read_range(struct op *op)
     }
     size_t len_bytes = 0;
     enum gfs_err err = gfs_pread(op->new_file != NULL ? op->new_file : op->handle->file,
-                                 req->offset, req->result, op->read_bytes, &len_bytes);
+                                 req->offset, req->result, op->read.len_bytes, &len_bytes);
     req->count = len_bytes;
     bool is_late = loop_now_ms() >= op->began_ms + op->vfs->fs->opts.timeout_ms;
     return err == GFS_ERR_WOULD_BLOCK && is_late ? GFS_ERR_NO_REPLICA : err;
@@ -75,9 +75,9 @@ static void was_read(struct op *op)
 static void begin_read(struct op *op)
 {
     const struct vfs_op *req = op->req;
-    op->read_bytes = node_read_end(op->vfs->nodes, &op->task, req->offset,
-                                   req->offset + req->len_bytes, kind_of(op)) -
-                     req->offset;
+    op->read.len_bytes = node_read_end(op->vfs->nodes, &op->task, req->offset,
+                                       req->offset + req->len_bytes, kind_of(op)) -
+                         req->offset;
     op->may_stall = true;
     op_work(op, read_range, was_read);
 }

@@ -7,7 +7,7 @@
 static void check_size(struct op *op)
 {
     if (node_admits_size(op->vfs->nodes, &op->task, op->attr.size_bytes) ||
-        ++op->rounds >= DROPS_MAX) {
+        ++op->size_tries >= DROPS_MAX) {
         op->afterwards(op);
     } else {
         op_wait(op, node_wait_drop, check_size);
@@ -44,11 +44,12 @@ void op_revalidate(struct op *op, const struct gfs_file *file, op_step_fn *next)
 static enum gfs_err refresh_size(struct op *op)
 {
     struct vfs *vfs = op->vfs;
-    op->asker = vfs->host.own_thread(vfs->host.arg);
+    op->setlk.refreshing_thread = vfs->host.own_thread(vfs->host.arg);
     vfs_lock(vfs);
-    node_ask_instead(vfs->nodes, &op->task, op->asker);
+    node_ask_instead(vfs->nodes, &op->task, op->setlk.refreshing_thread);
     vfs_unlock_quietly(vfs);
-    op->was_cached = vfs->host.refresh_size(vfs->host.arg, op->req, &op->read_bytes);
+    op->setlk.has_kernel_size =
+        vfs->host.refresh_size(vfs->host.arg, op->req, &op->setlk.kernel_size_bytes);
     return GFS_OK;
 }
 
@@ -56,10 +57,10 @@ static void size_refreshed(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     op->vfs->invalidation_count--;
-    node_asked(nodes, op->task.node, op->asker);
-    bool is_right =
-        op->read_bytes >= op->attr.size_bytes && op->read_bytes == op->task.node->cache.size;
-    if (!op->was_cached || is_right || ++op->rounds >= DROPS_MAX) {
+    node_asked(nodes, op->task.node, op->setlk.refreshing_thread);
+    uint64_t size_bytes = op->setlk.kernel_size_bytes;
+    bool is_right = size_bytes >= op->attr.size_bytes && size_bytes == op->task.node->cache.size;
+    if (!op->setlk.has_kernel_size || is_right || ++op->size_tries >= DROPS_MAX) {
         op_complete(op);
     } else {
         check_size(op);

@@ -38,24 +38,25 @@ static void note_result(struct op *op, struct vfs_handle *handle, enum gfs_err e
 /* With an mtime, the request also commits the data. */
 static void send_deferred(struct op *op)
 {
-    struct vfs_handle *handle = (struct vfs_handle *)op->deferred.handle;
+    const struct node_deferred *deferred = &op->sync.deferred;
+    struct vfs_handle *handle = (struct vfs_handle *)deferred->handle;
     const struct gfs_caller caller = {.struct_size = sizeof(caller),
-                                      .uid = op->deferred.uid,
-                                      .gid = op->deferred.gid};
+                                      .uid = deferred->uid,
+                                      .gid = deferred->gid};
     const struct gfs_call call = {.struct_size = sizeof(call),
                                   .flags = GFS_CALL_NO_SYMLINKS,
                                   .caller = op->vfs->options.acts_for_callers ? &caller : NULL,
                                   .file = handle->file};
     struct gfs *fs = op->vfs->fs;
     uint64_t inode = gfs_file_inode(handle->file);
-    uint32_t which = op->deferred.which;
-    enum gfs_err err = gfs_setattr_at(fs, inode, "", &op->deferred.attr, which, &op->attr, &call);
+    uint32_t which = deferred->which;
+    enum gfs_err err = gfs_setattr_at(fs, inode, "", &deferred->attr, which, &op->attr, &call);
     /* A failed write has its own report, and must not cancel a chmod. */
     if (err != GFS_OK && (which & GFS_SET_MTIME)) {
         which &= gfs_sync(handle->file) == GFS_OK ? ~0U : ~(uint32_t)GFS_SET_MTIME;
         err = GFS_OK;
         if (which != 0) {
-            err = gfs_setattr_at(fs, inode, "", &op->deferred.attr, which, &op->attr, &call);
+            err = gfs_setattr_at(fs, inode, "", &deferred->attr, which, &op->attr, &call);
         }
     }
     note_result(op, handle, err);
@@ -71,29 +72,29 @@ static enum gfs_err sync_handles(struct op *op)
 {
     uint64_t began_us = clock_now_us();
     struct vfs_handle *handle;
-    for (handle = op->synced; handle != NULL; handle = handle->next_synced) {
+    for (handle = op->sync.handles; handle != NULL; handle = handle->next_synced) {
         struct writer *writer = handle->file->cache->writer;
         if (writer != NULL &&
             writer_drain_within(writer, op->task.is_stalled ? 1 : OP_PATIENCE_MS) != GFS_OK) {
             return GFS_ERR_WOULD_BLOCK;
         }
     }
-    if (op->deferred.which & GFS_SET_MTIME) {
+    if (op->sync.deferred.which & GFS_SET_MTIME) {
         send_deferred(op);
     }
-    for (handle = op->synced; handle != NULL; handle = handle->next_synced) {
-        note_result(op, handle, sync_file(handle->file, op->is_data_only));
+    for (handle = op->sync.handles; handle != NULL; handle = handle->next_synced) {
+        note_result(op, handle, sync_file(handle->file, op->sync.is_data_only));
         writer_committed_attr(handle->file->cache->writer, began_us, &op->attr);
     }
-    if (op->deferred.which != 0 && !(op->deferred.which & GFS_SET_MTIME)) {
+    if (op->sync.deferred.which != 0 && !(op->sync.deferred.which & GFS_SET_MTIME)) {
         send_deferred(op);
     }
     /* A lock ends whatever the result. */
-    if ((handle = op->append_holder) != NULL) {
+    if ((handle = op->sync.append_holder) != NULL) {
         note_result(op, handle,
                     op_set_own_lock(handle->file, GFS_LOCK_OWNER_APPEND, GFS_LOCK_NONE, 0));
     }
-    if ((handle = op->close_holder) != NULL) {
+    if ((handle = op->sync.close_holder) != NULL) {
         note_result(op, handle,
                     op_set_own_lock(handle->file, GFS_LOCK_OWNER_CLOSE, GFS_LOCK_NONE, 0));
     }
@@ -105,8 +106,8 @@ static void handles_synced(struct op *op)
     struct node_table *nodes = op->vfs->nodes;
     struct node *node = op->task.node;
     bool has_failed = false;
-    assert(op->synced != NULL);
-    for (const struct vfs_handle *at = op->synced; at != NULL; at = at->next_synced) {
+    assert(op->sync.handles != NULL);
+    for (const struct vfs_handle *at = op->sync.handles; at != NULL; at = at->next_synced) {
         has_failed |= at->sync_err != GFS_OK;
     }
     if (op->attr.inode != 0 && !has_failed) {
@@ -114,8 +115,8 @@ static void handles_synced(struct op *op)
     }
     bool was_closed = node->sync.closed_at != 0;
     node_end_sync(nodes, &op->task,
-                  gfs_change_after_syncs(op->synced->file, node->cache.page_change));
-    for (struct vfs_handle *handle = op->synced, *next; handle != NULL; handle = next) {
+                  gfs_change_after_syncs(op->sync.handles->file, node->cache.page_change));
+    for (struct vfs_handle *handle = op->sync.handles, *next; handle != NULL; handle = next) {
         next = handle->next_synced;
         if (handle->sync_err != GFS_OK) {
             node_keep_error(nodes, &handle->core, handle->sync_err);
@@ -139,17 +140,17 @@ void op_sync(struct op *op)
         struct vfs_handle *handle = (struct vfs_handle *)core;
         if (core->is_unsynced) {
             handle->sync_err = GFS_OK;
-            handle->next_synced = op->synced;
-            op->synced = handle;
+            handle->next_synced = op->sync.handles;
+            op->sync.handles = handle;
         }
     }
-    op->append_holder = (struct vfs_handle *)node->append_holder;
-    op->close_holder = (struct vfs_handle *)node->close_holder;
+    op->sync.append_holder = (struct vfs_handle *)node->append_holder;
+    op->sync.close_holder = (struct vfs_handle *)node->close_holder;
     if (node->deferred != NULL) {
-        op->deferred = *node->deferred;
+        op->sync.deferred = *node->deferred;
     }
     node_begin_sync(op->vfs->nodes, &op->task);
-    op->is_data_only = node->sync.is_data_only;
+    op->sync.is_data_only = node->sync.is_data_only;
     op->may_stall = true;
     op_work(op, sync_handles, handles_synced);
 }

@@ -27,23 +27,24 @@ static enum gfs_err write_rest(struct op *op, uint32_t wait_ms)
     struct vfs_op *req = op->req;
     struct gfs_file *file = op->handle->file;
     size_t taken_bytes = 0;
-    enum gfs_err err = file_write_within(file, (uint64_t)op->offset + req->count,
-                                         (const char *)req->data + req->count,
-                                         req->len_bytes - req->count, wait_ms, &taken_bytes);
+    enum gfs_err err =
+        file_write_within(file, op->write.offset + req->count, (const char *)req->data + req->count,
+                          req->len_bytes - req->count, wait_ms, &taken_bytes);
     req->count += taken_bytes;
     return err == GFS_ERR_WOULD_BLOCK && req->count == req->len_bytes ? GFS_OK : err;
 }
 
 bool op_try_write(struct op *op, enum gfs_err *ret_err)
 {
-    *ret_err = op->may_stall && op->opener_count == 0 ? write_rest(op, 0) : GFS_ERR_WOULD_BLOCK;
+    bool is_ready = op->may_stall && op->write.openers.count == 0;
+    *ret_err = is_ready ? write_rest(op, 0) : GFS_ERR_WOULD_BLOCK;
     return *ret_err != GFS_ERR_WOULD_BLOCK;
 }
 
 /* The kernel clears setuid and setgid only before writes that pass through its cache. */
 static uint32_t bits_to_clear(const struct op *op)
 {
-    uint32_t bits = op->attr.mode & (S_ISUID | (op->attr.mode & S_IXGRP ? S_ISGID : 0));
+    uint32_t bits = op->write.mode & (S_ISUID | (op->write.mode & S_IXGRP ? S_ISGID : 0));
     return bypasses_pages(op) && op->req->uid != 0 ? bits : 0;
 }
 
@@ -54,8 +55,9 @@ static enum gfs_err clear_setid(struct op *op)
         return GFS_OK;
     }
     struct op_call storage;
-    op->attr.mode &= ~bits;
-    return gfs_setattr_at(op->vfs->fs, op->req->inode, "", &op->attr, GFS_SET_MODE, NULL,
+    const struct gfs_inode_attr attr = {.struct_size = sizeof(attr),
+                                        .mode = op->write.mode & ~bits};
+    return gfs_setattr_at(op->vfs->fs, op->req->inode, "", &attr, GFS_SET_MODE, NULL,
                           op_call(op, &storage));
 }
 
@@ -64,9 +66,9 @@ static enum gfs_err find_end(struct op *op)
     struct gfs_file *file = op->handle->file;
     struct gfs_attr attr;
     enum gfs_err err = GFS_OK;
-    if (!op->has_lock) {
+    if (!op->write.has_append_lock) {
         err = op_set_own_lock(file, GFS_LOCK_OWNER_APPEND, GFS_LOCK_EXCLUSIVE, GFS_WAIT_FOREVER);
-        op->has_lock = err == GFS_OK;
+        op->write.has_append_lock = err == GFS_OK;
     }
     /* Asked each time: truncations and plain writes take no lock. */
     if (err == GFS_OK) {
@@ -75,15 +77,15 @@ static enum gfs_err find_end(struct op *op)
     if (err != GFS_OK) {
         return err;
     }
-    op->offset = (int64_t)attr.size_bytes;
-    op->attr.mode = attr.mode;
+    op->write.offset = attr.size_bytes;
+    op->write.mode = attr.mode;
     return clear_setid(op);
 }
 
 static enum gfs_err write_data(struct op *op)
 {
-    op_await_readers(op);
-    op->opener_count = 0;
+    op_await_readers(op, &op->write.openers);
+    op->write.openers.count = 0;
     return write_rest(op, op->task.is_stalled ? 1 : OP_PATIENCE_MS);
 }
 
@@ -122,14 +124,14 @@ static void written(struct op *op)
     vfs_handle_mark(op->handle, NULL);
     if (op->err != GFS_OK) {
         save_append(op, 0);
-        node_drop_pages(nodes, op->task.node, (uint64_t)op->offset);
+        node_drop_pages(nodes, op->task.node, op->write.offset);
     } else if (bypasses_pages(op)) {
-        if (node_wrote_directly(nodes, &op->task, req->offset, (uint64_t)op->offset, req->len_bytes,
+        if (node_wrote_directly(nodes, &op->task, req->offset, op->write.offset, req->len_bytes,
                                 appends(req))) {
             op_wait(op, node_wait_drop, end_write);
             return;
         }
-    } else if ((uint64_t)op->offset != req->offset) {
+    } else if (op->write.offset != req->offset) {
         /* O_APPEND was set by fcntl, and the kernel has cached the data in the wrong place. That
          * page is locked until the reply. */
         node_drop_pages(nodes, op->task.node, 0);
@@ -144,7 +146,7 @@ static void begin_data(struct op *op)
     vfs_handle_save_unsynced(op->handle);
     save_append(op, op->req->number);
     if (node_write_awaits_readers(&op->task)) {
-        op_list_readers(op);
+        op->write.openers = op_list_openers(op);
     }
     op->may_stall = true;
     op_work(op, write_data, written);
@@ -152,7 +154,7 @@ static void begin_data(struct op *op)
 
 static void found_end(struct op *op)
 {
-    if (op->has_lock && op->task.node->append_holder == NULL) {
+    if (op->write.has_append_lock && op->task.node->append_holder == NULL) {
         node_hold_append_lock(op->vfs->nodes, &op->handle->core);
     }
     if (op->err == GFS_OK) {
@@ -165,11 +167,11 @@ static void found_end(struct op *op)
 static void begin_write(struct op *op)
 {
     const struct vfs_op *req = op->req;
-    op->offset = (int64_t)req->offset;
-    op->has_lock = op->task.node->append_holder != NULL;
+    op->write.offset = req->offset;
+    op->write.has_append_lock = op->task.node->append_holder != NULL;
     vfs_handle_mark(op->handle, &op->task);
     node_begin_write(&op->task, req->offset + req->len_bytes, !bypasses_pages(op));
-    op->attr.mode = op->task.node->attr.mode;
+    op->write.mode = op->task.node->attr.mode;
     if (appends(req)) {
         op_work(op, find_end, found_end);
     } else if (bits_to_clear(op) != 0) {
