@@ -67,6 +67,16 @@ void file_release(struct gfs_file *file)
     pthread_mutex_destroy(&file->position_lock);
 }
 
+bool file_has_expired(const struct gfs_file *file)
+{
+    return context_has_expired(file->context);
+}
+
+struct reader *file_reader(struct gfs_file *file)
+{
+    return &file->cache->reader;
+}
+
 enum gfs_err file_check_open(const struct gfs *fs, const char *path, int flags,
                              const struct gfs_create_options *opts)
 {
@@ -127,7 +137,7 @@ static enum gfs_err pread_stored(struct gfs_file *file, uint64_t offset, void *b
         const struct gfs_range range = {.offset = offset, .len_bytes = len_bytes};
         size_t left_bytes = read_many_bytes(&range, size_bytes);
         if (err == GFS_OK && left_bytes > 0) {
-            const struct read_cache *disk = file->fs->read_cache;
+            const struct read_cache *disk = reader_disk_cache(reader);
             err = (disk != NULL ? disk->read : reader_read)(reader, offset, buf, left_bytes);
             err = file_end_read(file, err, left_bytes);
         }
@@ -408,6 +418,25 @@ enum gfs_err gfs_sync(struct gfs_file *file)
 {
     enum gfs_err err = context_check(file->context, "sync", file->path);
     return err == GFS_OK && file->cache->writer != NULL ? writer_sync(file->cache->writer) : err;
+}
+
+enum gfs_err file_drain_within(struct gfs_file *file, uint32_t wait_ms)
+{
+    struct writer *writer = file->cache->writer;
+    return writer != NULL ? writer_drain_within(writer, wait_ms) : GFS_OK;
+}
+
+enum gfs_err file_fsync(struct gfs_file *file, bool data_only, uint64_t since_us,
+                        struct gfs_inode_attr *ret_attr)
+{
+    enum gfs_err err = context_check(file->context, "sync", file->path);
+    if (err == GFS_OK) {
+        err = writer_fsync(file->cache->writer, data_only);
+    }
+    if (err == GFS_OK) {
+        writer_committed_attr(file->cache->writer, since_us, ret_attr);
+    }
+    return err;
 }
 
 enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)

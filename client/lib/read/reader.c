@@ -403,6 +403,33 @@ void read_slot_drop(struct read_slot *slot)
     slot->location = NULL;
 }
 
+enum gfs_err reader_read_version(struct reader *reader, const struct read_piece *piece,
+                                 const struct location *location, struct buf **ret_buf,
+                                 uint32_t *ret_crcs, bool *ret_is_stable)
+{
+    struct buf *buf = buf_new(piece->length_bytes);
+    if (buf == NULL) {
+        return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", reader->path);
+    }
+    struct read_group group;
+    struct read_slot slot;
+    read_group_init(&group);
+    read_slot_start(&slot, reader, &group, piece, buf->data);
+    slot.ret_crcs = ret_crcs;
+    const struct location *used = slot.location;
+    bool is_same = used != NULL && used->is_stable && used->change == location->change &&
+                   used->handle == location->handle && used->length_bytes == location->length_bytes;
+    enum gfs_err err = read_slot_finish(&slot);
+    read_group_release(&group);
+    if (err != GFS_OK) {
+        buf_unref(buf);
+        return err;
+    }
+    *ret_is_stable = is_same && slot.locate_count == 1 && slot.version == location->version;
+    *ret_buf = buf;
+    return GFS_OK;
+}
+
 /* ---- a whole range ------------------------------------------------------------------------- */
 
 /* Reads [offset, end): whichever request is done makes room for the next. */

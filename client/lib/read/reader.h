@@ -137,6 +137,12 @@ static inline uint64_t reader_overruns(struct reader *reader)
     return __atomic_load_n(&reader->overruns, __ATOMIC_RELAXED);
 }
 
+/* NULL: the connection has none. */
+static inline struct read_cache *reader_disk_cache(const struct reader *reader)
+{
+    return reader->fs->read_cache;
+}
+
 /* The context must outlive the reader. */
 static inline void reader_set_context(struct reader *reader, const struct context *context)
 {
@@ -177,6 +183,11 @@ enum gfs_err read_slot_finish(struct read_slot *slot) GFS_MUST_CHECK;
 /* Waits until dest is the caller's again; the bytes are not wanted. */
 void read_slot_drop(struct read_slot *slot);
 
+/* For a disk cache: reads the piece into a new buffer, and the CRCs of its blocks. *ret_is_stable:
+ * the bytes are from the very version that `location` names, which the master calls stable. */
+enum gfs_err reader_read_version(struct reader *reader, const struct read_piece *piece,
+                                 const struct location *location, struct buf **ret_buf,
+                                 uint32_t *ret_crcs, bool *ret_is_stable) GFS_MUST_CHECK;
 /* Reads [offset, offset + len) with the window's requests in flight; the file must be known to be
  * that long. */
 enum gfs_err reader_read(struct reader *reader, uint64_t offset, uint8_t *dest,

@@ -12,6 +12,26 @@
 
 #define FS_REPORTS_PER_SECOND 8
 
+const struct gfs_options *fs_options(const struct gfs *fs)
+{
+    return &fs->opts;
+}
+
+struct meter *fs_meter(const struct gfs *fs)
+{
+    return fs->meter;
+}
+
+void fs_limit_read_waits(struct gfs *fs)
+{
+    fs->limits_read_waits = true;
+}
+
+void fs_set_read_cache(struct gfs *fs, struct read_cache *take_cache)
+{
+    fs->read_cache = take_cache;
+}
+
 uint64_t fs_reserve_ids(struct gfs *fs, uint64_t count)
 {
     return __atomic_fetch_add(&fs->counter, count, __ATOMIC_RELAXED);

@@ -79,6 +79,13 @@ struct gfs {
     uint32_t report_count;   /* in it */
 };
 
+/* With the defaults filled in. */
+const struct gfs_options *fs_options(const struct gfs *fs);
+struct meter *fs_meter(const struct gfs *fs);
+/* These two come before the first read. See the fields. */
+void fs_limit_read_waits(struct gfs *fs);
+void fs_set_read_cache(struct gfs *fs, struct read_cache *take_cache);
+
 /* Ids are our client id and a counter: never twice the same. Reserves `count`, returns the first
  * number. */
 uint64_t fs_reserve_ids(struct gfs *fs, uint64_t count);

@@ -23,7 +23,7 @@ struct access {
 
 static struct cache_disk *disk_of(const struct reader *reader)
 {
-    return ((struct cache *)reader->fs->read_cache)->disk;
+    return ((struct cache *)reader_disk_cache(reader))->disk;
 }
 
 /* The counter covers every change that was committed, and the version those of dead writers. */
@@ -63,33 +63,6 @@ static bool plan(struct access *access)
     return location->change != 0 && !location->needs_encryption && name_block(access);
 }
 
-/* *ret_is_named: the bytes are those that access->range.id stands for. */
-static enum gfs_err fetch(struct access *access, struct buf **ret_buf, bool *ret_is_named)
-{
-    struct buf *buf = buf_new(access->stored.length_bytes);
-    if (buf == NULL) {
-        return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", access->reader->path);
-    }
-    struct read_group group;
-    struct read_slot slot;
-    read_group_init(&group);
-    read_slot_start(&slot, access->reader, &group, &access->stored, buf->data);
-    slot.ret_crcs = access->range.crcs;
-    const struct location *used = slot.location;
-    bool is_same = used != NULL && used->is_stable && used->change == access->location->change &&
-                   used->handle == access->location->handle &&
-                   used->length_bytes == access->location->length_bytes;
-    enum gfs_err err = read_slot_finish(&slot);
-    read_group_release(&group);
-    if (err != GFS_OK) {
-        buf_unref(buf);
-        return err;
-    }
-    *ret_is_named = is_same && slot.locate_count == 1 && slot.version == access->location->version;
-    *ret_buf = buf;
-    return GFS_OK;
-}
-
 /* *ret_buf has access->stored; NULL: read it as without a cache. Adds to *inout_flags. */
 static enum gfs_err get(struct access *access, bool is_warmup, struct buf **ret_buf,
                         unsigned *inout_flags)
@@ -107,9 +80,10 @@ static enum gfs_err get(struct access *access, bool is_warmup, struct buf **ret_
         *inout_flags |= location->is_stable ? CACHE_WARM_DISK : CACHE_WARM_UNSTABLE;
         return GFS_OK;
     }
-    bool is_named = false;
+    bool is_named = false; /* the bytes are those that access->range.id stands for */
     uint64_t began_us = clock_now_us();
-    enum gfs_err err = fetch(access, ret_buf, &is_named);
+    enum gfs_err err = reader_read_version(access->reader, &access->stored, location, ret_buf,
+                                           access->range.crcs, &is_named);
     if (err != GFS_OK) {
         return err;
     }
@@ -175,7 +149,7 @@ static enum gfs_err read_through(struct reader *reader, uint64_t offset, uint8_t
 
 enum gfs_err cache_warm(struct gfs_file *file, uint64_t offset, unsigned *ret_flags)
 {
-    struct reader *reader = &file->cache->reader;
+    struct reader *reader = file_reader(file);
     unsigned flags = 0;
     uint64_t size_bytes = 0;
     enum gfs_err err = reader_size_for(reader, MIN(offset, (uint64_t)INT64_MAX) + 1, &size_bytes);
@@ -197,7 +171,7 @@ enum gfs_err cache_start(struct gfs *fs, const struct cache_disk_options *option
     }
     struct cache *cache = need_memory(sizeof(*cache));
     *cache = (struct cache){.hook.read = read_through, .disk = disk};
-    fs->read_cache = &cache->hook;
+    fs_set_read_cache(fs, &cache->hook);
     *ret_disk = disk;
     return GFS_OK;
 }

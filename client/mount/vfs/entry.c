@@ -319,14 +319,14 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     pthread_mutex_init(&vfs->lock, NULL);
     pthread_mutex_init(&vfs->root_mutex, NULL);
     clock_cond_init(&vfs->changed);
-    fs->limits_read_waits = true;
-    meter_exempt_calls(fs->meter);
+    fs_limit_read_waits(fs);
+    meter_exempt_calls(fs_meter(fs));
     if (!start_threads(vfs)) {
         destroy(vfs);
         return failure_set(GFS_ERR_NO_MEMORY, "cannot start a thread");
     }
     const struct inode_watcher watcher = {on_invalidation, on_lease, vfs};
-    enum gfs_err err = fs->opts.at_ms == 0 ? inode_watch_at_once(fs, &watcher) : GFS_OK;
+    enum gfs_err err = fs_options(fs)->at_ms == 0 ? inode_watch_at_once(fs, &watcher) : GFS_OK;
     if (err == GFS_OK && options->async) {
         err = inode_ask_early_replies(fs, host->changes_lost, host->arg);
     }

@@ -22,7 +22,7 @@
 
 static bool has_expired(const struct vfs_handle *handle)
 {
-    return handle->file == NULL || context_has_expired(handle->file->context);
+    return handle->file == NULL || file_has_expired(handle->file);
 }
 
 void vfs_add_holder(struct vfs_handle *handle, const struct saved_holder *record, void *saved)
@@ -178,7 +178,7 @@ static enum gfs_err check_exclusive(struct vfs *vfs, uint64_t session)
 {
     enum gfs_err err = GFS_OK;
     pthread_mutex_lock(&vfs->root_mutex);
-    if (vfs->root_lock == NULL || context_has_expired(vfs->root_lock->context)) {
+    if (vfs->root_lock == NULL || file_has_expired(vfs->root_lock)) {
         err = lock_root(vfs, 0);
     }
     assert(err != GFS_OK || vfs->root_lock != NULL);

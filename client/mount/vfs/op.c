@@ -222,7 +222,7 @@ struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage)
 struct gfs_call *op_call_with_extras(struct op *op, struct op_call *ret_storage)
 {
     struct gfs_call *call = op_call(op, ret_storage);
-    if (op->vfs->fs->opts.at_ms == 0) {
+    if (fs_options(op->vfs->fs)->at_ms == 0) {
         call->flags |= INODE_CALL_EXTRAS;
         call->arg = &op->extras;
     }

@@ -22,7 +22,7 @@ static bool is_free(const struct op *op)
 
 void rate_limit_count(struct op *op)
 {
-    struct meter *meter = op->vfs->fs->meter;
+    struct meter *meter = fs_meter(op->vfs->fs);
     struct tenant user;
     find_user(op, &user);
     switch (op->req->type) {
@@ -47,5 +47,5 @@ uint32_t rate_limit_pause_ms(const struct op *op)
         return 0;
     }
     find_user(op, &user);
-    return meter_pause_ms(op->vfs->fs->meter, &user, op->rate_ticket);
+    return meter_pause_ms(fs_meter(op->vfs->fs), &user, op->rate_ticket);
 }

@@ -31,7 +31,7 @@ static enum gfs_err read_range(struct op *op)
     enum gfs_err err = gfs_pread(op->new_file != NULL ? op->new_file : op->handle->file,
                                  req->offset, req->result, op->read.len_bytes, &len_bytes);
     req->count = len_bytes;
-    bool is_late = loop_now_ms() >= op->began_ms + op->vfs->fs->opts.timeout_ms;
+    bool is_late = loop_now_ms() >= op->began_ms + fs_options(op->vfs->fs)->timeout_ms;
     return err == GFS_ERR_WOULD_BLOCK && is_late ? GFS_ERR_NO_REPLICA : err;
 }
 

@@ -227,7 +227,7 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
     enum gfs_err err = inode_resume(vfs->fs, &args);
     free(written);
     for (struct vfs_handle *handle = vfs->handles; handle != NULL; handle = handle->hh.next) {
-        if (handle->dir == NULL && vfs->fs->opts.at_ms != 0) {
+        if (handle->dir == NULL && fs_options(vfs->fs)->at_ms != 0) {
             reopen(vfs, handle);
         }
         handle->is_lost |= handle->dir == NULL && handle->file == NULL;

@@ -62,20 +62,12 @@ static void send_deferred(struct op *op)
     note_result(op, handle, err);
 }
 
-static enum gfs_err sync_file(struct gfs_file *file, bool data_only)
-{
-    enum gfs_err err = context_check(file->context, "sync", file->path);
-    return err == GFS_OK ? writer_fsync(file->cache->writer, data_only) : err;
-}
-
 static enum gfs_err sync_handles(struct op *op)
 {
     uint64_t began_us = clock_now_us();
     struct vfs_handle *handle;
     for (handle = op->sync.handles; handle != NULL; handle = handle->next_synced) {
-        struct writer *writer = handle->file->cache->writer;
-        if (writer != NULL &&
-            writer_drain_within(writer, op->task.is_stalled ? 1 : OP_PATIENCE_MS) != GFS_OK) {
+        if (file_drain_within(handle->file, op->task.is_stalled ? 1 : OP_PATIENCE_MS) != GFS_OK) {
             return GFS_ERR_WOULD_BLOCK;
         }
     }
@@ -83,8 +75,8 @@ static enum gfs_err sync_handles(struct op *op)
         send_deferred(op);
     }
     for (handle = op->sync.handles; handle != NULL; handle = handle->next_synced) {
-        note_result(op, handle, sync_file(handle->file, op->sync.is_data_only));
-        writer_committed_attr(handle->file->cache->writer, began_us, &op->attr);
+        note_result(op, handle,
+                    file_fsync(handle->file, op->sync.is_data_only, began_us, &op->attr));
     }
     if (op->sync.deferred.which != 0 && !(op->sync.deferred.which & GFS_SET_MTIME)) {
         send_deferred(op);
