@@ -7,7 +7,6 @@
 #include <utlist.h>
 
 #include "op.h"
-#include "rate_limit.h"
 
 #define SLEEP_MAX_MS   60000U
 #define UNSENT_POLL_US 1000U
@@ -121,8 +120,8 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
     req->name = op->copies[0] = copy_name(req->name);
     req->name2 = op->copies[1] = copy_name(req->name2);
     op->node2 = req->inode2 != 0 ? node_ref(vfs->nodes, req->inode2) : NULL;
-    op->handle = vfs_handle_find(vfs, req->handle);
-    op->handle2 = vfs_handle_find(vfs, req->handle2);
+    op->handle = vfs_handle_ref(vfs, req->handle);
+    op->handle2 = vfs_handle_ref(vfs, req->handle2);
     if (op->flags & (OP_WALKS | OP_OPENS | OP_NAMES)) {
         enum node_request kind = op->flags & OP_WALKS   ? NODE_WALKS
                                  : op->flags & OP_OPENS ? NODE_OPENS

@@ -134,23 +134,19 @@ static enum gfs_err check_caller(const struct op *op, const struct vfs_lost_lock
 
 static enum gfs_err lock_root(struct vfs *vfs, uint32_t wait_ms)
 {
-    const struct gfs_caller root = {.struct_size = sizeof(root)};
-    const struct gfs_call call = {.struct_size = sizeof(call),
-                                  .flags = INODE_CALL_DIRECTORY,
-                                  .caller = vfs->options.acts_for_callers ? &root : NULL};
-    const struct gfs_lock lock = {.struct_size = sizeof(lock),
-                                  .type = GFS_LOCK_EXCLUSIVE,
-                                  .flock = true};
+    struct op_call storage;
+    struct gfs_call *call = vfs_call_as(vfs, 0, 0, &storage);
+    call->flags = INODE_CALL_DIRECTORY;
     struct gfs_file *file = NULL;
     enum gfs_err err =
-        gfs_open_at(vfs->fs, vfs->options.root.inode, "", GFS_OPEN_READ, NULL, &file, NULL, &call);
+        gfs_open_at(vfs->fs, vfs->options.root.inode, "", GFS_OPEN_READ, NULL, &file, NULL, call);
     if (err == GFS_OK) {
-        err = gfs_setlk(file, &lock, wait_ms, NULL);
+        err = gfs_flock(file, GFS_LOCK_EXCLUSIVE, wait_ms, NULL);
     }
     /* EXISTS: that of a directory above or below, for which the master has no queue. */
     for (; err == GFS_ERR_EXISTS && wait_ms >= EXCLUSIVE_POLL_MS; wait_ms -= EXCLUSIVE_POLL_MS) {
         clock_sleep_us(EXCLUSIVE_POLL_MS * 1000ULL);
-        err = gfs_setlk(file, &lock, 0, NULL);
+        err = gfs_flock(file, GFS_LOCK_EXCLUSIVE, 0, NULL);
     }
     if (err != GFS_OK) {
         gfs_abandon(file);

@@ -35,8 +35,7 @@ void vfs_handle_drop_unsent(struct vfs *vfs, const struct vfs_op *req)
 {
     struct vfs_handle *unsent = req->is_resent ? vfs_handle_find(vfs, req->number) : NULL;
     if (unsent != NULL) {
-        assert(unsent->refs > 1); /* the table's and this one */
-        unsent->refs--;
+        assert(unsent->refs > 0); /* the table's */
         vfs_handle_release(unsent);
     }
 }
@@ -72,10 +71,16 @@ void vfs_handle_release(struct vfs_handle *handle)
     vfs_handle_unref(handle);
 }
 
-struct vfs_handle *vfs_handle_find(struct vfs *vfs, uint64_t number)
+struct vfs_handle *vfs_handle_find(const struct vfs *vfs, uint64_t number)
 {
     struct vfs_handle *handle;
     HASH_FIND(hh, vfs->handles, &number, sizeof(number), handle);
+    return handle;
+}
+
+struct vfs_handle *vfs_handle_ref(struct vfs *vfs, uint64_t number)
+{
+    struct vfs_handle *handle = vfs_handle_find(vfs, number);
     if (handle != NULL) {
         handle->refs++;
     }

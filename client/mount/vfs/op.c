@@ -199,24 +199,31 @@ void op_read_groups(const struct op *op, struct op_call *storage)
     }
 }
 
+struct gfs_call *vfs_call_as(const struct vfs *vfs, uint32_t uid, uint32_t gid,
+                             struct op_call *ret_storage)
+{
+    ret_storage->call = (struct gfs_call){
+        .struct_size = sizeof(struct gfs_call),
+        .caller = vfs->options.acts_for_callers ? &ret_storage->caller : NULL,
+    };
+    ret_storage->caller = (struct gfs_caller){.struct_size = sizeof(struct gfs_caller),
+                                              .uid = uid,
+                                              .gid = gid,
+                                              .groups = ret_storage->groups};
+    return &ret_storage->call;
+}
+
 struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage)
 {
     const struct vfs_options *options = &op->vfs->options;
-    ret_storage->call = (struct gfs_call){
-        .struct_size = sizeof(struct gfs_call),
-        .flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_OPEN_FILES,
-        .caller = options->acts_for_callers ? &ret_storage->caller : NULL,
-        .file = op->handle != NULL ? op->handle->file : NULL,
-    };
-    ret_storage->caller = (struct gfs_caller){.struct_size = sizeof(struct gfs_caller),
-                                              .uid = op->req->uid,
-                                              .gid = op->req->gid,
-                                              .groups = ret_storage->groups};
+    struct gfs_call *call = vfs_call_as(op->vfs, op->req->uid, op->req->gid, ret_storage);
+    call->flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_OPEN_FILES;
+    call->file = op->handle != NULL ? op->handle->file : NULL;
     /* Without credentials only the owner of new files matters. */
     if (options->acts_for_callers && options->identity.is_proven) {
         op_read_groups(op, ret_storage);
     }
-    return &ret_storage->call;
+    return call;
 }
 
 struct gfs_call *op_call_with_extras(struct op *op, struct op_call *ret_storage)

@@ -309,6 +309,9 @@ struct op_call {
     struct gfs_caller caller;
     uint32_t groups[GFS_CALLER_GROUPS_MAX]; /* only caller.group_count are initialized */
 };
+/* Without flags, a file and supplementary groups. */
+struct gfs_call *vfs_call_as(const struct vfs *vfs, uint32_t uid, uint32_t gid,
+                             struct op_call *ret_storage);
 struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage);
 /* The same, for a call that fills op->extras. */
 struct gfs_call *op_call_with_extras(struct op *op, struct op_call *ret_storage);
@@ -337,8 +340,9 @@ void vfs_handle_save_unsynced(struct vfs_handle *handle);
 void vfs_handle_drop_unsent(struct vfs *vfs, const struct vfs_op *req);
 /* Drops that reference. */
 void vfs_handle_release(struct vfs_handle *handle);
-/* A reference, or NULL. */
-struct vfs_handle *vfs_handle_find(struct vfs *vfs, uint64_t number);
+/* The kernel's handle, or NULL. The second takes a reference. */
+struct vfs_handle *vfs_handle_find(const struct vfs *vfs, uint64_t number);
+struct vfs_handle *vfs_handle_ref(struct vfs *vfs, uint64_t number);
 /* NULL is fine. */
 void vfs_handle_unref(struct vfs_handle *handle);
 /* node_mark_unsynced. The sync drops the reference that this takes. */
@@ -369,6 +373,12 @@ void vfs_add_holder(struct vfs_handle *handle, const struct saved_holder *record
 void vfs_forget_holders(struct vfs_handle *handle);
 /* An inode_guard_fn for the work of a change. */
 enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
+
+/* ---- rate_limit.c ---- */
+
+void rate_limit_count(struct op *op);
+/* Afterwards: how long to pause before asking again; 0: it may run. */
+uint32_t rate_limit_pause_ms(const struct op *op);
 
 /* ---- the first step of each operation ---- */
 

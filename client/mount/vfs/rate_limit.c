@@ -1,8 +1,6 @@
-#include "rate_limit.h"
-
-#include <string.h>
-
+/* What a request of the kernel costs its user. Layer 6. */
 #include "client/mount/cache/cache.h"
+#include "op.h"
 
 /* The kernel writes dirty pages back in nobody's name, so an open file counts for its opener. */
 static void find_user(const struct op *op, struct tenant *ret_user)
@@ -17,7 +15,7 @@ static bool is_free(const struct op *op)
 {
     const struct vfs_op *req = op->req;
     return (op->flags & OP_ALWAYS_RUNS) || req->type == VFS_SETLK || op->task.is_retry ||
-           (req->type == VFS_GETXATTR && strcmp(req->name, "security.capability") == 0);
+           op_precedes_write(req);
 }
 
 void rate_limit_count(struct op *op)

@@ -55,14 +55,6 @@ static void restore_nodes(struct vfs *vfs, struct saved *saved)
 
 /* ---- handles ---- */
 
-/* The kernel's handle, or NULL. */
-static struct vfs_handle *find(const struct vfs *vfs, uint64_t number)
-{
-    struct vfs_handle *handle;
-    HASH_FIND(hh, vfs->handles, &number, sizeof(number), handle);
-    return handle;
-}
-
 static int compare_inodes(const void *a, const void *b)
 {
     uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
@@ -118,7 +110,7 @@ static void restore_handle(struct vfs *vfs, struct saved_handle *record)
 static void restore_listings(const struct vfs *vfs, struct saved *saved)
 {
     for (struct saved_listing *at = NULL; (at = saved_next(saved, SAVED_LISTING, at)) != NULL;) {
-        struct vfs_handle *handle = find(vfs, at->handle);
+        struct vfs_handle *handle = vfs_handle_find(vfs, at->handle);
         if (handle != NULL && handle->dir != NULL && handle->dir->saved == NULL) {
             handle->dir->saved = at;
         } else {
@@ -130,7 +122,7 @@ static void restore_listings(const struct vfs *vfs, struct saved *saved)
 static void restore_holders(const struct vfs *vfs, struct saved *saved)
 {
     for (struct saved_holder *at = NULL; (at = saved_next(saved, SAVED_HOLDER, at)) != NULL;) {
-        struct vfs_handle *handle = find(vfs, at->handle);
+        struct vfs_handle *handle = vfs_handle_find(vfs, at->handle);
         if (handle != NULL) {
             vfs_add_holder(handle, at, at);
         } else {
@@ -155,7 +147,7 @@ static bool claim(void *arg, uint64_t tag, struct gfs_file *file)
         vfs_unlock(vfs);
         return true;
     }
-    struct vfs_handle *handle = find(vfs, tag);
+    struct vfs_handle *handle = vfs_handle_find(vfs, tag);
     if (handle == NULL) {
         return false;
     }
@@ -174,13 +166,10 @@ static bool claim(void *arg, uint64_t tag, struct gfs_file *file)
 static void reopen(const struct vfs *vfs, struct vfs_handle *handle)
 {
     const struct saved_handle *record = handle->saved;
-    const struct gfs_caller caller = {.struct_size = sizeof(caller),
-                                      .uid = record->uid,
-                                      .gid = record->gid};
-    const struct gfs_call call = {.struct_size = sizeof(call),
-                                  .caller = vfs->options.acts_for_callers ? &caller : NULL};
+    struct op_call storage;
+    const struct gfs_call *call = vfs_call_as(vfs, record->uid, record->gid, &storage);
     handle->is_lost = gfs_open_at(vfs->fs, record->inode, "", handle->flags, NULL, &handle->file,
-                                  NULL, &call) != GFS_OK;
+                                  NULL, call) != GFS_OK;
 }
 
 static void mark_failed(const struct vfs *vfs, const uint64_t *inodes, size_t count)

@@ -40,23 +40,20 @@ static void send_deferred(struct op *op)
 {
     const struct node_deferred *deferred = &op->sync.deferred;
     struct vfs_handle *handle = (struct vfs_handle *)deferred->handle;
-    const struct gfs_caller caller = {.struct_size = sizeof(caller),
-                                      .uid = deferred->uid,
-                                      .gid = deferred->gid};
-    const struct gfs_call call = {.struct_size = sizeof(call),
-                                  .flags = GFS_CALL_NO_SYMLINKS,
-                                  .caller = op->vfs->options.acts_for_callers ? &caller : NULL,
-                                  .file = handle->file};
+    struct op_call storage;
+    struct gfs_call *call = vfs_call_as(op->vfs, deferred->uid, deferred->gid, &storage);
+    call->flags = GFS_CALL_NO_SYMLINKS;
+    call->file = handle->file;
     struct gfs *fs = op->vfs->fs;
     uint64_t inode = gfs_file_inode(handle->file);
     uint32_t which = deferred->which;
-    enum gfs_err err = gfs_setattr_at(fs, inode, "", &deferred->attr, which, &op->attr, &call);
+    enum gfs_err err = gfs_setattr_at(fs, inode, "", &deferred->attr, which, &op->attr, call);
     /* A failed write has its own report, and must not cancel a chmod. */
     if (err != GFS_OK && (which & GFS_SET_MTIME)) {
         which &= gfs_sync(handle->file) == GFS_OK ? ~0U : ~(uint32_t)GFS_SET_MTIME;
         err = GFS_OK;
         if (which != 0) {
-            err = gfs_setattr_at(fs, inode, "", &deferred->attr, which, &op->attr, &call);
+            err = gfs_setattr_at(fs, inode, "", &deferred->attr, which, &op->attr, call);
         }
     }
     note_result(op, handle, err);
