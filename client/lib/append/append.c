@@ -151,11 +151,6 @@ static void append_done(void *arg, const struct rpc_answer *answer)
     round_unlock(round);
 }
 
-static void frame_release(void *arg)
-{
-    buf_unref(arg);
-}
-
 static void round_begin_call(struct round *round)
 {
     pthread_mutex_lock(&round->lock);
@@ -228,6 +223,12 @@ static void send_push(struct gfs *fs, struct item *item)
     msg.first_block_bytes = MIN(length_bytes, GFS_BLOCK_SIZE_BYTES);
     msg.urgent = item->refusals >= PUSH_CHAIN_URGENT_REFUSALS;
     push_chain_tell(&chain, &msg);
+    const struct rpc_call_args args = {.type = GFS_MSG_PUSH,
+                                       .host = lease->replicas[chain.first].host,
+                                       .msg = &msg.base,
+                                       .timeout_ms = fs->opts.server_timeout_ms,
+                                       .done = push_done,
+                                       .arg = item};
     while (msg.offset < length_bytes) {
         uint32_t left = length_bytes - msg.offset;
         if (is_congested && msg.offset == part_bytes &&
@@ -235,21 +236,9 @@ static void send_push(struct gfs *fs, struct item *item)
             return;
         }
         uint32_t part = left < part_bytes ? left : part_bytes;
-        struct rpc_piece piece = {.data = item->frame->data + msg.offset, .len_bytes = part};
-        struct rpc_payload payload = {.pieces = &piece,
-                                      .piece_count = 1,
-                                      .release = frame_release,
-                                      .arg = buf_ref(item->frame)};
         msg.crcs = item->crcs + msg.offset / GFS_BLOCK_SIZE_BYTES;
         msg.n_crcs = block_crc_count(0, part);
-        rpc_client_call(fs->rpc, lease->replicas[chain.first].addr,
-                        &(struct rpc_call_args){.type = GFS_MSG_PUSH,
-                                                .host = lease->replicas[chain.first].host,
-                                                .msg = &msg.base,
-                                                .payload = &payload,
-                                                .timeout_ms = fs->opts.server_timeout_ms,
-                                                .done = push_done,
-                                                .arg = item});
+        push_chain_send(fs, lease->replicas[chain.first].addr, args, item->frame, msg.offset, part);
         msg.offset += part;
     }
 }
@@ -261,8 +250,6 @@ static void send_order(struct gfs *fs, struct item *item, bool room, rpc_done_fn
     const struct write_lease *lease = &append->lease;
     char *secondaries[GFS_GOAL_MAX];
     Gfs__AppendRequest msg = GFS__APPEND_REQUEST__INIT;
-    struct rpc_piece piece = {.data = item->frame->data, .len_bytes = item->frame->len_bytes};
-    struct rpc_payload payload = {.pieces = &piece, .piece_count = 1, .release = frame_release};
     struct rpc_call_args args = {.type = GFS_MSG_APPEND,
                                  .host = lease->replicas[0].host,
                                  .msg = &msg.base,
@@ -280,15 +267,15 @@ static void send_order(struct gfs *fs, struct item *item, bool room, rpc_done_fn
     for (uint32_t i = 1; i < lease->replica_count; i++)
         secondaries[msg.n_secondaries++] = (char *)lease->replicas[i].addr;
     msg.secondaries = secondaries;
+    round_begin_call(item->round);
     if (goes_inline(item)) {
         msg.first_block_bytes = MIN(msg.length, GFS_BLOCK_SIZE_BYTES);
         msg.crcs = item->crcs;
         msg.n_crcs = block_crc_count(0, msg.length);
-        payload.arg = buf_ref(item->frame);
-        args.payload = &payload;
+        push_chain_send(fs, lease->replicas[0].addr, args, item->frame, 0, msg.length);
+    } else {
+        rpc_client_call(fs->rpc, lease->replicas[0].addr, &args);
     }
-    round_begin_call(item->round);
-    rpc_client_call(fs->rpc, lease->replicas[0].addr, &args);
 }
 
 static void send_append(struct gfs *fs, struct item *item)

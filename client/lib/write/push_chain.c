@@ -31,6 +31,23 @@ void push_chain_tell(struct push_chain *chain, Gfs__PushRequest *msg)
     msg->n_chain_hosts = chain->has_hosts ? chain->rest_count : 0;
 }
 
+static void release_data(void *arg)
+{
+    buf_unref(arg);
+}
+
+void push_chain_send(struct gfs *fs, const char *addr, struct rpc_call_args args, struct buf *data,
+                     uint32_t offset, uint32_t len_bytes)
+{
+    const struct rpc_piece piece = {.data = data->data + offset, .len_bytes = len_bytes};
+    const struct rpc_payload payload = {.pieces = &piece,
+                                        .piece_count = 1,
+                                        .release = release_data,
+                                        .arg = buf_ref(data)};
+    args.payload = &payload;
+    rpc_client_call(fs->rpc, addr, &args);
+}
+
 void push_chain_note(struct gfs *fs, enum gfs_err err)
 {
     if (err == GFS_ERR_BUSY) {

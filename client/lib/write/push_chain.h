@@ -32,6 +32,9 @@ void push_chain_choose(const struct gfs *fs, const struct write_lease *lease, ui
                        struct push_chain *ret_chain);
 /* The message then points into the chain. */
 void push_chain_tell(struct push_chain *chain, Gfs__PushRequest *msg);
+/* Sends a request whose payload is that part of `data`, to which it holds a reference meanwhile. */
+void push_chain_send(struct gfs *fs, const char *addr, struct rpc_call_args args, struct buf *data,
+                     uint32_t offset, uint32_t len_bytes);
 
 /* Records a server's answer to a part of a push. */
 void push_chain_note(struct gfs *fs, enum gfs_err err);

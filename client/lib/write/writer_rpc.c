@@ -177,32 +177,21 @@ static void push_done(void *arg, const struct rpc_answer *answer)
     op_end(op);
 }
 
-static void push_release(void *arg)
-{
-    buf_unref(arg);
-}
-
 static void push_part(struct mutation_op *op, Gfs__PushRequest *msg, uint32_t part_bytes)
 {
     struct writer_mutation *mutation = op->mutation;
     uint32_t chunk_offset = mutation->core.offset_bytes;
     msg->crcs = mutation->crcs + block_crc_count(chunk_offset, msg->offset);
     msg->n_crcs = block_crc_count(chunk_offset + msg->offset, part_bytes);
-    struct rpc_piece piece = {.data = mutation->data->data + msg->offset, .len_bytes = part_bytes};
-    struct rpc_payload payload = {.pieces = &piece,
-                                  .piece_count = 1,
-                                  .release = push_release,
-                                  .arg = buf_ref(mutation->data)};
     struct rpc_call_args args = {
         .type = GFS_MSG_PUSH,
         .host = op->host,
         .msg = &msg->base,
-        .payload = &payload,
         .timeout_ms = op->writer->fs->opts.server_timeout_ms,
         .done = push_done,
         .arg = op,
     };
-    rpc_client_call(op->writer->fs->rpc, op->addr, &args);
+    push_chain_send(op->writer->fs, op->addr, args, mutation->data, msg->offset, part_bytes);
 }
 
 static void fail_no_memory(struct writer *writer)
@@ -374,8 +363,6 @@ void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
     mutation->sent = true;
     mutation->uncertain++;
     mutation->codings = chunk->lease.codings;
-    struct rpc_piece piece = {.data = mutation->data->data, .len_bytes = msg.length};
-    struct rpc_payload payload = {.pieces = &piece, .piece_count = 1, .release = push_release};
     struct rpc_call_args args = {
         .type = GFS_MSG_WRITE,
         .host = op->host,
@@ -388,10 +375,10 @@ void writer_send_write(struct writer *writer, struct writer_mutation *mutation)
         msg.first_block_bytes = GFS_BLOCK_SIZE_BYTES - msg.offset % GFS_BLOCK_SIZE_BYTES;
         msg.crcs = mutation->crcs;
         msg.n_crcs = block_crc_count(msg.offset, msg.length);
-        payload.arg = buf_ref(mutation->data);
-        args.payload = &payload;
+        push_chain_send(writer->fs, op->addr, args, mutation->data, 0, msg.length);
+    } else {
+        rpc_client_call(writer->fs->rpc, op->addr, &args);
     }
-    rpc_client_call(writer->fs->rpc, op->addr, &args);
 }
 
 /* ---- lease --------------------------------------------------------------------------------- */
