@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/lib/saved/saved.h"
+#include "client/mount/saved/saved_store.h"
 
 #define RECORDS 20000U
 

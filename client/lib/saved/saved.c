@@ -2,7 +2,7 @@
  * The file is a row of blocks. The first has the header, and each other one has slots of one size.
  * Free lists are not trusted across a crash: saved_open makes them anew.
  */
-#include "saved.h"
+#include "client/mount/saved/saved_store.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -42,7 +42,8 @@ struct block {
     struct block *prev, *next;
 };
 
-struct saved {
+struct store {
+    struct saved saved; /* first */
     int fd;
     struct header *header; /* the start of the mapping */
     pthread_mutex_t lock;
@@ -53,19 +54,19 @@ struct saved {
 
 static_assert(sizeof(struct slot) + SAVED_RECORD_MAX_BYTES == BLOCK_BYTES, "a record fits a block");
 
-static size_t index_of(const struct saved *saved, const struct block *block)
+static size_t index_of(const struct store *store, const struct block *block)
 {
-    return (size_t)(block - saved->blocks);
+    return (size_t)(block - store->blocks);
 }
 
-static struct slot *slot_at(const struct saved *saved, size_t offset)
+static struct slot *slot_at(const struct store *store, size_t offset)
 {
-    return (struct slot *)((char *)saved->header + offset);
+    return (struct slot *)((char *)store->header + offset);
 }
 
-static size_t offset_of(const struct saved *saved, const void *record)
+static size_t offset_of(const struct store *store, const void *record)
 {
-    return (size_t)((const char *)record - (const char *)saved->header) - sizeof(struct slot);
+    return (size_t)((const char *)record - (const char *)store->header) - sizeof(struct slot);
 }
 
 static bool is_full(const struct block *block, unsigned shift)
@@ -74,25 +75,25 @@ static bool is_full(const struct block *block, unsigned shift)
 }
 
 /* Beyond the limit, the kernel would send SIGXFSZ. */
-static bool grow(struct saved *saved)
+static bool grow(struct store *store)
 {
     struct rlimit limit;
-    size_t bytes = (saved->block_count + 1) * BLOCK_BYTES;
-    if (saved->block_count == BLOCKS || getrlimit(RLIMIT_FSIZE, &limit) != 0 ||
-        bytes > limit.rlim_cur || ftruncate(saved->fd, (off_t)bytes) != 0) {
+    size_t bytes = (store->block_count + 1) * BLOCK_BYTES;
+    if (store->block_count == BLOCKS || getrlimit(RLIMIT_FSIZE, &limit) != 0 ||
+        bytes > limit.rlim_cur || ftruncate(store->fd, (off_t)bytes) != 0) {
         return false;
     }
-    saved->block_count++;
+    store->block_count++;
     return true;
 }
 
-static void load_block(struct saved *saved, size_t index)
+static void load_block(struct store *store, size_t index)
 {
-    struct block *block = &saved->blocks[index];
-    unsigned shift = saved->header->slot_shifts[index];
+    struct block *block = &store->blocks[index];
+    unsigned shift = store->header->slot_shifts[index];
     block->first_free = NO_SLOT;
     for (; shift != 0 && block->fresh < BLOCK_BYTES >> shift; block->fresh++) {
-        struct slot *slot = slot_at(saved, index * BLOCK_BYTES + ((size_t)block->fresh << shift));
+        struct slot *slot = slot_at(store, index * BLOCK_BYTES + ((size_t)block->fresh << shift));
         if (slot->type != 0) {
             block->used++;
         } else {
@@ -101,8 +102,127 @@ static void load_block(struct saved *saved, size_t index)
         }
     }
     if (!is_full(block, shift)) {
-        DL_APPEND(saved->partial[shift], block);
+        DL_APPEND(store->partial[shift], block);
     }
+}
+
+static struct block *find_block(struct store *store, unsigned shift)
+{
+    if (store->partial[shift] != NULL) {
+        return store->partial[shift];
+    }
+    struct block *block = store->partial[0];
+    if (block != NULL) {
+        DL_DELETE(store->partial[0], block);
+    } else if (grow(store)) {
+        block = &store->blocks[store->block_count - 1];
+    } else {
+        return NULL;
+    }
+    *block = (struct block){.first_free = NO_SLOT};
+    store->header->slot_shifts[index_of(store, block)] = (uint8_t)shift;
+    DL_APPEND(store->partial[shift], block);
+    return block;
+}
+
+static struct slot *take_slot(struct store *store, unsigned shift)
+{
+    struct block *block = find_block(store, shift);
+    if (block == NULL) {
+        store->header->is_incomplete = true;
+        return NULL;
+    }
+    bool is_fresh = block->first_free == NO_SLOT;
+    size_t number = is_fresh ? block->fresh++ : block->first_free;
+    struct slot *slot = slot_at(store, index_of(store, block) * BLOCK_BYTES + (number << shift));
+    assert(slot->type == 0);
+    if (!is_fresh) {
+        block->first_free = slot->next_free;
+    }
+    block->used++;
+    if (is_full(block, shift)) {
+        DL_DELETE(store->partial[shift], block);
+    }
+    return slot;
+}
+
+static void *add_record(struct saved *saved, enum saved_type type, const void *head,
+                        size_t head_bytes, const void *tail, size_t tail_bytes)
+{
+    struct store *store = (struct store *)saved;
+    assert(head_bytes + tail_bytes <= SAVED_RECORD_MAX_BYTES);
+    unsigned shift = SLOT_SHIFT_MIN;
+    while (((size_t)1 << shift) < sizeof(struct slot) + head_bytes + tail_bytes) {
+        shift++;
+    }
+    pthread_mutex_lock(&store->lock);
+    struct slot *slot = take_slot(store, shift);
+    if (slot != NULL) {
+        memcpy(slot->record, head, head_bytes);
+        if (tail_bytes > 0) {
+            memcpy((char *)slot->record + head_bytes, tail, tail_bytes);
+        }
+        atomic_store_explicit(&slot->type, type, memory_order_release);
+    }
+    pthread_mutex_unlock(&store->lock);
+    return slot != NULL ? slot->record : NULL;
+}
+
+/* Returns the memory of an empty block, unless the next record of its size would need it. */
+static void drop_if_empty(struct store *store, struct block *block, unsigned shift)
+{
+    size_t index = index_of(store, block);
+    if (block->used == 0 && (block != store->partial[shift] || block->next != NULL) &&
+        fallocate(store->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                  (off_t)(index * BLOCK_BYTES), BLOCK_BYTES) == 0) {
+        store->header->slot_shifts[index] = 0;
+        DL_DELETE(store->partial[shift], block);
+        DL_PREPEND(store->partial[0], block);
+    }
+}
+
+static void remove_record(struct saved *saved, void *record)
+{
+    struct store *store = (struct store *)saved;
+    size_t offset = offset_of(store, record);
+    struct slot *slot = slot_at(store, offset);
+    struct block *block = &store->blocks[offset / BLOCK_BYTES];
+    pthread_mutex_lock(&store->lock);
+    unsigned shift = store->header->slot_shifts[offset / BLOCK_BYTES];
+    assert(shift != 0 && slot->type != 0 && block->used > 0);
+    slot->type = 0;
+    slot->next_free = block->first_free;
+    block->first_free = (uint32_t)((offset % BLOCK_BYTES) >> shift);
+    bool was_full = is_full(block, shift);
+    block->used--;
+    if (was_full) {
+        DL_APPEND(store->partial[shift], block);
+    } else {
+        drop_if_empty(store, block, shift);
+    }
+    pthread_mutex_unlock(&store->lock);
+}
+
+static void *next_record(struct saved *saved, enum saved_type type, const void *after)
+{
+    struct store *store = (struct store *)saved;
+    struct slot *found = NULL;
+    size_t offset = after != NULL ? offset_of(store, after) + 1 : BLOCK_BYTES;
+    pthread_mutex_lock(&store->lock);
+    while (found == NULL && offset < store->block_count * BLOCK_BYTES) {
+        size_t index = offset / BLOCK_BYTES;
+        unsigned shift = store->header->slot_shifts[index];
+        size_t number = ((offset % BLOCK_BYTES) + ((size_t)1 << shift) - 1) >> shift;
+        if (shift == 0 || number >= store->blocks[index].fresh) {
+            offset = (index + 1) * BLOCK_BYTES;
+            continue;
+        }
+        offset = index * BLOCK_BYTES + (number << shift);
+        found = slot_at(store, offset)->type == type ? slot_at(store, offset) : NULL;
+        offset++;
+    }
+    pthread_mutex_unlock(&store->lock);
+    return found != NULL ? found->record : NULL;
 }
 
 bool saved_check(int fd, const char **ret_why)
@@ -125,28 +245,29 @@ enum gfs_err saved_open(int fd, struct saved **ret_saved, const char **ret_why)
     if (!saved_check(fd, ret_why)) {
         return GFS_ERR_UNSUPPORTED;
     }
-    struct saved *saved = calloc(1, sizeof(*saved));
+    struct store *store = calloc(1, sizeof(*store));
     void *memory = mmap(NULL, BLOCKS * BLOCK_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    if (saved != NULL) {
-        saved->fd = fd;
-        saved->block_count = (size_t)lseek(fd, 0, SEEK_END) / BLOCK_BYTES;
+    if (store != NULL) {
+        store->fd = fd;
+        store->block_count = (size_t)lseek(fd, 0, SEEK_END) / BLOCK_BYTES;
     }
-    if (saved == NULL || memory == MAP_FAILED || (saved->block_count == 0 && !grow(saved))) {
+    if (store == NULL || memory == MAP_FAILED || (store->block_count == 0 && !grow(store))) {
         if (memory != MAP_FAILED) {
             munmap(memory, BLOCKS * BLOCK_BYTES);
         }
-        free(saved);
+        free(store);
         *ret_why = "there is no memory for the saved state; see ulimit -v and -f";
         return GFS_ERR_NO_MEMORY;
     }
     madvise(memory, BLOCKS * BLOCK_BYTES, MADV_DONTDUMP);
-    pthread_mutex_init(&saved->lock, NULL);
-    saved->header = memory;
-    saved->header->version = SAVED_VERSION;
-    for (size_t i = 1; i < saved->block_count; i++) {
-        load_block(saved, i);
+    pthread_mutex_init(&store->lock, NULL);
+    store->header = memory;
+    store->header->version = SAVED_VERSION;
+    for (size_t i = 1; i < store->block_count; i++) {
+        load_block(store, i);
     }
-    *ret_saved = saved;
+    store->saved = (struct saved){.add = add_record, .remove = remove_record, .next = next_record};
+    *ret_saved = &store->saved;
     return GFS_OK;
 }
 
@@ -164,134 +285,10 @@ void saved_get_masters(int fd, char ret_masters[SAVED_MASTERS_BYTES])
 
 void saved_close(struct saved *saved)
 {
-    if (saved != NULL) {
-        munmap(saved->header, BLOCKS * BLOCK_BYTES);
-        pthread_mutex_destroy(&saved->lock);
-        free(saved);
+    struct store *store = (struct store *)saved;
+    if (store != NULL) {
+        munmap(store->header, BLOCKS * BLOCK_BYTES);
+        pthread_mutex_destroy(&store->lock);
+        free(store);
     }
-}
-
-static struct block *find_block(struct saved *saved, unsigned shift)
-{
-    if (saved->partial[shift] != NULL) {
-        return saved->partial[shift];
-    }
-    struct block *block = saved->partial[0];
-    if (block != NULL) {
-        DL_DELETE(saved->partial[0], block);
-    } else if (grow(saved)) {
-        block = &saved->blocks[saved->block_count - 1];
-    } else {
-        return NULL;
-    }
-    *block = (struct block){.first_free = NO_SLOT};
-    saved->header->slot_shifts[index_of(saved, block)] = (uint8_t)shift;
-    DL_APPEND(saved->partial[shift], block);
-    return block;
-}
-
-static struct slot *take_slot(struct saved *saved, unsigned shift)
-{
-    struct block *block = find_block(saved, shift);
-    if (block == NULL) {
-        saved->header->is_incomplete = true;
-        return NULL;
-    }
-    bool is_fresh = block->first_free == NO_SLOT;
-    size_t number = is_fresh ? block->fresh++ : block->first_free;
-    struct slot *slot = slot_at(saved, index_of(saved, block) * BLOCK_BYTES + (number << shift));
-    assert(slot->type == 0);
-    if (!is_fresh) {
-        block->first_free = slot->next_free;
-    }
-    block->used++;
-    if (is_full(block, shift)) {
-        DL_DELETE(saved->partial[shift], block);
-    }
-    return slot;
-}
-
-void *saved_add(struct saved *saved, enum saved_type type, const void *head, size_t head_bytes,
-                const void *tail, size_t tail_bytes)
-{
-    if (saved == NULL) {
-        return NULL;
-    }
-    assert(head_bytes + tail_bytes <= SAVED_RECORD_MAX_BYTES);
-    unsigned shift = SLOT_SHIFT_MIN;
-    while (((size_t)1 << shift) < sizeof(struct slot) + head_bytes + tail_bytes) {
-        shift++;
-    }
-    pthread_mutex_lock(&saved->lock);
-    struct slot *slot = take_slot(saved, shift);
-    if (slot != NULL) {
-        memcpy(slot->record, head, head_bytes);
-        if (tail_bytes > 0) {
-            memcpy((char *)slot->record + head_bytes, tail, tail_bytes);
-        }
-        atomic_store_explicit(&slot->type, type, memory_order_release);
-    }
-    pthread_mutex_unlock(&saved->lock);
-    return slot != NULL ? slot->record : NULL;
-}
-
-/* Returns the memory of an empty block, unless the next record of its size would need it. */
-static void drop_if_empty(struct saved *saved, struct block *block, unsigned shift)
-{
-    size_t index = index_of(saved, block);
-    if (block->used == 0 && (block != saved->partial[shift] || block->next != NULL) &&
-        fallocate(saved->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                  (off_t)(index * BLOCK_BYTES), BLOCK_BYTES) == 0) {
-        saved->header->slot_shifts[index] = 0;
-        DL_DELETE(saved->partial[shift], block);
-        DL_PREPEND(saved->partial[0], block);
-    }
-}
-
-void saved_remove(struct saved *saved, void *record)
-{
-    if (record == NULL) {
-        return;
-    }
-    size_t offset = offset_of(saved, record);
-    struct slot *slot = slot_at(saved, offset);
-    struct block *block = &saved->blocks[offset / BLOCK_BYTES];
-    pthread_mutex_lock(&saved->lock);
-    unsigned shift = saved->header->slot_shifts[offset / BLOCK_BYTES];
-    assert(shift != 0 && slot->type != 0 && block->used > 0);
-    slot->type = 0;
-    slot->next_free = block->first_free;
-    block->first_free = (uint32_t)((offset % BLOCK_BYTES) >> shift);
-    bool was_full = is_full(block, shift);
-    block->used--;
-    if (was_full) {
-        DL_APPEND(saved->partial[shift], block);
-    } else {
-        drop_if_empty(saved, block, shift);
-    }
-    pthread_mutex_unlock(&saved->lock);
-}
-
-void *saved_next(struct saved *saved, enum saved_type type, const void *after)
-{
-    if (saved == NULL) {
-        return NULL;
-    }
-    struct slot *found = NULL;
-    size_t offset = after != NULL ? offset_of(saved, after) + 1 : BLOCK_BYTES;
-    pthread_mutex_lock(&saved->lock);
-    while (found == NULL && offset < saved->block_count * BLOCK_BYTES) {
-        size_t index = offset / BLOCK_BYTES;
-        unsigned shift = saved->header->slot_shifts[index];
-        size_t number = ((offset % BLOCK_BYTES) + ((size_t)1 << shift) - 1) >> shift;
-        if (shift == 0 || number >= saved->blocks[index].fresh) {
-            offset = (index + 1) * BLOCK_BYTES;
-            continue;
-        }
-        offset = index * BLOCK_BYTES + (number << shift);
-        found = slot_at(saved, offset)->type == type ? slot_at(saved, offset) : NULL;
-        offset++;
-    }
-    pthread_mutex_unlock(&saved->lock);
-    return found != NULL ? found->record : NULL;
 }

@@ -11,11 +11,8 @@
 #ifndef CLIENT_SAVED_H
 #define CLIENT_SAVED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-#include "gfs_err.h"
 
 #define SAVED_VERSION          1U
 #define SAVED_RECORD_MAX_BYTES 65528U
@@ -129,29 +126,35 @@ struct saved_node {
 
 /* ---- the records ---- */
 
-struct saved;
+/* Keeps the records. Only client/mount/saved makes one, so other programs carry none of its code.
+ * The functions below are thread-safe, and accept NULL for `saved` and for a record. */
+struct saved {
+    /* A record of `head` followed by `tail`. NULL: there is no space, and no successor will accept
+     * the records. */
+    void *(*add)(struct saved *saved, enum saved_type type, const void *head, size_t head_bytes,
+                 const void *tail, size_t tail_bytes);
+    void (*remove)(struct saved *saved, void *record);
+    /* The next record of the type, in no particular order. `after` is NULL at first, and may have
+     * been removed. Records that are added meanwhile may be left out. NULL: there are no more. */
+    void *(*next)(struct saved *saved, enum saved_type type, const void *after);
+};
 
-/* Whether saved_open would accept the file, which another process may be using. Otherwise it sets
- * *ret_why. */
-bool saved_check(int fd, const char **ret_why);
-/* `fd` is empty, or has a predecessor's records. It must stay open. */
-enum gfs_err saved_open(int fd, struct saved **ret_saved, const char **ret_why) GFS_MUST_CHECK;
-void saved_close(struct saved *saved); /* the records stay */
+static inline void *saved_add(struct saved *saved, enum saved_type type, const void *head,
+                              size_t head_bytes, const void *tail, size_t tail_bytes)
+{
+    return saved != NULL ? saved->add(saved, type, head, head_bytes, tail, tail_bytes) : NULL;
+}
 
-/* The masters that are known, as a list for gfs_connect. It is no record, because a successor needs
- * it while its predecessor still runs. Empty: none were set. */
-void saved_set_masters(int fd, const char masters[SAVED_MASTERS_BYTES]);
-void saved_get_masters(int fd, char ret_masters[SAVED_MASTERS_BYTES]);
+static inline void saved_remove(struct saved *saved, void *record)
+{
+    if (record != NULL) {
+        saved->remove(saved, record);
+    }
+}
 
-/* The next three are thread-safe, and accept NULL for `saved` and for a record. */
-
-/* A record of `head` followed by `tail`. NULL: there is no space, and no successor will accept the
- * records. */
-void *saved_add(struct saved *saved, enum saved_type type, const void *head, size_t head_bytes,
-                const void *tail, size_t tail_bytes);
-void saved_remove(struct saved *saved, void *record);
-/* The next record of the type, in no particular order. `after` is NULL at first, and may have been
- * removed. Records that are added meanwhile may be left out. NULL: there are no more. */
-void *saved_next(struct saved *saved, enum saved_type type, const void *after);
+static inline void *saved_next(struct saved *saved, enum saved_type type, const void *after)
+{
+    return saved != NULL ? saved->next(saved, type, after) : NULL;
+}
 
 #endif

@@ -9,8 +9,8 @@
 #ifndef CLIENT_VFS_H
 #define CLIENT_VFS_H
 
-#include "client/lib/saved/saved.h"
 #include "client/mount/nodes/nodes.h"
+#include "client/mount/saved/saved_store.h"
 #include "gfs_inode.h"
 
 enum vfs_op_type {
