@@ -16,7 +16,7 @@
 struct fuse_session;
 
 struct supervised {
-    int state_fd; /* for client/lib/saved */
+    int state_fd; /* for client/mount/saved */
     bool is_successor;
     bool is_upgrade;  /* its predecessor still runs */
     uint64_t root;    /* of a successor: the mounted inode */

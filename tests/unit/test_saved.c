@@ -1,4 +1,4 @@
-/* client/lib/saved: records outlive their process, wherever it dies. */
+/* client/mount/saved: records outlive their process, wherever it dies. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
  * The file is a row of blocks. The first has the header, and each other one has slots of one size.
  * Free lists are not trusted across a crash: saved_open makes them anew.
  */
-#include "client/mount/saved/saved_store.h"
+#include "saved_store.h"
 
 #include <assert.h>
 #include <errno.h>
