@@ -117,8 +117,18 @@ struct saved_listing {
     char names[]; /* each ends with a NUL */
 };
 
-/* One of enum node_copy_kind. The name of SAVED_ATTR is "MODE UID GID RDEV MTIME". Other
- * names that are no file's are lists of numbers too, which may grow at the end. */
+/* Of client/mount/nodes. A name that is no file's is a list of numbers, which may grow at the end.
+ *
+ *   type                number      name
+ *   SAVED_INODE, _LOSS  inode       none
+ *   SAVED_NAME          directory   a name in it
+ *   SAVED_ATTR          inode       "MODE UID GID RDEV MTIME", if it is no regular file
+ *   SAVED_SIZE          open file   size, size_max and size_limit
+ *   SAVED_RESIZER       inode       the thread
+ *   SAVED_CALLER        thread      none
+ *   SAVED_RETRY         thread      none: all that 0.4.0 keeps of a repeated call
+ *   SAVED_RETRY_STATE   thread      the rest of it
+ */
 struct saved_node {
     uint64_t number;
     char name[];

@@ -16,7 +16,7 @@ static void copy_attr(struct node_table *table, struct node *node)
     snprintf(text, sizeof(text), "%" PRIu32 " %" PRIu32 " %" PRIu32 " %" PRIu64 " %" PRId64,
              attr->mode, attr->uid, attr->gid, (uint64_t)attr->rdev, attr->mtime_s);
     void *earlier = node->attr_copy;
-    node->attr_copy = nodes_copy(table, NODE_COPY_ATTR, node->inode, text);
+    node->attr_copy = nodes_copy(table, SAVED_ATTR, node->inode, text);
     nodes_drop_copy(table, &earlier);
 }
 
@@ -43,7 +43,7 @@ void node_learn(struct node_table *table, const struct node_task *task, struct n
     bool differs = node->attr.mode != inout_attr->mode || node->attr.uid != inout_attr->uid ||
                    node->attr.gid != inout_attr->gid;
     node->attr = *inout_attr;
-    if ((differs || node->attr_copy == NULL) && table->copier.add != NULL && !node_is_file(node)) {
+    if ((differs || node->attr_copy == NULL) && table->saved != NULL && !node_is_file(node)) {
         copy_attr(table, node);
     }
     node->attr_ticket = task->ticket;

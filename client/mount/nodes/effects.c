@@ -1,6 +1,4 @@
 /* The table as a whole: invalidations from the master, the next effect, and the end. Layer 5. */
-#include <string.h>
-
 #include "table.h"
 
 #define KEPT_MAX  4096U        /* closed files whose errors are kept; the log has all */
@@ -62,17 +60,18 @@ void nodes_end_restore(struct node_table *table)
     nodes_invalidate(table, &all);
 }
 
-bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t number,
-                   const char *name, void *copy)
+/* False: the copy is of no use. */
+static bool restore_copy(struct node_table *table, enum saved_type kind, uint64_t number,
+                         const char *name, void *copy)
 {
-    if (kind == NODE_COPY_RETRY || kind == NODE_COPY_RETRY_STATE) {
-        return nodes_restore_retry(table, (uint32_t)number, kind == NODE_COPY_RETRY ? NULL : name,
+    if (kind == SAVED_RETRY || kind == SAVED_RETRY_STATE) {
+        return nodes_restore_retry(table, (uint32_t)number, kind == SAVED_RETRY ? NULL : name,
                                    copy);
     }
-    if (kind == NODE_COPY_CALLER) {
+    if (kind == SAVED_CALLER) {
         return nodes_restore_caller(table, (uint32_t)number, copy);
     }
-    if (kind == NODE_COPY_LOSS) {
+    if (kind == SAVED_LOSS) {
         struct node *lost = node_ref(table, number);
         lost->loss_copy = copy;
         node_note_loss(table, lost);
@@ -81,30 +80,46 @@ bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t 
         return true;
     }
     struct node *node = node_find(table, number);
-    if (kind == NODE_COPY_NAME && node != NULL) {
+    if (kind == SAVED_NAME && node != NULL) {
         node_restore_name(table, node, name, copy);
         return true;
     }
-    if (kind == NODE_COPY_ATTR && node != NULL && node->attr_copy == NULL) {
+    if (kind == SAVED_ATTR && node != NULL && node->attr_copy == NULL) {
         node->attr_copy = copy;
         node_restore_attr(node, name);
         return true;
     }
-    if (kind == NODE_COPY_SIZE && node != NULL && node->size_copy == NULL) {
+    if (kind == SAVED_SIZE && node != NULL && node->size_copy == NULL) {
         node->size_copy = copy;
         node_restore_size(table, node, name);
         return true;
     }
-    if (kind == NODE_COPY_RESIZER && node != NULL) {
+    if (kind == SAVED_RESIZER && node != NULL) {
         return node_restore_resizer(table, node, name, copy);
     }
-    if (kind == NODE_COPY_INODE && node == NULL) {
+    if (kind == SAVED_INODE && node == NULL) {
         node = node_ref(table, number);
         node->copy = copy;
         node_unref(table, node);
         return true;
     }
     return false;
+}
+
+void nodes_restore(struct node_table *table, struct saved *saved)
+{
+    /* A copy may need those of an earlier type. */
+    static const enum saved_type TYPES[] = {SAVED_INODE, SAVED_NAME,   SAVED_ATTR,
+                                            SAVED_LOSS,  SAVED_SIZE,   SAVED_RETRY_STATE,
+                                            SAVED_RETRY, SAVED_CALLER, SAVED_RESIZER};
+    for (size_t i = 0; i < sizeof(TYPES) / sizeof(TYPES[0]); i++) {
+        for (struct saved_node *at = NULL; (at = saved_next(saved, TYPES[i], at)) != NULL;) {
+            if (!restore_copy(table, TYPES[i], at->number, at->name, at)) {
+                saved_remove(saved, at);
+            }
+        }
+    }
+    table->saved = saved;
 }
 
 static void invalidate_contents(struct node_table *table, struct node *node)

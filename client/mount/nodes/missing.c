@@ -6,8 +6,6 @@
  * this mount's own changes keep both up to date. An open must see a name whose invalidation is
  * still on its way, so they are used only under a name lease.
  */
-#include <string.h>
-
 #include "table.h"
 
 #define ABSENCES_MAX 4096U /* of about 1 KiB each */

@@ -10,8 +10,6 @@
  * Before Linux 6.2, an invalidation also detaches the mounts at and below the name. Then a name
  * that may still be right skips it, and stays `repeated` until the kernel's copy has expired.
  */
-#include <string.h>
-
 #include "table.h"
 
 /* The kernel starts a name's lifetime later than the table does. */
@@ -42,7 +40,7 @@ static struct node_name *name_new(const struct node_table *table, struct node *d
     struct node_name *entry = need_memory(sizeof(*entry) + name_bytes);
     *entry = (struct node_name){.dir = dir, .key = dir->inode};
     memcpy(entry->name, name, name_bytes);
-    entry->copy = nodes_copy(table, NODE_COPY_NAME, dir->inode, name);
+    entry->copy = nodes_copy(table, SAVED_NAME, dir->inode, name);
     return entry;
 }
 

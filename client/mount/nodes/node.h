@@ -4,6 +4,7 @@
 
 #include <uthash.h>
 
+#include "client/lib/saved/saved.h"
 #include "gfs_inode.h"
 
 #define NODE_CACHE_S   600U   /* for which the kernel may cache a reply */
@@ -182,7 +183,7 @@ struct node_version {
 struct node {
     uint64_t inode;
     uint64_t lookups;
-    void *copy, *attr_copy; /* the copier's; may be NULL */
+    void *copy, *attr_copy; /* saved records; may be NULL */
     void *size_copy;        /* while it has handles */
     uint64_t copied_sizes[3];
     uint32_t refs;
@@ -251,28 +252,8 @@ struct node_packed {
     UT_hash_handle hh;
 };
 
-enum node_copy_kind {
-    NODE_COPY_INODE,
-    NODE_COPY_NAME, /* in the directory of that number */
-    NODE_COPY_ATTR, /* of an inode that is no regular file, as text */
-    NODE_COPY_LOSS,
-    NODE_COPY_SIZE,        /* of an open file: size, size_max and size_limit */
-    NODE_COPY_RETRY_STATE, /* the number is a thread's, as in the next two */
-    NODE_COPY_RETRY,       /* all that 0.4.0 keeps of a repeated call */
-    NODE_COPY_CALLER,
-    NODE_COPY_RESIZER, /* of the inode: the thread */
-    NODE_COPY_KINDS,
-};
-
-/* Keeps what a successor of this process must know. Zeroed: there will be none. */
-struct node_copier {
-    void *(*add)(void *arg, enum node_copy_kind kind, uint64_t number, const char *name);
-    void (*remove)(void *arg, void *copy);
-    void *arg;
-};
-
 struct node_table {
-    struct node_copier copier;
+    struct saved *saved; /* keeps copies of what a successor must know; NULL: there will be none */
     uint64_t memory_max_bytes;
     uint32_t names_max;
     bool spares_names; /* see nodes_spare_names */

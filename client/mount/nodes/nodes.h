@@ -40,10 +40,8 @@ bool nodes_next(struct node_table *table, struct node_effect *ret_effect);
 /* A successor restores between these two. The second invalidates everything. */
 void nodes_begin_restore(struct node_table *table);
 void nodes_end_restore(struct node_table *table);
-/* Takes a predecessor's copy over, in the order of the kinds and before there is a copier. False:
- * the copy is of no use. */
-bool nodes_restore(struct node_table *table, enum node_copy_kind kind, uint64_t number,
-                   const char *name, void *copy);
+/* Takes a predecessor's copies over, and keeps its own there from now on. */
+void nodes_restore(struct node_table *table, struct saved *saved);
 /* Returns the pin, unless that thread repeats a call. */
 void *nodes_restore_pin(struct node_table *table, uint32_t thread, void *pin);
 

@@ -5,8 +5,6 @@
  * So the size is shown only up to size_limit, which a drop of that page lifts. And it reads up to
  * its own size, so a read that ends earlier must also lower that.
  */
-#include <string.h>
-
 #include "table.h"
 
 #define PAGE_MIN_BYTES 4096U
@@ -190,7 +188,7 @@ void node_copy_size(struct node_table *table, struct node *node)
         nodes_drop_copy(table, &node->size_copy);
     } else if (node->size_copy == NULL || memcmp(node->copied_sizes, sizes, sizeof(sizes)) != 0) {
         memcpy(node->copied_sizes, sizes, sizeof(sizes));
-        nodes_copy_numbers(table, NODE_COPY_SIZE, node->inode, sizes, 3, &node->size_copy);
+        nodes_copy_numbers(table, SAVED_SIZE, node->inode, sizes, 3, &node->size_copy);
     }
 }
 

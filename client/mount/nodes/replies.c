@@ -71,7 +71,7 @@ static struct node_caller *note_reply(struct node_table *table, uint32_t thread)
     if (caller == NULL) {
         caller = need_memory(sizeof(*caller));
         *caller = (struct node_caller){.thread = thread, .first_replied_at = table->clock + 1};
-        caller->copy = nodes_copy(table, NODE_COPY_CALLER, thread, NULL);
+        caller->copy = nodes_copy(table, SAVED_CALLER, thread, NULL);
         HASH_ADD(hh, table->callers, thread, sizeof(caller->thread), caller);
     }
     caller->replied_at = ++table->clock;
@@ -103,7 +103,7 @@ void node_add_resizer(struct node_table *table, struct node *node, uint32_t thre
     struct node_resizer *resizer = need_memory(sizeof(*resizer));
     *resizer = (struct node_resizer){.node = node, .replied_at = caller->replied_at};
     const uint64_t number = thread;
-    nodes_copy_numbers(table, NODE_COPY_RESIZER, node->inode, &number, 1, &resizer->copy);
+    nodes_copy_numbers(table, SAVED_RESIZER, node->inode, &number, 1, &resizer->copy);
     node->refs++;
     DL_APPEND(node->resizers, resizer);
     LL_PREPEND2(caller->resizers, resizer, next_of_caller);

@@ -6,8 +6,6 @@
  * the last one not for other callers either, and a later call that is mistaken for it has looked
  * them up too.
  */
-#include <string.h>
-
 #include "table.h"
 
 #define RETRIES_MAX 4096U
@@ -92,7 +90,7 @@ static struct node_retry *repeat(struct node_table *table, uint32_t thread)
     HASH_ADD(hh, table->retries, thread, sizeof(retry->thread), retry);
     retry->state = REPEATING;
     if (retry->copy == NULL) {
-        retry->copy = nodes_copy(table, NODE_COPY_RETRY, thread, NULL);
+        retry->copy = nodes_copy(table, SAVED_RETRY, thread, NULL);
     }
     prolong(table, retry);
     return retry;
@@ -112,8 +110,7 @@ static void copy_state(struct node_table *table, struct node_retry *retry)
                                retry->last_dir,        retry->last_hash,
                                retry->is_refusal_last, (uint32_t)retry->open_flags};
     if (!retry->is_restored) {
-        nodes_copy_numbers(table, NODE_COPY_RETRY_STATE, retry->thread, values, 8,
-                           &retry->state_copy);
+        nodes_copy_numbers(table, SAVED_RETRY_STATE, retry->thread, values, 8, &retry->state_copy);
     }
 }
 

@@ -234,7 +234,7 @@ void node_note_loss(struct node_table *table, struct node *node)
         node->error = GFS_ERR_IO;
     }
     if (node->loss_copy == NULL) {
-        node->loss_copy = nodes_copy(table, NODE_COPY_LOSS, node->inode, NULL);
+        node->loss_copy = nodes_copy(table, SAVED_LOSS, node->inode, NULL);
     }
     table->loss_count += !node->has_loss;
     node->has_loss = table->has_new_loss = true;

@@ -30,7 +30,7 @@ static struct node *add(struct node_table *table, uint64_t inode, void *copy)
 
 struct node *node_add(struct node_table *table, uint64_t inode)
 {
-    return add(table, inode, nodes_copy(table, NODE_COPY_INODE, inode, NULL));
+    return add(table, inode, nodes_copy(table, SAVED_INODE, inode, NULL));
 }
 
 void node_pack(struct node_table *table, struct node *take_node)
@@ -209,13 +209,13 @@ bool nodes_is_unchanged(const struct node_table *table, uint64_t ticket, uint64_
 
 /* ---- copies, for a successor ---- */
 
-void nodes_copy_numbers(const struct node_table *table, enum node_copy_kind kind, uint64_t number,
+void nodes_copy_numbers(const struct node_table *table, enum saved_type kind, uint64_t number,
                         const uint64_t *values, size_t count, void **inout_copy)
 {
     char text[NUMBERS_MAX * sizeof("18446744073709551615 ")];
     size_t used = 0;
     assert(count > 0 && count <= NUMBERS_MAX);
-    if (table->copier.add == NULL) {
+    if (table->saved == NULL) {
         return;
     }
     for (size_t i = 0; i < count; i++) {

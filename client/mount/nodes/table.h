@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 #include "common/base/base.h"
@@ -124,23 +125,21 @@ void *nodes_expire_retries(struct node_table *table);
 
 /* ---- copies, for a successor ---- */
 
-static inline void *nodes_copy(const struct node_table *table, enum node_copy_kind kind,
+static inline void *nodes_copy(const struct node_table *table, enum saved_type kind,
                                uint64_t number, const char *name)
 {
-    const struct node_copier *copier = &table->copier;
-    return copier->add != NULL ? copier->add(copier->arg, kind, number, name) : NULL;
+    size_t name_bytes = name != NULL ? strlen(name) + 1 : 0;
+    return saved_add(table->saved, kind, &number, sizeof(number), name, name_bytes);
 }
 
 static inline void nodes_drop_copy(const struct node_table *table, void **inout_copy)
 {
-    if (*inout_copy != NULL) {
-        table->copier.remove(table->copier.arg, *inout_copy);
-        *inout_copy = NULL;
-    }
+    saved_remove(table->saved, *inout_copy);
+    *inout_copy = NULL;
 }
 
 /* Replaces the copy with one whose name is these numbers. */
-void nodes_copy_numbers(const struct node_table *table, enum node_copy_kind kind, uint64_t number,
+void nodes_copy_numbers(const struct node_table *table, enum saved_type kind, uint64_t number,
                         const uint64_t *values, size_t count, void **inout_copy);
 uint64_t nodes_next_number(const char **inout_text);
 void node_restore_name(struct node_table *table, struct node *dir, const char *name, void *copy);

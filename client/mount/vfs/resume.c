@@ -11,48 +11,6 @@
 
 #define RETIRE_POLL_US 2000U
 
-static const enum saved_type COPY_TYPES[] = {
-    [NODE_COPY_INODE] = SAVED_INODE,
-    [NODE_COPY_NAME] = SAVED_NAME,
-    [NODE_COPY_ATTR] = SAVED_ATTR,
-    [NODE_COPY_LOSS] = SAVED_LOSS,
-    [NODE_COPY_SIZE] = SAVED_SIZE,
-    [NODE_COPY_RETRY] = SAVED_RETRY,
-    [NODE_COPY_RETRY_STATE] = SAVED_RETRY_STATE,
-    [NODE_COPY_CALLER] = SAVED_CALLER,
-    [NODE_COPY_RESIZER] = SAVED_RESIZER,
-};
-
-/* ---- the core's records ---- */
-
-static void *add_copy(void *saved, enum node_copy_kind kind, uint64_t number, const char *name)
-{
-    return saved_add(saved, COPY_TYPES[kind], &number, sizeof(number), name,
-                     name != NULL ? strlen(name) + 1 : 0);
-}
-
-static void remove_copy(void *saved, void *copy)
-{
-    saved_remove(saved, copy);
-}
-
-static void restore_nodes(struct vfs *vfs, struct saved *saved)
-{
-    for (enum node_copy_kind kind = NODE_COPY_INODE; kind < NODE_COPY_KINDS; kind++) {
-        for (struct saved_node *at = NULL;
-             (at = saved_next(saved, COPY_TYPES[kind], at)) != NULL;) {
-            if (!nodes_restore(vfs->nodes, kind, at->number, at->name, at)) {
-                saved_remove(saved, at);
-            }
-        }
-    }
-    vfs->knows_retries = saved_next(saved, SAVED_HAS_RETRY_STATES, NULL) != NULL;
-    if (!vfs->knows_retries) {
-        saved_add(saved, SAVED_HAS_RETRY_STATES, "", 0, NULL, 0);
-    }
-    vfs->nodes->copier = (struct node_copier){.add = add_copy, .remove = remove_copy, .arg = saved};
-}
-
 /* ---- handles ---- */
 
 static int compare_inodes(const void *a, const void *b)
@@ -198,7 +156,11 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
     if (is_successor) {
         nodes_begin_restore(vfs->nodes);
     }
-    restore_nodes(vfs, saved);
+    nodes_restore(vfs->nodes, saved);
+    vfs->knows_retries = saved_next(saved, SAVED_HAS_RETRY_STATES, NULL) != NULL;
+    if (!vfs->knows_retries) {
+        saved_add(saved, SAVED_HAS_RETRY_STATES, "", 0, NULL, 0);
+    }
     for (size_t i = 0; vfs->options.async_close && i < args.written_count; i++) {
         struct node *node = node_ref(vfs->nodes, written[i]);
         node_note_loss(vfs->nodes, node);
