@@ -12,12 +12,11 @@
 
 /* ---- chunks -------------------------------------------------------------------------------- */
 
-/* Grown page by page; replicas as an index until all are in, since the array moves. */
+/* Grown page by page. The chunks point to their replicas once all are in, since the array moves. */
 struct chunks_list {
     struct gfs_chunk_info *chunks;
     struct token_pass *passes;
     size_t count;
-    size_t *first_replica;
     struct gfs_replica *replicas;
     size_t replica_count;
     uint32_t next_index;
@@ -53,10 +52,6 @@ static enum gfs_err chunks_grow(struct chunks_list *list, const Gfs__ChunksReply
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
     list->passes = grown;
-    grown = realloc(list->first_replica, (chunks + 1) * sizeof(list->first_replica[0]));
-    if (grown == NULL)
-        return GFS_ERR_NO_MEMORY;
-    list->first_replica = grown;
     grown = realloc(list->replicas, (replicas + 1) * sizeof(list->replicas[0]));
     if (grown == NULL)
         return GFS_ERR_NO_MEMORY;
@@ -78,7 +73,6 @@ void chunks_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_repli
 static void add_entry(struct chunks_list *list, const struct gfs_chunk_info *entry,
                       Gfs__Replica *const *replicas)
 {
-    list->first_replica[list->count] = list->replica_count;
     list->chunks[list->count++] = *entry;
     for (size_t i = 0; i < entry->replica_count; i++) {
         attr_take_pass(replicas[i], &list->passes[list->replica_count]);
@@ -151,8 +145,10 @@ static struct gfs_chunk_info *chunks_join(const struct chunks_list *list)
         memcpy(chunks, list->chunks, chunk_bytes);
     if (list->replica_count > 0)
         memcpy(replicas, list->replicas, replica_bytes);
-    for (size_t i = 0; i < list->count; i++)
-        chunks[i].replicas = replicas + list->first_replica[i];
+    for (size_t i = 0; i < list->count; i++) {
+        chunks[i].replicas = replicas;
+        replicas += chunks[i].replica_count;
+    }
     return chunks;
 }
 
@@ -206,7 +202,6 @@ static enum gfs_err chunks_get(struct gfs *fs, const char *path, uint64_t inode,
     }
     free(list.chunks);
     free(list.passes);
-    free(list.first_replica);
     free(list.replicas);
     return err;
 }

@@ -1,4 +1,5 @@
 /* Calls of gfs.h that ask chunkservers about the bytes they hold: checksums and scrubbing. */
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,11 +23,9 @@ _Static_assert(GFS_FINGERPRINT_BYTES == AUTH_DIGEST_BYTES, "a fingerprint is a S
  */
 
 struct server_wait {
-    call_take_fn *take;
+    call_take_fn *take; /* NULL: nothing is wanted */
     void *arg;
-    pthread_mutex_t lock;
-    pthread_cond_t changed;
-    bool done;
+    sem_t answered;
     enum gfs_err err;
     char detail[RPC_DETAIL_MAX_BYTES];
 };
@@ -34,22 +33,17 @@ struct server_wait {
 static void server_done(void *arg, const struct rpc_answer *answer)
 {
     struct server_wait *wait = arg;
-    enum gfs_err err = answer->err == GFS_OK ? wait->take(wait->arg, answer->msg) : answer->err;
-    pthread_mutex_lock(&wait->lock);
-    wait->err = err;
+    bool takes = answer->err == GFS_OK && wait->take != NULL;
+    wait->err = takes ? wait->take(wait->arg, answer->msg) : answer->err;
     snprintf(wait->detail, sizeof(wait->detail), "%s", answer->detail);
-    wait->done = true;
-    pthread_cond_signal(&wait->changed);
-    pthread_mutex_unlock(&wait->lock);
+    sem_post(&wait->answered);
 }
 
 static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *host,
                                 enum gfs_msg type, const ProtobufCMessage *msg,
                                 struct server_wait *wait)
 {
-    pthread_mutex_init(&wait->lock, NULL);
-    pthread_cond_init(&wait->changed, NULL);
-    wait->done = false;
+    sem_init(&wait->answered, 0, 0);
     rpc_client_call(fs->rpc, addr,
                     &(struct rpc_call_args){.type = type,
                                             .msg = msg,
@@ -57,12 +51,10 @@ static enum gfs_err call_server(struct gfs *fs, const char *addr, const char *ho
                                             .host = host,
                                             .done = server_done,
                                             .arg = wait});
-    pthread_mutex_lock(&wait->lock);
-    while (!wait->done)
-        pthread_cond_wait(&wait->changed, &wait->lock);
-    pthread_mutex_unlock(&wait->lock);
-    pthread_cond_destroy(&wait->changed);
-    pthread_mutex_destroy(&wait->lock);
+    while (sem_wait(&wait->answered) != 0) {
+        /* a signal */
+    }
+    sem_destroy(&wait->answered);
     return wait->err;
 }
 
@@ -375,18 +367,13 @@ enum gfs_err gfs_fingerprint(struct gfs *fs, const char *path,
 /* ---- scrubbing ---------------------------------------------------------------------------------
  */
 
-static enum gfs_err nothing_take(void *arg, const ProtobufCMessage *msg)
-{
-    return GFS_OK;
-}
-
 static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
                                 const struct gfs_chunk_info *chunk, const struct token_pass *passes,
                                 uint64_t *replicas, uint64_t *bad)
 {
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         const struct gfs_replica *replica = &chunk->replicas[i];
-        struct server_wait wait = {.take = nothing_take};
+        struct server_wait wait = {0};
         Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
         uint8_t server[GFS_UUID_BYTES];
         if (replica->state == GFS_REPLICA_CORRUPT) {
