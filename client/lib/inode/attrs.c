@@ -178,8 +178,9 @@ void attrs_request_lookup(struct operation *op, Gfs__LookupRequest *msg)
     op->call.reads = true;
 }
 
-enum gfs_err attrs_resolve(struct operation *op, uint64_t *inout_base,
-                           ProtobufCBinaryData *inout_path)
+/* Looks the path up now, into op->attr, and replaces base and path by the inode. */
+static enum gfs_err resolve(struct operation *op, uint64_t *inout_base,
+                            ProtobufCBinaryData *inout_path)
 {
     if (*inout_base != 0 && inout_path->len == 0) {
         return GFS_OK;
@@ -348,7 +349,7 @@ static enum gfs_err setattr_before(struct operation *op)
     }
     uint64_t inode = self->msg.base_inode;
     ProtobufCBinaryData path = self->msg.path;
-    enum gfs_err err = attrs_resolve(op, &inode, &path);
+    enum gfs_err err = resolve(op, &inode, &path);
     if (err != GFS_OK) {
         return err;
     }
@@ -440,15 +441,7 @@ enum gfs_err inode_setattr(struct gfs *fs, const char *what, const char *path,
 struct policy_op {
     struct operation op;
     Gfs__PolicyGetRequest msg;
-    call_take_fn *take;
-    void *arg;
 };
-
-static enum gfs_err policy_op_take(void *arg, const ProtobufCMessage *msg)
-{
-    const struct policy_op *self = arg;
-    return self->take(self->arg, msg);
-}
 
 enum gfs_err inode_ask_policy(struct gfs *fs, uint64_t base, const char *path, call_take_fn *take,
                               void *arg, const struct gfs_call *call)
@@ -463,9 +456,8 @@ enum gfs_err inode_ask_policy(struct gfs *fs, uint64_t base, const char *path, c
     self->msg.path = operation_path(op, base, path);
     self->msg.follow = operation_follow(op);
     self->msg.context = &op->context.msg;
-    self->take = take;
-    self->arg = arg;
     op->context.features |= GFS_FEATURE_NAMES;
-    operation_request(op, GFS_MSG_POLICY_GET, &self->msg.base, policy_op_take);
+    operation_request(op, GFS_MSG_POLICY_GET, &self->msg.base, take);
+    op->call.arg = arg;
     return operation_run(op);
 }

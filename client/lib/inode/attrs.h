@@ -17,9 +17,6 @@ void attrs_make_lookup(struct operation *op, uint64_t base, ProtobufCBinaryData 
 void attrs_request_lookup(struct operation *op, Gfs__LookupRequest *msg);
 /* Its `take`. */
 enum gfs_err attrs_take_fetched(void *arg, const ProtobufCMessage *msg);
-/* Looks the path up now, into op->attr, and replaces base and path by the inode. */
-enum gfs_err attrs_resolve(struct operation *op, uint64_t *inout_base,
-                           ProtobufCBinaryData *inout_path) GFS_MUST_CHECK;
 /* Corrects the size for the writes of this client that the reply may have missed. May block. */
 void attrs_add_unsynced(struct operation *op, struct gfs_inode_attr *attr);
 /* Fills the message with the selected fields, except for the size, which it returns. */

@@ -169,6 +169,18 @@ static enum gfs_err sync_inode(struct descriptor *descriptor)
     return err;
 }
 
+enum gfs_err locks_undo(const struct descriptor *descriptor, const struct lock_range *range,
+                        uint64_t ticket)
+{
+    struct lock_request request;
+    struct lock_answer answer = {0};
+    request_init(&request, descriptor,
+                 ticket != 0 ? GFS__LOCK_ACTION__LOCK_ACTION_CANCEL
+                             : GFS__LOCK_ACTION__LOCK_ACTION_RELEASE,
+                 range, ticket);
+    return ask(descriptor, &request, &answer);
+}
+
 /* Makes the owner's locks in the range at most range->mode. */
 static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range *range,
                           bool is_close)
@@ -201,28 +213,13 @@ static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range
     held_locks_forget_user(inode, &range->owner);
     pthread_mutex_unlock(&client_of(descriptor)->lock);
     if (err == GFS_OK) {
-        struct lock_request request;
-        struct lock_answer answer = {0};
-        request_init(&request, descriptor, GFS__LOCK_ACTION__LOCK_ACTION_RELEASE, range, 0);
-        err = ask(descriptor, &request, &answer);
+        err = locks_undo(descriptor, range, 0);
     } else {
         call_failed(file->fs, "unlock", file->path, err, "");
     }
     saved_remove(client_of(descriptor)->saved, saved);
     pthread_mutex_unlock(&inode->turn);
     return sync_err != GFS_OK ? failure_set(sync_err, "%s", text) : err;
-}
-
-void locks_undo(const struct descriptor *descriptor, const struct lock_range *range,
-                uint64_t ticket)
-{
-    struct lock_request request;
-    struct lock_answer answer = {0};
-    request_init(&request, descriptor,
-                 ticket != 0 ? GFS__LOCK_ACTION__LOCK_ACTION_CANCEL
-                             : GFS__LOCK_ACTION__LOCK_ACTION_RELEASE,
-                 range, ticket);
-    ask(descriptor, &request, &answer);
 }
 
 enum gfs_err locks_close(struct descriptor *descriptor)
@@ -293,12 +290,8 @@ static enum gfs_err acquire(struct lock_op *self, struct lock_answer *ret_answer
 static enum gfs_err give_up(struct lock_op *self, enum gfs_err why)
 {
     if (self->ticket != 0 && self->has_asked) {
-        struct lock_request request;
-        struct lock_answer answer = {0};
         pthread_mutex_lock(&self->descriptor->handle->inode->turn);
-        request_init(&request, self->descriptor, GFS__LOCK_ACTION__LOCK_ACTION_CANCEL, &self->range,
-                     self->ticket);
-        if (ask(self->descriptor, &request, &answer) == GFS_ERR_SESSION_EXPIRED) {
+        if (locks_undo(self->descriptor, &self->range, self->ticket) == GFS_ERR_SESSION_EXPIRED) {
             why = GFS_ERR_SESSION_EXPIRED;
         }
         pthread_mutex_unlock(&self->descriptor->handle->inode->turn);

@@ -12,7 +12,7 @@
 /* Releases the locks of the owners that have locked through the descriptor. */
 enum gfs_err locks_close(struct descriptor *descriptor) GFS_MUST_CHECK;
 /* Has the master drop the ticket, or without one lower the range, whatever our own table says. */
-void locks_undo(const struct descriptor *descriptor, const struct lock_range *range,
-                uint64_t ticket);
+enum gfs_err locks_undo(const struct descriptor *descriptor, const struct lock_range *range,
+                        uint64_t ticket);
 
 #endif

@@ -75,10 +75,22 @@ static enum gfs_err get_after(struct operation *op, enum gfs_err err)
     return err;
 }
 
-static enum gfs_err get_run(struct get_op *self, uint64_t base, char **ret_data,
-                            size_t *ret_len_bytes)
+/* With `lists`, it gets the names of all attributes instead of the value of `name`. */
+static enum gfs_err get(struct gfs *fs, uint64_t base, const char *path, bool lists,
+                        const char *name, char **ret_data, size_t *ret_len_bytes,
+                        const struct gfs_call *call)
 {
+    const char *what = lists ? "list attributes of" : "get an attribute of";
+    struct get_op *self = operation_new(fs, sizeof(*self), what, OPERATION_PATH, call);
+    if (self == NULL) {
+        return operation_no_memory();
+    }
     struct operation *op = &self->op;
+    gfs__getxattr_request__init(&self->msg);
+    self->msg.path = operation_path(op, base, path);
+    if (!lists) {
+        self->msg.name = xattrs_make_name(op, name);
+    }
     self->msg.base_inode = base;
     self->msg.follow = operation_follow(op);
     self->msg.shadow_ms = fs_shadow_ms(op->fs);
@@ -95,28 +107,13 @@ static enum gfs_err get_run(struct get_op *self, uint64_t base, char **ret_data,
 enum gfs_err gfs_getxattr_at(struct gfs *fs, uint64_t base, const char *path, const char *name,
                              char **ret_value, size_t *ret_len_bytes, const struct gfs_call *call)
 {
-    struct get_op *self =
-        operation_new(fs, sizeof(*self), "get an attribute of", OPERATION_PATH, call);
-    if (self == NULL) {
-        return operation_no_memory();
-    }
-    gfs__getxattr_request__init(&self->msg);
-    self->msg.path = operation_path(&self->op, base, path);
-    self->msg.name = xattrs_make_name(&self->op, name);
-    return get_run(self, base, ret_value, ret_len_bytes);
+    return get(fs, base, path, false, name, ret_value, ret_len_bytes, call);
 }
 
 enum gfs_err gfs_listxattr_at(struct gfs *fs, uint64_t base, const char *path, char **ret_names,
                               size_t *ret_len_bytes, const struct gfs_call *call)
 {
-    struct get_op *self =
-        operation_new(fs, sizeof(*self), "list attributes of", OPERATION_PATH, call);
-    if (self == NULL) {
-        return operation_no_memory();
-    }
-    gfs__getxattr_request__init(&self->msg);
-    self->msg.path = operation_path(&self->op, base, path);
-    return get_run(self, base, ret_names, ret_len_bytes);
+    return get(fs, base, path, true, NULL, ret_names, ret_len_bytes, call);
 }
 
 struct set_op {
