@@ -87,14 +87,13 @@ enum gfs_err direct_commit(const struct direct_chunk *chunk, uint32_t stored, in
 {
     const struct direct_args *file = chunk->file;
     uint8_t id[FS_ID_BYTES];
-    fs_make_id(file->fs, id);
     Gfs__StripesCommitRequest msg = GFS__STRIPES_COMMIT_REQUEST__INIT;
     msg.inode = file->inode;
     msg.first = chunk->first;
     msg.length = chunk->length_bytes;
     msg.stored = stored;
     msg.written_ns = written_ns;
-    msg.op_id = (ProtobufCBinaryData){sizeof(id), id};
+    msg.op_id = fs_make_id(file->fs, id);
     msg.context = context_msg(file->context);
     const struct call call = {.type = GFS_MSG_STRIPES_COMMIT,
                               .msg = &msg.base,

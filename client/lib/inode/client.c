@@ -138,9 +138,8 @@ static enum gfs_err open_session(struct inode_client *client, struct client_sess
     pthread_mutex_unlock(&client->lock);
 
     uint8_t op_id[FS_ID_BYTES];
-    fs_make_id(client->fs, op_id);
     Gfs__SessionOpenRequest msg = GFS__SESSION_OPEN_REQUEST__INIT;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(op_id), .data = op_id};
+    msg.op_id = fs_make_id(client->fs, op_id);
     msg.name = name;
     msg.pid = client->session_pid != 0 ? client->session_pid : (uint32_t)getpid();
     Gfs__SessionOpenReply opened = GFS__SESSION_OPEN_REPLY__INIT;

@@ -53,13 +53,12 @@ static enum gfs_err punch(struct gfs_file *file, uint64_t offset, uint32_t count
                           uint32_t covered_bytes)
 {
     uint8_t id[FS_ID_BYTES];
-    fs_make_id(file->fs, id);
     Gfs__PunchRequest msg = GFS__PUNCH_REQUEST__INIT;
     msg.inode = file->inode;
     msg.first = (uint32_t)(offset / file->writer->chunk_size_bytes);
     msg.count = count;
     msg.covered_bytes = covered_bytes;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(file->fs, id);
     msg.context = context_msg(file->context);
     const struct call call = {.type = GFS_MSG_PUNCH,
                               .msg = &msg.base,
@@ -182,13 +181,12 @@ enum gfs_err gfs_share_chunks(struct gfs_file *from, struct gfs_file *to, uint64
         return err;
     }
     uint8_t id[FS_ID_BYTES];
-    fs_make_id(to->fs, id);
     Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
     msg.from_base = from->inode;
     msg.to_base = to->inode;
     msg.range_offset = offset;
     msg.range_length = sharable_bytes(&attr, offset, len_bytes);
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(to->fs, id);
     msg.context = context_msg(to->context);
     if (msg.range_length > 0) {
         err = change(to, what, GFS_MSG_SNAPSHOT, &msg.base);

@@ -93,11 +93,10 @@ enum gfs_err gfs_snapshot(struct gfs *fs, const char *from, const char *to)
         return err;
     }
     uint8_t id[FS_ID_BYTES];
-    fs_make_id(fs, id);
     Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
     msg.from = call_bytes(from);
     msg.to = call_bytes(to);
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     char both[CALL_TWO_PATHS_BYTES];
     call_two_paths(from, to, both);
     struct call call = {.type = GFS_MSG_SNAPSHOT,

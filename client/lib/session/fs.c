@@ -43,9 +43,10 @@ void fs_id(const struct gfs *fs, uint64_t number, uint8_t ret_id[FS_ID_BYTES])
     memcpy(ret_id + 8, &number, 8);
 }
 
-void fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES])
+ProtobufCBinaryData fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES])
 {
     fs_id(fs, fs_reserve_ids(fs, 1), ret_id);
+    return (ProtobufCBinaryData){.len = FS_ID_BYTES, .data = ret_id};
 }
 
 void fs_make_data_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES])

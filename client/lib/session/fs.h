@@ -90,7 +90,8 @@ void fs_set_read_cache(struct gfs *fs, struct read_cache *take_cache);
  * number. */
 uint64_t fs_reserve_ids(struct gfs *fs, uint64_t count);
 void fs_id(const struct gfs *fs, uint64_t number, uint8_t ret_id[FS_ID_BYTES]);
-void fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]); /* reserves one */
+/* Reserves one. The result points to ret_id, for the op_id of a request. */
+ProtobufCBinaryData fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]);
 /* For data that is pushed. With credentials the ids are unpredictable: a chunkserver that guessed
  * one could push its own bytes to others under that id. */
 void fs_make_data_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]);

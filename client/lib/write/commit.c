@@ -42,6 +42,19 @@ static enum gfs_err relocate_take(void *arg, const ProtobufCMessage *msg)
     return writer_take_replicas(chunk->replicas, chunk->n_replicas, &out->there);
 }
 
+/* A request that belongs to a commit. */
+static struct call commit_call(const struct writer *writer, enum gfs_msg type,
+                               const ProtobufCMessage *msg, call_take_fn *take, void *arg)
+{
+    return (struct call){.type = type,
+                         .msg = msg,
+                         .take = take,
+                         .arg = arg,
+                         .what = "commit",
+                         .path = writer->path,
+                         .context = writer->context};
+}
+
 /* Updates the window with the chunk's current version and replicas. */
 static enum gfs_err take_place(struct writer *writer, const struct relocate_reply *reply,
                                bool *ret_changed)
@@ -66,13 +79,7 @@ static enum gfs_err relocate(struct writer *writer, uint32_t index, bool *ret_ch
     msg.first = index;
     msg.limit = 1;
     struct relocate_reply reply = {.index = index};
-    struct call call = {.type = GFS_MSG_CHUNKS,
-                        .msg = &msg.base,
-                        .take = relocate_take,
-                        .arg = &reply,
-                        .what = "commit",
-                        .path = writer->path,
-                        .context = writer->context};
+    struct call call = commit_call(writer, GFS_MSG_CHUNKS, &msg.base, relocate_take, &reply);
     enum gfs_err err = call_master(writer->fs, &call);
     return err == GFS_OK ? take_place(writer, &reply, ret_changed) : err;
 }
@@ -92,13 +99,7 @@ static enum gfs_err get_own(struct writer *writer, uint32_t index)
     msg.index = index;
     msg.has_uncommitted = true;
     struct relocate_reply reply = {.index = index, .chunk_size_bytes = writer->chunk_size_bytes};
-    struct call call = {.type = GFS_MSG_LEASE,
-                        .msg = &msg.base,
-                        .take = own_take,
-                        .arg = &reply,
-                        .what = "commit",
-                        .path = writer->path,
-                        .context = writer->context};
+    struct call call = commit_call(writer, GFS_MSG_LEASE, &msg.base, own_take, &reply);
     enum gfs_err err = call_master(writer->fs, &call);
     bool changed;
     return err == GFS_OK ? take_place(writer, &reply, &changed) : err;
@@ -165,13 +166,8 @@ static enum gfs_err commit_with_setattr(struct writer *writer, Gfs__CommitReques
 {
     Gfs__SetattrRequest msg = *inout_result->setattr->msg;
     msg.commit = commit;
-    const struct call call = {.type = GFS_MSG_SETATTR,
-                              .msg = &msg.base,
-                              .take = setattr_take,
-                              .arg = inout_result,
-                              .what = "commit",
-                              .path = writer->path,
-                              .context = inout_result->setattr->context};
+    struct call call = commit_call(writer, GFS_MSG_SETATTR, &msg.base, setattr_take, inout_result);
+    call.context = inout_result->setattr->context;
     return call_master(writer->fs, &call);
 }
 
@@ -208,25 +204,18 @@ static enum gfs_err commit_once(struct writer *writer, const struct writer_commi
         }
         inout_result->setattr = NULL; /* refused attributes must not cost the data */
     }
-    struct call call = {.type = GFS_MSG_COMMIT,
-                        .msg = &commit.base,
-                        .take = commit_take,
-                        .arg = inout_result,
-                        .what = "commit",
-                        .path = writer->path,
-                        .context = writer->context};
+    struct call call = commit_call(writer, GFS_MSG_COMMIT, &commit.base, commit_take, inout_result);
     uint8_t id[FS_ID_BYTES];
     Gfs__PublishRequest publish;
     if (args->publish == NULL) {
         commit.context = context_msg(writer->context);
     } else {
         /* A new id each time: STALE_VERSION means that the previous try had no effect. */
-        fs_make_id(writer->fs, id);
         publish = *args->publish;
         publish.inode = writer->inode;
         publish.context = context_msg(writer->context);
         publish.commit = &commit;
-        publish.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+        publish.op_id = fs_make_id(writer->fs, id);
         call.type = GFS_MSG_PUBLISH;
         call.msg = &publish.base;
         call.what = "publish";

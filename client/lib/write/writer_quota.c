@@ -112,12 +112,11 @@ void writer_discard_refused(struct writer *writer)
     enum gfs_err err = ask(writer, &nothing, DISCARD_TIMEOUT_MS, &now);
     if (err == GFS_OK && now.applies) {
         uint8_t id[FS_ID_BYTES];
-        fs_make_id(writer->fs, id);
         Gfs__TruncateRequest msg = GFS__TRUNCATE_REQUEST__INIT;
         msg.inode = writer->inode;
         msg.length = now.allowed_bytes;
         msg.cuts_uncommitted = msg.only_uncommitted = true;
-        msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+        msg.op_id = fs_make_id(writer->fs, id);
         msg.context = context_msg(writer->context);
         const struct call call = {.type = GFS_MSG_TRUNCATE,
                                   .msg = &msg.base,

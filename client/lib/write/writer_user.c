@@ -348,12 +348,6 @@ void writer_note_truncation(struct writer *writer, uint64_t size_bytes)
 enum gfs_err writer_publish(struct writer *writer, const Gfs__PublishRequest *publish,
                             struct writer_published *ret_published)
 {
-    pthread_mutex_lock(&writer->user_lock);
-    enum gfs_err err = writer_drain(writer);
-    if (err == GFS_OK)
-        err = writer_commit(writer, &(struct writer_commit_args){.length_bytes = writer->end_bytes,
-                                                                 .publish = publish,
-                                                                 .ret_published = ret_published});
-    pthread_mutex_unlock(&writer->user_lock);
-    return err;
+    struct writer_commit_args args = {.publish = publish, .ret_published = ret_published};
+    return drain_and_commit(writer, &args);
 }
