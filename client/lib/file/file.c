@@ -450,19 +450,16 @@ enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)
 /* Best effort: if this fails, the master drops the file once its keep-alives stop. */
 void file_drop_anonymous(struct gfs *fs, uint64_t inode, const struct context *context)
 {
-    char kept[FAILURE_TEXT_MAX_BYTES];
-    strcpy(kept, failure_text());
     Gfs__AbandonRequest msg = GFS__ABANDON_REQUEST__INIT;
     msg.inode = inode;
     msg.context = context_msg(context);
     struct call call = {.type = GFS_MSG_ABANDON,
                         .msg = &msg.base,
-                        .what = "abandon",
+                        .is_quiet = true,
                         .budget_ms = FILE_ABANDON_TIMEOUT_MS,
                         .context = context};
-    enum gfs_err err = call_master(fs, &call);
-    if (err != GFS_OK)
-        failure_set(err, "%s", kept);
+    enum gfs_err ignored = call_master(fs, &call);
+    (void)ignored;
 }
 
 enum gfs_err gfs_close(struct gfs_file *file)

@@ -14,20 +14,16 @@
 
 static void close_session(struct gfs *fs, uint64_t id, uint64_t *released, size_t released_count)
 {
-    char kept[FAILURE_TEXT_MAX_BYTES];
-    snprintf(kept, sizeof(kept), "%s", failure_text());
     Gfs__SessionCloseRequest msg = GFS__SESSION_CLOSE_REQUEST__INIT;
     msg.session = id;
     msg.released = released;
     msg.n_released = released_count;
     const struct call call = {.type = GFS_MSG_SESSION_CLOSE,
                               .msg = &msg.base,
-                              .what = "close the session",
+                              .is_quiet = true,
                               .budget_ms = CLIENT_CLOSE_MS};
-    enum gfs_err err = call_master(fs, &call);
-    if (err != GFS_OK) {
-        failure_set(err, "%s", kept);
-    }
+    enum gfs_err ignored = call_master(fs, &call);
+    (void)ignored;
 }
 
 static void client_stop(struct fs_extension *extension)

@@ -157,21 +157,19 @@ static bool tells_less(enum gfs_err err, enum gfs_err before)
            ((masters_is_fault(err) || err == GFS_ERR_TIMEOUT) && before == GFS_ERR_BEHIND);
 }
 
-static enum gfs_err take_receipt(const struct call *call, const struct rpc_answer *answer)
+/* Passes a successful answer to the session's lease, and then to the caller. */
+static enum gfs_err take_answer(const struct call *call, const struct rpc_answer *answer)
 {
     struct session_lease *lease = call->context != NULL ? call->context->lease : NULL;
-    if (answer->payload == NULL || lease == NULL || lease->take_receipt == NULL) {
-        return GFS_OK;
-    }
-    return lease->take_receipt(lease, answer->payload);
+    bool has_receipt = answer->payload != NULL && lease != NULL && lease->take_receipt != NULL;
+    enum gfs_err err = has_receipt ? lease->take_receipt(lease, answer->payload) : GFS_OK;
+    return err == GFS_OK && call->take != NULL ? call->take(call->arg, answer->msg) : err;
 }
 
 static void call_end(struct call_wait *wait, const struct rpc_answer *answer, enum gfs_err err)
 {
     if (err == GFS_OK)
-        err = take_receipt(wait->call, answer);
-    if (err == GFS_OK && wait->call->take != NULL)
-        err = wait->call->take(wait->call->arg, answer->msg);
+        err = take_answer(wait->call, answer);
     if (err == GFS_OK && wait->call->ret_payload != NULL)
         *wait->call->ret_payload = answer->payload != NULL ? buf_ref(answer->payload) : NULL;
     if (err == GFS_OK)
@@ -300,10 +298,11 @@ enum gfs_err call_master(struct gfs *fs, const struct call *call)
             call_sleep_ms(wait_ms);
     }
     context_note(call->context, err);
-    if (err != GFS_OK)
-        call_failed(fs, call->what, call->path, err, wait.detail);
-    else
+    if (err == GFS_OK) {
         acks_add_request(fs, call->msg);
+    } else if (!call->is_quiet) {
+        call_failed(fs, call->what, call->path, err, wait.detail);
+    }
     sem_destroy(&wait.answered);
     return err;
 }
@@ -394,10 +393,7 @@ static void async_answered(void *arg, const struct rpc_answer *answer)
 {
     struct call_async *async = arg;
     const struct call *call = async->call;
-    enum gfs_err err = answer->err == GFS_OK ? take_receipt(call, answer) : answer->err;
-    if (err == GFS_OK && call->take != NULL) {
-        err = call->take(call->arg, answer->msg);
-    }
+    enum gfs_err err = answer->err == GFS_OK ? take_answer(call, answer) : answer->err;
     if (!tells_less(err, async->err)) {
         async->err = err;
         snprintf(async->detail, sizeof(async->detail), "%s", answer->detail);

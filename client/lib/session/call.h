@@ -28,6 +28,7 @@ struct call {
     bool reads;
     /* Any master can answer it; the leader is preferred. */
     bool any;
+    bool is_quiet;                 /* a failure leaves the error text as it is */
     const struct context *context; /* that of msg; NULL: it has none */
     uint64_t first_sent_ms;        /* of an earlier call with the same op_id; 0: there was none */
 };

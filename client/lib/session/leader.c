@@ -99,10 +99,20 @@ static void ping_done(void *arg, const struct rpc_answer *answer)
     free(ping);
 }
 
+static void send_ping(struct leader_ping *take_ping, rpc_done_fn *done)
+{
+    const Gfs__Ping msg = GFS__PING__INIT;
+    const struct rpc_call_args args = {.type = GFS_MSG_PING,
+                                       .msg = &msg.base,
+                                       .timeout_ms = LEADER_PING_MS,
+                                       .done = done,
+                                       .arg = take_ping};
+    rpc_client_call(take_ping->leader->rpc, take_ping->addr, &args);
+}
+
 /* Pings each master that has no ping pending and is not known to be silent. */
 static void ping_all(struct leader *leader)
 {
-    const Gfs__Ping msg = GFS__PING__INIT;
     struct leader_ping *pings[MASTERS_MAX];
     uint32_t count = 0;
 
@@ -122,12 +132,7 @@ static void ping_all(struct leader *leader)
     }
     pthread_mutex_unlock(&leader->lock);
     for (uint32_t i = 0; i < count; i++)
-        rpc_client_call(leader->rpc, pings[i]->addr,
-                        &(struct rpc_call_args){.type = GFS_MSG_PING,
-                                                .msg = &msg.base,
-                                                .timeout_ms = LEADER_PING_MS,
-                                                .done = ping_done,
-                                                .arg = pings[i]});
+        send_ping(pings[i], ping_done);
 }
 
 /* A timeout of this ping does not count against the master. */
@@ -151,7 +156,6 @@ static void learn_done(void *arg, const struct rpc_answer *answer)
 /* Refreshes the member list, when due, from the master that has just answered. */
 static void learn(struct leader *leader, const char *addr)
 {
-    const Gfs__Ping msg = GFS__PING__INIT;
     uint64_t now_ms = loop_now_ms();
 
     pthread_mutex_lock(&leader->lock);
@@ -164,12 +168,7 @@ static void learn(struct leader *leader, const char *addr)
         return;
     ping->leader = leader;
     strcpy(ping->addr, addr);
-    rpc_client_call(leader->rpc, addr,
-                    &(struct rpc_call_args){.type = GFS_MSG_PING,
-                                            .msg = &msg.base,
-                                            .timeout_ms = LEADER_PING_MS,
-                                            .done = learn_done,
-                                            .arg = ping});
+    send_ping(ping, learn_done);
 }
 
 static bool any_awaited(const struct leader *leader)
