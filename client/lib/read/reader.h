@@ -58,6 +58,7 @@ struct reader {
 /* Takes the place of reader_read for gfs_pread, unless the file has unsynced writes. */
 struct read_cache {
     enum gfs_err (*read)(struct reader *reader, uint64_t offset, uint8_t *dest, uint64_t len_bytes);
+    void *arg;
 };
 
 /* One piece of a file, and what is done to get it. Only its user's thread touches it. */

@@ -6,11 +6,6 @@
 
 #include "client/lib/file/file.h"
 
-struct cache {
-    struct read_cache hook; /* first */
-    struct cache_disk *disk;
-};
-
 /* A piece of a file that lies in one block, and what the cache would store for it. */
 struct access {
     struct reader *reader;
@@ -20,11 +15,6 @@ struct access {
     struct read_piece stored; /* `wanted`, widened to the ranges that have a CRC */
     struct block_range range;
 };
-
-static struct cache_disk *disk_of(const struct reader *reader)
-{
-    return ((struct cache *)reader_disk_cache(reader))->disk;
-}
 
 /* The counter covers every change that was committed, and the version those of dead writers. */
 static bool name_block(struct access *access)
@@ -126,7 +116,7 @@ static enum gfs_err read_blocks(struct reader *reader, uint64_t offset, uint8_t 
 {
     enum gfs_err err = GFS_OK;
     for (uint64_t at = 0; at < len_bytes && err == GFS_OK;) {
-        struct access access = {.reader = reader, .disk = disk_of(reader)};
+        struct access access = {.reader = reader, .disk = reader_disk_cache(reader)->arg};
         access.wanted = read_plan_cut(offset + at, offset + len_bytes, reader->chunk_size_bytes,
                                       BLOCK_FILE_BYTES);
         uint32_t got_bytes = 0;
@@ -169,9 +159,9 @@ enum gfs_err cache_start(struct gfs *fs, const struct cache_disk_options *option
     if (disk == NULL) {
         return failure_set(GFS_ERR_NO_MEMORY, "cannot start the disk cache: out of memory");
     }
-    struct cache *cache = need_memory(sizeof(*cache));
-    *cache = (struct cache){.hook.read = read_through, .disk = disk};
-    fs_set_read_cache(fs, &cache->hook);
+    struct read_cache *hook = need_memory(sizeof(*hook));
+    *hook = (struct read_cache){.read = read_through, .arg = disk};
+    fs_set_read_cache(fs, hook);
     *ret_disk = disk;
     return GFS_OK;
 }
