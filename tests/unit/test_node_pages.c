@@ -16,7 +16,7 @@ static enum node_read_result read_page(uint32_t thread, uint64_t offset, uint64_
 static void begin_drop(struct node *node)
 {
     const struct gfs_invalidation what = {.inode = 7, .data = true};
-    nodes_invalidate(table, &what);
+    nodes_invalidate(table, &what, 0);
     while (!node->invalidation.is_running) {
         if (!nodes_next(table, &effect)) {
             nodes_set_time(table, table->due_ms);

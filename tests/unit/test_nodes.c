@@ -21,7 +21,7 @@ static void wait_until_due(void)
 static void invalidate(uint64_t inode)
 {
     const struct gfs_invalidation what = {.inode = inode};
-    nodes_invalidate(table, &what);
+    nodes_invalidate(table, &what, 0);
 }
 
 static void an_invalidation_is_repeated_until_the_kernel_has_the_inode_or_forgets_it(void **state)
@@ -51,7 +51,7 @@ static void a_reply_that_an_invalidation_overtook_is_not_cached(void **state)
     struct node_task task;
     node_task_begin(table, &task, ROOT, 1);
     invalidate(7);
-    nodes_invalidate(table, &name);
+    nodes_invalidate(table, &name, 0);
     assert_int_equal(node_give_attr(table, &task, &attr, 1), 0);
     assert_int_equal(node_give_name(table, &task, task.node, "a", &attr), 0);
     assert_int_equal(node_give_name(table, &task, task.node, "b", &attr), NODE_CACHE_S);
@@ -182,7 +182,7 @@ static void a_name_that_this_mount_moves_twice_outdates_no_path(void **state)
     assert_false(node_is_path_outdated(table, &task));
 
     const struct gfs_invalidation what = {.inode = ROOT, .name = "c"};
-    nodes_invalidate(table, &what);
+    nodes_invalidate(table, &what, 0);
     node_name_moved(table, task.node, "c", task.node, "d", false);
     assert_true(node_is_path_outdated(table, &task));
     node_task_end(table, &task);
@@ -214,7 +214,7 @@ static void a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it(
     assert_int_equal(node_give_name(table, &task, task.node, "current", &link), NODE_CACHE_S);
     node_forget(table, 7, 1);
     expect_nothing();
-    nodes_invalidate(table, &(struct gfs_invalidation){.inode = ROOT, .name = "current"});
+    nodes_invalidate(table, &(struct gfs_invalidation){.inode = ROOT, .name = "current"}, 0);
     assert_true(node_is_path_outdated(table, &task));
     node_task_end(table, &task);
 }
@@ -268,7 +268,7 @@ static void the_size_grows_only_after_the_thread_with_the_earlier_one_has_return
     look_up("a", 7);
     node_add_handle(table, &handle, 7);
     send_size(2, 100);
-    nodes_invalidate(table, &append);
+    nodes_invalidate(table, &append, 0);
     for (unsigned i = 0; i < 10000; i++) {
         check_thread(i % 5000 < 2500 ? NODE_THREAD_RUNNABLE : NODE_THREAD_BLOCKED, 5);
     }
@@ -321,7 +321,7 @@ static void a_name_that_may_be_right_is_left_to_expire(void **state)
     assert_int_equal(node_give_name(table, &task, task.node, "changed", &attr), 1);
     assert_int_equal(node_give_name(table, &task, task.node, "old", &attr), 1);
     node_name_moved(table, task.node, "old", task.node, "new", false);
-    nodes_invalidate(table, &changed);
+    nodes_invalidate(table, &changed, 0);
     invalidate(0);
     expect(NODE_INVALIDATE_NAME);
     assert_string_equal(effect.name, "changed");

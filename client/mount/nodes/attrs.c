@@ -23,13 +23,12 @@ static void copy_attr(struct node_table *table, struct node *node)
 void node_restore_attr(struct node *node, const char *text)
 {
     struct gfs_inode_attr *attr = &node->attr;
-    char *end;
     *attr = (struct gfs_inode_attr){.struct_size = sizeof(*attr), .inode = node->inode};
-    attr->mode = (uint32_t)strtoul(text, &end, 10);
-    attr->uid = (uint32_t)strtoul(end, &end, 10);
-    attr->gid = (uint32_t)strtoul(end, &end, 10);
-    attr->rdev = strtoull(end, &end, 10);
-    attr->atime_s = attr->ctime_s = attr->mtime_s = strtoll(end, &end, 10);
+    attr->mode = (uint32_t)nodes_next_number(&text);
+    attr->uid = (uint32_t)nodes_next_number(&text);
+    attr->gid = (uint32_t)nodes_next_number(&text);
+    attr->rdev = nodes_next_number(&text);
+    attr->atime_s = attr->ctime_s = attr->mtime_s = strtoll(text, NULL, 10);
 }
 
 void node_learn(struct node_table *table, const struct node_task *task, struct node *node,

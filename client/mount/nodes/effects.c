@@ -57,7 +57,7 @@ void nodes_end_restore(struct node_table *table)
 {
     const struct gfs_invalidation all = {.struct_size = sizeof(all), .data = true};
     table->is_restoring = false;
-    nodes_invalidate(table, &all);
+    nodes_invalidate(table, &all, 0);
 }
 
 /* False: the copy is of no use. */
@@ -128,15 +128,9 @@ static void invalidate_contents(struct node_table *table, struct node *node)
     node_want(table, node, true, node_is_file(node) ? 0 : NODE_NO_PAGES);
 }
 
-void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *what)
+void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *what,
+                      uint64_t change)
 {
-    nodes_invalidate_at(table, what, 0);
-}
-
-void nodes_invalidate_at(struct node_table *table, const struct gfs_invalidation *what,
-                         uint64_t change)
-{
-
     if (what->inode == 0) {
         table->all_stamp = ++table->clock;
         for (struct node *node = table->nodes; node != NULL; node = node->hh.next) {

@@ -51,11 +51,10 @@ void *nodes_restore_pin(struct node_table *table, uint32_t thread, void *pin);
 struct node *node_ref(struct node_table *table, uint64_t inode);
 void node_unref(struct node_table *table, struct node *node);
 void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups);
-/* An invalidation from the master, or the like for a change whose result the kernel never got. */
-void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *what);
-/* The same, if the inode's counter was `change` afterwards. 0: not known. */
-void nodes_invalidate_at(struct node_table *table, const struct gfs_invalidation *what,
-                         uint64_t change);
+/* An invalidation from the master, or the like for a change whose result the kernel never got.
+ * change: the inode's counter afterwards; 0: not known. */
+void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *what,
+                      uint64_t change);
 
 /* ---- replies that the kernel may not have handled ---- */
 

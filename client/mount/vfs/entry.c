@@ -243,7 +243,7 @@ static void on_invalidation(void *arg, const struct gfs_invalidation *what, uint
 {
     struct vfs *vfs = arg;
     vfs_lock(vfs);
-    nodes_invalidate_at(vfs->nodes, what, change);
+    nodes_invalidate(vfs->nodes, what, change);
     vfs_unlock_quietly(vfs);
 }
 

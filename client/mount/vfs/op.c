@@ -37,7 +37,7 @@ static void invalidate(struct op *op, const struct node *node, const char *name)
                                           .inode = node->inode,
                                           .name = op->flags & OP_NAMES ? name : NULL,
                                           .data = !(op->flags & OP_NAMES)};
-    nodes_invalidate(op->vfs->nodes, &what);
+    nodes_invalidate(op->vfs->nodes, &what, 0);
 }
 
 static void end_ordering(struct op *op)
