@@ -430,13 +430,7 @@ enum gfs_err file_fsync(struct gfs_file *file, bool data_only, uint64_t since_us
                         struct gfs_inode_attr *ret_attr)
 {
     enum gfs_err err = context_check(file->context, "sync", file->path);
-    if (err == GFS_OK) {
-        err = writer_fsync(file->cache->writer, data_only);
-    }
-    if (err == GFS_OK) {
-        writer_committed_attr(file->cache->writer, since_us, ret_attr);
-    }
-    return err;
+    return err == GFS_OK ? writer_fsync(file->cache->writer, data_only, since_us, ret_attr) : err;
 }
 
 enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)

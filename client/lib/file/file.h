@@ -84,14 +84,12 @@ void file_drop_anonymous(struct gfs *fs, uint64_t inode, const struct context *c
 enum gfs_err file_write_within(struct gfs_file *file, uint64_t offset, const void *buf,
                                size_t len_bytes, uint32_t wait_ms,
                                size_t *ret_taken_bytes) GFS_MUST_CHECK;
-/* The next two need a file of a session. WOULD_BLOCK: some writes have not reached the chunkservers
- * within that time. The sync reports other errors. */
+/* WOULD_BLOCK: some writes have not reached the chunkservers in time. A sync reports the rest. */
 enum gfs_err file_drain_within(struct gfs_file *file, uint32_t wait_ms) GFS_MUST_CHECK;
-/* gfs_sync, or with data_only as fdatasync. If a commit that was sent after since_us has returned
- * the file's attributes, it sets *ret_attr. */
+/* gfs_sync for a file of a session, as in writer_fsync. */
 enum gfs_err file_fsync(struct gfs_file *file, bool data_only, uint64_t since_us,
                         struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
-/* Whether its session has. */
+/* Whether its session has expired. */
 bool file_has_expired(const struct gfs_file *file);
 struct reader *file_reader(struct gfs_file *file);
 /* Truncates by inode. Sets the error text. op_id has FS_ID_BYTES, or is NULL for a new one. */

@@ -34,8 +34,6 @@ enum gfs_err lock_view_take(struct lock_view *view, const Gfs__LockReply *reply)
 
 void lock_view_end(struct lock_view *view, bool is_granted)
 {
-    struct client_session *session = view->descriptor->handle->session;
-    struct file_cache *cache = view->descriptor->file.cache;
     struct inode_extras *extras = operation_extras(view->op);
     if (is_granted && view->attr.inode != 0 && extras != NULL) {
         fs_observe_change(view->op->fs, view->attr.change);
@@ -43,11 +41,9 @@ void lock_view_end(struct lock_view *view, bool is_granted)
             extras->attr = view->attr;
         }
     }
-    pthread_mutex_lock(&session->client->lock);
-    if (is_granted && view->locations.count > 0 && session->data_changes == view->data_changes &&
-        writer_generation(cache->writer) == view->commits) {
-        reader_accept(&cache->reader, &view->locations, view->commits);
+    if (is_granted && view->locations.count > 0) {
+        shared_cache_locate(view->descriptor->shared, &view->locations, view->data_changes,
+                            view->commits);
     }
-    pthread_mutex_unlock(&session->client->lock);
     locations_drop(&view->locations);
 }

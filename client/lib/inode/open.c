@@ -288,7 +288,7 @@ static enum gfs_err give_descriptor(struct open_op *self, struct gfs_file **ret_
     }
     assert(file != NULL);
     if (self->locations.count > 0) {
-        shared_cache_locate(descriptor_of(file)->shared, &self->locations, self->data_changes);
+        shared_cache_locate(descriptor_of(file)->shared, &self->locations, self->data_changes, 0);
     }
     save_handle_opened(self->handle, args.chunk_size_bytes);
     self->handle = NULL;

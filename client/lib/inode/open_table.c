@@ -210,14 +210,14 @@ enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_arg
 }
 
 void shared_cache_locate(struct shared_cache *shared, const struct locations_reply *locations,
-                         uint64_t data_changes)
+                         uint64_t data_changes, uint64_t commits)
 {
     struct client_session *session = shared->first->session;
     struct file_cache *cache = shared->cache;
     pthread_mutex_lock(&session->client->lock);
-    /* A writer that has done anything may have done it since the reply. */
-    if (session->data_changes == data_changes && writer_generation(cache->writer) == 0) {
-        reader_accept(&cache->reader, locations, 0);
+    /* Whatever else the writer has done, it may have done since the reply. */
+    if (session->data_changes == data_changes && writer_generation(cache->writer) == commits) {
+        reader_accept(&cache->reader, locations, commits);
     }
     pthread_mutex_unlock(&session->client->lock);
 }

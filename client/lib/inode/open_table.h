@@ -35,8 +35,8 @@ bool open_table_closed_since(struct inode_client *client, uint64_t inode, uint64
 
 /* Call before a request whose reply has locations. */
 uint64_t open_table_data_changes(struct client_session *session);
-/* Keeps the locations of an OPEN, unless they may be outdated. */
+/* Keeps those locations, unless they may be outdated. commits: the writer's generation before. */
 void shared_cache_locate(struct shared_cache *shared, const struct locations_reply *locations,
-                         uint64_t data_changes);
+                         uint64_t data_changes, uint64_t commits);
 
 #endif

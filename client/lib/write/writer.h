@@ -140,8 +140,9 @@ enum gfs_err writer_drain_within(struct writer *writer, uint32_t wait_ms) GFS_MU
 /* Waits until all is durable, then COMMIT. */
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
 /* The same. With data_only, as for fdatasync, the file's times may not be durable until a call
- * without it. */
-enum gfs_err writer_fsync(struct writer *writer, bool data_only) GFS_MUST_CHECK;
+ * without it. Sets *ret_attr only if the last commit was sent after since_us and returned them. */
+enum gfs_err writer_fsync(struct writer *writer, bool data_only, uint64_t since_us,
+                          struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;
 /* A SETATTR of the writer's inode, with a handle that is open for writing. */
 struct writer_setattr {
     const Gfs__SetattrRequest *msg;

@@ -321,10 +321,17 @@ enum gfs_err writer_sync_setattr(struct writer *writer, struct writer_setattr *i
     return drain_and_commit(writer, &args);
 }
 
-enum gfs_err writer_fsync(struct writer *writer, bool data_only)
+enum gfs_err writer_fsync(struct writer *writer, bool data_only, uint64_t since_us,
+                          struct gfs_inode_attr *ret_attr)
 {
     struct writer_commit_args args = {.data_only = data_only, .confirms = !data_only};
-    return drain_and_commit(writer, &args);
+    enum gfs_err err = drain_and_commit(writer, &args);
+    pthread_mutex_lock(&writer->lock);
+    if (err == GFS_OK && writer->attr.inode != 0 && writer->attr_asked_us >= since_us) {
+        *ret_attr = writer->attr;
+    }
+    pthread_mutex_unlock(&writer->lock);
+    return err;
 }
 
 enum gfs_err writer_sync(struct writer *writer)

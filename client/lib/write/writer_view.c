@@ -189,18 +189,6 @@ uint64_t writer_committed_change(struct writer *writer)
     return change;
 }
 
-bool writer_committed_attr(struct writer *writer, uint64_t since_us,
-                           struct gfs_inode_attr *ret_attr)
-{
-    pthread_mutex_lock(&writer->lock);
-    bool is_known = writer->attr.inode != 0 && writer->attr_asked_us >= since_us;
-    if (is_known) {
-        *ret_attr = writer->attr;
-    }
-    pthread_mutex_unlock(&writer->lock);
-    return is_known;
-}
-
 uint64_t writer_change_after(struct writer *writer, uint64_t change)
 {
     pthread_mutex_lock(&writer->lock);

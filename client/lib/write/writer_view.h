@@ -48,9 +48,6 @@ void writer_unsynced_apply(const struct writer_unsynced *unsynced, struct gfs_in
 uint64_t writer_committed_us(struct writer *writer);
 /* The file's change counter after that commit. 0: there was none. UINT64_MAX: not known. */
 uint64_t writer_committed_change(struct writer *writer);
-/* Its attributes likewise. False: they are not known, or the commit was sent before since_us. */
-bool writer_committed_attr(struct writer *writer, uint64_t since_us,
-                           struct gfs_inode_attr *ret_attr);
 /* See gfs_change_after_syncs. */
 uint64_t writer_change_after(struct writer *writer, uint64_t change);
 /* Whether every later write and sync fails. */
