@@ -220,9 +220,6 @@ void op_readdir(struct op *op)
 
 static enum gfs_err check_dir(struct op *op)
 {
-    if (op->opendir.wants_lease) {
-        inode_want_name_lease(op->vfs->fs);
-    }
     struct op_call storage;
     struct gfs_call *call = op_call(op, &storage);
     call->flags |= GFS_CALL_AFTER_INVALIDATIONS;
@@ -258,8 +255,8 @@ static void dir_checked(struct op *op)
 void op_opendir(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
-    op->opendir.wants_lease = node_knows_attr(nodes, &op->task) && op->task.node->attr.nlink > 0;
-    if (op->opendir.wants_lease && node_has_lease(nodes, &op->task)) {
+    op->wants_lease = node_knows_attr(nodes, &op->task) && op->task.node->attr.nlink > 0;
+    if (op->wants_lease && node_has_lease(nodes, &op->task)) {
         op->attr = op->task.node->attr;
         op_revalidate(op, NULL, give_dir);
     } else {

@@ -36,9 +36,6 @@ static enum gfs_err open_pin(struct op *op, const struct gfs_call *call)
 
 static enum gfs_err look_up(struct op *op)
 {
-    if (op->lookup.wants_lease) {
-        inode_want_name_lease(op->vfs->fs);
-    }
     const struct vfs_op *req = op->req;
     struct op_call storage;
     const struct vfs_options *options = &op->vfs->options;
@@ -146,9 +143,8 @@ void op_lookup(struct op *op)
     struct node_table *nodes = op->vfs->nodes;
     const char *name = op->req->name;
     op->lookup.wants_target = op->task.is_retry || nodes_has_retries(nodes);
-    op->lookup.wants_lease =
-        !is_dots(name) && node_lacks_name(nodes, &op->task, name) && may_search(op);
-    if (op->lookup.wants_lease && node_has_lease(nodes, &op->task)) {
+    op->wants_lease = !is_dots(name) && node_lacks_name(nodes, &op->task, name) && may_search(op);
+    if (op->wants_lease && node_has_lease(nodes, &op->task)) {
         op->err = GFS_ERR_NOT_FOUND;
         found_nothing(op);
     } else {

@@ -199,20 +199,6 @@ void op_read_groups(const struct op *op, struct op_call *storage)
     }
 }
 
-struct gfs_call *vfs_call_as(const struct vfs *vfs, uint32_t uid, uint32_t gid,
-                             struct op_call *ret_storage)
-{
-    ret_storage->call = (struct gfs_call){
-        .struct_size = sizeof(struct gfs_call),
-        .caller = vfs->options.acts_for_callers ? &ret_storage->caller : NULL,
-    };
-    ret_storage->caller = (struct gfs_caller){.struct_size = sizeof(struct gfs_caller),
-                                              .uid = uid,
-                                              .gid = gid,
-                                              .groups = ret_storage->groups};
-    return &ret_storage->call;
-}
-
 struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage)
 {
     const struct vfs_options *options = &op->vfs->options;
@@ -282,6 +268,9 @@ void op_worked(struct op *op, enum gfs_err err)
 static void run_job(struct job *job)
 {
     struct op *op = CONTAINER_OF(job, struct op, job);
+    if (op->wants_lease) {
+        inode_want_name_lease(op->vfs->fs);
+    }
     inode_set_request(op->req != NULL ? op->req->number : 0);
     bool opens_writer =
         op->req != NULL && op->req->type == VFS_OPEN && (op->open.flags & GFS_OPEN_WRITE);

@@ -106,15 +106,10 @@ struct openers {
 };
 
 struct lookup_state {
-    bool wants_lease; /* a name lease would have spared it its request */
     bool wants_target;
     char *target;       /* of a symbolic link; freed at the end, unless a step takes it */
     int repeated_flags; /* those of the open that the lookup belongs to */
     int pin_flags;      /* of new_file */
-};
-
-struct opendir_state {
-    bool wants_lease; /* as for a lookup */
 };
 
 /* Also of MKDIR and SYMLINK. */
@@ -199,6 +194,7 @@ struct op {
 
     /* For the calls of libgfs. */
     struct gfs_cancel_token *cancel; /* NULL: they cannot be cancelled */
+    bool wants_lease;                /* a name lease would have spared them */
     struct gfs_inode_attr attr;
     struct inode_extras extras;
     struct gfs_file *new_file; /* closed at the end, unless a step takes it */
@@ -206,7 +202,6 @@ struct op {
     /* By req->type, or by the effect. It is zeroed at first. */
     union {
         struct lookup_state lookup;
-        struct opendir_state opendir;
         struct mknod_state mknod;
         struct open_state open;
         struct rename_state rename;
@@ -309,13 +304,25 @@ struct op_call {
     struct gfs_caller caller;
     uint32_t groups[GFS_CALLER_GROUPS_MAX]; /* only caller.group_count are initialized */
 };
-/* Without flags, a file and supplementary groups. */
-struct gfs_call *vfs_call_as(const struct vfs *vfs, uint32_t uid, uint32_t gid,
-                             struct op_call *ret_storage);
 struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage);
 /* The same, for a call that fills op->extras. */
 struct gfs_call *op_call_with_extras(struct op *op, struct op_call *ret_storage);
 void op_read_groups(const struct op *op, struct op_call *storage);
+
+/* Without flags, a file and supplementary groups. */
+static inline struct gfs_call *vfs_call_as(const struct vfs *vfs, uint32_t uid, uint32_t gid,
+                                           struct op_call *ret_storage)
+{
+    ret_storage->call = (struct gfs_call){
+        .struct_size = sizeof(struct gfs_call),
+        .caller = vfs->options.acts_for_callers ? &ret_storage->caller : NULL,
+    };
+    ret_storage->caller = (struct gfs_caller){.struct_size = sizeof(struct gfs_caller),
+                                              .uid = uid,
+                                              .gid = gid,
+                                              .groups = ret_storage->groups};
+    return &ret_storage->call;
+}
 
 static inline bool op_is_member(const struct gfs_caller *user, uint32_t gid)
 {
