@@ -1,6 +1,5 @@
 #include "archive.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,36 +47,19 @@ static bool open_source(struct run *run, bool is_local)
 
 static void print_json(const struct run *run)
 {
-    cJSON *object = out_object();
-    out_add_text(object, "path", run->source.store ? run->target.path : run->source.path);
-    out_add_u64(object, "files", run->counts[RUN_COPIED]);
-    out_add_u64(object, "size", run->bytes);
-    out_add_u64(object, "unchanged", run->counts[RUN_UNCHANGED]);
-    out_add_u64(object, "removed", run->counts[RUN_REMOVED]);
-    out_add_u64(object, "failed", run->counts[RUN_FAILED]);
-    out_add_u64(object, "directories", run->directories);
+    const char *path = run->source.store ? run->target.path : run->source.path;
+    cJSON *object = tally_json(&run->tally, path, true);
     out_add_u64(object, "s3_keys", run->keys);
     out_json(object);
 }
 
-static void print_count(uint64_t count, const char *text)
-{
-    if (count > 0) {
-        printf("; %" PRIu64 " %s", count, text);
-    }
-}
-
 static void print_text(const struct run *run)
 {
-    char size[OUT_SIZE_TEXT_BYTES], time[OUT_TIME_TEXT_BYTES];
-    out_size(run->bytes, size);
-    printf("%s in %s %s%s", OUT_COUNT(run->counts[RUN_COPIED], "file"),
-           OUT_COUNT(run->directories, "directory"), run->is_dry ? "to be copied" : "copied, ",
-           run->is_dry ? "" : size);
-    print_count(run->counts[RUN_UNCHANGED], "already up to date");
-    print_count(run->counts[RUN_REMOVED], run->is_dry ? "to be removed" : "removed");
-    print_count(run->counts[RUN_FAILED], "not copied");
-    print_count(run->keys, run->keys == 1 ? "S3 key" : "S3 keys");
+    char time[OUT_TIME_TEXT_BYTES];
+    tally_print(&run->tally, run->is_dry, !run->is_dry);
+    if (run->keys > 0) {
+        printf("; %s", OUT_COUNT(run->keys, "S3 key"));
+    }
     if (run->source.head != NULL) {
         out_time(run->source.head->time_ms, time);
         printf("; backup of %s", time);
@@ -101,8 +83,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
                       .target = {.ctl = target.ctl, .path = target.path},
                       .deletes = ctl_has(ctl, CTL_OPTION_DELETE),
                       .is_dry = ctl_has(ctl, CTL_OPTION_DRY_RUN),
-                      .compares_all = ctl_has(ctl, CTL_OPTION_BY_CRC),
-                      .lock = PTHREAD_MUTEX_INITIALIZER};
+                      .compares_all = ctl_has(ctl, CTL_OPTION_BY_CRC)};
     gfs_set_session_name(source.ctl->fs, "gfsctl mirror --archive");
     gfs_set_session_name(target.ctl->fs, "gfsctl mirror --archive");
     bool is_done = keys_read_passphrase(&run) && open_source(&run, source.is_local) &&
@@ -111,7 +92,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     if (is_done) {
         (ctl->json ? print_json : print_text)(&run);
     }
-    is_done = is_done && run.counts[RUN_FAILED] == 0;
+    is_done = is_done && run.tally.counts[TALLY_FAILED] == 0;
     /* A copy within the cluster would be lost with it. */
     if (is_done && !run.is_dry && !source.is_local &&
         strcmp(run.source.cluster, run.target.cluster) != 0) {

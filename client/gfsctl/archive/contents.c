@@ -78,8 +78,8 @@ static bool fetch(struct run *run, const struct run_pair *pair, const struct dat
 }
 
 /* `st` is that of the content; NULL: there is none. */
-static enum run_outcome store(struct run *run, const struct run_pair *pair, const char *content,
-                              const struct stat *st)
+static enum tally_outcome store(struct run *run, const struct run_pair *pair, const char *content,
+                                const struct stat *st)
 {
     Gfs__ArchiveEntry *file = pair->source;
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
@@ -103,12 +103,12 @@ static enum run_outcome store(struct run *run, const struct run_pair *pair, cons
     data_close(&from);
     data_close(&to);
     if (!is_done) {
-        return RUN_FAILED;
+        return TALLY_FAILED;
     }
-    return has_it ? RUN_UNCHANGED : RUN_COPIED;
+    return has_it ? TALLY_UNCHANGED : TALLY_COPIED;
 }
 
-enum run_outcome contents_store(struct run *run, const struct run_pair *pair)
+enum tally_outcome contents_store(struct run *run, const struct run_pair *pair)
 {
     const Gfs__ArchiveEntry *old = pair->target;
     Gfs__ArchiveEntry *file = pair->source;
@@ -116,7 +116,7 @@ enum run_outcome contents_store(struct run *run, const struct run_pair *pair)
     struct stat st;
     bool exists = stat(content, &st) == 0 &&
                   (uint64_t)st.st_size == data_stored_bytes(run->target.seal, file->size);
-    enum run_outcome outcome = RUN_UNCHANGED;
+    enum tally_outcome outcome = TALLY_UNCHANGED;
     if (exists && !run->compares_all && entry_is_file(old) &&
         entry_compare_bytes(old->content_id, file->content_id) == 0) {
         file->fingerprint = entry_bytes(old->fingerprint.data, old->fingerprint.len);

@@ -12,7 +12,7 @@ struct contents_id {
 };
 
 /* Any thread. Stores the source file, and gives its entry the extents and the fingerprint. */
-enum run_outcome contents_store(struct run *run, const struct run_pair *pair);
+enum tally_outcome contents_store(struct run *run, const struct run_pair *pair);
 /* Deletes all others, and the partial files. Sorts `used`. */
 void contents_sweep(const struct tree *archive, struct contents_id *used, size_t count);
 

@@ -87,7 +87,7 @@ static bool write_piece(const struct delta *delta, uint64_t offset, size_t len_b
             return false;
         }
     }
-    run_add_bytes(delta->run, len_bytes);
+    tally_add_bytes(&delta->run->tally, len_bytes);
     return true;
 }
 

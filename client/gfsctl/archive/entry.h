@@ -2,7 +2,7 @@
 #ifndef GFSCTL_ARCHIVE_ENTRY_H
 #define GFSCTL_ARCHIVE_ENTRY_H
 
-#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/tree/tree.h"
 #include "client/lib/archive/archive_calls.h"
 
 #define ENTRY_ID_BYTES      16U

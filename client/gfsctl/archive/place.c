@@ -137,7 +137,7 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
     return data_check(ctl, err);
 }
 
-enum run_outcome place_file(const struct place *place, uint64_t *ret_inode)
+enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
 {
     struct run *run = place->run;
     Gfs__ArchiveEntry *source = place->pair->source;
@@ -148,26 +148,26 @@ enum run_outcome place_file(const struct place *place, uint64_t *ret_inode)
     }
     if (!place->is_shared && is_same_file(run, place->pair)) {
         *ret_inode = place->pair->target->inode;
-        return run->is_dry || update_attrs(place) ? RUN_UNCHANGED : RUN_FAILED;
+        return run->is_dry || update_attrs(place) ? TALLY_UNCHANGED : TALLY_FAILED;
     }
     if (!marks_check_target(run, place->pair)) {
-        return RUN_FAILED;
+        return TALLY_FAILED;
     }
-    return run->is_dry || replace(place, ret_inode) ? RUN_COPIED : RUN_FAILED;
+    return run->is_dry || replace(place, ret_inode) ? TALLY_COPIED : TALLY_FAILED;
 }
 
-enum run_outcome place_link(const struct place *place, uint64_t inode)
+enum tally_outcome place_link(const struct place *place, uint64_t inode)
 {
     const struct ctl *ctl = place->run->target.ctl;
     const struct run_pair *pair = place->pair;
     if (pair->target != NULL && pair->target->inode == inode) {
-        return RUN_UNCHANGED;
+        return TALLY_UNCHANGED;
     }
     if (!marks_check_target(place->run, pair)) {
-        return RUN_FAILED;
+        return TALLY_FAILED;
     }
     if (place->run->is_dry) {
-        return RUN_COPIED;
+        return TALLY_COPIED;
     }
     char *path = pair->target ? links_temporary_name(pair->to) : ctl_escape(pair->to, false);
     const char *name = ctl_basename(path);
@@ -179,7 +179,7 @@ enum run_outcome place_link(const struct place *place, uint64_t inode)
                                             &ARCHIVE_RESTORE));
     }
     free(path);
-    return is_done ? RUN_COPIED : RUN_FAILED;
+    return is_done ? TALLY_COPIED : TALLY_FAILED;
 }
 
 enum gfs_err place_remove(const struct place *place)

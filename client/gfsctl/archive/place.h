@@ -13,9 +13,9 @@ struct place {
     bool is_shared; /* the target's inode stands for another file of the source */
 };
 
-enum run_outcome place_file(const struct place *place, uint64_t *ret_inode);
+enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode);
 /* Makes it another name of this inode. */
-enum run_outcome place_link(const struct place *place, uint64_t inode);
+enum tally_outcome place_link(const struct place *place, uint64_t inode);
 /* Gives the inode the source's attributes. Only a standby loses a legal hold. Prints nothing. */
 enum gfs_err place_set_attrs(const struct place *place, uint64_t inode) GFS_MUST_CHECK;
 /* Into the trash, with all below it. Prints nothing. */

@@ -1,6 +1,5 @@
 #include "run.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +13,7 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
     *level = (struct run_level){.source = tree_list(&run->source, dir->from, dir->source)};
     if (level->source == NULL && run->source.store != NULL) { /* the rest may be intact */
         (void)ctl_fail(run->ctl, "%s: its entries are not restored", dir->from);
-        run_count(run, RUN_FAILED, dir->to);
+        run_count(run, TALLY_FAILED, dir->to);
         return;
     }
     level->target = level->source != NULL ? tree_list(&run->target, dir->to, dir->target) : NULL;
@@ -22,7 +21,7 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
         ctl_give_up(run->ctl);
         return;
     }
-    run->directories += dir->source != NULL;
+    run->tally.directories += dir->source != NULL;
     for (size_t i = 0, j = 0;;) {
         Gfs__ArchiveEntry *source = entry_at(level->source, i);
         Gfs__ArchiveEntry *target = entry_at(level->target, j);
@@ -90,42 +89,20 @@ bool run_check_type(struct run *run, const struct run_pair *pair)
     }
     (void)ctl_fail(run->ctl, "%s: already exists, and is %sa directory; use --delete", pair->to,
                    entry_is_dir(pair->target) ? "" : "not ");
-    run_count(run, RUN_FAILED, pair->to);
+    run_count(run, TALLY_FAILED, pair->to);
     return false;
-}
-
-bool run_start_jobs(struct run *run, jobs_fn *fn, void *arg)
-{
-    run->jobs = jobs_new(fn, arg);
-    if (run->jobs == NULL) {
-        return ctl_fail(run->ctl, "cannot start threads: %s", strerror(errno)) == CTL_OK;
-    }
-    progress_begin(&run->progress, run->ctl->shows_progress, run->source.path, UINT64_MAX);
-    return true;
 }
 
 void run_end_jobs(struct run *run)
 {
-    jobs_end(run->jobs);
-    progress_end(&run->progress, run->bytes, ctl_is_over(run->ctl));
+    jobs_end(run->tally.jobs);
+    progress_end(&run->tally.progress, run->tally.bytes, ctl_is_over(run->ctl));
 }
 
-void run_count(struct run *run, enum run_outcome outcome, const char *path)
+void run_count(struct run *run, enum tally_outcome outcome, const char *path)
 {
-    run->counts[outcome]++;
-    if (run->is_dry && !run->ctl->json && (outcome == RUN_COPIED || outcome == RUN_REMOVED)) {
-        flockfile(stdout);
-        printf("%s ", outcome == RUN_COPIED ? "copy" : "remove");
-        out_name(run->ctl, path);
-        putchar('\n');
-        funlockfile(stdout);
+    run->tally.counts[outcome]++;
+    if (run->is_dry && (outcome == TALLY_COPIED || outcome == TALLY_REMOVED)) {
+        tally_say(run->ctl, outcome == TALLY_COPIED ? "copy" : "remove", path);
     }
-}
-
-void run_add_bytes(struct run *run, uint64_t bytes)
-{
-    pthread_mutex_lock(&run->lock);
-    run->bytes += bytes;
-    progress_update(&run->progress, run->bytes);
-    pthread_mutex_unlock(&run->lock);
 }

@@ -2,15 +2,11 @@
 #ifndef GFSCTL_ARCHIVE_RUN_H
 #define GFSCTL_ARCHIVE_RUN_H
 
-#include <pthread.h>
-
 #include "tree.h"
 
 /* On the top directory of a backup in a cluster: its origin, and that a run has not ended. */
 #define RUN_ORIGIN_XATTR     "trusted.gfs.backup"
 #define RUN_INCOMPLETE_XATTR "trusted.gfs.backup-incomplete"
-
-enum run_outcome { RUN_COPIED, RUN_UNCHANGED, RUN_REMOVED, RUN_FAILED, RUN_OUTCOMES };
 
 struct run {
     /* Set before the first job. */
@@ -23,16 +19,12 @@ struct run {
     bool has_marks;                 /* and all its files were copied with marks */
     Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */
     bool deletes, is_dry, compares_all;
-    struct jobs *jobs;
 
-    uint64_t directories, new_directories, keys; /* the main thread's */
+    uint64_t new_directories, keys; /* the main thread's */
     bool keeps_unmarked; /* likewise: the target has files that the run has not looked at */
     bool keeps_settings; /* likewise: those of a bucket, which differ from the backup's */
 
-    atomic_uint_least64_t counts[RUN_OUTCOMES];
-    pthread_mutex_t lock; /* of the rest */
-    uint64_t bytes;
-    struct progress progress;
+    struct tally tally;
 };
 
 /* One name in both trees. */
@@ -57,11 +49,9 @@ struct run_pair run_top(const struct run *run);
 bool run_check_target(struct run *run, const char *had_origin);
 /* Refuses to replace a directory by a file, or the reverse, without --delete. */
 bool run_check_type(struct run *run, const struct run_pair *pair);
-bool run_start_jobs(struct run *run, jobs_fn *fn, void *arg);
 void run_end_jobs(struct run *run);
 
 /* Any thread. A dry run prints the path. */
-void run_count(struct run *run, enum run_outcome outcome, const char *path);
-void run_add_bytes(struct run *run, uint64_t bytes);
+void run_count(struct run *run, enum tally_outcome outcome, const char *path);
 
 #endif

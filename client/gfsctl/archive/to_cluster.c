@@ -43,9 +43,9 @@ static void run_job(void *arg, unsigned worker, void *take_job)
     struct job *job = take_job;
     uint64_t inode = 0;
     if (!ctl_is_over(run->ctl)) {
-        enum run_outcome outcome = place_file(&job->place, &inode);
+        enum tally_outcome outcome = place_file(&job->place, &inode);
         run_count(run, outcome, job->place.pair->to);
-        if (outcome != RUN_FAILED && job->linked != NULL) {
+        if (outcome != TALLY_FAILED && job->linked != NULL) {
             job->linked->inode = inode;
         }
     }
@@ -73,14 +73,14 @@ static struct linked *meet(void **tree, const void *id, size_t id_bytes, bool *r
 }
 
 /* Only a name in a bucket comes with the record that keeps the ETag. */
-static enum run_outcome add_name(const struct place *place, struct linked *linked)
+static enum tally_outcome add_name(const struct place *place, struct linked *linked)
 {
     const struct ctl *ctl = place->run->target.ctl;
     const struct run_pair *pair = place->pair;
     if (!linked->is_object && !place->run->is_dry &&
         entry_xattr(pair->source, OBJECT_RECORD_XATTR).len > 0 &&
         !data_check(ctl, place_set_attrs(place, linked->inode))) {
-        return RUN_FAILED;
+        return TALLY_FAILED;
     }
     return place_link(place, linked->inode);
 }
@@ -96,7 +96,7 @@ static void visit_file(struct walk *walk, const struct place *place)
         bool is_known = false;
         job.linked = meet(&walk->sources, source->content_id.data, ENTRY_ID_BYTES, &is_known);
         if (is_known && job.linked->inode == 0) {
-            jobs_wait(run->jobs);
+            jobs_wait(run->tally.jobs);
         }
         if (job.linked->inode != 0) {
             run_count(run, add_name(place, job.linked), place->pair->to);
@@ -107,7 +107,7 @@ static void visit_file(struct walk *walk, const struct place *place)
     if (target != NULL && target->has_links) {
         (void)meet(&walk->targets, &target->inode, sizeof target->inode, &job.place.is_shared);
     }
-    jobs_add(run->jobs, memcpy(ctl_alloc(sizeof job), &job, sizeof job));
+    jobs_add(run->tally.jobs, memcpy(ctl_alloc(sizeof job), &job, sizeof job));
 }
 
 /* ---- directories ---- */
@@ -127,11 +127,11 @@ static bool remove_target(struct walk *walk, const struct place *place)
 {
     struct run *run = walk->run;
     const struct run_pair *pair = place->pair;
-    if (run->counts[RUN_FAILED] > 0 && !is_in_upload(pair->to)) {
+    if (run->tally.counts[TALLY_FAILED] > 0 && !is_in_upload(pair->to)) {
         return false;
     }
     if (!marks_check_target(run, pair)) {
-        run_count(run, RUN_FAILED, pair->to);
+        run_count(run, TALLY_FAILED, pair->to);
         return false;
     }
     enum gfs_err err = place_remove(place);
@@ -147,7 +147,7 @@ static bool remove_target(struct walk *walk, const struct place *place)
         walk->has_warned_of_retention = true;
         return false;
     }
-    run_count(run, data_check(run->target.ctl, err) ? RUN_REMOVED : RUN_FAILED, pair->to);
+    run_count(run, data_check(run->target.ctl, err) ? TALLY_REMOVED : TALLY_FAILED, pair->to);
     return err == GFS_OK;
 }
 
@@ -175,7 +175,8 @@ static bool set_dir_attrs(const struct run *run, const struct run_pair *dir, uin
 
 static uint64_t changes_so_far(const struct run *run)
 {
-    return run->counts[RUN_COPIED] + run->counts[RUN_REMOVED] + run->new_directories;
+    return run->tally.counts[TALLY_COPIED] + run->tally.counts[TALLY_REMOVED] +
+           run->new_directories;
 }
 
 /* The attributes are set first, in case the run is interrupted, and again for the time. */
@@ -228,7 +229,7 @@ static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
     if (!entry_is_dir(pair->source)) {
         visit_file(walk, &place);
     } else if (!visit_dir(walk, pair, dir)) {
-        run_count(run, RUN_FAILED, pair->to);
+        run_count(run, TALLY_FAILED, pair->to);
     }
 }
 
@@ -254,7 +255,7 @@ static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_
                 visit(walk, &level.pairs[i], inode);
             }
         }
-        jobs_wait(walk->run->jobs);
+        jobs_wait(walk->run->tally.jobs);
     }
     run_level_release(&level);
 }
@@ -293,7 +294,7 @@ static bool check_target(struct run *run)
  * the root would also count the partial files, so it is off meanwhile. */
 static bool set_top(struct run *run, bool is_end)
 {
-    bool is_complete = is_end && run->counts[RUN_FAILED] == 0;
+    bool is_complete = is_end && run->tally.counts[TALLY_FAILED] == 0;
     Gfs__ArchiveEntry *wanted = run->source.top;
     entry_set_xattr(wanted, RUN_ORIGIN_XATTR, is_complete && run->is_restore ? NULL : run->origin,
                     strlen(run->origin));
@@ -327,7 +328,7 @@ static bool begin(struct walk *walk)
 static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
 {
     struct run *run = walk->run;
-    bool has_failed = run->counts[RUN_FAILED] > 0;
+    bool has_failed = run->tally.counts[TALLY_FAILED] > 0;
     if (has_failed && run->deletes) {
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
@@ -341,7 +342,8 @@ bool to_cluster_run(struct run *run)
     struct walk walk = {.run = run};
     Gfs__AccessKeysReply *keys = NULL;
     bool is_done = check_target(run) && cipher_check_cluster(run) && keys_load(run, &keys) &&
-                   (run->is_dry || begin(&walk)) && run_start_jobs(run, run_job, run);
+                   (run->is_dry || begin(&walk)) &&
+                   tally_begin(&run->tally, run->ctl, run->source.path, run_job, run);
     if (is_done) {
         const struct run_pair top = run_top(run);
         buckets_warn_of_sharing(run, &top);

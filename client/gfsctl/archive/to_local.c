@@ -37,13 +37,13 @@ static void store_file(void *arg, unsigned worker, void *job)
     if (has_links) {
         pthread_mutex_lock(lock);
     }
-    enum run_outcome outcome =
-        cipher_check_file(backup->run, pair) ? contents_store(backup->run, pair) : RUN_FAILED;
+    enum tally_outcome outcome =
+        cipher_check_file(backup->run, pair) ? contents_store(backup->run, pair) : TALLY_FAILED;
     if (has_links) {
         pthread_mutex_unlock(lock);
     }
     run_count(backup->run, outcome, pair->to);
-    if (outcome == RUN_FAILED) {
+    if (outcome == TALLY_FAILED) {
         pair->source = NULL;
     }
 }
@@ -59,17 +59,17 @@ static void visit(struct backup *backup, struct run_pair *pair)
     const Gfs__ArchiveEntry *source = pair->source;
     if (run->deletes && pair->target != NULL &&
         (source == NULL || entry_is_dir(source) != entry_is_dir(pair->target))) {
-        run_count(run, RUN_REMOVED, pair->to);
+        run_count(run, TALLY_REMOVED, pair->to);
         pair->target = NULL;
     }
     if (entry_is_dir(source != NULL ? source : pair->target)) {
         visit_dir(backup, pair);
     } else if (entry_is_file(source)) {
-        jobs_add(run->jobs, pair);
+        jobs_add(run->tally.jobs, pair);
     } else if (source != NULL) {
         bool is_same = pair->target != NULL &&
                        entry_compare_bytes(source->content_id, pair->target->content_id) == 0;
-        run_count(run, is_same ? RUN_UNCHANGED : RUN_COPIED, pair->to);
+        run_count(run, is_same ? TALLY_UNCHANGED : TALLY_COPIED, pair->to);
     }
 }
 
@@ -108,7 +108,7 @@ static void visit_dir(struct backup *backup, const struct run_pair *dir)
     for (size_t i = 0; i < level.count && !ctl_is_over(run->ctl); i++) {
         visit(backup, &level.pairs[i]);
     }
-    jobs_wait(run->jobs);
+    jobs_wait(run->tally.jobs);
     if (!run->is_dry && !ctl_is_over(run->ctl)) {
         write_listing(backup, &level, kept_entry(dir));
     }
@@ -180,7 +180,7 @@ static bool add_keys(struct run *run, Gfs__ArchiveHead *head)
 static bool commit(struct backup *backup, const Gfs__ArchiveHead *head)
 {
     struct run *run = backup->run;
-    if (run->counts[RUN_FAILED] > 0 && run->counts[RUN_REMOVED] > 0) {
+    if (run->tally.counts[TALLY_FAILED] > 0 && run->tally.counts[TALLY_REMOVED] > 0) {
         (void)ctl_fail(run->ctl, "the previous backup stays, because the source has unreadable "
                                  "files; omit --delete to back up the others");
         return false;
@@ -209,7 +209,7 @@ bool to_local_run(struct run *run)
     bool is_done = open_target(run) && add_keys(run, &head) &&
                    (run->is_dry || manifest_create(&backup.manifest, run->ctl, run->target.seal,
                                                    run->target.store)) &&
-                   run_start_jobs(run, store_file, &backup);
+                   tally_begin(&run->tally, run->ctl, run->source.path, store_file, &backup);
     if (is_done) {
         const struct run_pair top = run_top(run);
         visit_dir(&backup, &top);

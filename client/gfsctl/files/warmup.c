@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +11,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/tree/tree.h"
 #include "common/mounts/mounts.h"
 #include "files.h"
 
@@ -25,10 +24,9 @@
 
 struct warmup {
     const struct ctl *ctl;
-    pthread_mutex_t lock; /* of the rest, and of each file */
-    uint64_t files, bytes, fetched_bytes;
+    struct tally tally; /* its lock also guards the rest, and each file */
+    uint64_t files, fetched_bytes;
     uint64_t wait_until_ms; /* 0: nothing was unstable yet */
-    struct progress progress;
     enum ctl_exit result;
 };
 
@@ -61,12 +59,12 @@ static const char *describe(int flags)
 
 static bool may_wait(struct warmup *warmup)
 {
-    pthread_mutex_lock(&warmup->lock);
+    pthread_mutex_lock(&warmup->tally.lock);
     if (warmup->wait_until_ms == 0) {
         warmup->wait_until_ms = progress_now_ms() + UNSTABLE_WAIT_MS;
     }
     bool has_time = progress_now_ms() < warmup->wait_until_ms;
-    pthread_mutex_unlock(&warmup->lock);
+    pthread_mutex_unlock(&warmup->tally.lock);
     return has_time;
 }
 
@@ -79,30 +77,30 @@ static void warm_range(struct warmup *warmup, struct file *file, uint64_t offset
     }
     const char *failure = flags < 0 ? strerror(errno) : describe(flags);
     uint64_t len_bytes = MIN(file->size_bytes - offset, CACHE_WARM_BYTES);
-    pthread_mutex_lock(&warmup->lock);
+    pthread_mutex_lock(&warmup->tally.lock);
     if (failure != NULL) {
         file->failure = failure;
     } else {
-        warmup->bytes += len_bytes;
+        warmup->tally.bytes += len_bytes;
         warmup->fetched_bytes += flags & CACHE_WARM_FETCHED ? len_bytes : 0;
-        progress_update(&warmup->progress, warmup->bytes);
+        progress_update(&warmup->tally.progress, warmup->tally.bytes);
     }
-    pthread_mutex_unlock(&warmup->lock);
+    pthread_mutex_unlock(&warmup->tally.lock);
 }
 
 static void fail(struct warmup *warmup, const char *path, const char *why)
 {
-    pthread_mutex_lock(&warmup->lock);
+    pthread_mutex_lock(&warmup->tally.lock);
     warmup->result = ctl_fail(warmup->ctl, "%s: %s", path, why);
-    pthread_mutex_unlock(&warmup->lock);
+    pthread_mutex_unlock(&warmup->tally.lock);
 }
 
 static void file_unref(struct warmup *warmup, struct file *file)
 {
-    pthread_mutex_lock(&warmup->lock);
+    pthread_mutex_lock(&warmup->tally.lock);
     bool is_last = --file->refs == 0;
     warmup->files += is_last && file->failure == NULL;
-    pthread_mutex_unlock(&warmup->lock);
+    pthread_mutex_unlock(&warmup->tally.lock);
     if (!is_last) {
         return;
     }
@@ -125,7 +123,7 @@ static void warm_part(void *arg, unsigned worker, void *take_part)
     free(part);
 }
 
-static void add_file(struct warmup *warmup, struct jobs *jobs, const FTSENT *entry)
+static void add_file(struct warmup *warmup, const FTSENT *entry)
 {
     int fd = open(entry->fts_path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) {
@@ -141,7 +139,7 @@ static void add_file(struct warmup *warmup, struct jobs *jobs, const FTSENT *ent
     for (uint64_t offset = 0; offset < size_bytes; offset += PART_BYTES) {
         struct part *part = ctl_alloc(sizeof(*part));
         *part = (struct part){file, offset};
-        jobs_add(jobs, part);
+        jobs_add(warmup->tally.jobs, part);
     }
     file_unref(warmup, file);
 }
@@ -170,8 +168,7 @@ static uint64_t cached_bytes(const struct stat *st)
 }
 
 /* Stops when the cache is full, because more would only replace what it has just fetched. */
-static void add_tree(struct warmup *warmup, struct jobs *jobs, const char *path,
-                     uint64_t *inout_bytes)
+static void add_tree(struct warmup *warmup, const char *path, uint64_t *inout_bytes)
 {
     uint64_t cache_bytes = find_cache(warmup, path);
     char *paths[] = {ctl_escape(path, false), NULL};
@@ -188,7 +185,7 @@ static void add_tree(struct warmup *warmup, struct jobs *jobs, const char *path,
                 fail(warmup, entry->fts_path, "stopped here, because the data exceeds cache_size");
                 break;
             }
-            add_file(warmup, jobs, entry);
+            add_file(warmup, entry);
         }
     }
     if (tree != NULL) {
@@ -203,13 +200,13 @@ static void report(const struct warmup *warmup)
     if (warmup->ctl->json) {
         cJSON *object = out_object();
         out_add_u64(object, "files", warmup->files);
-        out_add_u64(object, "bytes", warmup->bytes);
+        out_add_u64(object, "bytes", warmup->tally.bytes);
         out_add_u64(object, "fetched_bytes", warmup->fetched_bytes);
         out_json(object);
         return;
     }
     char size[OUT_SIZE_TEXT_BYTES], fetched[OUT_SIZE_TEXT_BYTES];
-    out_size(warmup->bytes, size);
+    out_size(warmup->tally.bytes, size);
     out_size(warmup->fetched_bytes, fetched);
     printf("%s in %s cached, %s of it fetched now\n", size, OUT_COUNT(warmup->files, "file"),
            fetched);
@@ -217,18 +214,16 @@ static void report(const struct warmup *warmup)
 
 enum ctl_exit warmup_run(struct ctl *ctl)
 {
-    struct warmup warmup = {.ctl = ctl, .lock = PTHREAD_MUTEX_INITIALIZER};
-    struct jobs *jobs = jobs_new(warm_part, &warmup);
-    if (jobs == NULL) {
-        return ctl_fail(ctl, "cannot start threads: %s", strerror(errno));
+    struct warmup warmup = {.ctl = ctl};
+    if (!tally_begin(&warmup.tally, ctl, ctl->args[0], warm_part, &warmup)) {
+        return CTL_FAILED;
     }
-    progress_begin(&warmup.progress, ctl->shows_progress, ctl->args[0], UINT64_MAX);
     uint64_t added_bytes = 0;
     for (int i = 0; i < ctl->arg_count; i++) {
-        add_tree(&warmup, jobs, ctl->args[i], &added_bytes);
+        add_tree(&warmup, ctl->args[i], &added_bytes);
     }
-    jobs_end(jobs);
-    progress_end(&warmup.progress, warmup.bytes, true);
+    jobs_end(warmup.tally.jobs);
+    progress_end(&warmup.tally.progress, warmup.tally.bytes, true);
     if (warmup.result == CTL_OK || warmup.files > 0) {
         report(&warmup);
     }

@@ -1,7 +1,5 @@
 #include "copies.h"
 
-#include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,41 +12,29 @@
 #define COPIES_DIRS_FIRST 64u
 
 /* size_bytes: the file's size; copied_bytes: how much of it was sent. */
-static void copies_count(struct copies *copies, uint64_t *counter, uint64_t size_bytes,
+static void copies_count(struct copies *copies, enum tally_outcome outcome, uint64_t size_bytes,
                          uint64_t copied_bytes)
 {
-    pthread_mutex_lock(&copies->lock);
-    ++*counter;
-    copies->bytes += copied_bytes;
-    copies->tree.files = copies->stored + copies->unchanged + copies->failed;
+    copies->tally.counts[outcome]++;
+    pthread_mutex_lock(&copies->tally.lock);
+    copies->tree.files += outcome != TALLY_REMOVED;
     copies->tree.bytes += size_bytes;
     if (atomic_load(&copies->survey.is_complete)) {
         copies->tree.total_files = copies->survey.files;
         copies->tree.total_bytes = copies->survey.bytes;
     }
-    progress_update(&copies->progress, copies->bytes);
-    pthread_mutex_unlock(&copies->lock);
+    pthread_mutex_unlock(&copies->tally.lock);
+    tally_add_bytes(&copies->tally, copied_bytes);
 }
 
 void copies_unchanged(struct copies *copies, uint64_t size_bytes)
 {
-    copies_count(copies, &copies->unchanged, size_bytes, 0);
+    copies_count(copies, TALLY_UNCHANGED, size_bytes, 0);
 }
 
 void copies_failed(struct copies *copies)
 {
-    copies_count(copies, &copies->failed, 0, 0);
-}
-
-void copies_say(const struct copies *copies, const char *what, const char *path)
-{
-    if (copies->context.ctl->json)
-        return;
-    flockfile(stdout);
-    printf("%s ", what);
-    out_name(copies->context.ctl, path);
-    putchar('\n');
-    funlockfile(stdout);
+    copies_count(copies, TALLY_FAILED, 0, 0);
 }
 
 static void warn(struct copies *copies, enum warning warning, const char *reason)
@@ -227,7 +213,7 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
         file.wanted.gid = copies->target_gid; /* not the group of a setgid directory */
     }
     if (copies->is_dry) {
-        copies_say(copies, "copy", job->to);
+        tally_say(copies->context.ctl, "copy", job->to);
     } else if (job->file.kind == SIDE_LINK) {
         result = copy_link(copies, job->from, &file);
     } else if (job->file.kind == SIDE_OTHER) {
@@ -239,7 +225,7 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
         result = copy_metadata(copies, job, &file);
     }
     if (result == CTL_OK) {
-        copies_count(copies, &copies->stored, file.wanted.size_bytes, file.wanted.size_bytes);
+        copies_count(copies, TALLY_COPIED, file.wanted.size_bytes, file.wanted.size_bytes);
     }
     return result;
 }
@@ -333,7 +319,7 @@ static enum side_result copies_link(struct copies *copies, unsigned worker,
     }
     if (copies->is_dry) {
         if (!copies->master_is_old) {
-            copies_say(copies, "link", job->to);
+            tally_say(copies->context.ctl, "link", job->to);
         } else {
             result = SIDE_REFUSED;
         }
@@ -347,8 +333,7 @@ static enum side_result copies_link(struct copies *copies, unsigned worker,
     }
     if (result == SIDE_DONE) {
         bool had_data = compare_size_and_time(job) && !job->there.may_be_lost;
-        copies_count(copies, had_data ? &copies->unchanged : &copies->stored, job->file.size_bytes,
-                     0);
+        copies_count(copies, had_data ? TALLY_UNCHANGED : TALLY_COPIED, job->file.size_bytes, 0);
     } else if (result == SIDE_FAILED) {
         copies_failed(copies);
     }
@@ -389,9 +374,9 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
         copies_copy_names(copies, worker, copy);
     } else if (!ctl_is_over(copies->context.ctl)) {
         if (copies->is_dry)
-            copies_say(copies, "remove", copy->to);
+            tally_say(copies->context.ctl, "remove", copy->to);
         if (copies->is_dry || copies->to->remove(&copies->context, copy->to) == CTL_OK)
-            copies_count(copies, &copies->removed, 0, 0);
+            copies_count(copies, TALLY_REMOVED, 0, 0);
         else
             copies_failed(copies);
     }
@@ -406,12 +391,10 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
 
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name)
 {
-    pthread_mutex_init(&copies->lock, NULL);
-    progress_begin(&copies->progress, copies->context.ctl->shows_progress, name, UINT64_MAX);
-    copies->progress.tree = &copies->tree;
-    copies->jobs = jobs_new(copies_run, copies);
-    if (!copies->jobs)
-        return ctl_fail(copies->context.ctl, "cannot start threads: %s", strerror(errno));
+    if (!tally_begin(&copies->tally, copies->context.ctl, name, copies_run, copies)) {
+        return CTL_FAILED;
+    }
+    copies->tally.progress.tree = &copies->tree;
     if (copies->from == &side_local && !local_xattr_is_available()) {
         warn(copies, WARNING_XATTRS, "/proc is not mounted");
     }
@@ -433,7 +416,7 @@ void copies_add(struct copies *copies, const struct copy_job *job)
         copy = hard_links_take_oldest(&copies->hard_links);
     }
     if (copy) {
-        jobs_add(copies->jobs, copy);
+        jobs_add(copies->tally.jobs, copy);
     }
 }
 
@@ -445,7 +428,7 @@ void copies_remove(struct copies *copies, char *take_path)
         copy->next = copies->removals;
         copies->removals = copy;
     } else {
-        jobs_add(copies->jobs, copy);
+        jobs_add(copies->tally.jobs, copy);
     }
 }
 
@@ -487,7 +470,7 @@ enum ctl_exit copies_make_dir(struct copies *copies, struct copy_job *job, bool 
                             .mode =
                                 (job->file.mode & ~(has_more ? S_IRWXG | S_IRWXO : 0U)) | S_IRWXU};
     if (copies->is_dry) {
-        copies_say(copies, "mkdir", job->to);
+        tally_say(copies->context.ctl, "mkdir", job->to);
         return CTL_OK;
     }
     enum ctl_exit result = copies->to->make_dir(&copies->context, job->to, job->there.mode);
@@ -507,61 +490,38 @@ enum ctl_exit copies_make_dir(struct copies *copies, struct copy_job *job, bool 
 
 size_t copies_note_dir(struct copies *copies, const struct copy_job *job)
 {
-    if (copies->dir_count == copies->dir_max) {
+    if (copies->tally.directories == copies->dir_max) {
         size_t max = copies->dir_max ? 2 * copies->dir_max : COPIES_DIRS_FIRST;
         struct copies_dir *dirs = ctl_alloc(max * sizeof *dirs);
-        if (copies->dir_count > 0)
-            memcpy(dirs, copies->dirs, copies->dir_count * sizeof *dirs);
+        if (copies->tally.directories > 0)
+            memcpy(dirs, copies->dirs, copies->tally.directories * sizeof *dirs);
         free(copies->dirs);
         copies->dirs = dirs;
         copies->dir_max = max;
     }
-    copies->dirs[copies->dir_count] =
+    copies->dirs[copies->tally.directories] =
         (struct copies_dir){.path = ctl_escape(job->to, false),
                             .from = job->file.has_xattrs ? ctl_escape(job->from, false) : NULL,
                             .wanted = job->file,
                             .now = job->there};
-    return copies->dir_count++;
+    return copies->tally.directories++;
 }
 
 static void copies_tell(const struct copies *copies, const char *path)
 {
-    char size[OUT_SIZE_TEXT_BYTES];
     if (copies->context.ctl->json) {
-        cJSON *object = out_object();
-        out_add_text(object, "path", path);
-        out_add_u64(object, "files", copies->stored);
-        out_add_u64(object, "size", copies->bytes);
-        out_add_u64(object, "unchanged", copies->unchanged);
-        if (copies->deletes)
-            out_add_u64(object, "removed", copies->removed);
-        out_add_u64(object, "failed", copies->failed);
-        out_add_u64(object, "directories", copies->dir_count);
-        out_json(object);
-        return;
+        out_json(tally_json(&copies->tally, path, copies->deletes));
+    } else if (!copies->is_quiet) {
+        tally_print(&copies->tally, copies->is_dry, true);
+        putchar('\n');
     }
-    if (copies->is_quiet) {
-        return;
-    }
-    out_size(copies->bytes, size);
-    printf("%" PRIu64 " %s in %zu %s %s, %s", copies->stored,
-           copies->stored == 1 ? "file" : "files", copies->dir_count,
-           copies->dir_count == 1 ? "directory" : "directories",
-           copies->is_dry ? "to be copied" : "copied", size);
-    if (copies->unchanged)
-        printf("; %" PRIu64 " already up to date", copies->unchanged);
-    if (copies->removed)
-        printf("; %" PRIu64 " %s", copies->removed, copies->is_dry ? "to be removed" : "removed");
-    if (copies->failed)
-        printf("; %" PRIu64 " not copied", copies->failed);
-    putchar('\n');
 }
 
 /* The deepest first: a directory's final mode may lock us out. */
 static enum ctl_exit copies_end_dirs(struct copies *copies, bool is_over)
 {
     enum ctl_exit result = CTL_OK;
-    for (size_t i = copies->dir_count; i > 0; i--) {
+    for (size_t i = copies->tally.directories; i > 0; i--) {
         const struct copies_dir *dir = &copies->dirs[i - 1];
         struct metadata metadata = metadata_of(copies, &(struct copy_job){.from = dir->from,
                                                                           .to = dir->path,
@@ -580,9 +540,9 @@ enum ctl_exit copies_end(struct copies *copies, const char *path)
 {
     /* These have further names outside the source. */
     while (copies->hard_links.held_count > 0) {
-        jobs_add(copies->jobs, hard_links_take_oldest(&copies->hard_links));
+        jobs_add(copies->tally.jobs, hard_links_take_oldest(&copies->hard_links));
     }
-    jobs_end(copies->jobs);
+    jobs_end(copies->tally.jobs);
     run_removals(copies);
     survey_end(&copies->survey);
     bool is_over = ctl_is_over(copies->context.ctl);
@@ -590,10 +550,10 @@ enum ctl_exit copies_end(struct copies *copies, const char *path)
         copies->tree.total_files = copies->tree.files;
         copies->tree.total_bytes = copies->tree.bytes;
     }
-    progress_end(&copies->progress, copies->bytes, is_over || copies->failed > 0);
+    bool has_failed = is_over || copies->tally.counts[TALLY_FAILED] > 0;
+    progress_end(&copies->tally.progress, copies->tally.bytes, has_failed);
     enum ctl_exit result = copies_end_dirs(copies, is_over);
     if (!is_over)
         copies_tell(copies, path);
-    pthread_mutex_destroy(&copies->lock);
-    return is_over || copies->failed > 0 ? CTL_FAILED : result;
+    return has_failed ? CTL_FAILED : result;
 }

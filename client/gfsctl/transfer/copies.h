@@ -9,9 +9,7 @@
 #ifndef GFSCTL_COPIES_H
 #define GFSCTL_COPIES_H
 
-#include <pthread.h>
-
-#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/tree/tree.h"
 #include "hard_links.h"
 #include "survey.h"
 #include "warnings.h"
@@ -35,7 +33,6 @@ struct copies {
     bool is_dry;        /* only says what it would do */
     bool keeps_acls;    /* the target has a default ACL of its own, so `deletes` spares ACLs */
     bool master_is_old; /* it has no hard links, special files, attributes or nanoseconds */
-    struct jobs *jobs;
 
     struct warnings warnings;
     atomic_bool has_lost_source; /* a file without good replicas could not be copied */
@@ -46,18 +43,15 @@ struct copies {
     void (*inspect)(struct copies *copies, const char *path, const struct side_entry *source);
     struct side_entry usual; /* these two: see losses.h */
     bool is_identified;
-    uint32_t uid, gid; /* ours, on the source's side */
-    struct copies_dir *dirs;
-    size_t dir_count, dir_max;
+    uint32_t uid, gid;       /* ours, on the source's side */
+    struct copies_dir *dirs; /* tally.directories of them */
+    size_t dir_max;
     struct hard_links hard_links;
     struct copy_job *removals; /* postponed until the source has proved readable */
 
-    pthread_mutex_t lock; /* of the rest */
-    struct progress progress;
-    struct progress_tree tree;
+    struct tally tally;
+    struct progress_tree tree; /* under its lock */
     struct survey survey;
-    uint64_t stored, unchanged, removed, failed;
-    uint64_t bytes;
 };
 
 /* source: the tree, or NULL for one file; name: for the line of progress. Both are borrowed. */
@@ -76,7 +70,6 @@ bool copies_is_up_to_date(const struct copies *copies, const struct copy_job *jo
 /* What the copy of `entry` should be like, given what is there now. */
 struct side_entry copies_wanted(struct copies *copies, const struct side_entry *entry,
                                 const struct side_entry *there);
-void copies_say(const struct copies *copies, const char *what, const char *path);
 
 /* Any thread. */
 void copies_unchanged(struct copies *copies, uint64_t size_bytes);

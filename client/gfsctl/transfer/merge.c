@@ -92,7 +92,7 @@ static bool merge_may_remove(const struct copies *copies, const char *to,
 static bool merge_remove(const struct copies *copies, const char *to, struct side_entry *there)
 {
     if (copies->is_dry) {
-        copies_say(copies, "remove", to);
+        tally_say(copies->context.ctl, "remove", to);
     } else if (copies->to->remove(&copies->context, to) != CTL_OK) {
         return false;
     }
@@ -155,11 +155,11 @@ static void merge_entry(struct merge_level *level, const struct side_entry *entr
         /* Replacing an object adds its version below .s3, where the source may have it too. */
         bool goes_alone = strcmp(entry->name, GFS_OBJECT_PRIVATE_DIR) == 0;
         if (goes_alone) {
-            jobs_wait(copies->jobs);
+            jobs_wait(copies->tally.jobs);
         }
         merge_dir(copies, job, copies->dirs[level->number].now.mode & S_ISGID);
         if (goes_alone) {
-            jobs_wait(copies->jobs);
+            jobs_wait(copies->tally.jobs);
         }
     } else if (copies_is_up_to_date(copies, &job)) {
         copies_unchanged(copies, entry->size_bytes);
