@@ -17,9 +17,7 @@ static void add_limit(void *arg, const struct gfs_tenant_load *load)
     limit.name = (char *)load->name;
     limit.requests_per_s = load->limit_requests_per_s;
     limit.bytes_per_s = load->limit_bytes_per_s;
-    accounts->limits =
-        entry_grow(accounts->limits, accounts->n_limits, sizeof(Gfs__ArchiveRateLimit *));
-    accounts->limits[accounts->n_limits++] = entry_clone(&limit);
+    MEMORY_APPEND(accounts->limits, accounts->n_limits, entry_clone(&limit));
 }
 
 /* NULL: it failed. */

@@ -42,7 +42,7 @@ static bool read_block(struct seal *seal, int fd, uint64_t number, uint8_t ret_b
         err = seal_open(seal, &(struct seal_place){&place, sizeof place}, slot.sealed,
                         len_bytes + SEAL_EXTRA_BYTES, ret_block);
     }
-    entry_need_memory(err == GFS_OK || err == GFS_ERR_CORRUPT);
+    memory_check(err == GFS_OK || err == GFS_ERR_CORRUPT);
     len_bytes = err == GFS_OK ? len_bytes : 0;
     memset(ret_block + len_bytes, 0, BLOCK_BYTES - len_bytes);
     return got >= 0;
@@ -68,8 +68,8 @@ bool blocks_write(struct seal *seal, int fd, uint64_t offset, const void *bytes,
     assert(offset % BLOCK_BYTES == 0 && len_bytes <= BLOCK_BYTES);
     struct slot slot = {.length = htole32((uint32_t)len_bytes)};
     const uint64_t place = htole64(offset / BLOCK_BYTES);
-    entry_need_memory(seal_close(seal, &(struct seal_place){&place, sizeof place}, bytes, len_bytes,
-                                 slot.sealed) == GFS_OK);
+    memory_check(seal_close(seal, &(struct seal_place){&place, sizeof place}, bytes, len_bytes,
+                            slot.sealed) == GFS_OK);
     for (size_t at = 0; at < len_bytes + EXTRA_BYTES;) {
         ssize_t done = pwrite(fd, (const char *)&slot + at, len_bytes + EXTRA_BYTES - at,
                               (off_t)(blocks_stored_bytes(offset) + at));

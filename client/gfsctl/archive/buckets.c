@@ -167,7 +167,7 @@ static bool keep_tags(const struct run *run, const struct run_pair *file)
         return false;
     }
     ProtobufCBinaryData record = {0};
-    entry_need_memory(object_copy_tags(archived, now, &record));
+    memory_check(object_copy_tags(archived, now, &record));
     bool keeps = entry_compare_bytes(record, archived) != 0 &&
                  policy_uses_tags(run->target.ctl->fs, file->to);
     if (keeps) {
@@ -194,7 +194,7 @@ static void bind_acl(const struct run *run, const struct run_pair *file)
         root != NULL ? strtok_r(root + strlen(TREE_BUCKETS_DIR), "/", &rest) : NULL;
     if (bucket != NULL) {
         char *bound = object_acl_bind(acl, bucket);
-        entry_need_memory(bound != NULL);
+        memory_check(bound != NULL);
         entry_set_xattr(file->source, BUCKET_ACL_XATTR, bound, bound != NULL ? strlen(bound) : 0);
         free(bound);
     }

@@ -20,9 +20,8 @@ static const struct seal_place KEY_PLACE = {KEY_NAME, sizeof KEY_NAME};
 static void derive(struct tree *archive, const struct key_file *file)
 {
     uint8_t key[SEAL_KEY_BYTES];
-    entry_need_memory(
-        auth_passphrase_key(archive->passphrase, file->salt, sizeof file->salt, key) &&
-        seal_new(key, &archive->seal) == GFS_OK);
+    memory_check(auth_passphrase_key(archive->passphrase, file->salt, sizeof file->salt, key) &&
+                 seal_new(key, &archive->seal) == GFS_OK);
     explicit_bzero(key, sizeof key);
 }
 
@@ -61,8 +60,8 @@ static bool create_key(struct tree *archive, bool is_dry)
     struct key_file file;
     uuid_make(file.salt);
     derive(archive, &file);
-    entry_need_memory(
-        seal_close(archive->seal, &KEY_PLACE, file.salt, sizeof file.salt, file.check) == GFS_OK);
+    memory_check(seal_close(archive->seal, &KEY_PLACE, file.salt, sizeof file.salt, file.check) ==
+                 GFS_OK);
     char *path = ctl_join(archive->store, KEY_NAME);
     bool is_done = is_dry || whole_file_replace(path, 0600, &file, sizeof file) ||
                    data_give_up(archive->ctl, path);

@@ -6,14 +6,6 @@
 
 #include "common/objects/objects.h"
 
-void entry_need_memory(bool has_it)
-{
-    if (!has_it) {
-        (void)fputs("gfsctl: out of memory\n", stderr);
-        exit(CTL_FAILED);
-    }
-}
-
 ProtobufCBinaryData entry_pack(const void *msg)
 {
     uint8_t *packed = ctl_alloc(protobuf_c_message_get_packed_size(msg) + 1);
@@ -25,7 +17,7 @@ void *entry_clone(const void *msg)
     const ProtobufCMessage *base = msg;
     const ProtobufCBinaryData packed = entry_pack(msg);
     void *clone = protobuf_c_message_unpack(base->descriptor, NULL, packed.len, packed.data);
-    entry_need_memory(clone != NULL);
+    memory_check(clone != NULL);
     free(packed.data);
     return clone;
 }
@@ -60,18 +52,10 @@ int entry_compare_bytes(ProtobufCBinaryData a, ProtobufCBinaryData b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-void *entry_grow(void *take_array, size_t count, size_t element_bytes)
-{
-    void *array =
-        powerof2(count) ? reallocarray(take_array, MAX(2 * count, 1), element_bytes) : take_array;
-    entry_need_memory(array != NULL);
-    return array;
-}
-
 void entry_make_id(const char *text, uint8_t ret_id[ENTRY_ID_BYTES])
 {
     uint8_t digest[AUTH_SHA256_BYTES];
-    entry_need_memory(auth_sha256(text, strlen(text), digest));
+    memory_check(auth_sha256(text, strlen(text), digest));
     memcpy(ret_id, digest, ENTRY_ID_BYTES);
 }
 

@@ -8,10 +8,7 @@
 #define ENTRY_ID_BYTES      16U
 #define ENTRY_ID_TEXT_BYTES (2 * ENTRY_ID_BYTES + 1)
 
-/* Ends the program unless it has; the functions below do so too. */
-void entry_need_memory(bool has_it);
-
-/* These work on any message. */
+/* These work on any message. All functions here end the program when memory is out. */
 ProtobufCBinaryData entry_pack(const void *msg);
 void *entry_clone(const void *msg);
 void entry_free(void *msg);
@@ -19,8 +16,6 @@ bool entry_equal(const void *a, const void *b);
 
 ProtobufCBinaryData entry_bytes(const void *data, size_t len_bytes);
 int entry_compare_bytes(ProtobufCBinaryData a, ProtobufCBinaryData b);
-/* Makes room for one more in an array that only this function has grown. */
-void *entry_grow(void *take_array, size_t count, size_t element_bytes);
 /* The start of the text's SHA-256. */
 void entry_make_id(const char *text, uint8_t ret_id[ENTRY_ID_BYTES]);
 void entry_id_text(const uint8_t id[ENTRY_ID_BYTES], char ret_text[ENTRY_ID_TEXT_BYTES]);

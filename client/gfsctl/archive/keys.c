@@ -55,8 +55,7 @@ static void add_inside(Gfs__AccessKeysReply *list, const Gfs__AccessKeysReply *f
         key.created_ms = 0; /* these two differ in a copy */
         key.imported = false;
         if (key.usable && key.directory != NULL) {
-            list->keys = entry_grow(list->keys, list->n_keys, sizeof(Gfs__AccessKey *));
-            list->keys[list->n_keys++] = entry_clone(&key);
+            MEMORY_APPEND(list->keys, list->n_keys, entry_clone(&key));
         }
     }
 }

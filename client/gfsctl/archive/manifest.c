@@ -70,8 +70,8 @@ static ProtobufCBinaryData pack(const struct manifest *manifest, uint64_t offset
     }
     const uint64_t place[] = {htole64(offset), 0};
     uint8_t *sealed = ctl_alloc(plain.len + SEAL_EXTRA_BYTES);
-    entry_need_memory(seal_close(manifest->seal, &(struct seal_place){place, sizeof place},
-                                 plain.data, plain.len, sealed) == GFS_OK);
+    memory_check(seal_close(manifest->seal, &(struct seal_place){place, sizeof place}, plain.data,
+                            plain.len, sealed) == GFS_OK);
     free(plain.data);
     return (ProtobufCBinaryData){plain.len + SEAL_EXTRA_BYTES, sealed};
 }

@@ -50,8 +50,7 @@ static bool keep(const struct run_pair *dir, stays_fn *stays)
             wanted = now;
         }
         if (wanted != NULL) {
-            list = entry_grow(list, count, sizeof(Gfs__PolicyChange *));
-            list[count++] = entry_clone(wanted);
+            MEMORY_APPEND(list, count, entry_clone(wanted));
         }
     }
     for (size_t i = 0; i < source->n_policy; i++) {

@@ -32,10 +32,9 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
         if (either == NULL) {
             return;
         }
-        level->pairs = entry_grow(level->pairs, level->count, sizeof *level->pairs);
-        level->pairs[level->count++] =
-            (struct run_pair){entry_path(dir->from, either), entry_path(dir->to, either), source,
-                              target};
+        const struct run_pair pair = {entry_path(dir->from, either), entry_path(dir->to, either),
+                                      source, target};
+        MEMORY_APPEND(level->pairs, level->count, pair);
         i += source != NULL;
         j += target != NULL;
     }

@@ -1,6 +1,5 @@
 #include "to_cluster.h"
 
-#include <assert.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +17,7 @@
 
 /* A file with several names. */
 struct linked {
-    uint8_t id[ENTRY_ID_BYTES];
+    bool is_known;
     atomic_uint_least64_t inode; /* of its copy; 0: there is none yet */
     bool is_object;              /* the copy has an object's record */
 };
@@ -26,7 +25,7 @@ struct linked {
 struct walk {
     struct run *run;
     struct staging staging;
-    void *sources, *targets; /* trees of struct linked: those that the walk has met */
+    void *sources, *targets; /* those with several names that the walk has seen */
     bool has_warned_of_retention;
 };
 
@@ -52,26 +51,6 @@ static void run_job(void *arg, unsigned worker, void *take_job)
     free(job);
 }
 
-static int compare_linked(const void *a, const void *b)
-{
-    return memcmp(a, b, ENTRY_ID_BYTES);
-}
-
-static struct linked *meet(void **tree, const void *id, size_t id_bytes, bool *ret_is_known)
-{
-    struct linked *linked = ctl_alloc(sizeof *linked);
-    *linked = (struct linked){0};
-    memcpy(linked->id, id, id_bytes);
-    struct linked **found = tsearch(linked, tree, compare_linked);
-    entry_need_memory(found != NULL);
-    assert(found != NULL);
-    *ret_is_known = *found != linked;
-    if (*ret_is_known) {
-        free(linked);
-    }
-    return *found;
-}
-
 /* Only a name in a bucket comes with the record that keeps the ETag. */
 static enum tally_outcome add_name(const struct place *place, struct linked *linked)
 {
@@ -93,11 +72,12 @@ static void visit_file(struct walk *walk, const struct place *place)
     buckets_keep_restrictions(run, place->pair);
     permissions_keep(run, place->pair);
     if (source->has_links) {
-        bool is_known = false;
-        job.linked = meet(&walk->sources, source->content_id.data, ENTRY_ID_BYTES, &is_known);
-        if (is_known && job.linked->inode == 0) {
+        job.linked = seen_record(&walk->sources, source->content_id.data, ENTRY_ID_BYTES,
+                                 sizeof *job.linked);
+        if (job.linked->is_known && job.linked->inode == 0) {
             jobs_wait(run->tally.jobs);
         }
+        job.linked->is_known = true;
         if (job.linked->inode != 0) {
             run_count(run, add_name(place, job.linked), place->pair->to);
             return;
@@ -105,7 +85,7 @@ static void visit_file(struct walk *walk, const struct place *place)
         job.linked->is_object = entry_xattr(source, OBJECT_RECORD_XATTR).len > 0;
     }
     if (target != NULL && target->has_links) {
-        (void)meet(&walk->targets, &target->inode, sizeof target->inode, &job.place.is_shared);
+        job.place.is_shared = seen_before(&walk->targets, &target->inode, sizeof target->inode);
     }
     jobs_add(run->tally.jobs, memcpy(ctl_alloc(sizeof job), &job, sizeof job));
 }

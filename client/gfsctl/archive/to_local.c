@@ -90,7 +90,7 @@ static void write_listing(struct backup *backup, const struct run_level *level,
         }
         listing.entries[listing.n_entries++] = entry;
         if (entry_is_file(entry)) {
-            backup->used = entry_grow(backup->used, backup->used_count, sizeof *backup->used);
+            backup->used = memory_grow(backup->used, backup->used_count, sizeof *backup->used);
             memcpy(&backup->used[backup->used_count++], entry->content_id.data, ENTRY_ID_BYTES);
         }
     }

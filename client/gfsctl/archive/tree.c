@@ -34,8 +34,7 @@ static bool is_served(const struct tree *tree, const char *path)
 static void add_served(struct tree *tree, const char *path)
 {
     if (!is_served(tree, path)) {
-        tree->served = entry_grow(tree->served, tree->served_count, sizeof(char *));
-        tree->served[tree->served_count++] = ctl_escape(path, false);
+        MEMORY_APPEND(tree->served, tree->served_count, ctl_escape(path, false));
     }
 }
 
@@ -160,8 +159,7 @@ static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
             if (has_objects && entry_is_file(entry)) {
                 entry_fix_identity(entry);
             }
-            all->entries = entry_grow(all->entries, all->n_entries, sizeof(Gfs__ArchiveEntry *));
-            all->entries[all->n_entries++] = entry;
+            MEMORY_APPEND(all->entries, all->n_entries, entry);
             page->entries[i] = NULL;
         }
         entry_free(page);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/tree/tree.h"
 #include "files.h"
 #include "gfs_coding.h"
 
@@ -25,7 +25,7 @@ struct run {
     pthread_mutex_t lock; /* for stdout and all below */
     uint64_t counts[RESULTS];
     uint64_t single; /* equal chunks that have only one replica */
-    void *reasons;   /* a tsearch tree of the reasons for incomplete chunks that were shown */
+    void *reasons;   /* the reasons for incomplete chunks that were shown */
     cJSON *findings;
     bool failed;
     atomic_bool given_up;
@@ -54,19 +54,11 @@ static const char *reason_text(uint32_t error)
     }
 }
 
-static int compare_texts(const void *one, const void *other)
-{
-    return strcmp(one, other);
-}
-
 static bool note_reason(struct run *run, char *take_text)
 {
-    char **found = tsearch(take_text, &run->reasons, compare_texts);
-    if (found && *found == take_text) {
-        return true;
-    }
+    bool is_new = !seen_before(&run->reasons, take_text, strlen(take_text));
     free(take_text);
-    return !found;
+    return is_new;
 }
 
 /* A server that is down would otherwise fill the output with all of its chunks. */

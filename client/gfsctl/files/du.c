@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
-#include "client/gfsctl/core/core.h"
+#include "client/gfsctl/tree/tree.h"
 #include "client/gfsctl/users/users.h"
 #include "files.h"
 #include "gfs_coding.h"
@@ -25,7 +25,7 @@ struct du_user {
 };
 
 struct du_walk {
-    void *seen; /* for du_is_repeated */
+    void *seen; /* the files with several names */
     struct du_user *users;
 };
 
@@ -143,27 +143,6 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
     putchar('\n');
 }
 
-static int du_compare(const void *a, const void *b)
-{
-    uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
-    return (first > second) - (first < second);
-}
-
-bool du_is_repeated(void **seen, uint64_t number, uint64_t link_count)
-{
-    if (link_count <= 1) {
-        return false;
-    }
-    uint64_t *inode = ctl_alloc(sizeof *inode);
-    *inode = number;
-    uint64_t **found = tsearch(inode, seen, du_compare);
-    bool is_repeated = found && *found != inode;
-    if (!found || is_repeated) {
-        free(inode);
-    }
-    return is_repeated;
-}
-
 /* Adds up what is at `path`. Directories that are at most `levels` further down get a line of their
  * own, after those in them. The recursion is as deep as the longest path. */
 static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
@@ -184,7 +163,8 @@ static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const str
     sum.directories = 1;
     du_add_to_user(walk, attr->uid, &sum);
     while (result == CTL_OK && (err = gfs_readdir_inode(dir, &entry, &inode)) == GFS_OK) {
-        if (!S_ISDIR(inode.mode) && du_is_repeated(&walk->seen, inode.inode, inode.nlink)) {
+        if (!S_ISDIR(inode.mode) && inode.nlink > 1 &&
+            seen_before(&walk->seen, &inode.inode, sizeof inode.inode)) {
             continue;
         }
         struct du_sum below = {0};

@@ -34,8 +34,6 @@ enum ctl_exit names_setgoal(struct ctl *ctl);
 enum ctl_exit quotas_run(struct ctl *ctl);
 enum ctl_exit du_check(struct ctl *ctl);
 enum ctl_exit du_run(struct ctl *ctl);
-/* Whether another name of the file was counted. *seen: a tsearch tree of inode numbers. */
-bool du_is_repeated(void **seen, uint64_t number, uint64_t link_count);
 enum ctl_exit tree_tree(struct ctl *ctl);
 enum ctl_exit append_run(struct ctl *ctl);
 enum ctl_exit tail_check(struct ctl *ctl);

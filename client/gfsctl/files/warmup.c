@@ -176,11 +176,12 @@ static void add_tree(struct warmup *warmup, const char *path, uint64_t *inout_by
     void *seen = NULL;
     FTS *tree = cache_bytes > 0 ? fts_open(paths, how, NULL) : NULL;
     for (const FTSENT *entry; tree != NULL && (entry = fts_read(tree)) != NULL;) {
+        const struct stat *st = entry->fts_statp;
         if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR || entry->fts_info == FTS_NS) {
             fail(warmup, entry->fts_path, strerror(entry->fts_errno));
         } else if (entry->fts_info == FTS_F &&
-                   !du_is_repeated(&seen, entry->fts_statp->st_ino, entry->fts_statp->st_nlink)) {
-            *inout_bytes += cached_bytes(entry->fts_statp);
+                   (st->st_nlink <= 1 || !seen_before(&seen, &st->st_ino, sizeof st->st_ino))) {
+            *inout_bytes += cached_bytes(st);
             if (*inout_bytes > cache_bytes) {
                 fail(warmup, entry->fts_path, "stopped here, because the data exceeds cache_size");
                 break;

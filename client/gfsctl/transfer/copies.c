@@ -9,8 +9,6 @@
 #include "local_xattr.h"
 #include "metadata.h"
 
-#define COPIES_DIRS_FIRST 64u
-
 /* size_bytes: the file's size; copied_bytes: how much of it was sent. */
 static void copies_count(struct copies *copies, enum tally_outcome outcome, uint64_t size_bytes,
                          uint64_t copied_bytes)
@@ -366,19 +364,26 @@ static void copies_copy_names(struct copies *copies, unsigned worker, struct cop
     }
 }
 
+static void remove_target(struct copies *copies, const char *path)
+{
+    if (ctl_is_over(copies->context.ctl)) {
+        return;
+    }
+    if (copies->is_dry) {
+        tally_say(copies->context.ctl, "remove", path);
+    }
+    bool is_removed = copies->is_dry || copies->to->remove(&copies->context, path) == CTL_OK;
+    copies_count(copies, is_removed ? TALLY_REMOVED : TALLY_FAILED, 0, 0);
+}
+
 static void copies_run(void *arg, unsigned worker, void *take_job)
 {
     struct copies *copies = arg;
     struct copy_job *copy = take_job;
-    if (copy->from && !ctl_is_over(copies->context.ctl)) {
-        copies_copy_names(copies, worker, copy);
+    if (!copy->from) {
+        remove_target(copies, copy->to);
     } else if (!ctl_is_over(copies->context.ctl)) {
-        if (copies->is_dry)
-            tally_say(copies->context.ctl, "remove", copy->to);
-        if (copies->is_dry || copies->to->remove(&copies->context, copy->to) == CTL_OK)
-            copies_count(copies, TALLY_REMOVED, 0, 0);
-        else
-            copies_failed(copies);
+        copies_copy_names(copies, worker, copy);
     }
     while (copy) {
         struct copy_job *next = copy->next;
@@ -422,12 +427,11 @@ void copies_add(struct copies *copies, const struct copy_job *job)
 
 void copies_remove(struct copies *copies, char *take_path)
 {
-    struct copy_job *copy = ctl_alloc(sizeof *copy);
-    *copy = (struct copy_job){.to = take_path};
     if (copies->from == &side_cluster) {
-        copy->next = copies->removals;
-        copies->removals = copy;
+        MEMORY_APPEND(copies->removals, copies->removal_count, take_path);
     } else {
+        struct copy_job *copy = ctl_alloc(sizeof *copy);
+        *copy = (struct copy_job){.to = take_path};
         jobs_add(copies->tally.jobs, copy);
     }
 }
@@ -435,27 +439,18 @@ void copies_remove(struct copies *copies, char *take_path)
 /* In the order of the walk. */
 static void run_removals(struct copies *copies)
 {
-    struct copy_job *list = NULL;
-    for (struct copy_job *job; (job = copies->removals);) {
-        copies->removals = job->next;
-        job->next = list;
-        list = job;
-    }
     bool is_unsafe = atomic_load(&copies->has_lost_source);
-    if (list && is_unsafe && !ctl_is_over(copies->context.ctl)) {
+    if (copies->removal_count > 0 && is_unsafe && !ctl_is_over(copies->context.ctl)) {
         ctl_fail(copies->context.ctl,
                  "--delete was skipped, because the source has unreadable files");
     }
-    for (struct copy_job *job; (job = list);) {
-        list = job->next;
-        job->next = NULL;
-        if (is_unsafe) {
-            free(job->to);
-            free(job);
-        } else {
-            copies_run(copies, 0, job);
+    for (size_t i = 0; i < copies->removal_count; i++) {
+        if (!is_unsafe) {
+            remove_target(copies, copies->removals[i]);
         }
+        free(copies->removals[i]);
     }
+    free(copies->removals);
 }
 
 /* A directory with attributes is private until it has its access ACL. It gets its default ACL at
@@ -490,21 +485,11 @@ enum ctl_exit copies_make_dir(struct copies *copies, struct copy_job *job, bool 
 
 size_t copies_note_dir(struct copies *copies, const struct copy_job *job)
 {
-    if (copies->tally.directories == copies->dir_max) {
-        size_t max = copies->dir_max ? 2 * copies->dir_max : COPIES_DIRS_FIRST;
-        struct copies_dir *dirs = ctl_alloc(max * sizeof *dirs);
-        if (copies->tally.directories > 0)
-            memcpy(dirs, copies->dirs, copies->tally.directories * sizeof *dirs);
-        free(copies->dirs);
-        copies->dirs = dirs;
-        copies->dir_max = max;
-    }
-    copies->dirs[copies->tally.directories] =
-        (struct copies_dir){.path = ctl_escape(job->to, false),
-                            .from = job->file.has_xattrs ? ctl_escape(job->from, false) : NULL,
-                            .wanted = job->file,
-                            .now = job->there};
-    return copies->tally.directories++;
+    struct copy_job dir = *job;
+    dir.to = ctl_escape(job->to, false);
+    dir.from = job->file.has_xattrs ? ctl_escape(job->from, false) : NULL; /* only they need it */
+    MEMORY_APPEND(copies->dirs, copies->tally.directories, dir);
+    return copies->tally.directories - 1;
 }
 
 static void copies_tell(const struct copies *copies, const char *path)
@@ -522,14 +507,11 @@ static enum ctl_exit copies_end_dirs(struct copies *copies, bool is_over)
 {
     enum ctl_exit result = CTL_OK;
     for (size_t i = copies->tally.directories; i > 0; i--) {
-        const struct copies_dir *dir = &copies->dirs[i - 1];
-        struct metadata metadata = metadata_of(copies, &(struct copy_job){.from = dir->from,
-                                                                          .to = dir->path,
-                                                                          .file = dir->wanted,
-                                                                          .there = dir->now});
+        const struct copy_job *dir = &copies->dirs[i - 1];
+        struct metadata metadata = metadata_of(copies, dir);
         if (!copies->is_dry && !is_over && metadata_apply(&metadata) != CTL_OK)
             result = CTL_FAILED;
-        free(dir->path);
+        free(dir->to);
         free(dir->from);
     }
     free(copies->dirs);

@@ -14,12 +14,6 @@
 #include "survey.h"
 #include "warnings.h"
 
-struct copies_dir {
-    char *path;                    /* where it is made */
-    char *from;                    /* NULL: the source has no extended attributes */
-    struct side_entry wanted, now; /* without their names */
-};
-
 struct copies {
     /* set when made, then only read */
     struct side_context context;
@@ -43,11 +37,11 @@ struct copies {
     void (*inspect)(struct copies *copies, const char *path, const struct side_entry *source);
     struct side_entry usual; /* these two: see losses.h */
     bool is_identified;
-    uint32_t uid, gid;       /* ours, on the source's side */
-    struct copies_dir *dirs; /* tally.directories of them */
-    size_t dir_max;
+    uint32_t uid, gid;     /* ours, on the source's side */
+    struct copy_job *dirs; /* tally.directories of them; `there` follows their changes */
     struct hard_links hard_links;
-    struct copy_job *removals; /* postponed until the source has proved readable */
+    char **removals; /* postponed until the source has proved readable */
+    size_t removal_count;
 
     struct tally tally;
     struct progress_tree tree; /* under its lock */

@@ -49,7 +49,7 @@ bool merge_has_entries(const struct side_context *context, const struct side *si
 static void merge_unlock(const struct merge_level *level, uint32_t needed)
 {
     struct copies *copies = level->copies;
-    struct side_entry *now = &copies->dirs[level->number].now, unlocked = *now;
+    struct side_entry *now = &copies->dirs[level->number].there, unlocked = *now;
     if (copies->is_dry || (now->mode & needed) == needed) {
         return;
     }
@@ -68,7 +68,7 @@ static void merge_will_change(struct merge_level *level)
     if (!level->is_changing) {
         level->is_changing = true;
         merge_unlock(level, S_IRWXU);
-        level->copies->dirs[level->number].now.mtime = FILE_TIME_UNKNOWN;
+        level->copies->dirs[level->number].there.mtime = FILE_TIME_UNKNOWN;
     }
 }
 
@@ -157,7 +157,7 @@ static void merge_entry(struct merge_level *level, const struct side_entry *entr
         if (goes_alone) {
             jobs_wait(copies->tally.jobs);
         }
-        merge_dir(copies, job, copies->dirs[level->number].now.mode & S_ISGID);
+        merge_dir(copies, job, copies->dirs[level->number].there.mode & S_ISGID);
         if (goes_alone) {
             jobs_wait(copies->tally.jobs);
         }

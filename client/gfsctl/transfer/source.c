@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/gfsctl/tree/tree.h"
 #include "common/base/base.h"
 #include "gfs_limits.h"
 
@@ -30,10 +31,7 @@ static bool is_fresh(const struct stat *st)
 static struct auth_fingerprint *new_fingerprint(bool is_keyed)
 {
     struct auth_fingerprint *fingerprint = auth_fingerprint_new(is_keyed);
-    if (!fingerprint) {
-        (void)fputs("gfsctl: out of memory\n", stderr);
-        exit(CTL_FAILED);
-    }
+    memory_check(fingerprint != NULL);
     return fingerprint;
 }
 
