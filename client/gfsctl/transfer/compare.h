@@ -3,7 +3,16 @@
 #ifndef GFSCTL_COMPARE_H
 #define GFSCTL_COMPARE_H
 
-#include "copy_job.h"
+#include "side.h"
+
+/* One name that a tree copy has to update or remove. */
+struct copy_job {
+    char *from; /* NULL: `to` is to be removed */
+    char *to;
+    struct side_entry file, there; /* without their names */
+    bool inherits_acl;             /* from a default ACL that was itself copied from the source */
+    struct copy_job *next;         /* another name of the same source file */
+};
 
 struct compare {
     const struct side_context *context, *from_context;

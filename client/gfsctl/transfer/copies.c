@@ -6,7 +6,6 @@
 
 #include "client/gfsctl/core/core.h"
 #include "compare.h"
-#include "local_xattr.h"
 #include "metadata.h"
 
 /* size_bytes: the file's size; copied_bytes: how much of it was sent. */

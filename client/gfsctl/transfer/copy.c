@@ -5,7 +5,6 @@
 
 #include "merge.h"
 #include "put_file.h"
-#include "put_tree.h"
 #include "transfer.h"
 
 static enum ctl_exit copy_to(struct source *source, const char *path, const struct gfs_attr *old)

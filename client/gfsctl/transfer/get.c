@@ -7,9 +7,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "get_file.h"
-#include "get_resume.h"
-#include "get_tree.h"
-#include "local_target.h"
+#include "merge.h"
 #include "transfer.h"
 
 /* Opens the file that the first operand leads to, and runs `use` on it. */
@@ -88,12 +86,45 @@ static enum ctl_exit get_source(struct source *source)
     if (!strcmp(local, "-") && ctl->number == 0) {
         return get_to_stdout(source, true);
     }
-    if (local_target_prepare(ctl, local, &is_dir) != CTL_OK) {
+    if (get_prepare_target(ctl, local, &is_dir) != CTL_OK) {
         return CTL_FAILED;
     }
     char *target = is_dir ? ctl_join(local, ctl_basename(ctl->args[0])) : ctl_escape(local, false);
     enum ctl_exit result = get_one(source, target, !is_dir);
     free(target);
+    return result;
+}
+
+static enum ctl_exit get_tree(struct ctl *ctl)
+{
+    const char *path = ctl->args[0];
+    const char *name = ctl_basename(path);
+    struct gfs_attr attr;
+    bool is_dir = false;
+    enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    if (attr.type != GFS_TYPE_DIR)
+        return ctl_fail(ctl, "%s: not a directory; leave out -r", path);
+    if (get_prepare_target(ctl, ctl->args[1], &is_dir) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    bool goes_into = *name && is_dir;
+    char *named = ctl_strip(ctl->args[1]);
+    char *local = goes_into ? ctl_join(named, name) : ctl_escape(named, false);
+    struct local_root root = {named, -1};
+    struct copies copies = {.context = {ctl, &root},
+                            .from = &side_cluster,
+                            .to = &side_local,
+                            .replaces = true,
+                            .keeps_private = true};
+    const struct merge merge = {.from = path, .to = local, .told = path, .copies = &copies};
+    char *go_on = merge_go_on(&merge);
+    ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;
+    enum ctl_exit result = merge_run(&merge);
+    free(go_on);
+    free(local);
+    free(named);
     return result;
 }
 

@@ -6,12 +6,60 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/gfsctl/users/users.h"
+#include "part.h"
 
 #define GET_BLOCK_BYTES 4096u /* the smallest hole */
+
+/* ---- the target ---- */
+
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+enum ctl_exit get_make_dirs(const struct ctl *ctl, const char *path)
+{
+    char *prefix = ctl_join(path, "");
+    enum ctl_exit result = CTL_OK;
+    for (char *slash = strchr(prefix + 1, '/'); slash && result == CTL_OK;
+         slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        int error = mkdir(prefix, 0777) == 0 ? 0 : errno;
+        if (error && !is_directory(prefix)) {
+            result = ctl_fail(ctl, "%s: %s", prefix, strerror(error == EEXIST ? ENOTDIR : error));
+        }
+        *slash = '/';
+    }
+    free(prefix);
+    return result;
+}
+
+enum ctl_exit get_prepare_target(const struct ctl *ctl, const char *local, bool *ret_is_dir)
+{
+    enum ctl_exit result = CTL_OK;
+    if (is_directory(local)) {
+        *ret_is_dir = true;
+    } else if (ctl_ends_in_slash(local)) {
+        result = get_make_dirs(ctl, local);
+        *ret_is_dir = true;
+    } else if (ctl->number > 0 || !*local) {
+        result = ctl_fail(ctl, "%s: no such local directory; end it with / to create it", local);
+    } else {
+        *ret_is_dir = false;
+    }
+    if (result != CTL_OK) {
+        ctl_give_up(ctl); /* every other source would fail in the same way */
+    }
+    return result;
+}
+
+/* ---- the data ---- */
 
 /* Returns the errno. */
 static int write_sparse(int fd, struct source_piece piece)
@@ -53,11 +101,6 @@ static enum ctl_exit get_copy(struct source *source, const struct sink *sink, bo
     source->progress = NULL;
     progress_end(&progress, source->offset, result != CTL_OK || error);
     return error ? sink_fail(source->ctl, sink, error) : result;
-}
-
-enum ctl_exit get_copy_sparse(struct source *source, const struct sink *sink, bool shows_progress)
-{
-    return get_copy(source, sink, true, shows_progress);
 }
 
 enum ctl_exit get_to_stdout(struct source *source, bool shows_progress)
@@ -134,7 +177,7 @@ enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct s
     if (sink.fd < 0) {
         return sink_fail(source->ctl, &sink, errno);
     }
-    if (get_copy_sparse(source, &sink, shows_progress) != CTL_OK ||
+    if (get_copy(source, &sink, true, shows_progress) != CTL_OK ||
         source_verify(source) != CTL_OK || interrupt_pending()) {
         close(sink.fd);
         return CTL_FAILED;
@@ -184,8 +227,9 @@ static int get_sync_dir(const char *path)
     return error;
 }
 
-enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
-                          const char *local)
+/* Gives the complete file its permissions and renames it to `local`, durably. */
+static enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
+                                 const char *local)
 {
     struct modes_old old = {0};
     struct stat st;
@@ -210,5 +254,101 @@ enum ctl_exit get_to_file(struct source *source, const char *local)
         close(fd);
     }
     temporary_release(&temporary, result != CTL_OK);
+    return result;
+}
+
+/* ---- get --resume ----
+ * The bytes go to the part (part.h), which stays when we are stopped. The next run continues at its
+ * end, and finally compares the whole part's fingerprint with that of the file in the cluster. If
+ * they differ, the part was of another file, or was damaged by a crash, and everything is fetched
+ * anew.
+ */
+
+/* The part's name is predictable, so it must not be a link or another user's file. */
+static enum ctl_exit open_part(const struct ctl *ctl, const char *part, int *ret_fd)
+{
+    struct stat st, named;
+    enum ctl_exit result = CTL_OK;
+    bool is_foreign = lstat(part, &named) == 0 && named.st_uid != geteuid();
+    int fd = open(part, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd < 0 ? errno != ELOOP : fstat(fd, &st) != 0) {
+        result = ctl_fail(ctl, "%s: %s", part, strerror(errno));
+    } else if (fd < 0 || !S_ISREG(st.st_mode) || st.st_nlink > 1 || is_foreign) {
+        result = ctl_fail(ctl, "%s: not a partial file of an earlier get; remove it", part);
+    } else if (flock(fd, LOCK_EX | LOCK_NB) != 0 || lstat(part, &named) != 0 ||
+               st.st_ino != named.st_ino) {
+        /* Another get holds the lock, or has just renamed the part. */
+        result = ctl_fail(ctl, "%s: another get is writing to it; wait for it to finish", part);
+    }
+    if (result == CTL_OK) {
+        (void)fchmod(fd, S_IRUSR | S_IWUSR); /* some file systems have no permissions */
+        *ret_fd = fd;
+    } else if (fd >= 0) {
+        close(fd);
+    }
+    return result;
+}
+
+static enum ctl_exit start_over(struct source *source, const struct sink *part)
+{
+    return ftruncate(part->fd, 0) == 0 ? source_rewind(source)
+                                       : sink_fail(source->ctl, part, errno);
+}
+
+/* Positions the source after what the part already holds. A part older than the file is emptied. */
+static enum ctl_exit find_begin(struct source *source, const struct sink *part)
+{
+    struct source held;
+    if (source_open_fd(source->ctl, fcntl(part->fd, F_DUPFD_CLOEXEC, 0), part->name, &held) !=
+        CTL_OK) {
+        return CTL_FAILED;
+    }
+    enum ctl_exit result;
+    if (held.size_bytes > source->size_bytes || held.mtime_ms < source->mtime_ms) {
+        result = start_over(source, part);
+    } else {
+        source_use_sha256(&held);
+        result = source_sum(&held, held.size_bytes) == CTL_OK ? source_continue(source, &held)
+                                                              : CTL_FAILED;
+    }
+    source_close(&held);
+    return result;
+}
+
+static enum ctl_exit fetch(struct source *source, const struct sink *part)
+{
+    uint64_t size;
+    uint8_t digest[GFS_FINGERPRINT_BYTES];
+    source_use_sha256(source);
+    enum ctl_exit result = find_begin(source, part);
+    bool is_resumed = source->offset > 0;
+    if (result == CTL_OK) {
+        result = get_copy(source, part, true, true);
+    }
+    if (result != CTL_OK || !is_resumed) {
+        return result;
+    }
+    enum gfs_err err = gfs_fingerprint(source->ctl->fs, source->name, digest, &size);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(source->ctl, err, NULL);
+    }
+    if (source_matches(source, digest)) {
+        return CTL_OK;
+    }
+    return start_over(source, part) == CTL_OK ? get_copy(source, part, true, true) : CTL_FAILED;
+}
+
+enum ctl_exit get_resume(struct source *source, const char *local)
+{
+    char *name = part_path(local);
+    struct sink part = {-1, name};
+    enum ctl_exit result = open_part(source->ctl, name, &part.fd);
+    if (result == CTL_OK) {
+        bool is_complete = fetch(source, &part) == CTL_OK && source_verify(source) == CTL_OK &&
+                           !interrupt_pending();
+        result = is_complete ? get_publish(source, part.fd, name, local) : CTL_FAILED;
+        close(part.fd);
+    }
+    free(name);
     return result;
 }

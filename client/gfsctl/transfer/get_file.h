@@ -19,6 +19,12 @@ struct get_temporary {
     const char *name; /* relative to target->dir_fd; points into `path` */
 };
 
+/* As mkdir -p. */
+enum ctl_exit get_make_dirs(const struct ctl *ctl, const char *path);
+/* Decides whether the source goes into the directory `local` or takes that name. A `local` that
+ * ends in a slash is created with its parents. */
+enum ctl_exit get_prepare_target(const struct ctl *ctl, const char *local, bool *ret_is_dir);
+
 /* Chooses the name, and arranges for its removal on a signal. Creates nothing. */
 void get_temporary_begin(struct get_temporary *temporary, const struct local_name *target,
                          const char *target_path, unsigned worker);
@@ -31,18 +37,13 @@ enum ctl_exit get_temporary_end(const struct ctl *ctl, struct get_temporary *tem
 /* `mode`, limited so that the open file is no more readable than the one it will replace. */
 uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old);
 
-/* The three ways of fetching a single file. */
+/* The four ways of fetching a single file. */
 enum ctl_exit get_to_stdout(struct source *source, bool shows_progress);
 /* Writes in place to a link, pipe or device that the user named. */
 enum ctl_exit get_into(struct source *source, const char *local);
 /* Replaces `local` atomically and durably. */
 enum ctl_exit get_to_file(struct source *source, const char *local);
-
-/* ---- for get_resume ---- */
-/* Copies the rest of the source to a regular file that ends at the source's offset. */
-enum ctl_exit get_copy_sparse(struct source *source, const struct sink *sink, bool shows_progress);
-/* Gives the complete file its permissions and renames it to `local`, durably. */
-enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
-                          const char *local);
+/* The same, but it goes on where an earlier run was stopped. */
+enum ctl_exit get_resume(struct source *source, const char *local);
 
 #endif

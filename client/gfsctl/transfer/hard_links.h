@@ -3,7 +3,7 @@
 #ifndef GFSCTL_HARD_LINKS_H
 #define GFSCTL_HARD_LINKS_H
 
-#include "copy_job.h"
+#include "compare.h"
 
 #define HARD_LINKS_HELD_MAX 4000000U /* names; about 2 GiB */
 

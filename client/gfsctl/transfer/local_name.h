@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 /* The directory that the user named. It may itself be a link. */
 struct local_root {
@@ -35,5 +36,16 @@ void local_name_close(struct local_name *name);
 bool local_name_chmod(const struct local_name *name, uint32_t mode);
 /* Removes a file or a whole tree, read-only directories included. A missing one is no error. */
 bool local_name_remove(const struct local_name *name);
+
+/* Extended attributes. The functions are those of xattr(7), which has no forms with a directory
+ * descriptor, so they reach the directory through /proc/self/fd. Without /proc, all fail with
+ * EOPNOTSUPP. */
+ssize_t local_xattr_list(const struct local_name *name, char *list, size_t size_bytes);
+ssize_t local_xattr_get(const struct local_name *name, const char *xattr, void *value,
+                        size_t size_bytes);
+/* value NULL: removes it. */
+int local_xattr_set(const struct local_name *name, const char *xattr, const void *value,
+                    size_t len_bytes);
+bool local_xattr_is_available(void);
 
 #endif

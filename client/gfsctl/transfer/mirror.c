@@ -5,7 +5,7 @@
 
 #include "client/gfsctl/archive/archive.h"
 #include "client/gfsctl/core/core.h"
-#include "local_target.h"
+#include "get_file.h"
 #include "losses.h"
 #include "merge.h"
 #include "transfer.h"
@@ -55,7 +55,7 @@ static enum ctl_exit make_parents(const struct copies *copies, const char *from,
     char *parent = ctl_escape(to, false);
     parent[ctl_basename(parent) - parent] = '\0';
     if (copies->to == &side_local) {
-        result = local_target_make_dirs(ctl, parent);
+        result = get_make_dirs(ctl, parent);
     } else {
         enum gfs_err err = gfs_mkdir(ctl->fs, parent, ctl_new_mode(0777), true);
         result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);

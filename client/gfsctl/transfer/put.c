@@ -1,11 +1,11 @@
 /* put: one file, or with -r a tree. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "merge.h"
 #include "put_file.h"
-#include "put_resume.h"
-#include "put_tree.h"
 #include "transfer.h"
 
 enum ctl_exit put_check(struct ctl *ctl)
@@ -54,6 +54,36 @@ static enum ctl_exit put_to(struct source *source, const char *path, const struc
     if (result == CTL_OK) {
         put_tell(ctl, path, source);
     }
+    return result;
+}
+
+static enum ctl_exit put_tree(struct ctl *ctl)
+{
+    const char *local = ctl->args[0];
+    struct stat st;
+    char *target = NULL;
+    enum ctl_exit result = CTL_OK;
+    if (stat(local, &st) != 0)
+        result = ctl_fail(ctl, "%s: %s", local, strerror(errno));
+    else if (!S_ISDIR(st.st_mode))
+        result = ctl_fail(ctl, "%s: not a directory; leave out -r", local);
+    if (result == CTL_OK)
+        result = put_tree_target(ctl, ctl->args[1], ctl_basename(local), &target);
+    if (result == CTL_OK) {
+        struct local_root root = {local, -1};
+        struct copies copies = {.context = {ctl, &root},
+                                .from = &side_local,
+                                .to = &side_cluster,
+                                .replaces = ctl_has(ctl, CTL_OPTION_FORCE),
+                                .keeps_private = true};
+        const struct merge merge = {.from = local, .to = target, .told = target, .copies = &copies};
+        char *go_on = merge_go_on(&merge);
+        ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;
+        interrupt_install();
+        result = merge_run(&merge);
+        free(go_on);
+    }
+    free(target);
     return result;
 }
 

@@ -23,25 +23,21 @@ struct put_target {
     bool shows_progress;
 };
 
-#define PUT_HINT_EXISTS "it was created meanwhile; use --force to replace it"
-
 /* A target with the source's permissions and the command's options. old: what is at `path` now;
  * NULL: it does not limit the mode. */
 struct put_target put_target_for(const struct source *source, const char *path,
                                  const struct gfs_attr *old);
+/* As ctl_target. The tree `.`, `..` or `/` has no name, so its entries go into `path` itself. */
+enum ctl_exit put_tree_target(const struct ctl *ctl, const char *path, const char *name,
+                              char **ret_target);
 /* Makes the target at least as safe as a source in a cluster with this goal and mark. */
 enum ctl_exit put_match_source(struct put_target *target, const struct source *source,
                                uint32_t goal, bool is_encrypted);
 enum ctl_exit put_store(struct source *source, const struct put_target *target);
-
-/* ---- for put_resume ---- */
+/* The same for a regular file, but it goes on where an earlier run was stopped. */
+enum ctl_exit put_resume(struct source *source, const struct put_target *target);
 /* Opens `path` for writing, with the target's options. */
 enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, const char *path,
                        int flags, struct gfs_file **ret_file);
-/* Once it has its name: sets a goal of --goal on the file itself, so that no code replaces it. */
-enum ctl_exit put_set_goal(const struct put_target *target);
-/* Copies on until the source ends, or about max_bytes of data were sent. */
-enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint64_t max_bytes,
-                       struct progress *progress);
 
 #endif

@@ -13,7 +13,6 @@
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
 #include "get_file.h"
-#include "local_xattr.h"
 #include "side.h"
 
 /* All names are read first: they have to be sorted. */
