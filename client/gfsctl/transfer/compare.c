@@ -14,31 +14,29 @@ bool compare_is_unchanged(const struct copy_job *job)
     return compare_size_and_time(job) && job->file.ctime_ms <= job->there.ctime_ms;
 }
 
-static bool are_same_links(const struct compare *compare, const struct copy_job *job)
+static bool are_same_links(const struct side *from, const struct side *to,
+                           const struct copy_job *job)
 {
-    struct ctl silent = *compare->context->ctl;
-    silent.is_silent = true;
-    const struct side_context quiet = {&silent, compare->context->root};
-    char *there = compare->to->read_link(&quiet, job->to);
-    silent.fs = compare->from_context->ctl->fs;
-    char *here = there ? compare->from->read_link(&quiet, job->from) : NULL;
+    char *there = to->ops->read_link(SIDE_SILENT(to), job->to);
+    char *here = there ? from->ops->read_link(SIDE_SILENT(from), job->from) : NULL;
     bool are_same = here && strcmp(here, there) == 0;
     free(here);
     free(there);
     return are_same;
 }
 
-static bool are_same_files(const struct compare *compare, const struct copy_job *job)
+static bool are_same_files(const struct side *from, const struct side *to,
+                           const struct copy_job *job)
 {
     uint8_t here[GFS_FINGERPRINT_BYTES], there[GFS_FINGERPRINT_BYTES];
-    return compare->to->fingerprint(compare->context, job->to, there) &&
-           compare->from->fingerprint(compare->from_context, job->from, here) &&
-           memcmp(here, there, sizeof here) == 0;
+    return to->ops->fingerprint(to, job->to, there) &&
+           from->ops->fingerprint(from, job->from, here) && memcmp(here, there, sizeof here) == 0;
 }
 
 /* If only the mtime differs (touched, or an interrupted copy did not set it), fingerprints are
  * cheaper than sending the file again. */
-bool compare_contents(const struct compare *compare, const struct copy_job *job)
+bool compare_contents(const struct side *from, const struct side *to, const struct copy_job *job,
+                      bool ignores_time)
 {
     if (job->there.kind != job->file.kind || job->there.size_bytes != job->file.size_bytes) {
         return false;
@@ -47,10 +45,10 @@ bool compare_contents(const struct compare *compare, const struct copy_job *job)
         return job->there.format == job->file.format && job->there.rdev == job->file.rdev;
     }
     if (job->file.kind == SIDE_LINK) {
-        return are_same_links(compare, job);
+        return are_same_links(from, to, job);
     }
-    return job->file.size_bytes == 0 || (!compare->ignores_time && compare_is_unchanged(job)) ||
-           are_same_files(compare, job);
+    return job->file.size_bytes == 0 || (!ignores_time && compare_is_unchanged(job)) ||
+           are_same_files(from, to, job);
 }
 
 /* A user may be allowed to replace a file, and not to read it or to see its chunks. */

@@ -14,17 +14,13 @@ struct copy_job {
     struct copy_job *next;         /* another name of the same source file */
 };
 
-struct compare {
-    const struct side_context *context, *from_context;
-    const struct side *from, *to;
-    bool ignores_time; /* the same size and time are not enough */
-};
-
 bool compare_size_and_time(const struct copy_job *job);
 /* And the source has not changed since the target did, as it has if it was replaced. */
 bool compare_is_unchanged(const struct copy_job *job);
-/* Prints nothing: a file that fails here is copied, and the copy reports the error. */
-bool compare_contents(const struct compare *compare, const struct copy_job *job);
+/* Prints nothing: a file that fails here is copied, and the copy reports the error.
+ * ignores_time: the same size and time are not enough. */
+bool compare_contents(const struct side *from, const struct side *to, const struct copy_job *job,
+                      bool ignores_time);
 /* As gfs_check_replicas, but asks only if the listing left a doubt. */
 enum gfs_err compare_check_replicas(const struct ctl *ctl, const char *path,
                                     const struct side_entry *entry);

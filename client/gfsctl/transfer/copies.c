@@ -36,7 +36,7 @@ void copies_failed(struct copies *copies)
 
 static void warn(struct copies *copies, enum warning warning, const char *reason)
 {
-    warnings_report(&copies->warnings, copies->context.ctl, warning, reason);
+    warnings_report(&copies->warnings, copies->to.ctl, warning, reason);
 }
 
 /* An older master reports no attributes, which does not mean that the source had none. */
@@ -47,11 +47,9 @@ static bool deletes_xattrs(const struct copies *copies)
 
 static struct metadata metadata_of(struct copies *copies, const struct copy_job *job)
 {
-    return (struct metadata){.context = &copies->context,
-                             .from_context = copies->from_context,
-                             .warnings = &copies->warnings,
-                             .from_side = copies->from,
-                             .to_side = copies->to,
+    return (struct metadata){.warnings = &copies->warnings,
+                             .from_side = &copies->from,
+                             .to_side = &copies->to,
                              .from = job->from,
                              .to = job->to,
                              .wanted = job->file,
@@ -93,8 +91,8 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
     /* Asked only when needed: it takes the leader, which get --shadow does without. */
     if (entry->kind == SIDE_FILE && (entry->mode & SIDE_SET_ID_BITS) && !copies->is_identified) {
         uint32_t target_uid;
-        copies->from->identify(copies->from_context, &copies->uid, &copies->gid);
-        copies->to->identify(&copies->context, &target_uid, &copies->target_gid);
+        copies->from.ops->identify(&copies->from, &copies->uid, &copies->gid);
+        copies->to.ops->identify(&copies->to, &target_uid, &copies->target_gid);
         copies->is_identified = true;
     }
     /* A copy belongs to us. Another user's setuid program must not come to run as us. */
@@ -110,9 +108,9 @@ struct side_entry copies_wanted(struct copies *copies, const struct side_entry *
 static enum ctl_exit copy_link(const struct copies *copies, const char *from,
                                const struct side_file *file)
 {
-    char *target = copies->from->read_link(copies->from_context, from);
+    char *target = copies->from.ops->read_link(&copies->from, from);
     enum ctl_exit result =
-        target ? copies->to->write_link(&copies->context, file, target) : CTL_FAILED;
+        target ? copies->to.ops->write_link(&copies->to, file, target) : CTL_FAILED;
     free(target);
     return result;
 }
@@ -129,7 +127,7 @@ static enum ctl_exit copy_file(const struct copies *copies, const char *from,
                                struct side_file *file, bool stays_private)
 {
     struct source source;
-    if (copies->from->open_file(copies->from_context, from, &source) != CTL_OK) {
+    if (copies->from.ops->open_file(&copies->from, from, &source) != CTL_OK) {
         return CTL_FAILED;
     }
     if (source.mtime_ms != file_time_ms(file->wanted.mtime)) {
@@ -141,7 +139,7 @@ static enum ctl_exit copy_file(const struct copies *copies, const char *from,
     if (stays_private) {
         make_private(&file->wanted);
     }
-    enum ctl_exit result = copies->to->write_file(&copies->context, file, &source);
+    enum ctl_exit result = copies->to.ops->write_file(&copies->to, file, &source);
     file->wanted = wanted;
     file->wanted.size_bytes = source.offset;
     source_close(&source);
@@ -154,11 +152,11 @@ static enum ctl_exit copy_special(const struct copies *copies, const char *from,
     if (stays_private) {
         make_private(&file.wanted);
     }
-    enum side_result result = copies->to->write_special(&copies->context, &file);
+    enum side_result result = copies->to.ops->write_special(&copies->to, &file);
     if (result == SIDE_REFUSED) {
-        char *reason = copies->to->explain(file.path);
-        (void)ctl_fail(copies->context.ctl, "%s: left out: cannot create this special file: %s",
-                       from, reason);
+        char *reason = copies->to.ops->explain(file.path);
+        (void)ctl_fail(copies->to.ctl, "%s: left out: cannot create this special file: %s", from,
+                       reason);
         free(reason);
     }
     return result == SIDE_DONE ? CTL_OK : CTL_FAILED;
@@ -169,7 +167,7 @@ static enum ctl_exit copy_metadata(struct copies *copies, const struct copy_job 
                                    const struct side_file *file)
 {
     struct metadata metadata = metadata_of(copies, job);
-    if (copies->to->look(&copies->context, job->to, &metadata.now) != CTL_OK) {
+    if (copies->to.ops->look(&copies->to, job->to, &metadata.now) != CTL_OK) {
         return CTL_FAILED;
     }
     metadata.wanted = file->wanted;
@@ -198,9 +196,8 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
     bool has_more = job->file.has_xattrs || (job->inherits_acl && job->file.kind != SIDE_LINK);
     enum ctl_exit result = CTL_OK;
     if (job->there.kind != SIDE_NOTHING && !copies->replaces) {
-        return ctl_fail(copies->context.ctl,
-                        "%s: already exists, and %s; use --force to replace it", job->to,
-                        job->there.may_be_lost ? "cannot be read" : "differs");
+        return ctl_fail(copies->to.ctl, "%s: already exists, and %s; use --force to replace it",
+                        job->to, job->there.may_be_lost ? "cannot be read" : "differs");
     }
     if (job->there.may_be_lost && job->there.kind == job->file.kind) {
         side_inherit_from_lost(&file.wanted, &job->there);
@@ -210,7 +207,7 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
         file.wanted.gid = copies->target_gid; /* not the group of a setgid directory */
     }
     if (copies->is_dry) {
-        tally_say(copies->context.ctl, "copy", job->to);
+        tally_say(copies->to.ctl, "copy", job->to);
     } else if (job->file.kind == SIDE_LINK) {
         result = copy_link(copies, job->from, &file);
     } else if (job->file.kind == SIDE_OTHER) {
@@ -247,21 +244,13 @@ static bool has_other_names(const struct copy_job *names, const struct side_entr
  * may be about to return. Once that has failed, the others fail without waiting. */
 static enum ctl_exit check_replicas(struct copies *copies, struct copy_job *job)
 {
-    const struct ctl *ctl = copies->from_context->ctl;
-    job->there.may_be_lost =
-        compare_check_replicas(copies->context.ctl, job->to, &job->there) != GFS_OK;
+    const struct ctl *ctl = copies->from.ctl;
+    job->there.may_be_lost = compare_check_replicas(copies->to.ctl, job->to, &job->there) != GFS_OK;
     enum gfs_err err =
         job->file.kind == SIDE_FILE ? compare_check_replicas(ctl, job->from, &job->file) : GFS_OK;
     job->file.may_be_lost = err != GFS_OK;
     bool is_hopeless = err == GFS_ERR_NO_REPLICA && atomic_load(&copies->has_lost_source);
     return is_hopeless || (err != GFS_OK && copies->is_dry) ? ctl_fail_gfs(ctl, err, NULL) : CTL_OK;
-}
-
-static bool is_the_same(const struct copies *copies, const struct copy_job *job)
-{
-    const struct compare compare = {&copies->context, copies->from_context, copies->from,
-                                    copies->to, copies->ignores_time};
-    return !job->file.may_be_lost && !job->there.may_be_lost && compare_contents(&compare, job);
 }
 
 static void note_failure(struct copies *copies, const struct copy_job *job)
@@ -282,11 +271,12 @@ static bool copies_copy(struct copies *copies, unsigned worker, const struct cop
         return false;
     }
     struct metadata metadata = metadata_of(copies, job);
-    bool is_same = is_the_same(copies, job);
+    bool is_same = !job->file.may_be_lost && !job->there.may_be_lost &&
+                   compare_contents(&copies->from, &copies->to, job, copies->ignores_time);
     bool is_shared =
         is_same && copies->replaces && job->there.nlink > 1 && has_other_names(names, &job->there);
     enum ctl_exit result = CTL_OK;
-    if (ctl_is_over(copies->context.ctl)) {
+    if (ctl_is_over(copies->to.ctl)) {
         return false;
     }
     if (!is_same || (is_shared && metadata_differs(&metadata))) {
@@ -316,14 +306,14 @@ static enum side_result copies_link(struct copies *copies, unsigned worker,
     }
     if (copies->is_dry) {
         if (!copies->master_is_old) {
-            tally_say(copies->context.ctl, "link", job->to);
+            tally_say(copies->to.ctl, "link", job->to);
         } else {
             result = SIDE_REFUSED;
         }
     } else {
-        result = copies->to->write_hard_link(&copies->context, &file, copied->to);
+        result = copies->to.ops->write_hard_link(&copies->to, &file, copied->to);
         if (result == SIDE_REFUSED) {
-            char *reason = copies->to->explain(job->to);
+            char *reason = copies->to.ops->explain(job->to);
             warn(copies, WARNING_HARD_LINKS, reason);
             free(reason);
         }
@@ -347,7 +337,7 @@ static void copies_copy_names(struct copies *copies, unsigned worker, struct cop
     }
     first = first ? first : names;
     const struct copy_job *copied[2] = {copies_copy(copies, worker, names, first) ? first : NULL};
-    for (struct copy_job *job = names; job && !ctl_is_over(copies->context.ctl); job = job->next) {
+    for (struct copy_job *job = names; job && !ctl_is_over(copies->to.ctl); job = job->next) {
         enum side_result result = job == first ? SIDE_DONE : SIDE_REFUSED;
         for (size_t i = 0; i < 2 && result == SIDE_REFUSED && copied[i]; i++) {
             if (is_same_inode(&job->there, &copied[i]->there)) {
@@ -365,13 +355,13 @@ static void copies_copy_names(struct copies *copies, unsigned worker, struct cop
 
 static void remove_target(struct copies *copies, const char *path)
 {
-    if (ctl_is_over(copies->context.ctl)) {
+    if (ctl_is_over(copies->to.ctl)) {
         return;
     }
     if (copies->is_dry) {
-        tally_say(copies->context.ctl, "remove", path);
+        tally_say(copies->to.ctl, "remove", path);
     }
-    bool is_removed = copies->is_dry || copies->to->remove(&copies->context, path) == CTL_OK;
+    bool is_removed = copies->is_dry || copies->to.ops->remove(&copies->to, path) == CTL_OK;
     copies_count(copies, is_removed ? TALLY_REMOVED : TALLY_FAILED, 0, 0);
 }
 
@@ -381,7 +371,7 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
     struct copy_job *copy = take_job;
     if (!copy->from) {
         remove_target(copies, copy->to);
-    } else if (!ctl_is_over(copies->context.ctl)) {
+    } else if (!ctl_is_over(copies->to.ctl)) {
         copies_copy_names(copies, worker, copy);
     }
     while (copy) {
@@ -395,15 +385,15 @@ static void copies_run(void *arg, unsigned worker, void *take_job)
 
 enum ctl_exit copies_begin(struct copies *copies, const char *source, const char *name)
 {
-    if (!tally_begin(&copies->tally, copies->context.ctl, name, copies_run, copies)) {
+    if (!tally_begin(&copies->tally, copies->to.ctl, name, copies_run, copies)) {
         return CTL_FAILED;
     }
     copies->tally.progress.tree = &copies->tree;
-    if (copies->from == &side_local && !local_xattr_is_available()) {
+    if (copies->from.ops == &side_local && !local_xattr_is_available()) {
         warn(copies, WARNING_XATTRS, "/proc is not mounted");
     }
-    if (source && copies->context.ctl->shows_progress)
-        survey_begin(&copies->survey, copies->from_context, copies->from, source);
+    if (source && copies->to.ctl->shows_progress)
+        survey_begin(&copies->survey, &copies->from, source);
     return CTL_OK;
 }
 
@@ -426,7 +416,7 @@ void copies_add(struct copies *copies, const struct copy_job *job)
 
 void copies_remove(struct copies *copies, char *take_path)
 {
-    if (copies->from == &side_cluster) {
+    if (copies->from.ops == &side_cluster) {
         MEMORY_APPEND(copies->removals, copies->removal_count, take_path);
     } else {
         struct copy_job *copy = ctl_alloc(sizeof *copy);
@@ -439,9 +429,8 @@ void copies_remove(struct copies *copies, char *take_path)
 static void run_removals(struct copies *copies)
 {
     bool is_unsafe = atomic_load(&copies->has_lost_source);
-    if (copies->removal_count > 0 && is_unsafe && !ctl_is_over(copies->context.ctl)) {
-        ctl_fail(copies->context.ctl,
-                 "--delete was skipped, because the source has unreadable files");
+    if (copies->removal_count > 0 && is_unsafe && !ctl_is_over(copies->to.ctl)) {
+        ctl_fail(copies->to.ctl, "--delete was skipped, because the source has unreadable files");
     }
     for (size_t i = 0; i < copies->removal_count; i++) {
         if (!is_unsafe) {
@@ -464,10 +453,10 @@ enum ctl_exit copies_make_dir(struct copies *copies, struct copy_job *job, bool 
                             .mode =
                                 (job->file.mode & ~(has_more ? S_IRWXG | S_IRWXO : 0U)) | S_IRWXU};
     if (copies->is_dry) {
-        tally_say(copies->context.ctl, "mkdir", job->to);
+        tally_say(copies->to.ctl, "mkdir", job->to);
         return CTL_OK;
     }
-    enum ctl_exit result = copies->to->make_dir(&copies->context, job->to, job->there.mode);
+    enum ctl_exit result = copies->to.ops->make_dir(&copies->to, job->to, job->there.mode);
     job->there.mode |= inherits_setgid ? S_ISGID : 0;
     if (result == CTL_OK && has_more) {
         struct metadata metadata = metadata_of(copies, job);
@@ -493,7 +482,7 @@ size_t copies_note_dir(struct copies *copies, const struct copy_job *job)
 
 static void copies_tell(const struct copies *copies, const char *path)
 {
-    if (copies->context.ctl->json) {
+    if (copies->to.ctl->json) {
         out_json(tally_json(&copies->tally, path, copies->deletes));
     } else if (!copies->is_quiet) {
         tally_print(&copies->tally, copies->is_dry, true);
@@ -526,7 +515,7 @@ enum ctl_exit copies_end(struct copies *copies, const char *path)
     jobs_end(copies->tally.jobs);
     run_removals(copies);
     survey_end(&copies->survey);
-    bool is_over = ctl_is_over(copies->context.ctl);
+    bool is_over = ctl_is_over(copies->to.ctl);
     if (!is_over && copies->tree.total_files == 0) { /* the copy has outrun the survey */
         copies->tree.total_files = copies->tree.files;
         copies->tree.total_bytes = copies->tree.bytes;

@@ -16,9 +16,7 @@
 
 struct copies {
     /* set when made, then only read */
-    struct side_context context;
-    const struct side_context *from_context; /* NULL: merge_run makes it the same */
-    const struct side *from, *to;
+    struct side from, to;
     bool replaces;      /* overwrite targets that differ */
     bool keeps_private; /* an existing target never becomes readable to more users */
     bool deletes;       /* remove targets that are not in the source */

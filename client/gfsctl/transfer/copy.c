@@ -74,9 +74,8 @@ static enum ctl_exit copy_tree(struct ctl *ctl)
     paths_squeeze(from);
     enum ctl_exit result = find_target(ctl, from, &to);
     if (result == CTL_OK) {
-        struct copies copies = {.context = {ctl, NULL},
-                                .from = &side_cluster,
-                                .to = &side_cluster,
+        struct copies copies = {.from = {&side_cluster, ctl, NULL},
+                                .to = {&side_cluster, ctl, NULL},
                                 .replaces = true,
                                 .keeps_private = true,
                                 .ignores_time = true,

@@ -113,9 +113,8 @@ static enum ctl_exit get_tree(struct ctl *ctl)
     char *named = ctl_strip(ctl->args[1]);
     char *local = goes_into ? ctl_join(named, name) : ctl_escape(named, false);
     struct local_root root = {named, -1};
-    struct copies copies = {.context = {ctl, &root},
-                            .from = &side_cluster,
-                            .to = &side_local,
+    struct copies copies = {.from = {&side_cluster, ctl, NULL},
+                            .to = {&side_local, ctl, &root},
                             .replaces = true,
                             .keeps_private = true};
     const struct merge merge = {.from = path, .to = local, .told = path, .copies = &copies};

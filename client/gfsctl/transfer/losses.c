@@ -15,7 +15,7 @@ static void warn(struct copies *copies, enum warning warning, const char *path)
 {
     if (is_news(copies, warning)) {
         char *reason = ctl_format("%s; use --archive", path);
-        warnings_report(&copies->warnings, copies->context.ctl, warning, reason);
+        warnings_report(&copies->warnings, copies->to.ctl, warning, reason);
         free(reason);
     }
 }
@@ -23,7 +23,7 @@ static void warn(struct copies *copies, enum warning warning, const char *path)
 static void inspect_policy(struct copies *copies, const char *path)
 {
     struct gfs_policy *policy = NULL;
-    if (gfs_policy_get(copies->from_context->ctl->fs, path, &policy) != GFS_OK) {
+    if (gfs_policy_get(copies->from.ctl->fs, path, &policy) != GFS_OK) {
         return;
     }
     for (size_t i = 0; i < policy->value_count; i++) {
@@ -40,8 +40,8 @@ static void inspect_xattrs(struct copies *copies, const char *path)
 {
     char *names = NULL;
     size_t len = 0;
-    if (gfs_listxattr_at(copies->from_context->ctl->fs, 0, path, &names, &len,
-                         &links_not_followed) != GFS_OK) {
+    if (gfs_listxattr_at(copies->from.ctl->fs, 0, path, &names, &len, &links_not_followed) !=
+        GFS_OK) {
         return;
     }
     for (size_t at = 0; at < len; at += strlen(names + at) + 1) {
@@ -62,10 +62,10 @@ static void inspect(struct copies *copies, const char *path, const struct side_e
         warn(copies, WARNING_RETENTIONS, path);
     }
     if (entry->is_encrypted &&
-        (copies->to == &side_local || ctl_has(copies->context.ctl, CTL_OPTION_UNENCRYPTED))) {
+        (copies->to.ops == &side_local || ctl_has(copies->to.ctl, CTL_OPTION_UNENCRYPTED))) {
         warn(copies, WARNING_ENCRYPTION, path);
     }
-    if (entry->kind == SIDE_FILE && copies->to == &side_local &&
+    if (entry->kind == SIDE_FILE && copies->to.ops == &side_local &&
         (entry->goal != usual->goal || entry->chunk_size_bytes != usual->chunk_size_bytes)) {
         warn(copies, WARNING_LAYOUTS, path);
     }
@@ -94,8 +94,8 @@ static bool inspect_key(void *arg, const struct gfs_s3_key *key)
 static void find_usual(struct copies *copies, const char *source)
 {
     struct gfs_policy *policy = NULL;
-    copies->from->identify(copies->from_context, &copies->usual.uid, &copies->usual.gid);
-    if (gfs_policy_get(copies->from_context->ctl->fs, source, &policy) != GFS_OK) {
+    copies->from.ops->identify(&copies->from, &copies->usual.uid, &copies->usual.gid);
+    if (gfs_policy_get(copies->from.ctl->fs, source, &policy) != GFS_OK) {
         return;
     }
     for (size_t i = 0; i < policy->value_count; i++) {
@@ -111,7 +111,7 @@ static void find_usual(struct copies *copies, const char *source)
 
 void losses_watch(struct copies *copies, const char *source)
 {
-    struct gfs *fs = copies->from_context->ctl->fs;
+    struct gfs *fs = copies->from.ctl->fs;
     struct key_search search = {.source = source};
     struct gfs_identity identity;
     copies->inspect = inspect;

@@ -23,25 +23,23 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
 /* One side of a directory. */
 struct merge_list {
     const struct side *side;
-    const struct side_context *context;
     void *dir; /* NULL: nothing is there */
     struct side_entry entry;
 };
 
 static enum ctl_exit merge_next(struct merge_list *list)
 {
-    return list->dir ? list->side->next(list->context, list->dir, &list->entry) : CTL_OK;
+    return list->dir ? list->side->ops->next(list->side, list->dir, &list->entry) : CTL_OK;
 }
 
-bool merge_has_entries(const struct side_context *context, const struct side *side,
-                       const char *path)
+bool merge_has_entries(const struct side *side, const char *path)
 {
-    struct merge_list list = {side, context, side->open_dir(context, path), {0}};
+    struct merge_list list = {side, side->ops->open_dir(side, path), {0}};
     if (!list.dir) {
         return true; /* unknown */
     }
     bool has_some = merge_next(&list) != CTL_OK || list.entry.name;
-    side->close_dir(list.dir);
+    side->ops->close_dir(list.dir);
     return has_some;
 }
 
@@ -55,7 +53,7 @@ static void merge_unlock(const struct merge_level *level, uint32_t needed)
     }
     unlocked.mode |= needed;
     unlocked.uid = unlocked.gid = GFS_OWNER_KEEP;
-    if (copies->to->set_attr(&copies->context, level->to, &unlocked, now) == CTL_OK) {
+    if (copies->to.ops->set_attr(&copies->to, level->to, &unlocked, now) == CTL_OK) {
         now->mode = unlocked.mode;
     } else {
         copies_failed(copies);
@@ -78,12 +76,11 @@ static bool merge_may_remove(const struct copies *copies, const char *to,
                              const struct side_entry *there)
 {
     bool is_dir = there->kind == SIDE_DIR;
-    if (copies->deletes ||
-        (copies->replaces && (is_dir ? !merge_has_entries(&copies->context, copies->to, to)
-                                     : there->kind != SIDE_FILE))) {
+    if (copies->deletes || (copies->replaces && (is_dir ? !merge_has_entries(&copies->to, to)
+                                                        : there->kind != SIDE_FILE))) {
         return true;
     }
-    ctl_fail(copies->context.ctl,
+    ctl_fail(copies->to.ctl,
              "%s: already exists, and is %s; remove it, or use gfsctl mirror --delete", to,
              is_dir ? "a directory" : "not a directory");
     return false;
@@ -92,8 +89,8 @@ static bool merge_may_remove(const struct copies *copies, const char *to,
 static bool merge_remove(const struct copies *copies, const char *to, struct side_entry *there)
 {
     if (copies->is_dry) {
-        tally_say(copies->context.ctl, "remove", to);
-    } else if (copies->to->remove(&copies->context, to) != CTL_OK) {
+        tally_say(copies->to.ctl, "remove", to);
+    } else if (copies->to.ops->remove(&copies->to, to) != CTL_OK) {
         return false;
     }
     *there = (struct side_entry){.kind = SIDE_NOTHING};
@@ -106,7 +103,7 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
 {
     const struct copies *copies = level->copies;
     if (entry->kind == SIDE_OTHER && copies->master_is_old) {
-        ctl_fail(copies->context.ctl,
+        ctl_fail(copies->to.ctl,
                  "%s: left out: neither a file nor a directory; " WARNINGS_OLD_MASTER
                  ", which cannot store FIFOs, "
                  "sockets or devices",
@@ -122,9 +119,9 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
     if (!merge_may_remove(copies, to, there)) {
         return false;
     }
-    enum gfs_err err = compare_check_replicas(copies->from_context->ctl, from, entry);
+    enum gfs_err err = compare_check_replicas(copies->from.ctl, from, entry);
     if (err != GFS_OK) {
-        ctl_fail_gfs(copies->from_context->ctl, err, NULL);
+        ctl_fail_gfs(copies->from.ctl, err, NULL);
         atomic_store(&level->copies->has_lost_source, true);
         return false;
     }
@@ -180,14 +177,15 @@ static bool merge_holds_versions(const struct merge_level *level, const char *na
     struct side_bytes status = {0};
     const char *last = strrchr(level->to, '/');
     bool is_inside = last && strcmp(last, hidden) == 0 && strcmp(name, BUCKET_VERSIONS_DIR) == 0;
-    if (copies->to != &side_cluster || (!is_inside && strcmp(name, GFS_OBJECT_PRIVATE_DIR) != 0)) {
+    if (copies->to.ops != &side_cluster ||
+        (!is_inside && strcmp(name, GFS_OBJECT_PRIVATE_DIR) != 0)) {
         return false;
     }
     char *bucket = ctl_join(level->to, "");
     bucket[is_inside ? (size_t)(last - level->to) : strlen(level->to)] = '\0';
     enum side_result result =
-        copies->to->get_xattr(&copies->context, bucket[0] != '\0' ? bucket : "/",
-                              BUCKET_VERSIONING_XATTR, &status);
+        copies->to.ops->get_xattr(&copies->to, bucket[0] != '\0' ? bucket : "/",
+                                  BUCKET_VERSIONING_XATTR, &status);
     free(bucket);
     free(status.data);
     if (result == SIDE_FAILED) {
@@ -200,13 +198,13 @@ static bool merge_holds_versions(const struct merge_level *level, const char *na
 static bool merge_holds_uploads(const struct merge_level *level, const struct side_entry *entry)
 {
     struct copies *copies = level->copies;
-    if (copies->to != &side_cluster || entry->kind != SIDE_DIR ||
+    if (copies->to.ops != &side_cluster || entry->kind != SIDE_DIR ||
         strcmp(entry->name, GFS_OBJECT_PRIVATE_DIR) != 0) {
         return false;
     }
     struct side_entry uploads;
     char *path = ctl_join(level->to, GFS_OBJECT_PRIVATE_DIR "/" BUCKET_UPLOADS_DIR);
-    enum ctl_exit result = copies->to->look(&copies->context, path, &uploads);
+    enum ctl_exit result = copies->to.ops->look(&copies->to, path, &uploads);
     free(path);
     if (result != CTL_OK) {
         copies_failed(copies);
@@ -224,7 +222,7 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
     enum ctl_exit result = merge_next(source);
     if (result == CTL_OK)
         result = merge_next(target);
-    while (result == CTL_OK && !ctl_is_over(copies->context.ctl) &&
+    while (result == CTL_OK && !ctl_is_over(copies->to.ctl) &&
            (source->entry.name || target->entry.name)) {
         int order = !source->entry.name   ? 1
                     : !target->entry.name ? -1
@@ -244,21 +242,21 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
     return result;
 }
 
-static bool has_default_acl(const struct side_context *context, const struct side *side,
-                            const char *path, const struct side_entry *entry)
+static bool has_default_acl(const struct side *side, const char *path,
+                            const struct side_entry *entry)
 {
-    return entry->has_xattrs && metadata_has_default_acl(context, side, path);
+    return entry->has_xattrs && metadata_has_default_acl(side, path);
 }
 
 /* A bucket's mode decides on mounts, and in S3 until an upgrade is finished. */
 static void keep_bucket_closed(struct copies *copies, struct copy_job *job)
 {
     uint32_t added = job->file.mode & ~job->there.mode & (S_IRWXG | S_IRWXO);
-    if (copies->to != &side_cluster || !job->there.has_xattrs || added == 0) {
+    if (copies->to.ops != &side_cluster || !job->there.has_xattrs || added == 0) {
         return;
     }
     struct side_bytes record = {0};
-    if (copies->to->get_xattr(&copies->context, job->to, SHARING_XATTR, &record) != SIDE_REFUSED) {
+    if (copies->to.ops->get_xattr(&copies->to, job->to, SHARING_XATTR, &record) != SIDE_REFUSED) {
         job->file.mode &= ~added;
     }
     free(record.data);
@@ -268,11 +266,10 @@ static void keep_bucket_closed(struct copies *copies, struct copy_job *job)
 static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool inherits_setgid)
 {
     const char *from = job.from, *to = job.to;
-    struct merge_list source = {copies->from,
-                                copies->from_context,
-                                copies->from->open_dir(copies->from_context, from),
+    struct merge_list source = {&copies->from,
+                                copies->from.ops->open_dir(&copies->from, from),
                                 {0}};
-    struct merge_list target = {copies->to, &copies->context, NULL, {0}};
+    struct merge_list target = {&copies->to, NULL, {0}};
     bool is_new = job.there.kind == SIDE_NOTHING;
     enum ctl_exit result = source.dir ? CTL_OK : CTL_FAILED;
     if (source.dir && is_new) {
@@ -286,17 +283,17 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
                                     .to = to,
                                     .number = copies_note_dir(copies, &job)};
         level.passes_acl = (is_new ? job.inherits_acl : job.there.has_xattrs) &&
-                           has_default_acl(copies->from_context, copies->from, from, &job.file);
+                           has_default_acl(&copies->from, from, &job.file);
         merge_unlock(&level, S_IRUSR | S_IXUSR);
-        target.dir = is_new ? NULL : copies->to->open_dir(&copies->context, to);
+        target.dir = is_new ? NULL : copies->to.ops->open_dir(&copies->to, to);
         result = is_new || target.dir ? merge_lists(&level, &source, &target) : CTL_FAILED;
     }
     if (result != CTL_OK)
         copies_failed(copies);
     if (source.dir)
-        copies->from->close_dir(source.dir);
+        copies->from.ops->close_dir(source.dir);
     if (target.dir)
-        copies->to->close_dir(target.dir);
+        copies->to.ops->close_dir(target.dir);
     return result;
 }
 
@@ -304,7 +301,7 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
 static char *append_operand(char *end, const struct side *side, const char *path)
 {
     char *printable = ctl_escape(path, true);
-    end = stpcpy(end, side == &side_cluster ? " 'gfs:" : " '");
+    end = stpcpy(end, side->ops == &side_cluster ? " 'gfs:" : " '");
     for (const char *c = printable; *c; c++) {
         if (*c == '\'') {
             end = stpcpy(end, "'\\'");
@@ -318,9 +315,9 @@ static char *append_operand(char *end, const struct side *side, const char *path
 char *merge_go_on(const struct merge *merge)
 {
     char *text = ctl_alloc(4 * (strlen(merge->from) + strlen(merge->to)) + 64);
-    char *end =
-        append_operand(stpcpy(text, "resume with gfsctl mirror"), merge->copies->from, merge->from);
-    append_operand(end, merge->copies->to, merge->to);
+    char *end = append_operand(stpcpy(text, "resume with gfsctl mirror"), &merge->copies->from,
+                               merge->from);
+    append_operand(end, &merge->copies->to, merge->to);
     return text;
 }
 
@@ -329,7 +326,7 @@ static enum ctl_exit merge_file(const struct merge *merge, const struct side_ent
 {
     struct copies *copies = merge->copies;
     if (there->kind == SIDE_DIR) {
-        return ctl_fail(copies->context.ctl, "%s: is a directory; choose another name", merge->to);
+        return ctl_fail(copies->to.ctl, "%s: is a directory; choose another name", merge->to);
     }
     if (copies_begin(copies, NULL, ctl_basename(merge->told)) != CTL_OK) {
         return CTL_FAILED;
@@ -350,15 +347,12 @@ static bool has_old_master(const struct ctl *ctl)
 static enum ctl_exit merge_trees(const struct merge *merge)
 {
     struct copies *copies = merge->copies;
-    const struct ctl *ctl = copies->context.ctl;
+    const struct ctl *ctl = copies->to.ctl;
     struct side_entry self, there;
-    if (!copies->from_context) {
-        copies->from_context = &copies->context;
-    }
-    if (copies->from->look(copies->from_context, merge->from, &self) != CTL_OK ||
-        copies->to->look(&copies->context, merge->to, &there) != CTL_OK)
+    if (copies->from.ops->look(&copies->from, merge->from, &self) != CTL_OK ||
+        copies->to.ops->look(&copies->to, merge->to, &there) != CTL_OK)
         return CTL_FAILED;
-    const struct ctl *from = copies->from_context->ctl;
+    const struct ctl *from = copies->from.ctl;
     copies->master_is_old = has_old_master(ctl) || (from != ctl && has_old_master(from));
     if (merge->takes_file && self.kind != SIDE_DIR && self.kind != SIDE_NOTHING) {
         return merge_file(merge, &self, &there);
@@ -367,7 +361,7 @@ static enum ctl_exit merge_trees(const struct merge *merge)
         return ctl_fail(ctl, "%s: %s", merge->from,
                         self.kind == SIDE_NOTHING ? "no such directory" : "not a directory");
     /* Locally only a name inside the user's directory is seen as a link. */
-    if (there.kind == SIDE_LINK && copies->to == &side_local &&
+    if (there.kind == SIDE_LINK && copies->to.ops == &side_local &&
         !merge_remove(copies, merge->to, &there)) {
         return CTL_FAILED;
     }
@@ -379,9 +373,8 @@ static enum ctl_exit merge_trees(const struct merge *merge)
     if (copies->inspect) {
         copies->inspect(copies, merge->from, &self);
     }
-    copies->keeps_acls = copies->deletes &&
-                         has_default_acl(&copies->context, copies->to, merge->to, &there) &&
-                         !has_default_acl(copies->from_context, copies->from, merge->from, &self);
+    copies->keeps_acls = copies->deletes && has_default_acl(&copies->to, merge->to, &there) &&
+                         !has_default_acl(&copies->from, merge->from, &self);
     const struct copy_job job = {.from = ctl_escape(merge->from, false),
                                  .to = ctl_escape(merge->to, false),
                                  .file = copies_wanted(copies, &self, &there),
@@ -391,17 +384,19 @@ static enum ctl_exit merge_trees(const struct merge *merge)
     free(job.to);
     enum ctl_exit ended = copies_end(copies, merge->told);
     if (result == CTL_OK && ended == CTL_OK && !copies->is_dry)
-        result = copies->to->finish(&copies->context, merge->to);
+        result = copies->to.ops->finish(&copies->to, merge->to);
     return ended == CTL_OK ? result : ended;
 }
 
 enum ctl_exit merge_run(const struct merge *merge)
 {
-    if (!merge->copies->context.root) {
+    const struct copies *copies = merge->copies;
+    struct local_root *root = copies->from.root ? copies->from.root : copies->to.root;
+    if (!root) {
         return merge_trees(merge);
     }
-    local_root_open(merge->copies->context.root);
+    local_root_open(root);
     enum ctl_exit result = merge_trees(merge);
-    local_root_close(merge->copies->context.root);
+    local_root_close(root);
     return result;
 }

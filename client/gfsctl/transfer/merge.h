@@ -15,8 +15,7 @@ struct merge {
 /* For ctl->go_on: a repeated put -r or get -r would go into the directory that the first one made.
  * Heap memory. */
 char *merge_go_on(const struct merge *merge);
-bool merge_has_entries(const struct side_context *context, const struct side *side,
-                       const char *path);
+bool merge_has_entries(const struct side *side, const char *path);
 /* Prints its failures and a summary. */
 enum ctl_exit merge_run(const struct merge *merge);
 

@@ -32,8 +32,8 @@ static bool is_acl(const char *name)
 static void warn(const struct metadata *metadata, const struct side *side, const char *path,
                  const char *name)
 {
-    char *reason = side->explain(path);
-    warnings_report(metadata->warnings, metadata->context->ctl,
+    char *reason = side->ops->explain(path);
+    warnings_report(metadata->warnings, metadata->to_side->ctl,
                     is_acl(name) ? WARNING_ACLS : WARNING_XATTRS, reason);
     free(reason);
 }
@@ -117,7 +117,7 @@ static enum side_result compare_one(const struct metadata *metadata, const char 
     struct side_bytes value = {0};
     struct side_bytes old = {0};
     enum side_result result =
-        metadata->from_side->get_xattr(metadata->from_context, metadata->from, name, &value);
+        metadata->from_side->ops->get_xattr(metadata->from_side, metadata->from, name, &value);
     if (result == SIDE_REFUSED) {
         warn(metadata, metadata->from_side, metadata->from, name);
     }
@@ -129,7 +129,7 @@ static enum side_result compare_one(const struct metadata *metadata, const char 
                      metadata->wanted.mode);
     }
     if (is_in_target) {
-        result = metadata->to_side->get_xattr(metadata->context, metadata->to, name, &old);
+        result = metadata->to_side->ops->get_xattr(metadata->to_side, metadata->to, name, &old);
     }
     if (old.data && old.len_bytes == value.len_bytes &&
         memcmp(old.data, value.data, old.len_bytes) == 0) {
@@ -148,10 +148,10 @@ static enum ctl_exit compare(const struct metadata *metadata, struct change **ch
     struct side_bytes target = {0};
     bool is_good =
         !metadata->wanted.has_xattrs ||
-        metadata->from_side->list_xattrs(metadata->from_context, metadata->from, &source);
+        metadata->from_side->ops->list_xattrs(metadata->from_side, metadata->from, &source);
     if (is_good && metadata->now.has_xattrs &&
         (source.len_bytes > 0 || metadata->removes_xattrs || metadata->removes_acls)) {
-        is_good = metadata->to_side->list_xattrs(metadata->context, metadata->to, &target);
+        is_good = metadata->to_side->ops->list_xattrs(metadata->to_side, metadata->to, &target);
     }
     for (size_t at = 0; is_good && at < source.len_bytes; at += strlen(source.data + at) + 1) {
         const char *name = source.data + at;
@@ -181,12 +181,11 @@ bool metadata_differs(const struct metadata *metadata)
     return differs;
 }
 
-bool metadata_has_default_acl(const struct side_context *context, const struct side *side,
-                              const char *path)
+bool metadata_has_default_acl(const struct side *side, const char *path)
 {
     struct side_bytes value = {0};
     bool has_one =
-        side->get_xattr(context, path, XATTR_NAME_POSIX_ACL_DEFAULT, &value) == SIDE_DONE;
+        side->ops->get_xattr(side, path, XATTR_NAME_POSIX_ACL_DEFAULT, &value) == SIDE_DONE;
     free(value.data);
     return has_one;
 }
@@ -199,8 +198,8 @@ static enum ctl_exit make_writable(struct metadata *metadata)
     struct side_entry writable = metadata->now;
     writable.mode |= S_IWUSR;
     writable.uid = writable.gid = GFS_OWNER_KEEP;
-    enum ctl_exit result =
-        metadata->to_side->set_attr(metadata->context, metadata->to, &writable, &metadata->now);
+    enum ctl_exit result = metadata->to_side->ops->set_attr(metadata->to_side, metadata->to,
+                                                            &writable, &metadata->now);
     metadata->now.mode = writable.mode;
     return result;
 }
@@ -213,8 +212,8 @@ static enum ctl_exit apply_change(struct metadata *metadata, const struct change
         return CTL_FAILED;
     }
     enum side_result result =
-        metadata->to_side->set_xattr(metadata->context, metadata->to, change->name, change->value,
-                                     change->len_bytes);
+        metadata->to_side->ops->set_xattr(metadata->to_side, metadata->to, change->name,
+                                          change->value, change->len_bytes);
     if (result == SIDE_REFUSED) {
         warn(metadata, metadata->to_side, metadata->to, change->name);
     }
@@ -236,16 +235,14 @@ static void renew_ctime(const struct metadata *metadata, const struct side_entry
         !file_time_matches(wanted->mtime, metadata->now.mtime)) {
         return;
     }
-    struct ctl silent = *metadata->context->ctl;
     struct side_entry touched = *wanted, now = *wanted;
-    silent.is_silent = true;
     if (file_time_rounds_to(metadata->now.mtime, wanted->mtime)) {
         touched.mtime = metadata->now.mtime; /* the more precise one */
     }
     touched.uid = touched.gid = GFS_OWNER_KEEP;
     now.mtime = FILE_TIME_UNKNOWN;
-    (void)metadata->to_side->set_attr(&(struct side_context){&silent, metadata->context->root},
-                                      metadata->to, &touched, &now);
+    (void)metadata->to_side->ops->set_attr(SIDE_SILENT(metadata->to_side), metadata->to, &touched,
+                                           &now);
 }
 
 enum ctl_exit metadata_apply(struct metadata *metadata)
@@ -258,8 +255,8 @@ enum ctl_exit metadata_apply(struct metadata *metadata)
     }
     free_changes(changes);
     if (result == CTL_OK) {
-        result =
-            metadata->to_side->set_attr(metadata->context, metadata->to, &wanted, &metadata->now);
+        result = metadata->to_side->ops->set_attr(metadata->to_side, metadata->to, &wanted,
+                                                  &metadata->now);
     }
     if (result == CTL_OK) {
         renew_ctime(metadata, &wanted);

@@ -12,7 +12,6 @@
 #include "warnings.h"
 
 struct metadata {
-    const struct side_context *context, *from_context;
     struct warnings *warnings;
     const struct side *from_side, *to_side;
     const char *from, *to;
@@ -25,7 +24,6 @@ struct metadata {
 enum ctl_exit metadata_apply(struct metadata *metadata);
 /* Whether the mode, an attribute, or the time at the coarser precision differs. */
 bool metadata_differs(const struct metadata *metadata);
-bool metadata_has_default_acl(const struct side_context *context, const struct side *side,
-                              const char *path);
+bool metadata_has_default_acl(const struct side *side, const char *path);
 
 #endif

@@ -23,16 +23,15 @@ static const char *in_cluster(const char *operand)
 /* An unmounted disk looks like an empty directory: --delete must not mirror that. */
 static enum ctl_exit check_source(const struct copies *copies, const char *from, const char *to)
 {
-    const struct ctl *ctl = copies->context.ctl;
+    const struct ctl *ctl = copies->to.ctl;
     struct side_entry source, target;
     if (!copies->deletes)
         return CTL_OK;
-    if (copies->from->look(copies->from_context, from, &source) != CTL_OK ||
-        copies->to->look(&copies->context, to, &target) != CTL_OK)
+    if (copies->from.ops->look(&copies->from, from, &source) != CTL_OK ||
+        copies->to.ops->look(&copies->to, to, &target) != CTL_OK)
         return CTL_FAILED;
     if (source.kind != SIDE_DIR || target.kind != SIDE_DIR ||
-        merge_has_entries(copies->from_context, copies->from, from) ||
-        !merge_has_entries(&copies->context, copies->to, to))
+        merge_has_entries(&copies->from, from) || !merge_has_entries(&copies->to, to))
         return CTL_OK;
     return ctl_fail(ctl,
                     "%s: is empty, so --delete would remove everything in %s; if you mean that, "
@@ -43,18 +42,18 @@ static enum ctl_exit check_source(const struct copies *copies, const char *from,
 /* A target that ends in a slash is created with its parents, if there is a source. */
 static enum ctl_exit make_parents(const struct copies *copies, const char *from, const char *to)
 {
-    const struct ctl *ctl = copies->context.ctl;
+    const struct ctl *ctl = copies->to.ctl;
     struct side_entry source;
     if (copies->is_dry) {
         return CTL_OK;
     }
-    enum ctl_exit result = copies->from->look(copies->from_context, from, &source);
+    enum ctl_exit result = copies->from.ops->look(&copies->from, from, &source);
     if (result != CTL_OK || source.kind != SIDE_DIR) {
         return result;
     }
     char *parent = ctl_escape(to, false);
     parent[ctl_basename(parent) - parent] = '\0';
-    if (copies->to == &side_local) {
+    if (copies->to.ops == &side_local) {
         result = get_make_dirs(ctl, parent);
     } else {
         enum gfs_err err = gfs_mkdir(ctl->fs, parent, ctl_new_mode(0777), true);
@@ -64,17 +63,15 @@ static enum ctl_exit make_parents(const struct copies *copies, const char *from,
     return result;
 }
 
-static bool is_archive(const struct side *side, const struct side_context *context, const char *dir)
+static bool is_archive(const struct side *side, const char *dir)
 {
-    struct ctl silent = *context->ctl;
     struct side_entry entry;
     struct stat st;
-    silent.is_silent = true;
     char *path = ctl_join(dir, ARCHIVE_DIR);
-    bool is_there = side == &side_local ? stat(path, &st) == 0 && S_ISDIR(st.st_mode)
-                                        : side->look(&(struct side_context){&silent, NULL}, path,
-                                                     &entry) == CTL_OK &&
-                                              entry.kind == SIDE_DIR;
+    bool is_there =
+        side->ops == &side_local
+            ? stat(path, &st) == 0 && S_ISDIR(st.st_mode)
+            : side->ops->look(SIDE_SILENT(side), path, &entry) == CTL_OK && entry.kind == SIDE_DIR;
     free(path);
     return is_there;
 }
@@ -98,25 +95,24 @@ static bool is_one_cluster(struct gfs *fs, struct gfs *other)
 
 static enum ctl_exit check_plain(const struct copies *copies, const char *from, const char *to)
 {
-    const struct ctl *ctl = copies->context.ctl;
-    if (copies->from == copies->to && is_one_cluster(ctl->fs, copies->from_context->ctl->fs)) {
+    const struct ctl *ctl = copies->to.ctl;
+    if (copies->from.ops == copies->to.ops && is_one_cluster(ctl->fs, copies->from.ctl->fs)) {
         return ctl_usage(ctl, MIRROR_ONE_CLUSTER);
     }
-    if (copies->to == &side_local && is_archive(copies->to, &copies->context, to) &&
-        !is_archive(copies->from, copies->from_context, from)) {
+    if (copies->to.ops == &side_local && is_archive(&copies->to, to) &&
+        !is_archive(&copies->from, from)) {
         return ctl_fail(ctl, "%s: is an archive; update it with --archive", to);
     }
-    if (copies->to == &side_local && archive_contains(to)) {
+    if (copies->to.ops == &side_local && archive_contains(to)) {
         return ctl_fail(ctl, "%s: is inside an archive, which only --archive may change", to);
     }
-    if (copies->from == &side_local && is_archive(copies->from, copies->from_context, from)) {
+    if (copies->from.ops == &side_local && is_archive(&copies->from, from)) {
         struct side_entry target;
-        if (copies->to->look(&copies->context, to, &target) != CTL_OK) {
+        if (copies->to.ops->look(&copies->to, to, &target) != CTL_OK) {
             return CTL_FAILED;
         }
-        if (copies->deletes && target.kind == SIDE_DIR &&
-            merge_has_entries(&copies->context, copies->to, to) &&
-            !is_archive(copies->to, &copies->context, to)) {
+        if (copies->deletes && target.kind == SIDE_DIR && merge_has_entries(&copies->to, to) &&
+            !is_archive(&copies->to, to)) {
             return ctl_fail(ctl, "%s: is an archive; restore it with --archive", from);
         }
         (void)ctl_fail(ctl, "warning: %s is an archive, and only --archive restores it", from);
@@ -155,11 +151,9 @@ static enum ctl_exit mirror_between(const struct ctl *ctl, const struct ctl *tar
     const char *target = to ? to : ctl->args[1];
     char *source_dir = ctl_strip(from ? from : ctl->args[0]), *target_dir = ctl_strip(target);
     struct local_root local = {from ? target_dir : source_dir, -1};
-    struct local_root *root = from && to ? NULL : &local;
-    struct copies copies = {.context = {target_ctl, root},
-                            .from_context = &(struct side_context){ctl, root},
-                            .from = from ? &side_cluster : &side_local,
-                            .to = to ? &side_cluster : &side_local,
+    struct copies copies = {.from = {from ? &side_cluster : &side_local, ctl, from ? NULL : &local},
+                            .to = {to ? &side_cluster : &side_local, target_ctl,
+                                   to ? NULL : &local},
                             .replaces = true,
                             .deletes = ctl_has(ctl, CTL_OPTION_DELETE),
                             .ignores_time = ctl_has(ctl, CTL_OPTION_BY_CRC),

@@ -71,9 +71,8 @@ static enum ctl_exit put_tree(struct ctl *ctl)
         result = put_tree_target(ctl, ctl->args[1], ctl_basename(local), &target);
     if (result == CTL_OK) {
         struct local_root root = {local, -1};
-        struct copies copies = {.context = {ctl, &root},
-                                .from = &side_local,
-                                .to = &side_cluster,
+        struct copies copies = {.from = {&side_local, ctl, &root},
+                                .to = {&side_cluster, ctl, NULL},
                                 .replaces = ctl_has(ctl, CTL_OPTION_FORCE),
                                 .keeps_private = true};
         const struct merge merge = {.from = local, .to = target, .told = target, .copies = &copies};

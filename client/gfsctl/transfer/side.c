@@ -20,6 +20,14 @@ bool side_copies_xattr(const char *name)
            begins_with(name, "security.") || begins_with(name, "system.posix_acl_");
 }
 
+const struct side *side_silence(const struct side *side, struct side *copy, struct ctl *ctl)
+{
+    *ctl = *side->ctl;
+    ctl->is_silent = true;
+    *copy = (struct side){side->ops, ctl, side->root};
+    return copy;
+}
+
 enum side_kind side_kind_of(uint32_t mode)
 {
     switch (mode & S_IFMT) {

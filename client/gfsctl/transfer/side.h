@@ -48,10 +48,10 @@ struct side_entry {
     uint32_t uid, gid;
 };
 
-/* What both sides work with. */
-struct side_context {
-    const struct ctl *ctl;
-    struct local_root *root; /* every local path begins with it; NULL: there are none */
+struct side {
+    const struct side_ops *ops;
+    const struct ctl *ctl;   /* with the connection to its cluster */
+    struct local_root *root; /* every local path begins with it; NULL in a cluster */
 };
 
 /* A file or link that is to be written. */
@@ -75,58 +75,58 @@ struct side_bytes {
     size_t len_bytes;
 };
 
-struct side {
+struct side_ops {
     /* The user and group that this process acts as; GFS_OWNER_KEEP if unknown. */
-    void (*identify)(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid);
+    void (*identify)(const struct side *side, uint32_t *ret_uid, uint32_t *ret_gid);
     /* Without a name. */
-    enum ctl_exit (*look)(const struct side_context *context, const char *path,
-                          struct side_entry *ret_entry);
+    enum ctl_exit (*look)(const struct side *side, const char *path, struct side_entry *ret_entry);
     /* The entries of a directory in byte order. NULL: it cannot be read. */
-    void *(*open_dir)(const struct side_context *context, const char *path);
-    enum ctl_exit (*next)(const struct side_context *context, void *dir,
-                          struct side_entry *ret_entry);
+    void *(*open_dir)(const struct side *side, const char *path);
+    enum ctl_exit (*next)(const struct side *side, void *dir, struct side_entry *ret_entry);
     void (*close_dir)(void *dir);
     /* The directory may inherit the setgid bit. */
-    enum ctl_exit (*make_dir)(const struct side_context *context, const char *path, uint32_t mode);
+    enum ctl_exit (*make_dir)(const struct side *side, const char *path, uint32_t mode);
     /* Once all is done: makes it durable. */
-    enum ctl_exit (*finish)(const struct side_context *context, const char *path);
+    enum ctl_exit (*finish)(const struct side *side, const char *path);
 
     /* The rest may be called from any thread. */
     /* Sets the wanted mtime and permissions where they differ from `now`. */
-    enum ctl_exit (*set_attr)(const struct side_context *context, const char *path,
+    enum ctl_exit (*set_attr)(const struct side *side, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now);
     /* A directory with all below it. */
-    enum ctl_exit (*remove)(const struct side_context *context, const char *path);
+    enum ctl_exit (*remove)(const struct side *side, const char *path);
     /* As gfs_fingerprint. Prints nothing: on failure the caller copies the file, and the copy
      * reports the error. */
-    bool (*fingerprint)(const struct side_context *context, const char *path,
+    bool (*fingerprint)(const struct side *side, const char *path,
                         uint8_t ret_digest[GFS_FINGERPRINT_BYTES]);
-    enum ctl_exit (*open_file)(const struct side_context *context, const char *path,
+    enum ctl_exit (*open_file)(const struct side *side, const char *path,
                                struct source *ret_source);
     /* The link's target, on the heap; NULL on failure. */
-    char *(*read_link)(const struct side_context *context, const char *path);
+    char *(*read_link)(const struct side *side, const char *path);
     /* These four replace anything but a directory, atomically. */
-    enum ctl_exit (*write_file)(const struct side_context *context, const struct side_file *file,
+    enum ctl_exit (*write_file)(const struct side *side, const struct side_file *file,
                                 struct source *source);
-    enum ctl_exit (*write_link)(const struct side_context *context, const struct side_file *file,
+    enum ctl_exit (*write_link)(const struct side *side, const struct side_file *file,
                                 const char *target);
-    enum side_result (*write_special)(const struct side_context *context,
-                                      const struct side_file *file);
+    enum side_result (*write_special)(const struct side *side, const struct side_file *file);
     /* REQUIRES: file->path is not a name of `existing` yet. */
-    enum side_result (*write_hard_link)(const struct side_context *context,
-                                        const struct side_file *file, const char *existing);
+    enum side_result (*write_hard_link)(const struct side *side, const struct side_file *file,
+                                        const char *existing);
     /* The names, each followed by a NUL. */
-    bool (*list_xattrs)(const struct side_context *context, const char *path,
-                        struct side_bytes *ret_names);
+    bool (*list_xattrs)(const struct side *side, const char *path, struct side_bytes *ret_names);
     /* SIDE_REFUSED also if there is no such attribute. */
-    enum side_result (*get_xattr)(const struct side_context *context, const char *path,
-                                  const char *name, struct side_bytes *ret_value);
+    enum side_result (*get_xattr)(const struct side *side, const char *path, const char *name,
+                                  struct side_bytes *ret_value);
     /* value NULL: removes it. */
-    enum side_result (*set_xattr)(const struct side_context *context, const char *path,
-                                  const char *name, const char *value, size_t len_bytes);
+    enum side_result (*set_xattr)(const struct side *side, const char *path, const char *name,
+                                  const char *value, size_t len_bytes);
     /* Right after SIDE_REFUSED: the path and the reason, on the heap. */
     char *(*explain)(const char *path);
 };
+
+/* The same side, but it prints no failures. Lives until the end of the block. */
+#define SIDE_SILENT(of) side_silence(of, &(struct side){0}, &(struct ctl){0})
+const struct side *side_silence(const struct side *side, struct side *copy, struct ctl *ctl);
 
 enum side_kind side_kind_of(uint32_t mode);
 /* For a copy that replaces a file with lost chunks. Restored metadata has the right owner, goal and
@@ -136,7 +136,7 @@ void side_inherit_from_lost(struct side_entry *wanted, const struct side_entry *
  * the machine, not to the file. */
 bool side_copies_xattr(const char *name);
 
-extern const struct side side_local;
-extern const struct side side_cluster;
+extern const struct side_ops side_local;
+extern const struct side_ops side_cluster;
 
 #endif

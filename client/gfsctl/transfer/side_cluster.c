@@ -28,10 +28,10 @@ static void describe(const struct gfs_inode_attr *attr, struct side_entry *ret_e
     ret_entry->may_be_lost = ret_entry->kind == SIDE_FILE && attr->size_bytes > 0;
 }
 
-static void identify(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid)
+static void identify(const struct side *side, uint32_t *ret_uid, uint32_t *ret_gid)
 {
     struct gfs_identity identity;
-    if (gfs_whoami(context->ctl->fs, &identity) != GFS_OK) {
+    if (gfs_whoami(side->ctl->fs, &identity) != GFS_OK) {
         *ret_uid = *ret_gid = GFS_OWNER_KEEP;
         return;
     }
@@ -39,30 +39,27 @@ static void identify(const struct side_context *context, uint32_t *ret_uid, uint
     *ret_gid = identity.is_proven ? identity.gids[0] : getegid();
 }
 
-static enum ctl_exit look(const struct side_context *context, const char *path,
-                          struct side_entry *ret_entry)
+static enum ctl_exit look(const struct side *side, const char *path, struct side_entry *ret_entry)
 {
     struct gfs_inode_attr attr = {.struct_size = sizeof attr};
-    enum gfs_err err = gfs_stat_inode(context->ctl->fs, path, NULL, &attr);
+    enum gfs_err err = gfs_stat_inode(side->ctl->fs, path, NULL, &attr);
     *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
     if (err == GFS_OK)
         describe(&attr, ret_entry);
-    return err == GFS_OK || err == GFS_ERR_NOT_FOUND ? CTL_OK
-                                                     : ctl_fail_gfs(context->ctl, err, NULL);
+    return err == GFS_OK || err == GFS_ERR_NOT_FOUND ? CTL_OK : ctl_fail_gfs(side->ctl, err, NULL);
 }
 
-static void *open_dir(const struct side_context *context, const char *path)
+static void *open_dir(const struct side *side, const char *path)
 {
     struct gfs_dir *dir;
-    enum gfs_err err = gfs_opendir_replicas(context->ctl->fs, path, &dir);
+    enum gfs_err err = gfs_opendir_replicas(side->ctl->fs, path, &dir);
     if (err == GFS_OK)
         return dir;
-    ctl_fail_gfs(context->ctl, err, NULL);
+    ctl_fail_gfs(side->ctl, err, NULL);
     return NULL;
 }
 
-static enum ctl_exit next(const struct side_context *context, void *dir,
-                          struct side_entry *ret_entry)
+static enum ctl_exit next(const struct side *side, void *dir, struct side_entry *ret_entry)
 {
     struct gfs_dirent entry;
     struct gfs_inode_attr attr = {.struct_size = sizeof attr};
@@ -71,7 +68,7 @@ static enum ctl_exit next(const struct side_context *context, void *dir,
     if (err == GFS_ERR_NOT_FOUND)
         return CTL_OK;
     if (err != GFS_OK)
-        return ctl_fail_gfs(context->ctl, err, NULL);
+        return ctl_fail_gfs(side->ctl, err, NULL);
     ret_entry->name = entry.name;
     describe(&attr, ret_entry);
     if (gfs_dir_replicas(dir) >= 0) {
@@ -85,12 +82,12 @@ static void close_dir(void *dir)
     gfs_closedir(dir);
 }
 
-static enum ctl_exit make_dir(const struct side_context *context, const char *path, uint32_t mode)
+static enum ctl_exit make_dir(const struct side *side, const char *path, uint32_t mode)
 {
-    enum gfs_err err = gfs_mkdir(context->ctl->fs, path, mode, false);
+    enum gfs_err err = gfs_mkdir(side->ctl->fs, path, mode, false);
     return err == GFS_OK
                ? CTL_OK
-               : ctl_fail_gfs(context->ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+               : ctl_fail_gfs(side->ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
 }
 
 static enum gfs_err set_mtime(struct gfs *fs, const char *path, struct timespec mtime)
@@ -102,10 +99,10 @@ static enum gfs_err set_mtime(struct gfs *fs, const char *path, struct timespec 
     return err == GFS_ERR_UNSUPPORTED ? gfs_set_mtime_exact(fs, path, file_time_ms(mtime)) : err;
 }
 
-static enum ctl_exit set_attr(const struct side_context *context, const char *path,
+static enum ctl_exit set_attr(const struct side *side, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now)
 {
-    struct gfs *fs = context->ctl->fs;
+    struct gfs *fs = side->ctl->fs;
     uint32_t mode = wanted->mode;
     if ((wanted->uid != GFS_OWNER_KEEP || wanted->gid != GFS_OWNER_KEEP) &&
         gfs_set_owner(fs, path, wanted->uid, wanted->gid, false, NULL) != GFS_OK) {
@@ -116,16 +113,16 @@ static enum ctl_exit set_attr(const struct side_context *context, const char *pa
     enum gfs_err err =
         differ ? gfs_change_mode(fs, path, mode & differ, ALLPERMS & ~differ, false, NULL) : GFS_OK;
     if (err != GFS_OK) {
-        return ctl_fail_gfs(context->ctl, err, NULL);
+        return ctl_fail_gfs(side->ctl, err, NULL);
     }
     err = file_time_rounds_to(now->mtime, wanted->mtime) ? GFS_OK
                                                          : set_mtime(fs, path, wanted->mtime);
     return err == GFS_OK ? CTL_OK
-                         : ctl_fail_gfs(context->ctl, err, "the data was copied, but not its time");
+                         : ctl_fail_gfs(side->ctl, err, "the data was copied, but not its time");
 }
 
 /* Each file was durable when it got its name. */
-static enum ctl_exit finish(const struct side_context *context, const char *path)
+static enum ctl_exit finish(const struct side *side, const char *path)
 {
     return CTL_OK;
 }
@@ -149,39 +146,37 @@ static void unlock_tree(struct gfs *fs, const char *path, const struct gfs_attr 
     gfs_closedir(dir);
 }
 
-static enum ctl_exit remove_all(const struct side_context *context, const char *path)
+static enum ctl_exit remove_all(const struct side *side, const char *path)
 {
-    struct gfs *fs = context->ctl->fs;
+    struct gfs *fs = side->ctl->fs;
     struct gfs_attr attr;
     enum gfs_err err = gfs_remove_tree(fs, path);
     if (err == GFS_ERR_ACCESS && gfs_stat(fs, path, &attr) == GFS_OK) {
         unlock_tree(fs, path, &attr);
         err = gfs_remove_tree(fs, path);
     }
-    return err == GFS_OK || err == GFS_ERR_NOT_FOUND ? CTL_OK
-                                                     : ctl_fail_gfs(context->ctl, err, NULL);
+    return err == GFS_OK || err == GFS_ERR_NOT_FOUND ? CTL_OK : ctl_fail_gfs(side->ctl, err, NULL);
 }
 
-static bool fingerprint(const struct side_context *context, const char *path,
+static bool fingerprint(const struct side *side, const char *path,
                         uint8_t ret_digest[GFS_FINGERPRINT_BYTES])
 {
     uint64_t size;
-    return gfs_fingerprint(context->ctl->fs, path, ret_digest, &size) == GFS_OK;
+    return gfs_fingerprint(side->ctl->fs, path, ret_digest, &size) == GFS_OK;
 }
 
-static enum ctl_exit open_file(const struct side_context *context, const char *path,
-                               struct source *ret_source)
+static enum ctl_exit open_file(const struct side *side, const char *path, struct source *ret_source)
 {
-    return source_open_cluster(context->ctl, path, ret_source);
+    return source_open_cluster(side->ctl, path, ret_source);
 }
 
-static char *read_link(const struct side_context *context, const char *path)
+static char *read_link(const struct side *side, const char *path)
 {
-    return links_target(context->ctl, path);
+    return links_target(side->ctl, path);
 }
 
 /* The set-id bits come last, once the file has the right owner. */
-static enum ctl_exit write_file(const struct side_context *context, const struct side_file *file,
+static enum ctl_exit write_file(const struct side *side, const struct side_file *file,
                                 struct source *source)
 {
     const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN,
@@ -192,38 +187,38 @@ static enum ctl_exit write_file(const struct side_context *context, const struct
     if (file->wanted.chunk_size_bytes) {
         target.options.chunk_size_bytes = file->wanted.chunk_size_bytes;
     }
-    target.ctl = context->ctl;
+    target.ctl = side->ctl;
     target.old = file->old;
     if (put_match_source(&target, source, file->wanted.goal, file->wanted.is_encrypted) != CTL_OK) {
         return CTL_FAILED;
     }
     target.source_is_plain = !file->wanted.has_xattrs;
     target.replaces = file->replaces;
-    return put_store(source, &target) == CTL_OK ? set_attr(context, file->path, &file->wanted, &now)
+    return put_store(source, &target) == CTL_OK ? set_attr(side, file->path, &file->wanted, &now)
                                                 : CTL_FAILED;
 }
 
 /* A link as older masters store it: a file with the mode of a link, whose contents are the target.
  */
-static enum ctl_exit write_link_as_file(const struct side_context *context,
-                                        const struct side_file *file, const char *target)
+static enum ctl_exit write_link_as_file(const struct side *side, const struct side_file *file,
+                                        const char *target)
 {
     const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = ACCESSPERMS};
     const struct put_target link = {.options.mode = GFS_MODE_LINK | ACCESSPERMS};
     struct gfs_file *opened = NULL;
     int flags = GFS_OPEN_ATOMIC | (file->replaces ? 0 : GFS_OPEN_EXCLUSIVE);
-    if (put_open(context->ctl, &link, file->path, flags, &opened) != CTL_OK) {
+    if (put_open(side->ctl, &link, file->path, flags, &opened) != CTL_OK) {
         return CTL_FAILED;
     }
     enum gfs_err err = gfs_write(opened, target, strlen(target));
     if (err != GFS_OK) {
-        ctl_fail_gfs(context->ctl, err, NULL);
+        ctl_fail_gfs(side->ctl, err, NULL);
         gfs_abandon(opened);
         return CTL_FAILED;
     }
     err = gfs_close(opened);
-    return err == GFS_OK ? set_attr(context, file->path, &file->wanted, &now)
-                         : ctl_fail_gfs(context->ctl, err, NULL);
+    return err == GFS_OK ? set_attr(side, file->path, &file->wanted, &now)
+                         : ctl_fail_gfs(side->ctl, err, NULL);
 }
 
 /* The target is also written as the contents, where clients of older releases read it. */
@@ -253,17 +248,17 @@ static enum gfs_err publish_link(struct gfs *fs, const struct side_file *file, c
     return gfs_publish(opened, &options, NULL, &links_not_followed);
 }
 
-static enum ctl_exit write_link(const struct side_context *context, const struct side_file *file,
+static enum ctl_exit write_link(const struct side *side, const struct side_file *file,
                                 const char *target)
 {
-    enum gfs_err err = publish_link(context->ctl->fs, file, target);
+    enum gfs_err err = publish_link(side->ctl->fs, file, target);
     if (err == GFS_ERR_UNSUPPORTED) {
-        return write_link_as_file(context, file, target);
+        return write_link_as_file(side, file, target);
     }
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(context->ctl, err, NULL);
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(side->ctl, err, NULL);
 }
 
-static enum side_result result_of(const struct side_context *context, enum gfs_err err)
+static enum side_result result_of(const struct side *side, enum gfs_err err)
 {
     switch (err) {
     case GFS_OK:
@@ -281,45 +276,44 @@ static enum side_result result_of(const struct side_context *context, enum gfs_e
     case GFS_ERR_INVAL:
         return SIDE_REFUSED;
     default:
-        (void)ctl_fail_gfs(context->ctl, err, NULL);
+        (void)ctl_fail_gfs(side->ctl, err, NULL);
         return SIDE_FAILED;
     }
 }
 
 /* Makes a special file, or with `existing` a hard link. */
-static enum side_result write_name(const struct side_context *context, const struct side_file *file,
+static enum side_result write_name(const struct side *side, const struct side_file *file,
                                    const char *existing)
 {
-    struct gfs *fs = context->ctl->fs;
+    struct gfs *fs = side->ctl->fs;
     char *path = file->exists ? links_temporary_name(file->path) : ctl_escape(file->path, false);
     uint32_t mode = file->wanted.format | file->wanted.mode;
     enum gfs_err err =
         existing ? gfs_link_at(fs, 0, existing, 0, path, NULL, &links_not_followed)
                  : gfs_mknod_at(fs, 0, path, mode, file->wanted.rdev, NULL, &links_not_followed);
-    enum side_result result = result_of(context, err);
+    enum side_result result = result_of(side, err);
     if (result == SIDE_DONE && file->exists &&
-        links_replace(context->ctl, path, file->path) != CTL_OK) {
+        links_replace(side->ctl, path, file->path) != CTL_OK) {
         result = SIDE_FAILED;
     }
     free(path);
     return result;
 }
 
-static enum side_result write_special(const struct side_context *context,
-                                      const struct side_file *file)
+static enum side_result write_special(const struct side *side, const struct side_file *file)
 {
     const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = file->wanted.mode};
-    enum side_result result = write_name(context, file, NULL);
-    if (result == SIDE_DONE && set_attr(context, file->path, &file->wanted, &now) != CTL_OK) {
+    enum side_result result = write_name(side, file, NULL);
+    if (result == SIDE_DONE && set_attr(side, file->path, &file->wanted, &now) != CTL_OK) {
         return SIDE_FAILED;
     }
     return result;
 }
 
-static enum side_result write_hard_link(const struct side_context *context,
-                                        const struct side_file *file, const char *existing)
+static enum side_result write_hard_link(const struct side *side, const struct side_file *file,
+                                        const char *existing)
 {
-    return write_name(context, file, existing);
+    return write_name(side, file, existing);
 }
 
 /* Moves memory of the library to the heap. */
@@ -333,41 +327,39 @@ static struct side_bytes take_bytes(char *take_data, size_t len_bytes)
     return bytes;
 }
 
-static bool list_xattrs(const struct side_context *context, const char *path,
-                        struct side_bytes *ret_names)
+static bool list_xattrs(const struct side *side, const char *path, struct side_bytes *ret_names)
 {
     char *names = NULL;
     size_t len = 0;
-    enum gfs_err err =
-        gfs_listxattr_at(context->ctl->fs, 0, path, &names, &len, &links_not_followed);
+    enum gfs_err err = gfs_listxattr_at(side->ctl->fs, 0, path, &names, &len, &links_not_followed);
     if (err != GFS_OK) {
-        (void)ctl_fail_gfs(context->ctl, err, NULL);
+        (void)ctl_fail_gfs(side->ctl, err, NULL);
         return false;
     }
     *ret_names = take_bytes(names, len);
     return true;
 }
 
-static enum side_result get_xattr(const struct side_context *context, const char *path,
-                                  const char *name, struct side_bytes *ret_value)
+static enum side_result get_xattr(const struct side *side, const char *path, const char *name,
+                                  struct side_bytes *ret_value)
 {
     char *value = NULL;
     size_t len = 0;
     enum gfs_err err =
-        gfs_getxattr_at(context->ctl->fs, 0, path, name, &value, &len, &links_not_followed);
+        gfs_getxattr_at(side->ctl->fs, 0, path, name, &value, &len, &links_not_followed);
     if (err == GFS_OK) {
         *ret_value = take_bytes(value, len);
     }
-    return result_of(context, err);
+    return result_of(side, err);
 }
 
-static enum side_result set_xattr(const struct side_context *context, const char *path,
-                                  const char *name, const char *value, size_t len_bytes)
+static enum side_result set_xattr(const struct side *side, const char *path, const char *name,
+                                  const char *value, size_t len_bytes)
 {
-    struct gfs *fs = context->ctl->fs;
-    return result_of(context, value ? gfs_setxattr_at(fs, 0, path, name, value, len_bytes, 0,
-                                                      &links_not_followed)
-                                    : gfs_removexattr_at(fs, 0, path, name, &links_not_followed));
+    struct gfs *fs = side->ctl->fs;
+    return result_of(side, value ? gfs_setxattr_at(fs, 0, path, name, value, len_bytes, 0,
+                                                   &links_not_followed)
+                                 : gfs_removexattr_at(fs, 0, path, name, &links_not_followed));
 }
 
 /* The library's text names the path. */
@@ -376,7 +368,7 @@ static char *explain(const char *path)
     return ctl_escape(gfs_last_error(), false);
 }
 
-const struct side side_cluster = {
+const struct side_ops side_cluster = {
     .identify = identify,
     .look = look,
     .open_dir = open_dir,

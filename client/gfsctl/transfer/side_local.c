@@ -56,16 +56,16 @@ static bool describe(const struct local_name *name, struct side_entry *ret_entry
     return true;
 }
 
-static enum ctl_exit fail(const struct side_context *context, const char *path)
+static enum ctl_exit fail(const struct side *side, const char *path)
 {
-    return sink_fail(context->ctl, &(struct sink){-1, path}, errno);
+    return sink_fail(side->ctl, &(struct sink){-1, path}, errno);
 }
 
 /* As open(2). */
-static int open_path(const struct side_context *context, const char *path, int flags)
+static int open_path(const struct side *side, const char *path, int flags)
 {
     struct local_name name;
-    if (!local_name_open(context->root, path, &name)) {
+    if (!local_name_open(side->root, path, &name)) {
         return -1;
     }
     int fd = openat(name.dir_fd, name.name, flags | name.open_flags);
@@ -73,23 +73,22 @@ static int open_path(const struct side_context *context, const char *path, int f
     return fd;
 }
 
-static void identify(const struct side_context *context, uint32_t *ret_uid, uint32_t *ret_gid)
+static void identify(const struct side *side, uint32_t *ret_uid, uint32_t *ret_gid)
 {
     *ret_uid = geteuid();
     *ret_gid = getegid();
 }
 
-static enum ctl_exit look(const struct side_context *context, const char *path,
-                          struct side_entry *ret_entry)
+static enum ctl_exit look(const struct side *side, const char *path, struct side_entry *ret_entry)
 {
     struct local_name name;
     *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
-    bool is_found = local_name_open(context->root, path, &name);
+    bool is_found = local_name_open(side->root, path, &name);
     if (is_found) {
         is_found = describe(&name, ret_entry);
         local_name_close(&name);
     }
-    return is_found || errno == ENOENT ? CTL_OK : fail(context, path);
+    return is_found || errno == ENOENT ? CTL_OK : fail(side, path);
 }
 
 static int is_below(const struct dirent *entry)
@@ -102,13 +101,13 @@ static int in_byte_order(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static void *open_dir(const struct side_context *context, const char *path)
+static void *open_dir(const struct side *side, const char *path)
 {
     struct dirent **names = NULL;
-    int fd = open_path(context, path, O_RDONLY | O_DIRECTORY);
+    int fd = open_path(side, path, O_RDONLY | O_DIRECTORY);
     int count = fd < 0 ? -1 : scandirat(fd, ".", &names, is_below, in_byte_order);
     if (count < 0) {
-        ctl_fail(context->ctl, "%s: %s", path, strerror(errno));
+        ctl_fail(side->ctl, "%s: %s", path, strerror(errno));
         if (fd >= 0)
             close(fd);
         return NULL;
@@ -121,8 +120,7 @@ static void *open_dir(const struct side_context *context, const char *path)
     return dir;
 }
 
-static enum ctl_exit next(const struct side_context *context, void *of_dir,
-                          struct side_entry *ret_entry)
+static enum ctl_exit next(const struct side *side, void *of_dir, struct side_entry *ret_entry)
 {
     struct local_dir *dir = of_dir;
     *ret_entry = (struct side_entry){0};
@@ -131,7 +129,7 @@ static enum ctl_exit next(const struct side_context *context, void *of_dir,
     ret_entry->name = dir->names[dir->next++]->d_name;
     const struct local_name name = {dir->fd, ret_entry->name, AT_SYMLINK_NOFOLLOW, O_NOFOLLOW};
     if (!describe(&name, ret_entry)) {
-        ctl_fail(context->ctl, "%s/%s: %s", dir->path, ret_entry->name, strerror(errno));
+        ctl_fail(side->ctl, "%s/%s: %s", dir->path, ret_entry->name, strerror(errno));
         ret_entry->kind = SIDE_UNKNOWN;
     }
     return CTL_OK;
@@ -148,19 +146,19 @@ static void close_dir(void *of_dir)
     free(dir);
 }
 
-static enum ctl_exit make_dir(const struct side_context *context, const char *path, uint32_t mode)
+static enum ctl_exit make_dir(const struct side *side, const char *path, uint32_t mode)
 {
     struct local_name name;
-    if (!local_name_open(context->root, path, &name)) {
-        return fail(context, path);
+    if (!local_name_open(side->root, path, &name)) {
+        return fail(side, path);
     }
     /* mkdir applies the umask and ignores the set-id bits. */
     bool is_made = mkdirat(name.dir_fd, name.name, S_IRWXU) == 0 && local_name_chmod(&name, mode);
     local_name_close(&name);
     if (!is_made) {
-        return fail(context, path);
+        return fail(side, path);
     }
-    local_root_open(context->root); /* this may have been the root */
+    local_root_open(side->root); /* this may have been the root */
     return CTL_OK;
 }
 
@@ -197,91 +195,88 @@ static bool apply_attr(const struct local_name *name, const struct side_entry *w
     return local_name_chmod(name, mode);
 }
 
-static enum ctl_exit set_attr(const struct side_context *context, const char *path,
+static enum ctl_exit set_attr(const struct side *side, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now)
 {
     struct local_name name;
-    bool is_set = local_name_open(context->root, path, &name);
+    bool is_set = local_name_open(side->root, path, &name);
     if (is_set) {
         is_set = apply_attr(&name, wanted, now);
         local_name_close(&name);
     }
     return is_set ? CTL_OK
-                  : ctl_fail(context->ctl, "%s: cannot set its time and permissions: %s", path,
+                  : ctl_fail(side->ctl, "%s: cannot set its time and permissions: %s", path,
                              strerror(errno));
 }
 
-static enum ctl_exit finish(const struct side_context *context, const char *path)
+static enum ctl_exit finish(const struct side *side, const char *path)
 {
-    int fd = open_path(context, path, O_RDONLY | O_DIRECTORY);
+    int fd = open_path(side, path, O_RDONLY | O_DIRECTORY);
     enum ctl_exit result = CTL_OK;
     if (fd < 0 && errno == EACCES) {
         sync(); /* the directory's final mode locks us out */
     } else if (fd < 0 || syncfs(fd) != 0) {
-        result = ctl_fail(context->ctl, "%s: copied, but not on stable storage: %s", path,
-                          strerror(errno));
+        result =
+            ctl_fail(side->ctl, "%s: copied, but not on stable storage: %s", path, strerror(errno));
     }
     if (fd >= 0)
         close(fd);
     return result;
 }
 
-static enum ctl_exit remove_all(const struct side_context *context, const char *path)
+static enum ctl_exit remove_all(const struct side *side, const char *path)
 {
     struct local_name name;
-    bool is_removed = local_name_open(context->root, path, &name);
+    bool is_removed = local_name_open(side->root, path, &name);
     if (is_removed) {
         is_removed = local_name_remove(&name);
         local_name_close(&name);
     }
     return is_removed || errno == ENOENT
                ? CTL_OK
-               : ctl_fail(context->ctl, "%s: cannot remove it: %s", path, strerror(errno));
+               : ctl_fail(side->ctl, "%s: cannot remove it: %s", path, strerror(errno));
 }
 
 /* The name may have become a link or a FIFO since it was listed: neither is opened for reading. */
-static enum ctl_exit open_file(const struct side_context *context, const char *path,
-                               struct source *ret_source)
+static enum ctl_exit open_file(const struct side *side, const char *path, struct source *ret_source)
 {
     struct source source;
-    int fd = open_path(context, path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
-    if (source_open_fd(context->ctl, fd, path, &source) != CTL_OK) {
+    int fd = open_path(side, path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (source_open_fd(side->ctl, fd, path, &source) != CTL_OK) {
         return CTL_FAILED;
     }
     if (source.is_stream) {
         source_close(&source);
-        return ctl_fail(context->ctl, "%s: changed its type during the copy, and was not copied",
+        return ctl_fail(side->ctl, "%s: changed its type during the copy, and was not copied",
                         path);
     }
     *ret_source = source;
     return CTL_OK;
 }
 
-static char *read_link(const struct side_context *context, const char *path)
+static char *read_link(const struct side *side, const char *path)
 {
     struct local_name name;
     char target[PATH_MAX + 1];
     ssize_t len = -1;
-    if (local_name_open(context->root, path, &name)) {
+    if (local_name_open(side->root, path, &name)) {
         len = readlinkat(name.dir_fd, name.name, target, PATH_MAX);
         local_name_close(&name);
     }
     if (len < 0) {
-        fail(context, path);
+        fail(side, path);
         return NULL;
     }
     target[len] = '\0';
     return ctl_escape(target, false);
 }
 
-static bool fingerprint(const struct side_context *context, const char *path,
+static bool fingerprint(const struct side *side, const char *path,
                         uint8_t ret_digest[GFS_FINGERPRINT_BYTES])
 {
-    struct ctl silent = *context->ctl;
-    silent.is_silent = true;
-    const struct side_context quiet = {&silent, context->root};
+    const struct side *silent = SIDE_SILENT(side);
     struct source source;
-    if (open_file(&quiet, path, &source) != CTL_OK) {
+    if (open_file(silent, path, &source) != CTL_OK) {
         return false;
     }
     source_use_sha256(&source);
@@ -303,65 +298,65 @@ static bool apply_file_attr(int fd, const struct side_file *file)
 }
 
 /* `finish` makes all files durable at once. */
-static enum ctl_exit write_file(const struct side_context *context, const struct side_file *file,
+static enum ctl_exit write_file(const struct side *side, const struct side_file *file,
                                 struct source *source)
 {
     struct local_name name;
     struct get_temporary temporary;
     int fd = -1;
-    if (!local_name_open(context->root, file->path, &name)) {
-        return fail(context, file->path);
+    if (!local_name_open(side->root, file->path, &name)) {
+        return fail(side, file->path);
     }
     get_temporary_begin(&temporary, &name, file->path, file->worker);
     enum ctl_exit result = get_temporary_fill(&temporary, source, false, &fd);
     if (result == CTL_OK) {
-        result = apply_file_attr(fd, file) ? CTL_OK : fail(context, file->path);
+        result = apply_file_attr(fd, file) ? CTL_OK : fail(side, file->path);
         close(fd);
     }
-    result = get_temporary_end(context->ctl, &temporary, result);
+    result = get_temporary_end(side->ctl, &temporary, result);
     local_name_close(&name);
     return result;
 }
 
 /* Made under a temporary name and renamed, like a file, so that it never appears half-made. */
-static enum ctl_exit write_link(const struct side_context *context, const struct side_file *file,
+static enum ctl_exit write_link(const struct side *side, const struct side_file *file,
                                 const char *target)
 {
     struct local_name name;
     struct get_temporary temporary;
     struct timespec times[2];
-    if (!local_name_open(context->root, file->path, &name)) {
-        return fail(context, file->path);
+    if (!local_name_open(side->root, file->path, &name)) {
+        return fail(side, file->path);
     }
     make_times(file->wanted.mtime, times);
     get_temporary_begin(&temporary, &name, file->path, file->worker);
     bool is_made = symlinkat(target, name.dir_fd, temporary.name) == 0 &&
                    utimensat(name.dir_fd, temporary.name, times, AT_SYMLINK_NOFOLLOW) == 0;
     enum ctl_exit result =
-        get_temporary_end(context->ctl, &temporary, is_made ? CTL_OK : fail(context, file->path));
+        get_temporary_end(side->ctl, &temporary, is_made ? CTL_OK : fail(side, file->path));
     local_name_close(&name);
     return result;
 }
 
 /* For a call that has just failed. */
-static enum side_result refuse_or_fail(const struct side_context *context, const char *path)
+static enum side_result refuse_or_fail(const struct side *side, const char *path)
 {
     if (errno == EOPNOTSUPP || errno == EPERM || errno == EACCES || errno == EXDEV ||
         errno == EMLINK || errno == E2BIG || errno == ERANGE || errno == EINVAL ||
         errno == ENODATA || errno == ENOSYS) {
         return SIDE_REFUSED;
     }
-    (void)fail(context, path);
+    (void)fail(side, path);
     return SIDE_FAILED;
 }
 
 /* Renames a temporary special file or hard link to its name, if it was made. Keeps errno. */
-static enum side_result end_temporary(const struct side_context *context,
-                                      struct get_temporary *temporary, bool is_made)
+static enum side_result end_temporary(const struct side *side, struct get_temporary *temporary,
+                                      bool is_made)
 {
-    enum side_result result = is_made ? SIDE_DONE : refuse_or_fail(context, temporary->target_path);
+    enum side_result result = is_made ? SIDE_DONE : refuse_or_fail(side, temporary->target_path);
     int error = errno;
-    if (get_temporary_end(context->ctl, temporary, is_made ? CTL_OK : CTL_FAILED) != CTL_OK &&
+    if (get_temporary_end(side->ctl, temporary, is_made ? CTL_OK : CTL_FAILED) != CTL_OK &&
         is_made) {
         result = SIDE_FAILED;
     }
@@ -369,14 +364,13 @@ static enum side_result end_temporary(const struct side_context *context,
     return result;
 }
 
-static enum side_result write_special(const struct side_context *context,
-                                      const struct side_file *file)
+static enum side_result write_special(const struct side *side, const struct side_file *file)
 {
     const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = 0};
     struct local_name name;
     struct get_temporary temporary;
-    if (!local_name_open(context->root, file->path, &name)) {
-        (void)fail(context, file->path);
+    if (!local_name_open(side->root, file->path, &name)) {
+        (void)fail(side, file->path);
         return SIDE_FAILED;
     }
     get_temporary_begin(&temporary, &name, file->path, file->worker);
@@ -384,40 +378,40 @@ static enum side_result write_special(const struct side_context *context,
     made.name = temporary.name;
     bool is_made = mknodat(made.dir_fd, made.name, file->wanted.format, file->wanted.rdev) == 0 &&
                    apply_attr(&made, &file->wanted, &now);
-    enum side_result result = end_temporary(context, &temporary, is_made);
+    enum side_result result = end_temporary(side, &temporary, is_made);
     local_name_close(&name);
     return result;
 }
 
-static enum side_result write_hard_link(const struct side_context *context,
-                                        const struct side_file *file, const char *existing)
+static enum side_result write_hard_link(const struct side *side, const struct side_file *file,
+                                        const char *existing)
 {
     struct local_name from;
     struct local_name to;
     struct get_temporary temporary;
     enum side_result result = SIDE_FAILED;
-    if (!local_name_open(context->root, existing, &from)) {
-        return refuse_or_fail(context, existing);
+    if (!local_name_open(side->root, existing, &from)) {
+        return refuse_or_fail(side, existing);
     }
-    if (local_name_open(context->root, file->path, &to)) {
+    if (local_name_open(side->root, file->path, &to)) {
         get_temporary_begin(&temporary, &to, file->path, file->worker);
         bool is_made = linkat(from.dir_fd, from.name, to.dir_fd, temporary.name, 0) == 0;
-        result = end_temporary(context, &temporary, is_made);
+        result = end_temporary(side, &temporary, is_made);
         local_name_close(&to);
     } else {
-        (void)fail(context, file->path);
+        (void)fail(side, file->path);
     }
     local_name_close(&from);
     return result;
 }
 
 /* The value of an attribute; with `xattr` NULL, the list of names. Sets errno. */
-static bool read_xattr(const struct side_context *context, const char *path, const char *xattr,
+static bool read_xattr(const struct side *side, const char *path, const char *xattr,
                        struct side_bytes *ret_bytes)
 {
     char buffer[XATTR_SIZE_MAX];
     struct local_name name;
-    if (!local_name_open(context->root, path, &name)) {
+    if (!local_name_open(side->root, path, &name)) {
         return false;
     }
     ssize_t len = xattr ? local_xattr_get(&name, xattr, buffer, sizeof buffer)
@@ -430,24 +424,23 @@ static bool read_xattr(const struct side_context *context, const char *path, con
     return len >= 0;
 }
 
-static bool list_xattrs(const struct side_context *context, const char *path,
-                        struct side_bytes *ret_names)
+static bool list_xattrs(const struct side *side, const char *path, struct side_bytes *ret_names)
 {
-    return read_xattr(context, path, NULL, ret_names) || fail(context, path) == CTL_OK;
+    return read_xattr(side, path, NULL, ret_names) || fail(side, path) == CTL_OK;
 }
 
-static enum side_result get_xattr(const struct side_context *context, const char *path,
-                                  const char *xattr, struct side_bytes *ret_value)
+static enum side_result get_xattr(const struct side *side, const char *path, const char *xattr,
+                                  struct side_bytes *ret_value)
 {
-    return read_xattr(context, path, xattr, ret_value) ? SIDE_DONE : refuse_or_fail(context, path);
+    return read_xattr(side, path, xattr, ret_value) ? SIDE_DONE : refuse_or_fail(side, path);
 }
 
 /* ext4 reports ENOSPC for attributes that exceed one block. */
-static enum side_result set_xattr(const struct side_context *context, const char *path,
-                                  const char *xattr, const char *value, size_t len_bytes)
+static enum side_result set_xattr(const struct side *side, const char *path, const char *xattr,
+                                  const char *value, size_t len_bytes)
 {
     struct local_name name;
-    bool is_set = local_name_open(context->root, path, &name);
+    bool is_set = local_name_open(side->root, path, &name);
     if (is_set) {
         is_set = local_xattr_set(&name, xattr, value, len_bytes) == 0;
         local_name_close(&name);
@@ -455,7 +448,7 @@ static enum side_result set_xattr(const struct side_context *context, const char
     if (is_set) {
         return SIDE_DONE;
     }
-    return errno == ENOSPC ? SIDE_REFUSED : refuse_or_fail(context, path);
+    return errno == ENOSPC ? SIDE_REFUSED : refuse_or_fail(side, path);
 }
 
 static char *explain(const char *path)
@@ -463,7 +456,7 @@ static char *explain(const char *path)
     return ctl_format("%s: %s", path, strerror(errno));
 }
 
-const struct side side_local = {
+const struct side_ops side_local = {
     .identify = identify,
     .look = look,
     .open_dir = open_dir,

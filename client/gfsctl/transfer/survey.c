@@ -10,10 +10,10 @@ static bool is_over(const struct survey *survey)
 /* The recursion is as deep as the longest path. */
 static void visit(struct survey *survey, const char *path)
 {
-    void *dir = survey->side->open_dir(&survey->context, path);
+    void *dir = survey->side.ops->open_dir(&survey->side, path);
     struct side_entry entry;
-    while (dir && !is_over(survey) && survey->side->next(&survey->context, dir, &entry) == CTL_OK &&
-           entry.name) {
+    while (dir && !is_over(survey) &&
+           survey->side.ops->next(&survey->side, dir, &entry) == CTL_OK && entry.name) {
         if (entry.kind == SIDE_DIR) {
             char *below = ctl_join(path, entry.name);
             visit(survey, below);
@@ -24,7 +24,7 @@ static void visit(struct survey *survey, const char *path)
         }
     }
     if (dir)
-        survey->side->close_dir(dir);
+        survey->side.ops->close_dir(dir);
 }
 
 static void *run(void *arg)
@@ -35,13 +35,9 @@ static void *run(void *arg)
     return NULL;
 }
 
-void survey_begin(struct survey *survey, const struct side_context *context,
-                  const struct side *side, const char *path)
+void survey_begin(struct survey *survey, const struct side *side, const char *path)
 {
-    survey->ctl = *context->ctl;
-    survey->context = (struct side_context){&survey->ctl, context->root};
-    survey->ctl.is_silent = true;
-    survey->side = side;
+    (void)side_silence(side, &survey->side, &survey->ctl);
     survey->path = path;
     survey->is_running = pthread_create(&survey->thread, NULL, run, survey) == 0;
 }

@@ -8,8 +8,7 @@
 
 struct survey {
     struct ctl ctl; /* silent: the copy hits the same failures and reports them */
-    struct side_context context;
-    const struct side *side;
+    struct side side;
     const char *path;
     bool is_running;
     pthread_t thread;
@@ -18,8 +17,7 @@ struct survey {
 };
 
 /* Zero *survey first. If no thread can be started, the survey stays incomplete. */
-void survey_begin(struct survey *survey, const struct side_context *context,
-                  const struct side *side, const char *path);
+void survey_begin(struct survey *survey, const struct side *side, const char *path);
 /* Safe on a survey that was never begun. */
 void survey_end(struct survey *survey);
 
