@@ -1,7 +1,6 @@
 /* copy: cp within the cluster. The bytes pass through this process; the copy gets its name when it
  * is complete. It has its source's chunk size and permissions, and at least its goal. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "merge.h"
 #include "put_file.h"
@@ -32,12 +31,17 @@ static enum ctl_exit copy_to(struct source *source, const char *path, const stru
     return put_store(source, &target);
 }
 
-/* Whether `path` is `dir` or below it. Both are squeezed, and the cluster follows no link in them.
- */
-static bool is_within(const char *path, const char *dir)
+static enum ctl_exit copy_source(struct source *source)
 {
-    size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
-    return strncmp(path, dir, len) == 0 && (path[len] == '/' || path[len] == '\0');
+    const struct ctl *ctl = source->ctl;
+    struct gfs_attr old;
+    char *target = NULL;
+    enum ctl_exit result = ctl_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &target, &old);
+    if (result == CTL_OK) {
+        result = copy_to(source, target, &old);
+    }
+    free(target);
+    return result;
 }
 
 /* Creates nothing unless the source exists and is not above the target. */
@@ -50,7 +54,7 @@ static enum ctl_exit find_target(const struct ctl *ctl, const char *from, char *
     }
     char *named = ctl_escape(ctl->args[1], false), *to = NULL;
     paths_squeeze(named);
-    bool is_inside = attr.type == GFS_TYPE_DIR && is_within(named, from);
+    bool is_inside = attr.type == GFS_TYPE_DIR && paths_inside(named, from) != NULL;
     free(named);
     if (is_inside) {
         return ctl_fail(ctl, "%s: cannot copy a directory into itself, %s", from, ctl->args[1]);
@@ -93,23 +97,5 @@ static enum ctl_exit copy_tree(struct ctl *ctl)
 
 enum ctl_exit copy_run(struct ctl *ctl)
 {
-    if (ctl_has(ctl, CTL_OPTION_BELOW)) {
-        return copy_tree(ctl);
-    }
-    struct source source;
-    struct gfs_attr old;
-    char *target = NULL;
-    char *path = links_follow(ctl, ctl->args[0]);
-    if (!path || source_open_cluster(ctl, path, &source) != CTL_OK) {
-        free(path);
-        return CTL_FAILED;
-    }
-    enum ctl_exit result = ctl_target(ctl, ctl->args[1], ctl_basename(ctl->args[0]), &target, &old);
-    if (result == CTL_OK) {
-        result = copy_to(&source, target, &old);
-    }
-    source_close(&source);
-    free(target);
-    free(path);
-    return result;
+    return ctl_has(ctl, CTL_OPTION_BELOW) ? copy_tree(ctl) : source_with_operand(ctl, copy_source);
 }

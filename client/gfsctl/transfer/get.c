@@ -10,20 +10,6 @@
 #include "merge.h"
 #include "transfer.h"
 
-/* Opens the file that the first operand leads to, and runs `use` on it. */
-static enum ctl_exit with_source(const struct ctl *ctl, enum ctl_exit (*use)(struct source *source))
-{
-    struct source source;
-    char *path = links_follow(ctl, ctl->args[0]);
-    enum ctl_exit result = path ? source_open_cluster(ctl, path, &source) : CTL_FAILED;
-    if (result == CTL_OK) {
-        result = use(&source);
-        source_close(&source);
-    }
-    free(path);
-    return result;
-}
-
 static enum ctl_exit cat_source(struct source *source)
 {
     const struct ctl *ctl = source->ctl;
@@ -41,7 +27,7 @@ static enum ctl_exit cat_source(struct source *source)
 enum ctl_exit cat_run(struct ctl *ctl)
 {
     interrupt_install();
-    return with_source(ctl, cat_source);
+    return source_with_operand(ctl, cat_source);
 }
 
 enum ctl_exit get_check(struct ctl *ctl)
@@ -118,10 +104,7 @@ static enum ctl_exit get_tree(struct ctl *ctl)
                             .replaces = true,
                             .keeps_private = true};
     const struct merge merge = {.from = path, .to = local, .told = path, .copies = &copies};
-    char *go_on = merge_go_on(&merge);
-    ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;
-    enum ctl_exit result = merge_run(&merge);
-    free(go_on);
+    enum ctl_exit result = merge_run_advising(ctl, &merge);
     free(local);
     free(named);
     return result;
@@ -130,5 +113,5 @@ static enum ctl_exit get_tree(struct ctl *ctl)
 enum ctl_exit get_run(struct ctl *ctl)
 {
     interrupt_install();
-    return ctl_has(ctl, CTL_OPTION_BELOW) ? get_tree(ctl) : with_source(ctl, get_source);
+    return ctl_has(ctl, CTL_OPTION_BELOW) ? get_tree(ctl) : source_with_operand(ctl, get_source);
 }

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/gfsctl/users/users.h"
+#include "common/base/base.h"
 #include "part.h"
 
 #define GET_BLOCK_BYTES 4096u /* the smallest hole */
@@ -151,7 +151,7 @@ enum ctl_exit get_into(struct source *source, const char *local)
     return result;
 }
 
-void get_temporary_begin(struct get_temporary *temporary, const struct local_name *target,
+void get_temporary_begin(struct get_temporary *temporary, struct local_name take_target,
                          const char *target_path, unsigned worker)
 {
     const char *name = ctl_basename(target_path);
@@ -159,19 +159,17 @@ void get_temporary_begin(struct get_temporary *temporary, const struct local_nam
     if (worker > 0) {
         (void)snprintf(unique, sizeof unique, ".%u", worker);
     }
-    size_t bytes = strlen(target_path) + 64;
-    char *path = ctl_alloc(bytes);
-    (void)snprintf(path, bytes, "%.*s.%.200s.gfsget.%d%s", (int)(name - target_path), target_path,
-                   name, (int)getpid(), unique);
-    *temporary = (struct get_temporary){target, target_path, worker, path,
-                                        target->dir_fd == AT_FDCWD ? path : ctl_basename(path)};
+    char *path = ctl_format("%.*s.%.200s.gfsget.%d%s", (int)(name - target_path), target_path, name,
+                            (int)getpid(), unique);
+    *temporary = (struct get_temporary){take_target, target_path, worker, path,
+                                        take_target.dir_fd == AT_FDCWD ? path : ctl_basename(path)};
     interrupt_set_temporary(worker, path);
 }
 
 enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct source *source,
                                  bool shows_progress, int *ret_fd)
 {
-    const struct sink sink = {openat(temporary->target->dir_fd, temporary->name,
+    const struct sink sink = {openat(temporary->target.dir_fd, temporary->name,
                                      O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR),
                               temporary->target_path};
     if (sink.fd < 0) {
@@ -190,16 +188,17 @@ enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct s
 static void temporary_release(struct get_temporary *temporary, bool remove)
 {
     if (remove) {
-        (void)unlinkat(temporary->target->dir_fd, temporary->name, 0);
+        (void)unlinkat(temporary->target.dir_fd, temporary->name, 0);
     }
     interrupt_set_temporary(temporary->worker, NULL);
     free(temporary->path);
+    local_name_close(&temporary->target);
 }
 
 enum ctl_exit get_temporary_end(const struct ctl *ctl, struct get_temporary *temporary,
                                 enum ctl_exit result)
 {
-    const struct local_name *target = temporary->target;
+    const struct local_name *target = &temporary->target;
     if (result == CTL_OK &&
         renameat(target->dir_fd, temporary->name, target->dir_fd, target->name) != 0) {
         result = sink_fail(ctl, &(struct sink){-1, temporary->target_path}, errno);
@@ -215,18 +214,6 @@ uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old)
     return is_same_group ? modes_limit(mode, old) : modes_limit_other_group(mode, old);
 }
 
-/* Makes the new name itself durable. */
-static int get_sync_dir(const char *path)
-{
-    char *copy = ctl_escape(path, false);
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = fd < 0 || (fsync(fd) < 0 && errno != EINVAL) ? errno : 0;
-    if (fd >= 0)
-        close(fd);
-    free(copy);
-    return error;
-}
-
 /* Gives the complete file its permissions and renames it to `local`, durably. */
 static enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
                                  const char *local)
@@ -238,8 +225,10 @@ static enum ctl_exit get_publish(const struct source *source, int fd, const char
     }
     /* Some file systems have no permissions. On others a failure leaves the file private. */
     (void)fchmod(fd, get_limit_mode(fd, source->mode & ~owner_umask(), &old));
-    int error = fsync(fd) < 0 || rename(temporary, local) < 0 ? errno : get_sync_dir(local);
-    return error ? sink_fail(source->ctl, &(struct sink){fd, local}, error) : CTL_OK;
+    /* EINVAL: the file system cannot sync a directory. */
+    bool is_durable = fsync(fd) == 0 && rename(temporary, local) == 0 &&
+                      (whole_file_sync_name(local) || errno == EINVAL);
+    return is_durable ? CTL_OK : sink_fail(source->ctl, &(struct sink){fd, local}, errno);
 }
 
 enum ctl_exit get_to_file(struct source *source, const char *local)
@@ -247,7 +236,7 @@ enum ctl_exit get_to_file(struct source *source, const char *local)
     const struct local_name target = {.dir_fd = AT_FDCWD, .name = local};
     struct get_temporary temporary;
     int fd = -1;
-    get_temporary_begin(&temporary, &target, local, 0);
+    get_temporary_begin(&temporary, target, local, 0);
     enum ctl_exit result = get_temporary_fill(&temporary, source, true, &fd);
     if (result == CTL_OK) {
         result = get_publish(source, fd, temporary.path, local);

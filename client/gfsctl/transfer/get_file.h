@@ -12,11 +12,11 @@
 
 /* A local file that is being written, readable only by its owner until it is complete. */
 struct get_temporary {
-    const struct local_name *target;
+    struct local_name target;
     const char *target_path; /* for messages */
     unsigned worker;         /* of jobs.h */
     char *path;
-    const char *name; /* relative to target->dir_fd; points into `path` */
+    const char *name; /* relative to target.dir_fd; points into `path` */
 };
 
 /* As mkdir -p. */
@@ -26,7 +26,7 @@ enum ctl_exit get_make_dirs(const struct ctl *ctl, const char *path);
 enum ctl_exit get_prepare_target(const struct ctl *ctl, const char *local, bool *ret_is_dir);
 
 /* Chooses the name, and arranges for its removal on a signal. Creates nothing. */
-void get_temporary_begin(struct get_temporary *temporary, const struct local_name *target,
+void get_temporary_begin(struct get_temporary *temporary, struct local_name take_target,
                          const char *target_path, unsigned worker);
 /* Creates the file and copies the source into it. */
 enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct source *source,

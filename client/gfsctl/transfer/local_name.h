@@ -24,6 +24,8 @@ struct local_name {
     int open_flags;   /* O_CLOEXEC, with O_NOFOLLOW below the root */
 };
 
+#define LOCAL_NAME_CLOSED ((struct local_name){.dir_fd = -1})
+
 /* Opens the root if it exists and is not open yet. */
 void local_root_open(struct local_root *root);
 void local_root_close(struct local_root *root);

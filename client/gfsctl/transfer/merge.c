@@ -1,5 +1,6 @@
 #include "merge.h"
 
+#include <linux/xattr.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +8,6 @@
 #include "common/objects/objects.h"
 #include "compare.h"
 #include "gfs_object.h"
-#include "metadata.h"
 
 /* A directory of both trees, while its entries are merged. */
 struct merge_level {
@@ -174,7 +174,6 @@ static bool merge_holds_versions(const struct merge_level *level, const char *na
 {
     static const char hidden[] = "/" GFS_OBJECT_PRIVATE_DIR;
     struct copies *copies = level->copies;
-    struct side_bytes status = {0};
     const char *last = strrchr(level->to, '/');
     bool is_inside = last && strcmp(last, hidden) == 0 && strcmp(name, BUCKET_VERSIONS_DIR) == 0;
     if (copies->to.ops != &side_cluster ||
@@ -184,10 +183,8 @@ static bool merge_holds_versions(const struct merge_level *level, const char *na
     char *bucket = ctl_join(level->to, "");
     bucket[is_inside ? (size_t)(last - level->to) : strlen(level->to)] = '\0';
     enum side_result result =
-        copies->to.ops->get_xattr(&copies->to, bucket[0] != '\0' ? bucket : "/",
-                                  BUCKET_VERSIONING_XATTR, &status);
+        side_find_xattr(&copies->to, bucket[0] != '\0' ? bucket : "/", BUCKET_VERSIONING_XATTR);
     free(bucket);
-    free(status.data);
     if (result == SIDE_FAILED) {
         copies_failed(copies);
     }
@@ -245,21 +242,18 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
 static bool has_default_acl(const struct side *side, const char *path,
                             const struct side_entry *entry)
 {
-    return entry->has_xattrs && metadata_has_default_acl(side, path);
+    return entry->has_xattrs &&
+           side_find_xattr(side, path, XATTR_NAME_POSIX_ACL_DEFAULT) == SIDE_DONE;
 }
 
 /* A bucket's mode decides on mounts, and in S3 until an upgrade is finished. */
 static void keep_bucket_closed(struct copies *copies, struct copy_job *job)
 {
     uint32_t added = job->file.mode & ~job->there.mode & (S_IRWXG | S_IRWXO);
-    if (copies->to.ops != &side_cluster || !job->there.has_xattrs || added == 0) {
-        return;
-    }
-    struct side_bytes record = {0};
-    if (copies->to.ops->get_xattr(&copies->to, job->to, SHARING_XATTR, &record) != SIDE_REFUSED) {
+    if (copies->to.ops == &side_cluster && job->there.has_xattrs && added != 0 &&
+        side_find_xattr(&copies->to, job->to, SHARING_XATTR) != SIDE_REFUSED) {
         job->file.mode &= ~added;
     }
-    free(record.data);
 }
 
 /* job.file: from copies_wanted. inherits_setgid: a new target may get that bit from its parent. */
@@ -295,30 +289,6 @@ static enum ctl_exit merge_dir(struct copies *copies, struct copy_job job, bool 
     if (target.dir)
         copies->to.ops->close_dir(target.dir);
     return result;
-}
-
-/* Appends the operand in single quotes, so that pasting it into a shell runs nothing. */
-static char *append_operand(char *end, const struct side *side, const char *path)
-{
-    char *printable = ctl_escape(path, true);
-    end = stpcpy(end, side->ops == &side_cluster ? " 'gfs:" : " '");
-    for (const char *c = printable; *c; c++) {
-        if (*c == '\'') {
-            end = stpcpy(end, "'\\'");
-        }
-        *end++ = *c;
-    }
-    free(printable);
-    return stpcpy(end, "'");
-}
-
-char *merge_go_on(const struct merge *merge)
-{
-    char *text = ctl_alloc(4 * (strlen(merge->from) + strlen(merge->to)) + 64);
-    char *end = append_operand(stpcpy(text, "resume with gfsctl mirror"), &merge->copies->from,
-                               merge->from);
-    append_operand(end, &merge->copies->to, merge->to);
-    return text;
 }
 
 static enum ctl_exit merge_file(const struct merge *merge, const struct side_entry *self,
@@ -398,5 +368,32 @@ enum ctl_exit merge_run(const struct merge *merge)
     local_root_open(root);
     enum ctl_exit result = merge_trees(merge);
     local_root_close(root);
+    return result;
+}
+
+/* Appends the operand in single quotes, so that pasting it into a shell runs nothing. */
+static char *append_operand(char *end, const struct side *side, const char *path)
+{
+    char *printable = ctl_escape(path, true);
+    end = stpcpy(end, side->ops == &side_cluster ? " 'gfs:" : " '");
+    for (const char *c = printable; *c; c++) {
+        if (*c == '\'') {
+            end = stpcpy(end, "'\\'");
+        }
+        *end++ = *c;
+    }
+    free(printable);
+    return stpcpy(end, "'");
+}
+
+enum ctl_exit merge_run_advising(struct ctl *ctl, const struct merge *merge)
+{
+    char *text = ctl_alloc(4 * (strlen(merge->from) + strlen(merge->to)) + 64);
+    char *end = stpcpy(text, "resume with gfsctl mirror");
+    end = append_operand(end, &merge->copies->from, merge->from);
+    append_operand(end, &merge->copies->to, merge->to);
+    ctl->go_on = ctl->number ? CTL_GO_ON_TREE : text;
+    enum ctl_exit result = merge_run(merge);
+    free(text);
     return result;
 }

@@ -12,11 +12,11 @@ struct merge {
     struct copies *copies; /* its first part filled in */
 };
 
-/* For ctl->go_on: a repeated put -r or get -r would go into the directory that the first one made.
- * Heap memory. */
-char *merge_go_on(const struct merge *merge);
 bool merge_has_entries(const struct side *side, const char *path);
 /* Prints its failures and a summary. */
 enum ctl_exit merge_run(const struct merge *merge);
+/* The same, with the advice to resume with mirror: a repeated put -r or get -r would go into the
+ * directory that the first one made. */
+enum ctl_exit merge_run_advising(struct ctl *ctl, const struct merge *merge);
 
 #endif

@@ -181,15 +181,6 @@ bool metadata_differs(const struct metadata *metadata)
     return differs;
 }
 
-bool metadata_has_default_acl(const struct side *side, const char *path)
-{
-    struct side_bytes value = {0};
-    bool has_one =
-        side->ops->get_xattr(side, path, XATTR_NAME_POSIX_ACL_DEFAULT, &value) == SIDE_DONE;
-    free(value.data);
-    return has_one;
-}
-
 /* ---- changing ---- */
 
 /* Attributes of the user namespace can be changed only with write permission. */

@@ -24,6 +24,5 @@ struct metadata {
 enum ctl_exit metadata_apply(struct metadata *metadata);
 /* Whether the mode, an attribute, or the time at the coarser precision differs. */
 bool metadata_differs(const struct metadata *metadata);
-bool metadata_has_default_acl(const struct side *side, const char *path);
 
 #endif

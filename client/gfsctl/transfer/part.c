@@ -1,7 +1,6 @@
 #include "part.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
@@ -12,12 +11,9 @@
 char *part_path(const char *target)
 {
     const char *name = ctl_basename(target);
-    size_t size = strlen(target) + 64;
-    char *path = ctl_alloc(size);
     char tag[16] = "";
     if (strlen(name) > PART_NAME_BYTES)
         snprintf(tag, sizeof tag, ".%08x", crc32c(0, name, strlen(name)));
-    snprintf(path, size, "%.*s.%.*s%s.gfspart", (int)(name - target), target, PART_NAME_BYTES, name,
-             tag);
-    return path;
+    return ctl_format("%.*s.%.*s%s.gfspart", (int)(name - target), target, PART_NAME_BYTES, name,
+                      tag);
 }

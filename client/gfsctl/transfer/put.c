@@ -76,11 +76,8 @@ static enum ctl_exit put_tree(struct ctl *ctl)
                                 .replaces = ctl_has(ctl, CTL_OPTION_FORCE),
                                 .keeps_private = true};
         const struct merge merge = {.from = local, .to = target, .told = target, .copies = &copies};
-        char *go_on = merge_go_on(&merge);
-        ctl->go_on = ctl->number ? CTL_GO_ON_TREE : go_on;
         interrupt_install();
-        result = merge_run(&merge);
-        free(go_on);
+        result = merge_run_advising(ctl, &merge);
     }
     free(target);
     return result;

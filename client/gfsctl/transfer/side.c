@@ -1,5 +1,6 @@
 #include "side.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static bool begins_with(const char *text, const char *prefix)
@@ -26,6 +27,14 @@ const struct side *side_silence(const struct side *side, struct side *copy, stru
     ctl->is_silent = true;
     *copy = (struct side){side->ops, ctl, side->root};
     return copy;
+}
+
+enum side_result side_find_xattr(const struct side *side, const char *path, const char *name)
+{
+    struct side_bytes value = {0};
+    enum side_result result = side->ops->get_xattr(side, path, name, &value);
+    free(value.data);
+    return result;
 }
 
 enum side_kind side_kind_of(uint32_t mode)

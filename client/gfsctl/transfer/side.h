@@ -128,6 +128,8 @@ struct side_ops {
 #define SIDE_SILENT(of) side_silence(of, &(struct side){0}, &(struct ctl){0})
 const struct side *side_silence(const struct side *side, struct side *copy, struct ctl *ctl);
 
+/* As get_xattr, without the value. */
+enum side_result side_find_xattr(const struct side *side, const char *path, const char *name);
 enum side_kind side_kind_of(uint32_t mode);
 /* For a copy that replaces a file with lost chunks. Restored metadata has the right owner, goal and
  * chunk size, which the source lacks. */

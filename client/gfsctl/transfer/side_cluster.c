@@ -310,12 +310,6 @@ static enum side_result write_special(const struct side *side, const struct side
     return result;
 }
 
-static enum side_result write_hard_link(const struct side *side, const struct side_file *file,
-                                        const char *existing)
-{
-    return write_name(side, file, existing);
-}
-
 /* Moves memory of the library to the heap. */
 static struct side_bytes take_bytes(char *take_data, size_t len_bytes)
 {
@@ -384,7 +378,7 @@ const struct side_ops side_cluster = {
     .write_file = write_file,
     .write_link = write_link,
     .write_special = write_special,
-    .write_hard_link = write_hard_link,
+    .write_hard_link = write_name,
     .list_xattrs = list_xattrs,
     .get_xattr = get_xattr,
     .set_xattr = set_xattr,

@@ -81,13 +81,10 @@ static void identify(const struct side *side, uint32_t *ret_uid, uint32_t *ret_g
 
 static enum ctl_exit look(const struct side *side, const char *path, struct side_entry *ret_entry)
 {
-    struct local_name name;
+    struct local_name name = LOCAL_NAME_CLOSED;
     *ret_entry = (struct side_entry){.kind = SIDE_NOTHING};
-    bool is_found = local_name_open(side->root, path, &name);
-    if (is_found) {
-        is_found = describe(&name, ret_entry);
-        local_name_close(&name);
-    }
+    bool is_found = local_name_open(side->root, path, &name) && describe(&name, ret_entry);
+    local_name_close(&name);
     return is_found || errno == ENOENT ? CTL_OK : fail(side, path);
 }
 
@@ -148,12 +145,10 @@ static void close_dir(void *of_dir)
 
 static enum ctl_exit make_dir(const struct side *side, const char *path, uint32_t mode)
 {
-    struct local_name name;
-    if (!local_name_open(side->root, path, &name)) {
-        return fail(side, path);
-    }
+    struct local_name name = LOCAL_NAME_CLOSED;
     /* mkdir applies the umask and ignores the set-id bits. */
-    bool is_made = mkdirat(name.dir_fd, name.name, S_IRWXU) == 0 && local_name_chmod(&name, mode);
+    bool is_made = local_name_open(side->root, path, &name) &&
+                   mkdirat(name.dir_fd, name.name, S_IRWXU) == 0 && local_name_chmod(&name, mode);
     local_name_close(&name);
     if (!is_made) {
         return fail(side, path);
@@ -198,12 +193,9 @@ static bool apply_attr(const struct local_name *name, const struct side_entry *w
 static enum ctl_exit set_attr(const struct side *side, const char *path,
                               const struct side_entry *wanted, const struct side_entry *now)
 {
-    struct local_name name;
-    bool is_set = local_name_open(side->root, path, &name);
-    if (is_set) {
-        is_set = apply_attr(&name, wanted, now);
-        local_name_close(&name);
-    }
+    struct local_name name = LOCAL_NAME_CLOSED;
+    bool is_set = local_name_open(side->root, path, &name) && apply_attr(&name, wanted, now);
+    local_name_close(&name);
     return is_set ? CTL_OK
                   : ctl_fail(side->ctl, "%s: cannot set its time and permissions: %s", path,
                              strerror(errno));
@@ -226,12 +218,9 @@ static enum ctl_exit finish(const struct side *side, const char *path)
 
 static enum ctl_exit remove_all(const struct side *side, const char *path)
 {
-    struct local_name name;
-    bool is_removed = local_name_open(side->root, path, &name);
-    if (is_removed) {
-        is_removed = local_name_remove(&name);
-        local_name_close(&name);
-    }
+    struct local_name name = LOCAL_NAME_CLOSED;
+    bool is_removed = local_name_open(side->root, path, &name) && local_name_remove(&name);
+    local_name_close(&name);
     return is_removed || errno == ENOENT
                ? CTL_OK
                : ctl_fail(side->ctl, "%s: cannot remove it: %s", path, strerror(errno));
@@ -297,45 +286,49 @@ static bool apply_file_attr(int fd, const struct side_file *file)
     return fchmod(fd, get_limit_mode(fd, mode, &file->old)) == 0 && futimens(fd, times) == 0;
 }
 
+/* Each name is made under a temporary one and renamed, so that it never appears half-made. */
+static bool begin_temporary(const struct side *side, const struct side_file *file,
+                            struct get_temporary *ret_temporary)
+{
+    struct local_name name;
+    if (!local_name_open(side->root, file->path, &name)) {
+        (void)fail(side, file->path);
+        return false;
+    }
+    get_temporary_begin(ret_temporary, name, file->path, file->worker);
+    return true;
+}
+
 /* `finish` makes all files durable at once. */
 static enum ctl_exit write_file(const struct side *side, const struct side_file *file,
                                 struct source *source)
 {
-    struct local_name name;
     struct get_temporary temporary;
     int fd = -1;
-    if (!local_name_open(side->root, file->path, &name)) {
-        return fail(side, file->path);
+    if (!begin_temporary(side, file, &temporary)) {
+        return CTL_FAILED;
     }
-    get_temporary_begin(&temporary, &name, file->path, file->worker);
     enum ctl_exit result = get_temporary_fill(&temporary, source, false, &fd);
     if (result == CTL_OK) {
         result = apply_file_attr(fd, file) ? CTL_OK : fail(side, file->path);
         close(fd);
     }
-    result = get_temporary_end(side->ctl, &temporary, result);
-    local_name_close(&name);
-    return result;
+    return get_temporary_end(side->ctl, &temporary, result);
 }
 
-/* Made under a temporary name and renamed, like a file, so that it never appears half-made. */
 static enum ctl_exit write_link(const struct side *side, const struct side_file *file,
                                 const char *target)
 {
-    struct local_name name;
     struct get_temporary temporary;
     struct timespec times[2];
-    if (!local_name_open(side->root, file->path, &name)) {
-        return fail(side, file->path);
+    if (!begin_temporary(side, file, &temporary)) {
+        return CTL_FAILED;
     }
     make_times(file->wanted.mtime, times);
-    get_temporary_begin(&temporary, &name, file->path, file->worker);
-    bool is_made = symlinkat(target, name.dir_fd, temporary.name) == 0 &&
-                   utimensat(name.dir_fd, temporary.name, times, AT_SYMLINK_NOFOLLOW) == 0;
-    enum ctl_exit result =
-        get_temporary_end(side->ctl, &temporary, is_made ? CTL_OK : fail(side, file->path));
-    local_name_close(&name);
-    return result;
+    int dir_fd = temporary.target.dir_fd;
+    bool is_made = symlinkat(target, dir_fd, temporary.name) == 0 &&
+                   utimensat(dir_fd, temporary.name, times, AT_SYMLINK_NOFOLLOW) == 0;
+    return get_temporary_end(side->ctl, &temporary, is_made ? CTL_OK : fail(side, file->path));
 }
 
 /* For a call that has just failed. */
@@ -367,39 +360,29 @@ static enum side_result end_temporary(const struct side *side, struct get_tempor
 static enum side_result write_special(const struct side *side, const struct side_file *file)
 {
     const struct side_entry now = {.mtime = FILE_TIME_UNKNOWN, .mode = 0};
-    struct local_name name;
     struct get_temporary temporary;
-    if (!local_name_open(side->root, file->path, &name)) {
-        (void)fail(side, file->path);
+    if (!begin_temporary(side, file, &temporary)) {
         return SIDE_FAILED;
     }
-    get_temporary_begin(&temporary, &name, file->path, file->worker);
-    struct local_name made = name;
+    struct local_name made = temporary.target;
     made.name = temporary.name;
     bool is_made = mknodat(made.dir_fd, made.name, file->wanted.format, file->wanted.rdev) == 0 &&
                    apply_attr(&made, &file->wanted, &now);
-    enum side_result result = end_temporary(side, &temporary, is_made);
-    local_name_close(&name);
-    return result;
+    return end_temporary(side, &temporary, is_made);
 }
 
 static enum side_result write_hard_link(const struct side *side, const struct side_file *file,
                                         const char *existing)
 {
     struct local_name from;
-    struct local_name to;
-    struct get_temporary temporary;
+    struct get_temporary to;
     enum side_result result = SIDE_FAILED;
     if (!local_name_open(side->root, existing, &from)) {
         return refuse_or_fail(side, existing);
     }
-    if (local_name_open(side->root, file->path, &to)) {
-        get_temporary_begin(&temporary, &to, file->path, file->worker);
-        bool is_made = linkat(from.dir_fd, from.name, to.dir_fd, temporary.name, 0) == 0;
-        result = end_temporary(side, &temporary, is_made);
-        local_name_close(&to);
-    } else {
-        (void)fail(side, file->path);
+    if (begin_temporary(side, file, &to)) {
+        bool is_made = linkat(from.dir_fd, from.name, to.target.dir_fd, to.name, 0) == 0;
+        result = end_temporary(side, &to, is_made);
     }
     local_name_close(&from);
     return result;
@@ -439,12 +422,10 @@ static enum side_result get_xattr(const struct side *side, const char *path, con
 static enum side_result set_xattr(const struct side *side, const char *path, const char *xattr,
                                   const char *value, size_t len_bytes)
 {
-    struct local_name name;
-    bool is_set = local_name_open(side->root, path, &name);
-    if (is_set) {
-        is_set = local_xattr_set(&name, xattr, value, len_bytes) == 0;
-        local_name_close(&name);
-    }
+    struct local_name name = LOCAL_NAME_CLOSED;
+    bool is_set = local_name_open(side->root, path, &name) &&
+                  local_xattr_set(&name, xattr, value, len_bytes) == 0;
+    local_name_close(&name);
     if (is_set) {
         return SIDE_DONE;
     }

@@ -122,6 +122,20 @@ void source_close(struct source *source)
     auth_fingerprint_free(source->fingerprint);
 }
 
+enum ctl_exit source_with_operand(const struct ctl *ctl,
+                                  enum ctl_exit (*use)(struct source *source))
+{
+    struct source source;
+    char *path = links_follow(ctl, ctl->args[0]);
+    enum ctl_exit result = path ? source_open_cluster(ctl, path, &source) : CTL_FAILED;
+    if (result == CTL_OK) {
+        result = use(&source);
+        source_close(&source);
+    }
+    free(path);
+    return result;
+}
+
 static void wipe_progress(const struct source *source)
 {
     if (source->progress) {

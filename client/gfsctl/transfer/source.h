@@ -52,6 +52,9 @@ enum ctl_exit source_open_local(const struct ctl *ctl, const char *path, struct 
 enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
                                   struct source *ret_source);
 void source_close(struct source *source);
+/* Opens the file that the first operand leads to, and runs `use` on it. */
+enum ctl_exit source_with_operand(const struct ctl *ctl,
+                                  enum ctl_exit (*use)(struct source *source));
 
 /* The next piece before `end`. Fails silently when the user interrupts. */
 enum ctl_exit source_next(struct source *source, uint64_t end, struct source_piece *ret_piece);
