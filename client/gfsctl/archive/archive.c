@@ -7,8 +7,6 @@
 #include "cipher.h"
 #include "client/lib/admin/admin.h"
 #include "keys.h"
-#include "to_cluster.h"
-#include "to_local.h"
 
 /* Whether the directory or one above it has the attribute. */
 static bool is_marked(const struct tree *tree, const char *name)

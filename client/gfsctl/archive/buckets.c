@@ -1,4 +1,4 @@
-#include "buckets.h"
+#include "settings.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,6 @@
 
 #include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
-#include "policies.h"
 #include "reserved.h"
 
 static bool is_setting(const char *name)

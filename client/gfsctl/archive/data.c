@@ -1,5 +1,7 @@
 #include "data.h"
 
+#include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -7,7 +9,99 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "blocks.h"
+#include "common/seal/seal.h"
+#include "gfs_limits.h"
+
+/*
+ * The bytes of a file in an encrypted archive. Each block of 64 KiB has a slot of its own:
+ *
+ *   length u32 (little-endian) | that many bytes, sealed and bound to the block's number
+ *
+ * The rest of a short block reads as zeros. So does a slot that is a hole or cannot be decrypted:
+ * the fingerprint in the manifest finds damage, and binds the blocks to their file.
+ */
+#define BLOCK_BYTES ((uint64_t)GFS_BLOCK_SIZE_BYTES)
+#define EXTRA_BYTES (sizeof(uint32_t) + SEAL_EXTRA_BYTES)
+#define SLOT_BYTES  (BLOCK_BYTES + EXTRA_BYTES)
+
+struct slot {
+    uint32_t length;
+    uint8_t sealed[BLOCK_BYTES + SEAL_EXTRA_BYTES];
+};
+
+uint64_t data_stored_bytes(const struct seal *seal, uint64_t size_bytes)
+{
+    return seal != NULL ? size_bytes + (howmany(size_bytes, BLOCK_BYTES) * EXTRA_BYTES)
+                        : size_bytes;
+}
+
+/* The reverse, for an encrypted file. */
+static uint64_t blocks_content_bytes(uint64_t stored_bytes)
+{
+    uint64_t rest_bytes = MAX(stored_bytes % SLOT_BYTES, EXTRA_BYTES) - EXTRA_BYTES;
+    return (stored_bytes / SLOT_BYTES * BLOCK_BYTES) + rest_bytes;
+}
+
+static bool read_block(struct seal *seal, int fd, uint64_t number, uint8_t ret_block[BLOCK_BYTES])
+{
+    struct slot slot;
+    ssize_t got = pread(fd, &slot, SLOT_BYTES, (off_t)(number * SLOT_BYTES));
+    size_t len_bytes = got > (ssize_t)EXTRA_BYTES ? le32toh(slot.length) : 0;
+    enum gfs_err err = GFS_ERR_CORRUPT;
+    if (len_bytes > 0 && len_bytes + EXTRA_BYTES <= (size_t)got) {
+        const uint64_t place = htole64(number);
+        err = seal_open(seal, &(struct seal_place){&place, sizeof place}, slot.sealed,
+                        len_bytes + SEAL_EXTRA_BYTES, ret_block);
+    }
+    memory_check(err == GFS_OK || err == GFS_ERR_CORRUPT);
+    len_bytes = err == GFS_OK ? len_bytes : 0;
+    memset(ret_block + len_bytes, 0, BLOCK_BYTES - len_bytes);
+    return got >= 0;
+}
+
+/* False: errno. */
+static bool blocks_read(struct seal *seal, int fd, uint64_t offset, void *ret_bytes,
+                        size_t len_bytes)
+{
+    uint8_t block[BLOCK_BYTES];
+    for (size_t done = 0; done < len_bytes;) {
+        uint64_t at = (offset + done) % BLOCK_BYTES;
+        size_t some = MIN(len_bytes - done, BLOCK_BYTES - at);
+        if (!read_block(seal, fd, (offset + done) / BLOCK_BYTES, block)) {
+            return false;
+        }
+        memcpy((uint8_t *)ret_bytes + done, block + at, some);
+        done += some;
+    }
+    return true;
+}
+
+/* False: errno. */
+static bool write_all(int fd, uint64_t offset, const void *bytes, size_t len_bytes)
+{
+    for (size_t at = 0; at < len_bytes;) {
+        ssize_t done = pwrite(fd, (const char *)bytes + at, len_bytes - at, (off_t)(offset + at));
+        if (done < 0) {
+            return false;
+        }
+        at += (size_t)done;
+    }
+    return true;
+}
+
+/* Replaces the block that begins at `offset`. */
+static bool blocks_write(struct seal *seal, int fd, uint64_t offset, const void *bytes,
+                         size_t len_bytes)
+{
+    assert(offset % BLOCK_BYTES == 0 && len_bytes <= BLOCK_BYTES);
+    struct slot slot = {.length = htole32((uint32_t)len_bytes)};
+    const uint64_t place = htole64(offset / BLOCK_BYTES);
+    memory_check(seal_close(seal, &(struct seal_place){&place, sizeof place}, bytes, len_bytes,
+                            slot.sealed) == GFS_OK);
+    return write_all(fd, data_stored_bytes(seal, offset), &slot, len_bytes + EXTRA_BYTES);
+}
+
+/* ---- any file ---- */
 
 bool data_check(const struct ctl *ctl, enum gfs_err err)
 {
@@ -34,11 +128,6 @@ void data_set_extents(struct data *data, const uint64_t *extents, size_t bound_c
     free(data->extents);
     data->extents = (uint64_t *)entry_bytes(extents, bound_count * sizeof *extents).data;
     data->bound_count = bound_count;
-}
-
-uint64_t data_stored_bytes(const struct seal *seal, uint64_t size_bytes)
-{
-    return seal != NULL ? blocks_stored_bytes(size_bytes) : size_bytes;
 }
 
 bool data_open_local(struct data *data, const struct ctl *ctl, struct seal *seal, const char *path,
@@ -175,19 +264,10 @@ bool data_write(const struct data *data, uint64_t offset, const void *bytes, siz
     if (data->file != NULL) {
         return data_check(data->ctl, gfs_pwrite(data->file, offset, bytes, len_bytes));
     }
-    if (data->seal != NULL) {
-        return blocks_write(data->seal, data->fd, offset, bytes, len_bytes) ||
-               data_give_up(data->ctl, data->path);
-    }
-    for (size_t at = 0; at < len_bytes;) {
-        ssize_t done =
-            pwrite(data->fd, (const char *)bytes + at, len_bytes - at, (off_t)(offset + at));
-        if (done < 0) {
-            return data_give_up(data->ctl, data->path);
-        }
-        at += (size_t)done;
-    }
-    return true;
+    bool is_written = data->seal != NULL
+                          ? blocks_write(data->seal, data->fd, offset, bytes, len_bytes)
+                          : write_all(data->fd, offset, bytes, len_bytes);
+    return is_written || data_give_up(data->ctl, data->path);
 }
 
 bool data_resize(struct data *data, uint64_t size_bytes)

@@ -1,4 +1,4 @@
-#include "permissions.h"
+#include "settings.h"
 
 #include <sys/stat.h>
 

@@ -1,4 +1,4 @@
-#include "policies.h"
+#include "settings.h"
 
 #include <stdlib.h>
 

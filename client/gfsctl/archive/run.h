@@ -51,6 +51,10 @@ bool run_check_target(struct run *run, const char *had_origin);
 bool run_check_type(struct run *run, const struct run_pair *pair);
 void run_end_jobs(struct run *run);
 
+/* The two kinds of run. False: it did not reach its end, and has said why. */
+bool to_cluster_run(struct run *run);
+bool to_local_run(struct run *run);
+
 /* Any thread. A dry run prints the path. */
 void run_count(struct run *run, enum tally_outcome outcome, const char *path);
 

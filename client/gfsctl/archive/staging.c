@@ -5,7 +5,7 @@
 
 #include "delta.h"
 #include "gfs_limits.h"
-#include "policies.h"
+#include "settings.h"
 
 #define LOCK_WAIT_MS    500U
 #define LOCK_TRIES      180U /* outlasts the session of a run that was killed */

@@ -1,19 +1,21 @@
-#include "to_cluster.h"
+/*
+ * to_cluster: a backup or restore into a cluster. Each file is replaced in one step, with its
+ * attributes. The top directory is marked as incomplete until the end.
+ */
+#include "run.h"
 
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "accounts.h"
-#include "buckets.h"
 #include "cipher.h"
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "keys.h"
 #include "marks.h"
-#include "permissions.h"
 #include "place.h"
-#include "policies.h"
+#include "settings.h"
 
 /* A file with several names. */
 struct linked {

@@ -1,4 +1,8 @@
-#include "to_local.h"
+/*
+ * to_local: a backup into a local directory. New contents are stored beside the old ones, and one
+ * rename of the manifest switches from the previous backup to this one.
+ */
+#include "run.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,0 +1,32 @@
+/* settings: the permissions, bucket settings and policies that a copy into a cluster gets. */
+#ifndef GFSCTL_ARCHIVE_SETTINGS_H
+#define GFSCTL_ARCHIVE_SETTINGS_H
+
+#include "run.h"
+
+/* permissions: a restore into a tree that is in use opens nothing that was closed since. */
+
+/* If the source's could admit more users, gives it the target's owner, mode and ACLs, and warns. */
+void permissions_keep(struct run *run, const struct run_pair *pair);
+
+/* buckets: a restore does not change the settings of a bucket that exists. */
+
+/* If the target is such a bucket, copies its settings to dir->source, and warns of differences. */
+void buckets_keep_settings(struct run *run, const struct run_pair *dir);
+/* Warns if it is a bucket that its mode may have shared, and that the restore leaves private. */
+void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir);
+/* Amends the source of a restore, so that it opens no object that was closed since. */
+void buckets_keep_restrictions(const struct run *run, const struct run_pair *file);
+
+/* policies: what a directory itself sets. */
+
+bool policies_retain(const Gfs__ArchiveEntry *dir);
+/* Gives the source the target's retention policy. Returns whether they differed. */
+bool policies_keep_retention(const struct run_pair *dir);
+/* In a restore, likewise those of its policies that may keep files safer. Warns if they differed.
+ */
+void policies_keep_safety(const struct run *run, const struct run_pair *dir);
+/* Gives the target the source's, even if its cluster cannot meet them now. Prints the failure. */
+bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas);
+
+#endif
