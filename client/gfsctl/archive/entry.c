@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/objects/objects.h"
+#include "common/pack/pack.h"
 
 ProtobufCBinaryData entry_pack(const void *msg)
 {
@@ -14,11 +15,8 @@ ProtobufCBinaryData entry_pack(const void *msg)
 
 void *entry_clone(const void *msg)
 {
-    const ProtobufCMessage *base = msg;
-    const ProtobufCBinaryData packed = entry_pack(msg);
-    void *clone = protobuf_c_message_unpack(base->descriptor, NULL, packed.len, packed.data);
+    void *clone = pack_copy(msg);
     memory_check(clone != NULL);
-    free(packed.data);
     return clone;
 }
 

@@ -3,7 +3,7 @@
  * superfluous ones removed, many at once; what became of them is counted. Times and modes of
  * directories are set when nothing is put into them any more.
  *
- *   merge.c --copies_add, copies_remove--> jobs --> stored | unchanged | removed | failed
+ *   merge.c --copies_add, copies_remove--> jobs --> copied | unchanged | removed | failed
  *           --copies_note_dir-->                                   copies_end: times, summary
  */
 #ifndef GFSCTL_COPIES_H

@@ -166,17 +166,13 @@ static ssize_t checked(ssize_t result)
     return result;
 }
 
-ssize_t local_xattr_list(const struct local_name *name, char *list, size_t size_bytes)
-{
-    char buffer[PATH_BYTES];
-    return checked(llistxattr(path_of(name, buffer), list, size_bytes));
-}
-
 ssize_t local_xattr_get(const struct local_name *name, const char *xattr, void *value,
                         size_t size_bytes)
 {
     char buffer[PATH_BYTES];
-    return checked(lgetxattr(path_of(name, buffer), xattr, value, size_bytes));
+    const char *path = path_of(name, buffer);
+    return checked(xattr ? lgetxattr(path, xattr, value, size_bytes)
+                         : llistxattr(path, value, size_bytes));
 }
 
 int local_xattr_set(const struct local_name *name, const char *xattr, const void *value,

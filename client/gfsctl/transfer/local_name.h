@@ -42,7 +42,7 @@ bool local_name_remove(const struct local_name *name);
 /* Extended attributes. The functions are those of xattr(7), which has no forms with a directory
  * descriptor, so they reach the directory through /proc/self/fd. Without /proc, all fail with
  * EOPNOTSUPP. */
-ssize_t local_xattr_list(const struct local_name *name, char *list, size_t size_bytes);
+/* xattr NULL: the list of names. */
 ssize_t local_xattr_get(const struct local_name *name, const char *xattr, void *value,
                         size_t size_bytes);
 /* value NULL: removes it. */

@@ -26,7 +26,7 @@ struct local_dir {
 static bool has_xattrs(const struct local_name *name)
 {
     char names[1024];
-    ssize_t len = local_xattr_list(name, names, sizeof names);
+    ssize_t len = local_xattr_get(name, NULL, names, sizeof names);
     for (ssize_t at = 0; at < len; at += (ssize_t)strlen(names + at) + 1) {
         if (side_copies_xattr(names + at)) {
             return true;
@@ -397,8 +397,7 @@ static bool read_xattr(const struct side *side, const char *path, const char *xa
     if (!local_name_open(side->root, path, &name)) {
         return false;
     }
-    ssize_t len = xattr ? local_xattr_get(&name, xattr, buffer, sizeof buffer)
-                        : local_xattr_list(&name, buffer, sizeof buffer);
+    ssize_t len = local_xattr_get(&name, xattr, buffer, sizeof buffer);
     local_name_close(&name);
     if (len >= 0) {
         ret_bytes->data = memcpy(ctl_alloc((size_t)len + 1), buffer, (size_t)len);

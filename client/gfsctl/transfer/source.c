@@ -11,6 +11,7 @@
 
 #include "client/gfsctl/tree/tree.h"
 #include "common/base/base.h"
+#include "file_time.h"
 #include "gfs_limits.h"
 
 #define SOURCE_LOCAL_BUFFER_BYTES (4u << 20)
@@ -59,7 +60,7 @@ static enum ctl_exit open_fd(const struct ctl *ctl, int take_fd, const char *nam
     source.is_stream = is_stream || !S_ISREG(source.st.st_mode);
     source.size_bytes = source.is_stream ? 0 : (uint64_t)source.st.st_size;
     source.finds_holes = (uint64_t)source.st.st_blocks * S_BLKSIZE < source.size_bytes;
-    source.mtime_ms = ctl_mtime_ms(&source.st);
+    source.mtime_ms = file_time_ms(source.st.st_mtim);
     source.mode = source.st.st_mode & ACCESSPERMS;
     source.is_fresh = is_fresh(&source.st);
     source.fingerprint = source.is_stream ? NULL : new_fingerprint(true);

@@ -59,9 +59,9 @@ struct tally {
 /* Starts the workers, or prints why it cannot. name: for the progress line; borrowed. */
 bool tally_begin(struct tally *tally, const struct ctl *ctl, const char *name, jobs_fn *fn,
                  void *arg);
-/* These two may be called from any thread. */
+/* Any thread. */
 void tally_add_bytes(struct tally *tally, uint64_t bytes);
-/* A line of a dry run, such as "copy PATH". */
+/* Any thread. A line of a dry run, such as "copy PATH". */
 void tally_say(const struct ctl *ctl, const char *action, const char *path);
 /* The summary of a copy. The caller may add to either form, and then ends the line. */
 cJSON *tally_json(const struct tally *tally, const char *path, bool with_removed);
