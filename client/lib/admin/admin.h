@@ -9,7 +9,7 @@
 #include "gateways.h"
 #include "heartbeat.h"
 #include "newer_call.h"
-#include "servers.h"
+#include "reply.h"
 #include "status.h"
 #include "whatif.h"
 

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 
 #include "admin.h"
-#include "client/lib/session/session.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "master.pb-c.h"
 #include "rebuild.pb-c.h"
+#include "reply.h"
 
 struct gfs_backup {
     struct gfs *fs;
@@ -85,30 +85,11 @@ void gfs_backup_close(struct gfs_backup *backup)
     free(backup);
 }
 
-static enum gfs_err take_orphans(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__OrphansReply *reply = (const Gfs__OrphansReply *)msg;
-    *(struct gfs_orphans *)arg = (struct gfs_orphans){
-        .kept = reply->kept,
-        .replicas = reply->replicas,
-        .origin = reply->origin,
-        .as_of_ms = reply->as_of_ms,
-    };
-    return GFS_OK;
-}
-
 enum gfs_err gfs_orphans(struct gfs *fs, bool give_up, struct gfs_orphans *ret_orphans)
 {
     Gfs__OrphansRequest msg = GFS__ORPHANS_REQUEST__INIT;
     msg.give_up = give_up;
-    struct call call = {
-        .type = GFS_MSG_ORPHANS,
-        .msg = &msg.base,
-        .take = take_orphans,
-        .arg = ret_orphans,
-        .what = "orphans",
-    };
-    return call_master(fs, &call);
+    return reply_ask(fs, GFS_MSG_ORPHANS, &msg.base, "orphans", NULL, reply_orphans, ret_orphans);
 }
 
 struct rollback_answer {
@@ -130,14 +111,8 @@ static enum gfs_err take_rollback(void *arg, const ProtobufCMessage *msg)
 static enum gfs_err ask_rollback(struct gfs *fs, struct rollback_answer *ret_answer)
 {
     Gfs__StatfsRequest msg = GFS__STATFS_REQUEST__INIT;
-    struct call call = {
-        .type = GFS_MSG_STATFS,
-        .msg = &msg.base,
-        .take = take_rollback,
-        .arg = ret_answer,
-        .what = "rollback",
-    };
-    enum gfs_err err = call_master(fs, &call);
+    enum gfs_err err =
+        reply_ask(fs, GFS_MSG_STATFS, &msg.base, "rollback", NULL, take_rollback, ret_answer);
     if (err == GFS_OK && ret_answer->state == GFS__METADATA_STATE__METADATA_NOT_CHECKED) {
         return failure_set(GFS_ERR_VERSION, "the master's release does not check for rollbacks");
     }
@@ -162,32 +137,9 @@ enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char
     return err;
 }
 
-static enum gfs_err take_rebuild(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__RebuildReply *reply = (const Gfs__RebuildReply *)msg;
-    *(struct gfs_rebuild *)arg = (struct gfs_rebuild){
-        .told = reply->told,
-        .waiting = reply->waiting,
-        .pass = reply->pass,
-        .rebuilding = reply->rebuilding,
-        .servers = reply->servers,
-        .servers_done = reply->servers_done,
-        .facts = reply->facts,
-        .replicas = reply->replicas,
-    };
-    return GFS_OK;
-}
-
 enum gfs_err gfs_rebuild(struct gfs *fs, bool go, struct gfs_rebuild *ret_rebuild)
 {
     Gfs__RebuildRequest msg = GFS__REBUILD_REQUEST__INIT;
     msg.go = go;
-    struct call call = {
-        .type = GFS_MSG_REBUILD,
-        .msg = &msg.base,
-        .take = take_rebuild,
-        .arg = ret_rebuild,
-        .what = "rebuild",
-    };
-    return call_master(fs, &call);
+    return reply_ask(fs, GFS_MSG_REBUILD, &msg.base, "rebuild", NULL, reply_rebuild, ret_rebuild);
 }

@@ -6,18 +6,11 @@
 
 #include "blocked.h"
 #include "checked.h"
-#include "client/lib/session/session.h"
-#include "common/process/process.h"
 #include "explain.pb-c.h"
+#include "reply.h"
 #include "whatif.h"
 
 #define LOAD_EXAMPLES_MAX 1000u
-
-static void id_text(const ProtobufCBinaryData *id, char ret_text[37])
-{
-    if (id->len == GFS_UUID_BYTES)
-        uuid_format(id->data, ret_text);
-}
 
 /* ---- whatif --------------------------------------------------------------------------------- */
 
@@ -40,7 +33,7 @@ static enum gfs_err whatif_servers(struct gfs_whatif *whatif, const Gfs__WhatifR
         return GFS_ERR_NO_MEMORY;
     for (size_t i = 0; i < reply->n_servers; i++) {
         struct gfs_replica *server = &whatif->servers[i];
-        id_text(&reply->servers[i]->server, server->server);
+        servers_id_text(&reply->servers[i]->server, server->server);
         snprintf(server->addr, sizeof(server->addr), "%s", reply->servers[i]->addr);
         server->state = reply->servers[i]->state == GFS__REPLICA_STATE__REPLICA_OK
                             ? GFS_REPLICA_OK
@@ -130,12 +123,7 @@ static enum gfs_err whatif_ask(struct gfs *fs, const char *const *down, size_t c
         msg.down = (char **)(uintptr_t)down;
         msg.n_down = count;
         msg.claims = (ProtobufCBinaryData){.len = answer.claims_bytes, .data = answer.claims};
-        struct call call = {.type = GFS_MSG_WHATIF,
-                            .msg = &msg.base,
-                            .take = whatif_take,
-                            .arg = &answer,
-                            .what = "whatif"};
-        err = call_master(fs, &call);
+        err = reply_ask(fs, GFS_MSG_WHATIF, &msg.base, "whatif", NULL, whatif_take, &answer);
     }
     if (err != GFS_OK) {
         gfs_whatif_release(&whatif);
@@ -181,75 +169,8 @@ void gfs_whatif_release(struct gfs_whatif *whatif)
 
 /* ---- top ------------------------------------------------------------------------------------ */
 
-static void top_server(const Gfs__ServerLoad *from, struct gfs_server_load *to)
-{
-    id_text(&from->id, to->id);
-    snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
-    snprintf(to->rack, sizeof(to->rack), "%s", from->rack);
-    snprintf(to->state, sizeof(to->state), "%s", from->state);
-    to->up = from->up;
-    to->capacity_bytes = from->capacity_bytes;
-    to->used_bytes = from->used_bytes;
-    to->chunks = from->chunks;
-    to->requests = from->requests;
-    to->heartbeat_age_ms = from->heartbeat_age_ms;
-}
-
-static void top_fill(const Gfs__TopReply *reply, struct gfs_top *top)
-{
-    for (size_t i = 0; i < reply->n_ops; i++) {
-        snprintf(top->ops[i].name, sizeof(top->ops[i].name), "%s", reply->ops[i]->name);
-        top->ops[i].count = reply->ops[i]->count;
-        top->ops[i].busy_us = reply->ops[i]->busy_us;
-    }
-    for (size_t i = 0; i < reply->n_servers; i++)
-        top_server(reply->servers[i], &top->servers[i]);
-    for (size_t i = 0; i < reply->n_clients; i++) {
-        struct gfs_client_load *client = &top->clients[i];
-        id_text(&reply->clients[i]->id, client->id);
-        snprintf(client->addr, sizeof(client->addr), "%s", reply->clients[i]->addr);
-        client->count = reply->clients[i]->count;
-        client->idle_ms = reply->clients[i]->idle_ms;
-    }
-}
-
-static enum gfs_err top_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__TopReply *reply = (const Gfs__TopReply *)msg;
-    struct gfs_top *top = calloc(1, sizeof(*top) + reply->n_ops * sizeof(*top->ops) +
-                                        reply->n_servers * sizeof(*top->servers) +
-                                        reply->n_clients * sizeof(*top->clients));
-    if (top == NULL)
-        return GFS_ERR_NO_MEMORY;
-    *top = (struct gfs_top){
-        .uptime_ms = reply->uptime_ms,
-        .busy_us = reply->busy_us,
-        .waiting = reply->waiting,
-        .leases = reply->leases,
-        .journal_commits = reply->journal_commits,
-        .journal_bytes = reply->journal_bytes,
-        .under_replicated_chunks = reply->under_replicated,
-        .lost_chunks = reply->lost,
-        .op_count = reply->n_ops,
-        .server_count = reply->n_servers,
-        .client_count = reply->n_clients,
-    };
-    top->ops = (struct gfs_op_load *)(top + 1);
-    top->servers = (struct gfs_server_load *)(top->ops + top->op_count);
-    top->clients = (struct gfs_client_load *)(top->servers + top->server_count);
-    top_fill(reply, top);
-    *(struct gfs_top **)arg = top;
-    return GFS_OK;
-}
-
 enum gfs_err gfs_top(struct gfs *fs, struct gfs_top **ret_top)
 {
     Gfs__TopRequest msg = GFS__TOP_REQUEST__INIT;
-    struct gfs_top *top = NULL;
-    struct call call = {
-        .type = GFS_MSG_TOP, .msg = &msg.base, .take = top_take, .arg = &top, .what = "top"};
-    enum gfs_err err = call_master(fs, &call);
-    if (err == GFS_OK)
-        *ret_top = top;
-    return err;
+    return reply_ask(fs, GFS_MSG_TOP, &msg.base, "top", NULL, reply_top, (void *)ret_top);
 }

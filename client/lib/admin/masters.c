@@ -1,72 +1,16 @@
 /* Calls of gfs.h on the masters of the cluster. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/lib/session/session.h"
 #include "common/loop/loop.h"
 #include "gfs_inode.h"
 #include "gfs_upgrade.h"
 #include "group.pb-c.h"
+#include "reply.h"
 
 #define MASTERS_AGAIN_MS 100u
 #define MASTERS_ALONE_MS 2000u /* a group of one may list a new member a moment late */
-#define EARLY_FORMAT_MAX 2U    /* of the releases that report VERSION_NUMBER_EARLY */
-
-struct masters_list {
-    struct gfs_master *masters;
-    gfs_version_text *versions; /* in the same block */
-    size_t count;
-};
-
-/* Early masters neither state a version nor pass on those of their peers. */
-static const char *version_of_master(const Gfs__MasterInfo *info)
-{
-    if (info->version[0] != '\0') {
-        return info->version;
-    }
-    if (info->newest_format > EARLY_FORMAT_MAX) {
-        return "0.4.0+";
-    }
-    bool is_single = info->id == 0 && strcmp(info->role, "leader") == 0;
-    return info->newest_format != 0 || is_single ? VERSION_NUMBER_EARLY : "";
-}
-
-static enum gfs_err masters_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__MastersReply *reply = (const Gfs__MastersReply *)msg;
-    struct masters_list *list = arg;
-    struct gfs_master *masters =
-        calloc(reply->n_masters + 1, sizeof(*masters) + sizeof(gfs_version_text));
-    if (masters == NULL)
-        return GFS_ERR_NO_MEMORY;
-    gfs_version_text *versions = (void *)(masters + reply->n_masters + 1);
-    uint64_t newest = 0;
-    for (size_t i = 0; i < reply->n_masters; i++) {
-        newest = MAX(newest, reply->masters[i]->index);
-    }
-    for (size_t i = 0; i < reply->n_masters; i++) {
-        const Gfs__MasterInfo *from = reply->masters[i];
-        struct gfs_master *to = &masters[i];
-        to->id = from->id;
-        snprintf(versions[i], sizeof(versions[i]), "%s", version_of_master(from));
-        snprintf(to->addr, sizeof(to->addr), "%s", from->addr);
-        snprintf(to->role, sizeof(to->role), "%s", from->role);
-        snprintf(to->state, sizeof(to->state), "%s", from->state);
-        to->term = from->term;
-        to->index = from->index;
-        to->lag = from->lag;
-        to->age_ms = from->age_ms;
-        if (to->lag == 0 && strcmp(to->state, "up") != 0 && to->term == 0) {
-            to->lag = MAX(newest, 1); /* older masters report 0 for one that did not answer */
-        }
-    }
-    list->masters = masters;
-    list->versions = versions;
-    list->count = reply->n_masters;
-    return GFS_OK;
-}
 
 static enum gfs_err format_take(void *arg, const ProtobufCMessage *msg)
 {
@@ -86,6 +30,20 @@ enum gfs_err gfs_metadata_format(struct gfs *fs, uint32_t *ret_format)
     return call_master(fs, &call);
 }
 
+/* Older masters report a lag of 0 for one that did not answer. */
+static void correct_lags(struct gfs_master *masters, size_t count)
+{
+    uint64_t newest = 1;
+    for (size_t i = 0; i < count; i++) {
+        newest = MAX(newest, masters[i].index);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (masters[i].lag == 0 && strcmp(masters[i].state, "up") != 0 && masters[i].term == 0) {
+            masters[i].lag = newest;
+        }
+    }
+}
+
 enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters, size_t *ret_count)
 {
     gfs_version_text *versions;
@@ -96,17 +54,18 @@ enum gfs_err gfs_masters_with_versions(struct gfs *fs, struct gfs_master **ret_m
                                        gfs_version_text **ret_versions, size_t *ret_count)
 {
     Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
-    struct masters_list list = {0};
+    struct reply_list list = {0};
     struct call call = {.type = GFS_MSG_MASTERS,
                         .msg = &msg.base,
-                        .take = masters_take,
+                        .take = reply_masters,
                         .arg = &list,
                         .what = "masters",
                         .any = true};
     enum gfs_err err = call_master(fs, &call);
     if (err != GFS_OK)
         return err;
-    *ret_masters = list.masters;
+    correct_lags(list.items, list.count);
+    *ret_masters = list.items;
     *ret_versions = list.versions;
     *ret_count = list.count;
     return GFS_OK;

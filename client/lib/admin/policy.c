@@ -4,11 +4,11 @@
 
 #include "admin.h"
 #include "client/lib/inode/inode.h"
-#include "client/lib/session/session.h"
 #include "common/coding/coding.h"
 #include "gfs_object.h"
 #include "newer_call.h"
 #include "policy.pb-c.h"
+#include "reply.h"
 
 struct policy_key {
     uint32_t number;
@@ -24,110 +24,9 @@ static const struct policy_key policy_keys[] = {
 #define POLICY_KEYS (sizeof(policy_keys) / sizeof(policy_keys[0]))
 
 /* ---- asked for ----------------------------------------------------------------------------- */
-static const char *policy_name(uint32_t number)
-{
-    for (size_t i = 0; i < POLICY_KEYS; i++) {
-        if (policy_keys[i].number == number)
-            return policy_keys[i].name;
-    }
-    return NULL;
-}
-
-static char *put_text(char **inout_at, const ProtobufCBinaryData *bytes)
-{
-    char *text = *inout_at;
-    if (bytes->len > 0)
-        memcpy(text, bytes->data, bytes->len);
-    text[bytes->len] = '\0';
-    *inout_at += bytes->len + 1;
-    return text;
-}
-
-/* What struct gfs_policy, which cannot grow, has no room for. */
-struct policy_block {
-    struct gfs_policy policy;
-    bool goal_is_set;
-};
-
 bool policy_goal_is_set(const struct gfs_policy *policy)
 {
-    return ((const struct policy_block *)policy)->goal_is_set;
-}
-
-static size_t reply_bytes(const Gfs__PolicyGetReply *reply)
-{
-    size_t bytes = sizeof(struct policy_block) + reply->n_values * sizeof(struct gfs_policy_value) +
-                   reply->n_quotas * sizeof(struct gfs_policy_quota);
-    for (size_t i = 0; i < reply->n_values; i++)
-        bytes += reply->values[i]->from.len + 1 + strlen(reply->values[i]->word) + 1;
-    for (size_t i = 0; i < reply->n_quotas; i++)
-        bytes += reply->quotas[i]->from.len + 1;
-    for (size_t i = 0; i < reply->n_unmet; i++)
-        bytes += sizeof(char *) + strlen(reply->unmet[i]) + 1;
-    for (size_t i = 0; i < reply->n_faults; i++)
-        bytes += sizeof(struct gfs_policy_fault) + reply->faults[i]->path.len + 1 +
-                 strlen(reply->faults[i]->text) + 1;
-    return bytes;
-}
-
-/* One block: the policy, its values, its quotas, the texts. Keys of a newer master are left out. */
-static enum gfs_err policy_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__PolicyGetReply *reply = (const Gfs__PolicyGetReply *)msg;
-    struct policy_block *block = malloc(reply_bytes(reply));
-    if (block == NULL)
-        return GFS_ERR_NO_MEMORY;
-    struct gfs_policy *policy = &block->policy;
-    block->goal_is_set = reply->goal_is_set;
-    struct gfs_policy_value *values = (struct gfs_policy_value *)(block + 1);
-    struct gfs_policy_quota *quotas = (struct gfs_policy_quota *)(values + reply->n_values);
-    char **unmet = (char **)(quotas + reply->n_quotas);
-    struct gfs_policy_fault *faults = (struct gfs_policy_fault *)(unmet + reply->n_unmet);
-    char *texts = (char *)(faults + reply->n_faults);
-    *policy = (struct gfs_policy){.values = values,
-                                  .quotas = quotas,
-                                  .used_bytes = reply->used_bytes,
-                                  .used_files = reply->used_files,
-                                  .unmet = (const char *const *)unmet,
-                                  .unmet_count = reply->n_unmet,
-                                  .faults = faults,
-                                  .fault_count = reply->n_faults,
-                                  .counted = reply->counted,
-                                  .other_goal = reply->other_goal,
-                                  .other_chunk_size = reply->other_chunk_size,
-                                  .too_few_racks = reply->too_few_racks};
-    for (size_t i = 0; i < reply->n_values; i++) {
-        const Gfs__PolicyValue *value = reply->values[i];
-        const char *name = policy_name(value->key);
-        ProtobufCBinaryData word = call_bytes(value->word);
-        if (name != NULL)
-            values[policy->value_count++] =
-                (struct gfs_policy_value){.key = name,
-                                          .value = value->value,
-                                          .word = put_text(&texts, &word),
-                                          .from = put_text(&texts, &value->from)};
-    }
-    for (size_t i = 0; i < reply->n_quotas; i++) {
-        const Gfs__PolicyQuota *quota = reply->quotas[i];
-        const char *name = policy_name(quota->key);
-        if (name != NULL)
-            quotas[policy->quota_count++] =
-                (struct gfs_policy_quota){.key = name,
-                                          .limit = quota->limit,
-                                          .used = quota->used,
-                                          .from = put_text(&texts, &quota->from)};
-    }
-    for (size_t i = 0; i < reply->n_unmet; i++) {
-        ProtobufCBinaryData text = call_bytes(reply->unmet[i]);
-        unmet[i] = put_text(&texts, &text);
-    }
-    for (size_t i = 0; i < reply->n_faults; i++) {
-        ProtobufCBinaryData text = call_bytes(reply->faults[i]->text);
-        faults[i].path = put_text(&texts, &reply->faults[i]->path);
-        faults[i].text = put_text(&texts, &text);
-    }
-    *(struct gfs_policy **)arg = policy;
-    return GFS_OK;
+    return ((const struct reply_policy *)policy)->goal_is_set;
 }
 
 static enum gfs_err policy_ask(struct gfs *fs, const char *path, bool count,
@@ -139,19 +38,8 @@ static enum gfs_err policy_ask(struct gfs *fs, const char *path, bool count,
     Gfs__PolicyGetRequest msg = GFS__POLICY_GET_REQUEST__INIT;
     msg.path = call_bytes(path);
     msg.count = count;
-    struct gfs_policy *policy = NULL;
-    struct call call = {.type = GFS_MSG_POLICY_GET,
-                        .msg = &msg.base,
-                        .take = policy_take,
-                        .arg = &policy,
-                        .what = "policy of",
-                        .path = path};
-    err = call_master(fs, &call);
-    if (err == GFS_OK)
-        *ret_policy = policy;
-    else
-        free(policy);
-    return err;
+    return reply_ask(fs, GFS_MSG_POLICY_GET, &msg.base, "policy of", path, reply_policy,
+                     (void *)ret_policy);
 }
 
 enum gfs_err gfs_policy_get(struct gfs *fs, const char *path, struct gfs_policy **ret_policy)
@@ -162,7 +50,7 @@ enum gfs_err gfs_policy_get(struct gfs *fs, const char *path, struct gfs_policy 
 enum gfs_err gfs_policy_get_at(struct gfs *fs, uint64_t base, const char *path,
                                struct gfs_policy **ret_policy, const struct gfs_call *call)
 {
-    return inode_ask_policy(fs, base, path, policy_take, ret_policy, call);
+    return inode_ask_policy(fs, base, path, reply_policy, ret_policy, call);
 }
 
 enum gfs_err gfs_policy_explain(struct gfs *fs, const char *path, struct gfs_policy **ret_policy)

@@ -1,26 +1,10 @@
 /* Calls of gfs_inode.h for administrators: the sessions of all clients. */
 #include "gfs_inode.h"
 #include "newer_call.h"
+#include "reply.h"
 #include "session.pb-c.h"
 
 #define FEATURE "sessions"
-
-static struct gfs_session_info info_of(const Gfs__SessionInfo *from)
-{
-    return (struct gfs_session_info){
-        .struct_size = sizeof(struct gfs_session_info),
-        .id = from->session,
-        .user = from->user,
-        .addr = from->addr,
-        .name = from->name,
-        .state = from->state,
-        .opened_ms = from->opened_ms,
-        .silent_ms = from->silent_ms,
-        .pid = from->pid,
-        .open_files = from->open_files,
-        .locks = from->locks,
-    };
-}
 
 enum gfs_err gfs_sessions(struct gfs *fs,
                           void (*each)(void *arg, const struct gfs_session_info *session),
@@ -41,7 +25,8 @@ enum gfs_err gfs_sessions(struct gfs *fs,
         }
         const Gfs__SessionsReply *reply = (const Gfs__SessionsReply *)copy;
         for (size_t i = 0; i < reply->n_sessions; i++) {
-            const struct gfs_session_info info = info_of(reply->sessions[i]);
+            struct gfs_session_info info = {0};
+            (void)reply_session(&info, &reply->sessions[i]->base); /* it only borrows */
             each(arg, &info);
             msg.after = info.id;
         }

@@ -3,6 +3,7 @@
 
 #include "gfs_tenant.h"
 #include "newer_call.h"
+#include "reply.h"
 #include "tenant.pb-c.h"
 
 enum gfs_err gfs_rate_limit_set(struct gfs *fs, enum gfs_tenant_kind kind, const char *name,
@@ -23,25 +24,6 @@ enum gfs_err gfs_rate_limit_set(struct gfs *fs, enum gfs_tenant_kind kind, const
     return newer_call(fs, &call, "rate limits");
 }
 
-static struct gfs_tenant_load load_of(const Gfs__TenantLoad *from)
-{
-    return (struct gfs_tenant_load){
-        .struct_size = sizeof(struct gfs_tenant_load),
-        .kind = (enum gfs_tenant_kind)from->kind,
-        .name = from->name,
-        .requests = from->requests,
-        .read_bytes = from->read_bytes,
-        .written_bytes = from->written_bytes,
-        .delays = from->delays,
-        .requests_per_s = from->requests_per_s,
-        .read_bytes_per_s = from->read_bytes_per_s,
-        .written_bytes_per_s = from->written_bytes_per_s,
-        .limit_requests_per_s = from->limit_requests_per_s,
-        .limit_bytes_per_s = from->limit_bytes_per_s,
-        .size_bytes = from->size_bytes,
-    };
-}
-
 enum gfs_err gfs_tenants(struct gfs *fs, bool limited,
                          void (*each)(void *arg, const struct gfs_tenant_load *load), void *arg)
 {
@@ -59,7 +41,8 @@ enum gfs_err gfs_tenants(struct gfs *fs, bool limited,
     const Gfs__TenantsReply *reply = (const Gfs__TenantsReply *)copy;
     for (size_t i = 0; i < reply->n_tenants; i++) {
         if (reply->tenants[i]->kind < TENANT_KINDS) {
-            const struct gfs_tenant_load load = load_of(reply->tenants[i]);
+            struct gfs_tenant_load load = {0};
+            (void)reply_tenant_load(&load, &reply->tenants[i]->base); /* it only borrows */
             each(arg, &load);
         }
     }

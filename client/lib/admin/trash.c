@@ -2,8 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/lib/session/session.h"
-#include "gfs_limits.h"
+#include "reply.h"
 #include "trash.pb-c.h"
 
 static enum gfs_err undelete_take(void *arg, const ProtobufCMessage *msg)
@@ -83,73 +82,14 @@ enum gfs_err gfs_undelete(struct gfs *fs, const char *path, const char *to, bool
 }
 
 /* ---- the listing --------------------------------------------------------------------------- */
-struct trash_page {
-    size_t count;
-    bool more;
-    uint64_t seq;
-    uint32_t ref;
-    struct gfs_trash_entry *entries; /* then the texts, in the same block */
-};
 
 struct gfs_trash {
     struct gfs *fs;
     char *path;
     struct context context;
-    struct trash_page page;
+    struct reply_trash_page page;
     size_t next;
 };
-
-static char *take_text(char **inout_texts, const ProtobufCBinaryData *from)
-{
-    char *text = *inout_texts;
-    if (from->len > 0)
-        memcpy(text, from->data, from->len);
-    text[from->len] = '\0';
-    *inout_texts += from->len + 1;
-    return text;
-}
-
-static bool text_is_good(const ProtobufCBinaryData *text)
-{
-    return text->len <= GFS_PATH_MAX_BYTES &&
-           (text->len == 0 || memchr(text->data, '\0', text->len) == NULL);
-}
-
-static enum gfs_err page_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__TrashReply *reply = (const Gfs__TrashReply *)msg;
-    size_t bytes = 1;
-    for (size_t i = 0; i < reply->n_entries; i++) {
-        const Gfs__TrashEntry *entry = reply->entries[i];
-        if (!text_is_good(&entry->path) || !text_is_good(&entry->by))
-            return GFS_ERR_PROTO;
-        bytes += sizeof(struct gfs_trash_entry) + entry->path.len + entry->by.len + 2;
-    }
-    struct gfs_trash_entry *entries = malloc(bytes);
-    if (entries == NULL)
-        return GFS_ERR_NO_MEMORY;
-    char *texts = (char *)(entries + reply->n_entries);
-    for (size_t i = 0; i < reply->n_entries; i++) {
-        const Gfs__TrashEntry *from = reply->entries[i];
-        struct gfs_trash_entry *entry = &entries[i];
-        enum gfs_err err = attr_take(from->attr, &entry->attr);
-        if (err != GFS_OK) {
-            free(entries);
-            return err;
-        }
-        entry->path = take_text(&texts, &from->path);
-        entry->by = take_text(&texts, &from->by);
-        entry->removed_ms = from->removed_ms;
-        entry->until_ms = from->until_ms;
-        entry->files = from->files;
-        entry->directories = from->directories;
-        entry->size_bytes = from->bytes;
-    }
-    *(struct trash_page *)arg = (struct trash_page){
-        reply->n_entries, reply->more, reply->seq, reply->ref, entries,
-    };
-    return GFS_OK;
-}
 
 static enum gfs_err page_fetch(struct gfs_trash *trash)
 {
@@ -158,10 +98,10 @@ static enum gfs_err page_fetch(struct gfs_trash *trash)
     msg.seq = trash->page.seq;
     msg.ref = trash->page.ref;
     msg.context = context_msg(context_or_null(&trash->context));
-    struct trash_page page = {0};
+    struct reply_trash_page page = {0};
     struct call call = {.type = GFS_MSG_TRASH,
                         .msg = &msg.base,
-                        .take = page_take,
+                        .take = reply_trash_page,
                         .arg = &page,
                         .what = "list the trash of",
                         .path = trash->path,
@@ -229,19 +169,6 @@ void gfs_trash_close(struct gfs_trash *trash)
     free(trash);
 }
 
-/* ---- purge --------------------------------------------------------------------------------- */
-static enum gfs_err purge_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__PurgeReply *reply = (const Gfs__PurgeReply *)msg;
-    *(struct gfs_purged *)arg = (struct gfs_purged){
-        .entries = reply->entries,
-        .files = reply->files,
-        .directories = reply->directories,
-        .size_bytes = reply->bytes,
-    };
-    return GFS_OK;
-}
-
 enum gfs_err gfs_trash_purge(struct gfs *fs, const char *path, struct gfs_purged *ret_purged)
 {
     enum gfs_err err = call_check_path("purge", path);
@@ -250,13 +177,7 @@ enum gfs_err gfs_trash_purge(struct gfs *fs, const char *path, struct gfs_purged
     Gfs__PurgeRequest msg = GFS__PURGE_REQUEST__INIT;
     msg.path = call_bytes(path);
     struct gfs_purged purged = {0};
-    struct call call = {.type = GFS_MSG_PURGE,
-                        .msg = &msg.base,
-                        .take = purge_take,
-                        .arg = &purged,
-                        .what = "purge",
-                        .path = path};
-    err = call_master(fs, &call);
+    err = reply_ask(fs, GFS_MSG_PURGE, &msg.base, "purge", path, reply_purged, &purged);
     if (err == GFS_OK && ret_purged != NULL)
         *ret_purged = purged;
     return err;

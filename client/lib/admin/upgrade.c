@@ -1,29 +1,15 @@
 /* The state of an upgrade, and finishing it. */
-#include <stdio.h>
 
 #include "blocked.h"
-#include "client/lib/session/session.h"
 #include "gfs_upgrade.h"
+#include "reply.h"
 #include "upgrade.pb-c.h"
-
-static enum gfs_err take_status(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__UpgradeReply *reply = (const Gfs__UpgradeReply *)msg;
-    struct gfs_upgrade_status *status = arg;
-    status->is_finished = reply->is_finished;
-    status->format = reply->format;
-    status->newest_format = reply->newest_format;
-    snprintf(status->obstacle, sizeof(status->obstacle), "%s", reply->obstacle);
-    return GFS_OK;
-}
 
 static enum gfs_err call_upgrade(struct gfs *fs, enum gfs_msg type,
                                  struct gfs_upgrade_status *ret_status)
 {
     Gfs__UpgradeRequest msg = GFS__UPGRADE_REQUEST__INIT;
-    const struct call call = {
-        .type = type, .msg = &msg.base, .what = "upgrade", .take = take_status, .arg = ret_status};
-    enum gfs_err err = call_master(fs, &call);
+    enum gfs_err err = reply_ask(fs, type, &msg.base, "upgrade", NULL, reply_upgrade, ret_status);
     if (err == GFS_ERR_VERSION) {
         return failure_set(GFS_ERR_UNSUPPORTED,
                            "the leading master runs an older release; upgrade it");
