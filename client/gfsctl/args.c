@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
+#include "common/loop/loop.h"
 #include "common/when/when.h"
 #include "gfs_limits.h"
 #include "habits.h"
@@ -120,10 +120,8 @@ static enum ctl_exit args_set_seconds(struct ctl *ctl, const char *label, const 
 
 static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, const char *text)
 {
-    struct timespec now;
     int64_t *moment_ms = option == CTL_OPTION_AT ? &ctl->at_ms : &ctl->newer_ms;
-    clock_gettime(CLOCK_REALTIME, &now);
-    if (!when_parse(text, (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000, moment_ms))
+    if (!when_parse(text, clock_wall_ms(), moment_ms))
         return ctl_usage(ctl, "--%s: invalid time '%s'; write it as " WHEN_FORMS,
                          args_options[option].name, text);
     return CTL_OK;
@@ -132,62 +130,36 @@ static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, co
 /* The field that stores the option's text verbatim; NULL if the value needs parsing. */
 static const char **args_text(struct ctl *ctl, enum ctl_option option)
 {
-    switch (option) {
-    case CTL_OPTION_BIN:
-        return &ctl->bin;
-    case CTL_OPTION_LISTEN:
-        return &ctl->listen;
-    case CTL_OPTION_SERVERS:
-        return &ctl->servers;
-    case CTL_OPTION_MASTERS:
-        return &ctl->masters;
-    case CTL_OPTION_MOUNT:
-        return &ctl->mount;
-    case CTL_OPTION_S3:
-        return &ctl->s3;
-    case CTL_OPTION_PREFIX:
-        return &ctl->prefix;
-    case CTL_OPTION_POLICY:
-        return &ctl->policy;
-    case CTL_OPTION_ACCESS_KEY:
-        return &ctl->access_key;
-    case CTL_OPTION_SECRET_FILE:
-        return &ctl->secret_file;
-    case CTL_OPTION_TO:
-        return &ctl->to;
-    case CTL_OPTION_NAME:
-    case CTL_OPTION_XATTR:
-    case CTL_OPTION_REMOVE_XATTR:
-        return &ctl->name;
-    case CTL_OPTION_VALUE:
-        return &ctl->value;
-    case CTL_OPTION_MATCH:
-        return &ctl->match;
-    case CTL_OPTION_ENCODING:
-        return &ctl->encoding;
-    case CTL_OPTION_TYPE:
-        return &ctl->type;
-    case CTL_OPTION_SIZE:
-        return &ctl->size;
-    case CTL_OPTION_FORMAT:
-        return &ctl->format;
-    case CTL_OPTION_ROLE:
-        return &ctl->role;
-    case CTL_OPTION_GROUPS:
-        return &ctl->groups;
-    case CTL_OPTION_UID:
-        return &ctl->uid;
-    case CTL_OPTION_GIDS:
-        return &ctl->gids;
-    case CTL_OPTION_CALLER_UIDS:
-        return &ctl->caller_uids;
-    case CTL_OPTION_CALLER_GIDS:
-        return &ctl->caller_gids;
-    case CTL_OPTION_DIRECTORY:
-        return &ctl->directory;
-    default:
-        return NULL;
-    }
+    const char **const fields[CTL_OPTION_COUNT] = {
+        [CTL_OPTION_BIN] = &ctl->bin,
+        [CTL_OPTION_LISTEN] = &ctl->listen,
+        [CTL_OPTION_SERVERS] = &ctl->servers,
+        [CTL_OPTION_MASTERS] = &ctl->masters,
+        [CTL_OPTION_MOUNT] = &ctl->mount,
+        [CTL_OPTION_S3] = &ctl->s3,
+        [CTL_OPTION_PREFIX] = &ctl->prefix,
+        [CTL_OPTION_POLICY] = &ctl->policy,
+        [CTL_OPTION_ACCESS_KEY] = &ctl->access_key,
+        [CTL_OPTION_SECRET_FILE] = &ctl->secret_file,
+        [CTL_OPTION_TO] = &ctl->to,
+        [CTL_OPTION_NAME] = &ctl->name,
+        [CTL_OPTION_XATTR] = &ctl->name,
+        [CTL_OPTION_REMOVE_XATTR] = &ctl->name,
+        [CTL_OPTION_VALUE] = &ctl->value,
+        [CTL_OPTION_MATCH] = &ctl->match,
+        [CTL_OPTION_ENCODING] = &ctl->encoding,
+        [CTL_OPTION_TYPE] = &ctl->type,
+        [CTL_OPTION_SIZE] = &ctl->size,
+        [CTL_OPTION_FORMAT] = &ctl->format,
+        [CTL_OPTION_ROLE] = &ctl->role,
+        [CTL_OPTION_GROUPS] = &ctl->groups,
+        [CTL_OPTION_UID] = &ctl->uid,
+        [CTL_OPTION_GIDS] = &ctl->gids,
+        [CTL_OPTION_CALLER_UIDS] = &ctl->caller_uids,
+        [CTL_OPTION_CALLER_GIDS] = &ctl->caller_gids,
+        [CTL_OPTION_DIRECTORY] = &ctl->directory,
+    };
+    return fields[option];
 }
 
 /* The value of option `name`: after '=', or the next word. NULL: there is none. */
