@@ -126,16 +126,14 @@ static cJSON *span_json(const struct gfs_span *span)
 
 static void print_json(const struct gfs_trace *trace)
 {
-    char id[17];
-    cJSON *object = out_object(), *spans = out_array();
+    cJSON *object = out_object();
     size_t count;
     struct request *requests = requests_of(trace, &count);
-    snprintf(id, sizeof id, "%016" PRIx64, trace->id);
-    out_add_text(object, "trace", id);
+    out_add_id(object, "trace", trace->id);
+    cJSON *spans = out_add_array(object, "requests");
     for (size_t i = 0; i < count; i++)
         for (size_t j = 0; j < requests[i].count; j++)
             out_append(spans, span_json(&requests[i].spans[j]));
-    out_add(object, "requests", spans);
     out_add_u64(object, "left_out", trace->left_out);
     out_json_to(stderr, object);
     free(requests);

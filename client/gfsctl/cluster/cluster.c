@@ -87,12 +87,11 @@ static void df_json(const struct ctl *ctl, const struct df *df)
     out_add(object, "master_looks_empty", cJSON_CreateBool(df->status.looks_empty));
     out_add_text(object, "other_cluster_warning", df->status.foreign_warning);
     out_add_text(object, "write_blocker", df->status.write_blocker);
-    cJSON *trash = out_object();
+    cJSON *trash = out_add_object(object, "trash");
     out_add_u64(trash, "entries", fs->trash_entries);
     out_add_u64(trash, "files", fs->trash_files);
     out_add_u64(trash, "directories", fs->trash_directories);
     out_add_u64(trash, "size", fs->trash_bytes);
-    out_add(object, "trash", trash);
     out_add(object, "coding", codes_json(&df->coding));
     rollback_show(ctl, object);
     out_json(object);

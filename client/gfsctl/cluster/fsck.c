@@ -154,22 +154,13 @@ static void fsck_release(struct fsck *fsck)
 
 /* ---- printing ---- */
 
-static void fsck_add_handle(cJSON *object, uint64_t handle)
-{
-    char text[24];
-    snprintf(text, sizeof text, "%016" PRIx64, handle);
-    out_add(object, "handle", cJSON_CreateString(text));
-}
-
 static cJSON *fsck_entry_json(const struct fsck_entry *entry)
 {
-    cJSON *object = out_object(), *paths = out_array(), *replicas = out_array();
+    cJSON *object = out_object();
     char code[CODE_TEXT_BYTES];
-    fsck_add_handle(object, entry->handle);
+    out_add_id(object, "handle", entry->handle);
     out_add_text(object, "path", entry->paths[0]);
-    for (size_t i = 0; i < entry->path_count; i++)
-        out_append_text(paths, entry->paths[i]);
-    out_add(object, "paths", paths);
+    out_add_lines(object, "paths", (const char *const *)entry->paths, entry->path_count);
     out_add_u64(object, "index", entry->chunk.index);
     out_add_u64(object, "version", entry->chunk.version);
     out_add_u64(object, "length", entry->chunk.length_bytes);
@@ -178,14 +169,7 @@ static cJSON *fsck_entry_json(const struct fsck_entry *entry)
     out_add_u64(object, "good", entry->chunk.good);
     out_add_u64(object, "racks", entry->chunk.racks);
     out_add_u64(object, "hosts", entry->hosts);
-    for (uint32_t i = 0; i < entry->chunk.replica_count; i++) {
-        cJSON *replica = out_object();
-        out_add_text(replica, "server", entry->replicas[i].server);
-        out_add_text(replica, "addr", entry->replicas[i].addr);
-        out_add_text(replica, "state", out_replica_state(entry->replicas[i].state));
-        out_append(replicas, replica);
-    }
-    out_add(object, "replicas", replicas);
+    out_add_replicas(object, entry->replicas, entry->chunk.replica_count);
     return object;
 }
 
@@ -203,15 +187,14 @@ static cJSON *fsck_miscounts_json(const struct fsck *fsck)
     cJSON *array = out_array();
     for (size_t i = 0; i < fsck->miscount_count; i++) {
         const struct gfs_miscount *miscount = &fsck->miscounts[i].is;
-        cJSON *object = out_object();
+        cJSON *object = out_append_object(array);
         out_add_text(object, "what", fsck_counted(miscount->kind));
         if (miscount->kind == GFS_MISCOUNT_HOLDERS)
-            fsck_add_handle(object, miscount->handle);
+            out_add_id(object, "handle", miscount->handle);
         else
             out_add_text(object, "path", fsck->miscounts[i].path);
         out_add_u64(object, "says", miscount->says);
         out_add_u64(object, "is", miscount->is);
-        out_append(array, object);
     }
     return array;
 }
@@ -235,30 +218,20 @@ static void fsck_json(const struct fsck *fsck)
     out_add_u64(object, "files", fsck->check.files);
     out_add_u64(object, "chunks", fsck->check.chunks);
     for (size_t kind = 0; kind < FSCK_KIND_COUNT; kind++) {
-        cJSON *array = out_array();
+        cJSON *array = out_add_array(object, FSCK_KINDS[kind].key);
         for (const struct fsck_entry *entry = fsck->entries; entry; entry = entry->hh.next)
             if (entry->chunk.found & FSCK_KINDS[kind].bit)
                 out_append(array, fsck_entry_json(entry));
-        out_add(object, FSCK_KINDS[kind].key, array);
     }
-    cJSON *orphans = out_array();
+    cJSON *orphans = out_add_array(object, "orphans");
     for (size_t i = 0; i < fsck->orphan_count; i++) {
-        cJSON *orphan = out_object();
-        fsck_add_handle(orphan, fsck->orphans[i].handle);
+        cJSON *orphan = out_append_object(orphans);
+        out_add_id(orphan, "handle", fsck->orphans[i].handle);
         out_add_text(orphan, "addr", fsck->orphans[i].addr);
         out_add_u64(orphan, "age_ms", fsck->orphans[i].age_ms);
-        out_append(orphans, orphan);
     }
-    out_add(object, "orphans", orphans);
     out_add(object, "miscounted", fsck_miscounts_json(fsck));
-    cJSON *policies = out_array();
-    for (size_t i = 0; i < fsck->policy->fault_count; i++) {
-        cJSON *fault = out_object();
-        out_add_text(fault, "path", fsck->policy->faults[i].path);
-        out_add_text(fault, "unmet", fsck->policy->faults[i].text);
-        out_append(policies, fault);
-    }
-    out_add(object, "policies", policies);
+    out_add_faults(object, "policies", fsck->policy);
     out_json(object);
 }
 

@@ -7,12 +7,6 @@
 
 #define ROW "%-16s %-12s %7s %-5s %-9s %-7s %-21s "
 
-struct listing {
-    const struct ctl *ctl;
-    struct out_list list;
-    bool has_header;
-};
-
 static const char *type_of(const struct gfs_lock *lock)
 {
     return lock->type == GFS_LOCK_EXCLUSIVE ? "exclusive" : "shared";
@@ -26,13 +20,11 @@ static const char *kind_of(const struct gfs_lock *lock)
 static void add_json(struct out_list *list, const struct gfs_lock_info *info, const char *session)
 {
     const struct gfs_lock *lock = info->lock;
-    char owner[17];
-    snprintf(owner, sizeof(owner), "%016" PRIx64, lock->owner);
     cJSON *object = out_object();
     out_add_text(object, "session", session);
     out_add_text(object, "user", info->user);
     out_add_u64(object, "pid", lock->pid);
-    out_add_text(object, "owner", owner);
+    out_add_id(object, "owner", lock->owner);
     out_add_text(object, "kind", kind_of(lock));
     out_add_text(object, "type", type_of(lock));
     out_add_text(object, "state", info->waiting ? "waiting" : "held");
@@ -43,22 +35,21 @@ static void add_json(struct out_list *list, const struct gfs_lock_info *info, co
     out_list_add(list, object);
 }
 
-static void print_header(struct listing *listing)
+static void print_header(struct rows *rows)
 {
-    if (!listing->has_header) {
+    if (rows->count++ == 0) {
         printf(ROW "PATH\n", "SESSION", "USER", "PID", "KIND", "TYPE", "STATE", "BYTES");
     }
-    listing->has_header = true;
 }
 
 static void print_lock(void *arg, const struct gfs_lock_info *info)
 {
-    struct listing *listing = arg;
+    struct rows *rows = arg;
     const struct gfs_lock *lock = info->lock;
     char session[17];
     snprintf(session, sizeof(session), "%016" PRIx64, lock->session);
-    if (listing->ctl->json) {
-        add_json(&listing->list, info, session);
+    if (rows->ctl->json) {
+        add_json(&rows->list, info, session);
         return;
     }
     char pid[12];
@@ -70,11 +61,11 @@ static void print_lock(void *arg, const struct gfs_lock_info *info)
         snprintf(bytes, sizeof(bytes), "%" PRIu64 "-%" PRIu64, lock->start,
                  lock->start + lock->len_bytes - 1);
     }
-    print_header(listing);
+    print_header(rows);
     printf(ROW, session, info->user[0] != '\0' ? OUT_SAFE(info->user) : "-", pid, kind_of(lock),
            type_of(lock), info->waiting ? "waiting" : "held", bytes);
     if (info->path[0] != '\0') {
-        out_name(listing->ctl, info->path);
+        out_name(rows->ctl, info->path);
     } else {
         printf("(unlinked inode %" PRIu64 ")", info->inode);
     }
@@ -83,15 +74,15 @@ static void print_lock(void *arg, const struct gfs_lock_info *info)
 
 enum ctl_exit locks_run(struct ctl *ctl)
 {
-    struct listing listing = {.ctl = ctl};
-    enum gfs_err err = gfs_list_locks(ctl->fs, print_lock, &listing);
+    struct rows rows = {.ctl = ctl};
+    enum gfs_err err = gfs_list_locks(ctl->fs, print_lock, &rows);
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
     if (ctl->json) {
-        out_list_end(&listing.list);
+        out_list_end(&rows.list);
     } else {
-        print_header(&listing);
+        print_header(&rows);
     }
     return CTL_OK;
 }

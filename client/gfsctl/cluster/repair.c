@@ -10,21 +10,18 @@
 
 static void repair_class_json(cJSON *array, const struct gfs_repair_class *from)
 {
-    cJSON *object = out_object();
+    cJSON *object = out_append_object(array);
     out_add(object, "class", cJSON_CreateString(from->name));
     out_add_u64(object, "chunks", from->chunks);
     out_add_u64(object, "bytes", from->bytes);
     out_add_u64(object, "queued", from->queued);
     out_add_u64(object, "blocked", from->blocked);
-    out_append(array, object);
 }
 
 static void repair_copy_json(cJSON *array, const struct gfs_repair_copy *from)
 {
-    char handle[17];
-    cJSON *object = out_object();
-    snprintf(handle, sizeof(handle), "%016" PRIx64, from->handle);
-    out_add(object, "handle", cJSON_CreateString(handle));
+    cJSON *object = out_append_object(array);
+    out_add_id(object, "handle", from->handle);
     out_add_text(object, "path", from->path);
     out_add_text(object, "from", from->from);
     out_add_text(object, "to", from->to);
@@ -35,7 +32,6 @@ static void repair_copy_json(cJSON *array, const struct gfs_repair_copy *from)
     out_add_u64(object, "blocks_done", from->blocks_done);
     out_add_u64(object, "blocks", from->blocks_total);
     out_add_u64(object, "age_ms", from->age_ms);
-    out_append(array, object);
 }
 
 cJSON *repair_blocked_json(const struct gfs_blocked *blocked)
@@ -55,14 +51,12 @@ static void repair_json(const struct gfs_repair *repair, const struct gfs_blocke
                         const char *limit, const struct gfs_coding *coding)
 {
     cJSON *object = out_object();
-    cJSON *classes = cJSON_CreateArray();
-    cJSON *copies = cJSON_CreateArray();
+    cJSON *classes = out_add_array(object, "classes");
+    cJSON *copies = out_add_array(object, "copies");
     for (size_t i = 0; i < repair->class_count; i++)
         repair_class_json(classes, &repair->classes[i]);
     for (size_t i = 0; i < repair->copy_count; i++)
         repair_copy_json(copies, &repair->copies[i]);
-    out_add(object, "classes", classes);
-    out_add(object, "copies", copies);
     out_add_u64(object, "awaited", repair->awaited);
     out_add_u64(object, "lost", repair->lost);
     out_add_u64(object, "rate", repair->rate);

@@ -215,11 +215,10 @@ static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, 
         const char *state = server->drain.drained                    ? "drained"
                             : server->duty == GFS_SERVER_MAINTENANCE ? "in maintenance"
                                                                      : servers_duty(server);
-        cJSON *entry = out_object();
+        cJSON *entry = out_append_object(servers);
         out_add_text(entry, "id", server->id);
         out_add_text(entry, "addr", server->addr);
         out_add_text(entry, "done", state);
-        out_append(servers, entry);
         if (!ctl->json) {
             printf("%s at %s: %s\n", server->id, OUT_SAFE(server->addr), state);
         }

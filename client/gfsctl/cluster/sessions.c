@@ -12,10 +12,8 @@
 
 static void add_json(struct out_list *list, const struct gfs_session_info *session)
 {
-    char id[ID_DIGITS + 1];
     cJSON *object = out_object();
-    snprintf(id, sizeof(id), "%016" PRIx64, session->id);
-    out_add_text(object, "id", id);
+    out_add_id(object, "id", session->id);
     out_add_text(object, "state", session->state);
     out_add_text(object, "user", session->user);
     out_add_text(object, "addr", session->addr);

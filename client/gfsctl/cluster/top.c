@@ -106,13 +106,12 @@ static cJSON *top_rates_json(const struct top_rate *rates, size_t count, const c
 {
     cJSON *array = out_array();
     for (size_t i = 0; i < count; i++) {
-        cJSON *object = out_object();
+        cJSON *object = out_append_object(array);
         out_add_text(object, name, rates[i].name);
         out_add_u64(object, "count", rates[i].count);
         top_add_number(object, "per_s", rates[i].per_s);
         if (with_busy)
             top_add_number(object, "busy", rates[i].busy);
-        out_append(array, object);
     }
     return array;
 }
@@ -122,7 +121,7 @@ static cJSON *top_servers_json(const struct gfs_top *now)
     cJSON *array = out_array();
     for (size_t i = 0; i < now->server_count; i++) {
         const struct gfs_server_load *server = &now->servers[i];
-        cJSON *object = out_object();
+        cJSON *object = out_append_object(array);
         out_add_text(object, "id", server->id);
         out_add_text(object, "addr", server->addr);
         out_add_text(object, "rack", server->rack);
@@ -132,7 +131,6 @@ static cJSON *top_servers_json(const struct gfs_top *now)
         out_add_u64(object, "chunks", server->chunks);
         out_add_u64(object, "requests", server->requests);
         out_add_u64(object, "heartbeat_age_ms", server->heartbeat_age_ms);
-        out_append(array, object);
     }
     return array;
 }

@@ -57,11 +57,10 @@ static enum gfs_err report_load(struct gfs *fs, struct report *report)
 static void show_daemon(cJSON *array, const char *role, const char *addr, const char *version)
 {
     if (array != NULL) {
-        cJSON *object = out_object();
+        cJSON *object = out_append_object(array);
         out_add_text(object, "role", role);
         out_add_text(object, "addr", addr);
         out_add_text(object, "version", version);
-        out_append(array, object);
     } else if (strcmp(version, VERSION_NUMBER_EARLY) == 0) {
         printf(ROW, role, OUT_SAFE(addr), "0.3.0 or older");
     } else {

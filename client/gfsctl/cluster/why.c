@@ -14,17 +14,10 @@
 
 /* ---- why ---- */
 
-static void why_handle(uint64_t handle, char ret_text[24])
-{
-    snprintf(ret_text, 24, "%016" PRIx64, handle);
-}
-
 static cJSON *why_chunk_json(const struct gfs_checked_chunk *chunk, const struct hosts *hosts)
 {
-    char handle[24];
-    cJSON *object = out_object(), *replicas = out_array();
-    why_handle(chunk->handle, handle);
-    out_add_text(object, "handle", handle);
+    cJSON *object = out_object();
+    out_add_id(object, "handle", chunk->handle);
     out_add_text(object, "path", chunk->path);
     out_add_u64(object, "index", chunk->index);
     out_add_u64(object, "version", chunk->version);
@@ -34,45 +27,35 @@ static cJSON *why_chunk_json(const struct gfs_checked_chunk *chunk, const struct
     out_add_u64(object, "good", chunk->good);
     out_add_u64(object, "racks", chunk->racks);
     out_add_u64(object, "hosts", hosts_of_replicas(hosts, chunk->replicas, chunk->replica_count));
+    cJSON *replicas = out_add_array(object, "replicas");
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
-        cJSON *replica = out_object();
+        cJSON *replica = out_append_object(replicas);
         out_add_text(replica, "server", chunk->replicas[i].server);
         out_add_text(replica, "addr", chunk->replicas[i].addr);
         out_add_text(replica, "host", hosts_of_server(hosts, chunk->replicas[i].server));
         out_add_text(replica, "state", out_replica_state(chunk->replicas[i].state));
-        out_append(replicas, replica);
     }
-    out_add(object, "replicas", replicas);
     return object;
-}
-
-static cJSON *why_lines_json(const char *const *lines, size_t count)
-{
-    cJSON *array = out_array();
-    for (size_t i = 0; i < count; i++)
-        out_append_text(array, lines[i]);
-    return array;
 }
 
 static void why_json(const struct gfs_why *why, const struct hosts *hosts)
 {
-    cJSON *object = out_object(), *facts = out_object(), *chunks = out_array(),
-          *history = out_array();
+    cJSON *object = out_object();
     out_add_text(object, "kind", why->kind);
     out_add_text(object, "name", why->name);
     out_add_text(object, "state", why->verdict);
+    cJSON *facts = out_add_object(object, "facts");
     for (size_t i = 0; i < why->fact_count; i++)
         out_add_text(facts, why->facts[i].name, why->facts[i].value);
-    out_add(object, "facts", facts);
+    cJSON *chunks = out_add_array(object, "chunks");
     for (size_t i = 0; i < why->chunk_count; i++)
         out_append(chunks, why_chunk_json(&why->chunks[i], hosts));
-    out_add(object, "chunks", chunks);
     out_add_u64(object, "bad_chunks", why->bad_chunks);
-    out_add(object, "planned", why_lines_json(why->planned, why->planned_count));
-    out_add(object, "blocked", why_lines_json(why->blocked, why->blocked_count));
+    out_add_lines(object, "planned", why->planned, why->planned_count);
+    out_add_lines(object, "blocked", why->blocked, why->blocked_count);
+    cJSON *history = out_add_array(object, "history");
     for (size_t i = 0; i < why->history_count; i++)
         out_append(history, admin_event_json(&why->history[i]));
-    out_add(object, "history", history);
     out_json(object);
 }
 
@@ -168,15 +151,14 @@ static uint64_t whatif_seconds(const struct gfs_whatif *whatif, const struct gfs
 
 static void whatif_json(const struct gfs_whatif *whatif, const struct gfs_blocked *blocked)
 {
-    cJSON *object = out_object(), *servers = out_array(), *chunks = out_array();
+    cJSON *object = out_object();
     uint64_t seconds = whatif_seconds(whatif, blocked);
+    cJSON *servers = out_add_array(object, "down");
     for (size_t i = 0; i < whatif->server_count; i++) {
-        cJSON *server = out_object();
+        cJSON *server = out_append_object(servers);
         out_add_text(server, "id", whatif->servers[i].server);
         out_add_text(server, "addr", whatif->servers[i].addr);
-        out_append(servers, server);
     }
-    out_add(object, "down", servers);
     out_add_u64(object, "chunks", whatif->chunks);
     out_add_u64(object, "affected", whatif->affected);
     out_add_u64(object, "lost", whatif->lost);
@@ -193,21 +175,18 @@ static void whatif_json(const struct gfs_whatif *whatif, const struct gfs_blocke
     out_add_u64(object, "grace_s", whatif->grace_s);
     out_add_u64(object, "servers_left", whatif->servers_left);
     out_add_u64(object, "free", whatif->free_bytes);
+    cJSON *chunks = out_add_array(object, "examples");
     for (size_t i = 0; i < whatif->example_count; i++) {
         const struct gfs_whatif_chunk *example = &whatif->examples[i];
-        char handle[24];
-        cJSON *chunk = out_object();
-        why_handle(example->chunk.handle, handle);
-        out_add_text(chunk, "handle", handle);
+        cJSON *chunk = out_append_object(chunks);
+        out_add_id(chunk, "handle", example->chunk.handle);
         out_add_text(chunk, "path", example->chunk.path);
         out_add_text(chunk, "would_be", whatif_class(example));
         out_add_text(chunk, "code", gfs_checked_code(&example->chunk));
         out_add_u64(chunk, "goal", example->chunk.goal);
         out_add_u64(chunk, "good", example->chunk.good);
         out_add_u64(chunk, "left", example->left);
-        out_append(chunks, chunk);
     }
-    out_add(object, "examples", chunks);
     out_json(object);
 }
 

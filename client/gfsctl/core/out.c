@@ -157,6 +157,23 @@ void out_append(cJSON *array, cJSON *take_value)
         out_no_memory();
 }
 
+cJSON *out_add_object(cJSON *object, const char *key)
+{
+    return out_checked(cJSON_AddObjectToObject(object, key));
+}
+
+cJSON *out_add_array(cJSON *object, const char *key)
+{
+    return out_checked(cJSON_AddArrayToObject(object, key));
+}
+
+cJSON *out_append_object(cJSON *array)
+{
+    cJSON *object = out_object();
+    out_append(array, object);
+    return object;
+}
+
 void out_add_u64(cJSON *object, const char *key, uint64_t value)
 {
     char text[24];
@@ -177,6 +194,50 @@ void out_add_seconds(cJSON *object, const char *key, int64_t time_ms)
     snprintf(text, sizeof text, "%s%" PRId64 ".%03d", time_ms < 0 ? "-" : "",
              time_ms < 0 ? -(time_ms / 1000) : time_ms / 1000, abs((int)(time_ms % 1000)));
     out_add(object, key, cJSON_CreateRaw(text));
+}
+
+void out_add_id(cJSON *object, const char *key, uint64_t id)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%016" PRIx64, id);
+    out_add(object, key, cJSON_CreateString(text));
+}
+
+void out_add_lines(cJSON *object, const char *key, const char *const *lines, size_t count)
+{
+    cJSON *array = out_add_array(object, key);
+    for (size_t i = 0; i < count; i++) {
+        out_append_text(array, lines[i]);
+    }
+}
+
+void out_add_gids(cJSON *object, const uint32_t *gids, size_t count)
+{
+    cJSON *array = out_add_array(object, "gids");
+    for (size_t i = 0; i < count; i++) {
+        out_append(array, cJSON_CreateNumber(gids[i]));
+    }
+}
+
+void out_add_replicas(cJSON *object, const struct gfs_replica *replicas, size_t count)
+{
+    cJSON *array = out_add_array(object, "replicas");
+    for (size_t i = 0; i < count; i++) {
+        cJSON *item = out_append_object(array);
+        out_add_text(item, "server", replicas[i].server);
+        out_add_text(item, "addr", replicas[i].addr);
+        out_add_text(item, "state", out_replica_state(replicas[i].state));
+    }
+}
+
+void out_add_faults(cJSON *object, const char *key, const struct gfs_policy *policy)
+{
+    cJSON *array = out_add_array(object, key);
+    for (size_t i = 0; i < policy->fault_count; i++) {
+        cJSON *item = out_append_object(array);
+        out_add_text(item, "path", policy->faults[i].path);
+        out_add_text(item, "unmet", policy->faults[i].text);
+    }
 }
 
 void out_add_crc(cJSON *object, uint32_t crc)

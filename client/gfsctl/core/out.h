@@ -51,10 +51,19 @@ cJSON *out_object(void);
 cJSON *out_array(void);
 void out_add(cJSON *object, const char *key, cJSON *take_value);
 void out_append(cJSON *array, cJSON *take_value);
+/* These three return the new, empty value, which its parent owns. */
+cJSON *out_add_object(cJSON *object, const char *key);
+cJSON *out_add_array(cJSON *object, const char *key);
+cJSON *out_append_object(cJSON *array);
 void out_append_text(cJSON *array, const char *text);
 void out_add_u64(cJSON *object, const char *key, uint64_t value); /* exact, unlike a double */
 void out_add_i64(cJSON *object, const char *key, int64_t value);
 void out_add_seconds(cJSON *object, const char *key, int64_t time_ms);
+void out_add_id(cJSON *object, const char *key, uint64_t id); /* 16 hex digits */
+void out_add_lines(cJSON *object, const char *key, const char *const *lines, size_t count);
+void out_add_gids(cJSON *object, const uint32_t *gids, size_t count);
+void out_add_replicas(cJSON *object, const struct gfs_replica *replicas, size_t count);
+void out_add_faults(cJSON *object, const char *key, const struct gfs_policy *policy);
 void out_add_crc(cJSON *object, uint32_t crc);
 /* mode ("0640"), uid, gid */
 void out_add_owner(cJSON *object, const struct gfs_attr *attr);

@@ -408,11 +408,11 @@ static enum ctl_exit act_lose_master(struct drill *drill)
     drill_kill(&drill->cluster, DRILL_MASTER);
     TRY(drill_wipe(&drill->cluster, DRILL_MASTER));
     drill_did(&drill->report, "the master is killed and its directory removed");
-    uint64_t began_ms = drill_now_ms();
+    uint64_t began_ms = progress_now_ms();
     TRY(drill_run_once(&drill->cluster, DRILL_MASTER, restore));
     TRY(drill_start(&drill->cluster, DRILL_MASTER));
     drill_did(&drill->report, "gfs-master --restore, and a start: %.1f s",
-              (double)(drill_now_ms() - began_ms) / 1000);
+              (double)(progress_now_ms() - began_ms) / 1000);
     act_expect_replicas(drill, 3);
     drill_load_check(&drill->load, &drill->report);
     return CTL_OK;

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
-#include "drill_report.h"
 
 #define DRILL_START_MS     20000
 #define DRILL_POLL_MS      20
@@ -89,7 +88,7 @@ enum ctl_exit drill_start_child(struct drill_cluster *cluster, struct child *dae
     enum ctl_exit result = child_spawn(cluster->ctl, daemon, NULL);
     if (result != CTL_OK)
         return result;
-    uint64_t until_ms = drill_now_ms() + DRILL_START_MS;
+    uint64_t until_ms = progress_now_ms() + DRILL_START_MS;
     while (!child_is_listening(daemon)) {
         if (!child_is_running(daemon)) {
             char line[CHILD_LINE_BYTES];
@@ -98,7 +97,7 @@ enum ctl_exit drill_start_child(struct drill_cluster *cluster, struct child *dae
         }
         if (interrupt_pending())
             return CTL_FAILED;
-        if (drill_now_ms() > until_ms)
+        if (progress_now_ms() > until_ms)
             return ctl_fail(cluster->ctl, "%s does not serve after %d s", daemon->name,
                             DRILL_START_MS / 1000);
         pause_ms(DRILL_POLL_MS);
@@ -187,10 +186,10 @@ static enum ctl_exit start_masters(struct drill_cluster *cluster, const char *co
 static enum ctl_exit connect_to_it(struct drill_cluster *cluster, const char *credential)
 {
     struct gfs_options opts = {.timeout_ms = DRILL_TIMEOUT_MS, .credential = credential};
-    uint64_t until_ms = drill_now_ms() + DRILL_START_MS;
+    uint64_t until_ms = progress_now_ms() + DRILL_START_MS;
     enum gfs_err err;
     while ((err = gfs_connect(cluster->master_list, &opts, &cluster->fs)) != GFS_OK &&
-           !interrupt_pending() && drill_now_ms() < until_ms)
+           !interrupt_pending() && progress_now_ms() < until_ms)
         pause_ms(DRILL_POLL_MS);
     return err == GFS_OK ? CTL_OK : ctl_fail_gfs(cluster->ctl, err, NULL);
 }
@@ -270,13 +269,13 @@ void drill_cluster_release(struct drill_cluster *cluster)
 bool drill_wait(struct drill_cluster *cluster, drill_condition *fn, void *arg, uint32_t timeout_s,
                 uint64_t *ret_ms)
 {
-    uint64_t began_ms = drill_now_ms();
+    uint64_t began_ms = progress_now_ms();
     bool held;
     while (!(held = fn(cluster, arg)) && !interrupt_pending() &&
-           drill_now_ms() < began_ms + timeout_s * 1000ull)
+           progress_now_ms() < began_ms + timeout_s * 1000ull)
         pause_ms(DRILL_POLL_MS);
     if (ret_ms != NULL)
-        *ret_ms = drill_now_ms() - began_ms;
+        *ret_ms = progress_now_ms() - began_ms;
     return held;
 }
 

@@ -60,9 +60,9 @@ static enum gfs_err load_write_one(struct drill_load *load, int i, uint8_t *data
     pthread_mutex_unlock(&load->lock);
     drill_load_path(i, path);
     load_fill(data, i, generation);
-    uint64_t began_ms = drill_now_ms();
+    uint64_t began_ms = progress_now_ms();
     enum gfs_err err = load_store(load, path, data);
-    count_add(load, &load->writes, err, drill_now_ms() - began_ms);
+    count_add(load, &load->writes, err, progress_now_ms() - began_ms);
     pthread_mutex_lock(&load->lock);
     if (err == GFS_OK)
         load->files[i].acknowledged = generation;
@@ -92,11 +92,11 @@ static void load_read_one(struct drill_load *load, int i, uint8_t *data, uint8_t
     pthread_mutex_unlock(&load->lock);
     if (first == 0)
         return;
-    uint64_t began_ms = drill_now_ms();
+    uint64_t began_ms = progress_now_ms();
     enum gfs_err err = load_fetch(load, i, data, &bytes);
     if (err == GFS_ERR_STALE_HANDLE) /* replaced between the open and the read: that is right */
         return;
-    count_add(load, &load->reads, err, drill_now_ms() - began_ms);
+    count_add(load, &load->reads, err, progress_now_ms() - began_ms);
     if (err != GFS_OK)
         return;
     pthread_mutex_lock(&load->lock);

@@ -4,21 +4,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "client/gfsctl/core/core.h"
-
-uint64_t drill_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 void drill_report_begin(struct drill_report *report, const char *name, const char *summary,
                         bool json)
 {
-    *report = (struct drill_report){.quiet = json, .name = name, .began_ms = drill_now_ms()};
+    *report = (struct drill_report){.quiet = json, .name = name, .began_ms = progress_now_ms()};
     if (json)
         report->steps = out_array();
     else
@@ -29,18 +21,17 @@ void drill_report_begin(struct drill_report *report, const char *name, const cha
 /* verdict: "" for what was done. */
 static void report_line(struct drill_report *report, const char *verdict, const char *text)
 {
-    uint64_t at_ms = drill_now_ms() - report->began_ms;
+    uint64_t at_ms = progress_now_ms() - report->began_ms;
     if (!report->quiet) {
         printf("%7.1f s  %-6s  %s\n", (double)at_ms / 1000, verdict, text);
         fflush(stdout);
         return;
     }
-    cJSON *step = out_object();
+    cJSON *step = out_append_object(report->steps);
     out_add_u64(step, "at_ms", at_ms);
     out_add_text(step, "text", text);
     if (*verdict)
         out_add(step, "held", cJSON_CreateBool(*verdict == 'o'));
-    out_append(report->steps, step);
 }
 
 static char *report_format(const char *fmt, va_list args)
@@ -77,7 +68,7 @@ bool drill_expect(struct drill_report *report, bool held, const char *fmt, ...)
 
 bool drill_report_end(struct drill_report *report, cJSON **ret_object)
 {
-    uint64_t took_ms = drill_now_ms() - report->began_ms;
+    uint64_t took_ms = progress_now_ms() - report->began_ms;
     bool held = report->failed == 0 && report->expected > 0;
     *ret_object = NULL;
     if (!report->quiet) {

@@ -30,6 +30,5 @@ bool drill_expect(struct drill_report *report, bool held, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* The verdict. Returns whether all held; *ret_object gets the drill as JSON, or NULL. */
 bool drill_report_end(struct drill_report *report, cJSON **ret_object);
-uint64_t drill_now_ms(void);
 
 #endif

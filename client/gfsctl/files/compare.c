@@ -79,26 +79,21 @@ static bool has_new_reason(struct run *run, const struct gfs_comparison *compari
 static void add_finding(struct run *run, const struct chunk_job *job,
                         const struct gfs_comparison *comparison)
 {
-    cJSON *object = out_object();
-    cJSON *replicas = out_array();
-    char *handle = ctl_format("%016" PRIx64, job->handle);
+    cJSON *object = out_append_object(run->findings);
     out_add_text(object, "path", job->path);
     out_add_u64(object, "index", job->index);
-    out_add_text(object, "handle", handle);
+    out_add_id(object, "handle", job->handle);
     out_add_text(object, "result", RESULT_NAMES[comparison->result]);
+    cJSON *replicas = out_add_array(object, "replicas");
     for (uint32_t i = 0; i < comparison->replica_count; i++) {
-        cJSON *item = out_object();
+        cJSON *item = out_append_object(replicas);
         out_add_text(item, "addr", comparison->addrs[i]);
         if (comparison->errors[i] != GFS_OK) {
             out_add_text(item, "error", reason_text(comparison->errors[i]));
         } else {
             out_add_text(item, "content", (char[]){(char)('A' + comparison->contents[i]), '\0'});
         }
-        out_append(replicas, item);
     }
-    out_add(object, "replicas", replicas);
-    out_append(run->findings, object);
-    free(handle);
 }
 
 static void print_finding(const struct run *run, const struct chunk_job *job,

@@ -313,36 +313,23 @@ static void policy_explain_json(const struct gfs_policy *policy)
         const struct gfs_policy_value *value = &policy->values[i];
         if (policy_is_quota(value->key))
             continue;
-        cJSON *item = out_object();
+        cJSON *item = out_add_object(object, value->key);
         policy_add_value(item, "value", value);
         policy_add_from(item, value->from);
-        out_add(object, value->key, item);
     }
-    cJSON *quotas = out_array();
+    cJSON *quotas = out_add_array(object, "quotas");
     for (size_t i = 0; i < policy->quota_count; i++) {
         const struct gfs_policy_quota *quota = &policy->quotas[i];
-        cJSON *item = out_object();
+        cJSON *item = out_append_object(quotas);
         out_add(item, "key", cJSON_CreateString(quota->key));
         out_add_u64(item, "limit", quota->limit);
         out_add_u64(item, "used", quota->used);
         policy_add_from(item, quota->from);
-        out_append(quotas, item);
     }
-    out_add(object, "quotas", quotas);
     out_add_u64(object, "used_bytes", policy->used_bytes);
     out_add_u64(object, "used_files", policy->used_files);
-    cJSON *unmet = out_array();
-    for (size_t i = 0; i < policy->unmet_count; i++)
-        out_append_text(unmet, policy->unmet[i]);
-    out_add(object, "unmet", unmet);
-    cJSON *faults = out_array();
-    for (size_t i = 0; i < policy->fault_count; i++) {
-        cJSON *fault = out_object();
-        out_add_text(fault, "path", policy->faults[i].path);
-        out_add_text(fault, "unmet", policy->faults[i].text);
-        out_append(faults, fault);
-    }
-    out_add(object, "faults", faults);
+    out_add_lines(object, "unmet", policy->unmet, policy->unmet_count);
+    out_add_faults(object, "faults", policy);
     out_add(object, "counted", cJSON_CreateBool(policy->counted));
     out_add_u64(object, "other_goal", policy->other_goal);
     out_add_u64(object, "other_chunk_size", policy->other_chunk_size);

@@ -24,23 +24,12 @@ static uint32_t stat_ok_replicas(const struct gfs_chunk_info *chunk)
 
 static cJSON *stat_json_chunk(const struct gfs_chunk_info *chunk)
 {
-    char handle[24];
     cJSON *object = out_object();
-    cJSON *replicas = out_array();
-    snprintf(handle, sizeof handle, "%016" PRIx64, chunk->handle);
     out_add_u64(object, "index", chunk->index);
-    out_add(object, "handle", cJSON_CreateString(handle));
+    out_add_id(object, "handle", chunk->handle);
     out_add_u64(object, "version", chunk->version);
     out_add_u64(object, "length", chunk->length_bytes);
-    for (uint32_t i = 0; i < chunk->replica_count; i++) {
-        const struct gfs_replica *replica = &chunk->replicas[i];
-        cJSON *item = out_object();
-        out_add_text(item, "server", replica->server);
-        out_add_text(item, "addr", replica->addr);
-        out_add(item, "state", cJSON_CreateString(out_replica_state(replica->state)));
-        out_append(replicas, item);
-    }
-    out_add(object, "replicas", replicas);
+    out_add_replicas(object, chunk->replicas, chunk->replica_count);
     return object;
 }
 

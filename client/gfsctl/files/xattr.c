@@ -70,7 +70,7 @@ enum ctl_exit xattr_check_get(struct ctl *ctl)
 
 static void add_json(cJSON *array, const char *name, const char *value, size_t len_bytes)
 {
-    cJSON *object = out_object();
+    cJSON *object = out_append_object(array);
     out_add_text(object, "name", name);
     if (value && strlen(value) == len_bytes) {
         out_add_text(object, "value", value);
@@ -80,7 +80,6 @@ static void add_json(cJSON *array, const char *name, const char *value, size_t l
         out_add_text(object, "value_hex", digits + strlen("0x"));
         free(digits);
     }
-    out_append(array, object);
 }
 
 static void print_and_free(char *take_text)

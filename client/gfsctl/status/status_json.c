@@ -1,15 +1,6 @@
 /* gfsctl status --json. Every key is always present; what is unknown is null. */
-#include <inttypes.h>
-
 #include "client/gfsctl/core/core.h"
 #include "status_print.h"
-
-static cJSON *new_element(cJSON *array)
-{
-    cJSON *object = out_object();
-    out_append(array, object);
-    return object;
-}
 
 static void add_time(cJSON *object, const char *key, int64_t time_s)
 {
@@ -37,7 +28,7 @@ static cJSON *findings_json(const struct health *health, bool wants_hints)
         if (finding->count == 0 || (finding->level == HEALTH_HINT) != wants_hints) {
             continue;
         }
-        cJSON *object = new_element(array);
+        cJSON *object = out_append_object(array);
         out_add_text(object, "check", finding->check);
         out_add_text(object, "level", health_level_name(finding->level));
         out_add_u64(object, "count", finding->count);
@@ -54,7 +45,7 @@ static cJSON *masters_json(const Gfs__MastersReply *reply)
     cJSON *array = out_array();
     for (size_t i = 0; i < reply->n_masters; i++) {
         const Gfs__MasterInfo *master = reply->masters[i];
-        cJSON *object = new_element(array);
+        cJSON *object = out_append_object(array);
         out_add_text(object, "addr", master->addr);
         out_add_text(object, "role", master->role);
         add_daemon(object, master->state, master->version, master->credential_until_s,
@@ -68,7 +59,7 @@ static cJSON *servers_json(const Gfs__ServersReply *reply)
     cJSON *array = out_array();
     for (size_t i = 0; i < reply->n_servers; i++) {
         const Gfs__ServerInfo *server = reply->servers[i];
-        cJSON *object = new_element(array);
+        cJSON *object = out_append_object(array);
         out_add_text(object, "addr", server->addr);
         out_add_text(object, "host", server->host);
         add_daemon(object, health_server_state(server), server->version, server->credential_until_s,
@@ -85,10 +76,8 @@ static cJSON *frontends_json(const Gfs__StatusReply *reply, bool wants_gateways)
         if ((frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY) != wants_gateways) {
             continue;
         }
-        char id[17];
-        snprintf(id, sizeof(id), "%016" PRIx64, frontend->id);
-        cJSON *object = new_element(array);
-        out_add_text(object, "id", id);
+        cJSON *object = out_append_object(array);
+        out_add_id(object, "id", frontend->id);
         out_add_text(object, wants_gateways ? "addr" : "path", frontend->name);
         out_add_text(object, "host", frontend->host);
         out_add_text(object, "ip", frontend->ip);
@@ -137,7 +126,7 @@ static cJSON *limits_json(const Gfs__StatusReply *reply)
 {
     cJSON *array = out_array();
     for (size_t i = 0; i < reply->n_limits; i++) {
-        cJSON *object = new_element(array);
+        cJSON *object = out_append_object(array);
         out_add_text(object, "name", reply->limits[i]->name);
         out_add_u64(object, "used", reply->limits[i]->used);
         out_add_u64(object, "max", reply->limits[i]->max);
@@ -150,7 +139,7 @@ static cJSON *backups_json(const Gfs__StatusReply *reply)
     cJSON *array = out_array();
     for (size_t i = 0; i < reply->n_backups; i++) {
         const Gfs__BackupInfo *backup = reply->backups[i];
-        cJSON *object = new_element(array);
+        cJSON *object = out_append_object(array);
         out_add_text(object, "kind", health_backup_name(backup));
         out_add_text(object, "path", backup->path);
         out_add_i64(object, "time", backup->time_s);

@@ -148,7 +148,7 @@ static void add_entry(cJSON *entries, const struct gfs_acl_entry *entry)
 {
     const char *kind;
     char name[OWNER_NAME_BYTES], rights[4];
-    cJSON *object = out_object();
+    cJSON *object = out_append_object(entries);
     entry_texts(entry, &kind, name, rights);
     out_add_text(object, "kind", kind);
     if (*name) {
@@ -157,7 +157,6 @@ static void add_entry(cJSON *entries, const struct gfs_acl_entry *entry)
     }
     out_add_text(object, "rights", rights);
     cJSON_AddBoolToObject(object, "default", entry->is_default);
-    out_append(entries, object);
 }
 
 static void print_entries(const char *path, const struct gfs_attr *attr,

@@ -31,17 +31,14 @@ const char s3_keys_help[] =
 
 static cJSON *json_of(const struct gfs_s3_key *key)
 {
-    cJSON *object = out_object(), *gids = out_array();
+    cJSON *object = out_object();
     out_add_text(object, "access_key", key->access_key);
     if (key->secret_key[0] != '\0') {
         out_add_text(object, "secret_key", key->secret_key);
     }
     out_add_text(object, "user", key->user);
     out_add_u64(object, "uid", key->uid);
-    for (uint32_t i = 0; i < key->gid_count; i++) {
-        out_append(gids, cJSON_CreateNumber(key->gids[i]));
-    }
-    out_add(object, "gids", gids);
+    out_add_gids(object, key->gids, key->gid_count);
     out_add_text(object, "directory", key->directory);
     out_add_seconds(object, "created", key->created_ms);
     cJSON_AddBoolToObject(object, "usable", key->is_usable);

@@ -182,11 +182,8 @@ static void print_issued(const struct ctl *ctl, const struct auth_issued *issued
     out_add_text(object, "role", auth_role_name(subject->role));
     out_add_text(object, "groups", subject->groups);
     if (subject->ids.has_uid) {
-        cJSON *array = out_array();
-        for (uint32_t i = 0; i < subject->ids.gid_count; i++)
-            out_append(array, cJSON_CreateNumber(subject->ids.gids[i]));
         out_add_u64(object, "uid", subject->ids.uid);
-        out_add(object, "gids", array);
+        out_add_gids(object, subject->ids.gids, subject->ids.gid_count);
     }
     if (auth_delegates(subject)) {
         print_delegation(&subject->delegation, object);

@@ -26,7 +26,7 @@ static const char *name_of(const struct gfs_tenant_load *load, char buffer[OWNER
 static void add_json(void *array, const struct gfs_tenant_load *load)
 {
     char name[OWNER_NAME_BYTES];
-    cJSON *object = out_object();
+    cJSON *object = out_append_object(array);
     out_add_text(object, "kind", tenant_kind_name(load->kind));
     out_add_text(object, "name", name_of(load, name));
     if (load->kind == GFS_TENANT_USER) {
@@ -45,7 +45,6 @@ static void add_json(void *array, const struct gfs_tenant_load *load)
         out_add_u64(object, "limit_bytes_per_s", load->limit_bytes_per_s);
         out_add_u64(object, "delays", load->delays);
     }
-    out_append(array, object);
 }
 
 static void print_limit(const struct gfs_tenant_load *load)
@@ -100,9 +99,8 @@ enum gfs_err tenants_print_busiest(const struct ctl *ctl, size_t rows_max)
 
 enum gfs_err tenants_add_busiest(const struct ctl *ctl, cJSON *object)
 {
-    cJSON *array = out_array();
+    cJSON *array = out_add_array(object, "tenants");
     enum gfs_err err = gfs_tenants(ctl->fs, false, add_json, array);
-    out_add(object, "tenants", array);
     return err == GFS_ERR_UNSUPPORTED ? GFS_OK : err;
 }
 

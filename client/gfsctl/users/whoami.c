@@ -9,16 +9,14 @@
 
 static void print_json(const struct gfs_identity *identity)
 {
-    cJSON *object = out_object(), *gids = out_array();
+    cJSON *object = out_object();
     out_add_text(object, "name", identity->name);
     cJSON_AddBoolToObject(object, "proven", identity->is_proven);
     cJSON_AddBoolToObject(object, "admin", identity->may_all);
     cJSON_AddBoolToObject(object, "squashed", identity->is_squashed);
     out_add_text(object, "groups", identity->groups);
     out_add_u64(object, "uid", identity->uid);
-    for (uint32_t i = 0; i < identity->gid_count; i++)
-        out_append(gids, cJSON_CreateNumber(identity->gids[i]));
-    out_add(object, "gids", gids);
+    out_add_gids(object, identity->gids, identity->gid_count);
     out_json(object);
 }
 
