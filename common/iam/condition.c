@@ -1,15 +1,16 @@
 #include "condition.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
+#include "common/base/base.h"
 #include "pattern.h"
 
-#define DIGITS "0123456789"
+#define DIGITS      "0123456789"
+#define MAPPED_BITS 96U /* before an IPv4 address in struct ip_address */
 
 enum type { TYPE_STRING, TYPE_NUMBER, TYPE_DATE, TYPE_BOOL, TYPE_ADDRESS, TYPE_NULL };
 enum order { LESS = 1, EQUAL = 2, GREATER = 4 };
@@ -50,9 +51,8 @@ static const struct comparison {
 };
 
 struct network {
-    int family;
-    uint8_t bytes[16];
-    unsigned long prefix_bits;
+    struct ip_network range;
+    bool is_v6; /* as written; the two families never match each other */
 };
 
 union operand {
@@ -109,35 +109,15 @@ static bool parse_date(const char *text, double *ret_time_s)
 
 static bool parse_network(const char *text, struct network *ret_network)
 {
-    char address[INET6_ADDRSTRLEN];
+    char plain[IP_TEXT_BYTES + sizeof("/128")];
     size_t len = strcspn(text, "/");
-    if (snprintf(address, sizeof(address), "%.*s", (int)len, text) >= (int)sizeof(address)) {
-        return false;
+    const char *bits = text + len + (text[len] == '/');
+    while (bits[0] == '0' && bits[1] != '\0') { /* a policy may have any number of leading zeros */
+        bits++;
     }
-    *ret_network = (struct network){.family = strchr(address, ':') != NULL ? AF_INET6 : AF_INET};
-    unsigned long max_bits = ret_network->family == AF_INET6 ? 128 : 32;
-    ret_network->prefix_bits = max_bits;
-    if (text[len] == '/') {
-        const char *bits = text + len + 1;
-        if (bits[0] == '\0' || bits[strspn(bits, DIGITS)] != '\0') {
-            return false;
-        }
-        ret_network->prefix_bits = strtoul(bits, NULL, 10);
-    }
-    return ret_network->prefix_bits <= max_bits &&
-           inet_pton(ret_network->family, address, ret_network->bytes) == 1;
-}
-
-static bool network_contains(const struct network *network, const struct network *address)
-{
-    size_t whole_bytes = network->prefix_bits / 8;
-    unsigned long rest_bits = network->prefix_bits % 8;
-    if (network->family != address->family ||
-        memcmp(network->bytes, address->bytes, whole_bytes) != 0) {
-        return false;
-    }
-    return rest_bits == 0 ||
-           (network->bytes[whole_bytes] ^ address->bytes[whole_bytes]) >> (8 - rest_bits) == 0;
+    int plain_len = snprintf(plain, sizeof(plain), "%.*s%s", (int)len + 1, text, bits);
+    ret_network->is_v6 = strchr(text, ':') != NULL;
+    return plain_len < (int)sizeof(plain) && ip_network_parse(plain, &ret_network->range);
 }
 
 /* REQUIRES: the type is not TYPE_STRING. */
@@ -320,7 +300,8 @@ static bool matches_an_operand(const struct condition *condition, const char *te
         if (comparison->type == TYPE_STRING) {
             matches = pattern_matches(&operand->pattern, text, request);
         } else if (comparison->type == TYPE_ADDRESS) {
-            matches = network_contains(&operand->network, &value.network);
+            matches = operand->network.is_v6 == value.network.is_v6 &&
+                      ip_network_contains(&operand->network.range, &value.network.range.address);
         } else {
             matches = (comparison->how & order_of(value.number, operand->number)) != 0;
         }
@@ -367,7 +348,7 @@ bool condition_holds(const struct condition *list, const struct iam_request *req
 static bool is_narrow(enum type type, const union operand *operand)
 {
     if (type == TYPE_ADDRESS) {
-        return operand->network.prefix_bits >= (operand->network.family == AF_INET ? 8U : 32U);
+        return operand->network.range.bits >= (operand->network.is_v6 ? 32U : MAPPED_BITS + 8U);
     }
     return type == TYPE_STRING && operand->pattern.is_fixed &&
            !pattern_matches(&operand->pattern, IAM_ANONYMOUS, NULL);

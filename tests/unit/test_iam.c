@@ -253,6 +253,7 @@ static void values_are_compared_by_their_type(void **state)
         {IF("'NumericLessThanEquals':{'s3:max-keys':10}"), "010", "1x"},
         {IF("'IpAddress':{'aws:SourceIp':'2001:db8::/33'}"), "2001:db8:7fff::1", "2001:db8:8000::"},
         {IF("'IpAddress':{'aws:SourceIp':'::/0'}"), "::1", "10.0.0.1"},
+        {IF("'IpAddress':{'aws:SourceIp':'10.0.0.0/0008'}"), "10.1.2.3", "::ffff:10.1.2.3"},
         {IF("'NotIpAddress':{'aws:SourceIp':'10.0.0.1'}"), "unknown", "10.0.0.1"},
         {IF("'Bool':{'aws:SecureTransport':false}"), "false", "true"},
         {IF("'ArnLike':{'aws:PrincipalArn':'arn:aws:iam::*:user/a*'}"), "arn:aws:iam::1:user/ann",
