@@ -34,12 +34,8 @@ struct store_backlog *store_backlog_new(size_t min_extents)
     backlog->min_extents = min_extents;
     backlog->next_block = STORE_BACKLOG_NO_BLOCK;
     pthread_mutex_init(&backlog->lock, NULL);
-    pthread_condattr_t clock;
-    pthread_condattr_init(&clock);
-    pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-    pthread_cond_init(&backlog->wake, &clock);
-    pthread_cond_init(&backlog->progress, &clock);
-    pthread_condattr_destroy(&clock);
+    clock_cond_init(&backlog->wake);
+    clock_cond_init(&backlog->progress);
     return backlog;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "store_impl.h"
 
@@ -47,12 +48,8 @@ static struct store *store_new(const char *path, const struct store_options *opt
     pthread_rwlockattr_destroy(&attr);
     pthread_mutex_init(&store->table_lock, NULL);
     pthread_mutex_init(&store->queue_lock, NULL);
-    pthread_condattr_t clock;
-    pthread_condattr_init(&clock);
-    pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-    pthread_cond_init(&store->queue_wake, &clock);
-    pthread_cond_init(&store->keeper_wake, &clock);
-    pthread_condattr_destroy(&clock);
+    clock_cond_init(&store->queue_wake);
+    clock_cond_init(&store->keeper_wake);
     pthread_cond_init(&store->synced, NULL);
     store->queue_tail = &store->queue_first;
     store->task_tail = &store->task_first;

@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "channel.h"
 #include "client/mount/cache/cache.h"
 #include "common/base/base.h"
 #include "common/enrolment/enrolment.h"
+#include "common/loop/loop.h"
 #include "common/mounts/mounts.h"
 #include "common/process/process.h"
 #include "common/when/when.h"
@@ -121,10 +121,8 @@ static uint32_t parse_timeout(const char *text)
 
 static int64_t parse_time(const char *text)
 {
-    struct timespec now;
     int64_t at_ms;
-    clock_gettime(CLOCK_REALTIME, &now);
-    if (!when_parse(text, (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000, &at_ms)) {
+    if (!when_parse(text, clock_wall_ms(), &at_ms)) {
         refuse("at must be a time such as " WHEN_FORMS ", not", text);
     }
     return at_ms;

@@ -17,6 +17,7 @@
 
 #include "audit_file.h"
 #include "common/base/base.h"
+#include "common/loop/loop.h"
 #include "common/process/process.h"
 
 #define GATHER_MS   50u
@@ -210,14 +211,9 @@ static void *run(void *arg)
 
 static void init_locks(struct audit_writer *writer)
 {
-    pthread_condattr_t attr;
-
     pthread_mutex_init(&writer->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&writer->wake, &attr);
-    pthread_cond_init(&writer->idle, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&writer->wake);
+    clock_cond_init(&writer->idle);
 }
 
 static enum gfs_err start(struct audit_writer *writer)

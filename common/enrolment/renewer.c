@@ -260,12 +260,8 @@ static void *run(void *arg)
     pthread_mutex_lock(&renewer->lock);
     while (!atomic_load(&renewer->stops)) {
         char detail[AUTH_DETAIL_BYTES];
-        struct timespec at;
-        clock_gettime(CLOCK_MONOTONIC, &at);
-        at.tv_nsec += (auth_schedule(renewer->auth).version ? TICK_MS : IDLE_TICK_MS) * 1000000L;
-        at.tv_sec += at.tv_nsec / 1000000000L;
-        at.tv_nsec %= 1000000000L;
-        pthread_cond_timedwait(&renewer->wake, &renewer->lock, &at);
+        clock_cond_wait_ms(&renewer->wake, &renewer->lock,
+                           auth_schedule(renewer->auth).version ? TICK_MS : IDLE_TICK_MS);
         if (!atomic_load(&renewer->stops)) {
             turn(renewer, 0, detail);
         }
@@ -291,17 +287,13 @@ enum gfs_err renewer_new(struct auth *auth, const char *masters, renewer_report_
     }
     struct renewer *renewer = need_memory(sizeof(*renewer));
     struct auth_subject subject;
-    pthread_condattr_t monotonic;
     sigset_t signals;
     auth_get_subject(auth, &subject);
     *renewer = (struct renewer){.auth = auth, .role = subject.role, .report = on_report};
     renewer->link.auth = auth;
     snprintf(renewer->masters, sizeof(renewer->masters), "%s", masters);
     pthread_mutex_init(&renewer->lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&renewer->wake, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    clock_cond_init(&renewer->wake);
     thread_signals_block(&signals);
     int error = pthread_create(&renewer->thread, NULL, run, renewer);
     thread_signals_restore(&signals);

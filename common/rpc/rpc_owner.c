@@ -36,8 +36,6 @@ static void rpc_owner_set_limits(struct rpc_limits *limits, const struct rpc_lim
 enum gfs_err rpc_owner_init(struct rpc_owner *owner, const struct rpc_identity *identity,
                             const struct rpc_limits *limits, const struct rpc_events *events)
 {
-    pthread_condattr_t attr;
-
     owner->identity = *identity;
     rpc_owner_set_limits(&owner->limits, limits);
     atomic_init(&owner->judges_masters, owner->limits.judges_masters);
@@ -45,10 +43,7 @@ enum gfs_err rpc_owner_init(struct rpc_owner *owner, const struct rpc_identity *
         owner->events = *events;
     if (pthread_mutex_init(&owner->lock, NULL))
         return GFS_ERR_NO_MEMORY;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&owner->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    clock_cond_init(&owner->changed);
     return GFS_OK;
 }
 
@@ -160,8 +155,6 @@ void rpc_owner_close_all(struct rpc_owner *owner)
 void rpc_owner_wait(struct rpc_owner *owner, struct loop *const *loops, size_t loop_count,
                     const bool *flag)
 {
-    struct timespec until;
-
     while (owner->conn_count > 0 || (flag && *flag)) {
         pthread_mutex_unlock(&owner->lock);
         for (size_t i = 0; i < loop_count; i++)
@@ -169,12 +162,6 @@ void rpc_owner_wait(struct rpc_owner *owner, struct loop *const *loops, size_t l
         pthread_mutex_lock(&owner->lock);
         if (owner->conn_count == 0 && !(flag && *flag))
             break;
-        clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_nsec += RPC_OWNER_WAIT_MS * 1000000L;
-        if (until.tv_nsec >= 1000000000L) {
-            until.tv_nsec -= 1000000000L;
-            until.tv_sec++;
-        }
-        pthread_cond_timedwait(&owner->changed, &owner->lock, &until);
+        clock_cond_wait_ms(&owner->changed, &owner->lock, RPC_OWNER_WAIT_MS);
     }
 }
