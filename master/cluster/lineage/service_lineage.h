@@ -1,6 +1,6 @@
 /*
  * service_lineage: whether the master's metadata is current, and what it may do meanwhile. Floor 6.
- * Part of op.h. Decision 53.
+ * Part of lineage_module.h. Decision 53.
  *
  *   unconfirmed --all known servers have reported, or half of them and rollback_wait_s--> confirmed
  *       |  deletes nothing                                                                    |

@@ -1,6 +1,6 @@
 /*
  * request: how a type of request is declared, and what the pipeline knows about one request.
- * Floor 6. Part of op.h. master/core/service/pipeline.h draws the stages.
+ * Floor 6. Part of core.h. master/core/service/pipeline.h draws the stages.
  *
  * The row NAME of gfs_msg.tbl is served by `const struct request_type request_name`, which is
  * defined beside its handler. Without that definition the master does not link.

@@ -1,4 +1,4 @@
-/* service_bin: how long the trash keeps what a request removes. Floor 6. Part of op.h. */
+/* service_bin: how long the trash keeps what a request removes. Floor 6. Part of core.h. */
 #ifndef MASTER_SERVICE_BIN_H
 #define MASTER_SERVICE_BIN_H
 

@@ -33,7 +33,7 @@ struct service {
     bool is_outdated;
 };
 
-/* ---- modules.c ---- */
+/* ---- service_modules.c ---- */
 /* Allocates the states, and runs `init`, `load` and `start` of each module. */
 enum gfs_err modules_start(struct service *service) GFS_MUST_CHECK;
 void modules_tick(struct service *service);

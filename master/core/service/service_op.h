@@ -1,6 +1,6 @@
 /*
  * service_op: a request in progress at the master, and what the core offers to modules. Floor 6.
- * Part of op.h.
+ * Part of core.h.
  */
 #ifndef MASTER_SERVICE_OP_H
 #define MASTER_SERVICE_OP_H

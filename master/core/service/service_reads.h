@@ -1,6 +1,6 @@
 /*
  * service_reads: when the reply to a request that changes nothing may be sent. Floor 6.
- * Part of op.h.
+ * Part of core.h.
  */
 #ifndef MASTER_SERVICE_READS_H
 #define MASTER_SERVICE_READS_H

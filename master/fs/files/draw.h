@@ -1,6 +1,6 @@
 /*
  * draw: the inode number and the timestamps that a change gets, so that its replay can get the
- * same. Part of tree.h. Layer 5.
+ * same. Part of files.h. Layer 5.
  */
 #ifndef MASTER_NAMESPACE_DRAW_H
 #define MASTER_NAMESPACE_DRAW_H

@@ -1,4 +1,4 @@
-/* holes: the parts of a file that no chunk stores. Part of tree.h. Layer 5. */
+/* holes: the parts of a file that no chunk stores. Part of files.h. Layer 5. */
 #ifndef MASTER_HOLES_H
 #define MASTER_HOLES_H
 

@@ -1,6 +1,6 @@
 /*
  * origins: what a backup needs to know of an inode, and what a snapshot's copy lacks: its number,
- * retention and quotas. An unnamed snapshot keeps these in memory. Part of tree.h. Layer 5, pure.
+ * retention and quotas. An unnamed snapshot keeps these in memory. Part of files.h. Layer 5, pure.
  */
 #ifndef MASTER_NAMESPACE_ORIGINS_H
 #define MASTER_NAMESPACE_ORIGINS_H

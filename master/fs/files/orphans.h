@@ -1,5 +1,5 @@
 /*
- * orphans: files that stay while they are open. Part of tree.h. Floor 5, pure.
+ * orphans: files that stay while they are open. Part of files.h. Floor 5, pure.
  *
  * A held file can be read and written wherever it is: in the trash, inside a removed tree, or
  * without any name. When it loses its only name it becomes an orphan, as in ext4, and its bytes

@@ -1,6 +1,6 @@
 /*
  * reservations: quota that is set aside for writes until they are committed, so that a writer can
- * be refused before it sends its data. Part of tree.h. Layer 5.
+ * be refused before it sends its data. Part of files.h. Layer 5.
  *
  * A reservation is a length that a file may reach. It counts against the quotas above the file,
  * wherever that is moved, and shrinks as the file grows. Of several on one file the largest counts.

@@ -1,6 +1,6 @@
 /*
  * attrs: the attributes of an inode: format, times, change counter, mode, owner, and the rare ones
- * that live outside it. Part of tree.h. Floor 5, pure.
+ * that live outside it. Part of inodes.h. Floor 5, pure.
  *
  * The master's clock has milliseconds. The nanoseconds of the times that it sets count the changes
  * within the millisecond, so a later change always has a later time. An inode's ctime grows with

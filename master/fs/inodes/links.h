@@ -1,6 +1,6 @@
 /*
- * links: hard links, and the exchange of two names. Part of tree.h. Floor 5, pure. The contract of
- * namespace.h holds. docs/reference/attributes.md says how the other features treat a file with
+ * links: hard links, and the exchange of two names. Part of inodes.h. Floor 5, pure. The contract
+ * of namespace.h holds. docs/reference/attributes.md says how the other features treat a file with
  * several names.
  */
 #ifndef MASTER_LINKS_H

@@ -1,5 +1,5 @@
 /*
- * ns_limits: how much of each limit the namespace uses. Part of tree.h. Layer 5, pure.
+ * ns_limits: how much of each limit the namespace uses. Part of inodes.h. Layer 5, pure.
  *
  * Only requests are checked against the limits that options set. A load and a follower take
  * whatever the leader accepted.

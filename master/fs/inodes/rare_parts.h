@@ -1,5 +1,5 @@
 /*
- * rare_parts: a packed RareRecord as keys of the database. Part of tree.h. Floor 5, pure.
+ * rare_parts: a packed RareRecord as keys of the database. Part of inodes.h. Floor 5, pure.
  *
  * The record can exceed what a chunkserver accepts as one value, so it is stored in parts:
  *

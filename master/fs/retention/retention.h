@@ -1,6 +1,6 @@
 /*
  * retention: files that may not be changed or removed until a date, or while they have a legal
- * hold. Part of tree.h. Layer 5, pure. docs/reference/object-lock.md has the rules.
+ * hold. Part of retention_module.h. Layer 5, pure. docs/reference/object-lock.md has the rules.
  *
  *   written or moved below a default --> due --closed--> retained --both clocks pass--> expired
  *

@@ -1,6 +1,6 @@
 /*
  * trash_yield: evicts trash entries early, so that they do not use up a limit of the namespace.
- * Part of tree.h. Layer 5, pure.
+ * Part of trash.h. Layer 5, pure.
  *
  * When less than a tenth of a limit is free, two passes go over the trash, oldest first, in slices.
  * The first counts how much of the limit the trash holds. The second evicts only entries that hold

@@ -1,5 +1,5 @@
 /*
- * key_list: the objects below a directory, in byte order of their whole keys. Part of tree.h.
+ * key_list: the objects below a directory, in byte order of their whole keys. Part of key_list.h.
  * Floor 5, pure. Public header of master/objects/listing.
  */
 #ifndef MASTER_NAMESPACE_KEY_LIST_H

@@ -1,5 +1,5 @@
 /*
- * version_plan: changes of an object's versions. Part of tree.h. Layer 5, pure.
+ * version_plan: changes of an object's versions. Part of versions_module.h. Layer 5, pure.
  *
  * A change is planned first, so that the caller can prepare every name that it touches, and is then
  * applied to the same `changes` as a whole.

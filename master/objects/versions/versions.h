@@ -1,6 +1,6 @@
 /*
- * versions: the versions of objects in buckets that keep them. Part of tree.h. Layer 5, pure.
- * docs/internals/versions.md has the rules.
+ * versions: the versions of objects in buckets that keep them. Part of versions_module.h. Layer 5,
+ * pure. docs/internals/versions.md has the rules.
  *
  *   bucket/KEY                        the current version, a plain file
  *   bucket/.s3/versions/KEY+ID        the archive: older versions, and delete markers
