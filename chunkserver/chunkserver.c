@@ -67,8 +67,7 @@ static void control_dispatch(struct chunkserver *cs, struct rpc_request *request
 
 static void control_task(struct loop_task *task)
 {
-    struct rpc_request *request =
-        (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
+    struct rpc_request *request = container_of(task, struct rpc_request, task);
 
     control_dispatch(request->arg, request);
 }
@@ -192,8 +191,7 @@ static void watch_store(struct chunkserver *cs)
 
 static void tick(struct loop_timer *timer)
 {
-    struct chunkserver *cs =
-        (struct chunkserver *)((char *)timer - offsetof(struct chunkserver, tick));
+    struct chunkserver *cs = container_of(timer, struct chunkserver, tick);
     uint64_t now_ms = loop_now_ms();
     bool draining = cs->drain_until_ms > 0;
 

@@ -11,7 +11,7 @@ _Static_assert(sizeof(((struct grow *)NULL)->detail) >= GROUP_DETAIL_BYTES, "it 
 
 static struct grow *grow_of(struct loop_task *task)
 {
-    return (struct grow *)((char *)task - offsetof(struct grow, task));
+    return container_of(task, struct grow, task);
 }
 
 /* The caller sees its connection break at the restart, and asks again. */
@@ -43,8 +43,7 @@ static void disk_task(struct loop_task *task)
 
 static void asked_task(struct loop_task *task)
 {
-    struct rpc_request *request =
-        (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
+    struct rpc_request *request = container_of(task, struct rpc_request, task);
     struct grow *grow = request->arg;
     enum gfs_err err = grow->ended             ? GFS_ERR_STOPPING
                        : grow->request != NULL ? GFS_ERR_BUSY

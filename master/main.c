@@ -150,7 +150,7 @@ static void on_failed(void *arg)
 /* Blocks signals, then lets the loop handle pending ones, so that none is lost across the exec. */
 static void anew_task(struct loop_task *task)
 {
-    struct program *program = (struct program *)((char *)task - offsetof(struct program, anew));
+    struct program *program = container_of(task, struct program, anew);
     if (program->master.leave.begun) {
         loop_stop(program->master.loop);
         return;

@@ -389,7 +389,7 @@ static void on_lead(void *arg, uint32_t term)
 
 static void anew_task(struct loop_task *task)
 {
-    struct master *master = (struct master *)((char *)task - offsetof(struct master, anew));
+    struct master *master = container_of(task, struct master, anew);
     master->events.on_anew(master->events.arg);
 }
 

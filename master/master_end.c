@@ -22,7 +22,7 @@ static void stop(struct master *master)
 
 static void on_leave(struct loop_timer *timer)
 {
-    struct master *master = (struct master *)((char *)timer - offsetof(struct master, leave.step));
+    struct master *master = container_of(timer, struct master, leave.step);
     struct master_leave *leave = &master->leave;
     uint64_t now_ms = loop_now_ms();
     if (!leave->stopped &&

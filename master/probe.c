@@ -48,7 +48,7 @@ static void call_server(struct probe *probe, const char *addr)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct probe *probe = (struct probe *)((char *)timer - offsetof(struct probe, timer));
+    struct probe *probe = container_of(timer, struct probe, timer);
     const struct service *service = master_service(probe->master);
     if (service == NULL) {
         return;

@@ -103,7 +103,7 @@ static void build_end(struct build *take_build, enum gfs_err err)
 /* Control thread. */
 static void step_ended(struct loop_task *task)
 {
-    struct build *build = (struct build *)((char *)task - offsetof(struct build, task));
+    struct build *build = container_of(task, struct build, task);
     const struct attempt *attempt = build->slice.attempt;
 
     if (attempt != NULL && attempt->is_void) {
@@ -289,7 +289,7 @@ static void cells_arrived(struct build *build)
 
 static void fetch_done(struct fetch *fetch, enum gfs_err err)
 {
-    struct build *build = (struct build *)((char *)fetch - offsetof(struct build, fetch));
+    struct build *build = container_of(fetch, struct build, fetch);
     build->next = cells_arrived;
     step_end(build, RPC_SPENT_NETWORK, err);
 }

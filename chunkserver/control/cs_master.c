@@ -514,8 +514,7 @@ static void heartbeat_send(struct chunkserver *cs)
 
 static void master_timer(struct loop_timer *timer)
 {
-    struct chunkserver *cs =
-        (struct chunkserver *)((char *)timer - offsetof(struct chunkserver, master.timer));
+    struct chunkserver *cs = container_of(timer, struct chunkserver, master.timer);
 
     if (cs->closed || cs->master.calling || cs->master.stamping)
         return;

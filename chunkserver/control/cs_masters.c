@@ -233,8 +233,7 @@ void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rp
 
 static void on_timer(struct loop_timer *timer)
 {
-    cs_masters_look(
-        (struct chunkserver *)((char *)timer - offsetof(struct chunkserver, masters.timer)));
+    cs_masters_look(container_of(timer, struct chunkserver, masters.timer));
 }
 
 enum gfs_err cs_masters_init(struct chunkserver *cs, const struct cs_masters_events *events)

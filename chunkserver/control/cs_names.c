@@ -113,8 +113,7 @@ void cs_names_look_up(struct chunkserver *cs, void (*changed)(struct chunkserver
 
 static void on_timer(struct loop_timer *timer)
 {
-    begin((struct chunkserver *)((char *)timer - offsetof(struct chunkserver, masters.own_timer)),
-          NULL);
+    begin(container_of(timer, struct chunkserver, masters.own_timer), NULL);
     loop_timer_arm(timer, CS_NAMES_OWN_MS);
 }
 

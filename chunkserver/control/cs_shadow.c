@@ -147,8 +147,7 @@ static void tell(struct chunkserver *cs, uint32_t at)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct chunkserver *cs =
-        (struct chunkserver *)((char *)timer - offsetof(struct chunkserver, shadows.timer));
+    struct chunkserver *cs = container_of(timer, struct chunkserver, shadows.timer);
     const struct masters *masters = &cs->masters.list;
 
     if (cs->closed)

@@ -15,7 +15,7 @@ struct stamp_job {
 
 static void stamp_done(struct loop_task *task)
 {
-    struct stamp_job *stamp = (struct stamp_job *)((char *)task - offsetof(struct stamp_job, task));
+    struct stamp_job *stamp = container_of(task, struct stamp_job, task);
     struct chunkserver *cs = stamp->cs;
     void (*then)(struct chunkserver * cs) = stamp->then;
     enum gfs_err err = stamp->err;

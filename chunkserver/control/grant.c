@@ -79,7 +79,7 @@ static void grant_end(struct grant *take_grant, struct window *take_window)
 
 static void window_loaded(struct loop_task *task)
 {
-    struct grant *grant = (struct grant *)((char *)task - offsetof(struct grant, task));
+    struct grant *grant = container_of(task, struct grant, task);
 
     grant_end(grant, grant->window);
 }

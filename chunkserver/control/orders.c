@@ -36,7 +36,7 @@ struct delete_run {
 
 static struct order *order_of(struct loop_task *task)
 {
-    return (struct order *)((char *)task - offsetof(struct order, task));
+    return container_of(task, struct order, task);
 }
 
 /* Committer thread. */

@@ -92,7 +92,7 @@ static void read_park(struct read_job *job)
  */
 static void read_gate(struct loop_task *task)
 {
-    struct read_job *job = (struct read_job *)((char *)task - offsetof(struct read_job, task));
+    struct read_job *job = container_of(task, struct read_job, task);
 
     if (read_is_settled(job))
         read_end(job, GFS_OK);

@@ -131,10 +131,8 @@ static void settle_send(struct chunkserver *cs)
 
 static void timer_fired(struct loop_timer *timer)
 {
-    struct cs_settle *settle =
-        (struct cs_settle *)((char *)timer - offsetof(struct cs_settle, timer));
-    struct chunkserver *cs =
-        (struct chunkserver *)((char *)settle - offsetof(struct chunkserver, settle));
+    struct cs_settle *settle = container_of(timer, struct cs_settle, timer);
+    struct chunkserver *cs = container_of(settle, struct chunkserver, settle);
 
     settle->armed = false;
     if (cs->closed)

@@ -220,7 +220,7 @@ static void job_dropped(struct storepool_job *job)
 
 static void proved(struct loop_task *task)
 {
-    struct clone *clone = (struct clone *)((char *)task - offsetof(struct clone, task));
+    struct clone *clone = container_of(task, struct clone, task);
     const struct pull *pull = &clone->pull;
     uint64_t total = ((uint64_t)pull->length_bytes + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT;
 
@@ -265,7 +265,7 @@ static void on_storage_thread(struct clone *clone, void (*fn)(struct storepool_j
 
 static void pulled(struct pull *pull, enum gfs_err err)
 {
-    struct clone *clone = (struct clone *)((char *)pull - offsetof(struct clone, pull));
+    struct clone *clone = container_of(pull, struct clone, pull);
 
     clone->err = GFS_OK;
     if (err != GFS_OK)
@@ -278,7 +278,7 @@ static void pulled(struct pull *pull, enum gfs_err err)
 
 static void compared(struct loop_task *task)
 {
-    struct clone *clone = (struct clone *)((char *)task - offsetof(struct clone, task));
+    struct clone *clone = container_of(task, struct clone, task);
 
     if (clone->err != GFS_OK)
         clone_fail(clone, clone->err, NULL);
@@ -373,7 +373,7 @@ static void receive(struct clone *clone, uint64_t relative)
 
 static void received(struct loop_task *task)
 {
-    struct clone *clone = (struct clone *)((char *)task - offsetof(struct clone, task));
+    struct clone *clone = container_of(task, struct clone, task);
 
     cs_chunk_changed(clone->cs, clone->pull.handle);
     if (clone->err == GFS_OK)

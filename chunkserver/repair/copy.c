@@ -15,7 +15,7 @@ struct copy {
 
 static void copy_end(struct loop_task *task)
 {
-    struct copy *copy = (struct copy *)((char *)task - offsetof(struct copy, task));
+    struct copy *copy = container_of(task, struct copy, task);
 
     if (copy->err == GFS_OK) {
         Gfs__CopyChunkReply reply = GFS__COPY_CHUNK_REPLY__INIT;

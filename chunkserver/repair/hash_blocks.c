@@ -47,7 +47,7 @@ static bool has_changed(const struct hash_job *job)
 
 static void hashed(struct loop_task *task)
 {
-    struct hash_job *job = (struct hash_job *)((char *)task - offsetof(struct hash_job, task));
+    struct hash_job *job = container_of(task, struct hash_job, task);
     const Gfs__HashBlocksRequest *msg = request_of(job);
     Gfs__HashBlocksReply reply = GFS__HASH_BLOCKS_REPLY__INIT;
 

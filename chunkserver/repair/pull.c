@@ -70,7 +70,7 @@ static void pull_step(struct pull *pull);
 
 static void run_stored(struct loop_task *task)
 {
-    struct pull *pull = (struct pull *)((char *)task - offsetof(struct pull, task));
+    struct pull *pull = container_of(task, struct pull, task);
 
     buf_unref(pull->data);
     pull->data = NULL;
@@ -204,7 +204,7 @@ static void hashes_arrived(struct pull *pull)
 
 static void ours_hashed(struct loop_task *task)
 {
-    hashes_arrived((struct pull *)((char *)task - offsetof(struct pull, task)));
+    hashes_arrived(container_of(task, struct pull, task));
 }
 
 static void ours_hash_end(struct pull *pull, enum gfs_err err)
@@ -217,7 +217,7 @@ static void ours_hash_end(struct pull *pull, enum gfs_err err)
 /* Storage thread. */
 static void ours_hash(struct storepool_job *job)
 {
-    struct pull *pull = (struct pull *)((char *)job - offsetof(struct pull, hashes));
+    struct pull *pull = container_of(job, struct pull, hashes);
     const struct store_digest_query query = {.handle = pull->handle,
                                              .first_block = pull->hashes.first_block,
                                              .count = pull->hashes.count,
@@ -228,7 +228,7 @@ static void ours_hash(struct storepool_job *job)
 
 static void ours_hash_dropped(struct storepool_job *job)
 {
-    ours_hash_end((struct pull *)((char *)job - offsetof(struct pull, hashes)), GFS_ERR_IO);
+    ours_hash_end(container_of(job, struct pull, hashes), GFS_ERR_IO);
 }
 
 static enum gfs_err source_hashes_take(struct pull *pull, const Gfs__DigestReply *reply)

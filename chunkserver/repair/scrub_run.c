@@ -70,7 +70,7 @@ static void found_bad(struct cs_scrub *scrub, uint64_t handle, uint32_t block)
 
 static void checked(struct loop_task *task)
 {
-    struct cs_scrub *scrub = (struct cs_scrub *)((char *)task - offsetof(struct cs_scrub, task));
+    struct cs_scrub *scrub = container_of(task, struct cs_scrub, task);
     uint64_t at_us = now_us();
     uint64_t start = (uint64_t)scrub->block << GFS_BLOCK_SHIFT;
     uint64_t end = start + ((uint64_t)scrub->digest.count << GFS_BLOCK_SHIFT);
@@ -153,7 +153,7 @@ static bool scrub_step(struct cs_scrub *scrub)
 
 static void timer_fired(struct loop_timer *timer)
 {
-    struct cs_scrub *scrub = (struct cs_scrub *)((char *)timer - offsetof(struct cs_scrub, timer));
+    struct cs_scrub *scrub = container_of(timer, struct cs_scrub, timer);
 
     if (scrub->busy || scrub->cs->closed)
         return;

@@ -76,7 +76,7 @@ static void sync_end(struct sync *take_sync, enum gfs_err err)
 
 static void mutation_end(struct loop_task *task)
 {
-    struct sync *sync = (struct sync *)((char *)task - offsetof(struct sync, task));
+    struct sync *sync = container_of(task, struct sync, task);
 
     if (sync->err != GFS_OK)
         sync_end(sync, sync->err);
@@ -147,7 +147,7 @@ static void sync_step(struct sync *sync)
 
 static void pulled(struct pull *pull, enum gfs_err err)
 {
-    struct sync *sync = (struct sync *)((char *)pull - offsetof(struct sync, pull));
+    struct sync *sync = container_of(pull, struct sync, pull);
 
     if (err != GFS_OK)
         sync_end(sync, err);
@@ -159,7 +159,7 @@ static void pulled(struct pull *pull, enum gfs_err err)
 
 static void compared(struct loop_task *task)
 {
-    struct sync *sync = (struct sync *)((char *)task - offsetof(struct sync, task));
+    struct sync *sync = container_of(task, struct sync, task);
     struct chunkserver *cs = sync->cs;
     const struct mutation_have have = {.exists = true,
                                        .version = sync->pull.ours.chunk.version,

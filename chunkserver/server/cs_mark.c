@@ -74,7 +74,7 @@ static int write_file(const struct cs_mark *mark, const struct mark_file *file)
 
 static void save_done(struct loop_task *task)
 {
-    struct cs_mark *mark = (struct cs_mark *)((char *)task - offsetof(struct cs_mark, task));
+    struct cs_mark *mark = container_of(task, struct cs_mark, task);
     mark->saving = false;
     if (mark->error != 0 && !mark->failed) {
         log_event(LOG_WARN, "history_not_saved", "file=\"%s\" error=\"%s\"", mark->path,
@@ -86,7 +86,7 @@ static void save_done(struct loop_task *task)
 
 static void save_run(struct storepool_job *job)
 {
-    struct cs_mark *mark = (struct cs_mark *)((char *)job - offsetof(struct cs_mark, job));
+    struct cs_mark *mark = container_of(job, struct cs_mark, job);
     mark->error = write_file(mark, &mark->written);
     loop_post(mark->cs->control.loop, &mark->task);
 }

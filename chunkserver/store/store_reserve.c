@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/base/base.h"
 #include "common/loop/loop.h"
 
 #define STORE_RESERVE_NAME "reserve"
@@ -18,15 +19,10 @@
 #define STORE_RESERVE_FROM_BYTES (16ull << 30)
 #define STORE_RESERVE_KEEP_US    2000000u
 
-static uint64_t min_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* A file system that compresses may allocate less than the file's length. */
 static uint64_t allocated_bytes(const struct stat *info)
 {
-    return min_of((uint64_t)info->st_size, (uint64_t)info->st_blocks * 512);
+    return min_u64((uint64_t)info->st_size, (uint64_t)info->st_blocks * 512);
 }
 
 void store_reserve_init(struct store_reserve *reserve, const char *dir,
@@ -34,7 +30,7 @@ void store_reserve_init(struct store_reserve *reserve, const char *dir,
 {
     uint64_t size = STORE_RESERVE_BUFFERS * opts->write_buffer_bytes;
     size =
-        min_of(size > STORE_RESERVE_BYTES ? size : STORE_RESERVE_BYTES, opts->free_min_bytes / 2);
+        min_u64(size > STORE_RESERVE_BYTES ? size : STORE_RESERVE_BYTES, opts->free_min_bytes / 2);
     /* A conversion checks for its own space. */
     *reserve = (struct store_reserve){
         .dir = dir,
@@ -117,7 +113,7 @@ void store_reserve_use(struct store_reserve *reserve)
 
 static uint64_t above(uint64_t bytes, uint64_t floor)
 {
-    return bytes - min_of(bytes, floor);
+    return bytes - min_u64(bytes, floor);
 }
 
 /* What it held before is taken back at nearly any cost, before another program takes it. More is
@@ -128,8 +124,8 @@ static uint64_t refill_bytes(const struct store_reserve *reserve, uint64_t avail
         return 0;
     }
     uint64_t held = reserve->held_bytes;
-    uint64_t again = min_of(reserve->lent_bytes, held + above(available, STORE_RESERVE_UNIT));
-    uint64_t grown = min_of(reserve->size_bytes, held + above(available, reserve->size_bytes / 2));
+    uint64_t again = min_u64(reserve->lent_bytes, held + above(available, STORE_RESERVE_UNIT));
+    uint64_t grown = min_u64(reserve->size_bytes, held + above(available, reserve->size_bytes / 2));
     return again > grown ? again : grown;
 }
 

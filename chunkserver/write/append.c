@@ -227,10 +227,8 @@ out:
 
 static void timer_fired(struct loop_timer *timer)
 {
-    struct cs_append *append =
-        (struct cs_append *)((char *)timer - offsetof(struct cs_append, timer));
-    struct chunkserver *cs =
-        (struct chunkserver *)((char *)append - offsetof(struct chunkserver, append));
+    struct cs_append *append = container_of(timer, struct cs_append, timer);
+    struct chunkserver *cs = container_of(append, struct chunkserver, append);
 
     answer_ready(cs);
     if (cs->append.waiting && !cs->append.calling && !cs->closed)

@@ -74,8 +74,7 @@ static void write_spent_local(struct write_op *write)
 
 static void write_local_task(struct loop_task *task)
 {
-    struct write_op *write =
-        (struct write_op *)((char *)task - offsetof(struct write_op, local_task));
+    struct write_op *write = container_of(task, struct write_op, local_task);
     struct chunkserver *cs = write->cs;
 
     write_spent_local(write);
@@ -395,8 +394,7 @@ static void write_go(struct chunkserver *cs, struct write_op *write)
 /* Continues a retry after the lookup: the first try either succeeded or never will. */
 static void retry_known(struct loop_task *task)
 {
-    struct write_op *write =
-        (struct write_op *)((char *)task - offsetof(struct write_op, local_task));
+    struct write_op *write = container_of(task, struct write_op, local_task);
     struct chunkserver *cs = write->cs;
     const Gfs__WriteRequest *msg = (const Gfs__WriteRequest *)write->request->msg;
 
@@ -417,7 +415,7 @@ static void retry_known(struct loop_task *task)
 /* Storage thread. */
 static void retry_look(struct storepool_job *job)
 {
-    struct write_op *write = (struct write_op *)((char *)job - offsetof(struct write_op, job));
+    struct write_op *write = container_of(job, struct write_op, job);
     const Gfs__WriteRequest *msg = (const Gfs__WriteRequest *)write->request->msg;
     struct store_append *entries = NULL;
     size_t count = 0;

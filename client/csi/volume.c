@@ -36,9 +36,7 @@ char *volume_digest(struct csi_call *call, const char *text)
         return NULL;
     }
     char *hex = call_alloc(call, 2 * sizeof(digest) + 1);
-    for (size_t i = 0; i < sizeof(digest); i++) {
-        snprintf(hex + 2 * i, sizeof("00"), "%02x", digest[i]);
-    }
+    hex_encode(digest, sizeof(digest), hex);
     return hex;
 }
 

@@ -35,7 +35,7 @@ static bool is_wanted(const struct rpc_audit_one *one, enum audit_mode mode)
 
 static struct audit *audit_of(struct rpc_audit *requests)
 {
-    return (struct audit *)((char *)requests - offsetof(struct audit, requests));
+    return container_of(requests, struct audit, requests);
 }
 
 static void on_answered(struct rpc_audit *requests, const struct rpc_audit_one *one)

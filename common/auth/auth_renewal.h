@@ -43,7 +43,6 @@ enum gfs_err auth_subject_from_wire(const struct Gfs__CaSubject *wire,
                                     struct auth_subject *ret_subject,
                                     char *ret_detail) GFS_MUST_CHECK;
 void auth_make_serial(char ret_serial[41]);
-void auth_hex(const uint8_t *data, size_t bytes, char *ret_text);
 
 /* ---- a credential in use: any thread ---- */
 struct auth_schedule {

@@ -42,14 +42,6 @@ ProtobufCBinaryData auth_key_encode(const EVP_PKEY *key)
     return auth_take_der(der, bytes);
 }
 
-void auth_hex(const uint8_t *data, size_t bytes, char *ret_text)
-{
-    ret_text[0] = '\0';
-    for (size_t i = 0; i < bytes; i++) {
-        snprintf(ret_text + 2 * i, 3, "%02x", data[i]);
-    }
-}
-
 bool auth_issued_of(const X509 *cert, struct auth_issued *ret_issued)
 {
     char detail[AUTH_DETAIL_BYTES];
@@ -59,7 +51,7 @@ bool auth_issued_of(const X509 *cert, struct auth_issued *ret_issued)
         auth_subject_of(cert, &ret_issued->subject, detail) != GFS_OK) {
         return false;
     }
-    auth_hex(ASN1_STRING_get0_data(serial), bytes, ret_issued->serial);
+    hex_encode(ASN1_STRING_get0_data(serial), bytes, ret_issued->serial);
     ret_issued->until_s = auth_time_s(X509_get0_notAfter(cert));
     return true;
 }
@@ -80,7 +72,7 @@ bool auth_key_fingerprint(const X509 *cert, char ret_text[AUTH_NAME_BYTES])
     if (!auth_key_hash(cert, hash)) {
         return false;
     }
-    auth_hex(hash, sizeof(hash), ret_text);
+    hex_encode(hash, sizeof(hash), ret_text);
     return true;
 }
 

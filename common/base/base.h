@@ -17,6 +17,7 @@
 #include "dir_next.h"
 #include "errno_to.h"
 #include "escape.h"
+#include "idioms.h"
 #include "ip.h"
 #include "json_text.h"
 #include "known_hosts.h"

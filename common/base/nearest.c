@@ -3,6 +3,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "idioms.h"
+
 #define NEAREST_BYTES_MAX 48u
 
 struct nearest nearest_to(const char *word, size_t word_bytes)
@@ -13,11 +15,6 @@ struct nearest nearest_to(const char *word, size_t word_bytes)
 static bool is_same(char a, char b)
 {
     return (a == '_' ? '-' : a) == (b == '_' ? '-' : b);
-}
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Edit distance: insertions, deletions, substitutions and swaps of neighbours. */
@@ -32,10 +29,10 @@ static size_t changes_between(const char *a, size_t a_bytes, const char *b, size
 
         row[0] = i;
         for (size_t j = 1; j <= b_bytes; j++) {
-            row[j] =
-                least(least(above[j], row[j - 1]) + 1, above[j - 1] + !is_same(a[i - 1], b[j - 1]));
+            row[j] = min_u64(min_u64(above[j], row[j - 1]) + 1,
+                             above[j - 1] + !is_same(a[i - 1], b[j - 1]));
             if (i > 1 && j > 1 && is_same(a[i - 1], b[j - 2]) && is_same(a[i - 2], b[j - 1]))
-                row[j] = least(row[j], before[j - 2] + 1);
+                row[j] = min_u64(row[j], before[j - 2] + 1);
         }
     }
     return rows[a_bytes % 3][b_bytes];

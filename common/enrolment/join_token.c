@@ -89,5 +89,5 @@ void join_token_id(const struct join_token *token, char ret_id[AUTH_TOKEN_ID_CHA
 {
     uint8_t hash[AUTH_SHA256_BYTES] = {0};
     auth_sha256(token->secret, sizeof(token->secret), hash);
-    auth_hex(hash, AUTH_TOKEN_ID_CHARS / 2, ret_id);
+    hex_encode(hash, AUTH_TOKEN_ID_CHARS / 2, ret_id);
 }

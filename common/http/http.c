@@ -173,7 +173,7 @@ static void on_ready(evutil_socket_t fd, short what, void *arg)
 
 static void on_time(struct loop_timer *timer)
 {
-    run((struct http *)((char *)timer - offsetof(struct http, timer)));
+    run(container_of(timer, struct http, timer));
 }
 
 static enum gfs_err http_watch(struct http *http)

@@ -81,11 +81,6 @@ static uint64_t number_of(const uint8_t *key, size_t key_bytes)
     return be64toh(value);
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- the manifest ---- */
 
 struct change {
@@ -96,13 +91,13 @@ struct change {
 /* The size of the index is not recorded. It has at most one key for each number and each block. */
 static struct kv_table_file take_new_file(struct kv_cursor *cursor, uint32_t file_number)
 {
-    uint64_t file_bytes = least(take_varint(cursor), UINT32_MAX);
+    uint64_t file_bytes = min_u64(take_varint(cursor), UINT32_MAX);
     struct kv_cursor first = take_string(cursor);
     struct kv_cursor last = take_string(cursor);
     uint64_t first_number = number_of(first.at, left_bytes(&first));
     uint64_t span = number_of(last.at, left_bytes(&last)) - first_number;
-    uint64_t blocks = least(span, file_bytes / BLOCK_MIN_BYTES) + 2;
-    uint64_t key_bytes = least(left_bytes(&last), KV_KEY_MAX_BYTES);
+    uint64_t blocks = min_u64(span, file_bytes / BLOCK_MIN_BYTES) + 2;
+    uint64_t key_bytes = min_u64(left_bytes(&last), KV_KEY_MAX_BYTES);
     return (struct kv_table_file){first_number, file_number,
                                   (uint32_t)(blocks * (key_bytes + INDEX_ENTRY_BYTES) +
                                              TAIL_MARGIN_BYTES)};
@@ -278,9 +273,10 @@ static bool block_take(struct kv_entries *entry, uint64_t first_number, struct k
                        struct kv_block *ret_block)
 {
     uint64_t offset = take_varint(&entry->value);
-    uint64_t end = offset + least(take_varint(&entry->value), UINT32_MAX) + KV_BLOCK_TRAILER_BYTES;
+    uint64_t end =
+        offset + min_u64(take_varint(&entry->value), UINT32_MAX) + KV_BLOCK_TRAILER_BYTES;
     /* A key that is only a number sorts before the record with that number. */
-    uint64_t end_number = least(entry->number - first_number, UINT32_MAX - 1) +
+    uint64_t end_number = min_u64(entry->number - first_number, UINT32_MAX - 1) +
                           (entry->key_bytes > NUMBER_BYTES ? 1 : 0);
     *ret_block = (struct kv_block){(uint32_t)end_number, (uint32_t)end};
     return !entry->value.failed && offset == previous.end_bytes && end <= UINT32_MAX;

@@ -185,8 +185,7 @@ struct credential_state credential_state(struct auth *auth, bool insecure)
 
 static void on_watch(struct loop_timer *timer)
 {
-    struct credential_watch *watch =
-        (struct credential_watch *)((char *)timer - offsetof(struct credential_watch, timer));
+    struct credential_watch *watch = container_of(timer, struct credential_watch, timer);
 
     if (auth_file_has_changed(watch->auth))
         credential_renew(watch);

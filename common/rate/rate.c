@@ -2,16 +2,13 @@
 
 #include <assert.h>
 
-#define SLICES_PER_S 10U
+#include "common/base/base.h"
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
+#define SLICES_PER_S 10U
 
 static uint64_t excess(uint64_t a, uint64_t b)
 {
-    return a - least(a, b);
+    return a - min_u64(a, b);
 }
 
 static uint64_t divide_up(uint64_t a, uint64_t b)
@@ -31,7 +28,8 @@ uint64_t rate_bucket_charge(struct rate_bucket *bucket, uint64_t amount, uint64_
         return 0;
     }
     /* More than a slice was admitted under an earlier, higher limit. */
-    uint64_t cost_us = divide_up(least(amount, rate_slice(bucket->per_s)) * 1000000, bucket->per_s);
+    uint64_t cost_us =
+        divide_up(min_u64(amount, rate_slice(bucket->per_s)) * 1000000, bucket->per_s);
     uint64_t refill_us = excess(bucket->full_us, now_ms * 1000) + cost_us;
     bucket->full_us = now_ms * 1000 + refill_us;
     return excess(divide_up(refill_us, 1000), RATE_BURST_MS);
@@ -54,14 +52,14 @@ bool rate_queue_must_report(const struct rate_queue *queue)
 void rate_queue_admit(struct rate_queue *queue, uint64_t now_ms)
 {
     if (now_ms >= queue->resume_ms && !rate_queue_must_report(queue)) {
-        queue->admitted = least(queue->asked, queue->answered + rate_slice(queue->per_s));
+        queue->admitted = min_u64(queue->asked, queue->answered + rate_slice(queue->per_s));
     }
     assert(queue->answered <= queue->reported && queue->reported <= queue->admitted);
 }
 
 uint64_t rate_queue_wait_ms(const struct rate_queue *queue, uint64_t position, uint64_t now_ms)
 {
-    uint64_t ahead = excess(least(position, queue->asked), queue->admitted);
+    uint64_t ahead = excess(min_u64(position, queue->asked), queue->admitted);
     if (ahead == 0) {
         return 0;
     }
@@ -81,15 +79,15 @@ void rate_queue_answer(struct rate_queue *queue, uint64_t per_s, uint64_t wait_m
 {
     /* A queue that only asked for news keeps its turn. */
     bool keeps_turn = queue->reported == queue->answered && per_s == queue->per_s;
-    queue->resume_ms = keeps_turn ? least(queue->resume_ms, now_ms + wait_ms) : now_ms + wait_ms;
+    queue->resume_ms = keeps_turn ? min_u64(queue->resume_ms, now_ms + wait_ms) : now_ms + wait_ms;
     queue->answered = queue->reported;
-    queue->per_s = least(per_s, GFS_RATE_MAX);
+    queue->per_s = min_u64(per_s, GFS_RATE_MAX);
     rate_queue_add(queue, 0);
 }
 
 void rate_queue_fail(struct rate_queue *queue, uint64_t now_ms)
 {
-    uint64_t amount = least(queue->reported - queue->answered, rate_slice(queue->per_s));
+    uint64_t amount = min_u64(queue->reported - queue->answered, rate_slice(queue->per_s));
     if (amount > 0) {
         uint64_t left_ms = excess(queue->resume_ms, now_ms);
         queue->resume_ms = now_ms + left_ms + divide_up(amount * 1000, queue->per_s);

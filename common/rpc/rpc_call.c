@@ -15,7 +15,7 @@
 
 static struct rpc_call *rpc_call_of(struct rpc_out *out)
 {
-    return (struct rpc_call *)((char *)out - offsetof(struct rpc_call, out));
+    return container_of(out, struct rpc_call, out);
 }
 
 /* What an unsent call costs. */
@@ -134,7 +134,7 @@ static void rpc_call_finish_error(struct rpc_call *call, enum gfs_err err, uint3
 
 static void rpc_call_on_fail_task(struct loop_task *task)
 {
-    struct rpc_call *call = (struct rpc_call *)((char *)task - offsetof(struct rpc_call, task));
+    struct rpc_call *call = container_of(task, struct rpc_call, task);
 
     rpc_call_finish_error(call, call->fail_err, 0, gfs_err_text(call->fail_err));
 }

@@ -334,7 +334,7 @@ static void rpc_io_shut(struct rpc_conn *conn)
         struct rpc_out *next = out->next;
 
         if (out->kind == RPC_OUT_CALL)
-            rpc_call_fail(conn, (struct rpc_call *)((char *)out - offsetof(struct rpc_call, out)));
+            rpc_call_fail(conn, container_of(out, struct rpc_call, out));
         else
             rpc_serve_drop(out);
         out = next;
@@ -530,7 +530,7 @@ static enum gfs_err rpc_io_expire(struct rpc_conn *conn, uint64_t now_ms)
 
 static void rpc_io_on_timer(struct loop_timer *timer)
 {
-    struct rpc_conn *conn = (struct rpc_conn *)((char *)timer - offsetof(struct rpc_conn, timer));
+    struct rpc_conn *conn = container_of(timer, struct rpc_conn, timer);
 
     enum gfs_err err;
 
@@ -579,7 +579,7 @@ static void rpc_io_arrive(struct rpc_conn *conn)
 
 void rpc_io_on_task(struct loop_task *task)
 {
-    struct rpc_conn *conn = (struct rpc_conn *)((char *)task - offsetof(struct rpc_conn, task));
+    struct rpc_conn *conn = container_of(task, struct rpc_conn, task);
 
     pthread_mutex_lock(&conn->lock);
     conn->is_posted = false;

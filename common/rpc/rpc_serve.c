@@ -15,12 +15,12 @@
 
 static struct rpc_served *rpc_serve_of(struct rpc_request *request)
 {
-    return (struct rpc_served *)((char *)request - offsetof(struct rpc_served, request));
+    return container_of(request, struct rpc_served, request);
 }
 
 static struct rpc_served *rpc_serve_of_out(struct rpc_out *out)
 {
-    return (struct rpc_served *)((char *)out - offsetof(struct rpc_served, out));
+    return container_of(out, struct rpc_served, out);
 }
 
 bool rpc_serve_is_full(const struct rpc_conn *conn)

@@ -157,16 +157,14 @@ static void rpc_server_watch(struct rpc_server *server)
 
 static void rpc_server_on_rested(struct loop_timer *timer)
 {
-    struct rpc_server *server =
-        (struct rpc_server *)((char *)timer - offsetof(struct rpc_server, rest_timer));
+    struct rpc_server *server = container_of(timer, struct rpc_server, rest_timer);
 
     rpc_server_watch(server);
 }
 
 static void rpc_server_on_start(struct loop_task *task)
 {
-    struct rpc_server *server =
-        (struct rpc_server *)((char *)task - offsetof(struct rpc_server, start_task));
+    struct rpc_server *server = container_of(task, struct rpc_server, start_task);
 
     if (server->door)
         thread_background();
@@ -175,8 +173,7 @@ static void rpc_server_on_start(struct loop_task *task)
 
 static void rpc_server_on_stop(struct loop_task *task)
 {
-    struct rpc_server *server =
-        (struct rpc_server *)((char *)task - offsetof(struct rpc_server, stop_task));
+    struct rpc_server *server = container_of(task, struct rpc_server, stop_task);
 
     event_free(server->accept_event);
     server->accept_event = NULL;

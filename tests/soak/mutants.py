@@ -40,7 +40,7 @@ MUTANTS = [
     Mutant("an inherited code replaces any goal", 2,
            "master/chunks/placement/safety.c", "policy, firm_goal);", "policy, 1 + 0 * firm_goal);"),
     Mutant("small files under a code have only their goal", 5,
-           "master/chunks/placement/safety.c", "plan->copies = most(policy->goal, code.parity + 1U);",
+           "master/chunks/placement/safety.c", "plan->copies = max_u64(policy->goal, code.parity + 1U);",
            "plan->copies = policy->goal;"),
     Mutant("a leader with a full disk keeps leading", 5,
            "master/cluster/group/group_change.c", "now_ms - group->progress_ms >= STALLED_MS", "false"),

@@ -13,7 +13,6 @@
 #include "store_medium.h"
 
 #define RECORD_MAX_BYTES (STORE_RECORD_KEY_BYTES + GFS_BLOCK_SIZE_BYTES)
-#define SCAN_BYTES       4096u /* fits many headers without data */
 
 static bool is_last(const struct store_db *db)
 {

@@ -84,11 +84,6 @@ enum gfs_err segment_pin_one(struct store_db *db, uint64_t seq, struct store_pin
 
 /* ---- runs ---- */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool range_locate(const struct segment *segment, uint64_t first_seq, size_t count,
                          struct pin_range *ret_range)
 {
@@ -97,8 +92,8 @@ static bool range_locate(const struct segment *segment, uint64_t first_seq, size
         !segment_locate(segment, first_seq + count - 1, &last_at, &end)) {
         return false;
     }
-    end = least(end, last_at + PIN_STORED_MAX_BYTES);
-    end = least(end, segment_file_size(segment_file_of(segment)));
+    end = min_u64(end, last_at + PIN_STORED_MAX_BYTES);
+    end = min_u64(end, segment_file_size(segment_file_of(segment)));
     /* Commits are padded. A range that is much longer than its records is not worth reading. */
     if (end <= at || end - at > 2 * (uint64_t)count * PIN_STORED_MAX_BYTES) {
         return false;
@@ -147,10 +142,10 @@ static bool range_pin(struct store_db *db, const struct pin_range *range, uint64
         return false;
     }
     const uint8_t *stored = range->bytes + (at - range->at);
-    size_t len = (size_t)(least(end, range->end) - at);
+    size_t len = (size_t)(min_u64(end, range->end) - at);
     struct seal *seal = seal_installed();
     if (seal == NULL) {
-        return pin_verified(db, seq, stored, least(len, PIN_RECORD_MAX_BYTES), range->buffer,
+        return pin_verified(db, seq, stored, min_u64(len, PIN_RECORD_MAX_BYTES), range->buffer,
                             ret_pin);
     }
     struct pin_buffer *clear = buffer_new(PIN_RECORD_MAX_BYTES, 1);

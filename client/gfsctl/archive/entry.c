@@ -59,9 +59,7 @@ void entry_make_id(const char *text, uint8_t ret_id[ENTRY_ID_BYTES])
 
 void entry_id_text(const uint8_t id[ENTRY_ID_BYTES], char ret_text[ENTRY_ID_TEXT_BYTES])
 {
-    for (size_t i = 0; i < ENTRY_ID_BYTES; i++) {
-        (void)snprintf(ret_text + 2 * i, 3, "%02x", id[i]);
-    }
+    hex_encode(id, ENTRY_ID_BYTES, ret_text);
 }
 
 char *entry_text(ProtobufCBinaryData bytes)

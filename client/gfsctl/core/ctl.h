@@ -151,12 +151,6 @@ static inline bool ctl_is_special(const struct gfs_attr *attr)
     return S_ISFIFO(attr->mode) || S_ISSOCK(attr->mode) || ctl_is_device(attr);
 }
 
-/* A local file's time, as the cluster counts it. */
-static inline int64_t ctl_mtime_ms(const struct stat *st)
-{
-    return (int64_t)st->st_mtim.tv_sec * 1000 + st->st_mtim.tv_nsec / 1000000;
-}
-
 /* One line on stderr, "gfsctl: COMMAND: ...". Always CTL_FAILED, so that callers can return it. */
 enum ctl_exit ctl_fail(const struct ctl *ctl, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));

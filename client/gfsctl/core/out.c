@@ -297,8 +297,7 @@ void out_add_text(cJSON *object, const char *key, const char *text)
     size_t len = strlen(text);
     char hex_key[64];
     char *hex = ctl_alloc(len * 2 + 1);
-    for (size_t i = 0; i < len; i++)
-        sprintf(hex + 2 * i, "%02x", (unsigned char)text[i]);
+    hex_encode(text, len, hex);
     snprintf(hex_key, sizeof hex_key, "%s_hex", key);
     out_add(object, hex_key, cJSON_CreateString(hex));
     free(hex);

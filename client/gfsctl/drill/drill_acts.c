@@ -16,7 +16,6 @@
 #define ACT_WAIT_S    30
 #define ACT_HANG_MS   "1000"
 #define ACT_DELAY_MS  5000
-#define ACT_DOWN_S    10
 #define ACT_REPAIR_S  60
 #define ACT_PAUSE_MAX 8000 /* of one operation of a user */
 

@@ -41,9 +41,7 @@ static void derive(uint8_t key[KEY_BYTES], const char *text)
 
 static void to_hex(const uint8_t digest[AUTH_SHA256_BYTES], char ret_text[HEX_BYTES])
 {
-    for (size_t i = 0; i < AUTH_SHA256_BYTES; i++) {
-        (void)snprintf(ret_text + 2 * i, 3, "%02x", digest[i]);
-    }
+    hex_encode(digest, AUTH_SHA256_BYTES, ret_text);
 }
 
 /* With Signature Version 4. */

@@ -62,9 +62,7 @@ enum ctl_exit sha256_run(const struct ctl *ctl)
     if (result != CTL_OK) {
         return result;
     }
-    for (size_t i = 0; i < sizeof digest; i++) {
-        (void)snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-    }
+    hex_encode(digest, sizeof digest, hex);
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "path", path);

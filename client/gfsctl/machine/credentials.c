@@ -74,7 +74,7 @@ enum ctl_exit credentials_create_ca(const struct plan *plan)
     int64_t now_s = time(NULL);
     snprintf(dir, sizeof dir, "%s/credentials/" CA_DIR, plan->layout.home);
     uuid_make(id);
-    auth_hex(id, NAME_ID_BYTES, stpcpy(cluster, "gfs-"));
+    hex_encode(id, NAME_ID_BYTES, stpcpy(cluster, "gfs-"));
     if (make_directory(plan, PLAN_MASTER) != CTL_OK ||
         !LOCAL_FILES_RUN(plan->ctl, "rm", "-rf", dir)) {
         return CTL_FAILED;
@@ -144,7 +144,7 @@ static bool remember_token(struct plan *plan, const struct join_token *token)
     if (!auth_sha256(token->secret, sizeof token->secret, digest)) {
         return true;
     }
-    auth_hex(digest, DIGEST_BYTES, text);
+    hex_encode(digest, DIGEST_BYTES, text);
     bool is_new = last == NULL || strcmp(last, text) != 0;
     settings_set(&plan->settings, SETTING_TOKEN, text);
     return is_new;

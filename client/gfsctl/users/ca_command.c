@@ -174,7 +174,7 @@ static void print_status(const struct ctl *ctl, const Gfs__CaStatus *status)
 {
     static const char *const phases[] = {"none", "trust", "reissue"};
     char fingerprint[2 * AUTH_SHA256_BYTES + 1], lifetime[VALUE_TEXT_BYTES];
-    auth_hex(status->fingerprint.data, AUTH_SHA256_BYTES, fingerprint);
+    hex_encode(status->fingerprint.data, AUTH_SHA256_BYTES, fingerprint);
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "fingerprint", fingerprint);

@@ -262,7 +262,7 @@ enum gfs_err read_try_verify(struct read_try *try, char ret_detail[READ_TRY_DETA
 /* The loop's thread. A call that cannot be found is about to begin or to end: look again. */
 static void try_detach(struct loop_task *task)
 {
-    struct read_try *try = (struct read_try *)((char *)task - offsetof(struct read_try, detach));
+    struct read_try *try = container_of(task, struct read_try, detach);
     if (!read_try_is_done(try) &&
         !rpc_client_detach(try->receiver->rpc, try->location->replicas[try->replica].addr, try)) {
         loop_post(try->receiver->loop, &try->detach);

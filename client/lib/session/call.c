@@ -347,8 +347,7 @@ static void async_await_ticket(struct call_async *async)
 
 static void async_timer_fired(struct loop_timer *timer)
 {
-    struct call_async *async =
-        (struct call_async *)((char *)timer - offsetof(struct call_async, timer));
+    struct call_async *async = container_of(timer, struct call_async, timer);
     if (async->ticket.position != 0) {
         async_await_ticket(async);
     } else {
@@ -358,8 +357,7 @@ static void async_timer_fired(struct loop_timer *timer)
 
 static void async_delay(struct loop_task *task)
 {
-    struct call_async *async =
-        (struct call_async *)((char *)task - offsetof(struct call_async, task));
+    struct call_async *async = container_of(task, struct call_async, task);
     async->has_timer = loop_timer_init(&async->timer, async->fs->loop, async_timer_fired) == GFS_OK;
     async_await_ticket(async);
 }

@@ -53,13 +53,12 @@ static void send_due(struct keep_alive *keep)
 
 static void on_timer(struct loop_timer *timer)
 {
-    send_due((struct keep_alive *)((char *)timer - offsetof(struct keep_alive, timer)));
+    send_due(container_of(timer, struct keep_alive, timer));
 }
 
 static void on_task(struct loop_task *task)
 {
-    struct keep_alive *keep =
-        (struct keep_alive *)((char *)task - offsetof(struct keep_alive, task));
+    struct keep_alive *keep = container_of(task, struct keep_alive, task);
     loop_timer_arm(&keep->timer, KEEP_ALIVE_MS);
 }
 

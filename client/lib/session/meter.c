@@ -220,7 +220,7 @@ static void on_task(struct loop_task *task)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct meter *meter = (struct meter *)((char *)timer - offsetof(struct meter, timer));
+    struct meter *meter = container_of(timer, struct meter, timer);
     pthread_mutex_lock(&meter->lock);
     run(meter);
     pthread_mutex_unlock(&meter->lock);
@@ -292,13 +292,7 @@ void meter_free(struct meter *meter)
     if (meter == NULL) {
         return;
     }
-    struct account *account = meter->accounts;
-    HASH_CLEAR(hh, meter->accounts);
-    while (account != NULL) {
-        struct account *next = account->hh.next;
-        free(account);
-        account = next;
-    }
+    HASH_FREE_ALL(meter->accounts);
     loop_timer_release(&meter->timer);
     pthread_cond_destroy(&meter->flushed);
     pthread_mutex_destroy(&meter->lock);

@@ -27,7 +27,7 @@ static void writer_destroy(struct writer *writer)
 
 static void writer_free_task(struct loop_task *task)
 {
-    writer_destroy((struct writer *)((char *)task - offsetof(struct writer, free_task)));
+    writer_destroy(container_of(task, struct writer, free_task));
 }
 
 void writer_ref(struct writer *writer)

@@ -17,7 +17,7 @@ static void writer_pump(struct writer *writer);
 
 static void writer_timer_fired(struct loop_timer *timer)
 {
-    struct writer *writer = (struct writer *)((char *)timer - offsetof(struct writer, timer));
+    struct writer *writer = container_of(timer, struct writer, timer);
     pthread_mutex_lock(&writer->lock);
     writer_pump(writer);
     pthread_mutex_unlock(&writer->lock);
@@ -38,7 +38,7 @@ static void writer_make_timers(struct writer *writer)
 
 static void writer_task(struct loop_task *task)
 {
-    struct writer *writer = (struct writer *)((char *)task - offsetof(struct writer, task));
+    struct writer *writer = container_of(task, struct writer, task);
     pthread_mutex_lock(&writer->lock);
     writer->task_posted = false;
     writer_make_timers(writer);

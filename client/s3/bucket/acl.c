@@ -137,12 +137,6 @@ uint32_t acl_permission_named(const char *name)
     return 0;
 }
 
-const char *acl_grantee_name(enum acl_grantee grantee)
-{
-    assert(grantee < ACL_GRANTEE_COUNT);
-    return GRANTEES[grantee];
-}
-
 /* ---- the stored text ---- */
 
 void acl_format(const struct s3_acl *acl, uint32_t file_uid, char ret_text[ACL_TEXT_BYTES])

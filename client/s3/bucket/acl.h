@@ -62,7 +62,6 @@ uint32_t acl_permissions(const struct s3_acl *acl, const uint32_t *uid, bool ign
 
 const char *acl_permission_name(enum acl_permission permission); /* "READ_ACP" */
 uint32_t acl_permission_named(const char *name);                 /* 0: there is none */
-const char *acl_grantee_name(enum acl_grantee grantee);          /* "AllUsers" */
 
 /* The text for a file or directory that belongs to file_uid (docs/internals/disk-format-s3.md). */
 void acl_format(const struct s3_acl *acl, uint32_t file_uid, char ret_text[ACL_TEXT_BYTES]);

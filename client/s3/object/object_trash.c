@@ -38,13 +38,7 @@ static void drop(struct trash_listing *listing, struct trashed *entry)
 static void release_listing(void *arg)
 {
     struct trash_listing *listing = arg;
-    struct trashed *entry = listing->entries;
-    HASH_CLEAR(hh, listing->entries);
-    while (entry != NULL) {
-        struct trashed *next = entry->hh.next;
-        free(entry);
-        entry = next;
-    }
+    HASH_FREE_ALL(listing->entries);
 }
 
 static void add(struct trash_listing *listing, const char *path, const struct gfs_trash_entry *from)

@@ -1,16 +1,12 @@
 /* The state machine of one conversion. Layer 5. */
 #include <assert.h>
 
+#include "common/base/base.h"
 #include "convert.h"
 
 #define SLICE_BYTES (4U << 20) /* stored by one BUILD: enough for a bulk commit */
 
 _Static_assert(CODE_PARTS_MAX <= GFS_GOAL_MAX, "each part has a task");
-
-static uint32_t least(uint32_t one, uint32_t other)
-{
-    return one < other ? one : other;
-}
 
 struct convert_origin convert_origin_of(const struct chunkmap *map, const struct chunk *chunk)
 {
@@ -162,11 +158,11 @@ static struct convert_effect next_slice(const struct convert_job *job, uint32_t 
 {
     uint32_t most = SLICE_BYTES;
     if (job->plan.kind == CONVERT_ENCODE && job->step == CONVERT_BUILD) {
-        most = least(SLICE_BYTES * job->plan.code.data, GFS_BUILD_MAX_BYTES);
+        most = min_u64(SLICE_BYTES * job->plan.code.data, GFS_BUILD_MAX_BYTES);
     }
     uint32_t end = 0;
     uint32_t offset = find_run(job, job->tasks[task].offset, &end);
-    uint32_t length_bytes = least(end - offset, most);
+    uint32_t length_bytes = min_u64(end - offset, most);
     return (struct convert_effect){
         .step = job->step,
         .task = task,

@@ -24,11 +24,6 @@
 #define RESERVE_FREEING_PERCENT 100U
 #define RESERVE_LAST_PERCENT    50U
 
-static uint32_t least(uint64_t one, uint64_t other)
-{
-    return (uint32_t)(one < other ? one : other);
-}
-
 /* ---- servers ------------------------------------------------------------------------------- */
 static void take_replicas(const struct service *service, const struct chunk *chunk,
                           struct convert_plan *plan)
@@ -42,7 +37,7 @@ static void take_replicas(const struct service *service, const struct chunk *chu
 /* The replicas that take over from the parts survive as many failures, if their goal allows. */
 static uint32_t least_replicas(const struct layout *layout, uint32_t goal)
 {
-    return least(goal, layout->striping.code.parity + 1U);
+    return min_u64(goal, layout->striping.code.parity + 1U);
 }
 
 static struct placement_want want_for(const struct planner *planner, const struct chunk *chunk,
@@ -51,7 +46,7 @@ static struct placement_want want_for(const struct planner *planner, const struc
     const struct layout layout = chunk_layout(planner->view.map, chunk);
     const struct stripe_set *set = chunk_stripe_set(planner->view.map, chunk);
     const struct target *target = &planner->target;
-    struct placement_want want = {.goal = least(target->copies, GFS_GOAL_MAX),
+    struct placement_want want = {.goal = min_u64(target->copies, GFS_GOAL_MAX),
                                   .least = least_replicas(&layout, target->copies),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : planner->file.policy.label,
@@ -70,7 +65,7 @@ static struct placement_want want_for(const struct planner *planner, const struc
         struct repair_health health;
         repair_health(&planner->view, chunk, &health);
         want.safety = safety_least(want.safety, repair_safety(&planner->view, chunk, &health));
-        want.safety.servers = (uint8_t)least(want.safety.servers, want.least - 1);
+        want.safety.servers = (uint8_t)min_u64(want.safety.servers, want.least - 1);
     }
     uint64_t freed_bytes =
         (uint64_t)layout.replicas * striping_replica_bytes(&layout.striping, chunk->length_bytes);
@@ -236,7 +231,7 @@ static enum convert_wait find_wait(struct planner *planner, const struct chunk *
                                                   : try_placing(planner, chunk, kind);
     /* The round needs enough replicas, and would make an awaited one stale. */
     bool lacks_replicas =
-        health.good.count < least(layout->replicas, service_options(service)->min_replicas) ||
+        health.good.count < min_u64(layout->replicas, service_options(service)->min_replicas) ||
         (health.good.count < layout->replicas && health.awaited > 0);
     return wait == CONVERT_WAIT_TURN && lacks_replicas ? CONVERT_WAIT_REPAIR : wait;
 }
@@ -382,8 +377,8 @@ static enum gfs_err plan_for_writer(struct service *service, const struct inode 
     uint32_t copies = service_copies(service, file);
     service_repair_view(service, &view);
     repair_health(&view, chunk, &health);
-    struct placement_want want = {.goal = least(copies, GFS_GOAL_MAX),
-                                  .least = least(copies, service_options(service)->min_replicas),
+    struct placement_want want = {.goal = min_u64(copies, GFS_GOAL_MAX),
+                                  .least = min_u64(copies, service_options(service)->min_replicas),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : ns_label(service_ns(service), file),
                                   .racks = ns_placement(service_ns(service), file).racks,
@@ -435,8 +430,9 @@ static void describe_refusal(struct op *op, const struct inode *file, const stru
     const struct service *service = op->service;
     char text[SHORTAGE_TEXT_BYTES] = "too few of its parts or replicas are reachable";
     if (err == GFS_ERR_NO_SERVERS) {
-        const struct placement_want want = {.least = least(service_copies(service, file),
-                                                           service_options(service)->min_replicas),
+        const struct placement_want want = {.least =
+                                                min_u64(service_copies(service, file),
+                                                        service_options(service)->min_replicas),
                                             .label = ns_label(service_ns(service), file)};
         shortage_describe_placement(service_registry(service), &want, text);
     }

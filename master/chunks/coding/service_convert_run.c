@@ -82,8 +82,7 @@ static enum gfs_err begin_round(struct service_job *job, const struct chunk *chu
 
 static void durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service_job *job =
-        (struct service_job *)((char *)wait - offsetof(struct service_job, wait));
+    struct service_job *job = container_of(wait, struct service_job, wait);
     convert_stepped(&job->core, err);
     converts_wake(module_convert(job->service), 0);
 }

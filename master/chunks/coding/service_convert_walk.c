@@ -127,8 +127,7 @@ static void begin_jobs(struct service_converts *converts)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct service_converts *converts =
-        (struct service_converts *)((char *)timer - offsetof(struct service_converts, timer));
+    struct service_converts *converts = container_of(timer, struct service_converts, timer);
     struct service *service = converts->service;
     converts->due_ms = UINT64_MAX;
     if (journal_failed(service_journal(service))) {

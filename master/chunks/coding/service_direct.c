@@ -9,7 +9,6 @@
  * - Its parts are in no chunk map, and are not collected while it exists.
  * - One journal entry ends it. Parts are deleted only after that entry is durable.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -141,13 +140,7 @@ static enum gfs_err load(struct service *service, const struct change *stored)
 
 static void service_direct_free(struct service *service)
 {
-    struct reserved *reservation = module_direct(service)->by_first;
-    HASH_CLEAR(hh, module_direct(service)->by_first);
-    while (reservation != NULL) {
-        struct reserved *next = reservation->hh.next;
-        free(reservation);
-        reservation = next;
-    }
+    HASH_FREE_ALL(module_direct(service)->by_first);
 }
 
 /* ---- reservations that are not committed --------------------------------------------------- */
@@ -155,8 +148,7 @@ static void service_direct_free(struct service *service)
 /* What is missed here is collected later as an unknown chunk. */
 static void delete_parts(struct journal_wait *wait, enum gfs_err err)
 {
-    struct reserved *reservation =
-        (struct reserved *)((char *)wait - offsetof(struct reserved, wait));
+    struct reserved *reservation = container_of(wait, struct reserved, wait);
     struct service *service = reservation->service;
     bool deletes = err == GFS_OK && service_may_delete(service) &&
                    !ns_origin(service_ns(service))->keeps_unknown;
@@ -408,17 +400,16 @@ enum gfs_err service_direct_check(struct op *op, struct request *request)
     const struct reserved *reservation = find_own(op, request, msg->first);
     if (reservation == NULL ||
         ns_chunk_at(request->ns, request->file.inode, reservation->index) != NULL) {
-        (void)snprintf(op->detail, sizeof(op->detail),
-                       "the chunk's reservation has expired, or another client has written there");
-        return GFS_ERR_STALE_VERSION;
+        return op_refuse(
+            op, GFS_ERR_STALE_VERSION,
+            "the chunk's reservation has expired, or another client has written there");
     }
     struct inode_attr attr;
     ns_attr(request->ns, request->file.inode, &attr);
     if (msg->length == 0 || msg->length > attr.chunk_size_bytes ||
         msg->stored >> code_parts(reservation->code) != 0 ||
         __builtin_popcount(msg->stored) < reservation->code.data) {
-        (void)snprintf(op->detail, sizeof(op->detail), "invalid length, or too few parts");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "invalid length, or too few parts");
     }
     if (service_snapshot_holds(op->service, request->file.inode)) {
         return GFS_ERR_BUSY;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
+
 struct record {
     uint8_t voter_count; /* the most that the chunk had at one time */
     uint8_t copy_count;
@@ -117,13 +119,7 @@ void voters_forget(struct voters *voters, uint64_t handle)
 
 static void clear(struct voters_chunk **table)
 {
-    struct voters_chunk *chunk = *table;
-    HASH_CLEAR(hh, *table);
-    while (chunk != NULL) {
-        struct voters_chunk *next = chunk->hh.next;
-        free(chunk);
-        chunk = next;
-    }
+    HASH_FREE_ALL(*table);
 }
 
 void voters_release(struct voters *voters)

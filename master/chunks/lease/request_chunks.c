@@ -1,5 +1,4 @@
 /* CHUNKS: where the replicas of a file's chunks are. */
-#include <stdio.h>
 
 #include "chunk_viewer.h"
 #include "lease_module.h"
@@ -22,9 +21,8 @@ enum gfs_err service_check_knows_coding(struct op *op, const struct chunk *chunk
         (rpc_conn_peer_features(op->request->conn) & GFS_FEATURE_CODING) != 0) {
         return GFS_OK;
     }
-    snprintf(op->detail, sizeof(op->detail),
-             "the file is erasure-coded, and this client is too old for that; upgrade it");
-    return GFS_ERR_BAD_FORMAT;
+    return op_refuse(op, GFS_ERR_BAD_FORMAT,
+                     "the file is erasure-coded, and this client is too old for that; upgrade it");
 }
 
 static bool lacks_locations(const struct layout *layout, const Gfs__ChunkInfo *info)

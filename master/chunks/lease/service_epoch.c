@@ -21,8 +21,7 @@ struct service_epochs {
 
 static void epoch_arrived(struct loop_task *task)
 {
-    struct service_epoch *next =
-        (struct service_epoch *)((char *)task - offsetof(struct service_epoch, task));
+    struct service_epoch *next = container_of(task, struct service_epoch, task);
     struct service *service = next->service;
     if (!next->joined) {
         pthread_join(next->thread, NULL);

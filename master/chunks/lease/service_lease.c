@@ -1,6 +1,5 @@
 /* Carries out the effects of the lease machines, and creates fresh chunks. */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,8 +44,7 @@ static void call_outcome(struct service *service, const struct lease_call *call)
 
 static void call_arrived(struct loop_task *task)
 {
-    struct lease_call *call =
-        (struct lease_call *)((char *)task - offsetof(struct lease_call, task));
+    struct lease_call *call = container_of(task, struct lease_call, task);
     if (call->answer.err != GFS_OK) {
         service_event(call->service, EVENT_LEASE_STEP_FAILED,
                       "step=%s handle=%016llx addr=%s version=%u err=%s",
@@ -81,9 +79,7 @@ static void call_done(void *arg, const struct rpc_answer *answer)
 static struct rpc_trace *trace_of(const struct service *service, uint64_t handle)
 {
     const struct lease_waiter *waiter = lease_waiter_of(service_leases(service), handle);
-    const struct op *op =
-        waiter != NULL ? (const struct op *)((const char *)waiter - offsetof(struct op, waiter))
-                       : NULL;
+    const struct op *op = waiter != NULL ? container_of(waiter, const struct op, waiter) : NULL;
     return op != NULL && op->request != NULL ? op->request->trace : NULL;
 }
 
@@ -167,7 +163,7 @@ struct cut_wait {
 
 static void cut_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct cut_wait *cut = (struct cut_wait *)((char *)wait - offsetof(struct cut_wait, wait));
+    struct cut_wait *cut = container_of(wait, struct cut_wait, wait);
     if (err == GFS_OK) {
         send_set_version(cut->service, &cut->effect);
         service_run_effects(cut->service);
@@ -248,8 +244,7 @@ struct version_wait {
 
 static void version_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct version_wait *version =
-        (struct version_wait *)((char *)wait - offsetof(struct version_wait, wait));
+    struct version_wait *version = container_of(wait, struct version_wait, wait);
     if (err == GFS_OK) {
         lease_durable(service_leases(version->service), version->handle, version->version,
                       loop_now_ms());
@@ -389,7 +384,7 @@ void service_run_effects(struct service *service)
             do_place(service, &effect);
             break;
         case LEASE_EFFECT_ANSWER:
-            op = (struct op *)((char *)effect.waiter - offsetof(struct op, waiter));
+            op = container_of(effect.waiter, struct op, waiter);
             op_spent(op, RPC_SPENT_NETWORK);
             op->leased(op, effect.err, &effect.grant);
             break;
@@ -460,7 +455,7 @@ out:
 
 static void fresh_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct fresh *fresh = (struct fresh *)((char *)wait - offsetof(struct fresh, wait));
+    struct fresh *fresh = container_of(wait, struct fresh, wait);
     struct service *service = fresh->service;
     if (err == GFS_OK) {
         lease_durable(service_leases(service), fresh->handle, LEASE_VERSION_FIRST, loop_now_ms());

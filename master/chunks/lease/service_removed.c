@@ -81,8 +81,7 @@ static void collect(struct service *service, struct service_removed *removed)
 
 static void lease_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
-    struct removed_lease *ended =
-        (struct removed_lease *)((char *)op - offsetof(struct removed_lease, op));
+    struct removed_lease *ended = container_of(op, struct removed_lease, op);
     ended->removed->settling--;
     ended->removed->again |= err != GFS_OK;
     log_event(LOG_INFO, "lease_ended", "handle=%016llx why=%s err=%s",

@@ -44,7 +44,7 @@ static void call_end(struct revoke_call *take_call)
 /* The round of a dropped chunk fails, but only after its replicas have the new version. */
 static void round_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
-    call_end((struct revoke_call *)((char *)op - offsetof(struct revoke_call, round)));
+    call_end(container_of(op, struct revoke_call, round));
 }
 
 /* False: the lease is left to expire. It is not extended. */
@@ -66,8 +66,7 @@ static bool begin_round(struct service *service, struct revoke_call *call)
 
 static void call_arrived(struct loop_task *task)
 {
-    struct revoke_call *call =
-        (struct revoke_call *)((char *)task - offsetof(struct revoke_call, task));
+    struct revoke_call *call = container_of(task, struct revoke_call, task);
     struct service *service = call->revocation->op->service;
     if (!call->was_told && begin_round(service, call)) {
         service_run_effects(service);
@@ -109,7 +108,7 @@ static void call_send(struct revoke_call *take_call)
 
 static void call_due(struct loop_timer *timer)
 {
-    call_send((struct revoke_call *)((char *)timer - offsetof(struct revoke_call, timer)));
+    call_send(container_of(timer, struct revoke_call, timer));
 }
 
 static void revoke_at(struct service_revocation *revocation, const struct chunk *chunk,

@@ -141,13 +141,7 @@ static void service_stable_tick(struct service *service)
 
 static void service_stable_free(struct service *service)
 {
-    struct service_leased_file *file = module_stable(service)->files;
-    HASH_CLEAR(hh, module_stable(service)->files);
-    while (file != NULL) {
-        struct service_leased_file *next = file->hh.next;
-        free(file);
-        file = next;
-    }
+    HASH_FREE_ALL(module_stable(service)->files);
 }
 
 void service_stable_note_extension(struct service *service, uint64_t handle)

@@ -8,16 +8,6 @@
 
 #define USUAL_GOAL 3U /* a code replaces this goal, unless it was set nearer to the file */
 
-static uint32_t least(uint32_t one, uint32_t other)
-{
-    return one < other ? one : other;
-}
-
-static uint32_t most(uint32_t one, uint32_t other)
-{
-    return one > other ? one : other;
-}
-
 bool safety_meets(struct safety has, struct safety wanted)
 {
     return has.servers >= wanted.servers && has.machines >= wanted.machines &&
@@ -26,14 +16,14 @@ bool safety_meets(struct safety has, struct safety wanted)
 
 struct safety safety_least(struct safety one, struct safety other)
 {
-    return (struct safety){least(one.servers, other.servers), least(one.machines, other.machines),
-                           least(one.racks, other.racks)};
+    return (struct safety){min_u64(one.servers, other.servers),
+                           min_u64(one.machines, other.machines), min_u64(one.racks, other.racks)};
 }
 
 struct safety safety_most(struct safety one, struct safety other)
 {
-    return (struct safety){most(one.servers, other.servers), most(one.machines, other.machines),
-                           most(one.racks, other.racks)};
+    return (struct safety){max_u64(one.servers, other.servers),
+                           max_u64(one.machines, other.machines), max_u64(one.racks, other.racks)};
 }
 
 typedef uint32_t uses_fn(const struct spread *spread, const struct registry_server *server);
@@ -138,7 +128,7 @@ bool safety_of_code(const struct registry *registry, struct code code, uint64_t 
                     uint32_t racks, struct safety *ret_safety)
 {
     struct spread taken = {0};
-    add_evenly(registry, code, label, part_rack_limit(code, most(racks, 1)), &taken);
+    add_evenly(registry, code, label, part_rack_limit(code, max_u64(racks, 1)), &taken);
     if (racks == 0) {
         add_evenly(registry, code, label, part_rack_limit(code, 0), &taken);
     }
@@ -161,9 +151,9 @@ struct cluster {
 static struct safety of_replicas(const struct cluster *cluster, const struct safety_policy *policy,
                                  uint32_t copies)
 {
-    uint32_t racks = least(policy->racks != 0 ? policy->racks : 2, cluster->racks);
-    return (struct safety){(uint8_t)(copies - 1), (uint8_t)(least(copies, cluster->machines) - 1),
-                           (uint8_t)(least(copies, racks) - 1)};
+    uint32_t racks = min_u64(policy->racks != 0 ? policy->racks : 2, cluster->racks);
+    return (struct safety){(uint8_t)(copies - 1), (uint8_t)(min_u64(copies, cluster->machines) - 1),
+                           (uint8_t)(min_u64(copies, racks) - 1)};
 }
 
 /* The servers with the policy's label decide the width, and those with `label` must hold it. */
@@ -173,13 +163,13 @@ static void plan_auto(const struct cluster *cluster, const struct safety_policy 
     static const struct code CHEAPEST_FIRST[] = {{8, 3}, {4, 2}, {2, 2}};
     uint32_t machines =
         count_domains(cluster->registry, policy->label, spread_machine_uses, GFS_GOAL_MAX);
-    plan->copies = most(policy->goal, USUAL_GOAL);
+    plan->copies = max_u64(policy->goal, USUAL_GOAL);
     plan->safety = of_replicas(cluster, policy, plan->copies);
     plan->refusal = plan->copies > CODE_PARITY_MAX + 1 ? SAFETY_BELOW_GOAL : SAFETY_FEW_MACHINES;
     for (size_t i = 0; i < sizeof(CHEAPEST_FIRST) / sizeof(CHEAPEST_FIRST[0]); i++) {
         struct code code = CHEAPEST_FIRST[i];
         struct safety best;
-        code.parity = most(code.parity, plan->safety.servers);
+        code.parity = max_u64(code.parity, plan->safety.servers);
         if (code.parity > CODE_PARITY_MAX || machines < code_parts(code)) {
             continue;
         }
@@ -199,9 +189,9 @@ static void plan_code(const struct cluster *cluster, const struct safety_policy 
 {
     uint32_t firm_goal = policy->goal > USUAL_GOAL
                              ? policy->goal
-                             : least(policy->goal, most(policy->nearer_goal, 1));
+                             : min_u64(policy->goal, max_u64(policy->nearer_goal, 1));
     struct safety firm = of_replicas(cluster, policy, firm_goal);
-    plan->copies = most(policy->goal, code.parity + 1U);
+    plan->copies = max_u64(policy->goal, code.parity + 1U);
     plan->safety = of_replicas(cluster, policy, plan->copies);
     firm.racks = plan->safety.racks;
 
@@ -228,8 +218,8 @@ struct safety_plan safety_plan(const struct registry *registry, const struct saf
     uint32_t limit = policy->code == CODE_NUMBER_NONE ? policy->goal : GFS_GOAL_MAX;
     uint64_t label = spread_strict_label(policy->label);
     uint32_t machines = count_domains(registry, label, spread_machine_uses, limit);
-    uint32_t racks = count_domains(registry, label, spread_rack_uses, most(policy->racks, 2));
-    const struct cluster cluster = {registry, label, most(machines, 1), most(racks, 1)};
+    uint32_t racks = count_domains(registry, label, spread_rack_uses, max_u64(policy->racks, 2));
+    const struct cluster cluster = {registry, label, max_u64(machines, 1), max_u64(racks, 1)};
     struct safety_plan plan = {.safety = of_replicas(&cluster, policy, policy->goal),
                                .copies = policy->goal};
     struct code code;
@@ -242,11 +232,12 @@ struct safety_plan safety_plan(const struct registry *registry, const struct saf
         plan_code(&cluster, policy, code, &plan);
     }
     /* A code does not ask for more replicas than there are servers. */
-    plan.copies = most(policy->goal, least(plan.copies, (uint32_t)registry_known_count(registry)));
-    plan.safety.servers = (uint8_t)least(plan.safety.servers, plan.copies - 1);
+    plan.copies =
+        max_u64(policy->goal, min_u64(plan.copies, (uint32_t)registry_known_count(registry)));
+    plan.safety.servers = (uint8_t)min_u64(plan.safety.servers, plan.copies - 1);
     plan.promised = plan.safety;
     if (policy->racks > cluster.racks) {
-        plan.promised.racks = (uint8_t)(least(policy->racks, plan.copies) - 1);
+        plan.promised.racks = (uint8_t)(min_u64(policy->racks, plan.copies) - 1);
     }
     assert(plan.code.data == 0 || plan.code.parity >= plan.safety.servers);
     return plan;
@@ -269,7 +260,7 @@ void safety_describe_refusal(const struct safety_policy *policy, const struct sa
                        code, plan->safety.racks, plural(plan->safety.racks));
     } else {
         (void)snprintf(ret_text, text_bytes, "code=auto needs at least %u machines%s",
-                       most(policy->goal, USUAL_GOAL) + 1,
+                       (unsigned)max_u64(policy->goal, USUAL_GOAL) + 1,
                        policy->label != 0 ? " with the label" : "");
     }
 }

@@ -8,11 +8,6 @@ static uint64_t above(uint64_t bytes, uint64_t limit)
     return bytes > limit ? bytes - limit : 0;
 }
 
-static uint64_t larger(uint64_t one, uint64_t other)
-{
-    return one > other ? one : other;
-}
-
 static int by_file_system(const void *a, const void *b)
 {
     const struct registry_server *one = *(const struct registry_server *const *)a;
@@ -41,14 +36,14 @@ struct space space_count(const struct registry *registry, const bool *assumed_do
         const struct registry_load *load = &servers[i]->load;
         uint64_t own_bytes = above(load->capacity_bytes, load->used_bytes);
         space.used_bytes += load->used_bytes;
-        free_bytes = larger(free_bytes, own_bytes);
+        free_bytes = max_u64(free_bytes, own_bytes);
         if (registry_is_failing(servers[i])) {
             space.failing_servers++;
         } else if (load->read_only) {
             space.full_servers++;
         } else if (registry_takes_chunks(servers[i])) {
             space.writable_servers++;
-            writable_bytes = larger(writable_bytes, above(own_bytes, load->free_min_bytes));
+            writable_bytes = max_u64(writable_bytes, above(own_bytes, load->free_min_bytes));
         }
         if (i + 1 == count || load->device == 0 ||
             by_file_system((const void *)&servers[i], (const void *)&servers[i + 1]) != 0) {

@@ -17,16 +17,6 @@
 #define MANY_SERVERS    128u
 #define SLICES_A_SECOND 8u
 
-static uint64_t least(uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
-
-static uint64_t most(uint64_t one, uint64_t other)
-{
-    return one > other ? one : other;
-}
-
 const char *repair_limit_name(enum repair_limit limit)
 {
     static const char *const NAMES[REPAIR_LIMITS] = {
@@ -58,7 +48,7 @@ static struct repair_rate automatic_rate(const struct registry_server *server,
     }
     /* The last replica matters more than latency, and a copy of a hot chunk relieves clients. */
     if (cls == REPAIR_LAST || cls == REPAIR_HOT) {
-        tolerated = most(tolerated, FIXED_SERVER_RATE);
+        tolerated = max_u64(tolerated, FIXED_SERVER_RATE);
     }
     return (struct repair_rate){tolerated, REPAIR_LIMIT_CLIENTS};
 }
@@ -97,7 +87,7 @@ static struct repair_rate cluster_rate(const struct repair_view *view, enum repa
 
 static uint64_t lower_rate(uint64_t one, uint64_t other)
 {
-    return one == 0 || other == 0 ? most(one, other) : least(one, other);
+    return one == 0 || other == 0 ? max_u64(one, other) : min_u64(one, other);
 }
 
 enum { SOURCE, TARGET, CLUSTER, BUCKETS };
@@ -168,7 +158,7 @@ uint64_t repair_admit(struct repair *repair, const struct repair_view *view,
 {
     uint64_t due_ms = wait_of(repair, view, transfer, REPAIR_SPREAD).until_ms;
     if (due_ms <= view->now_ms) {
-        uint32_t share_bytes = transfer->read_bytes / most(transfer->source_count, 1);
+        uint32_t share_bytes = transfer->read_bytes / max_u64(transfer->source_count, 1);
         repair_charge(repair, transfer, share_bytes, transfer->written_bytes);
     }
     return due_ms;
@@ -184,7 +174,7 @@ uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_
         uint64_t min_bytes =
             rates[i].cause == REPAIR_LIMIT_CLIENTS ? SLICE_BULK_BYTES : SLICE_MIN_BYTES;
         if (rates[i].bytes != 0) {
-            bytes = least(bytes, most(rates[i].bytes / SLICES_A_SECOND, min_bytes));
+            bytes = min_u64(bytes, max_u64(rates[i].bytes / SLICES_A_SECOND, min_bytes));
         }
     }
     return (uint32_t)bytes;
@@ -198,11 +188,11 @@ static uint64_t set_rate(uint64_t option, uint64_t count)
 uint64_t repair_cap_rate(const struct repair_view *view, uint64_t rate)
 {
     const struct repair_limits *limits = &view->limits;
-    uint64_t servers = most(least(view->registry->up_count, limits->copies_max), 1);
+    uint64_t servers = max_u64(min_u64(view->registry->up_count, limits->copies_max), 1);
     uint64_t cap =
         lower_rate(set_rate(limits->source_rate, servers), set_rate(limits->target_rate, servers));
     cap = lower_rate(cap, set_rate(limits->cluster_rate, 1));
-    return cap != 0 ? least(rate, cap) : rate;
+    return cap != 0 ? min_u64(rate, cap) : rate;
 }
 
 uint64_t repair_expected_rate(const struct repair_view *view)

@@ -558,13 +558,7 @@ const struct compare_totals *service_compare_totals(const struct service *servic
 
 static void service_compare_free(struct service *service)
 {
-    struct job *job = module_compare(service)->jobs;
-    HASH_CLEAR(hh, module_compare(service)->jobs);
-    while (job != NULL) {
-        struct job *next = job->hh.next;
-        free(job);
-        job = next;
-    }
+    HASH_FREE_ALL(module_compare(service)->jobs);
 }
 
 const struct master_module compare_module = {

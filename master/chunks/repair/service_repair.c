@@ -48,19 +48,9 @@ static bool all_reported(const struct service *service)
     return true;
 }
 
-static uint64_t least(uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
-
 static struct spread_policy label_of(const void *arg, const struct chunk *chunk)
 {
     return service_spread_policy(arg, chunk);
-}
-
-static uint64_t most(uint64_t one, uint64_t other)
-{
-    return one > other ? one : other;
 }
 
 /* Until when to wait for servers not heard from since this master started: they may return with
@@ -82,7 +72,7 @@ static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_m
         if (server->up || server->duty == REGISTRY_MAINTENANCE) {
             return started_ms + grace_ms;
         }
-        until_ms = most(until_ms, server->down_since_ms + grace_ms);
+        until_ms = max_u64(until_ms, server->down_since_ms + grace_ms);
     }
     return until_ms;
 }
@@ -101,10 +91,10 @@ void service_repair_view(const struct service *service, struct repair_view *ret_
         .copies_server = (uint32_t)options->repair_copies_server,
         .copies_max = (uint32_t)options->repair_copies,
         .balance_percent = (uint32_t)options->balance_margin,
-        .last_from_ms = started_ms + least(grace_ms, START_WAIT_MS),
+        .last_from_ms = started_ms + min_u64(grace_ms, START_WAIT_MS),
     };
     limits.others_from_ms =
-        most(limits.last_from_ms, unknown_until_ms(service, grace_ms, started_ms));
+        max_u64(limits.last_from_ms, unknown_until_ms(service, grace_ms, started_ms));
     if (now_ms < limits.others_from_ms && !all_reported(service)) {
         limits.last_from_ms = limits.others_from_ms;
     }
@@ -160,8 +150,7 @@ static void slice_outcome(struct service *service, const struct slice_call *call
 
 static void slice_arrived(struct loop_task *task)
 {
-    struct slice_call *call =
-        (struct slice_call *)((char *)task - offsetof(struct slice_call, task));
+    struct slice_call *call = container_of(task, struct slice_call, task);
     struct service *service = call->service;
     if (call->slice.err != GFS_OK) {
         service_event(service, EVENT_COPY_FAILED, "handle=%016llx addr=%s err=%s",
@@ -253,11 +242,11 @@ static void do_rebuild(struct service *service, const struct repair_effect *effe
     enum gfs_err err = GFS_ERR_STALE_HANDLE;
     if (set != NULL) {
         uint32_t stripe_bytes = code_stripe_bytes(set->code);
-        uint64_t stripes = least(most(effect->max_bytes / GFS_BLOCK_SIZE_BYTES, 1),
-                                 GFS_BUILD_MAX_BYTES / stripe_bytes);
+        uint64_t stripes = min_u64(max_u64(effect->max_bytes / GFS_BLOCK_SIZE_BYTES, 1),
+                                   GFS_BUILD_MAX_BYTES / stripe_bytes);
         struct repair_slice *slice = &call->slice;
         slice->blocks_total = (set->length_bytes + stripe_bytes - 1) / stripe_bytes;
-        slice->blocks_done = (uint32_t)least(effect->first_block + stripes, slice->blocks_total);
+        slice->blocks_done = (uint32_t)min_u64(effect->first_block + stripes, slice->blocks_total);
         slice->done = slice->blocks_done == slice->blocks_total;
         Gfs__BuildRequest msg = GFS__BUILD_REQUEST__INIT;
         msg.kind = GFS__BUILD_REQUEST__KIND__PART;
@@ -265,7 +254,7 @@ static void do_rebuild(struct service *service, const struct repair_effect *effe
         msg.version = part->version;
         msg.offset = effect->first_block * stripe_bytes;
         msg.length =
-            (uint32_t)least(stripes * stripe_bytes, set->length_bytes - (uint64_t)msg.offset);
+            (uint32_t)min_u64(stripes * stripe_bytes, set->length_bytes - (uint64_t)msg.offset);
         msg.attempt = effect->attempt;
         msg.first = effect->first_block == 0;
         msg.last = slice->done;
@@ -458,8 +447,7 @@ static void run_effect(struct service *service, const struct repair_effect *effe
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct service_repair *self =
-        (struct service_repair *)((char *)timer - offsetof(struct service_repair, timer));
+    struct service_repair *self = container_of(timer, struct service_repair, timer);
     struct service *service = self->service;
     struct repair_view view;
     struct repair_effect effect;
@@ -512,8 +500,7 @@ static bool is_moving(const struct service *service, const struct chunk *chunk)
 
 static void on_walk(struct loop_timer *timer)
 {
-    struct service_repair *self =
-        (struct service_repair *)((char *)timer - offsetof(struct service_repair, walk));
+    struct service_repair *self = container_of(timer, struct service_repair, walk);
     struct service *service = self->service;
     struct repair_view view;
     uint64_t next_ms = WALK_GO_ON_MS;

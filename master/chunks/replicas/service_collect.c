@@ -27,8 +27,7 @@ struct delete_call {
 
 static void delete_arrived(struct loop_task *task)
 {
-    struct delete_call *call =
-        (struct delete_call *)((char *)task - offsetof(struct delete_call, task));
+    struct delete_call *call = container_of(task, struct delete_call, task);
     struct service *service = call->service;
     const struct registry_server *server = registry_get(service_registry(service), call->slot);
     if (server->link == call->link) {
@@ -129,9 +128,7 @@ static uint64_t collect_queue(struct service *service, enum chunk_queue queue, u
 /* The releases from before the barrier are durable: nothing can bring these chunks back. */
 static void collect_released(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service *service =
-        ((struct service_collect *)((char *)wait - offsetof(struct service_collect, wait)))
-            ->service;
+    struct service *service = container_of(wait, struct service_collect, wait)->service;
     module_collect(service)->waiting = false;
     if (!service_may_delete(service)) {
         return;

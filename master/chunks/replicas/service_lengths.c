@@ -155,13 +155,7 @@ bool service_lengths_are_pending(const struct service *service)
 
 static void service_lengths_free(struct service *service)
 {
-    struct service_length *length = module_lengths(service)->table;
-    HASH_CLEAR(hh, module_lengths(service)->table);
-    while (length != NULL) {
-        struct service_length *next = length->hh.next;
-        free(length);
-        length = next;
-    }
+    HASH_FREE_ALL(module_lengths(service)->table);
 }
 
 const struct master_module lengths_module = {

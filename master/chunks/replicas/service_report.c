@@ -421,8 +421,7 @@ static void post_sweep(struct service *service)
 
 static void run_sweeps(struct loop_task *task)
 {
-    struct service *service =
-        ((struct service_sweeps *)((char *)task - offsetof(struct service_sweeps, task)))->service;
+    struct service *service = container_of(task, struct service_sweeps, task)->service;
     module_reports(service)->posted = false;
     struct service_sweep *sweep = module_reports(service)->list;
     if (sweep == NULL) {

@@ -1,5 +1,4 @@
 /* PUNCH: turns whole chunks into holes, and revokes their leases as a truncation does. Layer 6. */
-#include <stdio.h>
 
 #include "master/chunks/lease/lease_module.h"
 #include "master/core/service/core.h"
@@ -39,9 +38,7 @@ static enum gfs_err check(struct op *op, struct request *request)
         return GFS_ERR_IS_DIR;
     }
     if (msg->count == 0 || msg->count > GFS_PUNCH_CHUNKS_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "the count must be from 1 to %u",
-                 GFS_PUNCH_CHUNKS_MAX);
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "the count must be from 1 to %u", GFS_PUNCH_CHUNKS_MAX);
     }
     if (msg->covered_bytes != 0 && !covers_all_data(op->service, request)) {
         return GFS_ERR_PRECONDITION;
@@ -69,7 +66,7 @@ static void answer(struct op *op)
 
 static void durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
+    struct op *op = container_of(wait, struct op, wait);
     struct punch *punch = op->state;
     if (err != GFS_OK) {
         punch->err = err;

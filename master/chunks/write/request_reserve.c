@@ -1,5 +1,4 @@
 /* RESERVE: sets quota aside for the unsynced writes of an open file. Layer 6. */
-#include <stdio.h>
 
 #include "master/core/service/core.h"
 #include "master/fs/sessions/sessions.h"
@@ -17,8 +16,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const struct open_file *open = request->open_file;
     const struct inode *inode = request->file.inode;
     if (open == NULL || open->inode != msg->inode || (open->access & OPEN_WRITE) == 0) {
-        snprintf(op->detail, sizeof(op->detail), "the file must be open for writing");
-        return GFS_ERR_BAD_HANDLE;
+        return op_refuse(op, GFS_ERR_BAD_HANDLE, "the file must be open for writing");
     }
     Gfs__ReserveReply *reply = op_make_reply(op, &gfs__reserve_reply__descriptor);
     if (reply == NULL) {

@@ -67,7 +67,7 @@ static void truncate_cut(struct op *op, enum gfs_err err, const struct lease_gra
  * its old length with its replicas cut. */
 static void truncate_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
+    struct op *op = container_of(wait, struct op, wait);
     struct service *service = op->service;
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), op->handle);
     if (err != GFS_OK || chunk == NULL || chunk_released(chunk) || !chunk->truncating) {
@@ -169,9 +169,8 @@ static enum gfs_err check(struct op *op, struct request *request)
         return GFS_ERR_STARTING;
     }
     if (state.count == 0) {
-        snprintf(op->detail, sizeof(op->detail), "chunk %016llx has no reachable replica",
-                 (unsigned long long)chunk->handle);
-        return GFS_ERR_NO_REPLICA;
+        return op_refuse(op, GFS_ERR_NO_REPLICA, "chunk %016llx has no reachable replica",
+                         (unsigned long long)chunk->handle);
     }
     return GFS_OK;
 }
@@ -227,8 +226,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (chunk != NULL &&
         (chunk->references != 1 || !chunk_has_replicas(ns_chunkmap(request->ns), chunk))) {
         if (op->copied != NULL) {
-            snprintf(op->detail, sizeof(op->detail), "the chunk was shared again meanwhile");
-            return GFS_ERR_BUSY;
+            return op_refuse(op, GFS_ERR_BUSY, "the chunk was shared again meanwhile");
         }
         request->then = copy_chunk;
         request->postponed = true;

@@ -160,16 +160,14 @@ static void *run(void *arg)
 
 static void on_whole(struct loop_task *task)
 {
-    struct backup_given *given =
-        (struct backup_given *)((char *)task - offsetof(struct backup_given, whole));
+    struct backup_given *given = container_of(task, struct backup_given, whole);
     given->is_whole = true;
     tell(given, BACKUP_ENDED, given->number + 1, GFS_OK);
 }
 
 static void on_thread_ended(struct loop_task *task)
 {
-    struct backup_given *given =
-        (struct backup_given *)((char *)task - offsetof(struct backup_given, task));
+    struct backup_given *given = container_of(task, struct backup_given, task);
     if (!given->joined) {
         pthread_join(given->thread, NULL); /* it has nothing left to do */
         if (!given->last) {

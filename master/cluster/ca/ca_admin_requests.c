@@ -17,7 +17,7 @@ static enum gfs_err check_issued(struct op *op, const Gfs__CaCredential *credent
     size_t digits = strspn(credential->serial, "0123456789abcdef");
     if (digits == 0 || digits >= sizeof(issued.serial) || credential->serial[digits] != '\0' ||
         credential->revoked_s < 0 || credential->revoked_s > UINT32_MAX) {
-        return service_ca_refuse(op, GFS_ERR_INVAL, "the list of issued credentials is damaged");
+        return op_refuse(op, GFS_ERR_INVAL, "the list of issued credentials is damaged");
     }
     return auth_subject_from_wire(credential->subject, &issued.subject, op->detail);
 }
@@ -202,9 +202,9 @@ static enum gfs_err check_majority(struct op *op, const struct ca *ca, const cha
         group->visit_peers(group->arg, count_peer, &quorum);
     }
     if (quorum.after < quorum.before && quorum.after <= masters_count(masters) / 2) {
-        return service_ca_refuse(op, GFS_ERR_INVAL,
-                                 "without its master, no majority of masters would be up; first "
-                                 "bring back the others, or run gfsctl masters remove");
+        return op_refuse(op, GFS_ERR_INVAL,
+                         "without its master, no majority of masters would be up; first "
+                         "bring back the others, or run gfsctl masters remove");
     }
     return GFS_OK;
 }

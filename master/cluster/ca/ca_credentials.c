@@ -67,7 +67,7 @@ static enum gfs_err grant(const struct ca_step *step, Gfs__CaCredential record,
 
 void ca_token_id(const uint8_t *secret_hash, char ret_id[AUTH_TOKEN_ID_CHARS + 1])
 {
-    auth_hex(secret_hash, AUTH_TOKEN_ID_CHARS / 2, ret_id);
+    hex_encode(secret_hash, AUTH_TOKEN_ID_CHARS / 2, ret_id);
 }
 
 static const Gfs__CaToken *find_token(const struct ca *ca, const uint8_t *secret_hash)

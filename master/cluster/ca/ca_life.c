@@ -76,12 +76,6 @@ static void service_ca_free(struct service *service)
     issuer_release(&module_ca(service)->issuer);
 }
 
-enum gfs_err service_ca_refuse(struct op *op, enum gfs_err err, const char *why)
-{
-    snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return err;
-}
-
 enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call)
 {
     *ret_call = (struct issuer_call){.issuer = &module_ca(op->service)->issuer,
@@ -89,8 +83,8 @@ enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call
                                      .request = op->request,
                                      .allocator = &op->arena.allocator};
     if (rpc_conn_subject(op->request->conn) == NULL) {
-        return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
-                                 "this needs credentials; see gfsctl help security");
+        return op_refuse(op, GFS_ERR_UNSUPPORTED,
+                         "this needs credentials; see gfsctl help security");
     }
     return GFS_OK;
 }
@@ -99,8 +93,8 @@ enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call)
 {
     enum gfs_err err = service_ca_begin_import(op, ret_call);
     if (err == GFS_OK && ca_state(ret_call->step.ca) == NULL) {
-        return service_ca_refuse(op, GFS_ERR_UNSUPPORTED,
-                                 "the masters do not hold the CA; run gfsctl ca import DIR");
+        return op_refuse(op, GFS_ERR_UNSUPPORTED,
+                         "the masters do not hold the CA; run gfsctl ca import DIR");
     }
     return err;
 }

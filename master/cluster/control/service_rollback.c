@@ -130,8 +130,7 @@ static void await_reports(struct service *service)
 
 static void on_accepted(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service_lineage *state =
-        (struct service_lineage *)((char *)wait - offsetof(struct service_lineage, wait));
+    struct service_lineage *state = container_of(wait, struct service_lineage, wait);
     struct service *service = state->service;
     if (err != GFS_OK || service_is_stopping(service)) {
         return;

@@ -262,7 +262,7 @@ static enum gfs_err take_page(struct reading *reading, bool *ret_more)
 
 static void page_arrived(struct loop_task *task)
 {
-    struct reading *reading = (struct reading *)((char *)task - offsetof(struct reading, task));
+    struct reading *reading = container_of(task, struct reading, task);
     struct service_adopt *adopt = reading->adopt;
     bool more = false;
     enum gfs_err err = service_is_stopping(adopt->service) ? GFS_ERR_CONN : reading->err;
@@ -479,13 +479,7 @@ static enum gfs_err service_adopt_init(struct service *service)
 static void service_adopt_free(struct service *service)
 {
     struct service_adopt *adopt = module_adopt(service);
-    struct finding *finding = adopt->findings;
-    HASH_CLEAR(hh, adopt->findings);
-    while (finding != NULL) {
-        struct finding *next = finding->hh.next;
-        free(finding);
-        finding = next;
-    }
+    HASH_FREE_ALL(adopt->findings);
     for (uint32_t i = 0; i < ADOPT_CALLS_MAX; i++) {
         gfs__facts_reply__free_unpacked(adopt->readings[i].page, NULL);
     }

@@ -105,7 +105,7 @@ static void end_arrived(struct service_tell *tell, const struct tell_call *call)
 
 static void call_arrived(struct loop_task *task)
 {
-    struct tell_call *call = (struct tell_call *)((char *)task - offsetof(struct tell_call, task));
+    struct tell_call *call = container_of(task, struct tell_call, task);
     struct service_tell *tell = call->tell;
     bool told = call->err == GFS_OK;
     tell->told += told ? call->count : 0;
@@ -254,7 +254,7 @@ static void send_scanned(struct service_tell *tell)
 
 static void job_arrived(struct loop_task *task)
 {
-    struct tell_job *job = (struct tell_job *)((char *)task - offsetof(struct tell_job, done));
+    struct tell_job *job = container_of(task, struct tell_job, done);
     struct service_tell *tell = job->service_tell;
     tell->job_under_way = false;
     if (job->ring != NULL && job->err == GFS_OK) {
@@ -514,8 +514,7 @@ static void step(struct service_tell *tell)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct service_tell *tell =
-        (struct service_tell *)((char *)timer - offsetof(struct service_tell, timer));
+    struct service_tell *tell = container_of(timer, struct service_tell, timer);
     look_at_servers(tell, loop_now_ms());
     note(tell);
     pace_deletions(tell);

@@ -3,7 +3,6 @@
  * stored counts (service_recount.c). Each request checks one slice and the caller keeps the cursor,
  * so a caller that goes away leaves no state here.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -146,8 +145,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     static const Gfs__CheckPlace beginning = GFS__CHECK_PLACE__INIT;
     const struct ns_resolved *top = &request->paths[0].at;
     if (explain_is_early(op->service)) {
-        snprintf(op->detail, sizeof(op->detail), "chunkservers have not reported yet");
-        return GFS_ERR_STARTING;
+        return op_refuse(op, GFS_ERR_STARTING, "chunkservers have not reported yet");
     }
     if (top->err == GFS_OK) {
         fsck_run(op, top->inode, msg->place != NULL ? msg->place : &beginning);

@@ -526,8 +526,7 @@ static enum gfs_err explain_what(struct why *why, const struct request *request)
     struct registry_selection selection;
     enum gfs_err err = registry_select(service_registry(service), name, &selection, op->detail);
     if (err == GFS_OK && selection.kind == REGISTRY_RACK) {
-        snprintf(op->detail, sizeof(op->detail), "for a rack, use gfsctl whatif --down");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "for a rack, use gfsctl whatif --down");
     }
     if (err == GFS_OK && selection.kind == REGISTRY_MACHINE) {
         why_machine(why, &selection);

@@ -380,7 +380,7 @@ static void hand_over_done(void *arg, enum gfs_err err)
 
 static void hand_over_task(struct loop_task *task)
 {
-    struct group *group = (struct group *)((char *)task - offsetof(struct group, hand_over));
+    struct group *group = container_of(task, struct group, hand_over);
     if (group->node == NULL || group->role != RAFT_NODE_LEADER) {
         atomic_store(&group->handing_over, false);
         return;

@@ -71,7 +71,7 @@ static void end_list(struct group *group)
 
 static void to_memory(struct loop_task *task)
 {
-    struct group *group = (struct group *)((char *)task - offsetof(struct group, follow.to_memory));
+    struct group *group = container_of(task, struct group, follow.to_memory);
     if (!atomic_load(&group->stopping)) {
         group->events.on_news(group->events.arg, &group->follow.news);
         see_rest(&group->follow.news);
@@ -140,8 +140,7 @@ uint64_t group_as_of_ms(const void *arg)
 /* ---- on their way -------------------------------------------------------------------------- */
 static void from_memory(struct loop_task *task)
 {
-    struct group *group =
-        (struct group *)((char *)task - offsetof(struct group, follow.from_memory));
+    struct group *group = container_of(task, struct group, follow.from_memory);
     group->follow.out = false;
     group->follow.in_memory = group->follow.applied;
     if (group->node != NULL && !atomic_load(&group->damaged)) {

@@ -57,7 +57,7 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
 
 static void cluster_task(struct loop_task *task)
 {
-    struct group *group = (struct group *)((char *)task - offsetof(struct group, cluster));
+    struct group *group = container_of(task, struct group, cluster);
     uint8_t cluster_id[GFS_UUID_BYTES];
     pthread_mutex_lock(&group->lock);
     memcpy(cluster_id, group->cluster_id, GFS_UUID_BYTES);

@@ -38,7 +38,7 @@ static void proposed_end(struct raft_node_proposal *inner, enum gfs_err err)
 
 static void proposed_begin(struct loop_task *task)
 {
-    struct proposed *proposed = (struct proposed *)((char *)task - offsetof(struct proposed, task));
+    struct proposed *proposed = container_of(task, struct proposed, task);
     struct group *group = proposed->group;
     if (group->node == NULL || !group->led || atomic_load(&group->failed)) {
         proposed_end(&proposed->inner, GFS_ERR_CANCELLED);

@@ -9,20 +9,20 @@
 
 static struct group *group_of_timer(struct loop_timer *timer)
 {
-    return (struct group *)((char *)timer - offsetof(struct group, tick));
+    return container_of(timer, struct group, tick);
 }
 
 /* ---- roles --------------------------------------------------------------------------------- */
 
 static void lead_task(struct loop_task *task)
 {
-    struct group *group = (struct group *)((char *)task - offsetof(struct group, lead));
+    struct group *group = container_of(task, struct group, lead);
     group->events.on_lead(group->events.arg, group->lead_term);
 }
 
 static void fail_task(struct loop_task *task)
 {
-    struct group *group = (struct group *)((char *)task - offsetof(struct group, fail));
+    struct group *group = container_of(task, struct group, fail);
     group->events.on_failed(group->events.arg);
 }
 
@@ -483,8 +483,7 @@ static void request_take(struct group *group, struct rpc_request *take_request)
 
 static void request_task(struct loop_task *task)
 {
-    struct rpc_request *request =
-        (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
+    struct rpc_request *request = container_of(task, struct rpc_request, task);
     request_take(request->arg, request);
 }
 

@@ -175,7 +175,7 @@ static enum gfs_err replica_apply_list(struct replica *replica)
 
 static void replica_on_told(struct loop_task *task)
 {
-    struct replica *replica = (struct replica *)((char *)task - offsetof(struct replica, tell));
+    struct replica *replica = container_of(task, struct replica, tell);
     if (replica->err != GFS_OK) {
         replica->events.on_failed(replica->events.arg, replica->err, replica->words);
         return;
@@ -187,7 +187,7 @@ static void replica_on_told(struct loop_task *task)
 
 static void replica_on_apply(struct loop_task *task)
 {
-    struct replica *replica = (struct replica *)((char *)task - offsetof(struct replica, apply));
+    struct replica *replica = container_of(task, struct replica, apply);
     replica->err = replica_apply_list(replica);
     if (replica->err == GFS_OK && replica->join.parts.len_bytes == 0) {
         size_t bytes = 0;

@@ -98,7 +98,7 @@ static bool saved_flush(struct saved *saved)
 
 static void saved_on_flush(struct loop_task *task)
 {
-    struct saved *saved = (struct saved *)((char *)task - offsetof(struct saved, flush));
+    struct saved *saved = container_of(task, struct saved, flush);
     if (saved_flush(saved) && saved_write(saved->dir, saved->flushing, saved->whole) == GFS_OK) {
         atomic_store(&saved->noted, saved->flushing);
     } else {
@@ -110,7 +110,7 @@ static void saved_on_flush(struct loop_task *task)
 
 static void saved_on_tell(struct loop_task *task)
 {
-    struct saved *saved = (struct saved *)((char *)task - offsetof(struct saved, tell));
+    struct saved *saved = container_of(task, struct saved, tell);
     uint64_t noted = atomic_load(&saved->noted);
     atomic_store(&saved->busy, false);
     saved->on_saved(saved->arg, noted);

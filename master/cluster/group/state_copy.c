@@ -43,8 +43,7 @@ void state_copy_give_up(struct state_copy *copy)
 
 static void state_on_begin(struct loop_task *task)
 {
-    struct state_copy *copy =
-        (struct state_copy *)((char *)task - offsetof(struct state_copy, begin));
+    struct state_copy *copy = container_of(task, struct state_copy, begin);
     struct backup_copy_options options = {
         .path = copy->path,
         .bytes_per_s = STATE_BYTES_PER_S,
@@ -65,8 +64,7 @@ static void state_on_begin(struct loop_task *task)
 
 static void state_on_copied(struct loop_task *task)
 {
-    struct state_copy *copy =
-        (struct state_copy *)((char *)task - offsetof(struct state_copy, copied));
+    struct state_copy *copy = container_of(task, struct state_copy, copied);
     if (!copy->freed) {
         copy->options.copied(copy->options.arg);
     }
@@ -74,8 +72,7 @@ static void state_on_copied(struct loop_task *task)
 
 static void state_on_decide(struct loop_task *task)
 {
-    struct state_copy *copy =
-        (struct state_copy *)((char *)task - offsetof(struct state_copy, decide));
+    struct state_copy *copy = container_of(task, struct state_copy, decide);
     copy->err = state_decide(copy->options.data_dir, &copy->point);
     snprintf(copy->words, sizeof(copy->words), "%s", gfs_err_text(copy->err));
     loop_post(copy->options.loop, &copy->end);
@@ -89,8 +86,7 @@ void state_copy_decide(struct state_copy *copy, uint64_t whole)
 
 static void state_on_end(struct loop_task *task)
 {
-    struct state_copy *copy =
-        (struct state_copy *)((char *)task - offsetof(struct state_copy, end));
+    struct state_copy *copy = container_of(task, struct state_copy, end);
     if (!copy->freed) {
         copy->options.done(copy->options.arg, copy->err, copy->words);
     }

@@ -289,13 +289,7 @@ bool service_lineage_save_own_version(struct service *service, const struct chun
 
 void service_lineage_free_own_versions(struct service *service)
 {
-    struct own_version *own = module_lineage(service)->own_versions;
-    HASH_CLEAR(hh, module_lineage(service)->own_versions);
-    while (own != NULL) {
-        struct own_version *next = own->hh.next;
-        free(own);
-        own = next;
-    }
+    HASH_FREE_ALL(module_lineage(service)->own_versions);
 }
 
 static void start(struct service *service)

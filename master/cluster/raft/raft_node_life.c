@@ -205,8 +205,7 @@ static enum gfs_err node_begin(struct raft_node *node, struct raft_loaded *take_
 
 static void node_on_timer(struct loop_timer *timer)
 {
-    struct raft_node *node =
-        (struct raft_node *)((char *)timer - offsetof(struct raft_node, timer));
+    struct raft_node *node = container_of(timer, struct raft_node, timer);
     if (node->failed) {
         return;
     }

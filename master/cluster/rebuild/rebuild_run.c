@@ -374,7 +374,7 @@ static void tell_given_up(const struct rebuild *rebuild)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct rebuild *rebuild = (struct rebuild *)((char *)timer - offsetof(struct rebuild, timer));
+    struct rebuild *rebuild = container_of(timer, struct rebuild, timer);
     uint64_t now_ms = loop_now_ms();
     for (size_t i = 0; i < rebuild->server_count; i++) {
         ask(rebuild->servers[i]);

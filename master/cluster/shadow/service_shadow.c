@@ -129,7 +129,7 @@ static void note_early(struct shadow *shadow)
 
 static void on_tick(struct loop_timer *timer)
 {
-    struct shadow *shadow = (struct shadow *)((char *)timer - offsetof(struct shadow, tick));
+    struct shadow *shadow = container_of(timer, struct shadow, tick);
     struct registry_server *server;
     size_t cursor = 0;
     while ((server = registry_next_silent(&shadow->registry, loop_now_ms(), &cursor)) != NULL) {
@@ -270,8 +270,7 @@ static void handle(struct shadow *shadow, struct rpc_request *take_request)
 
 static void request_task(struct loop_task *task)
 {
-    struct rpc_request *request =
-        (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
+    struct rpc_request *request = container_of(task, struct rpc_request, task);
     handle(request->arg, request);
 }
 

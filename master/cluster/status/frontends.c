@@ -80,13 +80,7 @@ static struct frontend *insert(struct frontends *frontends, const Gfs__Frontend 
 
 void frontends_release(struct frontends *frontends)
 {
-    struct frontend *frontend = frontends->by_id;
-    HASH_CLEAR(hh, frontends->by_id);
-    while (frontend != NULL) {
-        struct frontend *next = frontend->hh.next;
-        free(frontend);
-        frontend = next;
-    }
+    HASH_FREE_ALL(frontends->by_id);
 }
 
 enum gfs_err frontends_restore(struct frontends *frontends, const Gfs__Frontend *info)

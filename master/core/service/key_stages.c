@@ -1,7 +1,5 @@
 #include "key_stages.h"
 
-#include <stdio.h>
-
 #include "service_bin.h"
 
 static bool changes_key(const struct request_path *path)
@@ -17,9 +15,9 @@ enum gfs_err key_stages_check(struct op *op, const struct request *request)
         bool creates = path->access == NS_ACCESS_CREATE || path->access == NS_ACCESS_REPLACE;
         if (ns_is_key(&path->address) && creates && path->at.err == GFS_ERR_NOT_FOUND &&
             path->at.dir == NULL) {
-            snprintf(op->detail, sizeof(op->detail),
-                     "an escaped name that the key needs belongs to a file of another type");
-            return GFS_ERR_INVAL;
+            return op_refuse(
+                op, GFS_ERR_INVAL,
+                "an escaped name that the key needs belongs to a file of another type");
         }
     }
     return GFS_OK;

@@ -1,7 +1,6 @@
 #include "pipeline.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/audit/audit.h"
@@ -166,8 +165,7 @@ static enum gfs_err check_base_xattr(struct op *op, const struct request *reques
         (value.len_bytes == 0 || memcmp(value.data, wanted->value.data, value.len_bytes) == 0)) {
         return GFS_OK;
     }
-    snprintf(op->detail, sizeof(op->detail), "the attribute of its base has another value");
-    return GFS_ERR_PRECONDITION;
+    return op_refuse(op, GFS_ERR_PRECONDITION, "the attribute of its base has another value");
 }
 
 static enum gfs_err check_condition(struct op *op, const struct request *request)
@@ -176,8 +174,7 @@ static enum gfs_err check_condition(struct op *op, const struct request *request
     const struct ns_resolved *at = &request->paths[request->path_count - 1].at;
     const char *why = NULL;
     if (wanted->inode == 0 && wanted->change != 0) {
-        snprintf(op->detail, sizeof(op->detail), "a change counter needs an inode number");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "a change counter needs an inode number");
     }
     if (at->err != GFS_OK && at->err != GFS_ERR_NOT_FOUND) {
         return at->err;
@@ -198,8 +195,7 @@ static enum gfs_err check_condition(struct op *op, const struct request *request
     if (why == NULL) {
         return GFS_OK;
     }
-    snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return GFS_ERR_PRECONDITION;
+    return op_refuse(op, GFS_ERR_PRECONDITION, "%s", why);
 }
 
 /* The stages from `check` to `apply`. */

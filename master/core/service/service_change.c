@@ -1,5 +1,6 @@
 /* What every change passes: the modules that react to it, and the way into the journal. */
 #include "service_core.h"
+#include "service_op.h"
 
 enum gfs_err request_check(const struct request *request, char ret_detail[RPC_DETAIL_MAX_BYTES])
 {

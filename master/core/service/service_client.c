@@ -7,6 +7,7 @@
 
 #include "common/process/process.h"
 #include "service_core.h"
+#include "service_op.h"
 
 #define CLIENT_SETS 256u
 #define CLIENT_WAYS 4u

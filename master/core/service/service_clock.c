@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "service_core.h"
+#include "service_op.h"
 
 /* A longer gap counts as this much: a master that was stopped or suspended did not serve. */
 #define CLOCK_ADVANCE_MAX_MS 2000u

@@ -3,7 +3,8 @@
 #define MASTER_SERVICE_CORE_H
 
 #include "module.h"
-#include "service_op.h"
+
+struct service_work;
 
 /* Of service_work.c. */
 struct service_works {

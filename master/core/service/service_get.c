@@ -1,5 +1,6 @@
 /* What modules may know of the core. */
 #include "service_core.h"
+#include "service_op.h"
 
 const struct service_parts *service_parts(const struct service *service)
 {

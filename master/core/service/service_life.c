@@ -13,8 +13,7 @@
 
 static void request_task(struct loop_task *task)
 {
-    struct rpc_request *request =
-        (struct rpc_request *)((char *)task - offsetof(struct rpc_request, task));
+    struct rpc_request *request = container_of(task, struct rpc_request, task);
     pipeline_receive(request->arg, request);
 }
 
@@ -57,7 +56,7 @@ void service_on_request(void *arg, struct rpc_request *take_request)
 
 static void close_task(struct loop_task *task)
 {
-    struct peer *peer = (struct peer *)((char *)task - offsetof(struct peer, task));
+    struct peer *peer = container_of(task, struct peer, task);
     FOR_MODULES_WITH (closed) {
         module->closed(peer->service, peer->conn);
     }
@@ -96,7 +95,7 @@ static void tell_rebuilt(struct service *service)
 
 static void on_tick(struct loop_timer *timer)
 {
-    struct service *service = (struct service *)((char *)timer - offsetof(struct service, timer));
+    struct service *service = container_of(timer, struct service, timer);
     if (!journal_failed(service->parts.journal)) {
         modules_tick(service);
         service_events_save(service);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "service_core.h"
+#include "service_op.h"
 
 static const struct master_module *const MODULES[] = {
 #define MODULE(name, state) &name##_module,

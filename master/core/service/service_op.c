@@ -1,6 +1,7 @@
 #include "service_op.h"
 
 #include <assert.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -197,7 +198,7 @@ static void op_send(struct op *op)
 
 static void op_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
+    struct op *op = container_of(wait, struct op, wait);
     op_spent(op, RPC_SPENT_SYNC);
     if (err != GFS_OK) {
         op->err = err;
@@ -367,6 +368,15 @@ void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const ch
     if (retry_ms == 0 && gfs_err_class(op->err) == GFS_ERR_CLASS_RETRY) {
         op->retry_ms = SERVICE_RETRY_MS;
     }
+}
+
+enum gfs_err op_refuse(struct op *op, enum gfs_err err, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(op->detail, sizeof(op->detail), fmt, args);
+    va_end(args);
+    return err;
 }
 
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail)

@@ -14,6 +14,7 @@
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "service_core.h"
+#include "service_op.h"
 #include "store.pb-c.h"
 
 #define OPTIONS_NAME_MAX_BYTES  64u

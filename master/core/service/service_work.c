@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "service_core.h"
+#include "service_op.h"
 
 #define WORK_PAUSE_MS          5u
 #define WORK_BACKLOG_MAX_BYTES (1u << 20) /* journal backlog that pauses work: requests wait */
@@ -19,8 +20,7 @@ static void post(struct service *service)
 
 static void run_one(struct loop_task *task)
 {
-    struct service *service =
-        (struct service *)((char *)task - offsetof(struct service, works.task));
+    struct service *service = container_of(task, struct service, works.task);
     service->works.posted = false;
     struct service_work *work = service->works.list;
     if (work == NULL) {
@@ -43,7 +43,7 @@ static void run_one(struct loop_task *task)
 
 static void on_timer(struct loop_timer *timer)
 {
-    post((struct service *)((char *)timer - offsetof(struct service, works.timer)));
+    post(container_of(timer, struct service, works.timer));
 }
 
 void service_work_begin(struct service *service, struct service_work *work)

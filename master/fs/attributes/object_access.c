@@ -1,6 +1,5 @@
 #include "object_access.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -191,8 +190,7 @@ enum gfs_err object_access_check_undelete(struct op *op, const struct request *r
         former == bucket) {
         return GFS_OK;
     }
-    (void)snprintf(op->detail, sizeof(op->detail),
-                   "it was removed from an earlier bucket of this name, and others can use the "
-                   "present one; choose its place with --to");
-    return GFS_ERR_PERM;
+    return op_refuse(op, GFS_ERR_PERM,
+                     "it was removed from an earlier bucket of this name, and others can use the "
+                     "present one; choose its place with --to");
 }

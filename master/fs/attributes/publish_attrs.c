@@ -52,8 +52,7 @@ static enum gfs_err draft_retention(struct op *op, struct request *request,
     const Gfs__PublishRequest *msg = request->msg;
     const struct inode *dir = request->paths[request->path_count - 1].at.dir;
     if (change != NULL && msg->target.len > 0) {
-        snprintf(op->detail, sizeof(op->detail), "a symbolic link has no retention");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "a symbolic link has no retention");
     }
     enum gfs_err err =
         change != NULL ? retention_attrs_draft(op, request, change, dir, draft) : GFS_OK;

@@ -117,12 +117,10 @@ static enum gfs_err check_retention(struct op *op, const struct request *request
     const Gfs__SetattrRequest *msg = request->msg;
     const struct inode *inode = request->paths[0].at.inode;
     if (msg->commit != NULL || msg->recursive || msg->set_goal) {
-        snprintf(op->detail, sizeof(op->detail), "a retention takes no commit, recursion or goal");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "a retention takes no commit, recursion or goal");
     }
     if (!ns_is_below(request->ns, inode, NS_ROOT_INODE)) {
-        snprintf(op->detail, sizeof(op->detail), "a file without a name cannot be protected");
-        return GFS_ERR_STALE_HANDLE;
+        return op_refuse(op, GFS_ERR_STALE_HANDLE, "a file without a name cannot be protected");
     }
     return GFS_OK;
 }
@@ -228,13 +226,11 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     if (at->err == GFS_OK && msg->commit != NULL &&
         (at->inode != request->file.inode || msg->recursive || msg->set_goal)) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "a commit needs an empty path, and no recursion or goal");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL,
+                         "a commit needs an empty path, and no recursion or goal");
     }
     if (at->err == GFS_OK && gives_file_defaults(op->service, at->inode, msg)) {
-        snprintf(op->detail, sizeof(op->detail), "only directories can have default ACL entries");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "only directories can have default ACL entries");
     }
     return at->err == GFS_OK && msg->retention != NULL ? check_retention(op, request) : at->err;
 }

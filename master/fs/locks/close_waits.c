@@ -113,8 +113,7 @@ void close_waits_released(struct close_waits *waits, uint64_t inode)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct close_waits *waits =
-        (struct close_waits *)((char *)timer - offsetof(struct close_waits, timer));
+    struct close_waits *waits = container_of(timer, struct close_waits, timer);
     uint64_t now_ms = loop_now_ms();
     struct close_wait *wait = waits->list;
     waits->list = NULL;

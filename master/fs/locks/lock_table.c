@@ -5,6 +5,8 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "common/base/base.h"
+
 /* Unlocking the middle of a range adds one. It has this much room beyond the limits, because the
  * client has already changed its own table. */
 #define SPLIT_FACTOR 2U
@@ -174,18 +176,13 @@ static uint32_t room(uint32_t count, uint32_t max)
     return count < max ? max - count : 0;
 }
 
-static uint32_t smaller(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The most ranges that the file may have after a request of this session. */
 static uint32_t max_count(const struct lock_table *table, const struct session *session,
                           const struct file *file, uint32_t factor)
 {
-    uint32_t more = smaller(room(table->range_count, factor * LOCK_TABLE_MAX),
+    uint32_t more = min_u64(room(table->range_count, factor * LOCK_TABLE_MAX),
                             room(session->range_count, factor * LOCK_SESSION_MAX));
-    return smaller(file->held.count + more, factor * LOCK_SET_MAX);
+    return min_u64(file->held.count + more, factor * LOCK_SET_MAX);
 }
 
 static void recount(struct lock_table *table, struct session *session, uint32_t before,

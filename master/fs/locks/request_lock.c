@@ -11,12 +11,6 @@
 
 #define GRACE_RETRY_MS 100U
 
-static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
-{
-    snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return err;
-}
-
 /* Sessions of the lost history may hold locks until they notice that they have ended. */
 static bool follows_restore(const struct service *service)
 {
@@ -47,7 +41,7 @@ static enum gfs_err check_nesting(struct op *op, const struct request *request,
             lock_table_test(service_lock_table(op->service), &there, &conflict) != GFS_OK &&
             (ns_is_below(request->ns, dir, there.inode) ||
              ns_is_below(request->ns, service_lock_dir(op->service, there.inode), lock->inode))) {
-            return refuse(op, GFS_ERR_EXISTS, "a directory above or below it is locked");
+            return op_refuse(op, GFS_ERR_EXISTS, "a directory above or below it is locked");
         }
     }
     request->session->locked_dir = lock->inode;
@@ -61,30 +55,30 @@ static enum gfs_err check_request(struct op *op, const struct request *request,
     const Gfs__LockRequest *msg = request->msg;
     const struct open_file *file = request->open_file;
     if (file == NULL) {
-        return refuse(op, GFS_ERR_BAD_HANDLE, "a lock needs an open file of a session");
+        return op_refuse(op, GFS_ERR_BAD_HANDLE, "a lock needs an open file of a session");
     }
     struct lock_range range;
     const char *wrong = lock_from_message(msg->lock, request->session->record.id, &range);
     if (wrong != NULL) {
-        return refuse(op, GFS_ERR_INVAL, wrong);
+        return op_refuse(op, GFS_ERR_INVAL, "%s", wrong);
     }
     if (msg->lock->inode != file->inode) {
-        return refuse(op, GFS_ERR_BAD_HANDLE, "the handle is that of another file");
+        return op_refuse(op, GFS_ERR_BAD_HANDLE, "the handle is that of another file");
     }
     bool acquires = msg->action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE;
     bool tests = msg->action == GFS__LOCK_ACTION__LOCK_ACTION_TEST;
     if ((acquires || tests) && range.mode == LOCK_MODE_NONE) {
-        return refuse(op, GFS_ERR_INVAL, "the lock is neither shared nor exclusive");
+        return op_refuse(op, GFS_ERR_INVAL, "the lock is neither shared nor exclusive");
     }
     if (!tests && msg->action != GFS__LOCK_ACTION__LOCK_ACTION_WAIT && msg->sequence == 0) {
-        return refuse(op, GFS_ERR_INVAL, "the request has no sequence number");
+        return op_refuse(op, GFS_ERR_INVAL, "the request has no sequence number");
     }
     bool is_shared = range.mode == LOCK_MODE_SHARED;
     if (acquires && !range.owner.flock &&
         (file->access & (is_shared ? OPEN_READ : OPEN_WRITE)) == 0) {
-        return refuse(op, GFS_ERR_BAD_HANDLE,
-                      is_shared ? "a shared range needs a file that is open for reading"
-                                : "an exclusive range needs a file that is open for writing");
+        return op_refuse(op, GFS_ERR_BAD_HANDLE, "%s",
+                         is_shared ? "a shared range needs a file that is open for reading"
+                                   : "an exclusive range needs a file that is open for writing");
     }
     *ret_lock =
         (struct lock_request){.inode = file->inode,
@@ -168,7 +162,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         request->then = start_waiting;
         return GFS_OK;
     default:
-        return refuse(op, GFS_ERR_INVAL, "unknown action");
+        return op_refuse(op, GFS_ERR_INVAL, "unknown action");
     }
     reply->granted = err == GFS_OK;
     if (reply->granted && msg->wants_attr) {
@@ -186,7 +180,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
                  lock_table_total(table), LOCK_TABLE_MAX, LOCK_SET_MAX, limit_remedy(LIMIT_LOCKS));
     }
     if (err == GFS_ERR_INVAL) {
-        return refuse(op, err, "a later request came first, or the ticket is for another lock");
+        return op_refuse(op, err, "a later request came first, or the ticket is for another lock");
     }
     return err == GFS_ERR_WOULD_BLOCK || err == GFS_ERR_STARTING ? GFS_OK : err;
 }

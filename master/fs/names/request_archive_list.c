@@ -1,6 +1,5 @@
 /* ARCHIVE_LIST: a page of a directory with all attributes, of an unnamed snapshot or the live tree.
  */
-#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -216,9 +215,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return err;
     }
     if (msg->snapshot != 0 && snapshot == NULL) {
-        (void)snprintf(op->detail, sizeof(op->detail),
-                       "its snapshot ended with the session, or when the master restarted");
-        return GFS_ERR_SESSION_EXPIRED;
+        return op_refuse(op, GFS_ERR_SESSION_EXPIRED,
+                         "its snapshot ended with the session, or when the master restarted");
     }
     if (snapshot != NULL) {
         inode = ns_snapshot_inode(op->ns, snapshot, msg->inode != 0 ? msg->inode : snapshot->copy);

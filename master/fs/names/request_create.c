@@ -244,8 +244,7 @@ static enum gfs_err check_tmpfile(struct op *op, const struct request *request)
     const Gfs__CreateRequest *msg = request->msg;
     if (request->session == NULL || !request->opens || msg->anonymous || msg->first_chunk ||
         msg->follow == GFS__FOLLOW__FOLLOW_KEY || msg->mode > NS_MODE_MASK) {
-        snprintf(op->detail, sizeof(op->detail), "a temporary file is a plain file in a session");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "a temporary file is a plain file in a session");
     }
     return request->paths[0].at.err;
 }
@@ -283,8 +282,7 @@ static enum gfs_err check(struct op *op, struct request *request)
     const Gfs__CreateRequest *msg = request->msg;
     const struct inode *there = request->paths[0].at.inode;
     if (msg->parents && !msg->anonymous) {
-        snprintf(op->detail, sizeof(op->detail), "only PUBLISH makes the directories of a file");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "only PUBLISH makes the directories of a file");
     }
     enum gfs_err err = msg->encrypted ? check_encryption(op, request) : GFS_OK;
     if (err != GFS_OK) {

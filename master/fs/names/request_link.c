@@ -28,10 +28,10 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     if (request_path_is_free(&request->paths[1]) &&
         !ns_may_link(request->ns, &request->user, from->inode)) {
-        snprintf(op->detail, sizeof(op->detail), "%s",
-                 "a link to another user's file needs read and write permission, and the file "
-                 "must be regular and neither setuid nor setgid");
-        return GFS_ERR_PERM;
+        return op_refuse(
+            op, GFS_ERR_PERM, "%s",
+            "a link to another user's file needs read and write permission, and the file "
+            "must be regular and neither setuid nor setgid");
     }
     if (ns_name_count(request->ns, from->inode) != NS_LINKS_OLD_MAX) {
         return GFS_OK;
@@ -42,10 +42,10 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     const struct service_group *group = &service_parts(op->service)->group;
     if (group->allows_many_links != NULL && !group->allows_many_links(group->arg)) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "more than %u names need all masters to be up and upgraded; see gfsctl masters",
-                 NS_LINKS_OLD_MAX);
-        return GFS_ERR_TOO_MANY_LINKS;
+        return op_refuse(
+            op, GFS_ERR_TOO_MANY_LINKS,
+            "more than %u names need all masters to be up and upgraded; see gfsctl masters",
+            NS_LINKS_OLD_MAX);
     }
     return GFS_OK;
 }

@@ -60,9 +60,8 @@ static enum gfs_err check_knows_encryption(struct op *op, ProtobufCBinaryData na
         !object_record_is_encrypted(name, xattr->value)) {
         return GFS_OK;
     }
-    snprintf(op->detail, sizeof(op->detail),
-             "the object is encrypted, and this gateway is too old for that; upgrade it");
-    return GFS_ERR_BAD_FORMAT;
+    return op_refuse(op, GFS_ERR_BAD_FORMAT,
+                     "the object is encrypted, and this gateway is too old for that; upgrade it");
 }
 
 /* The count is only in memory, so it needs the epoch, which no two runs of a leader share. */

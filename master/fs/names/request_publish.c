@@ -48,9 +48,9 @@ static enum gfs_err check_removed(struct op *op, const struct request *request)
     }
     if (!ns_is_key(&request->paths[1].address) || !ns_is_populated(removed->inode) ||
         ns_is_below(request->ns, target_of(request)->dir, inode_id(removed->inode))) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "to remove a directory, it must have entries, and the new name be a key outside");
-        return GFS_ERR_INVAL;
+        return op_refuse(
+            op, GFS_ERR_INVAL,
+            "to remove a directory, it must have entries, and the new name be a key outside");
     }
     return GFS_OK;
 }

@@ -1,5 +1,4 @@
 /* READLINK: the target of a symbolic link. */
-#include <stdio.h>
 
 #include "inode.pb-c.h"
 #include "master/core/service/core.h"
@@ -27,8 +26,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return err;
     }
     if (ns_file_format(inode) != NS_FORMAT_LINK) {
-        snprintf(op->detail, sizeof(op->detail), "not a symbolic link");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "not a symbolic link");
     }
     Gfs__ReadlinkReply *reply = op_make_reply(op, &gfs__readlink_reply__descriptor);
     if (reply != NULL) {

@@ -3,7 +3,6 @@
  * so they may be repeated. Once the last one has come, further parts are ignored: a late one must
  * not bring back what was released since.
  */
-#include <stdio.h>
 
 #include "master/fs/locks/locks_module.h"
 #include "master/fs/sessions/sessions_module.h"
@@ -11,9 +10,8 @@
 static enum gfs_err reclaim_lock(struct op *op, struct session *session, const Gfs__Lock *lock)
 {
     if (!session_has_open(service_sessions(op->service), session, lock->inode)) {
-        snprintf(op->detail, sizeof(op->detail), "a lock of inode %llu, which is not open",
-                 (unsigned long long)lock->inode);
-        return GFS_ERR_BAD_HANDLE;
+        return op_refuse(op, GFS_ERR_BAD_HANDLE, "a lock of inode %llu, which is not open",
+                         (unsigned long long)lock->inode);
     }
     return service_locks_reclaim(op->service, session->record.id, lock);
 }
@@ -40,15 +38,13 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct session *session = NULL;
     const char *why = "";
     if (msg->n_files > SESSION_REQUEST_ITEMS_MAX || msg->n_locks > SESSION_REQUEST_ITEMS_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "more than %u files or locks in one request",
-                 SESSION_REQUEST_ITEMS_MAX);
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "more than %u files or locks in one request",
+                         SESSION_REQUEST_ITEMS_MAX);
     }
     enum gfs_err err =
         service_session_find(op->service, request->rpc, msg->session, &session, &why);
     if (err != GFS_OK) {
-        snprintf(op->detail, sizeof(op->detail), "%s", why);
-        return err;
+        return op_refuse(op, err, "%s", why);
     }
     Gfs__ReclaimReply *reply = op_make_reply(op, &gfs__reclaim_reply__descriptor);
     if (reply == NULL) {

@@ -1,5 +1,4 @@
 /* RENAME: moves a name, or exchanges two, atomically. What it replaces goes to the trash. */
-#include <stdio.h>
 
 #include "master/core/service/core.h"
 #include "master/fs/attributes/attributes.h"
@@ -65,12 +64,10 @@ static enum gfs_err check(struct op *op, struct request *request)
 {
     const Gfs__RenameRequest *msg = request->msg;
     if (msg->exchange && msg->no_replace) {
-        snprintf(op->detail, sizeof(op->detail), "exchange and no-replace exclude each other");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "exchange and no-replace exclude each other");
     }
     if (msg->whiteout && (msg->exchange || msg->follow == GFS__FOLLOW__FOLLOW_KEY)) {
-        snprintf(op->detail, sizeof(op->detail), "an exchange or an object leaves no whiteout");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "an exchange or an object leaves no whiteout");
     }
     /* Requests as older clients send them keep the order of ns_rename. */
     bool is_plain = msg->from_base == 0 && msg->to_base == 0 &&

@@ -1,5 +1,4 @@
 /* UNDELETE: brings an entry back from the trash, to its old path or another. */
-#include <stdio.h>
 
 #include "master/core/service/core.h"
 #include "master/fs/attributes/attributes.h"
@@ -87,8 +86,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     enum gfs_err err =
         ns_undelete(request->ns, &args, service_wall_ms(), service_changes(op->service), &inode);
     if (err != GFS_OK) {
-        snprintf(op->detail, sizeof(op->detail), "%s", undelete_detail(err));
-        return err;
+        return op_refuse(op, err, "%s", undelete_detail(err));
     }
     request->result.inode = inode_id(inode);
     return set_reply(op, request);

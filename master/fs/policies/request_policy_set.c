@@ -108,9 +108,8 @@ static enum gfs_err check_met(struct op *op, const struct inode *dir,
     }
     if (value_after(op->service, dir, list, count, POLICY_GOAL, &goal) &&
         value_after(op->service, dir, list, count, POLICY_RACKS, &racks) && racks > goal) {
-        snprintf(op->detail, sizeof(op->detail), "racks=%llu with goal=%llu",
-                 (unsigned long long)racks, (unsigned long long)goal);
-        return GFS_ERR_CANNOT_MEET;
+        return op_refuse(op, GFS_ERR_CANNOT_MEET, "racks=%llu with goal=%llu",
+                         (unsigned long long)racks, (unsigned long long)goal);
     }
     if (value_after(op->service, dir, list, count, POLICY_GOAL, &goal) &&
         service_label_unmet(op->service, label_after(op->service, dir, list, count), goal,
@@ -129,22 +128,19 @@ static enum gfs_err read_changes(struct op *op, const Gfs__PolicySetRequest *msg
     for (size_t i = 0; i < msg->n_changes; i++) {
         const Gfs__PolicyChange *change = msg->changes[i];
         if (!policy_find_key(change->key, &ret_list[i].key)) {
-            snprintf(op->detail, sizeof(op->detail), "policy key %u is unknown here", change->key);
-            return GFS_ERR_INVAL;
+            return op_refuse(op, GFS_ERR_INVAL, "policy key %u is unknown here", change->key);
         }
         ret_list[i].unset = change->unset;
         ret_list[i].value = change->value;
         ret_list[i].word = change->word;
         if (ret_list[i].key == POLICY_LABEL && !change->unset &&
             !label_parse(change->word, strlen(change->word), &ret_list[i].value)) {
-            snprintf(op->detail, sizeof(op->detail), "a label is 1 to %u of a-z, 0-9, - and _",
-                     LABEL_MAX_BYTES);
-            return GFS_ERR_INVAL;
+            return op_refuse(op, GFS_ERR_INVAL, "a label is 1 to %u of a-z, 0-9, - and _",
+                             LABEL_MAX_BYTES);
         }
         if (ret_list[i].key == POLICY_CODE && !change->unset &&
             !code_policy_is_valid(change->value)) {
-            snprintf(op->detail, sizeof(op->detail), "unsupported code; " CODE_POLICY_HINT);
-            return GFS_ERR_INVAL;
+            return op_refuse(op, GFS_ERR_INVAL, "unsupported code; " CODE_POLICY_HINT);
         }
     }
     return GFS_OK;
@@ -167,9 +163,8 @@ static enum gfs_err check_encryption(struct op *op, const struct inode *dir,
     for (size_t i = 0; i < count; i++) {
         if (list[i].key == POLICY_LABEL && !list[i].unset && list[i].value != LABEL_ENCRYPTED &&
             ns_label(op->ns, dir) == LABEL_ENCRYPTED) {
-            snprintf(op->detail, sizeof(op->detail),
-                     "another label would let new files here be stored unencrypted");
-            return GFS_ERR_CANNOT_MEET;
+            return op_refuse(op, GFS_ERR_CANNOT_MEET,
+                             "another label would let new files here be stored unencrypted");
         }
     }
     return GFS_OK;

@@ -1,7 +1,6 @@
 #include "retention_attrs.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/param.h>
 
 #include "master/cluster/format/format_module.h"
@@ -13,22 +12,15 @@
 #define DAY_S             86400ULL
 #define YEAR_S            (365 * DAY_S)
 
-static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
-{
-    (void)snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return err;
-}
-
 static enum gfs_err check_period(struct op *op, uint64_t period_s)
 {
     uint64_t max_s = service_options(op->service)->retention_max_s;
     if (period_s <= max_s) {
         return GFS_OK;
     }
-    (void)snprintf(op->detail, sizeof(op->detail),
-                   "the retention is longer than the master's option retention_max_s, %" PRIu64,
-                   max_s);
-    return GFS_ERR_RANGE;
+    return op_refuse(op, GFS_ERR_RANGE,
+                     "the retention is longer than the master's option retention_max_s, %" PRIu64,
+                     max_s);
 }
 
 static enum gfs_err draft_object_lock(struct op *op, const struct request *request,
@@ -40,10 +32,10 @@ static enum gfs_err draft_object_lock(struct op *op, const struct request *reque
     }
     if (change->set_retention || change->set_legal_hold ||
         periods != (change->mode != GFS_RETENTION_NONE)) {
-        return refuse(op, GFS_ERR_INVAL, "a default retention has a mode, and days or years");
+        return op_refuse(op, GFS_ERR_INVAL, "a default retention has a mode, and days or years");
     }
     if (!ns_owns(request->ns, &request->user, draft->inode)) {
-        return refuse(op, GFS_ERR_PERM, "only the directory's owner may set object lock");
+        return op_refuse(op, GFS_ERR_PERM, "only the directory's owner may set object lock");
     }
     enum gfs_err err = check_period(op, change->days * DAY_S + change->years * YEAR_S);
     if (err != GFS_OK) {
@@ -51,7 +43,7 @@ static enum gfs_err draft_object_lock(struct op *op, const struct request *reque
     }
     err = ns_draft_object_lock(draft, (enum gfs_retention_mode)change->mode, change->days,
                                change->years);
-    return err == GFS_OK ? err : refuse(op, err, "object lock needs versioning to be enabled");
+    return err == GFS_OK ? err : op_refuse(op, err, "object lock needs versioning to be enabled");
 }
 
 /* The period is the date minus the time, so one wrong clock would make it wrong. */
@@ -60,11 +52,11 @@ static enum gfs_err check_date(struct op *op, const struct request *request,
 {
     if (change->now_ms < request->now_ms - CLOCK_SKEW_MAX_MS ||
         change->now_ms > request->now_ms + CLOCK_SKEW_MAX_MS) {
-        return refuse(op, GFS_ERR_RANGE,
-                      "the clocks of the master and its client differ by more than 15 minutes");
+        return op_refuse(op, GFS_ERR_RANGE,
+                         "the clocks of the master and its client differ by more than 15 minutes");
     }
     if (change->until_ms <= 0) {
-        return refuse(op, GFS_ERR_INVAL, "a retention needs a date");
+        return op_refuse(op, GFS_ERR_INVAL, "a retention needs a date");
     }
     return check_period(op, (uint64_t)MAX(change->until_ms - request->now_ms, 0) / 1000);
 }
@@ -93,16 +85,17 @@ static enum gfs_err authorize_file(struct op *op, const struct request *request,
     const Gfs__RetentionRecord *old = ns_rare(request->ns, file)->retention;
     bool releases = change->set_legal_hold && !change->legal_hold && old != NULL && old->legal_hold;
     if (ns_file_format(file) != NS_FORMAT_REGULAR) {
-        return refuse(op, GFS_ERR_INVAL, "only a regular file has a retention or a legal hold");
+        return op_refuse(op, GFS_ERR_INVAL, "only a regular file has a retention or a legal hold");
     }
     if (releases && !ns_retention_may_release(request->ns, &request->user, file)) {
-        return refuse(op, GFS_ERR_PERM,
-                      "only an administrator or the bucket's owner may release a legal hold");
+        return op_refuse(op, GFS_ERR_PERM,
+                         "only an administrator or the bucket's owner may release a legal hold");
     }
     if (!ns_retention_may_set(request->ns, &request->user, file, dir)) {
-        return refuse(op, GFS_ERR_PERM,
-                      "users may protect only their own files, below retain_s or in a bucket with "
-                      "object lock");
+        return op_refuse(
+            op, GFS_ERR_PERM,
+            "users may protect only their own files, below retain_s or in a bucket with "
+            "object lock");
     }
     return GFS_OK;
 }
@@ -126,7 +119,7 @@ enum gfs_err retention_attrs_draft(struct op *op, struct request *request,
                                    struct ns_draft *draft)
 {
     if (change->mode > GFS_RETENTION_COMPLIANCE) {
-        return refuse(op, GFS_ERR_INVAL, "unknown retention mode");
+        return op_refuse(op, GFS_ERR_INVAL, "unknown retention mode");
     }
     enum gfs_err err = change->set_object_lock ? draft_object_lock(op, request, change, draft)
                                                : draft_file(op, request, change, dir, draft);

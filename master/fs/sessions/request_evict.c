@@ -1,5 +1,4 @@
 /* EVICT: an administrator ends a session, as if it had expired. */
-#include <stdio.h>
 
 #include "sessions_shell.h"
 
@@ -15,9 +14,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct service *service = op->service;
     struct session *session = sessions_find(service_sessions(service), msg->session);
     if (session == NULL) {
-        snprintf(op->detail, sizeof(op->detail), "there is no session %016llx; see gfsctl sessions",
-                 (unsigned long long)msg->session);
-        return GFS_ERR_NOT_FOUND;
+        return op_refuse(op, GFS_ERR_NOT_FOUND, "there is no session %016llx; see gfsctl sessions",
+                         (unsigned long long)msg->session);
     }
     bool had_ended = session->state >= SESSION_ENDING;
     enum gfs_err err = session_end_by_request(service, session);

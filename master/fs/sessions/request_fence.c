@@ -1,5 +1,4 @@
 /* FENCE: stops the writes of a process whose session another one has taken over. Layer 6. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "sessions_shell.h"
@@ -55,15 +54,13 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct session *session = NULL;
     const char *why = "";
     if (msg->n_inodes > SESSION_REQUEST_ITEMS_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "more than %u files in one request",
-                 SESSION_REQUEST_ITEMS_MAX);
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "more than %u files in one request",
+                         SESSION_REQUEST_ITEMS_MAX);
     }
     enum gfs_err err =
         service_session_renew(op->service, request->rpc, msg->session, &session, &why);
     if (err != GFS_OK) {
-        snprintf(op->detail, sizeof(op->detail), "%s", why);
-        return err;
+        return op_refuse(op, err, "%s", why);
     }
     Gfs__FenceReply *reply = op_make_reply(op, &gfs__fence_reply__descriptor);
     if (reply == NULL) {

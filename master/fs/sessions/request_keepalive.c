@@ -120,9 +120,7 @@ void session_polls_wake(struct service *service)
 
 void session_polls_on_timer(struct loop_timer *timer)
 {
-    struct service_sessions *state =
-        (struct service_sessions *)((char *)timer -
-                                    offsetof(struct service_sessions, answer_timer));
+    struct service_sessions *state = container_of(timer, struct service_sessions, answer_timer);
     struct service *service = state->service;
     uint64_t now_ms = loop_now_ms();
     for (uint32_t work = 0;

@@ -1,5 +1,4 @@
 /* NAME_LEASE, and the changes that have to wait for such leases. Layer 6. */
-#include <stdio.h>
 
 #include "sessions_impl.h"
 #include "sessions_shell.h"
@@ -14,8 +13,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const char *why = "";
     enum gfs_err err = service_session_renew(service, request->rpc, msg->session, &session, &why);
     if (err != GFS_OK) {
-        snprintf(op->detail, sizeof(op->detail), "%s", why);
-        return err;
+        return op_refuse(op, err, "%s", why);
     }
     Gfs__NameLeaseReply *reply = op_make_reply(op, &gfs__name_lease_reply__descriptor);
     if (reply == NULL) {

@@ -1,5 +1,4 @@
 /* RELEASE: closes open files of a session. */
-#include <stdio.h>
 
 #include "sessions_shell.h"
 
@@ -9,15 +8,13 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct session *session = NULL;
     const char *why = "";
     if (msg->n_handles > SESSION_REQUEST_ITEMS_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "more than %u handles in one request",
-                 SESSION_REQUEST_ITEMS_MAX);
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "more than %u handles in one request",
+                         SESSION_REQUEST_ITEMS_MAX);
     }
     enum gfs_err err =
         service_session_renew(op->service, request->rpc, msg->session, &session, &why);
     if (err != GFS_OK) {
-        snprintf(op->detail, sizeof(op->detail), "%s", why);
-        return err;
+        return op_refuse(op, err, "%s", why);
     }
     for (size_t i = 0; i < msg->n_handles; i++) {
         session_close_file(op->service, session, msg->handles[i]);

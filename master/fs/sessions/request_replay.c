@@ -12,12 +12,6 @@
 /* The proof of an open file signs this many bytes, with the same secret. */
 #define OPEN_PROOF_TEXT_BYTES 24U
 
-static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
-{
-    snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return err;
-}
-
 /* The session may have ended while the reply waited. */
 static uint64_t durable_number(const struct op *op, uint64_t id)
 {
@@ -82,7 +76,7 @@ static enum gfs_err apply_change(struct op *op, struct session *session,
                                                        change->request.len, change->request.data)
                            : NULL;
     if (!is_replayable(&rpc) || !ns_may_draw_again(service_ns(service), &draw)) {
-        return refuse(op, GFS_ERR_INVAL, "no master has issued this receipt");
+        return op_refuse(op, GFS_ERR_INVAL, "no master has issued this receipt");
     }
     replay_advance(session->replay, journal_durable(service_journal(service)));
     if (replay_is_full(session->replay) || journal_full(service_journal(service))) {
@@ -99,7 +93,7 @@ static enum gfs_err apply_change(struct op *op, struct session *session,
     enum gfs_err err = pipeline_replay(&inner, &request);
     ns_draw_again(service_ns(service), NULL);
     msg_arena_release(&inner.arena);
-    return err == GFS_OK ? err : refuse(op, err, inner.detail);
+    return err == GFS_OK ? err : op_refuse(op, err, "%s", inner.detail);
 }
 
 static enum gfs_err replay_one(struct op *op, struct session *session, ProtobufCBinaryData bytes)
@@ -113,18 +107,18 @@ static enum gfs_err replay_one(struct op *op, struct session *session, ProtobufC
             ? gfs__replay_change__unpack(memory, receipt->change.len, receipt->change.data)
             : NULL;
     if (change == NULL || change->session != session->record.id || session->replay == NULL) {
-        return refuse(op, GFS_ERR_INVAL, "the receipt is not of this session");
+        return op_refuse(op, GFS_ERR_INVAL, "the receipt is not of this session");
     }
     enum gfs_err err = check_proof(session, receipt);
     if (err != GFS_OK) {
-        return refuse(op, err, "the proof of the receipt cannot be verified");
+        return op_refuse(op, err, "the proof of the receipt cannot be verified");
     }
     enum replay_verdict verdict = replay_judge(session->replay, change->number);
     if (verdict == REPLAY_SKIP) {
         return GFS_OK;
     }
     if (verdict == REPLAY_GAP || session->state != SESSION_RECLAIMING) {
-        return refuse(op, GFS_ERR_INVAL, "the receipt is out of order");
+        return op_refuse(op, GFS_ERR_INVAL, "the receipt is out of order");
     }
     return apply_change(op, session, change);
 }
@@ -141,11 +135,11 @@ static enum gfs_err replay_all(struct op *op, const Gfs__ReplayRequest *msg)
     struct session *session = NULL;
     const char *why = "";
     if (msg->n_receipts > GFS_REPLAY_RECEIPTS_MAX) {
-        return refuse(op, GFS_ERR_INVAL, "too many receipts in one request");
+        return op_refuse(op, GFS_ERR_INVAL, "too many receipts in one request");
     }
     enum gfs_err err = service_session_find(service, op->request, msg->session, &session, &why);
     if (err != GFS_OK) {
-        return refuse(op, err, why);
+        return op_refuse(op, err, "%s", why);
     }
     Gfs__ReplayReply *reply = op_make_reply(op, &gfs__replay_reply__descriptor);
     char *refusal = op_alloc(op, RPC_DETAIL_MAX_BYTES, 1);

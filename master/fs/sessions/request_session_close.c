@@ -1,5 +1,4 @@
 /* SESSION_CLOSE: a client ends its session. One that has ended already is no error. */
-#include <stdio.h>
 
 #include "sessions_shell.h"
 
@@ -20,8 +19,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err == GFS_ERR_SESSION_EXPIRED) {
         return GFS_OK;
     }
-    snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return err;
+    return op_refuse(op, err, "%s", why);
 }
 
 const struct request_type request_session_close = {.apply = apply};

@@ -162,7 +162,7 @@ static bool admit_after_invalidations(struct service *service, struct session *s
 
 static void early_changes_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct op *op = (struct op *)((char *)wait - offsetof(struct op, wait));
+    struct op *op = container_of(wait, struct op, wait);
     struct service *service = op->service;
     struct rpc_request *request = op_give_up_request(op);
     if (err != GFS_OK) {

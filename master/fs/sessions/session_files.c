@@ -83,9 +83,8 @@ static enum gfs_err check_open(struct op *op, const struct request *request,
 {
     struct inode_attr attr;
     if (request->session == NULL || access == 0) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "a file is opened in a session, for reading, writing or both");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL,
+                         "a file is opened in a session, for reading, writing or both");
     }
     if (!may_open(request, inode, access, created)) {
         return GFS_ERR_ACCESS;

@@ -253,8 +253,7 @@ static bool run_endings(struct service *service)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct service_sessions *state =
-        (struct service_sessions *)((char *)timer - offsetof(struct service_sessions, timer));
+    struct service_sessions *state = container_of(timer, struct service_sessions, timer);
     struct service *service = state->service;
     state->is_armed = false;
     if (journal_failed(service_journal(service))) {

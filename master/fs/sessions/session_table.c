@@ -53,23 +53,18 @@ void sessions_set_limits(struct sessions *table, const struct sessions_limits *l
     table->limits = *limits;
 }
 
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 void sessions_measure(const struct sessions *table, struct limit_use inout_uses[LIMIT_COUNT])
 {
     const struct sessions_limits *limits = &table->limits;
     uint32_t user_sessions = 0, user_files = 0, session_files = 0;
     for (const struct session_owner *owner = table->owners; owner != NULL; owner = owner->hh.next) {
         if (owner->id != 0) {
-            user_sessions = larger(user_sessions, owner->sessions);
-            user_files = larger(user_files, owner->open_files);
+            user_sessions = max_u64(user_sessions, owner->sessions);
+            user_files = max_u64(user_files, owner->open_files);
         }
     }
     for (uint32_t i = 0; i < table->counters.sessions; i++) {
-        session_files = larger(session_files, table->by_id[i]->open_count);
+        session_files = max_u64(session_files, table->by_id[i]->open_count);
     }
     inout_uses[LIMIT_SESSIONS] = (struct limit_use){table->counters.sessions, limits->sessions};
     inout_uses[LIMIT_USER_SESSIONS] = (struct limit_use){user_sessions, limits->user_sessions};

@@ -109,8 +109,7 @@ static void end_cow(struct service_cow *take_cow, enum gfs_err err)
 
 static void replaced(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service_cow *cow =
-        (struct service_cow *)((char *)wait - offsetof(struct service_cow, wait));
+    struct service_cow *cow = container_of(wait, struct service_cow, wait);
     end_cow(cow, err);
 }
 
@@ -222,7 +221,7 @@ static void copy_ended(struct service_cow *cow)
 
 static void copy_arrived(struct loop_task *task)
 {
-    struct cow_call *call = (struct cow_call *)((char *)task - offsetof(struct cow_call, task));
+    struct cow_call *call = container_of(task, struct cow_call, task);
     if (call->answer.err != GFS_OK) {
         service_event(call->cow->service, EVENT_CHUNK_COPY_FAILED, "handle=%016llx slot=%u err=%s",
                       (unsigned long long)call->cow->handle, call->answer.slot,
@@ -277,8 +276,7 @@ static void copy_on(struct service_cow *cow, struct cow_replica *replica)
 /* A replica with a handle that was never issued durably would prove the metadata outdated. */
 static void handle_durable(struct journal_wait *wait, enum gfs_err err)
 {
-    struct service_cow *cow =
-        (struct service_cow *)((char *)wait - offsetof(struct service_cow, wait));
+    struct service_cow *cow = container_of(wait, struct service_cow, wait);
     for (uint8_t i = 0; i < cow->count; i++) {
         if (err != GFS_OK || service_is_outdated(cow->service)) {
             cow->replicas[i].err = GFS_ERR_CANCELLED;
@@ -320,8 +318,7 @@ static void copy_all(struct service_cow *cow, const struct lease_chunk *state)
 
 static void source_settled(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
-    struct service_cow *cow =
-        (struct service_cow *)((char *)op - offsetof(struct service_cow, settling));
+    struct service_cow *cow = container_of(op, struct service_cow, settling);
     if (err != GFS_OK || cow->ops == NULL) {
         end_cow(cow, err);
         return;

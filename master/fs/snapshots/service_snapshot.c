@@ -253,8 +253,7 @@ static void run(struct service_snapshot *snapshot)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct service_snapshot *snapshot =
-        (struct service_snapshot *)((char *)timer - offsetof(struct service_snapshot, timer));
+    struct service_snapshot *snapshot = container_of(timer, struct service_snapshot, timer);
     if (snapshot->copying) {
         snapshot_works(snapshot, true);
     } else {

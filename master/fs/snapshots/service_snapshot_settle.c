@@ -285,7 +285,7 @@ void snapshot_more_time(struct service_snapshot *snapshot)
 
 static void settle_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
-    struct settle *settle = (struct settle *)((char *)op - offsetof(struct settle, op));
+    struct settle *settle = container_of(op, struct settle, op);
     struct service_snapshot *snapshot = settle->snapshot;
     uint64_t handle = settle->handle;
     free(settle);

@@ -32,23 +32,20 @@ static enum gfs_err check_time(struct op *op, int64_t at_ms, bool is_proven)
     int64_t since_ms;
     char text[40];
     if (is_future(at_ms)) {
-        snprintf(op->detail, sizeof(op->detail), "that time is in the future");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "that time is in the future");
     }
     if (is_proven) {
         return GFS_OK;
     }
     if (!ns_history_begin(service_ns(service), &since_ms) || keep_ms == 0) {
-        snprintf(op->detail, sizeof(op->detail), "no history is kept: option trash-s is 0");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "no history is kept: option trash-s is 0");
     }
     if (since_ms < now_ms - keep_ms || is_future(since_ms)) {
         since_ms = now_ms - keep_ms;
     }
     if (at_ms < since_ms) {
         put_time(since_ms + 999, text, sizeof(text));
-        snprintf(op->detail, sizeof(op->detail), "history begins at %s", text);
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "history begins at %s", text);
     }
     return GFS_OK;
 }
@@ -61,9 +58,8 @@ static enum gfs_err check_dir_time(struct op *op, int64_t at_ms, int64_t known_m
         return GFS_OK;
     }
     put_time(known_ms + 999, text, sizeof(text));
-    snprintf(op->detail, sizeof(op->detail),
-             "history of that directory begins at %s, because of its trash_s policy", text);
-    return GFS_ERR_INVAL;
+    return op_refuse(op, GFS_ERR_INVAL,
+                     "history of that directory begins at %s, because of its trash_s policy", text);
 }
 
 static enum gfs_err check_listing(struct op *op, const struct ns_user *user,

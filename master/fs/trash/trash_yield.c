@@ -9,16 +9,6 @@
 #define ASK_LOOK       256U /* a small trash is counted at once */
 #define LINK_LOOK      8U   /* names of a file that cost as much as one inode */
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- what an inode holds ------------------------------------------------------------------- */
 
 static bool is_owner_limit(enum limit limit)
@@ -67,7 +57,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
         return NS_VISIT_STOP;
     }
     pass->look -=
-        (uint32_t)smaller(pass->look, 1 + inode_dentry_count(pass->ns, inode) / LINK_LOOK);
+        (uint32_t)min_u64(pass->look, 1 + inode_dentry_count(pass->ns, inode) / LINK_LOOK);
     bool stays =
         inode->held || (inode->has_links && inode_live_dentry(pass->ns, inode, NULL) != NULL);
     uint64_t amount = stays ? 0 : amount_of(pass->ns, yield->limit, inode);
@@ -129,8 +119,8 @@ static bool visit_entry(struct pass *pass, const struct past *past)
 /* What is free now, if `held` were freed as well. */
 static uint64_t free_with(struct limit_use use, uint64_t held)
 {
-    uint64_t rest = use.used - smaller(held, use.used);
-    return use.max - smaller(rest, use.max);
+    uint64_t rest = use.used - min_u64(held, use.used);
+    return use.max - min_u64(rest, use.max);
 }
 
 void ns_yield_release(struct ns_yield *yield)
@@ -156,7 +146,7 @@ static bool count(struct pass *pass)
             return false;
         }
     }
-    while (free_with(use, yield->held) <= larger(use.max / 10 * 3, yield->wanted)) {
+    while (free_with(use, yield->held) <= max_u64(use.max / 10 * 3, yield->wanted)) {
         const struct past *past = next_entry(pass->ns, yield);
         if (past == NULL) {
             break;
@@ -180,8 +170,8 @@ static void decide(const struct namespace *ns, struct ns_yield *yield)
     if (yield->wanted > attainable) {
         yield->wanted = 0;
     }
-    if (free_with(use, 0) < larger(smaller(use.max / 10, attainable / 3), yield->wanted)) {
-        yield->free_target = larger(smaller(use.max / 20 * 3, attainable / 2), yield->wanted);
+    if (free_with(use, 0) < max_u64(min_u64(use.max / 10, attainable / 3), yield->wanted)) {
+        yield->free_target = max_u64(min_u64(use.max / 20 * 3, attainable / 2), yield->wanted);
         yield->place = (struct ns_trash_place){0};
         yield->walk_seq = 0;
     }
@@ -259,7 +249,7 @@ bool ns_yield_ask(struct namespace *ns, struct ns_yield *yield, uint64_t more)
 {
     struct pass pass = {.ns = ns, .yield = yield, .look = ASK_LOOK};
     uint64_t before = yield->wanted;
-    yield->wanted = larger(before, more);
+    yield->wanted = max_u64(before, more);
     if (ns->trash.first != 0 || yield->free_target > 0 || !count(&pass) ||
         free_with(ns_limit_use(ns, yield->limit), yield->held) >= more) {
         return true;

@@ -224,8 +224,7 @@ static uint64_t end_late(struct service *service, struct wait_file *file, uint64
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct service_waits *waits =
-        (struct service_waits *)((char *)timer - offsetof(struct service_waits, timer));
+    struct service_waits *waits = container_of(timer, struct service_waits, timer);
     uint64_t now_ms = loop_now_ms();
     uint64_t next_ms = UINT64_MAX;
     waits->wakes_ms = UINT64_MAX;

@@ -19,12 +19,6 @@
 #define PAGE_KEYS         256U
 #define PAGE_BYTES        (GFS_MESSAGE_MAX_BYTES / 2)
 
-static enum gfs_err refuse(struct op *op, enum gfs_err err, const char *why)
-{
-    snprintf(op->detail, sizeof(op->detail), "%s", why);
-    return err;
-}
-
 static bool has_scope(const Gfs__AccessKeyRecord *record)
 {
     return record->bucket[0] != '\0' || record->access != GFS_S3_READ_WRITE ||
@@ -77,16 +71,15 @@ const char *key_requests_check_reach(const struct auth_subject *who,
 
 static enum gfs_err refuse_credential(struct op *op, const char *why)
 {
-    snprintf(op->detail, sizeof(op->detail), "the credential of %s %s", sender(op)->name, why);
-    return GFS_ERR_ACCESS;
+    return op_refuse(op, GFS_ERR_ACCESS, "the credential of %s %s", sender(op)->name, why);
 }
 
 static enum gfs_err check_gateway(struct op *op)
 {
     const struct auth_subject *who = sender(op);
     if (is_unproven(op) || (who != NULL && !auth_delegates(who))) {
-        return refuse(op, GFS_ERR_ACCESS,
-                      "access keys are only for a gateway credential with --caller-uids");
+        return op_refuse(op, GFS_ERR_ACCESS,
+                         "access keys are only for a gateway credential with --caller-uids");
     }
     return GFS_OK;
 }
@@ -100,7 +93,7 @@ static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
     }
     const struct access_key *key = key_table_find(op->service, id);
     if (key == NULL) {
-        return refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
+        return op_refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
     }
     const char *why = key_requests_check_reach(sender(op), key->record);
     if (why != NULL) {
@@ -119,14 +112,14 @@ enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
         return who == NULL || who->role == AUTH_ROLE_MASTER ||
                        auth_is_in_group(who, AUTH_GROUP_ADMIN)
                    ? GFS_OK
-                   : refuse(
+                   : op_refuse(
                          op, GFS_ERR_ACCESS,
                          "managing access keys requires membership of the group " AUTH_GROUP_ADMIN);
     }
     const struct access_key *admin = NULL;
     if (fetch_for_gateway(op, admin_key, &admin) != GFS_OK || !admin->record->admin ||
         key_secret_open(op, admin->record, NULL) != GFS_OK) {
-        return refuse(op, GFS_ERR_ACCESS, "that is not an admin key of this gateway");
+        return op_refuse(op, GFS_ERR_ACCESS, "that is not an admin key of this gateway");
     }
     *ret_admin = admin;
     return GFS_OK;
@@ -201,10 +194,10 @@ static enum gfs_err authorize_add(struct op *op, const Gfs__AccessKeyAddRequest 
                                   const struct access_key **ret_admin)
 {
     if (is_unproven(op)) {
-        return refuse(op, GFS_ERR_ACCESS, "adding an access key needs a credential");
+        return op_refuse(op, GFS_ERR_ACCESS, "adding an access key needs a credential");
     }
     if (msg->admin_key[0] != '\0' && (msg->replace || msg->secret_key[0] != '\0')) {
-        return refuse(op, GFS_ERR_ACCESS, "only an administrator may import an access key");
+        return op_refuse(op, GFS_ERR_ACCESS, "only an administrator may import an access key");
     }
     return key_requests_authorize(op, msg->admin_key, ret_admin);
 }
@@ -219,7 +212,7 @@ static enum gfs_err replay_add(struct op *op, struct request *request)
     }
     return key != NULL && manages(op, admin, key)
                ? reply_with_key(op, key, false)
-               : refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
+               : op_refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
 }
 
 /* Only a CA in a directory names users in its revocation list, which gfsctl may not have. */
@@ -248,19 +241,18 @@ static enum gfs_err check_add(struct op *op, struct request *request)
         why = auth_check_secret_key(msg->secret_key);
     }
     if (why != NULL) {
-        return refuse(op, GFS_ERR_INVAL, why);
+        return op_refuse(op, GFS_ERR_INVAL, "%s", why);
     }
     if (msg->secret_key[0] != '\0' && is_revoked(op, msg->name)) {
-        return refuse(op, GFS_ERR_PERM,
-                      "the user is revoked; issue a new credential before importing a key");
+        return op_refuse(op, GFS_ERR_PERM,
+                         "the user is revoked; issue a new credential before importing a key");
     }
     if (key_table_find(op->service, msg->access_key) != NULL) {
         return msg->replace ? GFS_OK : GFS_ERR_EXISTS;
     }
     if (module_keys(op->service)->count >= KEY_TABLE_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "a cluster has at most %u access keys; %s",
-                 KEY_TABLE_MAX, limit_remedy(LIMIT_ACCESS_KEYS));
-        return GFS_ERR_TOO_LARGE;
+        return op_refuse(op, GFS_ERR_TOO_LARGE, "a cluster has at most %u access keys; %s",
+                         KEY_TABLE_MAX, limit_remedy(LIMIT_ACCESS_KEYS));
     }
     return GFS_OK;
 }
@@ -279,7 +271,7 @@ static enum gfs_err find_ids(struct op *op, const struct access_key *admin, cons
         }
     }
     if (newest == NULL && sender(op) != NULL) {
-        return refuse(op, GFS_ERR_INVAL, "the user has no key yet, so the new one needs a uid");
+        return op_refuse(op, GFS_ERR_INVAL, "the user has no key yet, so the new one needs a uid");
     }
     *ret_ids = (struct auth_ids){.uid = newest != NULL ? newest->uid : auth_made_up_uid(user)};
     for (size_t i = 0; newest != NULL && i < newest->n_gids; i++) {
@@ -336,7 +328,7 @@ static enum gfs_err draft(struct op *op, const Gfs__AccessKeyAddRequest *msg,
     }
     const char *why = key_table_check(ret_record);
     if (why != NULL) {
-        return refuse(op, GFS_ERR_INVAL, why);
+        return op_refuse(op, GFS_ERR_INVAL, "%s", why);
     }
     return admin != NULL ? check_delegated(op, ret_record) : GFS_OK;
 }
@@ -430,9 +422,10 @@ static enum gfs_err apply_remove(struct op *op, struct request *request)
     const struct access_key *key = key_table_find(op->service, msg->name);
     if (key != NULL && key_table_count_of_user(op->service, msg->name) >
                            (strcmp(key->record->name, msg->name) == 0 ? 1U : 0U)) {
-        return refuse(op, GFS_ERR_INVAL,
-                      "that is both an access key and the user of other keys; remove them one by "
-                      "one with gfsctl s3 key rm --access-key KEY");
+        return op_refuse(
+            op, GFS_ERR_INVAL,
+            "that is both an access key and the user of other keys; remove them one by "
+            "one with gfsctl s3 key rm --access-key KEY");
     }
     return remove_keys(op, msg->name, key != NULL, "");
 }
@@ -503,8 +496,8 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
         keys->older_gateway_ms = loop_now_ms();
     }
     if (!msg->knows_scopes && is_newer_kind(key)) {
-        return refuse(op, GFS_ERR_NOT_FOUND,
-                      "the access key is imported or has a scope, so it needs a newer gateway");
+        return op_refuse(op, GFS_ERR_NOT_FOUND,
+                         "the access key is imported or has a scope, so it needs a newer gateway");
     }
     return reply_with_key(op, key, true);
 }
@@ -558,7 +551,7 @@ const struct request_type request_access_key_list = {.flags = REQUEST_STATUS, .a
 static enum gfs_err apply_archive(struct op *op, struct request *request)
 {
     if (is_unproven(op)) {
-        return refuse(op, GFS_ERR_ACCESS, "backing up access keys needs a credential");
+        return op_refuse(op, GFS_ERR_ACCESS, "backing up access keys needs a credential");
     }
     enum gfs_err err = request_is_privileged(request) ? apply_list(op, request) : GFS_ERR_ACCESS;
     const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)op->reply;

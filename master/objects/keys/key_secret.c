@@ -29,9 +29,8 @@ static enum gfs_err derive(struct op *op, const char *purpose, const uint8_t sal
     struct auth *auth = service_options(op->service)->auth;
     uint8_t masters_key[AUTH_MASTERS_KEY_BYTES] = {0};
     if (auth != NULL && !auth_masters_key(auth, masters_key)) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "access keys need a GFS MASTERS KEY in the master's credential");
-        return GFS_ERR_UNSUPPORTED;
+        return op_refuse(op, GFS_ERR_UNSUPPORTED,
+                         "access keys need a GFS MASTERS KEY in the master's credential");
     }
     struct auth_hmac *keyed = auth_hmac_new(masters_key);
     explicit_bzero(masters_key, sizeof(masters_key));
@@ -103,9 +102,7 @@ static enum gfs_err reveal(struct op *op, const Gfs__AccessKeyRecord *record,
     if (record->encrypted_secret.len > 0) {
         return decrypt_secret(op, record, ret_secrets->secret_key);
     }
-    for (size_t i = 0; i < GENERATED_BYTES; i++) {
-        snprintf(ret_secrets->secret_key + 2 * i, 3, "%02x", generated[i]);
-    }
+    hex_encode(generated, GENERATED_BYTES, ret_secrets->secret_key);
     return GFS_OK;
 }
 

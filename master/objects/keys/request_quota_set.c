@@ -1,5 +1,4 @@
 /* QUOTA_SET: a gateway changes the quotas of a bucket on behalf of an admin key. Layer 6. */
-#include <stdio.h>
 #include <string.h>
 
 #include "key_requests.h"
@@ -33,8 +32,7 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     if (admin != NULL && request->user.ids != NULL &&
         !is_below(msg->path, admin->record->directory)) {
-        snprintf(op->detail, sizeof(op->detail), "it is not below the admin key's directory");
-        return GFS_ERR_ACCESS;
+        return op_refuse(op, GFS_ERR_ACCESS, "it is not below the admin key's directory");
     }
     return request->paths[0].at.err;
 }
@@ -48,8 +46,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         enum policy_key key = POLICY_KEYS;
         if (i == QUOTA_KINDS || !policy_find_key(change->key, &key) ||
             (key != POLICY_QUOTA_BYTES && key != POLICY_QUOTA_FILES)) {
-            snprintf(op->detail, sizeof(op->detail), "an admin key changes only the two quotas");
-            return GFS_ERR_INVAL;
+            return op_refuse(op, GFS_ERR_INVAL, "an admin key changes only the two quotas");
         }
         list[i] =
             (struct policy_change){.key = key, .unset = change->unset, .value = change->value};

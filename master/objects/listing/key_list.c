@@ -46,11 +46,6 @@ struct listing {
     enum gfs_err err;
 };
 
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- the heap ------------------------------------------------------------------------------ */
 
 static size_t key_bytes(const struct item *item)
@@ -69,8 +64,8 @@ static uint8_t key_byte(const struct listing *listing, const struct item *item, 
 
 static int compare_keys(const struct listing *listing, const struct item *a, const struct item *b)
 {
-    size_t common_bytes = smaller(key_bytes(a), key_bytes(b));
-    for (size_t at = smaller(a->dir_bytes, b->dir_bytes); at < common_bytes; at++) {
+    size_t common_bytes = min_u64(key_bytes(a), key_bytes(b));
+    for (size_t at = min_u64(a->dir_bytes, b->dir_bytes); at < common_bytes; at++) {
         int order = key_byte(listing, a, at) - key_byte(listing, b, at);
         if (order != 0) {
             return order;
@@ -208,7 +203,7 @@ static void open_dir(struct listing *listing, const struct inode *dir, size_t di
     /* One byte more than any name has is enough to compare with it. */
     uint8_t buffer[KEY_PREFIX_BYTES + GFS_NAME_MAX_BYTES + 1];
     const struct path_name rest = {position->data + dir_bytes,
-                                   (uint32_t)smaller(position->len_bytes - dir_bytes,
+                                   (uint32_t)min_u64(position->len_bytes - dir_bytes,
                                                      GFS_NAME_MAX_BYTES + 1)};
     for (enum key_form form = piece_bytes > 0 ? KEY_FILE : KEY_PLAIN; form < KEY_FORMS; form++) {
         const struct item item = {.dir_bytes = (uint32_t)dir_bytes,
@@ -307,7 +302,7 @@ static void raise_position(struct ns_key_position *position, struct ns_bytes bou
                            size_t max_bytes)
 {
     const struct path_name from = {position->data, (uint32_t)position->len_bytes};
-    const struct path_name to = {bound.data, (uint32_t)smaller(bound.len_bytes, max_bytes)};
+    const struct path_name to = {bound.data, (uint32_t)min_u64(bound.len_bytes, max_bytes)};
     if (to.len_bytes > 0 && path_name_compare(&to, &from) > 0) {
         memcpy(position->data, to.data, to.len_bytes);
         position->len_bytes = to.len_bytes;

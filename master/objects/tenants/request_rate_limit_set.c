@@ -24,14 +24,12 @@ static enum gfs_err identify(struct op *op, const Gfs__RateLimitSetRequest *msg,
         return GFS_OK;
     }
     if (msg->kind != GFS_TENANT_KEY) {
-        snprintf(op->detail, sizeof(op->detail), "a rate limit is for a uid or an access key");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "a rate limit is for a uid or an access key");
     }
     if (!tenant_init(ret_tenant, msg->kind, msg->name) ||
         (key_table_find(op->service, msg->name) == NULL &&
          tenant_table_find(op->service, ret_tenant) == NULL)) {
-        snprintf(op->detail, sizeof(op->detail), "there is no such access key");
-        return GFS_ERR_NOT_FOUND;
+        return op_refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
     }
     return GFS_OK;
 }
@@ -52,9 +50,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     if (per_s[RATE_REQUESTS] > GFS_RATE_MAX || per_s[RATE_BYTES] > GFS_RATE_MAX ||
         (per_s[RATE_BYTES] != 0 && per_s[RATE_BYTES] < GFS_RATE_MIN_BYTES)) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "a limit is 1 to 1T requests, or 64KB to 1T bytes, a second");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL,
+                         "a limit is 1 to 1T requests, or 64KB to 1T bytes, a second");
     }
     if (memcmp(per_s, old, sizeof(old)) == 0) {
         return GFS_OK;

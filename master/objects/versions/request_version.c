@@ -1,5 +1,4 @@
 /* VERSION_LOOKUP and VERSION_REMOVE: one version of a key. Layer 6. */
-#include <stdio.h>
 
 #include "master/fs/attributes/attributes.h"
 #include "object.pb-c.h"
@@ -145,8 +144,7 @@ static enum gfs_err check_remove(struct op *op, struct request *request)
         return err;
     }
     if (!is_as_seen(request->ns, version.file, msg->condition)) {
-        snprintf(op->detail, sizeof(op->detail), "the version has changed");
-        return GFS_ERR_PRECONDITION;
+        return op_refuse(op, GFS_ERR_PRECONDITION, "the version has changed");
     }
     err = plan.count > 0 ? service_version_check(op, request, &object, &plan) : GFS_ERR_NOT_FOUND;
     return err == GFS_OK ? service_version_prepare(op->service, &object, &plan) : err;

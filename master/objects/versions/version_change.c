@@ -1,5 +1,4 @@
 /* Applies a plan of version_plan.h beside snapshots, mounts and the trash. */
-#include <stdio.h>
 
 #include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions.h"
@@ -23,8 +22,7 @@ enum gfs_err service_version_object(struct op *op, const struct request *request
     const struct ns_bytes key = {path->address.path, path->address.path_bytes};
     enum gfs_err err = ns_object_init(request->ns, path->at.base, key, ret_object);
     if (err == GFS_OK && (!ns_is_key(&path->address) || ret_object->archive == NULL)) {
-        snprintf(op->detail, sizeof(op->detail), "it needs a key in a bucket that keeps versions");
-        return GFS_ERR_INVAL;
+        return op_refuse(op, GFS_ERR_INVAL, "it needs a key in a bucket that keeps versions");
     }
     return err;
 }
