@@ -200,7 +200,7 @@ static void model_find_chunk(struct model *model)
         return;
     struct chunk *chunk = chunkmap_add(&model->map, ++model->found);
     chunkmap_hold(&model->map, chunk, 1);
-    chunk->goal = (uint32_t)options->goal;
+    chunk->copies = (uint32_t)options->goal;
     chunk->length_bytes = (uint32_t)options->chunk_size;
     while (model->err == GFS_OK && chunk->location_count + 1u < options->goal) {
         uint64_t server = bench_random(&model->random) % options->servers;

@@ -71,9 +71,10 @@ static void check_deleted(struct check_chunk *chunk, uint32_t server)
         return;
     if (live->version == 1 && live->length_bytes == 0 && version > 1 && chunk->empty[server])
         return; /* made by a first round that failed; the others may not have made theirs yet */
-    if (copies_of(chunk, live->version) < live->goal)
+    if (copies_of(chunk, live->version) < live->copies)
         sim_fail("%s has deleted %016llx, a good replica at version %u of a chunk of goal %u",
-                 sim_server(server)->name, (unsigned long long)chunk->handle, version, live->goal);
+                 sim_server(server)->name, (unsigned long long)chunk->handle, version,
+                 live->copies);
 }
 
 /* Like a copy in the making, a rebuilt part may be given up until a round makes it count. */

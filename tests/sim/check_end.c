@@ -233,13 +233,13 @@ static bool is_of_log(struct namespace *ns, const struct chunk *chunk)
  */
 static void check_goal(const struct service *service, const struct chunk *chunk, uint32_t count)
 {
-    uint32_t goal = chunk->goal < sim->server_count ? chunk->goal : sim->server_count;
+    uint32_t goal = chunk->copies < sim->server_count ? chunk->copies : sim->server_count;
     uint32_t extra = heat_extra(service_heat(service), chunk->handle);
     const struct repair_copy *copy = repair_copy_of(service_repair_core(service), chunk->handle);
 
     if ((count < goal || count > goal + extra) && !sim_disk_rots(sim_server(0)->disk))
         sim_fail("%016llx has %u good replicas at the end, and its goal is %u; repair: %s",
-                 (unsigned long long)chunk->handle, count, chunk->goal,
+                 (unsigned long long)chunk->handle, count, chunk->copies,
                  copy ? repair_state_name((enum repair_state)copy->state) : "nothing");
 }
 
@@ -278,8 +278,8 @@ static uint32_t domains_wanted(const struct service *service, const struct chunk
 {
     const struct spread_policy policy = service_spread_policy(service, chunk);
 
-    return racks && policy.label != 0 ? MIN(chunk->goal, policy.racks != 0 ? policy.racks : 2)
-                                      : chunk->goal;
+    return racks && policy.label != 0 ? MIN(chunk->copies, policy.racks != 0 ? policy.racks : 2)
+                                      : chunk->copies;
 }
 
 static bool keeps_domains(const struct service *service, const struct chunk *chunk, bool racks,
@@ -336,7 +336,7 @@ static void check_spread(const struct service *service, const struct chunk *chun
     if (count < (uint32_t)__builtin_popcountll(could) &&
         count < domains_wanted(service, chunk, racks))
         sim_fail("%016llx, of goal %u, is in %u %s of %u", (unsigned long long)chunk->handle,
-                 chunk->goal, count, racks ? "racks" : "machines",
+                 chunk->copies, count, racks ? "racks" : "machines",
                  (uint32_t)__builtin_popcountll(could));
 }
 

@@ -102,8 +102,8 @@ enum repair_plan __wrap_repair_plan(const struct repair_slot *slots, const struc
         registry_get(view->registry, *ret_target)->duty != REGISTRY_IN_SERVICE)
         sim_fail("%016llx is copied to a server out of service", (unsigned long long)chunk->handle);
     repair_judge(view, chunk, &verdict);
-    if (verdict.health.draining == 0 && count.serving >= 2 && count.serving < chunk->goal &&
-        count.serving + count.awaited >= chunk->goal)
+    if (verdict.health.draining == 0 && count.serving >= 2 && count.serving < chunk->copies &&
+        count.serving + count.awaited >= chunk->copies)
         sim_fail("%016llx is to be copied while its server is waited for",
                  (unsigned long long)chunk->handle);
     return plan;
@@ -119,7 +119,7 @@ enum repair_plan __wrap_repair_plan_move(const struct repair_slot *slots,
     if (plan != REPAIR_PLAN_OK || chunk_released(chunk) || chunk->length_bytes == 0)
         return plan;
     sim_trace("balance moves %016llx", (unsigned long long)chunk->handle);
-    if (count_without(view, chunk, CHUNK_SERVER_MAX).serving < chunk->goal)
+    if (count_without(view, chunk, CHUNK_SERVER_MAX).serving < chunk->copies)
         sim_fail("%016llx is moved while below its goal", (unsigned long long)chunk->handle);
     if (!chunk_is_part(chunk) && costs_spread(view, chunk, ret_move->relieved, ret_move->target))
         sim_fail("%016llx is moved into fewer racks or machines",
@@ -135,12 +135,12 @@ uint16_t __wrap_repair_victim(const struct repair_slot *slots, const struct repa
     struct heal_count before = count_without(view, chunk, CHUNK_SERVER_MAX);
     struct heal_count after = count_without(view, chunk, victim);
 
-    if (after.serving < chunk->goal)
+    if (after.serving < chunk->copies)
         sim_fail("%016llx is trimmed below its goal", (unsigned long long)chunk->handle);
     if (!repair_policy_of(view, chunk).label && after.racks != before.racks &&
-        count_bits(after.racks) < chunk->goal)
+        count_bits(after.racks) < chunk->copies)
         sim_fail("%016llx is trimmed into fewer racks", (unsigned long long)chunk->handle);
-    if (after.machines != before.machines && count_bits(after.machines) < chunk->goal)
+    if (after.machines != before.machines && count_bits(after.machines) < chunk->copies)
         sim_fail("%016llx is trimmed onto fewer machines", (unsigned long long)chunk->handle);
     return victim;
 }

@@ -120,7 +120,7 @@ static bool can_end(const struct service *service, const struct chunk *stored)
     uint32_t least = (uint32_t)service_options(service)->min_replicas;
 
     service_lease_chunk(service, stored, NULL, 0, &state);
-    least = least < state.goal ? least : state.goal;
+    least = least < state.copies ? least : state.copies;
     return state.count >= least && state.count > 0 && !journal_full(service_journal(service));
 }
 

@@ -108,7 +108,7 @@ static struct level level_of(const struct service *service, const struct chunk *
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct stripe_set *set = chunk_stripe_set(map, chunk);
-    struct level level = {chunk_has_replicas(map, chunk) ? chunk->goal - 1U : ANY, ANY};
+    struct level level = {chunk_has_replicas(map, chunk) ? chunk->copies - 1U : ANY, ANY};
 
     if (set != NULL) {
         level.servers = MIN(level.servers, set->code.parity);

@@ -39,7 +39,7 @@ static void check_same_chunks(struct namespace *one, const struct inode *a, stru
         const struct chunk *x = ns_chunk_at(one, a, i), *y = ns_chunk_at(other, b, i);
 
         if (!x != !y || (x && (x->handle != y->handle || x->version != y->version ||
-                               x->length_bytes != y->length_bytes || x->goal != y->goal ||
+                               x->length_bytes != y->length_bytes || x->copies != y->copies ||
                                x->references != y->references || x->cuts != y->cuts ||
                                ns_chunk_family(one, x) != ns_chunk_family(other, y) ||
                                !is_same_layout(ns_chunkmap(one), x, ns_chunkmap(other), y))))

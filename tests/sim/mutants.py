@@ -271,7 +271,7 @@ MUTANTS = [
     ("an undelete repeated by the network is done twice", "master/fs/names/request_undelete.c",
      "    request->op_id = msg->op_id;\n", ""),
     ("a trim asks nobody for proof", "master/chunks/repair/service_repair.c",
-     "    if (state.count == 0 || state.count < state.goal) {\n"
+     "    if (state.count == 0 || state.count < state.copies) {\n"
      "        return GFS_ERR_NO_REPLICA;\n    }\n"
      "    state.least = state.count; "
      "/* one that does not answer may be the only one on its machine */\n"

@@ -85,7 +85,7 @@ static uint64_t find_missed(const struct gfs_server_info *drained)
     if (!server || !server->drain.drained)
         return 0;
     while ((chunk = chunkmap_walk(ns_chunkmap(service_ns(service)), &at)) != NULL) {
-        uint32_t wanted = chunk->goal < others ? chunk->goal : others;
+        uint32_t wanted = chunk->copies < others ? chunk->copies : others;
         bool there;
 
         if (!chunk_released(chunk) && chunk->length_bytes > 0 &&

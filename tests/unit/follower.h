@@ -129,7 +129,7 @@ static inline void follower_dump_chunk(const struct namespace *ns, const struct 
                  "  %u: chunk %" PRIu64 " v%u length=%u truncating=%u references=%u "
                  "shift=%u goal=%u cuts=%u family=%" PRIu64 "\n",
                  index, chunk->handle, chunk->version, chunk->length_bytes, chunk->truncating,
-                 chunk->references, chunk->size_shift, chunk->goal, chunk->cuts,
+                 chunk->references, chunk->size_shift, chunk->copies, chunk->cuts,
                  chunk_family(&ns->chunkmap, chunk));
     follower_dump_layout(&ns->chunkmap, chunk, text);
     assert_true(chunk->references > 1 || chunk->owner == 0 || chunk->owner == inode_ref(ns, file));

@@ -113,7 +113,7 @@ static inline struct chunk *add_chunk(struct rig *rig, uint64_t handle, uint16_t
     assert_int_equal(chunkmap_reserve(&rig->map), GFS_OK);
     struct chunk *chunk = chunkmap_add(&rig->map, handle);
     chunkmap_hold(&rig->map, chunk, 1);
-    chunk->goal = 3;
+    chunk->copies = 3;
     chunk->length_bytes = MIB;
     for (uint16_t i = first; i < end; i++) {
         has(rig, chunk, i, CHUNK_LOCATION_OK);

@@ -49,7 +49,7 @@ static unsigned come_to_rest(struct rig *rig)
             carry_out(rig, &effect);
             const struct chunk *chunk = chunkmap_find(&rig->map, effect.handle);
             struct spread_score now = score_of(rig, chunk);
-            now.shared = chunk->location_count > chunk->goal ? 0 : now.shared;
+            now.shared = chunk->location_count > chunk->copies ? 0 : now.shared;
             assert_true(spread_compare(label_of(rig, NULL), now, first[effect.handle]) >= 0);
             assert_in_range(++steps, 0, 5000);
             look_at_all(rig);
@@ -91,7 +91,7 @@ static void a_record_without_a_machine_gets_the_default(void **state)
 
 static struct spread_score place(const struct rig *rig, uint32_t goal, uint64_t *random_state)
 {
-    const struct placement_want want = {.goal = goal};
+    const struct placement_want want = {.copies = goal};
     uint16_t slots[GFS_GOAL_MAX];
     struct spread spread = {0};
     assert_int_equal(placement_choose(&rig->registry, &want, random_state, slots), goal);
@@ -182,8 +182,8 @@ static void a_replica_is_replaced_on_its_own_machine(void **state)
         begin(&rig, 3, 3);
         struct chunk *chunk = add_chunk(&rig, 1, 2, 4);
         has(&rig, chunk, 6, CHUNK_LOCATION_OK);
-        add_chunk(&rig, 2, 7, 8)->goal = 1;
-        add_chunk(&rig, 3, 8, 9)->goal = 1;
+        add_chunk(&rig, 2, 7, 8)->copies = 1;
+        add_chunk(&rig, 3, 8, 9)->copies = 1;
         if (how == 0) {
             duty_drain(server_at(&rig, 6));
         } else if (how == 1) {
@@ -207,7 +207,7 @@ static void trimming_keeps_machines_even(void **state)
         struct rig rig;
         begin(&rig, 2, 3);
         struct chunk *chunk = add_chunk(&rig, 1, 0, 6);
-        chunk->goal = goal;
+        chunk->copies = goal;
         add_chunk(&rig, 2, 3, 6); /* the second machine is fuller */
         come_to_rest(&rig);
         assert_int_equal(chunk->location_count, goal);
@@ -220,7 +220,7 @@ static void trimming_keeps_machines_even(void **state)
 static void add_random_chunk(struct rig *rig, uint64_t handle, uint64_t *random_state)
 {
     struct chunk *chunk = add_chunk(rig, handle, 0, 0);
-    chunk->goal = 1 + placement_random(random_state) % 4;
+    chunk->copies = 1 + placement_random(random_state) % 4;
     chunk->length_bytes = 1u << 30;
     for (uint64_t left = 1 + placement_random(random_state) % 5; left > 0; left--) {
         has(rig, chunk, (uint16_t)(placement_random(random_state) % 4), CHUNK_LOCATION_OK);
@@ -259,7 +259,7 @@ static void spreading_and_balancing_come_to_rest(void **state)
             uint32_t possible = (uint32_t)__builtin_popcount(machines);
             assert_int_not_equal(class_now(&rig, chunk), REPAIR_SPREAD);
             assert_true(!tidy || score_of(&rig, chunk).machines ==
-                                     (chunk->goal < possible ? chunk->goal : possible));
+                                     (chunk->copies < possible ? chunk->copies : possible));
         }
         rig_end(&rig);
     }

@@ -334,7 +334,7 @@ static void require_more_replicas(void)
     struct inode *inode;
     if (ns_inode(rig.fx.ns, file, &inode) == GFS_OK) {
         inode->goal = RIG_SERVERS + 1;
-        ns_chunk_at(rig.fx.ns, inode, 0)->goal = RIG_SERVERS + 1;
+        ns_chunk_at(rig.fx.ns, inode, 0)->copies = RIG_SERVERS + 1;
     }
     lease_set_min_replicas(service_leases(rig.service), RIG_SERVERS + 1);
 }

@@ -415,13 +415,13 @@ static void dump_inode(struct world *world, const struct inode *inode, struct te
                      "  chunk %u %" PRIu64 " v%u length=%u truncating=%u cuts=%u goal=%u refs=%u"
                      " family=%" PRIu64 "\n",
                      i, chunk->handle, chunk->version, chunk->length_bytes, chunk->truncating,
-                     chunk->cuts, chunk->goal, chunk->references,
+                     chunk->cuts, chunk->copies, chunk->references,
                      ns_chunk_family(world->fx.ns, chunk));
             const struct inode *owner = ns_chunk_owner(world->fx.ns, chunk);
             assert_true(owner == NULL || ns_chunk_at(world->fx.ns, owner, i) == chunk);
             assert_true(chunk->references > 1 || owner == NULL || owner == inode);
             assert_int_equal(chunk_size_bytes(chunk), attr.chunk_size_bytes);
-            assert_true(chunk->goal >= attr.goal || chunk->references == 1);
+            assert_true(chunk->copies >= attr.goal || chunk->references == 1);
         }
     }
 }

@@ -60,7 +60,7 @@ static void add_labelled(const char *rack, const char *labels)
 
 static size_t choose(uint32_t goal)
 {
-    struct placement_want want = {.goal = goal};
+    struct placement_want want = {.copies = goal};
     return placement_choose(&registry, &want, &random_state, slots);
 }
 
@@ -106,7 +106,7 @@ static void racks_come_first(void **state)
 
 static void servers_with_the_label_come_first(void **state)
 {
-    struct placement_want want = {.goal = 3};
+    struct placement_want want = {.copies = 3};
     assert_true(label_parse("ssd", 3, &want.label));
     for (int i = 0; i < 6; i++) {
         add_labelled(i < 2 ? "a" : "b", i % 2 == 0 ? "x,ssd" : "hdd");
@@ -120,7 +120,7 @@ static void servers_with_the_label_come_first(void **state)
     assert_int_equal(placement_choose(&registry, &want, &random_state, slots), 3);
     assert_int_equal(1u << slots[0] | 1u << slots[1] | 1u << slots[2], 0x16);
     /* The second rack comes before the label, unless one is enough. */
-    want.goal = 2;
+    want.copies = 2;
     assert_int_equal(placement_choose(&registry, &want, &random_state, slots), 2);
     assert_int_equal(slots[1], 1);
     want.racks = 1;
@@ -135,7 +135,7 @@ static void unfit_servers_get_nothing(void **state)
     add("r", GIB)->up = false;
     struct registry_server *excluded = add("r", GIB);
     struct registry_server *fit = add("r", GIB);
-    struct placement_want want = {.goal = 3, .exclude = &excluded->slot, .exclude_count = 1};
+    struct placement_want want = {.copies = 3, .exclude = &excluded->slot, .exclude_count = 1};
     assert_int_equal(placement_choose(&registry, &want, &random_state, slots), 1);
     assert_int_equal(slots[0], fit->slot);
 }
@@ -164,7 +164,7 @@ static void drained_servers_get_nothing_even_as_the_last(void **state)
 
 static void slow_servers_get_what_cannot_be_written_without_them(void **state)
 {
-    struct placement_want want = {.goal = 3, .least = 2};
+    struct placement_want want = {.copies = 3, .least = 2};
     add("r", GIB);
     add("r", GIB);
     add("r", GIB)->slow = true;

@@ -12,9 +12,9 @@ static void classes_follow_the_good_copies_left(void **state)
     rig_begin(&rig, 6);
     struct chunk *chunk = add_chunk(&rig, 1, 0, 3);
     assert_int_equal(class_now(&rig, chunk), REPAIR_WHOLE);
-    chunk->goal = 5;
+    chunk->copies = 5;
     assert_int_equal(class_now(&rig, chunk), REPAIR_LOW);
-    chunk->goal = 3;
+    chunk->copies = 3;
     has(&rig, chunk, 2, CHUNK_LOCATION_STALE);
     assert_int_equal(class_now(&rig, chunk), REPAIR_FEW);
     has(&rig, chunk, 1, CHUNK_LOCATION_CORRUPT);
@@ -249,7 +249,7 @@ static void last_copies_are_all_made_before_others_begin(void **state)
     rig_begin(&rig, 6);
     for (uint64_t i = 1; i <= 20; i++) {
         struct chunk *chunk = add_chunk(&rig, i, 0, i % 2 == 0 ? 1 : 2);
-        chunk->goal = i % 2 == 0 ? 2 : 3;
+        chunk->copies = i % 2 == 0 ? 2 : 3;
     }
     look_at_all(&rig);
     uint64_t last = 0, few = 0;

@@ -86,7 +86,7 @@ static void placement_keeps_to_the_limits(void **state)
         char text[200];
         rig_begin(&rig, 0);
         add_machines(&rig, CASES[i].machines, CASES[i].disks, CASES[i].racks);
-        const struct placement_want want = {.goal = 6, .least = 6, .code = FOUR_TWO};
+        const struct placement_want want = {.copies = 6, .least = 6, .code = FOUR_TWO};
         assert_int_equal(part_placement_unmet(&rig.registry, FOUR_TWO, 0, text, sizeof(text)),
                          CASES[i].placed < 6);
         for (uint64_t seed = 1; seed <= 50; seed++) {

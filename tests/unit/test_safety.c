@@ -87,7 +87,7 @@ static uint32_t count_survived(const struct spread *spread, uint32_t spare, bool
 static void expect_placed(struct rig *rig, const struct safety_plan *plan, uint64_t *random_state)
 {
     uint32_t count = code_parts(plan->code);
-    const struct placement_want want = {.goal = count,
+    const struct placement_want want = {.copies = count,
                                         .least = count,
                                         .code = plan->code,
                                         .safety = plan->safety};
@@ -146,7 +146,7 @@ static void parts_wait_while_an_outage_would_crowd_them(void **state)
     go_down(&rig, 1);
     const struct safety_plan plan =
         safety_plan(&rig.registry, &(struct safety_policy){.code = AUTO, .goal = 3});
-    const struct placement_want want = {.goal = 6,
+    const struct placement_want want = {.copies = 6,
                                         .least = 6,
                                         .code = plan.code,
                                         .safety = plan.safety};

@@ -115,13 +115,13 @@ static void test_families_and_goals(void **state)
     assert_int_equal(snapshot(&fx, "/s2", "/t"), GFS_OK);
     (void)fixture_set_goal(&fx, find(&fx, "/t"), 5, false);
     (void)fixture_set_goal(&fx, find(&fx, "/s2"), 1, false);
-    assert_int_equal(ns_chunk_at(fx.ns, find(&fx, "/t"), 0)->goal, 5);
+    assert_int_equal(ns_chunk_at(fx.ns, find(&fx, "/t"), 0)->copies, 5);
     uint64_t handle;
     assert_int_equal(ns_take_handle(fx.ns, &fx.changes, &handle), GFS_OK);
     assert_int_equal(ns_chunk_replace(fx.ns, find(&fx, "/s2"), 0, handle, fx.now_ms, &fx.changes,
                                       &chunk),
                      GFS_OK);
-    assert_int_equal(chunk->goal, 1);
+    assert_int_equal(chunk->copies, 1);
     fixture_close(&fx);
 }
 

@@ -105,7 +105,7 @@ struct convert_plan {
     segment_set segments; /* all others: to be written */
     uint32_t least;       /* targets that must succeed */
     uint32_t target_count;
-    uint16_t targets[GFS_GOAL_MAX]; /* ENCODE: one for each part */
+    uint16_t targets[LAYOUT_SERVERS_MAX]; /* ENCODE: one for each part */
 };
 
 enum convert_step {
@@ -129,7 +129,7 @@ struct convert_job {
     uint32_t length_bytes; /* to be read */
     uint32_t pending;      /* effects under way */
     enum gfs_err err;
-    struct convert_task tasks[GFS_GOAL_MAX];
+    struct convert_task tasks[LAYOUT_SERVERS_MAX];
 };
 
 struct convert_effect {
@@ -155,7 +155,7 @@ void convert_cancel(struct convert_job *job, enum gfs_err err);
 /* Whether what the job has read is still the chunk's contents. */
 bool convert_is_current(const struct convert_job *job, const struct convert_origin *now);
 /* The targets that have not failed. Returns how many. */
-uint32_t convert_members(const struct convert_job *job, uint16_t ret_slots[GFS_GOAL_MAX]);
+uint32_t convert_members(const struct convert_job *job, uint16_t ret_slots[LAYOUT_SERVERS_MAX]);
 
 /* ---- chunks that keep their replicas for retries (convert_holds.c) ---- */
 /* Only replicas remember which writes and appends they have applied. When the table is full, its

@@ -6,7 +6,7 @@
 
 #define SLICE_BYTES (4U << 20) /* stored by one BUILD: enough for a bulk commit */
 
-_Static_assert(CODE_PARTS_MAX <= GFS_GOAL_MAX, "each part has a task");
+_Static_assert(CODE_PARTS_MAX <= LAYOUT_SERVERS_MAX, "each part has a task");
 
 struct convert_origin convert_origin_of(const struct chunkmap *map, const struct chunk *chunk)
 {
@@ -32,7 +32,7 @@ bool convert_is_current(const struct convert_job *job, const struct convert_orig
            origin->cuts == now->cuts;
 }
 
-uint32_t convert_members(const struct convert_job *job, uint16_t ret_slots[GFS_GOAL_MAX])
+uint32_t convert_members(const struct convert_job *job, uint16_t ret_slots[LAYOUT_SERVERS_MAX])
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < job->plan.target_count; i++) {
@@ -194,7 +194,7 @@ static bool is_targets_fault(enum gfs_err err)
 void convert_built(struct convert_job *job, uint32_t task, enum gfs_err err)
 {
     struct convert_task *self = &job->tasks[task];
-    uint16_t members[GFS_GOAL_MAX];
+    uint16_t members[LAYOUT_SERVERS_MAX];
     assert(self->calling && job->pending > 0);
     self->calling = false;
     job->pending--;

@@ -29,7 +29,7 @@ struct redundancy redundancy_of(const struct chunkmap *map, const struct chunk *
                                 const struct repair_health *health)
 {
     const struct code code = health->parts.code;
-    const struct redundancy replicas = {.good = health->good.count, .wanted = chunk->goal};
+    const struct redundancy replicas = {.good = health->good.count, .wanted = chunk_copies(chunk)};
     const struct redundancy parts = {code, health->parts.good, code_parts(code)};
     if (code.data == 0) {
         return replicas;

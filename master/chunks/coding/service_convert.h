@@ -37,7 +37,7 @@ struct service_job {
     bool is_for_writer;
     bool uses_reserve; /* as in BuildRequest */
     bool is_committed; /* in memory */
-    struct job_task tasks[GFS_GOAL_MAX];
+    struct job_task tasks[LAYOUT_SERVERS_MAX];
     struct journal_wait wait;
     struct op *ops; /* writers that wait for it */
     uint32_t op_count;

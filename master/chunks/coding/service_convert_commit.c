@@ -80,7 +80,7 @@ static enum gfs_err commit_overlay(struct service_job *job, struct inode *file)
         return err;
     }
     service_raise_goal(service, file, overlay);
-    uint16_t members[GFS_GOAL_MAX];
+    uint16_t members[LAYOUT_SERVERS_MAX];
     uint32_t count = convert_members(&job->core, members);
     for (uint32_t i = 0; i < count; i++) {
         locate(service, overlay, members[i], CHUNK_LOCATION_OK);

@@ -46,7 +46,7 @@ static struct placement_want want_for(const struct planner *planner, const struc
     const struct layout layout = chunk_layout(planner->view.map, chunk);
     const struct stripe_set *set = chunk_stripe_set(planner->view.map, chunk);
     const struct target *target = &planner->target;
-    struct placement_want want = {.goal = min_u64(target->copies, GFS_GOAL_MAX),
+    struct placement_want want = {.copies = min_u64(target->copies, LAYOUT_SERVERS_MAX),
                                   .least = least_replicas(&layout, target->copies),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : planner->file.policy.label,
@@ -54,10 +54,10 @@ static struct placement_want want_for(const struct planner *planner, const struc
                                   .safety = target->safety,
                                   .builds = true,
                                   .bytes = chunk->length_bytes};
-    uint64_t made_bytes = (uint64_t)want.goal * chunk->length_bytes;
+    uint64_t made_bytes = (uint64_t)want.copies * chunk->length_bytes;
     if (kind == CONVERT_ENCODE) {
         want.code = target->code;
-        want.goal = want.least = code_parts(want.code);
+        want.copies = want.least = code_parts(want.code);
         want.bytes = code_part_bytes(want.code, chunk->length_bytes, 0);
         made_bytes = code_stored_bytes(want.code, chunk->length_bytes);
     } else {
@@ -107,7 +107,7 @@ static enum convert_wait try_placing(struct planner *planner, const struct chunk
     const struct placement_want *known = &planner->placed.want;
     if (!planner->placed.is_known || !code_equal(known->code, want.code) ||
         memcmp(&known->safety, &want.safety, sizeof(want.safety)) != 0 ||
-        known->goal != want.goal || known->least != want.least || known->label != want.label ||
+        known->copies != want.copies || known->least != want.least || known->label != want.label ||
         known->reserve_percent != want.reserve_percent || known->bytes / 2 > want.bytes ||
         known->bytes < want.bytes / 2) {
         struct convert_plan plan;
@@ -343,7 +343,7 @@ bool planner_allows(const struct service_job *job, const struct inode *file,
         return false;
     }
     if (plan->kind != CONVERT_ENCODE) {
-        return target.copies <= chunk->goal;
+        return target.copies <= chunk_copies(chunk);
     }
     struct spread servers = {0};
     for (uint32_t i = 0; i < plan->target_count; i++) {
@@ -377,7 +377,7 @@ static enum gfs_err plan_for_writer(struct service *service, const struct inode 
     uint32_t copies = service_copies(service, file);
     service_repair_view(service, &view);
     repair_health(&view, chunk, &health);
-    struct placement_want want = {.goal = min_u64(copies, GFS_GOAL_MAX),
+    struct placement_want want = {.copies = min_u64(copies, LAYOUT_SERVERS_MAX),
                                   .least = min_u64(copies, service_options(service)->min_replicas),
                                   .label = chunk->encrypted ? LABEL_ENCRYPTED
                                                             : ns_label(service_ns(service), file),
@@ -394,7 +394,7 @@ static enum gfs_err plan_for_writer(struct service *service, const struct inode 
     plan->least = want.least;
     bool is_readable =
         plan->segments == 0 || health.parts.good + health.parts.corrupt >= health.parts.code.data;
-    if ((plan->target_count < want.goal || !is_readable) && service_is_starting(service) &&
+    if ((plan->target_count < want.copies || !is_readable) && service_is_starting(service) &&
         service_awaits_reports(service)) {
         return GFS_ERR_STARTING;
     }

@@ -71,7 +71,7 @@ static enum gfs_err begin_round(struct service_job *job, const struct chunk *chu
     service_lease_chunk(service, chunk, NULL, 0, &state);
     if (job->core.step == CONVERT_ROUND) {
         state.count = (uint8_t)convert_members(&job->core, state.replicas);
-        state.goal = chunk->goal < GFS_GOAL_MAX ? (uint8_t)chunk->goal : GFS_GOAL_MAX;
+        state.copies = (uint8_t)chunk_copies(chunk);
     }
     job->round.leased = round_ended;
     /* With a grant, the writer needs no round of its own. */

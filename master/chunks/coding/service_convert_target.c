@@ -48,11 +48,11 @@ static bool falls_short(const struct planner *planner, const struct chunk *chunk
 static struct target of_trash(struct planner *planner, const struct chunk *chunk, struct code code)
 {
     if (code.data == 0 || can_reach(planner, code, (struct safety){0})) {
-        return (struct target){.code = code, .copies = chunk->goal, .stays = true};
+        return (struct target){.code = code, .copies = chunk_copies(chunk), .stays = true};
     }
     struct safety_policy policy = {.label = chunk->encrypted ? LABEL_ENCRYPTED : 0,
                                    .code = CODE_NUMBER_AUTO,
-                                   .goal = MAX(chunk->goal, code.parity + 1U)};
+                                   .goal = MAX(chunk_copies(chunk), code.parity + 1U)};
     /* `auto` would fall back to three replicas, which those servers may not hold either. */
     if (of_policy(planner, &policy).code.data == 0) {
         policy.code = CODE_NUMBER_NONE;
@@ -115,7 +115,7 @@ static void share(const struct planner *planner, const struct chunk *chunk, stru
     }
     target->is_tentative = !add_claim(planner, chunk, &needed);
     target->safety = safety_most(own, needed);
-    target->copies = MAX(MAX(target->copies, chunk->goal), target->safety.servers + 1U);
+    target->copies = MAX(MAX(target->copies, chunk_copies(chunk)), target->safety.servers + 1U);
     struct repair_health health;
     repair_health(&planner->view, chunk, &health);
     bool must_change = code.data != 0 && !planner->file.is_in_trash &&
@@ -135,7 +135,7 @@ static void share(const struct planner *planner, const struct chunk *chunk, stru
 static uint32_t least_copies(const struct planner *planner, const struct chunk *chunk,
                              struct code code)
 {
-    uint32_t copies = code.data != 0 ? code.parity + 1U : chunk->goal;
+    uint32_t copies = code.data != 0 ? code.parity + 1U : chunk_copies(chunk);
     struct policy_value goal;
     if (copies <= planner->file.plan.copies || planner->file.policy.code != CODE_NUMBER_NONE ||
         !ns_policy(service_ns(planner->service), planner->file.inode, POLICY_GOAL, &goal)) {
@@ -163,10 +163,10 @@ struct target target_of(struct planner *planner, const struct chunk *chunk)
 void target_set_goal(const struct planner *planner, const struct chunk *chunk)
 {
     struct service *service = planner->service;
-    uint32_t goal = MIN(planner->target.copies, GFS_GOAL_MAX);
+    uint32_t goal = MIN(planner->target.copies, LAYOUT_SERVERS_MAX);
     bool may_lower = !service_is_starting(service) && service_may_delete(service);
-    if (goal == chunk->goal || (goal < chunk->goal && !may_lower) || service_is_outdated(service) ||
-        journal_full(service_journal(service))) {
+    if (goal == chunk_copies(chunk) || (goal < chunk_copies(chunk) && !may_lower) ||
+        service_is_outdated(service) || journal_full(service_journal(service))) {
         return;
     }
     struct chunk *changed = chunkmap_find(ns_chunkmap(service_ns(service)), chunk->handle);

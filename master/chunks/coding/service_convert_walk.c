@@ -46,7 +46,7 @@ static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
     /* Replicas that are about to be coded are not copied first. */
     const struct layout layout = chunk_layout(planner->view.map, chunk);
     bool awaits_parts = verdict.kind == CONVERT_ENCODE && layout.first_part == 0;
-    if (layout.replicas > 0 && (!awaits_parts || planner->target.copies < chunk->goal)) {
+    if (layout.replicas > 0 && (!awaits_parts || planner->target.copies < chunk_copies(chunk))) {
         target_set_goal(planner, chunk);
     }
     if (planner->file.is_in_trash) {

@@ -211,7 +211,7 @@ struct code service_direct_code(const struct service *service, const struct inod
         return (struct code){0};
     }
     struct safety_policy policy = service_safety_policy(service, inode);
-    policy.goal = goal != 0 ? MIN(goal, GFS_GOAL_MAX) : policy.goal;
+    policy.goal = goal != 0 ? MIN(goal, LAYOUT_SERVERS_MAX) : policy.goal;
     return safety_plan(service_registry(service), &policy).code;
 }
 
@@ -233,14 +233,14 @@ static struct safety_plan plan_for(const struct service *service, const struct r
 }
 
 static bool place(struct service *service, const struct request *request,
-                  const struct safety_plan *plan, uint16_t ret_slots[GFS_GOAL_MAX])
+                  const struct safety_plan *plan, uint16_t ret_slots[LAYOUT_SERVERS_MAX])
 {
     const Gfs__StripesReserveRequest *msg = request->msg;
     const struct code code = plan->code;
     struct inode_attr attr;
     ns_attr(request->ns, request->file.inode, &attr);
     uint16_t failed[CODE_PARTS_MAX];
-    struct placement_want want = {.goal = code_parts(code),
+    struct placement_want want = {.copies = code_parts(code),
                                   .least = code_parts(code),
                                   .label = ns_label(request->ns, request->file.inode),
                                   .racks = ns_placement(request->ns, request->file.inode).racks,
@@ -260,7 +260,7 @@ static bool place(struct service *service, const struct request *request,
         }
     }
     return placement_choose(service_registry(service), &want, service_random(service), ret_slots) ==
-           want.goal;
+           want.copies;
 }
 
 /* Leaves *ret_reservation as it is if the client is to write replicas. */
@@ -272,7 +272,7 @@ static enum gfs_err reserve(struct op *op, struct request *request,
     const struct safety_plan plan = plan_for(service, request);
     const struct code code = plan.code;
     char detail[RPC_DETAIL_MAX_BYTES];
-    uint16_t slots[GFS_GOAL_MAX];
+    uint16_t slots[LAYOUT_SERVERS_MAX];
     if (code.data == 0 || msg->length < service_options(service)->code_min_bytes ||
         msg->index >= NS_FILE_CHUNKS_MAX ||
         ns_chunk_at(request->ns, request->file.inode, msg->index) != NULL ||

@@ -11,7 +11,7 @@ void compare_begin(struct compare *compare, uint32_t length_bytes)
 
 void compare_add(struct compare *compare, uint16_t slot, enum gfs_err err)
 {
-    assert(compare->count < GFS_GOAL_MAX && compare->block == 0);
+    assert(compare->count < LAYOUT_SERVERS_MAX && compare->block == 0);
     compare->replicas[compare->count++] = (struct compare_replica){.slot = slot, .err = err};
 }
 

@@ -21,7 +21,7 @@
 #include <stdint.h>
 
 #include "gfs_err.h"
-#include "gfs_limits.h"
+#include "master/core/tables/tables.h"
 
 #define COMPARE_DIGEST_BYTES 32U
 #define COMPARE_RANGE_BLOCKS 64U
@@ -41,7 +41,7 @@ struct compare {
     uint8_t count;
     uint8_t voter_count; /* the chunk once had so many voters; a majority counts those too */
     bool lacks_replica;  /* a server that has not reported may hold another one */
-    struct compare_replica replicas[GFS_GOAL_MAX];
+    struct compare_replica replicas[LAYOUT_SERVERS_MAX];
 };
 
 struct compare_answer {

@@ -10,7 +10,7 @@
 struct record {
     uint8_t voter_count; /* the most that the chunk had at one time */
     uint8_t copy_count;
-    uint16_t copies[GFS_GOAL_MAX];
+    uint16_t copies[LAYOUT_SERVERS_MAX];
 };
 
 struct voters_chunk {
@@ -67,7 +67,7 @@ static bool is_copy(const struct record *record, uint16_t slot)
         }
     }
     /* A full list may have missed some. */
-    return record->copy_count == GFS_GOAL_MAX;
+    return record->copy_count == LAYOUT_SERVERS_MAX;
 }
 
 static void count_voters(struct record *record, const uint16_t *holders, size_t count)
@@ -95,7 +95,7 @@ void voters_note_copy(struct voters *voters, uint64_t handle, const uint16_t *ho
 void voters_note_conflict(struct voters *voters, uint64_t handle, const struct compare *compare)
 {
     struct record record = load(voters, handle);
-    uint16_t holders[GFS_GOAL_MAX];
+    uint16_t holders[LAYOUT_SERVERS_MAX];
     for (uint8_t i = 0; i < compare->count; i++) {
         holders[i] = compare->replicas[i].slot;
     }

@@ -12,7 +12,7 @@ struct heat_teller {
 
 struct heat_chunk {
     uint64_t handle;
-    uint32_t goal;
+    uint32_t copies;
     uint32_t extra;
     uint32_t reads_s;  /* all together, at the last look */
     uint64_t rises_ms; /* wants more since then; 0: it does not */
@@ -95,7 +95,7 @@ static struct heat_chunk *add(struct heat *heat, uint64_t handle)
 }
 
 void heat_told(struct heat *heat, const struct heat_limits *limits, uint16_t server,
-               uint64_t handle, uint32_t goal, uint32_t reads_s, uint64_t now_ms)
+               uint64_t handle, uint32_t copies, uint32_t reads_s, uint64_t now_ms)
 {
     struct heat_chunk *chunk = find(heat, handle);
     if (chunk == NULL && reads_s < limits->reads_s / 2) {
@@ -107,7 +107,7 @@ void heat_told(struct heat *heat, const struct heat_limits *limits, uint16_t ser
     if (chunk == NULL) {
         return;
     }
-    chunk->goal = goal;
+    chunk->copies = copies;
     struct heat_teller *place = NULL;
     for (uint32_t i = 0; i < HEAT_TELLERS_MAX; i++) {
         struct heat_teller *teller = &chunk->tellers[i];
@@ -135,10 +135,10 @@ static uint32_t extra_for(const struct heat_limits *limits, const struct heat_ch
         return 0;
     }
     replicas = (reads_s + limits->reads_s - 1) / limits->reads_s;
-    if (replicas <= chunk->goal) {
+    if (replicas <= chunk->copies) {
         return 0;
     }
-    replicas -= chunk->goal;
+    replicas -= chunk->copies;
     return replicas < limits->extra_max ? (uint32_t)replicas : limits->extra_max;
 }
 

@@ -42,7 +42,7 @@ enum gfs_err heat_new(struct heat **ret_heat) GFS_MUST_CHECK;
 void heat_free(struct heat *heat);
 /* A server says how often it is asked for a chunk of that goal. */
 void heat_told(struct heat *heat, const struct heat_limits *limits, uint16_t server,
-               uint64_t handle, uint32_t goal, uint32_t reads_s, uint64_t now_ms);
+               uint64_t handle, uint32_t copies, uint32_t reads_s, uint64_t now_ms);
 /* About once a second. */
 void heat_tick(struct heat *heat, const struct heat_limits *limits, uint64_t now_ms);
 /* Replicas more than its goal that the chunk is to have now. NULL: none. */

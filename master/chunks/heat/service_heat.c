@@ -96,7 +96,7 @@ void service_heat_told(struct service *service, uint16_t slot, const Gfs__Heartb
         const Gfs__HotChunk *hot = msg->hot[i];
         const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), hot->handle);
         if (chunk != NULL && !chunk_released(chunk) && !chunk_is_part(chunk)) {
-            heat_told(service_heat(service), &limits, slot, hot->handle, chunk->goal,
+            heat_told(service_heat(service), &limits, slot, hot->handle, chunk_copies(chunk),
                       hot->reads_per_s, loop_now_ms());
         }
     }

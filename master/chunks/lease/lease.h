@@ -70,7 +70,7 @@ struct lease_grant {
     uint32_t remaining_ms;
     uint32_t agreed_bytes; /* the length of every member at the end of the last round */
     uint8_t count;
-    uint16_t members[GFS_GOAL_MAX]; /* slots; the first is the primary */
+    uint16_t members[LAYOUT_SERVERS_MAX]; /* slots; the first is the primary */
 };
 
 enum lease_effect_kind {
@@ -106,9 +106,9 @@ struct lease_chunk {
     uint32_t length_bytes; /* committed */
     bool cut;              /* its replicas must be cut: */
     uint32_t cut_bytes;    /* to this length, behind the committed one; 0: to the committed one */
-    uint8_t goal;          /* of the chunk: fewer than min_replicas may be wanted */
+    uint8_t copies;        /* of the chunk: fewer than min_replicas may be wanted */
     uint8_t count;         /* replicas to carry on with: up to date, reachable, not failed */
-    uint16_t replicas[GFS_GOAL_MAX];
+    uint16_t replicas[LAYOUT_SERVERS_MAX];
     uint16_t bad;  /* bit i: replicas[i] is to be made good from another: corrupt, or joining */
     uint16_t join; /* bit i: it is one more, made or brought up to date by this round */
     uint8_t least; /* the round fails with fewer members; 0: min_replicas */

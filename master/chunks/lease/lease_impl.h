@@ -38,16 +38,16 @@ struct lease {
     uint32_t cut_bytes;    /* as in struct lease_chunk */
     uint32_t agreed_bytes; /* the length of all members, once reconciled */
     bool settle;           /* asked for without a grant */
-    uint8_t goal;
+    uint8_t copies;
     uint8_t rounds;
     uint8_t count;
-    uint8_t answers[GFS_GOAL_MAX];
-    uint16_t members[GFS_GOAL_MAX];
+    uint8_t answers[LAYOUT_SERVERS_MAX];
+    uint16_t members[LAYOUT_SERVERS_MAX];
     /* of each member: */
-    uint64_t serials[GFS_GOAL_MAX];
-    uint32_t lengths[GFS_GOAL_MAX];
-    bool bad[GFS_GOAL_MAX]; /* never a source */
-    bool joins[GFS_GOAL_MAX];
+    uint64_t serials[LAYOUT_SERVERS_MAX];
+    uint32_t lengths[LAYOUT_SERVERS_MAX];
+    bool bad[LAYOUT_SERVERS_MAX]; /* never a source */
+    bool joins[LAYOUT_SERVERS_MAX];
     uint8_t least; /* members */
     uint32_t waiter_count;
     struct lease_waiter *waiters;    /* newest first */

@@ -17,8 +17,7 @@ void service_epoch_begin(struct service *service, uint32_t least);
 
 /* ---- service_lease_chunk.c ---- */
 /* True if raising the version now could make replicas stale that are about to be reported. */
-bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
-                             uint32_t goal);
+bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk);
 /* Fills in the chunk's state for the lease machine; `exclude` servers are left out. A chunk that
  * has only parts gets no replicas and a goal of 0. */
 void service_lease_chunk(const struct service *service, const struct chunk *chunk,
@@ -26,7 +25,7 @@ void service_lease_chunk(const struct service *service, const struct chunk *chun
                          struct lease_chunk *ret_chunk);
 /* True if leases should avoid this server where possible. */
 bool service_lease_shuns(const struct registry_server *server);
-uint32_t service_least_members(const struct service *service, uint32_t goal);
+uint32_t service_least_members(const struct service *service, uint32_t copies);
 /* The safety margin at the end of a lease, which the holder does not use. */
 uint32_t service_margin_ms(const struct service *service);
 

@@ -91,8 +91,8 @@ static bool has_answer(const struct lease *lease, enum lease_reply wanted)
 static uint32_t members_needed(const struct lease_table *table, const struct lease *lease)
 {
     uint32_t needed = table->options.min_replicas;
-    if (lease->goal > 0 && lease->goal < needed) {
-        needed = lease->goal;
+    if (lease->copies > 0 && lease->copies < needed) {
+        needed = lease->copies;
     }
     return needed > 0 ? needed : 1;
 }
@@ -347,7 +347,7 @@ void lease_acked(struct lease_table *table, uint64_t handle, uint32_t version, e
 void lease_placed(struct lease_table *table, uint64_t handle, const uint16_t *members,
                   uint8_t count)
 {
-    assert(count <= GFS_GOAL_MAX);
+    assert(count <= LAYOUT_SERVERS_MAX);
     struct lease *lease = lease_find(table, handle);
     if (lease == NULL || lease->state != LEASE_GRANTING || lease->told) {
         return;
@@ -368,7 +368,7 @@ void lease_placed(struct lease_table *table, uint64_t handle, const uint16_t *me
 enum gfs_err lease_fresh(struct lease_table *table, uint64_t handle, const uint16_t *members,
                          uint8_t count, struct lease_waiter *waiter)
 {
-    assert(count > 0 && count <= GFS_GOAL_MAX && lease_find(table, handle) == NULL);
+    assert(count > 0 && count <= LAYOUT_SERVERS_MAX && lease_find(table, handle) == NULL);
     if (table->waiter_count >= table->options.waiters_max) {
         return GFS_ERR_BUSY;
     }
@@ -379,7 +379,7 @@ enum gfs_err lease_fresh(struct lease_table *table, uint64_t handle, const uint1
     lease->version = LEASE_VERSION_FIRST;
     lease->tried = LEASE_VERSION_FIRST;
     lease->fresh = true;
-    lease->goal = count; /* the caller accepted this many, so later rounds do too */
+    lease->copies = count; /* the caller accepted this many, so later rounds do too */
     lease->count = count;
     memcpy(lease->members, members, count * sizeof(members[0]));
     lease_add_waiter(table, lease, waiter);
@@ -421,7 +421,7 @@ static void set_round(struct lease *lease, const struct lease_chunk *chunk)
         lease->joins[i] = (chunk->join & 1u << i) != 0;
     }
     lease->least = chunk->least;
-    lease->goal = chunk->goal;
+    lease->copies = chunk->copies;
     lease->settle = false;
 }
 
@@ -429,8 +429,8 @@ static void set_round(struct lease *lease, const struct lease_chunk *chunk)
 static bool is_too_few(const struct lease_table *table, const struct lease_chunk *chunk)
 {
     uint32_t needed = table->options.min_replicas;
-    if (chunk->goal > 0 && chunk->goal < needed) {
-        needed = chunk->goal;
+    if (chunk->copies > 0 && chunk->copies < needed) {
+        needed = chunk->copies;
     }
     return chunk->count == 0 || chunk->count < needed;
 }
@@ -452,7 +452,7 @@ static bool will_cut(const struct lease *lease)
 enum gfs_err lease_ask(struct lease_table *table, const struct lease_chunk *chunk,
                        uint32_t failed_version, struct lease_waiter *waiter, uint64_t now_ms)
 {
-    assert(chunk->count <= GFS_GOAL_MAX);
+    assert(chunk->count <= LAYOUT_SERVERS_MAX);
     struct lease *lease = lease_find(table, chunk->handle);
     if (lease != NULL && is_usable(table, lease, chunk, failed_version, now_ms)) {
         answer_now(table, lease, waiter, now_ms);

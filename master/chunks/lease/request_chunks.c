@@ -49,7 +49,7 @@ static enum gfs_err fill_chunk(const struct chunk_viewer *viewer, const struct c
     info->handle = chunk->handle;
     info->version = chunk->version;
     info->length = chunk->length_bytes;
-    info->goal = chunk->goal;
+    info->goal = chunk_copies(chunk);
     info->cuts = chunk->cuts;
     info->family = chunk_family(viewer->map, chunk);
     info->codings = chunk_codings(viewer->map, chunk);

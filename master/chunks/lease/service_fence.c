@@ -146,8 +146,7 @@ static bool begin_round(struct service *service, const struct chunk *chunk)
 {
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
-    return !journal_full(service_journal(service)) &&
-           !service_awaits_replicas(service, &state, chunk->goal) &&
+    return !journal_full(service_journal(service)) && !service_awaits_replicas(service, &state) &&
            lease_settle(service_leases(service), &state, NULL) == GFS_OK;
 }
 

@@ -43,7 +43,7 @@ struct lazy_chunk {
     uint32_t shortest_bytes; /* of the replicas that were reported */
     bool is_certain;         /* shortest_bytes is on all replicas that count */
     uint8_t report_count;
-    uint16_t reporters[GFS_GOAL_MAX];
+    uint16_t reporters[LAYOUT_SERVERS_MAX];
 };
 
 struct service_lazy {
@@ -237,14 +237,15 @@ void service_lazy_note_report(struct service *service, const struct chunk *chunk
     if (entry->report_count == 0 || length_bytes < entry->shortest_bytes) {
         entry->shortest_bytes = length_bytes;
     }
-    bool is_new = entry->report_count < GFS_GOAL_MAX;
+    bool is_new = entry->report_count < LAYOUT_SERVERS_MAX;
     for (uint8_t i = 0; i < entry->report_count; i++) {
         is_new = is_new && entry->reporters[i] != slot;
     }
     if (is_new) {
         entry->reporters[entry->report_count++] = slot;
     }
-    entry->is_certain = entry->report_count >= chunk->goal || length_bytes <= chunk->length_bytes;
+    entry->is_certain =
+        entry->report_count >= chunk_copies(chunk) || length_bytes <= chunk->length_bytes;
 }
 
 void service_lazy_note_round(struct service *service, uint64_t handle, uint32_t version,

@@ -194,9 +194,9 @@ static void do_set_version(struct service *service, const struct lease_effect *e
 static void do_grant(struct service *service, const struct lease_effect *effect)
 {
     Gfs__GrantLeaseRequest msg = GFS__GRANT_LEASE_REQUEST__INIT;
-    char *addrs[GFS_GOAL_MAX], *hosts[GFS_GOAL_MAX];
-    ProtobufCBinaryData ids[GFS_GOAL_MAX], tokens[GFS_GOAL_MAX];
-    uint8_t rooms[GFS_GOAL_MAX][TOKEN_BYTES];
+    char *addrs[LAYOUT_SERVERS_MAX], *hosts[LAYOUT_SERVERS_MAX];
+    ProtobufCBinaryData ids[LAYOUT_SERVERS_MAX], tokens[LAYOUT_SERVERS_MAX];
+    uint8_t rooms[LAYOUT_SERVERS_MAX][TOKEN_BYTES];
     const struct registry_server *primary = registry_get(service_registry(service), effect->slot);
     const struct lease_grant *grant = &effect->grant;
     for (uint8_t i = 1; i < grant->count; i++) {
@@ -342,7 +342,7 @@ static void do_place(struct service *service, const struct lease_effect *effect)
     }
     const struct spread_policy policy = service_spread_policy(service, chunk);
     struct placement_want want = {
-        .goal = chunk->goal < GFS_GOAL_MAX ? chunk->goal : GFS_GOAL_MAX,
+        .copies = chunk_copies(chunk),
         .least = (uint32_t)service_options(service)->min_replicas,
         .label = policy.label,
         .racks = policy.racks,
@@ -350,7 +350,7 @@ static void do_place(struct service *service, const struct lease_effect *effect)
         .exclude_count = 1,
     };
     registry_doubt(service_registry(service), effect->slot);
-    uint16_t slots[GFS_GOAL_MAX];
+    uint16_t slots[LAYOUT_SERVERS_MAX];
     size_t count =
         placement_choose(service_registry(service), &want, service_random(service), slots);
     lease_placed(service_leases(service), effect->grant.handle, slots, (uint8_t)count);
@@ -398,7 +398,7 @@ struct fresh {
     struct service *service;
     uint64_t handle;
     uint8_t count;
-    uint16_t members[GFS_GOAL_MAX];
+    uint16_t members[LAYOUT_SERVERS_MAX];
     struct journal_wait wait;
 };
 
@@ -409,7 +409,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     uint32_t copies = service_copies(service, inode);
     uint32_t needed = service_least_members(service, copies);
     struct placement_want want = {
-        .goal = copies < GFS_GOAL_MAX ? copies : GFS_GOAL_MAX,
+        .copies = copies < LAYOUT_SERVERS_MAX ? copies : LAYOUT_SERVERS_MAX,
         .least = needed,
         .label = ns_label(service_ns(service), inode),
         .racks = ns_placement(service_ns(service), inode).racks,

@@ -36,10 +36,10 @@ bool service_lease_shuns(const struct registry_server *server)
     return fitness_of(server) != LEASE_FIT;
 }
 
-uint32_t service_least_members(const struct service *service, uint32_t goal)
+uint32_t service_least_members(const struct service *service, uint32_t copies)
 {
     uint32_t least = (uint32_t)service_options(service)->min_replicas;
-    return least < goal ? least : goal;
+    return least < copies ? least : copies;
 }
 
 void service_lease_chunk(const struct service *service, const struct chunk *chunk,
@@ -55,12 +55,12 @@ void service_lease_chunk(const struct service *service, const struct chunk *chun
     if (!chunk_has_replicas(map, chunk)) {
         return;
     }
-    ret_chunk->goal = chunk->goal < GFS_GOAL_MAX ? (uint8_t)chunk->goal : GFS_GOAL_MAX;
+    ret_chunk->copies = (uint8_t)chunk_copies(chunk);
     /* Best servers first: the first becomes the primary. */
     for (enum lease_fitness fitness = LEASE_FIT; fitness <= LEASE_UNFIT; fitness++) {
-        uint32_t enough = fitness == LEASE_UNFIT ? service_least_members(service, ret_chunk->goal)
-                          : fitness == LEASE_LEAVING ? ret_chunk->goal
-                                                     : GFS_GOAL_MAX;
+        uint32_t enough = fitness == LEASE_UNFIT ? service_least_members(service, ret_chunk->copies)
+                          : fitness == LEASE_LEAVING ? ret_chunk->copies
+                                                     : LAYOUT_SERVERS_MAX;
         for (uint32_t i = 0; i < chunk->location_count && ret_chunk->count < enough; i++) {
             struct chunk_location location = chunk_location(map, chunk, i);
             const struct registry_server *server =
@@ -81,10 +81,9 @@ uint32_t service_margin_ms(const struct service *service)
     return (uint32_t)(margin_ms < lease_ms / 2 ? margin_ms : lease_ms / 2);
 }
 
-bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk,
-                             uint32_t goal)
+bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk)
 {
-    return chunk->goal > 0 && chunk->count < goal && service_is_starting(service) &&
+    return chunk->count < chunk->copies && service_is_starting(service) &&
            !lease_is_live(service_leases(service), chunk->handle) &&
            service_awaits_reports(service);
 }

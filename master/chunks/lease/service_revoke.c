@@ -168,7 +168,7 @@ static void revoke_chunk(struct service_revocation *revocation, const struct chu
         }
     }
     /* Or on a server that has not reported, or has gone down, which leaves the chunk in doubt. */
-    if (chunk->doubted || (is_young(service) && chunk->location_count < chunk->goal &&
+    if (chunk->doubted || (is_young(service) && chunk->location_count < chunk_copies(chunk) &&
                            service_is_somebody_unheard(service))) {
         revoke_at(revocation, chunk, SERVICE_NO_SLOT, 0);
     }
@@ -210,12 +210,12 @@ bool service_revoke_range_awaits_reports(const struct service *service, const st
         }
         struct lease_chunk state;
         service_lease_chunk(service, chunk, NULL, 0, &state);
-        if (is_starting && service_awaits_replicas(service, &state, chunk->goal)) {
+        if (is_starting && service_awaits_replicas(service, &state)) {
             return true;
         }
         /* No round can fence its lease, so that must expire, or the replicas return. */
         if (has_lost_lease && chunk->doubted &&
-            state.count < MIN(chunk->goal, service_options(service)->min_replicas)) {
+            state.count < MIN(chunk_copies(chunk), service_options(service)->min_replicas)) {
             return true;
         }
     }

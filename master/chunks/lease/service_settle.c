@@ -91,7 +91,7 @@ static void fill_chunk(const struct service *service, const struct chunk *chunk,
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     service_lease_chunk(service, chunk, NULL, 0, ret_chunk);
-    for (uint32_t i = 0; i < chunk->location_count && ret_chunk->count < GFS_GOAL_MAX; i++) {
+    for (uint32_t i = 0; i < chunk->location_count && ret_chunk->count < LAYOUT_SERVERS_MAX; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if (location.state == CHUNK_LOCATION_CORRUPT &&
             registry_is_up(service_registry(service), location.server)) {
@@ -106,7 +106,7 @@ static bool misses_somebody(const struct service *service, const struct chunk *c
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint64_t now_ms = loop_now_ms();
-    if (awaited && chunk_count_locations(map, chunk, CHUNK_LOCATION_OK) < chunk->goal) {
+    if (awaited && chunk_count_locations(map, chunk, CHUNK_LOCATION_OK) < chunk_copies(chunk)) {
         return true;
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
@@ -152,7 +152,7 @@ static bool settle_chunk(struct service *service, struct service_settle *settle,
     }
     fill_chunk(service, chunk, &state);
     if (state.count == 0 || state.bad == (1u << state.count) - 1u ||
-        service_awaits_replicas(service, &state, chunk->goal)) {
+        service_awaits_replicas(service, &state)) {
         return false;
     }
     enum gfs_err err =

@@ -53,7 +53,7 @@ struct chunk {
     uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED; stays set in any file */
     uint32_t extended : 1;    /* it has a struct extension: it was copied or coded */
     uint32_t size_shift : 4;  /* log2 of the chunk size, minus CHUNK_SIZE_SHIFT_MIN */
-    uint32_t goal : 5;        /* of its replicas, if it has any: see chunk_layout */
+    uint32_t copies : 5;      /* read it with chunk_copies or chunk_layout */
     /* Slab reference of the inode that holds it, 0: not known. Known as long as only the file it
      * was made for has held it, and again after ns_chunk_claim. Released: next in queue.
      * Of a part: its stripe set. */
@@ -150,6 +150,13 @@ struct stripe_set {
     struct code code;
     uint16_t hole_blocks; /* as in struct layout */
 };
+
+/* The replicas that it is to have while it has any: for a chunk with parts, those of its overlay.
+ */
+static inline uint32_t chunk_copies(const struct chunk *chunk)
+{
+    return chunk->copies;
+}
 
 struct layout chunk_layout(const struct chunkmap *map, const struct chunk *chunk);
 /* False: it has only parts, and a replica with its handle is of no use. */

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #define KEEPERS_OF_ITEM   3u
-#define KEEPERS_ITEMS_MAX ((GFS_GOAL_MAX + KEEPERS_OF_ITEM - 1) / KEEPERS_OF_ITEM)
+#define KEEPERS_ITEMS_MAX ((LAYOUT_SERVERS_MAX + KEEPERS_OF_ITEM - 1) / KEEPERS_OF_ITEM)
 
 /* A chunk with more keepers than fit has several items. */
 struct keepers_item {
@@ -55,7 +55,7 @@ static uint32_t find(const struct keepers *keepers, uint64_t handle, uint32_t af
 
 void keepers_set(struct keepers *keepers, uint64_t handle, const uint32_t *hosts, size_t count)
 {
-    assert(count <= GFS_GOAL_MAX);
+    assert(count <= LAYOUT_SERVERS_MAX);
     uint32_t ref;
     while ((ref = find(keepers, handle, 0)) != 0) {
         index_remove(&keepers->by_handle, index_mix_number(keepers->seed, handle), ref);
@@ -72,7 +72,8 @@ void keepers_set(struct keepers *keepers, uint64_t handle, const uint32_t *hosts
     }
 }
 
-size_t keepers_get(const struct keepers *keepers, uint64_t handle, uint32_t ret_hosts[GFS_GOAL_MAX])
+size_t keepers_get(const struct keepers *keepers, uint64_t handle,
+                   uint32_t ret_hosts[LAYOUT_SERVERS_MAX])
 {
     size_t count = 0;
     for (uint32_t ref = find(keepers, handle, 0); ref != 0; ref = find(keepers, handle, ref)) {
@@ -86,7 +87,7 @@ size_t keepers_get(const struct keepers *keepers, uint64_t handle, uint32_t ret_
 
 bool keepers_exclude(const struct keepers *keepers, uint64_t handle, uint32_t host)
 {
-    uint32_t hosts[GFS_GOAL_MAX];
+    uint32_t hosts[LAYOUT_SERVERS_MAX];
     size_t count = host != 0 ? keepers_get(keepers, handle, hosts) : 0;
     for (size_t i = 0; i < count; i++) {
         if (hosts[i] == host) {

@@ -30,7 +30,7 @@ enum gfs_err keepers_reserve(struct keepers *keepers) GFS_MUST_CHECK;
 void keepers_set(struct keepers *keepers, uint64_t handle, const uint32_t *hosts, size_t count);
 /* In any order; returns how many. */
 size_t keepers_get(const struct keepers *keepers, uint64_t handle,
-                   uint32_t ret_hosts[GFS_GOAL_MAX]);
+                   uint32_t ret_hosts[LAYOUT_SERVERS_MAX]);
 /* True if the chunk has keepers and this host is not one. Always false for host 0. */
 bool keepers_exclude(const struct keepers *keepers, uint64_t handle, uint32_t host);
 uint64_t keepers_memory_bytes(const struct keepers *keepers);

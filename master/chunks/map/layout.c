@@ -62,11 +62,11 @@ struct layout chunk_layout(const struct chunkmap *map, const struct chunk *chunk
 {
     const struct extension *extension = extension_of(map, chunk);
     if (extension == NULL || extension->stripe_set == 0) {
-        return (struct layout){.replicas = chunk->goal};
+        return (struct layout){.replicas = chunk_copies(chunk)};
     }
     const struct stripe_set *set = slab_at(&map->stripe_sets, extension->stripe_set);
     return (struct layout){
-        .replicas = extension->has_overlay ? chunk->goal : 0,
+        .replicas = extension->has_overlay ? chunk_copies(chunk) : 0,
         .first_part = set->first_part,
         .striping = {.code = set->code,
                      .length_bytes = set->length_bytes,
@@ -106,7 +106,7 @@ struct chunk *chunkmap_add_part(struct chunkmap *map, uint64_t handle)
 {
     struct chunk *part = chunkmap_add(map, handle);
     part->size_shift = CHUNK_SIZE_SHIFT_PART;
-    part->goal = 1;
+    part->copies = 1;
     return part;
 }
 

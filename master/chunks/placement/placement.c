@@ -137,24 +137,24 @@ static size_t choose(const struct registry *registry, const struct placement_wan
             part_placement_has_racks(registry, want->code, spread_strict_label(want->label));
         allowed.refused = PART_BARRED | (has_racks ? PART_RACK_LIMIT : 0);
     }
-    while (count < want->goal && choose_one(registry, want, &allowed, random_state, ret_slots,
-                                            count, &ret_slots[count])) {
+    while (count < want->copies && choose_one(registry, want, &allowed, random_state, ret_slots,
+                                              count, &ret_slots[count])) {
         count++;
     }
     return is_safe(registry, want, ret_slots, count) ? count : 0;
 }
 
 size_t placement_choose(const struct registry *registry, const struct placement_want *want,
-                        uint64_t *random_state, uint16_t ret_slots[GFS_GOAL_MAX])
+                        uint64_t *random_state, uint16_t ret_slots[LAYOUT_SERVERS_MAX])
 {
     static const struct placement_from good = {0}, slow = {.slow = true},
                                        any = {.slow = true, .doubtful = true};
-    assert(want->goal <= GFS_GOAL_MAX);
+    assert(want->copies <= LAYOUT_SERVERS_MAX);
     size_t count = choose(registry, want, &good, random_state, ret_slots);
-    if (count < want->goal && count < want->least) {
+    if (count < want->copies && count < want->least) {
         count = choose(registry, want, &slow, random_state, ret_slots);
     }
-    if (count == 0 || (count < want->goal && count < want->least)) {
+    if (count == 0 || (count < want->copies && count < want->least)) {
         count = choose(registry, want, &any, random_state, ret_slots);
     }
     return count;

@@ -18,13 +18,14 @@
 
 #include "common/coding/coding.h"
 #include "master/cluster/servers/servers.h"
+#include "master/core/tables/tables.h"
 #include "safety.h"
 
 struct placement_want {
-    uint32_t goal;  /* at most GFS_GOAL_MAX */
-    uint32_t least; /* with fewer the chunk cannot be written: slow servers are taken too */
-    uint64_t label; /* 0: any server will do */
-    uint32_t racks; /* as in struct spread_policy */
+    uint32_t copies; /* at most LAYOUT_SERVERS_MAX */
+    uint32_t least;  /* with fewer the chunk cannot be written: slow servers are taken too */
+    uint64_t label;  /* 0: any server will do */
+    uint32_t racks;  /* as in struct spread_policy */
     const uint16_t *exclude; /* slots */
     size_t exclude_count;
     /* Not zeroed: the servers are for the parts of this code. They keep to the limits of
@@ -44,7 +45,7 @@ bool placement_has_space(const struct registry_server *server, const struct plac
 /* Writes up to want->goal slots, no two alike; the first one is to be the primary. Returns how
  * many: fewer than the goal when there are fewer servers up, writable and not excluded. */
 size_t placement_choose(const struct registry *registry, const struct placement_want *want,
-                        uint64_t *random_state, uint16_t ret_slots[GFS_GOAL_MAX]);
+                        uint64_t *random_state, uint16_t ret_slots[LAYOUT_SERVERS_MAX]);
 /* Remembers that a chunk was placed there. */
 void placement_note(struct registry *registry, uint16_t slot);
 /* splitmix64; state may start at any value. */

@@ -11,7 +11,7 @@ bool service_keepers_reserve(struct service *service)
 void service_keepers_set(struct service *service, struct chunk *chunk, const uint16_t *slots,
                          size_t count)
 {
-    uint32_t hosts[GFS_GOAL_MAX];
+    uint32_t hosts[LAYOUT_SERVERS_MAX];
     if (service_parts(service)->mint == NULL || count == 0) {
         return;
     }
@@ -26,12 +26,12 @@ void service_keepers_set(struct service *service, struct chunk *chunk, const uin
 
 void service_keepers_begin(struct service *service, struct chunk *chunk)
 {
-    uint16_t slots[GFS_GOAL_MAX];
+    uint16_t slots[LAYOUT_SERVERS_MAX];
     size_t count = 0;
     if (service_parts(service)->mint == NULL || !service_keepers_reserve(service)) {
         return;
     }
-    for (uint32_t i = 0; i < chunk->location_count && count < GFS_GOAL_MAX; i++) {
+    for (uint32_t i = 0; i < chunk->location_count && count < LAYOUT_SERVERS_MAX; i++) {
         struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
         if (location.state == CHUNK_LOCATION_OK) {
             slots[count++] = location.server;
@@ -43,10 +43,10 @@ void service_keepers_begin(struct service *service, struct chunk *chunk)
 void service_keepers_adopt(struct service *service, struct chunk *chunk)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
-    uint32_t hosts[GFS_GOAL_MAX];
+    uint32_t hosts[LAYOUT_SERVERS_MAX];
     if (service_parts(service)->mint == NULL ||
         keepers_get(&map->keepers, chunk->handle, hosts) > 0 ||
-        chunk_count_locations(map, chunk, CHUNK_LOCATION_OK) < chunk->goal ||
+        chunk_count_locations(map, chunk, CHUNK_LOCATION_OK) < chunk_copies(chunk) ||
         ns_origin(service_ns(service))->keeps_unknown || journal_full(service_journal(service))) {
         return;
     }

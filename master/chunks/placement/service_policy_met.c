@@ -88,7 +88,7 @@ uint32_t service_copies(const struct service *service, const struct inode *inode
 void service_raise_goal(struct service *service, const struct inode *file, struct chunk *chunk)
 {
     uint32_t copies = service_copies(service, file);
-    if (chunk->goal < copies) {
+    if (chunk_copies(chunk) < copies) {
         /* If memory runs out, the walk of conversion raises it. */
         enum gfs_err err =
             ns_chunk_set_goal(service_ns(service), chunk, copies, service_changes(service));

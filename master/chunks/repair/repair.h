@@ -84,7 +84,7 @@ struct repair_limits {
 };
 
 /* More servers than a chunk has replicas, so one of a full sample always lacks the chunk. */
-#define REPAIR_SAMPLE_MAX (GFS_GOAL_MAX + 1u)
+#define REPAIR_SAMPLE_MAX (LAYOUT_SERVERS_MAX + 1u)
 struct repair_sample {
     uint16_t count;
     uint16_t slots[REPAIR_SAMPLE_MAX];

@@ -58,9 +58,9 @@ void repair_health(const struct repair_view *view, const struct chunk *chunk,
     bool has_data = !chunk_released(chunk) && chunk->length_bytes > 0;
     bool needs_replicas = has_data && has_replicas;
     ret_health->lost = needs_replicas && ret_health->good.count == 0;
-    ret_health->under = needs_replicas && ret_health->good.count < chunk->goal;
+    ret_health->under = needs_replicas && ret_health->good.count < chunk_copies(chunk);
     ret_health->on_one_machine =
-        needs_replicas && !ret_health->lost && chunk->goal > 1 && one_machine;
+        needs_replicas && !ret_health->lost && chunk_copies(chunk) > 1 && one_machine;
 
     const struct repair_parts *parts = &ret_health->parts;
     repair_count_parts(view, chunk, &ret_health->parts);
@@ -130,8 +130,8 @@ enum repair_misplaced repair_misplaced(const struct repair_view *view, const str
         return repair_part_misplaced(view, chunk, health);
     }
     const struct spread *spread = &health->staying;
-    uint32_t wanted = spread->count < chunk->goal ? spread->count : chunk->goal;
-    if (wanted >= GFS_GOAL_MAX) {
+    uint32_t wanted = spread->count < chunk_copies(chunk) ? spread->count : chunk_copies(chunk);
+    if (wanted >= LAYOUT_SERVERS_MAX) {
         return REPAIR_WELL_PLACED; /* a move needs one replica more than a lease can have */
     }
     const struct spread_policy policy = repair_policy_of(view, chunk);

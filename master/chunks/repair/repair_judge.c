@@ -112,7 +112,7 @@ static enum repair_class class_of_hot(const struct repair_view *view, const stru
     }
     const struct repair_health *health = &verdict->health;
     uint32_t servers = repair_pool_of(view, chunk->encrypted ? LABEL_ENCRYPTED : 0)->writable;
-    uint32_t most = servers < GFS_GOAL_MAX - 1 ? servers : GFS_GOAL_MAX - 1;
+    uint32_t most = servers < LAYOUT_SERVERS_MAX - 1 ? servers : LAYOUT_SERVERS_MAX - 1;
     uint32_t wanted = verdict->wanted + extra < most ? verdict->wanted + extra : most;
     if (wanted <= verdict->wanted) {
         return cls;
@@ -135,8 +135,9 @@ void repair_judge(const struct repair_view *view, const struct chunk *chunk,
     if (chunk_released(chunk)) {
         return;
     }
-    uint32_t replicas = chunk->extended ? chunk_layout(view->map, chunk).replicas : chunk->goal;
-    ret_verdict->wanted = replicas < GFS_GOAL_MAX ? replicas : GFS_GOAL_MAX;
+    uint32_t replicas =
+        chunk->extended ? chunk_layout(view->map, chunk).replicas : chunk_copies(chunk);
+    ret_verdict->wanted = replicas < LAYOUT_SERVERS_MAX ? replicas : LAYOUT_SERVERS_MAX;
     uint32_t useless = health->replicas[CHUNK_LOCATION_STALE] +
                        health->replicas[CHUNK_LOCATION_CORRUPT] +
                        health->replicas[CHUNK_LOCATION_INCOMING];

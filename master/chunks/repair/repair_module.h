@@ -52,6 +52,6 @@ struct coded_space {
     int64_t saved_bytes;
 };
 struct coded_space service_coded_space(const struct layout *layout, uint32_t length_bytes,
-                                       uint32_t goal, uint32_t sharers);
+                                       uint32_t copies, uint32_t sharers);
 
 #endif

@@ -59,7 +59,7 @@ struct step {
     size_t digest_bytes; /* of each answer */
     uint32_t pending;
     struct compare_answer *answers;
-    struct hash_call calls[GFS_GOAL_MAX];
+    struct hash_call calls[LAYOUT_SERVERS_MAX];
 };
 
 static bool is_background(const struct op *op)
@@ -131,7 +131,7 @@ static void job_begin(const struct service *service, struct job *job, const stru
     if (chunk->length_bytes == 0) {
         return;
     }
-    for (uint32_t i = 0; i < chunk->location_count && compare->count < GFS_GOAL_MAX; i++) {
+    for (uint32_t i = 0; i < chunk->location_count && compare->count < LAYOUT_SERVERS_MAX; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if (location.state == CHUNK_LOCATION_OK) {
             bool is_up = registry_is_up(service_registry(service), location.server);
@@ -140,7 +140,7 @@ static void job_begin(const struct service *service, struct job *job, const stru
     }
     compare->lacks_replica =
         compare->count == 0 ||
-        (compare->count < chunk->goal && has_unreported_server(service_registry(service)));
+        (compare->count < chunk_copies(chunk) && has_unreported_server(service_registry(service)));
 }
 
 static bool job_is_valid(const struct service *service, const struct job *job,
@@ -172,8 +172,9 @@ static bool job_is_valid(const struct service *service, const struct job *job,
 static void fill_replicas(const struct step *step)
 {
     const struct compare *compare = &step->job->compare;
-    Gfs__ComparedReplica **list = op_alloc(step->op, GFS_GOAL_MAX, sizeof(Gfs__ComparedReplica *));
-    Gfs__ComparedReplica *items = op_alloc(step->op, GFS_GOAL_MAX, sizeof(*items));
+    Gfs__ComparedReplica **list =
+        op_alloc(step->op, LAYOUT_SERVERS_MAX, sizeof(Gfs__ComparedReplica *));
+    Gfs__ComparedReplica *items = op_alloc(step->op, LAYOUT_SERVERS_MAX, sizeof(*items));
     for (uint8_t i = 0; list != NULL && items != NULL && i < compare->count; i++) {
         const char *addr = addr_of(step->op->service, &compare->replicas[i]);
         gfs__compared_replica__init(&items[i]);

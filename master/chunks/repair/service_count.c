@@ -32,7 +32,7 @@ void service_count_outdate(struct service *service)
 }
 
 struct coded_space service_coded_space(const struct layout *layout, uint32_t length_bytes,
-                                       uint32_t goal, uint32_t sharers)
+                                       uint32_t copies, uint32_t sharers)
 {
     const struct striping *striping = &layout->striping;
     uint64_t hole_bytes =
@@ -41,7 +41,8 @@ struct coded_space service_coded_space(const struct layout *layout, uint32_t len
         (uint64_t)layout->replicas * striping_replica_bytes(striping, length_bytes) +
         code_stored_bytes(striping->code, striping->length_bytes - (uint32_t)hole_bytes) / sharers;
     uint64_t data_bytes = length_bytes - MIN(hole_bytes, length_bytes);
-    return (struct coded_space){stored_bytes, (int64_t)(goal * data_bytes) - (int64_t)stored_bytes};
+    return (struct coded_space){stored_bytes,
+                                (int64_t)(copies * data_bytes) - (int64_t)stored_bytes};
 }
 
 static void count_coded(const struct chunkmap *map, const struct chunk *chunk,
@@ -53,7 +54,7 @@ static void count_coded(const struct chunkmap *map, const struct chunk *chunk,
     }
     const struct layout layout = chunk_layout(map, chunk);
     const struct coded_space space =
-        service_coded_space(&layout, chunk->length_bytes, chunk->goal, set->references);
+        service_coded_space(&layout, chunk->length_bytes, chunk_copies(chunk), set->references);
     counts->coded_chunks++;
     counts->overlay_chunks += layout.striping.has_overlay;
     counts->stored_bytes += space.stored_bytes;
@@ -68,7 +69,8 @@ static bool is_fragile(const struct repair_view *view, const struct chunk *chunk
     if (!health->under || health->lost) {
         return false;
     }
-    uint32_t wanted = health->parts.code.data != 0 ? code_parts(health->parts.code) : chunk->goal;
+    uint32_t wanted =
+        health->parts.code.data != 0 ? code_parts(health->parts.code) : chunk_copies(chunk);
     return wanted <= registry_known_count(view->registry) &&
            repair_safety(view, chunk, health).machines <= 1;
 }

@@ -354,7 +354,7 @@ static enum gfs_err begin_join(struct service *service, const struct repair_effe
         return GFS_ERR_STALE_HANDLE;
     }
     service_lease_chunk(service, chunk, &effect->target, 1, &state);
-    if ((state.count == 0 && !effect->rebuilt) || state.count == GFS_GOAL_MAX) {
+    if ((state.count == 0 && !effect->rebuilt) || state.count == LAYOUT_SERVERS_MAX) {
         return GFS_ERR_NO_REPLICA;
     }
     state.least = effect->strict ? state.count + 1 : 0;
@@ -404,7 +404,7 @@ static enum gfs_err begin_trim(struct service *service, const struct repair_effe
         return GFS_ERR_STALE_HANDLE;
     }
     service_lease_chunk(service, chunk, &effect->target, 1, &state);
-    if (state.count == 0 || state.count < state.goal) {
+    if (state.count == 0 || state.count < state.copies) {
         return GFS_ERR_NO_REPLICA;
     }
     state.least = state.count; /* one that does not answer may be the only one on its machine */

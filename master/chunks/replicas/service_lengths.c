@@ -25,7 +25,7 @@ struct service_length {
     uint32_t shortest_bytes;
     uint16_t cuts;
     uint16_t count;
-    uint16_t slots[GFS_GOAL_MAX]; /* the servers that have reported it */
+    uint16_t slots[LAYOUT_SERVERS_MAX]; /* the servers that have reported it */
     UT_hash_handle hh;
 };
 
@@ -84,7 +84,7 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
     if (length->count == 0 || state->length < length->shortest_bytes) {
         length->shortest_bytes = state->length;
     }
-    bool is_new = length->count < GFS_GOAL_MAX;
+    bool is_new = length->count < LAYOUT_SERVERS_MAX;
     for (uint16_t i = 0; i < length->count; i++) {
         is_new = is_new && length->slots[i] != slot;
     }
@@ -114,7 +114,7 @@ static bool decide(struct service *service, const struct service_length *length,
         length->shortest_bytes <= chunk->length_bytes) {
         return true;
     }
-    if (length->count < chunk->goal && awaited) {
+    if (length->count < chunk_copies(chunk) && awaited) {
         return false;
     }
     /* A good replica that was not counted was no longer than the chunk. A round since the reports

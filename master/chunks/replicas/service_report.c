@@ -94,8 +94,8 @@ void service_delete_replica(struct service *service, struct chunk *chunk, uint16
 /* A stale replica is of no use once there are as many good ones as there should be. */
 static void judge_stale(struct service *service, struct chunk *chunk, uint16_t slot)
 {
-    if (service_good_replicas(service, chunk, slot) >= chunk->goal && service_may_delete(service) &&
-        !ns_origin(service_ns(service))->keeps_unknown &&
+    if (service_good_replicas(service, chunk, slot) >= chunk_copies(chunk) &&
+        service_may_delete(service) && !ns_origin(service_ns(service))->keeps_unknown &&
         !lease_is_live(service_leases(service), chunk->handle)) {
         service_delete_replica(service, chunk, slot);
     } else {

@@ -165,7 +165,7 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
-    if (service_awaits_replicas(service, &state, chunk->goal)) {
+    if (service_awaits_replicas(service, &state)) {
         return GFS_ERR_STARTING;
     }
     if (state.count == 0) {

@@ -20,7 +20,7 @@
 struct asker {
     uint32_t tries;
     uint8_t exclude_count; /* servers that failed the caller */
-    uint16_t exclude[GFS_GOAL_MAX];
+    uint16_t exclude[LAYOUT_SERVERS_MAX];
     bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
     uint32_t write_offset, write_bytes;  /* likewise */
 };
@@ -101,7 +101,7 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
         count += is_awaited && location.state == CHUNK_LOCATION_OK && !server->forgotten &&
                  !server->load.read_only;
     }
-    return count >= chunk->goal || count >= service_options(service)->min_replicas;
+    return count >= chunk_copies(chunk) || count >= service_options(service)->min_replicas;
 }
 
 /* No usable replica: wait for reports, replace an empty chunk, or try the excluded servers. */
@@ -278,7 +278,7 @@ static void ask(struct op *op, uint32_t failed_version)
     op->handle = chunk->handle;
     struct lease_chunk state;
     service_lease_chunk(service, chunk, asker_of(op)->exclude, asker_of(op)->exclude_count, &state);
-    if (service_awaits_replicas(service, &state, chunk->goal)) {
+    if (service_awaits_replicas(service, &state)) {
         fail_lease(op, GFS_ERR_STARTING);
         return;
     }
@@ -353,7 +353,7 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
                                    .may_be_shared = msg->may_be_shared,
                                    .write_offset = msg->write_offset,
                                    .write_bytes = msg->write_length};
-    for (size_t i = 0; i < msg->n_failed && asker_of(op)->exclude_count < GFS_GOAL_MAX; i++) {
+    for (size_t i = 0; i < msg->n_failed && asker_of(op)->exclude_count < LAYOUT_SERVERS_MAX; i++) {
         const struct registry_server *server =
             msg->failed[i].len == GFS_UUID_BYTES
                 ? registry_find(service_registry(service), msg->failed[i].data)

@@ -28,7 +28,7 @@ struct spare {
 
 /* What the CREATE requests of one pool have in common. ns_create checks what a directory adds. */
 struct spare_kind {
-    uint32_t goal, chunk_size_bytes, mode, uid, gid, scope, encrypted;
+    uint32_t copies, chunk_size_bytes, mode, uid, gid, scope, encrypted;
 };
 
 struct spare_pool {
@@ -148,7 +148,7 @@ static bool oldest_is_fit(const struct service *service, const struct spare_pool
             return false;
         }
     }
-    return grant.count >= MIN(chunk->goal, service_registry(service)->up_count);
+    return grant.count >= MIN(chunk_copies(chunk), service_registry(service)->up_count);
 }
 
 static bool make_one(struct service *service, struct spare_pool *pool, const struct ns_resolved *at,

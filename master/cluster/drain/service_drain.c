@@ -32,7 +32,7 @@ static bool is_to_move(const struct service *service, const struct lease_grant *
                        const struct lease_chunk *state)
 {
     uint32_t least = (uint32_t)service_options(service)->min_replicas;
-    if (state->count == 0 || state->count < (least < state->goal ? least : state->goal)) {
+    if (state->count == 0 || state->count < (least < state->copies ? least : state->copies)) {
         return false;
     }
     if (state->replicas[0] != grant->members[0] &&
@@ -176,7 +176,8 @@ static bool is_blocked(struct service *service, const struct repair_view *view,
 {
     struct repair_health health;
     repair_health(view, chunk, &health);
-    uint32_t missing = health.staying.count < chunk->goal ? chunk->goal - health.staying.count : 0;
+    uint32_t missing =
+        health.staying.count < chunk_copies(chunk) ? chunk_copies(chunk) - health.staying.count : 0;
     return repair_outlook(view, chunk, &health, missing, &module_drain(service)->shortages)
                .shortage != SHORTAGE_NONE;
 }

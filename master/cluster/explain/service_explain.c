@@ -21,7 +21,7 @@ static struct explain_health judge_replicas(const struct repair_view *view,
 {
     struct spread_score score = spread_score(&health->good, 0, NULL, NULL);
     struct explain_health judged = {
-        .wanted = chunk->goal,
+        .wanted = chunk_copies(chunk),
         .good = health->good.count,
         .racks = score.racks,
         .machines = score.machines,
@@ -30,7 +30,7 @@ static struct explain_health judge_replicas(const struct repair_view *view,
     if (chunk->length_bytes == 0) {
         return judged;
     }
-    uint32_t most = chunk->goal + heat_extra_lately(view->heat, chunk->handle);
+    uint32_t most = chunk_copies(chunk) + heat_extra_lately(view->heat, chunk->handle);
     if (judged.good >= judged.wanted) {
         judged.misplaced = repair_misplaced(view, chunk, health);
     }

@@ -165,7 +165,7 @@ static void count_repair(struct whatif *whatif, const struct chunk *chunk,
     }
     if (chunk_has_replicas(map, chunk)) {
         uint32_t staying = then->staying.count;
-        uint32_t missing = staying < chunk->goal ? chunk->goal - staying : 0;
+        uint32_t missing = staying < chunk_copies(chunk) ? chunk_copies(chunk) - staying : 0;
         const struct layout layout = chunk_layout(map, chunk);
         whatif->reply->copy_bytes +=
             (uint64_t)missing * striping_replica_bytes(&layout.striping, chunk->length_bytes);
@@ -184,13 +184,13 @@ static void look(struct whatif *whatif, const struct chunk *chunk)
     }
     struct redundancy left = redundancy_of(whatif->then.map, chunk, &then);
     uint64_t needed = service_options(whatif->op->service)->min_replicas;
-    needed = needed < chunk->goal ? needed : chunk->goal;
+    needed = needed < chunk_copies(chunk) ? needed : chunk_copies(chunk);
     bool is_unavailable = chunk_has_replicas(whatif->then.map, chunk) && then.good.count < needed;
     bool is_endangered = redundancy_copies(left) == 1 && left.wanted > 1;
     reply->affected++;
     /* A layout that has one copy to spare may use it. */
     reply->at_risk += then.lost || (now.under && redundancy_copies(left) == 1) ||
-                      (is_unavailable && chunk->goal > needed);
+                      (is_unavailable && chunk_copies(chunk) > needed);
     if (then.lost) {
         reply->lost++;
         reply->lost_bytes += chunk->length_bytes;

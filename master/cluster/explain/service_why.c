@@ -162,12 +162,14 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
     } else if (found & 1U << GFS__CHECK_FOUND__FOUND_DIFFERENT) {
         why_verdict(why, "replicas differed at the last comparison: see gfsctl scrub --compare");
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_UNDER) {
-        why_verdict(why, "under-replicated: %u of %u replicas are good", health->good, chunk->goal);
+        why_verdict(why, "under-replicated: %u of %u replicas are good", health->good,
+                    chunk_copies(chunk));
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_CORRUPT) {
-        why_verdict(why, "a replica is corrupt; %u of %u are good", health->good, chunk->goal);
+        why_verdict(why, "a replica is corrupt; %u of %u are good", health->good,
+                    chunk_copies(chunk));
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_OVER) {
         why_verdict(why, "over-replicated: %u good replicas, %u are wanted", health->good,
-                    chunk->goal);
+                    chunk_copies(chunk));
     } else if (health->misplaced == REPAIR_MISPLACED_LABEL) {
         why_verdict(why, "replicas are on chunkservers without its label, %s",
                     service_chunk_label_word(service_ns(why->op->service), chunk));
@@ -177,8 +179,8 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
     } else if (health->misplaced == REPAIR_MISPLACED_RACKS) {
         why_verdict(why, "its replicas are on fewer racks (%u) than they could be", health->racks);
     } else {
-        why_verdict(why, "healthy: %u of %u %s good", health->good, chunk->goal,
-                    chunk->goal == 1 ? "replica is" : "replicas are");
+        why_verdict(why, "healthy: %u of %u %s good", health->good, chunk_copies(chunk),
+                    chunk_copies(chunk) == 1 ? "replica is" : "replicas are");
     }
 }
 
@@ -220,7 +222,7 @@ static void chunk_facts(struct why *why, const struct chunk *chunk)
     uint16_t primary;
     why_fact(why, "version", "%u", chunk->version);
     why_fact(why, "length", "%u", chunk->length_bytes);
-    why_fact(why, "goal", "%u", chunk->goal);
+    why_fact(why, "goal", "%u", chunk_copies(chunk));
     why_fact(why, "files", "%u", chunk->references);
     if (lease_holder(service_leases(service), chunk->handle, &version, &primary)) {
         why_fact(why, "lease", "version %u, its primary is %s", version,

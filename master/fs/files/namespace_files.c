@@ -48,7 +48,7 @@ struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t ch
 {
     struct chunk *chunk = chunkmap_add(&ns->chunkmap, handle);
     chunk->version = 1;
-    chunk->goal = file->goal;
+    chunk->copies = file->goal;
     chunk->encrypted = ns_label(ns, file) == LABEL_ENCRYPTED;
     chunk->size_shift = file->chunk_shift - CHUNK_SIZE_SHIFT_MIN;
     chunkmap_hold(&ns->chunkmap, chunk, inode_ref(ns, file));

@@ -80,7 +80,7 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
     Gfs__ChunkRecord record = GFS__CHUNK_RECORD__INIT;
     record.version = chunk->version;
     record.length = chunk->length_bytes;
-    record.goal = chunk->goal;
+    record.goal = chunk_copies(chunk);
     record.refcount = chunk->references;
     record.truncating = chunk->truncating;
     record.cut_loses = chunk->cut_loses;

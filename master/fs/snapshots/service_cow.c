@@ -57,7 +57,7 @@ struct service_cow {
     uint8_t tries;
     uint8_t count;
     uint8_t pending; /* calls */
-    struct cow_replica replicas[GFS_GOAL_MAX];
+    struct cow_replica replicas[LAYOUT_SERVERS_MAX];
     struct journal_wait wait;
     struct op *ops;
     uint32_t op_count;
@@ -202,7 +202,7 @@ static void copies_ended(struct service_cow *cow)
         return;
     }
     uint64_t least = service_options(service)->min_replicas;
-    least = least < chunk->goal ? least : chunk->goal;
+    least = least < chunk_copies(chunk) ? least : chunk_copies(chunk);
     if (good == 0 || good < least) {
         end_cow(cow, GFS_ERR_NO_REPLICA);
         return;
@@ -335,7 +335,7 @@ static bool wants_settling(const struct service *service, const struct chunk *ch
     uint32_t known =
         chunk_count_locations(ns_chunkmap(service_ns(service)), chunk, CHUNK_LOCATION_OK);
     return chunk->length_bytes == 0 || chunk->truncating || state->bad != 0 ||
-           state->count < known || state->count < chunk->goal;
+           state->count < known || state->count < chunk_copies(chunk);
 }
 
 static enum gfs_err settle_source(struct service_cow *cow, const struct lease_chunk *state)
@@ -358,7 +358,7 @@ static void cow_try(struct service_cow *cow)
     enum gfs_err err = GFS_OK;
     if (service_is_stopping(service)) {
         err = GFS_ERR_STOPPING;
-    } else if (service_awaits_replicas(service, &state, chunk->goal)) {
+    } else if (service_awaits_replicas(service, &state)) {
         err = GFS_ERR_STARTING;
     } else if (state.count == 0) {
         err = GFS_ERR_NO_REPLICA;

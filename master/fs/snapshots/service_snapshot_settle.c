@@ -69,7 +69,7 @@ static bool may_be_in_doubt(const struct service_snapshot *snapshot, const struc
         chunk->version >> LEASE_EPOCH_SHIFT >= module_lineage(service)->first_epoch) {
         return chunk->doubted;
     }
-    return service_good_replicas(service, chunk, SERVICE_NO_SLOT) < chunk->goal;
+    return service_good_replicas(service, chunk, SERVICE_NO_SLOT) < chunk_copies(chunk);
 }
 
 static bool wants_settling(const struct service_snapshot *snapshot, const struct chunk *chunk)
@@ -317,8 +317,7 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
     }
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
-    if (service_awaits_replicas(service, &state, chunk->goal) ||
-        journal_full(service_journal(service))) {
+    if (service_awaits_replicas(service, &state) || journal_full(service_journal(service))) {
         return GFS_ERR_BUSY;
     }
     if (state.count == 0 && is_empty(chunk)) {

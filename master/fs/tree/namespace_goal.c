@@ -33,7 +33,7 @@ enum gfs_err ns_chunk_set_goal(struct namespace *ns, struct chunk *chunk, uint32
 {
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES + RECORD_INODE_MAX_BYTES);
     if (err == GFS_OK) {
-        chunk->goal = goal;
+        chunk->copies = goal;
         record_put_chunk(ns, chunk, changes);
     }
     return err;
@@ -43,12 +43,12 @@ static bool goal_set_chunk(struct goal_slice *slice, const struct inode *inode, 
 {
     struct chunk *chunk = ns_chunk_at(slice->ns, inode, index);
     uint32_t goal = slice->change->goal;
-    if (chunk == NULL || chunk->goal == goal) {
+    if (chunk == NULL || chunk_copies(chunk) == goal) {
         return true;
     }
     /* Never lower the goal of a shared chunk: other files need it. A code may need it too, so
      * conversion lowers that. */
-    if (chunk->goal > goal &&
+    if (chunk_copies(chunk) > goal &&
         (chunk->references > 1 || ns_placement(slice->ns, inode).code != CODE_NUMBER_NONE)) {
         return true;
     }
