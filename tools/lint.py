@@ -20,6 +20,7 @@ import lint_new
 import log_events
 import planted
 import rooms
+import shape
 import suites
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -92,6 +93,11 @@ def check_cores():
 def check_rooms():
     """Rooms are entered by their doors, and nothing includes in a circle."""
     return rooms.check(ROOT, tracked(".c", ".h", ".tbl"))
+
+
+def check_shape():
+    """The master's features go through its core."""
+    return shape.check(ROOT, tracked(""))
 
 
 def functions(lines):
@@ -191,9 +197,9 @@ def check_links():
     return links.check(ROOT, tracked(".md")) + links.check_citations(ROOT, sources)
 
 
-CHECKS = [check_format, check_floors, check_cores, check_rooms, check_calls, check_sizes, check_unfinished,
-          check_scripts, check_release, check_suites, check_planted, check_links, check_cppcheck,
-          *lint_new.CHECKS]
+CHECKS = [check_format, check_floors, check_cores, check_rooms, check_shape, check_calls,
+          check_sizes, check_unfinished, check_scripts, check_release, check_suites, check_planted,
+          check_links, check_cppcheck, *lint_new.CHECKS]
 
 
 def main():

@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(ROOT, "tools"))
 
 import cores  # noqa: E402
 import rooms  # noqa: E402
+import shape  # noqa: E402
 import suites  # noqa: E402
 
 DOORS = ["master/a/a.h", "master/b/b.h", "master/a/one/one.h", "master/a/two/two.h"]
@@ -62,6 +63,50 @@ def test_io_in_a_core_is_found(folder, path, text, finding):
         out.write(text + "\n")
     found = cores.check(folder, [path])
     assert [finding in line for line in found] == ([True] if finding else [])
+
+
+def write(folder, files):
+    for path, text in files.items():
+        os.makedirs(os.path.join(folder, os.path.dirname(path)), exist_ok=True)
+        with open(os.path.join(folder, path), "w") as out:
+            out.write(text)
+    return list(files)
+
+
+@pytest.mark.parametrize("path, text, finding", [
+    ("master/fs/locks/new.c", "use(service->parts.ns);", "private to the core"),
+    ("master/core/service/new.c", "use(service->parts.ns);", None),
+    ("master/core/service/new.c", "journal_append_aside(a, b, c);", "service_save_as"),
+    ("master/fs/locks/new.c", "journal_appended(a); /* service->x */", None),
+    ("master/fs/locks/new.c", "if (type == GFS_MSG_MKDIR)", "what MKDIR does"),
+    ("master/fs/locks/new.c", "case GFS_MSG_MKDIR:", "what MKDIR does"),
+    ("master/fs/locks/new.c", "call->type == GFS_MSG_SET_VERSION", None),
+    ("master/chunks/repair/new.c", "uint32_t goal;", "ask the chunk's layout"),
+    ("master/chunks/repair/new.c", "reply->goal = 1;", None),
+])
+def test_a_way_around_the_masters_core_is_found(folder, path, text, finding):
+    handler = "const struct request_type request_mkdir = {0};\nbool b = type == GFS_MSG_MKDIR;"
+    found = shape.check(folder, write(folder, {path: text, "master/fs/names/mkdir.c": handler}))
+    assert [finding in line for line in found] == ([True] if finding else [])
+
+
+def test_a_crowded_folder_of_the_master_is_found(folder):
+    paths = write(folder, {f"master/fs/a/{number}.c": "" for number in range(41)})
+    assert shape.check(folder, paths) == ["master/fs/a: 41 files, at most 40"]
+    assert shape.check(folder, paths[1:]) == []
+
+
+@pytest.mark.parametrize("user, is_found", [
+    ("master/fs/tree/new.c", False), ("master/fs/trash/service_new.c", True),
+    ("master/chunks/repair/new.c", True)])
+def test_an_internal_header_is_for_the_cores_of_the_tree(folder, user, is_found):
+    room = os.path.dirname(user)
+    found = rooms.check(folder, write(folder, {
+        "master/fs/inodes/a.h": "/* Public header of master/fs/inodes. */",
+        "master/fs/inodes/b.h": "/* Internal header of master/fs/inodes. */",
+        f"{room}/c.h": f"/* Public header of {room}. */",
+        user: '#include "master/fs/inodes/b.h"'}))
+    assert ["is not the door" in line for line in found] == [True] * is_found
 
 
 def test_a_suite_that_ci_does_not_run_is_found():
