@@ -7,7 +7,7 @@
  * NO_SPACE, NO_FILES, NO_MEMORY, CORRUPT, LOCKED, NOT_FOUND, INVAL; the message is in struct
  * kv_text.
  *
- * What was measured of LevelDB and must be kept in mind (docs/internals/decisions/0062):
+ * What was measured of LevelDB and must be kept in mind (decision 62):
  *   - an unsynced write may survive a power cut while an older unsynced one is gone; a later synced
  *     write does not cover earlier unsynced ones;
  *   - without `paranoid` a flipped bit in the log silently drops records at the next open; with it

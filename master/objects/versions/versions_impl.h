@@ -87,8 +87,8 @@ enum gfs_err guard_alter(struct guard *guard, struct inode *file,
                          enum alteration how) GFS_MUST_CHECK;
 enum gfs_err guard_setattr(struct guard *guard) GFS_MUST_CHECK;
 enum gfs_err guard_setxattr(struct guard *guard) GFS_MUST_CHECK;
-/* Before an uploaded object is changed or replaced: makes its bucket's archive if that is gone. A
- * removal does not, or `rm -r` could not empty a bucket. `file` may be NULL. */
+/* Before an uploaded object is changed, replaced or removed: makes its bucket's archive if that is
+ * gone. `file` may be NULL. */
 enum gfs_err guard_need_archive(struct guard *guard, const struct inode *file) GFS_MUST_CHECK;
 /* Sets guard->unkept if the file has a version that guard->keep asks for. */
 enum gfs_err guard_find_unkept(struct guard *guard, struct inode *file) GFS_MUST_CHECK;
