@@ -169,6 +169,31 @@ def test_options_and_the_uptime_of_an_old_copy_are_no_fork(cluster):
     assert records(cluster, "/log") == ["one", "two"]
 
 
+def test_a_change_while_an_old_copy_starts_does_not_lock_out_the_right_directory(cluster):
+    """A master changes its metadata by itself too: it renews credentials and frees snapshots."""
+    master, (unaware, *aware) = cluster.master, cluster.servers
+    cluster.put_bytes(b"before", "/before")
+    unaware.terminate()
+    copy_of(master)
+    cluster.put_bytes(b"after", "/after")
+    stop_servers(aware)
+    swap(master, "old", "right")
+    master.args += ["--startup-wait-ms", "60000"]
+    master.start()
+    cluster.ok("mkdir", "/meanwhile")
+    unaware.start()
+    cluster.wait_servers_up(1)
+    for server in aware:
+        server.start()
+    wait_state(cluster, "outdated")
+    swap(master, "right", "old")
+    master.start()
+    cluster.wait_servers_up(3)
+    wait_until(lambda: state(cluster) != "unconfirmed", "a verdict", 30)
+    assert state(cluster) == "current"
+    assert cluster.get_bytes("/after") == b"after"
+
+
 def test_changes_of_names_alone_are_missed_too(cluster):
     """The copy would delete from the trash what was brought back since."""
     master = cluster.master

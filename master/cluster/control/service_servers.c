@@ -147,7 +147,7 @@ static void reply_registered(struct service *service, struct rpc_request *take_r
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
     struct lineage_mark mark;
-    reply.mark = service_lineage_mark(service, &mark);
+    reply.mark = service_lineage_heartbeat_mark(service, &mark);
     reply.outdated = service_is_outdated(service);
     reply.resets_term = !reply.outdated && has_abandoned_term(service, take_request);
     reply.cluster_id.data = (uint8_t *)(uintptr_t)service_parts(service)->cluster_id;
@@ -384,7 +384,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
         }
     }
     struct lineage_mark mark;
-    reply.mark = service_lineage_mark(service, &mark);
+    reply.mark = service_lineage_heartbeat_mark(service, &mark);
     reply.extended = extended;
     reply.lease_ms = (uint32_t)service_options(service)->lease_ms;
     reply.margin_ms = service_margin_ms(service);

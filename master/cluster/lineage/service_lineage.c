@@ -143,6 +143,15 @@ Gfs__HistoryMark *service_lineage_mark(struct service *service, struct lineage_m
                : NULL;
 }
 
+Gfs__HistoryMark *service_lineage_heartbeat_mark(struct service *service,
+                                                 struct lineage_mark *ret_mark)
+{
+    const struct lineage_run *origin = service_lineage_origin(service);
+    bool is_chosen = origin != NULL && origin->epoch >= module_lineage(service)->first_epoch;
+    bool awaits_proof = !module_lineage(service)->confirmed && service_is_starting(service);
+    return awaits_proof && !is_chosen ? NULL : service_lineage_mark(service, ret_mark);
+}
+
 /* ---- proof --------------------------------------------------------------------------------- */
 
 /* No master gets near the last epoch, and accepting such a number would use up all others. */

@@ -38,6 +38,11 @@ void service_lineage_fill(struct op *op, Gfs__StatfsReply *reply);
 /* The mark for a reply to a chunkserver; NULL: none. A run that has changed nothing sends none, so
  * that an idle start on the wrong directory leaves no trace. */
 Gfs__HistoryMark *service_lineage_mark(struct service *service, struct lineage_mark *ret_mark);
+/* The same for a registration or a heartbeat. None while a starting master awaits the servers that
+ * could prove it outdated, unless an operator has just chosen its metadata: a master also changes
+ * that by itself. */
+Gfs__HistoryMark *service_lineage_heartbeat_mark(struct service *service,
+                                                 struct lineage_mark *ret_mark);
 /* The mark for an order that changes a replica. */
 Gfs__HistoryMark *service_lineage_order_mark(struct service *service,
                                              struct lineage_mark *ret_mark);
