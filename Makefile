@@ -226,7 +226,7 @@ $(BIN)/gfs-master $(SHARED)/gfs-master $(MIXED)/gfs-master: \
     $(call obj,$(addprefix master/,main.c check_config.c ends.c pages.c masters_seen.c \
     health_metrics.c probe.c)) $(WEB_O) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
-$(BUILD)/obj/master/web.o: master/cluster/web/web.html
+$(BUILD)/obj/master/cluster/web/web.o: master/cluster/web/web.html
 $(BUILD)/obj/client/s3/console/console.o: $(wildcard client/s3/console/static/*)
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/network.c chunkserver/pages.c) \
@@ -312,7 +312,8 @@ $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)
 
 # The simulator of a group of masters, see tests/raft/raft_sim.h: the core alone.
 RAFT_SIM_O := $(call obj,$(wildcard tests/raft/raft_sim*.c))
-RAFT_CORE_O := $(call obj,$(wildcard master/cluster/raft/raft_co*.c master/cluster/raft/raft_lib*.c) master/cluster/raft/raft_wire.c) \
+RAFT_CORE_O := $(call obj,$(wildcard master/cluster/raft/raft_co*.c master/cluster/raft/raft_lib*.c) \
+               master/cluster/raft/raft_wire.c) \
                $(BUILD)/proto/raft.pb-c.o $(call obj,common/base/err.c common/base/need.c)
 raft_sim_link = $(CC) $(CFLAGS) $(LDFLAGS) -o $(1) $(2) $(PKG_LIBS) $(RAFT_LIBS)
 $(BUILD)/tests/test_raft_sim: $(RAFT_SIM_O)

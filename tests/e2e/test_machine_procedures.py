@@ -208,6 +208,10 @@ def test_the_only_master_moves_and_a_disk_changes_its_machine(add):
     first.stop()
     second.stop()
     first.renumber()
+    group_log = next(first.folder.glob("**/master/STAMP")).with_name("raft")
+    group_log.mkdir()  # as if it were the last member of a group
+    assert "recover --listen" in refused(first, f"init --listen {first.ip} d")
+    group_log.rmdir()
     first.begin(f"gfsctl init --listen {first.ip} d").banner()
     second.begin(f"gfsctl join --state state --master {first.ip}:7400").banner()
     wait_until(lambda: " down" not in first.run("gfsctl servers"), "it has followed", 60)

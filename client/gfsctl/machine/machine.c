@@ -40,7 +40,7 @@ static enum gfs_err follow_master(struct machine *machine)
     const struct plan *plan = &machine->plan;
     const char *listen = plan_get(plan, SETTING_LISTEN);
     bool is_alone = plan_get(plan, SETTING_JOIN) == NULL &&
-                    !local_files_exist(plan->layout.home, "master/cluster/raft");
+                    !local_files_exist(plan->layout.home, "master/raft");
     if (!is_alone || !enrolment_masters(plan->credentials[PLAN_MASTER], machine->masters) ||
         connect_is_same_cluster(machine->masters, listen)) {
         return GFS_OK;

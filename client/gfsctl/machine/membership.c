@@ -90,7 +90,7 @@ static enum ctl_exit check_only_master(const struct plan *plan)
                         "run gfsctl recover",
                         home);
     }
-    if (plan_has_moved(plan) && local_files_exist(home, "master/cluster/raft")) {
+    if (plan_has_moved(plan) && local_files_exist(home, "master/raft")) {
         return ctl_fail(plan->ctl, "the last master of a group moves with gfsctl recover --listen");
     }
     return CTL_OK;
