@@ -53,6 +53,8 @@ void op_reads_stop(struct service *service);
 
 /* ---- service_work.c ---- */
 enum gfs_err service_work_init(struct service *service) GFS_MUST_CHECK;
+/* Until then nothing is posted to the loop, which would outlive a start that fails. */
+void service_work_start(struct service *service);
 void service_work_stop(struct service *service);
 
 /* ---- service_clock.c ---- */

@@ -131,6 +131,7 @@ enum gfs_err service_new(const struct service_parts *parts, struct service **ret
     }
     service->has_started = true;
     modules_configure(service);
+    service_work_start(service);
     loop_timer_arm(&service->timer, SERVICE_TICK_MS);
     tell_rebuilt(service);
     service_event(service, EVENT_MASTER_STARTED, "epoch=%u version=%s", parts->epoch,

@@ -12,7 +12,7 @@
 
 static void post(struct service *service)
 {
-    if (service->works.list != NULL && !service->works.posted) {
+    if (service->works.list != NULL && !service->works.posted && service->has_started) {
         service->works.posted = true;
         loop_post(service->parts.loop, &service->works.task);
     }
@@ -71,6 +71,11 @@ enum gfs_err service_work_init(struct service *service)
 {
     service->works.task.fn = run_one;
     return loop_timer_init(&service->works.timer, service->parts.loop, on_timer);
+}
+
+void service_work_start(struct service *service)
+{
+    post(service);
 }
 
 void service_work_stop(struct service *service)
