@@ -67,6 +67,8 @@ def test_a_chunkserver_of_a_group_is_revoked_and_a_member_expires(authority, fol
     member = cluster.masters[2]
     install(authority.issue("master", "m"), path)
     member.args[member.args.index("--credential") + 1] = path
+    # It must not lead: a deposed leader restarts itself, and fails to with an expired credential.
+    member.args += ["--election-ms", "60000"]
     own = install(authority.issue("chunkserver", "gone"), f"{folder}/server.cred")
     cluster.server_options[-1] = own
     for group in in_use(cluster):
