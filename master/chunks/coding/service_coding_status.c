@@ -1,6 +1,5 @@
 /* Erasure coding for people: how safe a chunk is, the space saved, and conversions. Layer 6. */
 #include <stdio.h>
-#include <string.h>
 
 #include "coding_module.h"
 #include "convert.h"

@@ -1,7 +1,6 @@
 #include "heat.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <uthash.h>
 
 struct heat_teller {

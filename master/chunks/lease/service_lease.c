@@ -1,9 +1,7 @@
 /* Carries out the effects of the lease machines, and creates fresh chunks. */
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/process/process.h"
 #include "lease_module.h"
 #include "master/chunks/compare/compare_module.h"
 #include "master/chunks/placement/placement_module.h"

@@ -8,10 +8,8 @@
  * the server's next report.
  */
 #include <stdlib.h>
-#include <string.h>
 #include <uthash.h>
 
-#include "common/process/process.h"
 #include "lease_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/servers/servers_module.h"

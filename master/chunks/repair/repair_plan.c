@@ -1,5 +1,4 @@
 /* Chooses sources and targets of copies, and replicas to drop. */
-#include <assert.h>
 
 #include "repair_impl.h"
 

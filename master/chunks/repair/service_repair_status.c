@@ -1,5 +1,4 @@
 /* REPAIR: what is copied, what waits, how long it will take. */
-#include <string.h>
 
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/servers/servers_module.h"

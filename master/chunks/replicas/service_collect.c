@@ -1,7 +1,6 @@
 /* Garbage collection: has chunkservers delete the chunks whose release is durable, in slices. */
 #include <stdlib.h>
 
-#include "common/process/process.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"

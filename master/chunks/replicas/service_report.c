@@ -10,7 +10,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/process/process.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/lineage/lineage_module.h"

@@ -1,6 +1,5 @@
 /* TRUNCATE: sets a file's length, revokes the leases of the chunks that it drops, and cuts the
  * replicas of the chunk that it now ends in. */
-#include <stdio.h>
 
 #include "master/chunks/coding/coding_module.h"
 #include "master/chunks/lease/lease_module.h"

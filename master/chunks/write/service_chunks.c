@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/process/process.h"
 #include "master/chunks/coding/coding_module.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/placement/placement_module.h"

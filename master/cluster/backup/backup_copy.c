@@ -1,6 +1,5 @@
 /* The database of a running master as a new database here, without a file between. */
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "backup_file.h"

@@ -1,7 +1,6 @@
 /* A backup of another process's database: asked of the master that works with it. */
 #include <pthread.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "backup_file.h"
 #include "common/loop/loop.h"

@@ -1,5 +1,4 @@
 /* gfs-master --backup: from a closed database, or from the master that has it open. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

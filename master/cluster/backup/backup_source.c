@@ -1,5 +1,4 @@
 /* A backup out of a database that somebody may be writing to. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -11,7 +10,6 @@
 #include "common/process/process.h"
 #include "common/seal/seal.h"
 #include "master/core/journal/journal.h"
-#include "master/fs/tree/tree.h"
 #include "store.pb-c.h"
 
 struct backup_source {

@@ -2,7 +2,6 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "master/objects/keys/keys.h"
 #include "service_ca_impl.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/kv/kv.h"
-#include "master/core/tables/tables.h"
 
 /* A scan grows by one TELL's worth per this many servers. A server's share then averages a quarter
  * of a TELL, which leaves room for chance. */

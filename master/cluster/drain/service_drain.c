@@ -3,7 +3,6 @@
  * the moving: it does not count replicas on a draining server. Also moves leases: a lease with
  * unfit members gets a round that drops them or picks another primary.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "common/process/process.h"

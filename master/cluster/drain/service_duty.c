@@ -1,7 +1,6 @@
 /* What operators want of chunkservers: drain, undrain, maintenance, forget. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/process/process.h"
 #include "drain.h"

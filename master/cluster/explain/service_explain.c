@@ -4,7 +4,6 @@
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/servers/servers_module.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* How long after startup to wait for servers that are up but have not reported. */

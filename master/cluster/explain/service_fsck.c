@@ -3,8 +3,6 @@
  * stored counts (service_recount.c). Each request checks one slice and the caller keeps the cursor,
  * so a caller that goes away leaves no state here.
  */
-#include <stdlib.h>
-#include <string.h>
 
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/repair/repair_module.h"

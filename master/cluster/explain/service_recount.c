@@ -2,7 +2,6 @@
  * The last step of a full fsck: recomputes the counts that the namespace keeps. One recount runs at
  * a time; every caller advances it, and all get the result.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "service_explain.h"

@@ -3,7 +3,6 @@
  * caller keeps the cursor. Changes nothing.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "master/chunks/coding/coding_module.h"

@@ -4,7 +4,6 @@
 
 #include "common/process/process.h"
 #include "group_int.h"
-#include "master/fs/tree/tree.h"
 
 #define BEHIND_ASK_MS   3000u
 #define BEHIND_AGAIN_MS 2000u

@@ -7,7 +7,6 @@
  * share a member. One round runs at a time; requests that arrive meanwhile wait for the next.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "group_int.h"
 

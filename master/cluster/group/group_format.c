@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "group_int.h"
-#include "master/fs/tree/tree.h"
 
 void group_format_refresh(struct group *group)
 {

@@ -5,7 +5,6 @@
 
 #include "common/process/process.h"
 #include "group_int.h"
-#include "master/fs/tree/tree.h"
 
 #define SILENCE_MS (UINT64_C(3) * GROUP_HELLO_MS)
 

@@ -1,6 +1,5 @@
 /* group_journal: the journal's commits, and epochs, as entries that a majority has. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/loop/loop.h"
 #include "entry.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "group_int.h"
-#include "master/fs/tree/tree.h"
 
 #define STATUS_ASK_MS 700u
 

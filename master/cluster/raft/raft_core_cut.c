@@ -1,5 +1,4 @@
 /* The log's beginning: cut behind what the caller's state has for good. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "raft_core_impl.h"

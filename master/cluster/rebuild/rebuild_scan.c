@@ -1,7 +1,6 @@
 /* What facts and reports say there is: the first of two walks over the facts. */
 #include <string.h>
 
-#include "master/chunks/lease/lease.h"
 #include "rebuild_writer.h"
 
 #define STAMP_EPOCH_SHIFT 40

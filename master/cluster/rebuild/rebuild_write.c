@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/kv/kv.h"
-#include "master/chunks/lease/lease.h"
 #include "master/cluster/backup/backup_module.h"
 #include "rebuild_writer.h"
 

@@ -2,7 +2,6 @@
  * The cluster's load over the last hour: a sample every ten seconds, from the counters in
  * chunkservers' heartbeats. Runs on the metadata loop.
  */
-#include <stdlib.h>
 
 #include "explain.pb-c.h"
 #include "servers_module.h"

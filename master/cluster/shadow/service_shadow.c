@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/process/process.h"
 #include "master/chunks/replicas/replicas.h"
 #include "master/cluster/control/control.h"
 #include "master/cluster/servers/servers_module.h"

@@ -1,5 +1,4 @@
 /* SESSIONS: lists the sessions in the order of their ids, a page at a time. */
-#include <string.h>
 
 #include "master/fs/locks/locks_module.h"
 #include "master/fs/sessions/sessions_module.h"

@@ -4,7 +4,6 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "master/cluster/format/format_module.h"
 #include "master/cluster/servers/servers.h"

@@ -1,6 +1,5 @@
 #include "journal.h"
 
-#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <time.h>

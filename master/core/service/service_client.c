@@ -2,7 +2,6 @@
  * Recent clients, in a set-associative table of fixed size: a new client evicts the one in its set
  * that has been silent longest. Used for top, and to detect requests delayed by the network.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/process/process.h"

@@ -1,10 +1,8 @@
 #include "service.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/base.h"
-#include "common/process/process.h"
 #include "master/core/journal/journal.h"
 #include "pipeline.h"
 #include "service_core.h"

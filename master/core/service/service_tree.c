@@ -16,7 +16,6 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#include "common/process/process.h"
 #include "pipeline.h"
 
 #define TREE_SLICE 1000u

@@ -4,7 +4,6 @@
  * restart in the middle, the client's retry does the rest.
  */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "attributes.h"

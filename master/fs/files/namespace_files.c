@@ -1,5 +1,4 @@
 /* What changes a file or directory without touching names: chunks and commits. */
-#include <assert.h>
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"

@@ -11,7 +11,6 @@
  * is never refused, even where more is used than a quota allows.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "master/fs/inodes/internal.h"
 #include "reservations.h"

@@ -1,6 +1,5 @@
 /* LOCKS: a page of all locks and waiters, for operators. */
 #include <assert.h>
-#include <string.h>
 
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"

@@ -1,6 +1,5 @@
 /* ARCHIVE_LIST: a page of a directory with all attributes, of an unnamed snapshot or the live tree.
  */
-#include <string.h>
 #include <sys/param.h>
 
 #include "archive.pb-c.h"

@@ -1,5 +1,4 @@
 /* LOOKUP: the attributes of a path, now or at an earlier time. */
-#include <stdio.h>
 #include <string.h>
 
 #include "common/objects/objects.h"

@@ -1,5 +1,4 @@
 /* POLICY_GET: the policies and quotas that apply to a path. */
-#include <string.h>
 
 #include "common/coding/coding.h"
 #include "master/chunks/placement/placement_module.h"

@@ -1,6 +1,5 @@
 /* Counts, in slices, the files and chunks below a directory that differ from its current policy. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/repair/repair.h"

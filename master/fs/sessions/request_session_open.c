@@ -1,6 +1,4 @@
 /* SESSION_OPEN: begins a session for the sender's credential. */
-#include <stdio.h>
-#include <string.h>
 
 #include "common/process/process.h"
 #include "sessions_impl.h"

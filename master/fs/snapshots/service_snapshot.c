@@ -25,7 +25,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/process/process.h"
 #include "gfs_progress.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/cluster/servers/servers_module.h"

@@ -4,7 +4,6 @@
 
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
-#include "trash.h"
 
 #define REAP_SLICE      1000u
 #define ANONYMOUS_SLICE 100u

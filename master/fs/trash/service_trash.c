@@ -1,8 +1,6 @@
 /* The trash: how long it keeps what is removed, and expiry. */
 #include <stdio.h>
-#include <string.h>
 
-#include "common/process/process.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
 #include "trash.h"

@@ -8,7 +8,6 @@
  * A name that is found did exist, however long ago. Absence is certain only as far back as history
  * is complete: for all directories (history_ms), or for one that has its own limit.
  */
-#include <string.h>
 
 #include "access.h"
 #include "master/fs/files/files.h"

@@ -2,7 +2,6 @@
 #include <assert.h>
 
 #include "master/fs/inodes/internal.h"
-#include "resolve.h"
 
 /* ---- adding a name ------------------------------------------------------------------------- */
 

@@ -2,7 +2,6 @@
  * How they get into it: namespace_memo.c. See trash.h and past.h. */
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "access.h"

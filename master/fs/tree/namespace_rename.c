@@ -1,7 +1,6 @@
 /* Moves a name, and perhaps leaves a whiteout. Nothing fails after the first change. Layer 5. */
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
-#include "resolve.h"
 
 #define RENAME_BYTES                                                                   \
     (5 * RECORD_INODE_MAX_BYTES + 3 * RECORD_NAME_MAX_BYTES + RECORD_CHUNK_MAX_BYTES + \

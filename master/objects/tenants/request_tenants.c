@@ -1,5 +1,4 @@
 /* TENANTS: the busiest tenants, or those with a limit. Layer 6. */
-#include <string.h>
 
 #include "tenant.pb-c.h"
 #include "tenant_table.h"
