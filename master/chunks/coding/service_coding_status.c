@@ -64,11 +64,10 @@ Gfs__CodingStatus *service_coding_status(struct op *op)
 {
     const struct replica_counts *counts = service_replica_counts(op->service);
     const struct convert_status *from = service_convert_status(op->service);
-    Gfs__CodingStatus *status = op_alloc(op, 1, sizeof(*status));
+    Gfs__CodingStatus *status = op_make_message(op, &gfs__coding_status__descriptor);
     if (status == NULL) {
         return NULL;
     }
-    gfs__coding_status__init(status);
     status->coded_chunks = counts->coded_chunks;
     status->overlay_chunks = counts->overlay_chunks;
     status->coded_bytes = counts->coded_bytes;

@@ -314,7 +314,6 @@ static void describe(struct op *op, const struct reserved *reservation, uint32_t
                      Gfs__Replica *ret_replica)
 {
     const struct registry_server *server = server_of(op->service, reservation, part);
-    gfs__replica__init(ret_replica);
     ret_replica->server = op_copy(op, reservation->servers[part], GFS_UUID_BYTES);
     if (server == NULL) {
         return;
@@ -339,9 +338,9 @@ static enum gfs_err apply_reserve(struct op *op, struct request *request)
 {
     const Gfs__StripesReserveRequest *msg = request->msg;
     Gfs__StripesReserveReply *reply = op_make_reply(op, &gfs__stripes_reserve_reply__descriptor);
-    Gfs__Replica **list = (Gfs__Replica **)op_alloc(op, CODE_PARTS_MAX, sizeof(*list));
-    Gfs__Replica *servers = op_alloc(op, CODE_PARTS_MAX, sizeof(*servers));
-    if (reply == NULL || list == NULL || servers == NULL) {
+    Gfs__Replica **servers =
+        (Gfs__Replica **)op_make_list(op, &gfs__replica__descriptor, CODE_PARTS_MAX);
+    if (reply == NULL || servers == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     struct reserved *reservation = find_own(op, request, msg->first);
@@ -357,11 +356,10 @@ static enum gfs_err apply_reserve(struct op *op, struct request *request)
     reply->first = reservation->first;
     reply->code = code_number(reservation->code);
     reply->least = reservation->code.data;
-    reply->servers = list;
+    reply->servers = servers;
     reply->n_servers = code_parts(reservation->code);
     for (uint32_t i = 0; i < reply->n_servers; i++) {
-        list[i] = &servers[i];
-        describe(op, reservation, i, list[i]);
+        describe(op, reservation, i, servers[i]);
     }
     return GFS_OK;
 }

@@ -82,30 +82,27 @@ static Gfs__Replica **make_replicas(const struct chunk_viewer *viewer, uint64_t 
                                     uint32_t version, const struct replica_list *list)
 {
     struct op *op = viewer->op;
-    Gfs__Replica **pointers = op_alloc(op, list->count, sizeof(Gfs__Replica *));
-    Gfs__Replica *replicas = op_alloc(op, list->count, sizeof(*replicas));
-    if (pointers == NULL || replicas == NULL) {
+    Gfs__Replica **replicas = op_make_list(op, &gfs__replica__descriptor, list->count);
+    if (replicas == NULL) {
         return NULL;
     }
     uint32_t over =
         op->service != NULL ? lease_version_over(service_leases(op->service), handle, version) : 0;
     for (uint32_t i = 0; i < list->count; i++) {
         const struct registry_server *server = registry_get(viewer->view.registry, list->slots[i]);
-        gfs__replica__init(&replicas[i]);
-        replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = op_copy_text(op, server->addr);
-        replicas[i].host = op_copy_text(op, server->host);
-        replicas[i].rack = op_copy_text(op, server->rack);
-        replicas[i].state = list->states[i];
+        replicas[i]->server = op_copy(op, server->uuid, GFS_UUID_BYTES);
+        replicas[i]->addr = op_copy_text(op, server->addr);
+        replicas[i]->host = op_copy_text(op, server->host);
+        replicas[i]->rack = op_copy_text(op, server->rack);
+        replicas[i]->state = list->states[i];
         const struct token_wanted wanted = {viewer->holder, server,  TOKEN_READ,
                                             handle,         version, over};
         uint8_t token[TOKEN_BYTES];
         if (token_fill_make(viewer->view.mint, &wanted, token).len > 0) {
-            replicas[i].token = op_copy(op, token, sizeof(token));
+            replicas[i]->token = op_copy(op, token, sizeof(token));
         }
-        pointers[i] = &replicas[i];
     }
-    return pointers;
+    return replicas;
 }
 
 size_t viewer_replicas(const struct chunk_viewer *viewer, const struct chunk *chunk,
@@ -139,19 +136,16 @@ static Gfs__Stripes *make_stripes(struct op *op, const struct layout *layout)
 {
     uint32_t count = code_parts(layout->striping.code);
     Gfs__Stripes *stripes = op_alloc(op, 1, sizeof(*stripes));
-    Gfs__Part **pointers = op_alloc(op, count, sizeof(Gfs__Part *));
-    Gfs__Part *parts = op_alloc(op, count, sizeof(*parts));
-    if (stripes == NULL || pointers == NULL || parts == NULL) {
+    Gfs__Part **parts = op_make_list(op, &gfs__part__descriptor, count);
+    if (stripes == NULL || parts == NULL) {
         return NULL;
     }
     striping_give(&layout->striping, stripes);
     for (uint32_t i = 0; i < count; i++) {
-        gfs__part__init(&parts[i]);
-        parts[i].handle = layout->first_part + i;
-        parts[i].version = LEASE_VERSION_FIRST;
-        pointers[i] = &parts[i];
+        parts[i]->handle = layout->first_part + i;
+        parts[i]->version = LEASE_VERSION_FIRST;
     }
-    stripes->parts = pointers;
+    stripes->parts = parts;
     stripes->n_parts = count;
     return stripes;
 }

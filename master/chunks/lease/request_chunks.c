@@ -107,19 +107,16 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
     uint32_t first = first_to_list(request->ns, inode, msg, attr->chunk_count);
     uint32_t left = first < attr->chunk_count ? attr->chunk_count - first : 0;
     uint32_t count = left < limit ? left : limit;
-    Gfs__ChunkInfo **pointers = op_alloc(op, count, sizeof(*pointers));
-    Gfs__ChunkInfo *infos = op_alloc(op, count, sizeof(*infos));
-    if (pointers == NULL || infos == NULL) {
+    Gfs__ChunkInfo **infos = op_make_list(op, &gfs__chunk_info__descriptor, count);
+    if (infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     const struct chunk_viewer viewer = viewer_of(op, request, msg);
     size_t part_count = 0;
     for (uint32_t i = 0; i < count && part_count < PAGE_PARTS_MAX; i++) {
-        gfs__chunk_info__init(&infos[i]);
-        infos[i].index = first + i;
-        pointers[i] = &infos[i];
+        infos[i]->index = first + i;
         const struct chunk *chunk = ns_chunk_at(request->ns, inode, first + i);
-        enum gfs_err err = chunk != NULL ? fill_chunk(&viewer, chunk, &infos[i]) : GFS_OK;
+        enum gfs_err err = chunk != NULL ? fill_chunk(&viewer, chunk, infos[i]) : GFS_OK;
         if (err != GFS_OK) {
             return err;
         }
@@ -130,10 +127,10 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
                 module_servers(op->service)->started_ms + service_options(op->service)->lease_ms) {
             service_stable_expect_change(op->service, chunk);
         }
-        part_count += infos[i].stripes != NULL ? infos[i].stripes->n_parts : 0;
+        part_count += infos[i]->stripes != NULL ? infos[i]->stripes->n_parts : 0;
         reply->n_chunks = i + 1;
     }
-    reply->chunks = pointers;
+    reply->chunks = infos;
     if (msg->for_cache && request->follower == NULL) {
         service_stable_fill(op, inode, reply);
     }
@@ -153,11 +150,10 @@ Gfs__ChunksReply *service_first_chunk(struct op *op, const struct request *reque
     }
     Gfs__ChunksRequest first = GFS__CHUNKS_REQUEST__INIT;
     first.limit = 1;
-    Gfs__ChunksReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__ChunksReply *reply = op_make_message(op, &gfs__chunks_reply__descriptor);
     if (reply == NULL) {
         return NULL;
     }
-    gfs__chunks_reply__init(reply);
     enum gfs_err err = service_list_chunks(op, request, &first, inode, reply);
     op->detail[0] = '\0';
     return err == GFS_OK ? reply : NULL;

@@ -47,7 +47,7 @@ static void add_mark(struct op *op)
 static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest *msg)
 {
     struct service *service = op->service;
-    Gfs__AppendedReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__AppendedReply *reply = op_make_reply(op, &gfs__appended_reply__descriptor);
     uint32_t *errors = op_alloc(op, msg->n_chunks + 1, sizeof(*errors));
     uint64_t *inodes = calloc(msg->n_chunks + 1, sizeof(*inodes));
     if (reply == NULL || errors == NULL || inodes == NULL) {
@@ -60,10 +60,8 @@ static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest 
         errors[i] = (uint32_t)append_one(service, slot, msg->chunks[i], &inodes[i]);
         all_listed &= service_lazy_note_append(service, msg->chunks[i]->handle, errors[i]);
     }
-    gfs__appended_reply__init(reply);
     reply->errors = errors;
     reply->n_errors = msg->n_chunks;
-    op->reply = &reply->base;
     size_t count = msg->n_chunks; /* the message may be gone after this */
     op->sending = add_mark;
     service_lazy_commit(op, all_listed);

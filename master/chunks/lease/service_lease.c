@@ -486,13 +486,11 @@ void service_fresh_begin_lazily(struct service *service, struct fresh *take_fres
 
 Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
 {
-    Gfs__Lease *lease = op_alloc(op, 1, sizeof(*lease));
-    Gfs__Replica **list = op_alloc(op, grant->count, sizeof(*list));
-    Gfs__Replica *replicas = op_alloc(op, grant->count, sizeof(*replicas));
-    if (lease == NULL || list == NULL || replicas == NULL) {
+    Gfs__Lease *lease = op_make_message(op, &gfs__lease__descriptor);
+    Gfs__Replica **replicas = op_make_list(op, &gfs__replica__descriptor, grant->count);
+    if (lease == NULL || replicas == NULL) {
         return NULL;
     }
-    gfs__lease__init(lease);
     service_stable_note_holder(op, grant);
     lease->handle = grant->handle;
     lease->version = grant->version;
@@ -509,15 +507,13 @@ Gfs__Lease *op_make_lease(struct op *op, const struct lease_grant *grant)
     for (uint8_t i = 0; i < grant->count; i++) {
         struct registry_server *server =
             registry_get(service_registry(op->service), grant->members[i]);
-        gfs__replica__init(&replicas[i]);
         /* Copied: the reply may wait for the journal while the server registers again. */
-        replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = op_copy_text(op, server->addr);
-        replicas[i].host = op_copy_text(op, server->host);
-        replicas[i].rack = op_copy_text(op, server->rack);
-        list[i] = &replicas[i];
+        replicas[i]->server = op_copy(op, server->uuid, GFS_UUID_BYTES);
+        replicas[i]->addr = op_copy_text(op, server->addr);
+        replicas[i]->host = op_copy_text(op, server->host);
+        replicas[i]->rack = op_copy_text(op, server->rack);
     }
-    lease->replicas = list;
+    lease->replicas = replicas;
     lease->n_replicas = grant->count;
     return op->err == GFS_OK ? lease : NULL;
 }

@@ -98,13 +98,13 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
                                            const bool *assumed_down)
 {
     enum shortage worst = shortage_worst(count);
-    Gfs__BlockedCopies *blocked = worst != SHORTAGE_NONE ? op_alloc(op, 1, sizeof(*blocked)) : NULL;
+    Gfs__BlockedCopies *blocked =
+        worst != SHORTAGE_NONE ? op_make_message(op, &gfs__blocked_copies__descriptor) : NULL;
     if (blocked == NULL) {
         return NULL;
     }
     char advice[SHORTAGE_TEXT_BYTES];
     shortage_describe(worst, service_registry(op->service), assumed_down, advice);
-    gfs__blocked_copies__init(blocked);
     blocked->chunks = shortage_blocked_chunks(count);
     blocked->bytes = count->blocked_bytes;
     blocked->reason = op_copy_text(op, shortage_name(worst));
@@ -226,12 +226,11 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
 {
     char blocker[SERVICE_BLOCKER_BYTES], warning[SERVICE_FOREIGN_TEXT_BYTES];
     const struct space space = service_space(op->service, blocker);
-    Gfs__ClusterStatus *status = op_alloc(op, 1, sizeof(*status));
+    Gfs__ClusterStatus *status = op_make_message(op, &gfs__cluster_status__descriptor);
     if (status == NULL) {
         return;
     }
     service_foreign_text(op->service, warning);
-    gfs__cluster_status__init(status);
     status->writable_bytes = space.writable_bytes;
     status->servers_full = space.full_servers;
     status->servers_failing = space.failing_servers;
@@ -293,7 +292,6 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     uint64_t now_ms = loop_now_ms();
     char why[SERVICE_WHY_BYTES];
     fill_why(op->service, server, why);
-    gfs__server_info__init(info);
     info->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
     info->addr = op_copy_text(op, server->addr);
     info->rack = op_copy_text(op, server->rack);

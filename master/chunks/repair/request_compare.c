@@ -172,18 +172,16 @@ static bool job_is_valid(const struct service *service, const struct job *job,
 static void fill_replicas(const struct step *step)
 {
     const struct compare *compare = &step->job->compare;
-    Gfs__ComparedReplica **list =
-        op_alloc(step->op, LAYOUT_SERVERS_MAX, sizeof(Gfs__ComparedReplica *));
-    Gfs__ComparedReplica *items = op_alloc(step->op, LAYOUT_SERVERS_MAX, sizeof(*items));
-    for (uint8_t i = 0; list != NULL && items != NULL && i < compare->count; i++) {
+    Gfs__ComparedReplica **items =
+        op_make_list(step->op, &gfs__compared_replica__descriptor, compare->count);
+    for (uint8_t i = 0; items != NULL && i < compare->count; i++) {
         const char *addr = addr_of(step->op->service, &compare->replicas[i]);
-        gfs__compared_replica__init(&items[i]);
-        items[i].addr = op_copy_text(step->op, addr);
-        items[i].content = compare->replicas[i].content;
-        items[i].err = compare->replicas[i].err;
-        list[step->reply->n_replicas++] = &items[i];
+        items[i]->addr = op_copy_text(step->op, addr);
+        items[i]->content = compare->replicas[i].content;
+        items[i]->err = compare->replicas[i].err;
+        step->reply->n_replicas++;
     }
-    step->reply->replicas = list;
+    step->reply->replicas = items;
 }
 
 static void step_end(const struct step *step, Gfs__CompareReply__Result result)

@@ -34,7 +34,6 @@ static void fill_copy(struct op *op, const struct repair_copy *copy, uint64_t no
                       Gfs__RepairCopy *info)
 {
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(op->service)), copy->handle);
-    gfs__repair_copy__init(info);
     info->handle = copy->handle;
     if (chunk != NULL) {
         info->path = copy_path(op, chunk);
@@ -52,36 +51,31 @@ static void fill_copy(struct op *op, const struct repair_copy *copy, uint64_t no
 
 static void fill_copies(struct op *op, const struct repair_status *status, Gfs__RepairReply *reply)
 {
-    Gfs__RepairCopy **pointers = op_alloc(op, status->copy_count, sizeof(*pointers));
-    Gfs__RepairCopy *infos = op_alloc(op, status->copy_count, sizeof(*infos));
-    if (pointers == NULL || infos == NULL) {
+    Gfs__RepairCopy **infos = op_make_list(op, &gfs__repair_copy__descriptor, status->copy_count);
+    if (infos == NULL) {
         return;
     }
     for (uint32_t i = 0; i < status->copy_count; i++) {
-        fill_copy(op, &status->copies[i], loop_now_ms(), &infos[i]);
-        pointers[i] = &infos[i];
+        fill_copy(op, &status->copies[i], loop_now_ms(), infos[i]);
     }
-    reply->copies = pointers;
+    reply->copies = infos;
     reply->n_copies = status->copy_count;
 }
 
 static void fill_classes(struct op *op, const struct repair_status *status, Gfs__RepairReply *reply)
 {
-    Gfs__RepairClass **pointers = op_alloc(op, REPAIR_CLASSES, sizeof(*pointers));
-    Gfs__RepairClass *infos = op_alloc(op, REPAIR_CLASSES, sizeof(*infos));
-    if (pointers == NULL || infos == NULL) {
+    Gfs__RepairClass **infos = op_make_list(op, &gfs__repair_class__descriptor, REPAIR_CLASSES);
+    if (infos == NULL) {
         return;
     }
     for (int i = 0; i < REPAIR_CLASSES; i++) {
-        gfs__repair_class__init(&infos[i]);
-        infos[i].name = op_copy_text(op, repair_class_name((enum repair_class)i));
-        infos[i].chunks = status->chunks[i];
-        infos[i].bytes = status->bytes[i];
-        infos[i].queued = status->queued[i];
-        infos[i].parked = status->parked[i];
-        pointers[i] = &infos[i];
+        infos[i]->name = op_copy_text(op, repair_class_name((enum repair_class)i));
+        infos[i]->chunks = status->chunks[i];
+        infos[i]->bytes = status->bytes[i];
+        infos[i]->queued = status->queued[i];
+        infos[i]->parked = status->parked[i];
     }
-    reply->classes = pointers;
+    reply->classes = infos;
     reply->n_classes = REPAIR_CLASSES;
 }
 
@@ -93,13 +87,12 @@ static uint64_t fixed_rate(uint64_t rate)
 static enum gfs_err apply_repair(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__RepairReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__RepairReply *reply = op_make_reply(op, &gfs__repair_reply__descriptor);
     if (reply != NULL) {
         struct repair_view view;
         struct repair_status status;
         service_repair_view(service, &view);
         repair_status(service_repair_core(service), &view, &status);
-        gfs__repair_reply__init(reply);
         fill_classes(op, &status, reply);
         fill_copies(op, &status, reply);
         reply->awaited = status.awaited;
@@ -119,7 +112,6 @@ static enum gfs_err apply_repair(struct op *op, struct request *request)
         reply->source_rate = fixed_rate(view.limits.source_rate);
         reply->target_rate = fixed_rate(view.limits.target_rate);
         reply->cluster_rate = fixed_rate(view.limits.cluster_rate);
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }

@@ -188,7 +188,7 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
         ask(op, grant->version);
         return;
     }
-    Gfs__LeaseReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__LeaseReply *reply = op_make_reply(op, &gfs__lease_reply__descriptor);
     Gfs__Lease *lease = op_make_lease(op, grant);
     if (reply != NULL && lease != NULL) {
         struct inode_attr attr;
@@ -200,9 +200,7 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
         lease->chunk_size = attr.chunk_size_bytes;
         lease->may_stripe = service_direct_code(service, inode, 0).data != 0;
         add_coding(op, chunk, lease);
-        gfs__lease_reply__init(reply);
         reply->lease = lease;
-        op->reply = &reply->base;
     }
     op_finish(op);
 }

@@ -77,7 +77,7 @@ static void serve_orphans(struct service *service, struct rpc_request *take_requ
         return;
     }
     const struct ns_origin *origin = ns_origin(service_ns(service));
-    Gfs__OrphansReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__OrphansReply *reply = op_make_reply(op, &gfs__orphans_reply__descriptor);
     bool were_kept = origin->keeps_unknown || collect_unconfirmed_all(service_collect(service)) > 0;
     if (msg->give_up && origin->keeps_unknown) {
         enum gfs_err err = ns_give_up_unknown(service_ns(service), service_changes(service));
@@ -95,13 +95,11 @@ static void serve_orphans(struct service *service, struct rpc_request *take_requ
         }
     }
     if (reply != NULL) {
-        gfs__orphans_reply__init(reply);
         reply->kept = origin->keeps_unknown || service_is_outdated(service) ||
                       collect_unconfirmed_all(service_collect(service)) > 0;
         reply->replicas = collect_quarantined(service_collect(service));
         reply->origin = origin->kind;
         reply->as_of_ms = origin->as_of_ms;
-        op->reply = &reply->base;
     }
     if (msg->give_up) {
         op_commit(op);

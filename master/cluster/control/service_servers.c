@@ -501,12 +501,11 @@ const struct request_type request_heartbeat = {
 static enum gfs_err apply_statfs(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__StatfsReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__StatfsReply *reply = op_make_reply(op, &gfs__statfs_reply__descriptor);
     if (reply != NULL) {
         struct ns_counters counters;
         service_count_replicas(service);
         ns_counters(service_ns(service), &counters);
-        gfs__statfs_reply__init(reply);
         service_fill_status(op, reply);
         reply->files = counters.files - counters.kept_files - counters.anonymous;
         reply->directories = counters.directories - counters.kept_directories;
@@ -526,7 +525,6 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         reply->memory_bytes = counters.memory_bytes;
         reply->coding = service_coding_status(op);
         service_lineage_fill(op, reply);
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }
@@ -565,27 +563,23 @@ static enum gfs_err apply_servers(struct op *op, struct request *request)
     const Gfs__ServersRequest *msg = request->msg;
     const struct registry *registry = service_registry(service);
     const struct registry_server **servers = op_alloc(op, registry->count, sizeof(*servers));
-    Gfs__ServersReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__ServersReply *reply = op_make_reply(op, &gfs__servers_reply__descriptor);
     size_t count = 0;
     if (reply != NULL && servers != NULL) {
-        gfs__servers_reply__init(reply);
         count = choose_servers(registry, msg->limit, servers, &reply->left_off);
     }
-    Gfs__ServerInfo **pointers = op_alloc(op, count, sizeof(*pointers));
-    Gfs__ServerInfo *infos = op_alloc(op, count, sizeof(*infos));
-    if (reply != NULL && servers != NULL && pointers != NULL && infos != NULL) {
+    Gfs__ServerInfo **infos = op_make_list(op, &gfs__server_info__descriptor, count);
+    if (reply != NULL && servers != NULL && infos != NULL) {
         for (size_t i = 0; i < count; i++) {
-            service_fill_server(op, servers[i], &infos[i]);
-            pointers[i] = &infos[i];
+            service_fill_server(op, servers[i], infos[i]);
         }
         reply->warnings = service_warnings(op);
         reply->journal_warning = op_alloc(op, 1, SERVICE_WARNING_BYTES);
         if (reply->journal_warning != NULL) {
             (void)service_journal_warning(service, reply->journal_warning);
         }
-        reply->servers = pointers;
+        reply->servers = infos;
         reply->n_servers = count;
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }

@@ -130,17 +130,15 @@ ProtobufCBinaryData explain_path(struct op *op, const struct inode *inode)
 static void add_replicas(struct op *op, const struct chunk *chunk, Gfs__CheckedChunk *checked)
 {
     struct service *service = op->service;
-    Gfs__Replica *replicas = op_alloc(op, chunk->location_count, sizeof(*replicas));
-    for (uint32_t i = 0; replicas != NULL && i < chunk->location_count; i++) {
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
         const struct registry_server *server =
             registry_get(service_registry(service), location.server);
-        gfs__replica__init(&replicas[i]);
-        replicas[i].server = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        replicas[i].addr = op_copy_text(op, server->addr);
-        replicas[i].rack = op_copy_text(op, server->rack);
-        replicas[i].state = service_replica_state(service_registry(service), &location);
-        checked->replicas[checked->n_replicas++] = &replicas[i];
+        Gfs__Replica *replica = checked->replicas[checked->n_replicas++];
+        replica->server = op_copy(op, server->uuid, GFS_UUID_BYTES);
+        replica->addr = op_copy_text(op, server->addr);
+        replica->rack = op_copy_text(op, server->rack);
+        replica->state = service_replica_state(service_registry(service), &location);
     }
 }
 
@@ -156,7 +154,7 @@ static bool fill_replicas(struct op *op, const struct chunk *chunk, struct code 
         pieces[i] = code.data > 0 ? stripe_set_part(map, chunk_stripe_set(map, chunk), i) : chunk;
         locations += pieces[i]->location_count;
     }
-    checked->replicas = op_alloc(op, locations, sizeof(Gfs__Replica *));
+    checked->replicas = op_make_list(op, &gfs__replica__descriptor, locations);
     for (uint32_t i = 0; checked->replicas != NULL && i < count; i++) {
         add_replicas(op, pieces[i], checked);
     }
@@ -166,11 +164,10 @@ static bool fill_replicas(struct op *op, const struct chunk *chunk, struct code 
 Gfs__CheckedChunk *explain_chunk(struct op *op, const struct inode *file, uint32_t index,
                                  const struct chunk *chunk, const struct explain_health *health)
 {
-    Gfs__CheckedChunk *checked = op_alloc(op, 1, sizeof(*checked));
+    Gfs__CheckedChunk *checked = op_make_message(op, &gfs__checked_chunk__descriptor);
     if (checked == NULL) {
         return NULL;
     }
-    gfs__checked_chunk__init(checked);
     if (file != NULL && !ns_is_removed(service_ns(op->service), file)) {
         checked->path = explain_path(op, file);
     }

@@ -82,9 +82,8 @@ static bool fsck_orphans(struct fsck *fsck, uint64_t from)
     struct op *op = fsck->op;
     struct service *service = op->service;
     struct collect_orphan *list = op_alloc(op, FSCK_ORPHANS_PAGE, sizeof(*list));
-    Gfs__Orphan **pointers = op_alloc(op, FSCK_ORPHANS_PAGE, sizeof(*pointers));
-    Gfs__Orphan *orphans = op_alloc(op, FSCK_ORPHANS_PAGE, sizeof(*orphans));
-    if (list == NULL || pointers == NULL || orphans == NULL || from >= FSCK_ORPHANS_MAX) {
+    Gfs__Orphan **orphans = op_make_list(op, &gfs__orphan__descriptor, FSCK_ORPHANS_PAGE);
+    if (list == NULL || orphans == NULL || from >= FSCK_ORPHANS_MAX) {
         return true;
     }
     uint64_t at = from, now_ms = loop_now_ms();
@@ -92,13 +91,11 @@ static bool fsck_orphans(struct fsck *fsck, uint64_t from)
     for (size_t i = 0; i < count; i++) {
         const struct registry_server *server =
             registry_get(service_registry(service), list[i].slot);
-        gfs__orphan__init(&orphans[i]);
-        orphans[i].handle = list[i].handle;
-        orphans[i].addr = op_copy_text(op, server->addr);
-        orphans[i].age_ms = now_ms - list[i].first_ms;
-        pointers[i] = &orphans[i];
+        orphans[i]->handle = list[i].handle;
+        orphans[i]->addr = op_copy_text(op, server->addr);
+        orphans[i]->age_ms = now_ms - list[i].first_ms;
     }
-    fsck->reply->orphans = pointers;
+    fsck->reply->orphans = orphans;
     fsck->reply->n_orphans = count;
     fsck->reply->next->orphan = at;
     return count < FSCK_ORPHANS_PAGE;
@@ -108,13 +105,11 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
 {
     struct fsck fsck = {.op = op, .top = top};
     service_repair_view(op->service, &fsck.view);
-    fsck.reply = op_alloc(op, 1, sizeof(*fsck.reply));
-    Gfs__CheckPlace *next = op_alloc(op, 1, sizeof(*next));
+    fsck.reply = op_make_reply(op, &gfs__fsck_reply__descriptor);
+    Gfs__CheckPlace *next = op_make_message(op, &gfs__check_place__descriptor);
     if (fsck.reply == NULL || next == NULL) {
         return;
     }
-    gfs__fsck_reply__init(fsck.reply);
-    gfs__check_place__init(next);
     fsck.reply->next = next;
     if (!from->files_done) {
         next->files_done = fsck_files(&fsck, from);
@@ -128,7 +123,6 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
         next->done = service_user(op->request).ids != NULL ||
                      service_recount_run(op, from->recount, fsck.reply);
     }
-    op->reply = &fsck.reply->base;
 }
 
 static void parse(struct request *request)

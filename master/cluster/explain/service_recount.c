@@ -46,7 +46,6 @@ static void fill(struct op *op, const struct recount_found *found, Gfs__Miscount
         [RECOUNT_LINKS] = GFS__MISCOUNT_KIND__MISCOUNT_LINKS,
     };
     struct inode *dir;
-    gfs__miscount__init(to);
     to->kind = kinds[found->kind];
     to->says = found->says;
     to->is = found->is;
@@ -59,16 +58,14 @@ static void fill(struct op *op, const struct recount_found *found, Gfs__Miscount
 
 static void fill_all(struct op *op, const struct service_recount *counts, Gfs__FsckReply *reply)
 {
-    Gfs__Miscount **pointers = op_alloc(op, counts->found_count, sizeof(*pointers));
-    Gfs__Miscount *miscounts = op_alloc(op, counts->found_count, sizeof(*miscounts));
-    if (pointers == NULL || miscounts == NULL) {
+    Gfs__Miscount **miscounts = op_make_list(op, &gfs__miscount__descriptor, counts->found_count);
+    if (miscounts == NULL) {
         return;
     }
     for (size_t i = 0; i < counts->found_count; i++) {
-        fill(op, &counts->found[i], &miscounts[i]);
-        pointers[i] = &miscounts[i];
+        fill(op, &counts->found[i], miscounts[i]);
     }
-    reply->miscounts = pointers;
+    reply->miscounts = miscounts;
     reply->n_miscounts = counts->found_count;
 }
 

@@ -60,19 +60,16 @@ static void guard(struct service *service, struct request *request)
 static void fill_ops(struct op *op, Gfs__TopReply *reply)
 {
     const struct service_top *top = module_top(op->service);
-    Gfs__OpLoad **pointers = op_alloc(op, TOP_TYPES, sizeof(*pointers));
-    Gfs__OpLoad *loads = op_alloc(op, TOP_TYPES, sizeof(*loads));
-    reply->ops = pointers;
-    for (uint32_t type = 0; pointers != NULL && loads != NULL && type < TOP_TYPES; type++) {
+    Gfs__OpLoad **loads = op_make_list(op, &gfs__op_load__descriptor, TOP_TYPES);
+    reply->ops = loads;
+    for (uint32_t type = 0; loads != NULL && type < TOP_TYPES; type++) {
         if (top->ops[type].count == 0) {
             continue;
         }
-        Gfs__OpLoad *load = &loads[reply->n_ops];
-        gfs__op_load__init(load);
+        Gfs__OpLoad *load = loads[reply->n_ops++];
         load->name = (char *)(uintptr_t)type_name(type);
         load->count = top->ops[type].count;
         load->busy_us = top->ops[type].busy_us;
-        pointers[reply->n_ops++] = load;
     }
 }
 
@@ -80,16 +77,14 @@ static void fill_servers(struct op *op, Gfs__TopReply *reply)
 {
     const struct registry *registry = service_registry(op->service);
     uint64_t now_ms = loop_now_ms();
-    Gfs__ServerLoad **pointers = op_alloc(op, registry->count, sizeof(*pointers));
-    Gfs__ServerLoad *loads = op_alloc(op, registry->count, sizeof(*loads));
-    reply->servers = pointers;
-    for (size_t i = 0; pointers != NULL && loads != NULL && i < registry->count; i++) {
+    Gfs__ServerLoad **loads = op_make_list(op, &gfs__server_load__descriptor, registry->count);
+    reply->servers = loads;
+    for (size_t i = 0; loads != NULL && i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
         if (server->forgotten) {
             continue;
         }
-        Gfs__ServerLoad *load = &loads[reply->n_servers];
-        gfs__server_load__init(load);
+        Gfs__ServerLoad *load = loads[reply->n_servers++];
         load->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
         load->addr = op_copy_text(op, server->addr);
         load->rack = op_copy_text(op, server->rack);
@@ -100,7 +95,6 @@ static void fill_servers(struct op *op, Gfs__TopReply *reply)
         load->requests = server->load.requests;
         load->heartbeat_age_ms = now_ms > server->heard_ms ? now_ms - server->heard_ms : 0;
         load->state = (char *)(uintptr_t)service_states[service_state_of(server)];
-        pointers[reply->n_servers++] = load;
     }
 }
 
@@ -109,21 +103,18 @@ static void fill_clients(struct op *op, Gfs__TopReply *reply)
     const struct service_client *client;
     size_t at = 0;
     uint64_t now_ms = loop_now_ms();
-    Gfs__ClientLoad **pointers = op_alloc(op, TOP_SHOWN_MAX, sizeof(*pointers));
-    Gfs__ClientLoad *loads = op_alloc(op, TOP_SHOWN_MAX, sizeof(*loads));
-    reply->clients = pointers;
-    while (pointers != NULL && loads != NULL && reply->n_clients < TOP_SHOWN_MAX &&
+    Gfs__ClientLoad **loads = op_make_list(op, &gfs__client_load__descriptor, TOP_SHOWN_MAX);
+    reply->clients = loads;
+    while (loads != NULL && reply->n_clients < TOP_SHOWN_MAX &&
            (client = service_client_next(op->service, &at)) != NULL) {
         if (now_ms - client->last_ms > TOP_CLIENT_MS) {
             continue;
         }
-        Gfs__ClientLoad *load = &loads[reply->n_clients];
-        gfs__client_load__init(load);
+        Gfs__ClientLoad *load = loads[reply->n_clients++];
         load->id = op_copy(op, client->id, GFS_UUID_BYTES);
         load->addr = op_copy_text(op, client->addr);
         load->count = client->count;
         load->idle_ms = now_ms - client->last_ms;
-        pointers[reply->n_clients++] = load;
     }
 }
 
@@ -131,10 +122,9 @@ static void fill_hot(struct op *op, Gfs__TopReply *reply)
 {
     struct heat_kept kept[HEAT_CHUNKS_MAX];
     size_t count = heat_keep(service_heat(op->service), kept);
-    Gfs__HotLoad **pointers = op_alloc(op, TOP_HOT_MAX, sizeof(*pointers));
-    Gfs__HotLoad *loads = op_alloc(op, TOP_HOT_MAX, sizeof(*loads));
-    reply->hot = pointers;
-    for (size_t i = 0; pointers != NULL && loads != NULL && i < count; i++) {
+    Gfs__HotLoad **loads = op_make_list(op, &gfs__hot_load__descriptor, TOP_HOT_MAX);
+    reply->hot = loads;
+    for (size_t i = 0; loads != NULL && i < count; i++) {
         const struct chunk *chunk =
             chunkmap_find(ns_chunkmap(service_ns(op->service)), kept[i].handle);
         const struct inode *owner =
@@ -142,23 +132,20 @@ static void fill_hot(struct op *op, Gfs__TopReply *reply)
         if (owner == NULL || reply->n_hot == TOP_HOT_MAX) {
             continue;
         }
-        Gfs__HotLoad *load = &loads[reply->n_hot];
-        gfs__hot_load__init(load);
+        Gfs__HotLoad *load = loads[reply->n_hot++];
         load->handle = kept[i].handle;
         load->path = explain_path(op, owner);
         load->replicas_more = kept[i].extra;
-        pointers[reply->n_hot++] = load;
     }
 }
 
 static enum gfs_err apply_top(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__TopReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__TopReply *reply = op_make_reply(op, &gfs__top_reply__descriptor);
     if (reply != NULL) {
         struct journal_stat stat;
         journal_stat(service_journal(service), &stat);
-        gfs__top_reply__init(reply);
         reply->uptime_ms = loop_now_ms() - module_servers(service)->started_ms;
         char cluster_id[37];
         uuid_format(service_parts(service)->cluster_id, cluster_id);
@@ -180,7 +167,6 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
         service_count_replicas(service);
         reply->under_replicated = service_replica_counts(service)->under_replicated;
         reply->lost = service_replica_counts(service)->lost;
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }

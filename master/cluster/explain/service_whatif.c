@@ -67,23 +67,20 @@ static void fill_servers(struct whatif *whatif)
 {
     struct op *op = whatif->op;
     const struct registry *registry = service_registry(op->service);
-    Gfs__Replica **pointers = op_alloc(op, registry->count, sizeof(*pointers));
-    Gfs__Replica *servers = op_alloc(op, registry->count, sizeof(*servers));
-    if (pointers == NULL || servers == NULL) {
+    Gfs__Replica **servers = op_make_list(op, &gfs__replica__descriptor, registry->count);
+    if (servers == NULL) {
         return;
     }
-    whatif->reply->servers = pointers;
+    whatif->reply->servers = servers;
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
         if (whatif->down[i] && !whatif->away[i]) {
-            Gfs__Replica *meant = &servers[whatif->reply->n_servers];
-            gfs__replica__init(meant);
+            Gfs__Replica *meant = servers[whatif->reply->n_servers++];
             meant->server = op_copy(op, server->uuid, GFS_UUID_BYTES);
             meant->addr = op_copy_text(op, server->addr);
             meant->rack = op_copy_text(op, server->rack);
             meant->state =
                 server->up ? GFS__REPLICA_STATE__REPLICA_OK : GFS__REPLICA_STATE__REPLICA_MISSING;
-            pointers[whatif->reply->n_servers++] = meant;
         } else if (registry_takes_chunks(server)) {
             whatif->reply->servers_left++;
         }
@@ -98,8 +95,9 @@ static void add_example(struct whatif *whatif, const struct chunk *chunk,
 {
     struct op *op = whatif->op;
     struct explain_health health;
-    Gfs__WhatifChunk *example =
-        whatif->reply->n_examples < WHATIF_EXAMPLES_MAX ? op_alloc(op, 1, sizeof(*example)) : NULL;
+    Gfs__WhatifChunk *example = whatif->reply->n_examples < WHATIF_EXAMPLES_MAX
+                                    ? op_make_message(op, &gfs__whatif_chunk__descriptor)
+                                    : NULL;
     if (example == NULL) {
         return;
     }
@@ -108,7 +106,6 @@ static void add_example(struct whatif *whatif, const struct chunk *chunk,
     health.code = left.code;
     health.wanted = left.wanted;
     health.good = left.code.data > 0 ? now->parts.good : now->good.count;
-    gfs__whatif_chunk__init(example);
     example->chunk =
         explain_chunk(op, ns_chunk_owner(service_ns(op->service), chunk), 0, chunk, &health);
     example->left = left.good;
@@ -231,11 +228,9 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    whatif.reply = op_alloc(op, 1, sizeof(*whatif.reply));
-    Gfs__CheckPlace *next = op_alloc(op, 1, sizeof(*next));
+    whatif.reply = op_make_reply(op, &gfs__whatif_reply__descriptor);
+    Gfs__CheckPlace *next = op_make_message(op, &gfs__check_place__descriptor);
     if (whatif.reply != NULL && next != NULL) {
-        gfs__whatif_reply__init(whatif.reply);
-        gfs__check_place__init(next);
         whatif.reply->next = next;
         whatif.reply->counts_risk = true;
         fill_servers(&whatif);
@@ -252,7 +247,6 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
         look_at_slice(&whatif, msg->place != NULL ? msg->place->inode : 0);
         whatif.reply->blocked = service_blocked_copies(op, &whatif.shortages, whatif.down);
         whatif.reply->claims = op_copy(op, claims, sizeof(*claims));
-        op->reply = &whatif.reply->base;
     }
     return GFS_OK;
 }

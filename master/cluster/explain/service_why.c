@@ -111,7 +111,7 @@ static void fill_history(struct why *why)
     }
     uint64_t first = count > WHY_HISTORY_MAX ? count - WHY_HISTORY_MAX : 0;
     for (uint64_t i = first; i < count; i++) {
-        Gfs__Event *shown = op_alloc(why->op, 1, sizeof(*shown));
+        Gfs__Event *shown = op_make_message(why->op, &gfs__event__descriptor);
         if (shown == NULL || !events_find(events, found[i % WHY_HISTORY_MAX], &event)) {
             return;
         }

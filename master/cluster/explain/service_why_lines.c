@@ -16,11 +16,10 @@ static char *why_text(struct why *why, const char *fmt, va_list args)
 
 void why_fact(struct why *why, const char *name, const char *fmt, ...)
 {
-    Gfs__WhyFact *fact = op_alloc(why->op, 1, sizeof(*fact));
+    Gfs__WhyFact *fact = op_make_message(why->op, &gfs__why_fact__descriptor);
     if (fact == NULL || why->reply->n_facts == WHY_LINES_MAX) {
         return;
     }
-    gfs__why_fact__init(fact);
     va_list args;
     va_start(args, fmt);
     char *text = why_text(why, fmt, args);
@@ -65,11 +64,10 @@ void why_verdict(struct why *why, const char *fmt, ...)
 bool why_init(struct why *why, struct op *op)
 {
     *why = (struct why){.op = op};
-    why->reply = op_alloc(op, 1, sizeof(*why->reply));
+    why->reply = op_make_message(op, &gfs__why_reply__descriptor);
     if (why->reply == NULL) {
         return false;
     }
-    gfs__why_reply__init(why->reply);
     why->reply->facts = op_alloc(op, WHY_LINES_MAX, sizeof(Gfs__WhyFact *));
     why->reply->planned = op_alloc(op, WHY_LINES_MAX, sizeof(char *));
     why->reply->blocked = op_alloc(op, WHY_LINES_MAX, sizeof(char *));

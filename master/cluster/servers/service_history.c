@@ -80,22 +80,19 @@ static void service_history_tick(struct service *service)
 void service_history_fill(struct op *op, Gfs__TopReply *reply)
 {
     const struct service_history *history = module_history(op->service);
-    Gfs__LoadSample **pointers = op_alloc(op, history->count, sizeof(*pointers));
-    Gfs__LoadSample *samples = op_alloc(op, history->count, sizeof(*samples));
-    if (pointers == NULL || samples == NULL) {
+    Gfs__LoadSample **samples = op_make_list(op, &gfs__load_sample__descriptor, history->count);
+    if (samples == NULL) {
         return;
     }
-    reply->history = pointers;
+    reply->history = samples;
     for (; reply->n_history < history->count; reply->n_history++) {
         size_t at = (history->next + SAMPLES - history->count + reply->n_history) % SAMPLES;
-        Gfs__LoadSample *sample = &samples[reply->n_history];
-        gfs__load_sample__init(sample);
+        Gfs__LoadSample *sample = samples[reply->n_history];
         sample->read_bytes = history->samples[at].read_bytes;
         sample->written_bytes = history->samples[at].written_bytes;
         sample->requests = history->samples[at].requests;
         sample->read_us = history->samples[at].read_us;
         sample->commit_us = history->samples[at].commit_us;
-        pointers[reply->n_history] = sample;
     }
 }
 

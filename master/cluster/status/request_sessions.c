@@ -16,7 +16,6 @@ static const char *state_text(enum session_state state)
 static void describe(struct op *op, const struct session *session, Gfs__SessionInfo *info)
 {
     const struct session_record *record = &session->record;
-    gfs__session_info__init(info);
     info->session = record->id;
     info->user = op_copy_text(op, record->user);
     info->addr = op_copy_text(op, record->addr);
@@ -34,19 +33,17 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__SessionsRequest *msg = request->msg;
     const struct sessions *table = service_sessions(op->service);
     Gfs__SessionsReply *reply = op_make_reply(op, &gfs__sessions_reply__descriptor);
-    Gfs__SessionInfo **list =
-        (Gfs__SessionInfo **)op_alloc(op, SESSIONS_PAGE, sizeof(Gfs__SessionInfo *));
-    Gfs__SessionInfo *infos = op_alloc(op, SESSIONS_PAGE, sizeof(*infos));
-    if (reply == NULL || list == NULL || infos == NULL) {
+    Gfs__SessionInfo **infos =
+        (Gfs__SessionInfo **)op_make_list(op, &gfs__session_info__descriptor, SESSIONS_PAGE);
+    if (reply == NULL || infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     const struct session *session = sessions_after(table, msg->after);
-    for (size_t i = 0; session != NULL && i < SESSIONS_PAGE; i++) {
-        describe(op, session, &infos[i]);
-        list[reply->n_sessions++] = &infos[i];
+    while (session != NULL && reply->n_sessions < SESSIONS_PAGE) {
+        describe(op, session, infos[reply->n_sessions++]);
         session = sessions_after(table, session->record.id);
     }
-    reply->sessions = list;
+    reply->sessions = infos;
     reply->more = session != NULL;
     return GFS_OK;
 }

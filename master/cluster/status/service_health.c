@@ -11,20 +11,17 @@ static void fill_limits(struct op *op, Gfs__StatusReply *reply)
 {
     struct limit_use uses[LIMIT_COUNT];
     service_limits_measure(op->service, uses);
-    Gfs__NearLimit *infos = op_alloc(op, LIMIT_COUNT, sizeof(*infos));
-    reply->limits = (Gfs__NearLimit **)op_alloc(op, LIMIT_COUNT, sizeof(Gfs__NearLimit *));
+    reply->limits = (Gfs__NearLimit **)op_make_list(op, &gfs__near_limit__descriptor, LIMIT_COUNT);
     for (enum limit limit = 0; op->err == GFS_OK && limit < LIMIT_COUNT; limit++) {
         if (!service_limit_is_near(op->service, limit, uses[limit])) {
             continue;
         }
-        Gfs__NearLimit *info = &infos[limit];
-        gfs__near_limit__init(info);
+        Gfs__NearLimit *info = reply->limits[reply->n_limits++];
         info->name = (char *)limit_name(limit);
         info->remedy = (char *)limit_remedy(limit);
         info->used = uses[limit].used;
         info->max = uses[limit].max;
         info->percent = limit_percent(uses[limit]);
-        reply->limits[reply->n_limits++] = info;
     }
 }
 

@@ -6,12 +6,10 @@
 static enum gfs_err apply_masters(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__MastersReply *reply = op_alloc(op, 1, sizeof(*reply));
-    Gfs__MasterInfo *info = op_alloc(op, 1, sizeof(*info));
-    Gfs__MasterInfo **list = op_alloc(op, 1, sizeof(Gfs__MasterInfo *));
-    if (reply != NULL && info != NULL && list != NULL) {
-        gfs__masters_reply__init(reply);
-        gfs__master_info__init(info);
+    Gfs__MastersReply *reply = op_make_reply(op, &gfs__masters_reply__descriptor);
+    Gfs__MasterInfo **list = op_make_list(op, &gfs__master_info__descriptor, 1);
+    if (reply != NULL && list != NULL) {
+        Gfs__MasterInfo *info = list[0];
         info->addr = (char *)rpc_conn_local_addr(op->request->conn);
         info->role = (char *)"leader";
         const struct credential_state credential =
@@ -22,11 +20,9 @@ static enum gfs_err apply_masters(struct op *op, struct request *request)
         info->state = (char *)"up";
         info->newest_format = RECORD_FORMAT;
         info->version = (char *)version_number();
-        list[0] = info;
         reply->format = ns_format_number(request->ns);
         reply->masters = list;
         reply->n_masters = 1;
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }

@@ -211,14 +211,12 @@ static enum rank rank_of(const Gfs__Frontend *info, int64_t now_s)
 static void fill_frontends(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
 {
     const struct frontend *first = module_status(op->service)->frontends.by_id;
-    reply->gateways = op_alloc(op, 1, sizeof(*reply->gateways));
-    reply->mounts = op_alloc(op, 1, sizeof(*reply->mounts));
+    reply->gateways = op_make_message(op, &gfs__frontend_counts__descriptor);
+    reply->mounts = op_make_message(op, &gfs__frontend_counts__descriptor);
     reply->frontends = (Gfs__Frontend **)op_alloc(op, LISTED_MAX, sizeof(Gfs__Frontend *));
     if (op->err != GFS_OK) {
         return;
     }
-    gfs__frontend_counts__init(reply->gateways);
-    gfs__frontend_counts__init(reply->mounts);
     for (enum rank rank = 0; rank < RANKS; rank++) {
         for (const struct frontend *at = first; at != NULL; at = at->hh.next) {
             if (rank_of(&at->info, reply->now_s) != rank) {
@@ -235,16 +233,15 @@ static void fill_frontends(struct op *op, bool hides_paths, Gfs__StatusReply *re
 void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
 {
     fill_frontends(op, hides_paths, reply);
-    Gfs__BackupInfo *infos = op_alloc(op, BACKUP_KINDS, sizeof(*infos));
-    reply->backups = (Gfs__BackupInfo **)op_alloc(op, BACKUP_KINDS, sizeof(Gfs__BackupInfo *));
+    reply->backups =
+        (Gfs__BackupInfo **)op_make_list(op, &gfs__backup_info__descriptor, BACKUP_KINDS);
     for (unsigned kind = 0; op->err == GFS_OK && kind < BACKUP_KINDS; kind++) {
         const struct last_backup *backup = &module_status(op->service)->backups[kind];
         if (backup->time_s != 0) {
-            gfs__backup_info__init(&infos[kind]);
-            infos[kind].kind = (Gfs__BackupKind)kind;
-            infos[kind].path = op_copy_text(op, hides_paths ? "" : backup->path);
-            infos[kind].time_s = backup->time_s;
-            reply->backups[reply->n_backups++] = &infos[kind];
+            Gfs__BackupInfo *info = reply->backups[reply->n_backups++];
+            info->kind = (Gfs__BackupKind)kind;
+            info->path = op_copy_text(op, hides_paths ? "" : backup->path);
+            info->time_s = backup->time_s;
         }
     }
 }

@@ -121,7 +121,6 @@ static void release(struct service *service)
 
 void service_events_fill(struct op *op, const struct event *event, Gfs__Event *ret_event)
 {
-    gfs__event__init(ret_event);
     ret_event->sequence = event->sequence;
     ret_event->time_ms = event->time_ms;
     ret_event->name = (char *)(uintptr_t)event_name(event->kind);
@@ -133,21 +132,19 @@ static void fill_events(struct op *op, uint64_t from, uint32_t limit, Gfs__Event
 {
     const Gfs__EventsRequest *msg = (const void *)op->request->msg;
     struct events *events = service_events(op->service);
-    Gfs__Event **pointers = op_alloc(op, limit, sizeof(*pointers));
-    Gfs__Event *infos = op_alloc(op, limit, sizeof(*infos));
+    Gfs__Event **infos = op_make_list(op, &gfs__event__descriptor, limit);
     reply->next = from;
-    reply->events = pointers;
+    reply->events = infos;
     struct event event;
     size_t bytes = 0;
-    while (pointers != NULL && infos != NULL && reply->n_events < limit &&
-           bytes < EVENTS_PAGE_BYTES && events_find(events, reply->next, &event)) {
-        service_events_fill(op, &event, &infos[reply->n_events]);
+    while (infos != NULL && reply->n_events < limit && bytes < EVENTS_PAGE_BYTES &&
+           events_find(events, reply->next, &event)) {
+        Gfs__Event *info = infos[reply->n_events++];
+        service_events_fill(op, &event, info);
         if (msg->summaries) {
-            infos[reply->n_events].summary = (char *)(uintptr_t)event_summary(event.kind);
+            info->summary = (char *)(uintptr_t)event_summary(event.kind);
         }
-        bytes += infos[reply->n_events].text.len;
-        pointers[reply->n_events] = &infos[reply->n_events];
-        reply->n_events++;
+        bytes += info->text.len;
         reply->next = event.sequence + 1;
     }
 }
@@ -157,13 +154,11 @@ static enum gfs_err apply_events(struct op *op, struct request *request)
     const Gfs__EventsRequest *msg = request->msg;
     struct service *service = op->service;
     service_events_save(service);
-    Gfs__EventsReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__EventsReply *reply = op_make_reply(op, &gfs__events_reply__descriptor);
     if (reply != NULL) {
         bool last = msg->from == 0 && msg->last > 0;
-        gfs__events_reply__init(reply);
         fill_events(op, last ? events_last(service_events(service), msg->last) : msg->from,
                     msg->limit < EVENTS_PAGE_MAX ? msg->limit : EVENTS_PAGE_MAX, reply);
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }

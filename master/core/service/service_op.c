@@ -501,11 +501,33 @@ Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode)
     return attr;
 }
 
+void *op_make_message(struct op *op, const ProtobufCMessageDescriptor *descriptor)
+{
+    void *message = alloc_uninitialized(op, descriptor->sizeof_message);
+    if (message != NULL) {
+        protobuf_c_message_init(descriptor, message);
+    }
+    return message;
+}
+
+void *op_make_list(struct op *op, const ProtobufCMessageDescriptor *descriptor, size_t count)
+{
+    ProtobufCMessage **list = op_alloc(op, count, sizeof(ProtobufCMessage *));
+    uint8_t *messages = alloc_uninitialized(op, count * descriptor->sizeof_message + 1);
+    if (list == NULL || messages == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < count; i++) {
+        list[i] = (ProtobufCMessage *)(messages + i * descriptor->sizeof_message);
+        protobuf_c_message_init(descriptor, list[i]);
+    }
+    return list;
+}
+
 void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor)
 {
-    ProtobufCMessage *reply = alloc_uninitialized(op, descriptor->sizeof_message);
+    ProtobufCMessage *reply = op_make_message(op, descriptor);
     if (reply != NULL) {
-        protobuf_c_message_init(descriptor, reply);
         op->reply = reply;
     }
     return reply;

@@ -178,7 +178,11 @@ void op_set_attr(const struct op *op, const struct inode *inode, Gfs__Attr *ret_
 Gfs__Attr *op_make_attr(struct op *op, const struct inode *inode);
 /* An ACL counts. */
 bool op_has_xattrs(const struct namespace *ns, const struct inode *inode);
-/* Sets op->reply to a new message with default values, and returns it; NULL as from op_alloc. */
+/* A new message with default values; NULL as from op_alloc. */
+void *op_make_message(struct op *op, const ProtobufCMessageDescriptor *descriptor);
+/* An array of pointers to `count` new messages, for a repeated field; NULL as from op_alloc. */
+void *op_make_list(struct op *op, const ProtobufCMessageDescriptor *descriptor, size_t count);
+/* As op_make_message, and the message becomes op->reply. */
 void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor);
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
 int64_t service_wall_ms(void);

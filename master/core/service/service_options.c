@@ -197,12 +197,10 @@ static void put_option(struct service *service, const struct config_option *opti
 
 static void fill_set_reply(struct op *op, const char *before, const char *value)
 {
-    Gfs__SetOptionReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__SetOptionReply *reply = op_make_reply(op, &gfs__set_option_reply__descriptor);
     if (reply != NULL) {
-        gfs__set_option_reply__init(reply);
         reply->value = op_copy_text(op, value);
         reply->before = op_copy_text(op, before);
-        op->reply = &reply->base;
     }
 }
 
@@ -312,7 +310,6 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
         config_format(option, &fitted, derived);
         is_default = set->started.ram_bytes != 0 && strcmp(start, derived) == 0;
     }
-    gfs__option__init(ret_option);
     ret_option->name = op_copy_text(op, option->name);
     ret_option->value = op_copy_text(op, value);
     ret_option->start_value = op_copy_text(op, start);
@@ -327,18 +324,14 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
 
 static enum gfs_err apply_options(struct op *op, struct request *request)
 {
-    Gfs__OptionsReply *reply = op_alloc(op, 1, sizeof(*reply));
-    Gfs__Option **pointers = op_alloc(op, OPTIONS_COUNT, sizeof(*pointers));
-    Gfs__Option *infos = op_alloc(op, OPTIONS_COUNT, sizeof(*infos));
-    if (reply != NULL && pointers != NULL && infos != NULL) {
-        gfs__options_reply__init(reply);
+    Gfs__OptionsReply *reply = op_make_reply(op, &gfs__options_reply__descriptor);
+    Gfs__Option **infos = op_make_list(op, &gfs__option__descriptor, OPTIONS_COUNT);
+    if (reply != NULL && infos != NULL) {
         for (size_t i = 0; i < OPTIONS_COUNT; i++) {
-            fill_option(op, &OPTIONS[i], &infos[i]);
-            pointers[i] = &infos[i];
+            fill_option(op, &OPTIONS[i], infos[i]);
         }
-        reply->options = pointers;
+        reply->options = infos;
         reply->n_options = OPTIONS_COUNT;
-        op->reply = &reply->base;
     }
     return GFS_OK;
 }

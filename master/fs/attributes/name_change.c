@@ -19,13 +19,12 @@ Gfs__NameChange *service_name_change(struct op *op, const struct request *reques
         request->paths[0].address.follow == NS_FOLLOW_KEY) {
         return NULL;
     }
-    Gfs__NameChange *change = op_alloc(op, 1, sizeof(*change));
+    Gfs__NameChange *change = op_make_message(op, &gfs__name_change__descriptor);
     Gfs__Attr **dirs = (Gfs__Attr **)op_alloc(op, REQUEST_PATHS_MAX, sizeof(Gfs__Attr *));
     uint64_t *inodes = op_alloc(op, REQUEST_PATHS_MAX, sizeof(*inodes));
     if (change == NULL || dirs == NULL || inodes == NULL) {
         return NULL;
     }
-    gfs__name_change__init(change);
     change->dirs = dirs;
     change->inodes = inodes;
     for (uint32_t i = 0; i < request->path_count; i++) {

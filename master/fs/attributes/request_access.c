@@ -56,22 +56,19 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return err;
     }
     Gfs__AccessReply *reply = op_make_reply(op, &gfs__access_reply__descriptor);
-    Gfs__AccessRight **list = op_alloc(op, count, sizeof(*list));
-    Gfs__AccessRight *rights = op_alloc(op, count, sizeof(*rights));
-    if (reply == NULL || list == NULL || rights == NULL) {
+    Gfs__AccessRight **rights = op_make_list(op, &gfs__access_right__descriptor, count);
+    if (reply == NULL || rights == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     for (size_t i = 0; i < count; i++) {
-        gfs__access_right__init(&rights[i]);
-        rights[i].name = (char *)modes[i].name;
-        list[i] = &rights[i];
+        rights[i]->name = (char *)modes[i].name;
         if (ns_access(request->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
-            rights[i].is_allowed = true;
-        } else if ((rights[i].why = op_alloc(op, 1, SERVICE_ACCESS_BYTES)) != NULL) {
-            service_denial_text(op->request, &denial, &path->address, rights[i].why);
+            rights[i]->is_allowed = true;
+        } else if ((rights[i]->why = op_alloc(op, 1, SERVICE_ACCESS_BYTES)) != NULL) {
+            service_denial_text(op->request, &denial, &path->address, rights[i]->why);
         }
     }
-    reply->rights = list;
+    reply->rights = rights;
     reply->n_rights = count;
     return GFS_OK;
 }

@@ -18,20 +18,17 @@ static void set_reply(struct op *op, const struct request *request, const struct
                       size_t count, struct ns_bytes value)
 {
     Gfs__GetxattrReply *reply = op_make_reply(op, &gfs__getxattr_reply__descriptor);
-    Gfs__Xattr **pointers = op_alloc(op, count, sizeof(Gfs__Xattr *));
-    Gfs__Xattr *xattrs = op_alloc(op, count, sizeof(*xattrs));
-    if (reply == NULL || pointers == NULL || xattrs == NULL) {
+    Gfs__Xattr **xattrs = op_make_list(op, &gfs__xattr__descriptor, count);
+    if (reply == NULL || xattrs == NULL) {
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        gfs__xattr__init(&xattrs[i]);
-        xattrs[i].name = op_copy(op, names[i].data, names[i].len_bytes);
-        pointers[i] = &xattrs[i];
+        xattrs[i]->name = op_copy(op, names[i].data, names[i].len_bytes);
     }
     if (value.len_bytes > 0) {
-        xattrs[0].value = op_copy(op, value.data, value.len_bytes);
+        xattrs[0]->value = op_copy(op, value.data, value.len_bytes);
     }
-    reply->xattrs = pointers;
+    reply->xattrs = xattrs;
     reply->n_xattrs = count;
     reply->age_ms = request->age_ms;
 }
@@ -71,11 +68,10 @@ enum gfs_err service_fetch_xattr(struct op *op, const struct request *request,
         *ret_xattr = NULL;
         return GFS_OK;
     }
-    Gfs__Xattr *xattr = err == GFS_OK ? op_alloc(op, 1, sizeof(*xattr)) : NULL;
+    Gfs__Xattr *xattr = err == GFS_OK ? op_make_message(op, &gfs__xattr__descriptor) : NULL;
     if (xattr == NULL) {
         return err != GFS_OK ? err : GFS_ERR_NO_MEMORY;
     }
-    gfs__xattr__init(xattr);
     if (value.len_bytes > 0) {
         xattr->value = op_copy(op, value.data, value.len_bytes);
     }

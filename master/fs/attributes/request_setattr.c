@@ -272,11 +272,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return set_attributes(op, request);
     }
     struct inode *inode = request->file.inode;
-    Gfs__CommitReply *commit = op_alloc(op, 1, sizeof(*commit));
+    Gfs__CommitReply *commit = op_make_message(op, &gfs__commit_reply__descriptor);
     if (commit == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    gfs__commit_reply__init(commit);
     commit->change_before = ns_change(request->ns, inode);
     enum gfs_err err = service_commit(op, inode, msg->commit, service_wall_ms());
     if (err == GFS_OK) {

@@ -26,7 +26,6 @@ static void describe(struct op *op, const struct lock_entry *entry, Gfs__LockInf
     const struct session *session =
         sessions_find(service_sessions(op->service), entry->range.owner.session);
     assert(session != NULL);
-    gfs__lock_info__init(ret_info);
     ret_info->lock = op_make_lock(op, entry->inode, &entry->range);
     ret_info->waiting = entry->waiting;
     ret_info->path = path_of(op, entry->inode);
@@ -38,9 +37,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__LocksRequest *msg = request->msg;
     Gfs__LocksReply *reply = op_make_reply(op, &gfs__locks_reply__descriptor);
-    Gfs__LockInfo **list = op_alloc(op, PAGE_MAX, sizeof(Gfs__LockInfo *));
-    Gfs__LockInfo *infos = op_alloc(op, PAGE_MAX, sizeof(*infos));
-    if (reply == NULL || list == NULL || infos == NULL) {
+    Gfs__LockInfo **infos = op_make_list(op, &gfs__lock_info__descriptor, PAGE_MAX);
+    if (reply == NULL || infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     struct lock_position position = {msg->file, msg->index};
@@ -51,11 +49,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         if (!reply->more) {
             break;
         }
-        list[count] = &infos[count];
-        describe(op, &entry, &infos[count]);
-        bytes += infos[count].path.len;
+        describe(op, &entry, infos[count]);
+        bytes += infos[count]->path.len;
     }
-    reply->locks = list;
+    reply->locks = infos;
     reply->n_locks = count;
     reply->file = position.file;
     reply->index = position.index;

@@ -77,9 +77,8 @@ const char *lock_from_message(const Gfs__Lock *lock, uint64_t session, struct lo
 
 Gfs__Lock *op_make_lock(struct op *op, uint64_t inode, const struct lock_range *range)
 {
-    Gfs__Lock *lock = op_alloc(op, 1, sizeof(*lock));
+    Gfs__Lock *lock = op_make_message(op, &gfs__lock__descriptor);
     if (lock != NULL) {
-        gfs__lock__init(lock);
         lock->inode = inode;
         lock->session = range->owner.session;
         lock->owner = range->owner.id;

@@ -16,16 +16,6 @@
 #define PAGE_BYTES   (GFS_MESSAGE_MAX_BYTES / 2)
 #define PAGE_CHUNKS  20000U /* whose replicas are counted */
 
-/* NULL, with op->err set: no memory. */
-static void *make(struct op *op, const ProtobufCMessageDescriptor *descriptor)
-{
-    void *msg = op_alloc(op, 1, descriptor->sizeof_message);
-    if (msg != NULL) {
-        protobuf_c_message_init(descriptor, msg);
-    }
-    return msg;
-}
-
 static void fill_xattrs(struct op *op, const struct inode *inode, Gfs__ArchiveAttrs *attrs)
 {
     const struct ns_user root = {0};
@@ -35,7 +25,7 @@ static void fill_xattrs(struct op *op, const struct inode *inode, Gfs__ArchiveAt
     for (size_t i = 0; attrs->xattrs != NULL && i < count; i++) {
         uint8_t buffer[ACL_XATTR_MAX_BYTES];
         struct ns_bytes value;
-        Gfs__Xattr *xattr = make(op, &gfs__xattr__descriptor);
+        Gfs__Xattr *xattr = op_make_message(op, &gfs__xattr__descriptor);
         if (xattr && ns_xattr_get(op->ns, &root, inode, names[i], buffer, &value) == GFS_OK) {
             xattr->name = op_copy(op, names[i].data, names[i].len_bytes);
             xattr->value = op_copy(op, value.data, value.len_bytes);
@@ -49,7 +39,8 @@ static void fill_policy(struct op *op, const struct ns_original *original, Gfs__
     entry->policy = (Gfs__PolicyChange **)op_alloc(op, POLICY_KEYS, sizeof(Gfs__PolicyChange *));
     for (uint32_t key = 0; entry->policy != NULL && key < POLICY_KEYS; key++) {
         bool is_set = (original->policy_set >> key & 1U) != 0;
-        Gfs__PolicyChange *change = is_set ? make(op, &gfs__policy_change__descriptor) : NULL;
+        Gfs__PolicyChange *change =
+            is_set ? op_make_message(op, &gfs__policy_change__descriptor) : NULL;
         if (change == NULL) {
             continue;
         }
@@ -64,7 +55,7 @@ static void fill_policy(struct op *op, const struct ns_original *original, Gfs__
 
 static Gfs__ArchiveRetention *make_retention(struct op *op, const Gfs__RetentionRecord *record)
 {
-    Gfs__ArchiveRetention *retention = make(op, &gfs__archive_retention__descriptor);
+    Gfs__ArchiveRetention *retention = op_make_message(op, &gfs__archive_retention__descriptor);
     if (retention != NULL) {
         retention->mode = record->mode;
         retention->until_ms = record->until_ms;
@@ -183,8 +174,8 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
     reply->entries = (Gfs__ArchiveEntry **)op_alloc(op, count, sizeof(Gfs__ArchiveEntry *));
     size_t bytes = 0, chunks = 0;
     for (size_t i = 0; i < count && bytes < PAGE_BYTES && chunks < PAGE_CHUNKS; i++) {
-        Gfs__ArchiveEntry *entry = make(op, &gfs__archive_entry__descriptor);
-        Gfs__ArchiveAttrs *attrs = make(op, &gfs__archive_attrs__descriptor);
+        Gfs__ArchiveEntry *entry = op_make_message(op, &gfs__archive_entry__descriptor);
+        Gfs__ArchiveAttrs *attrs = op_make_message(op, &gfs__archive_attrs__descriptor);
         if (reply->entries == NULL || entry == NULL || attrs == NULL) {
             return GFS_ERR_NO_MEMORY;
         }

@@ -50,17 +50,6 @@ static enum gfs_err check(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-static enum gfs_err set_reply(struct op *op, struct request *request)
-{
-    struct inode *inode = NULL;
-    enum gfs_err err = ns_inode(request->ns, request->result.inode, &inode);
-    Gfs__AttrReply *reply = err == GFS_OK ? op_make_reply(op, &gfs__attr_reply__descriptor) : NULL;
-    if (reply != NULL) {
-        reply->attr = op_make_attr(op, inode);
-    }
-    return err;
-}
-
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     struct inode *file = request->paths[0].at.inode;
@@ -75,7 +64,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     request->result.inode = inode_id(file);
     if (err == GFS_OK) {
-        err = set_reply(op, request);
+        err = service_reply_attr(op, request);
     }
     if (err == GFS_OK && op->reply != NULL) {
         ((Gfs__AttrReply *)op->reply)->name_change = service_name_change(op, request, NULL);
@@ -86,7 +75,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 const struct request_type request_link = {
     .flags = REQUEST_KEEPS_DATA | REQUEST_REPLAYABLE,
     .parse = parse,
-    .replay = set_reply,
+    .replay = service_reply_attr,
     .check = check,
     .apply = apply,
 };

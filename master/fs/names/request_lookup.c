@@ -41,11 +41,10 @@ static enum gfs_err locate(struct op *op, const struct request *request, struct 
     }
     Gfs__ChunksRequest from_start = GFS__CHUNKS_REQUEST__INIT;
     from_start.limit = LOOKUP_CHUNKS_MAX;
-    reply->chunks = op_alloc(op, 1, sizeof(*reply->chunks));
+    reply->chunks = op_make_message(op, &gfs__chunks_reply__descriptor);
     if (reply->chunks == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    gfs__chunks_reply__init(reply->chunks);
     return service_list_chunks(op, request, &from_start, inode, reply->chunks);
 }
 
@@ -68,11 +67,10 @@ static enum gfs_err show_generation(struct op *op, Gfs__LookupReply *reply)
 {
     const uint64_t generation[] = {module_lineage(op->service)->first_epoch,
                                    ns_bucket_changes(op->ns)};
-    reply->xattr = op_alloc(op, 1, sizeof(*reply->xattr));
+    reply->xattr = op_make_message(op, &gfs__xattr__descriptor);
     if (reply->xattr == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    gfs__xattr__init(reply->xattr);
     reply->xattr->value = op_copy(op, generation, sizeof(generation));
     return GFS_OK;
 }

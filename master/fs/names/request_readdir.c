@@ -54,24 +54,21 @@ static Gfs__ReaddirReply *make_listing(struct op *op, const struct request *requ
 {
     const Gfs__ReaddirRequest *msg = request->msg;
     Gfs__ReaddirReply *reply = op_make_reply(op, &gfs__readdir_reply__descriptor);
-    Gfs__DirEntry **list = op_alloc(op, count, sizeof(*list));
-    Gfs__DirEntry *items = op_alloc(op, count, sizeof(*items));
+    Gfs__DirEntry **items = op_make_list(op, &gfs__dir_entry__descriptor, count);
     Gfs__Attr *attrs = op_alloc(op, count, sizeof(*attrs));
-    if (reply == NULL || list == NULL || items == NULL || attrs == NULL) {
+    if (reply == NULL || items == NULL || attrs == NULL) {
         return NULL;
     }
     for (size_t i = 0; i < count; i++) {
-        gfs__dir_entry__init(&items[i]);
-        items[i].name = op_copy(op, entries[i].name.data, entries[i].name.len_bytes);
+        items[i]->name = op_copy(op, entries[i].name.data, entries[i].name.len_bytes);
         op_set_attr(op, entries[i].inode, &attrs[i]);
-        items[i].attr = &attrs[i];
+        items[i]->attr = &attrs[i];
         if (msg->count_replicas && ns_chunkmap(request->ns)->part_count > 0) {
-            items[i].saved_bytes = saved_bytes(request->ns, entries[i].inode, &attrs[i],
-                                               LIST_CHUNKS_MAX / (uint32_t)count);
+            items[i]->saved_bytes = saved_bytes(request->ns, entries[i].inode, &attrs[i],
+                                                LIST_CHUNKS_MAX / (uint32_t)count);
         }
-        list[i] = &items[i];
     }
-    reply->entries = list;
+    reply->entries = items;
     reply->n_entries = count;
     reply->more = more;
     return reply;

@@ -16,13 +16,11 @@ static void parse(struct request *request)
 
 static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode)
 {
-    Gfs__PolicyGetReply *reply = op_alloc(op, 1, sizeof(*reply));
-    Gfs__PolicyValue **list = op_alloc(op, POLICY_KEYS, sizeof(*list));
-    Gfs__PolicyValue *values = op_alloc(op, POLICY_KEYS, sizeof(*values));
-    if (reply == NULL || list == NULL || values == NULL) {
+    Gfs__PolicyGetReply *reply = op_make_reply(op, &gfs__policy_get_reply__descriptor);
+    Gfs__PolicyValue **values = op_make_list(op, &gfs__policy_value__descriptor, POLICY_KEYS);
+    if (reply == NULL || values == NULL) {
         return NULL;
     }
-    gfs__policy_get_reply__init(reply);
     for (uint32_t key = 0; key < POLICY_KEYS; key++) {
         struct policy_value value;
         if (!ns_policy(service_ns(op->service), inode, key, &value)) {
@@ -31,8 +29,7 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
             }
             value = (struct policy_value){service_options(op->service)->trash_s, NULL};
         }
-        Gfs__PolicyValue *said = &values[reply->n_values];
-        gfs__policy_value__init(said);
+        Gfs__PolicyValue *said = values[reply->n_values++];
         said->key = policy_number(key);
         said->value = value.value;
         if (value.from != NULL) {
@@ -48,10 +45,8 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
         } else if (key == POLICY_RETAIN_MODE) {
             said->word = (char *)retention_mode_name(value.value);
         }
-        list[reply->n_values++] = said;
     }
-    reply->values = list;
-    op->reply = &reply->base;
+    reply->values = values;
     return reply;
 }
 
@@ -60,10 +55,9 @@ static void fill_quotas(struct op *op, const struct inode *inode, Gfs__PolicyGet
 {
     static const enum policy_key keys[] = {POLICY_QUOTA_BYTES, POLICY_QUOTA_FILES};
     const struct namespace *ns = service_ns(op->service);
-    Gfs__PolicyQuota **list = op_alloc(op, POLICY_QUOTAS_MAX, sizeof(*list));
-    Gfs__PolicyQuota *quotas = op_alloc(op, POLICY_QUOTAS_MAX, sizeof(*quotas));
+    Gfs__PolicyQuota **quotas = op_make_list(op, &gfs__policy_quota__descriptor, POLICY_QUOTAS_MAX);
     struct policy_value value;
-    if (list == NULL || quotas == NULL) {
+    if (quotas == NULL) {
         return;
     }
     for (size_t i = 0; i < 2; i++) {
@@ -71,17 +65,15 @@ static void fill_quotas(struct op *op, const struct inode *inode, Gfs__PolicyGet
         while (found && reply->n_quotas < POLICY_QUOTAS_MAX) {
             uint64_t bytes, inodes;
             ns_use(ns, value.from, &bytes, &inodes);
-            Gfs__PolicyQuota *quota = &quotas[reply->n_quotas];
-            gfs__policy_quota__init(quota);
+            Gfs__PolicyQuota *quota = quotas[reply->n_quotas++];
             quota->key = policy_number(keys[i]);
             quota->limit = value.value;
             quota->used = keys[i] == POLICY_QUOTA_BYTES ? bytes : inodes;
             quota->from = service_policy_path(op, value.from);
-            list[reply->n_quotas++] = quota;
             found = ns_policy_above(ns, value.from, keys[i], &value);
         }
     }
-    reply->quotas = list;
+    reply->quotas = quotas;
 }
 
 /* Lists the policies set on this directory that cannot be met. */

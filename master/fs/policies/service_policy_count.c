@@ -82,11 +82,10 @@ static void count_faults(struct policy_count *count, const struct inode *dir)
         if (!service_policy_fault(op->service, dir, key, text, sizeof(text))) {
             continue;
         }
-        Gfs__PolicyFault *fault = op_alloc(op, 1, sizeof(*fault));
+        Gfs__PolicyFault *fault = op_make_message(op, &gfs__policy_fault__descriptor);
         if (fault == NULL) {
             return;
         }
-        gfs__policy_fault__init(fault);
         fault->path = service_policy_path(op, dir);
         fault->text = op_copy_text(op, text);
         if (fault->text != NULL) {

@@ -34,24 +34,21 @@ static void describe(const struct namespace *ns, Gfs__Invalidation *item)
 static void fill_invalidations(struct op *op, const struct invalidation_batch *batch,
                                Gfs__KeepaliveReply *reply)
 {
-    Gfs__Invalidation **list =
-        (Gfs__Invalidation **)op_alloc(op, batch->count, sizeof(Gfs__Invalidation *));
-    Gfs__Invalidation *items = op_alloc(op, batch->count, sizeof(*items));
-    if (list == NULL || items == NULL) {
+    Gfs__Invalidation **items =
+        (Gfs__Invalidation **)op_make_list(op, &gfs__invalidation__descriptor, batch->count);
+    if (items == NULL) {
         return;
     }
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct invalidation *from = &batch->items[i];
-        gfs__invalidation__init(&items[i]);
-        items[i].inode = from->inode;
-        items[i].data = from->data;
-        describe(service_ns(op->service), &items[i]);
+        items[i]->inode = from->inode;
+        items[i]->data = from->data;
+        describe(service_ns(op->service), items[i]);
         if (from->name != NULL) {
-            items[i].name = op_copy(op, from->name, from->name_bytes);
+            items[i]->name = op_copy(op, from->name, from->name_bytes);
         }
-        list[i] = &items[i];
     }
-    reply->invalidations = list;
+    reply->invalidations = items;
     reply->n_invalidations = batch->count;
 }
 

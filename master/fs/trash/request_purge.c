@@ -43,14 +43,12 @@ static void purge_end(struct purge_work *take_purge, enum gfs_err err)
         fail_inside(op, &purge);
         return;
     }
-    Gfs__PurgeReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__PurgeReply *reply = op_make_reply(op, &gfs__purge_reply__descriptor);
     if (reply != NULL) {
-        gfs__purge_reply__init(reply);
         reply->entries = purge.entries;
         reply->files = purge.files;
         reply->directories = purge.directories;
         reply->bytes = purge.bytes;
-        op->reply = &reply->base;
     }
     op_finish(op);
 }

@@ -25,7 +25,6 @@ static int64_t aging_since_ms(const struct ns_trash_entry *entry)
 static void fill_entry(struct op *op, const struct ns_trash_entry *entry, Gfs__TrashEntry *ret)
 {
     uint64_t keep = entry->keep_s != 0 ? entry->keep_s : service_options(op->service)->trash_s;
-    gfs__trash_entry__init(ret);
     ret->path = op_copy(op, entry->path, entry->path_bytes);
     ret->by = op_copy(op, entry->by, entry->by_bytes);
     ret->attr = op_make_attr(op, entry->inode);
@@ -37,7 +36,7 @@ static void fill_entry(struct op *op, const struct ns_trash_entry *entry, Gfs__T
 }
 
 static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashReply *reply,
-                      Gfs__TrashEntry **list, Gfs__TrashEntry *items, size_t max)
+                      Gfs__TrashEntry **list, size_t max)
 {
     struct ns_trash_place place = {msg->seq, msg->ref};
     const struct ns_user user = service_user(op->request);
@@ -63,9 +62,7 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
             continue;
         }
         bytes += entry.path_bytes;
-        fill_entry(op, &entry, &items[reply->n_entries]);
-        list[reply->n_entries] = &items[reply->n_entries];
-        reply->n_entries++;
+        fill_entry(op, &entry, list[reply->n_entries++]);
     }
     reply->entries = list;
     reply->more = more;
@@ -78,10 +75,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__TrashRequest *msg = request->msg;
     size_t max = msg->limit == 0 || msg->limit > TRASH_PAGE_MAX ? TRASH_PAGE_MAX : msg->limit;
     Gfs__TrashReply *reply = op_make_reply(op, &gfs__trash_reply__descriptor);
-    Gfs__TrashEntry **list = op_alloc(op, max, sizeof(*list));
-    Gfs__TrashEntry *items = op_alloc(op, max, sizeof(*items));
-    if (reply != NULL && list != NULL && items != NULL) {
-        fill_page(op, msg, reply, list, items, max);
+    Gfs__TrashEntry **list = op_make_list(op, &gfs__trash_entry__descriptor, max);
+    if (reply != NULL && list != NULL) {
+        fill_page(op, msg, reply, list, max);
     }
     return GFS_OK;
 }

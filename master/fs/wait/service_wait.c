@@ -146,13 +146,9 @@ static void answer(struct service *service, struct rpc_request *take_request,
         op_fail(op, GFS_ERR_STALE_HANDLE, 0, NULL);
         return;
     }
-    Gfs__WaitReply *reply = op_alloc(op, 1, sizeof(*reply));
-    Gfs__Attr *attr = op_alloc(op, 1, sizeof(*attr));
-    if (reply != NULL && attr != NULL) {
-        gfs__wait_reply__init(reply);
-        op_set_attr(op, inode, attr);
-        reply->attr = attr;
-        op->reply = &reply->base;
+    Gfs__WaitReply *reply = op_make_reply(op, &gfs__wait_reply__descriptor);
+    if (reply != NULL) {
+        reply->attr = op_make_attr(op, inode);
     }
     op_finish(op);
 }

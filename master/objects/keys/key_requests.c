@@ -144,7 +144,6 @@ static bool manages(const struct op *op, const struct access_key *admin,
 static void describe(struct op *op, const struct access_key *key, Gfs__AccessKey *ret_info)
 {
     const Gfs__AccessKeyRecord *record = key->record;
-    gfs__access_key__init(ret_info);
     ret_info->usable = true;
     ret_info->access_key = op_copy_text(op, key->id);
     ret_info->name = op_copy_text(op, record->name);
@@ -516,13 +515,13 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
         return err;
     }
     Gfs__AccessKeysReply *reply = op_make_reply(op, &gfs__access_keys_reply__descriptor);
-    Gfs__AccessKey **list = (Gfs__AccessKey **)op_alloc(op, PAGE_KEYS, sizeof(Gfs__AccessKey *));
-    Gfs__AccessKey *infos = op_alloc(op, PAGE_KEYS, sizeof(*infos));
-    if (reply == NULL || list == NULL || infos == NULL) {
+    Gfs__AccessKey **infos =
+        (Gfs__AccessKey **)op_make_list(op, &gfs__access_key__descriptor, PAGE_KEYS);
+    if (reply == NULL || infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     size_t at = key_table_after(op->service, msg->after), bytes = 0;
-    reply->keys = list;
+    reply->keys = infos;
     for (; at < keys->count && reply->n_keys < PAGE_KEYS && bytes < PAGE_BYTES; at++) {
         const struct access_key *key = &keys->list[at];
         if (!manages(op, admin, key)) {
@@ -532,10 +531,9 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
         if (err == GFS_ERR_NO_MEMORY) {
             return err;
         }
-        Gfs__AccessKey *info = &infos[reply->n_keys];
+        Gfs__AccessKey *info = infos[reply->n_keys++];
         describe(op, key, info);
         info->usable = err == GFS_OK;
-        list[reply->n_keys++] = info;
         bytes += gfs__access_key_record__get_packed_size(key->record);
     }
     op->detail[0] = '\0';

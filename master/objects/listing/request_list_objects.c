@@ -29,11 +29,10 @@ static bool add_entry(void *arg, struct ns_bytes key, const struct inode *file)
 {
     struct page *page = arg;
     const Gfs__ListObjectsRequest *msg = page->request->msg;
-    Gfs__ObjectEntry *entry = op_alloc(page->op, 1, sizeof(*entry));
+    Gfs__ObjectEntry *entry = op_make_message(page->op, &gfs__object_entry__descriptor);
     if (entry == NULL) {
         return false;
     }
-    gfs__object_entry__init(entry);
     entry->key = op_copy(page->op, key.data, key.len_bytes);
     entry->attr = file != NULL ? op_make_attr(page->op, file) : NULL;
     if (file != NULL && msg->xattr.len > 0 &&

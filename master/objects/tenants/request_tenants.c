@@ -5,7 +5,6 @@
 
 static void describe(struct op *op, const struct tenant_entry *entry, Gfs__TenantLoad *ret_load)
 {
-    gfs__tenant_load__init(ret_load);
     ret_load->kind = entry->tenant.kind;
     ret_load->name = op_copy_text(op, entry->tenant.name);
     ret_load->requests = entry->counts[TENANT_REQUESTS];
@@ -25,15 +24,15 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__TenantsRequest *msg = request->msg;
     const struct tenant_list list = tenant_table_list(op->service, msg->limited);
     Gfs__TenantsReply *reply = op_make_reply(op, &gfs__tenants_reply__descriptor);
-    void *pointers = op_alloc(op, list.count, sizeof(Gfs__TenantLoad *));
-    Gfs__TenantLoad *loads = op_alloc(op, list.count, sizeof(*loads));
-    if (reply == NULL || pointers == NULL || loads == NULL) {
+    Gfs__TenantLoad **loads =
+        (Gfs__TenantLoad **)op_make_list(op, &gfs__tenant_load__descriptor, list.count);
+    if (reply == NULL || loads == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    reply->tenants = (Gfs__TenantLoad **)pointers;
+    reply->tenants = loads;
+    reply->n_tenants = list.count;
     for (size_t i = 0; i < list.count; i++) {
-        describe(op, list.entries[i], &loads[i]);
-        reply->tenants[reply->n_tenants++] = &loads[i];
+        describe(op, list.entries[i], loads[i]);
     }
     return GFS_OK;
 }

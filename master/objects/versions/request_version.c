@@ -58,11 +58,10 @@ static enum gfs_err apply_lookup(struct op *op, struct request *request)
         return err != GFS_OK ? err : GFS_ERR_NOT_FOUND;
     }
     Gfs__LookupReply *reply = op_make_reply(op, &gfs__lookup_reply__descriptor);
-    Gfs__Version *found = op_alloc(op, 1, sizeof(*found));
+    Gfs__Version *found = op_make_message(op, &gfs__version__descriptor);
     if (reply == NULL || found == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    gfs__version__init(found);
     found->stamp = version.id.stamp;
     found->serial = version.id.serial;
     found->is_current = version.is_current;

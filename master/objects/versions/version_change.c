@@ -183,9 +183,8 @@ uint64_t service_version_seed(const struct request *request)
 
 Gfs__Version *service_version_reply(struct op *op, const struct request *request, uint64_t serial)
 {
-    Gfs__Version *version = op_alloc(op, 1, sizeof(*version));
+    Gfs__Version *version = op_make_message(op, &gfs__version__descriptor);
     if (version != NULL) {
-        gfs__version__init(version);
         version->stamp = request->result.inode;
         version->serial = request->result.created ? serial : serial & VERSION_ID_MARKER;
     }
