@@ -103,9 +103,7 @@ static void put_record(struct service *service, struct reserved *reservation)
     record.code = code_number(reservation->code);
     record.servers.data = reservation->servers[0];
     record.servers.len = (size_t)code_parts(reservation->code) * GFS_UUID_BYTES;
-    size_t bytes = gfs__reservation_record__get_packed_size(&record);
-    gfs__reservation_record__pack(&record,
-                                  changes_put(service_changes(service), key, sizeof(key), bytes));
+    record_put(service_changes(service), key, sizeof(key), &record.base);
 }
 
 static void end(struct service *service, struct reserved *reservation)

@@ -63,8 +63,7 @@ static void put_run(const struct lineage_run *run, struct changes *changes)
     record.next_handle = run->next_handle;
     record.accepted = run->accepted;
     record.forked = run->forked;
-    size_t bytes = gfs__run_record__get_packed_size(&record);
-    gfs__run_record__pack(&record, changes_put(changes, key, sizeof(key), bytes));
+    record_put(changes, key, sizeof(key), &record.base);
 }
 
 static bool parse_run(const uint8_t *key, const uint8_t *value, size_t value_bytes,

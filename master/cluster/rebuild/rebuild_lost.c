@@ -11,7 +11,7 @@ static enum gfs_err write_made_dir(struct rebuild_writer *writer, uint64_t id)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
     Gfs__InodeRecord record = GFS__INODE_RECORD__INIT;
-    rebuild_key(key, RECORD_KIND_INODE, id);
+    record_set_key(key, RECORD_KIND_INODE, id);
     record.type = INODE_DIR;
     record.goal = writer->input->goal;
     record.mode = MADE_MODE;
@@ -25,7 +25,7 @@ static enum gfs_err write_name(struct rebuild_writer *writer, uint64_t parent, c
 {
     uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES];
     Gfs__EntryRecord record = GFS__ENTRY_RECORD__INIT;
-    rebuild_key(key, RECORD_KIND_NAME, parent);
+    record_set_key(key, RECORD_KIND_NAME, parent);
     size_t name_bytes = strlen(name);
     memcpy(key + RECORD_NAME_KEY_BYTES, name, name_bytes);
     record.inode = child;
@@ -36,7 +36,7 @@ static bool is_taken(struct rebuild_writer *writer, uint64_t parent, const char 
 {
     uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES];
     struct kv_value value;
-    rebuild_key(key, RECORD_KIND_NAME, parent);
+    record_set_key(key, RECORD_KIND_NAME, parent);
     memcpy(key + RECORD_NAME_KEY_BYTES, name, strlen(name));
     if (kv_get(writer->kv, key, RECORD_NAME_KEY_BYTES + strlen(name), &value) != GFS_OK) {
         return false;

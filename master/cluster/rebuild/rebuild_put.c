@@ -34,12 +34,6 @@ enum gfs_err rebuild_put_message(struct rebuild_writer *writer, const void *key,
     return err;
 }
 
-void rebuild_key(uint8_t ret_key[RECORD_NAME_KEY_BYTES], enum record_kind kind, uint64_t id)
-{
-    ret_key[0] = (uint8_t)kind;
-    record_set_u64(ret_key + 1, id);
-}
-
 void rebuild_list_add(struct rebuild_list *list, uint64_t id)
 {
     if (list->count < REBUILD_LIST_MAX) {

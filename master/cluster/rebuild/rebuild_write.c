@@ -177,7 +177,7 @@ static enum gfs_err write_chunk(struct rebuild_writer *writer, const struct rebu
     const struct striping *striping = &chunk->layout.striping;
     uint8_t key[RECORD_NAME_KEY_BYTES];
     Gfs__ChunkRecord record = GFS__CHUNK_RECORD__INIT;
-    rebuild_key(key, RECORD_KIND_CHUNK, chunk->handle);
+    record_set_key(key, RECORD_KIND_CHUNK, chunk->handle);
     record.version = chunk->version;
     record.length = chunk->length_bytes;
     record.goal = chunk->goal > 0 ? chunk->goal : writer->input->goal;

@@ -47,7 +47,6 @@ enum gfs_err rebuild_put(struct rebuild_writer *writer, const void *key, size_t 
                          const void *value, size_t value_bytes) GFS_MUST_CHECK;
 enum gfs_err rebuild_put_message(struct rebuild_writer *writer, const void *key, size_t key_bytes,
                                  const ProtobufCMessage *message) GFS_MUST_CHECK;
-void rebuild_key(uint8_t ret_key[RECORD_NAME_KEY_BYTES], enum record_kind kind, uint64_t id);
 void rebuild_list_add(struct rebuild_list *list, uint64_t id);
 
 /* ---- rebuild_rare.c: link targets, device numbers and extended attributes ------------------ */

@@ -51,9 +51,7 @@ void service_records_put(struct service *service, struct registry_server *server
         record.down_since_ms = service_wall_ms() - (int64_t)for_ms;
     }
     server->down_saved = !server->up;
-    size_t bytes = gfs__server_record__get_packed_size(&record);
-    gfs__server_record__pack(&record,
-                             changes_put(service_changes(service), key, RECORDS_KEY_BYTES, bytes));
+    record_put(service_changes(service), key, RECORDS_KEY_BYTES, &record.base);
     server->unsaved = false;
 }
 

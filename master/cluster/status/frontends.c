@@ -14,9 +14,7 @@ static void make_key(uint64_t id, uint8_t ret_key[KEY_BYTES])
 {
     ret_key[0] = RECORD_KIND_FRONTEND;
     ret_key[1] = RECORD_TAG_FRONTEND;
-    for (size_t i = KEY_BYTES - 1; i >= 2; i--, id >>= 8) {
-        ret_key[i] = (uint8_t)id;
-    }
+    record_set_u64(ret_key + 2, id);
 }
 
 /* REQUIRES: RECORD_MAX_BYTES are reserved. */

@@ -226,14 +226,6 @@ uint64_t events_last(const struct events *events, uint64_t count)
 
 /* ---- the disk ------------------------------------------------------------------------------ */
 
-static void make_key(uint64_t sequence, uint8_t ret_key[EVENTS_KEY_BYTES])
-{
-    ret_key[0] = RECORD_KIND_EVENT;
-    for (int i = 8; i > 0; i--, sequence >>= 8) {
-        ret_key[i] = (uint8_t)sequence;
-    }
-}
-
 /* Keys below it are of no use any more. */
 static uint64_t kept_until(const struct events *events)
 {
@@ -255,9 +247,8 @@ static void put_entry(const struct entry *entry, struct changes *changes)
     record.name = (char *)(uintptr_t)event_name((enum event_kind)entry->kind);
     record.text.data = (uint8_t *)entry->text;
     record.text.len = entry->text_bytes;
-    make_key(entry->sequence, key);
-    size_t bytes = gfs__event_record__get_packed_size(&record);
-    gfs__event_record__pack(&record, changes_put(changes, key, sizeof(key), bytes));
+    record_set_key(key, RECORD_KIND_EVENT, entry->sequence);
+    record_put(changes, key, sizeof(key), &record.base);
 }
 
 enum gfs_err events_save(struct events *events, struct changes *changes)
@@ -271,7 +262,7 @@ enum gfs_err events_save(struct events *events, struct changes *changes)
     uint32_t left = EVENTS_SLICE;
     for (uint64_t until = kept_until(events); events->kept_from < until && left > 0; left--) {
         uint8_t key[EVENTS_KEY_BYTES];
-        make_key(events->kept_from++, key);
+        record_set_key(key, RECORD_KIND_EVENT, events->kept_from++);
         changes_delete(changes, key, sizeof(key));
     }
     for (uint32_t i = place_of(events, events->saved); i < events->count && left > 0; i++, left--) {
@@ -312,10 +303,7 @@ enum gfs_err events_restore(struct events *events, const uint8_t *key, size_t ke
     if (key_bytes != EVENTS_KEY_BYTES || value_bytes > EVENTS_RESTORE_BYTES) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t sequence = 0;
-    for (size_t i = 1; i < EVENTS_KEY_BYTES; i++) {
-        sequence = sequence << 8 | key[i];
-    }
+    uint64_t sequence = record_get_u64(key + 1);
     if (sequence < events->next || sequence > EVENTS_SEQUENCE_MAX) {
         return GFS_ERR_CORRUPT;
     }

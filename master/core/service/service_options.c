@@ -191,8 +191,7 @@ static void put_option(struct service *service, const struct config_option *opti
     Gfs__OptionRecord record = GFS__OPTION_RECORD__INIT;
     config_format(option, service->parts.options, text);
     record.value = text;
-    size_t bytes = gfs__option_record__get_packed_size(&record);
-    gfs__option_record__pack(&record, changes_put(&service->changes, key, key_bytes, bytes));
+    record_put(&service->changes, key, key_bytes, &record.base);
 }
 
 static void fill_set_reply(struct op *op, const char *before, const char *value)

@@ -7,6 +7,7 @@
 
 #include <stdint.h>
 
+#include "changes.h"
 #include "records.h"
 
 #define RECORD_FORMAT_BASE       1u /* see format.h */
@@ -28,5 +29,11 @@ struct ns_readers {
 uint64_t record_get_u64(const uint8_t *at); /* big-endian, as in keys */
 uint32_t record_get_u32(const uint8_t *at);
 void record_set_u64(uint8_t *at, uint64_t value);
+void record_set_key(uint8_t ret_key[RECORD_NAME_KEY_BYTES], enum record_kind kind, uint64_t id);
+
+struct ProtobufCMessage;
+/* changes_put with a packed message as the value. Room must have been reserved. */
+void record_put(struct changes *changes, const void *key, size_t key_bytes,
+                const struct ProtobufCMessage *message);
 
 #endif

@@ -4,21 +4,12 @@
 #include <string.h>
 
 #include "attrs_record.h"
-#include "common/pack/pack.h"
 #include "entries.h"
 #include "link_table.h"
 #include "pending_table.h"
 #include "policy_inner.h"
 #include "rare.h"
 #include "store.pb-c.h"
-
-static void record_put(struct changes *changes, const uint8_t *key, size_t key_bytes,
-                       const ProtobufCMessage *message)
-{
-    struct pack pack;
-    size_t bytes = pack_init(&pack, message);
-    pack_write(&pack, changes_put(changes, key, key_bytes, bytes));
-}
 
 void record_put_super(const struct namespace *ns, struct changes *changes)
 {
@@ -50,12 +41,6 @@ void record_put_origin(const struct namespace *ns, struct changes *changes)
     record_put(changes, &key, 1, &record.base);
 }
 
-static void record_key(uint8_t key[RECORD_NAME_KEY_BYTES], enum record_kind kind, uint64_t id)
-{
-    key[0] = (uint8_t)kind;
-    record_set_u64(key + 1, id);
-}
-
 static void record_set_extension(const struct chunkmap *map, const struct chunk *chunk,
                                  Gfs__ChunkRecord *record)
 {
@@ -76,7 +61,7 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
                       struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_CHUNK, chunk->handle);
+    record_set_key(key, RECORD_KIND_CHUNK, chunk->handle);
     Gfs__ChunkRecord record = GFS__CHUNK_RECORD__INIT;
     record.version = chunk->version;
     record.length = chunk->length_bytes;
@@ -102,7 +87,7 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
 void record_delete_chunk(const struct chunk *chunk, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_CHUNK, chunk->handle);
+    record_set_key(key, RECORD_KIND_CHUNK, chunk->handle);
     changes_delete(changes, key, sizeof(key));
 }
 
@@ -119,7 +104,7 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
                       struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_INODE, inode->id);
+    record_set_key(key, RECORD_KIND_INODE, inode->id);
     Gfs__InodeRecord record = GFS__INODE_RECORD__INIT;
     record.type = inode_type(inode);
     record.length = inode->is_dir ? 0 : inode->length_bytes;
@@ -153,7 +138,7 @@ void record_delete_inode(const struct namespace *ns, const struct inode *inode,
                          struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_INODE, inode->id);
+    record_set_key(key, RECORD_KIND_INODE, inode->id);
     changes_delete(changes, key, sizeof(key));
     if (inode->has_policy) {
         key[0] = RECORD_KIND_POLICY;
@@ -168,7 +153,7 @@ void record_delete_inode(const struct namespace *ns, const struct inode *inode,
 void record_put_policy(const struct policy *policy, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_POLICY, policy->inode);
+    record_set_key(key, RECORD_KIND_POLICY, policy->inode);
     if (policy->set == 0) {
         changes_delete(changes, key, sizeof(key));
         return;
@@ -197,7 +182,7 @@ static size_t record_name_key(const struct namespace *ns, const struct dentry *d
                               uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES])
 {
     struct path_name name = dentry_name(ns, dentry);
-    record_key(key, RECORD_KIND_NAME, inode_at(ns, dentry->parent)->id);
+    record_set_key(key, RECORD_KIND_NAME, inode_at(ns, dentry->parent)->id);
     memcpy(key + RECORD_NAME_KEY_BYTES, name.data, name.len_bytes);
     return RECORD_NAME_KEY_BYTES + name.len_bytes;
 }
@@ -226,7 +211,7 @@ void record_put_segment(const struct namespace *ns, const struct inode *file, ui
                         struct changes *changes)
 {
     uint8_t key[RECORD_SEGMENT_KEY_BYTES];
-    record_key(key, RECORD_KIND_SEGMENT, file->id);
+    record_set_key(key, RECORD_KIND_SEGMENT, file->id);
     uint32_t number = __builtin_bswap32(segment);
     memcpy(key + RECORD_NAME_KEY_BYTES, &number, sizeof(number));
 
@@ -253,7 +238,7 @@ void record_put_segment(const struct namespace *ns, const struct inode *file, ui
 void record_put_past(const struct past *past, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_PAST, past->seq);
+    record_set_key(key, RECORD_KIND_PAST, past->seq);
     Gfs__PastRecord record = GFS__PAST_RECORD__INIT;
     record.parent = past->parent;
     record.inode = past->inode;
@@ -272,14 +257,14 @@ void record_put_past(const struct past *past, struct changes *changes)
 void record_delete_past(const struct past *past, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_PAST, past->seq);
+    record_set_key(key, RECORD_KIND_PAST, past->seq);
     changes_delete(changes, key, sizeof(key));
 }
 
 void record_put_history(const struct namespace *ns, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
-    record_key(key, RECORD_KIND_PAST, 0);
+    record_set_key(key, RECORD_KIND_PAST, 0);
     Gfs__HistoryRecord record = GFS__HISTORY_RECORD__INIT;
     record.since_ms = (uint64_t)ns->history_ms;
     record.uptime_ms = (uint64_t)ns->uptime_ms;

@@ -7,7 +7,6 @@
 #include "replay.h"
 
 #include <assert.h>
-#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -20,26 +19,13 @@ static const uint8_t KEY_PREFIX[] = {RECORD_PREFIX(REPLAY)};
 
 /* ---- records ---- */
 
-static void set_u64(uint8_t *at, uint64_t value)
-{
-    value = htobe64(value);
-    memcpy(at, &value, sizeof(value));
-}
-
-static uint64_t get_u64(const uint8_t *at)
-{
-    uint64_t value;
-    memcpy(&value, at, sizeof(value));
-    return be64toh(value);
-}
-
 /* The key of the session's number is its beginning. */
 static void make_key(const struct replay_session *session, uint64_t dir,
                      uint8_t ret_key[MARK_KEY_BYTES])
 {
     memcpy(ret_key, KEY_PREFIX, sizeof(KEY_PREFIX));
-    set_u64(ret_key + sizeof(KEY_PREFIX), session->id);
-    set_u64(ret_key + NUMBER_KEY_BYTES, dir);
+    record_set_u64(ret_key + sizeof(KEY_PREFIX), session->id);
+    record_set_u64(ret_key + NUMBER_KEY_BYTES, dir);
 }
 
 /* ---- dirty directories ---- */
@@ -225,7 +211,7 @@ static void put_number(const struct replay_session *session, struct changes *cha
 {
     uint8_t key[MARK_KEY_BYTES];
     make_key(session, 0, key);
-    set_u64(changes_put(changes, key, NUMBER_KEY_BYTES, sizeof(uint64_t)), session->number);
+    record_set_u64(changes_put(changes, key, NUMBER_KEY_BYTES, sizeof(uint64_t)), session->number);
 }
 
 uint64_t replay_add_change(struct replay_session *session, uint64_t sequence,
@@ -328,7 +314,7 @@ enum gfs_err replay_load(struct replay_table *table, const struct change *record
     if (!is_number && record->key_bytes != MARK_KEY_BYTES) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t id = get_u64(record->key + sizeof(KEY_PREFIX));
+    uint64_t id = record_get_u64(record->key + sizeof(KEY_PREFIX));
     struct replay_session *session = table->sessions;
     if (session == NULL || session->id != id) {
         session = replay_session_new(table, id);
@@ -338,9 +324,9 @@ enum gfs_err replay_load(struct replay_table *table, const struct change *record
     }
     session->resume_sequence = UINT64_MAX;
     if (is_number) {
-        session->number = session->durable_number = get_u64(record->value);
+        session->number = session->durable_number = record_get_u64(record->value);
     } else {
-        const struct replay_mark mark = {.dir = get_u64(record->key + NUMBER_KEY_BYTES),
+        const struct replay_mark mark = {.dir = record_get_u64(record->key + NUMBER_KEY_BYTES),
                                          .used_ms = now_ms};
         add_mark(table, session, &mark);
     }

@@ -30,8 +30,7 @@ void session_record_put(const struct session_record *record, struct changes *cha
     stored.addr = copy.addr;
     stored.name = copy.name;
     make_key(copy.id, key);
-    size_t bytes = gfs__session_record__get_packed_size(&stored);
-    gfs__session_record__pack(&stored, changes_put(changes, key, KEY_BYTES, bytes));
+    record_put(changes, key, KEY_BYTES, &stored.base);
 }
 
 void session_record_delete(uint64_t id, struct changes *changes)
