@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
 #include "convert.h"
 
 struct convert_hold {
@@ -10,15 +11,10 @@ struct convert_hold {
     UT_hash_handle hh; /* in the order of the last renewal */
 };
 
-static uint64_t later(uint64_t one_ms, uint64_t other_ms)
-{
-    return one_ms > other_ms ? one_ms : other_ms;
-}
-
 static void extend(struct convert_deadlines *deadlines, struct convert_deadlines other)
 {
-    deadlines->tracked_ms = later(deadlines->tracked_ms, other.tracked_ms);
-    deadlines->untracked_ms = later(deadlines->untracked_ms, other.untracked_ms);
+    deadlines->tracked_ms = max_u64(deadlines->tracked_ms, other.tracked_ms);
+    deadlines->untracked_ms = max_u64(deadlines->untracked_ms, other.untracked_ms);
 }
 
 static bool is_running(struct convert_deadlines until, bool has_writers, uint64_t now_ms)

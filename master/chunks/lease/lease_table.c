@@ -22,11 +22,7 @@ void lease_table_free(struct lease_table *table)
     if (table == NULL) {
         return;
     }
-    struct lease *lease, *tmp;
-    HASH_ITER (hh, table->by_handle, lease, tmp) {
-        HASH_DEL(table->by_handle, lease);
-        free(lease);
-    }
+    HASH_FREE_ALL(table->by_handle);
     free(table->effects);
     free(table);
 }

@@ -1,7 +1,6 @@
 /* A backup out of a database that somebody may be writing to. */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "backup.h"
 #include "common/base/base.h"
@@ -43,9 +42,7 @@ static enum gfs_err read_cluster(struct kv *kv, uint8_t ret_cluster_id[GFS_UUID_
 static void make_head(struct backup_head *head)
 {
     uint8_t uuid[GFS_UUID_BYTES];
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    head->made_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    head->made_ms = clock_wall_ms();
     head->boot_ms = loop_now_ms();
     uuid_make(uuid);
     memcpy(&head->id, uuid + 8, sizeof(head->id));

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
 #include "master/core/tables/tables.h"
 
 struct waiting {
@@ -42,11 +43,7 @@ enum gfs_err tell_new(struct tell **ret_tell)
 
 static void clear(struct waiting **set)
 {
-    struct waiting *item, *next;
-    HASH_ITER (hh, *set, item, next) {
-        HASH_DEL(*set, item);
-        free(item);
-    }
+    HASH_FREE_ALL(*set);
 }
 
 static void free_server(struct server *server)

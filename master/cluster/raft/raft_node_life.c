@@ -356,11 +356,7 @@ enum gfs_err raft_node_new(struct loop *loop, const struct raft_node_options *op
     node->dir = strdup(options->dir);
     node->address = strdup(options->address);
     pthread_mutex_init(&node->lock, NULL);
-    pthread_condattr_t clock;
-    pthread_condattr_init(&clock);
-    pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-    pthread_cond_init(&node->work, &clock);
-    pthread_condattr_destroy(&clock);
+    clock_cond_init(&node->work);
     enum gfs_err err = GFS_ERR_NO_MEMORY;
     if (node->dir != NULL && node->address != NULL) {
         err = strlen(node->address) < RAFT_NODE_ADDRESS_MAX_BYTES &&

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
 #include "gfs_limits.h"
 
 #define VERSION_FIRST 1u
@@ -34,14 +35,10 @@ enum gfs_err rebuild_chunks_new(struct rebuild_chunks **ret_chunks)
 
 void rebuild_chunks_free(struct rebuild_chunks *chunks)
 {
-    struct node *node, *next;
     if (chunks == NULL) {
         return;
     }
-    HASH_ITER (hh, chunks->nodes, node, next) {
-        HASH_DEL(chunks->nodes, node);
-        free(node);
-    }
+    HASH_FREE_ALL(chunks->nodes);
     free(chunks);
 }
 

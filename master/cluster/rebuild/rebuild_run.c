@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/base.h"
 #include "common/loop/loop.h"
@@ -448,13 +447,6 @@ static void stop(struct rebuild *rebuild)
     rebuild->loop = NULL;
 }
 
-static int64_t wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static enum gfs_err finish(struct rebuild *rebuild, char *ret_detail)
 {
     if (rebuild->fact_count == 0 && rebuild->unproven_count > 0) {
@@ -468,7 +460,7 @@ static enum gfs_err finish(struct rebuild *rebuild, char *ret_detail)
         .chunks = rebuild->chunks,
         .cluster_id = rebuild->cluster_id,
         .goal = rebuild->options->goal,
-        .now_ms = wall_ms(),
+        .now_ms = clock_wall_ms(),
     };
     uint8_t(*uuids)[GFS_UUID_BYTES] = calloc(rebuild->server_count + 1, GFS_UUID_BYTES);
     for (size_t i = 0; uuids != NULL && i < rebuild->server_count; i++) {

@@ -306,11 +306,7 @@ enum gfs_err journal_new(struct loop *loop, const struct journal_backend *backen
     journal->on_failed = on_failed;
     journal->on_failed_arg = arg;
     pthread_mutex_init(&journal->lock, NULL);
-    pthread_condattr_t clock;
-    pthread_condattr_init(&clock);
-    pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-    pthread_cond_init(&journal->work, &clock);
-    pthread_condattr_destroy(&clock);
+    clock_cond_init(&journal->work);
     journal->batch = calloc(journal->options.queue_max, sizeof(*journal->batch));
     journal->wake = calloc(1, sizeof(*journal->wake));
     if (journal->batch == NULL || journal->wake == NULL) {

@@ -119,11 +119,7 @@ void policy_drop(struct namespace *ns, struct inode *dir)
 void policy_release(struct namespace *ns)
 {
     free(ns->goals.walk.path);
-    struct policy *policy, *tmp;
-    HASH_ITER (hh, ns->policies, policy, tmp) {
-        HASH_DEL(ns->policies, policy);
-        free(policy);
-    }
+    HASH_FREE_ALL(ns->policies);
 }
 
 /* ---- what is said, and what holds ---------------------------------------------------------- */

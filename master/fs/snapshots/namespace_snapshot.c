@@ -24,6 +24,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
 #include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
@@ -513,11 +514,7 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot)
         ns_list_append(ns, &ns->trash, copy);
     }
     snapshot->copy = 0;
-    struct ns_latecomer *later, *tmp;
-    HASH_ITER (hh, snapshot->later, later, tmp) {
-        HASH_DEL(snapshot->later, later);
-        free(later);
-    }
+    HASH_FREE_ALL(snapshot->later);
     snapshot_links_free(snapshot->links);
     snapshot->links = NULL;
     origins_free(snapshot->origins);

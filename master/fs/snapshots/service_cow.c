@@ -439,12 +439,8 @@ static void service_cow_stop(struct service *service)
 
 static void service_cow_free(struct service *service)
 {
-    struct service_cow *cow, *tmp;
     HASH_CLEAR(hh_copy, module_cow(service)->by_handle);
-    HASH_ITER (hh, module_cow(service)->by_file, cow, tmp) {
-        HASH_DEL(module_cow(service)->by_file, cow);
-        free(cow);
-    }
+    HASH_FREE_ALL(module_cow(service)->by_file);
 }
 
 const struct master_module cow_module = {

@@ -18,11 +18,7 @@ void snapshot_works(struct service_snapshot *snapshot, bool on)
 
 void snapshot_release(struct service_snapshot *take_snapshot)
 {
-    struct settled_chunk *chunk, *tmp;
-    HASH_ITER (hh, take_snapshot->settled, chunk, tmp) {
-        HASH_DEL(take_snapshot->settled, chunk);
-        free(chunk);
-    }
+    HASH_FREE_ALL(take_snapshot->settled);
     loop_timer_release(&take_snapshot->timer);
     ns_walk_release(&take_snapshot->look);
     ns_walk_release(&take_snapshot->hold_walk);

@@ -2,14 +2,10 @@
 
 #include <assert.h>
 
+#include "common/base/base.h"
 #include "keys.h"
 #include "master/core/tables/tables.h"
 #include "master/fs/inodes/internal.h"
-
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 enum gfs_err ns_pending_start(struct namespace *ns, uint64_t durable)
 {
@@ -96,7 +92,7 @@ uint64_t ns_pending_overwritten(const struct namespace *ns, const struct changes
             /* Any name in a directory is also among its entries. */
             enum pending_part part = kind == RECORD_KIND_NAME ? PENDING_ENTRIES : PENDING_INODE;
             uint64_t id = record_get_u64(change.key + 1);
-            sequence = later(sequence, pending_find_id(ns->pending, part, id));
+            sequence = max_u64(sequence, pending_find_id(ns->pending, part, id));
         }
     }
     return sequence;
@@ -106,8 +102,8 @@ uint64_t ns_pending_overwritten(const struct namespace *ns, const struct changes
 static uint64_t sequence_of_step(const struct pending *pending, const struct inode *dir,
                                  struct path_name name)
 {
-    return later(pending_find_id(pending, PENDING_INHERITED, dir->id),
-                 pending_find_name(pending, dir->id, name));
+    return max_u64(pending_find_id(pending, PENDING_INHERITED, dir->id),
+                   pending_find_name(pending, dir->id, name));
 }
 
 struct path_steps {
@@ -118,7 +114,7 @@ struct path_steps {
 static void add_step(void *arg, const struct inode *dir, struct path_name name, size_t dir_bytes)
 {
     struct path_steps *steps = arg;
-    steps->sequence = later(steps->sequence, sequence_of_step(steps->pending, dir, name));
+    steps->sequence = max_u64(steps->sequence, sequence_of_step(steps->pending, dir, name));
 }
 
 uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,
@@ -145,13 +141,13 @@ uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct ino
     }
     uint64_t sequence = 0;
     for (const struct inode *dir; (dir = inode_parent(ns, inode)) != NULL; inode = dir) {
-        sequence = later(sequence, sequence_of_step(pending, dir, entries_name(ns, inode)));
+        sequence = max_u64(sequence, sequence_of_step(pending, dir, entries_name(ns, inode)));
     }
     if (inode->id != NS_ROOT_INODE) { /* removed, or not published yet */
-        sequence = later(sequence, pending_find_id(pending, PENDING_INODE, inode->id));
+        sequence = max_u64(sequence, pending_find_id(pending, PENDING_INODE, inode->id));
     }
     if (inode_dentry(ns, inode)->kept) {
-        sequence = later(sequence, pending_find_id(pending, PENDING_TRASH, 0));
+        sequence = max_u64(sequence, pending_find_id(pending, PENDING_TRASH, 0));
     }
     return sequence;
 }
@@ -160,14 +156,14 @@ uint64_t ns_pending_attr(const struct namespace *ns, uint64_t id)
 {
     const struct pending *pending = ns->pending;
     uint64_t sequence = pending_find_id(pending, PENDING_INODE, id);
-    sequence = later(sequence, pending_find_id(pending, PENDING_ENTRIES, id));
-    return later(sequence, pending_find_id(pending, PENDING_USAGE, id));
+    sequence = max_u64(sequence, pending_find_id(pending, PENDING_ENTRIES, id));
+    return max_u64(sequence, pending_find_id(pending, PENDING_USAGE, id));
 }
 
 uint64_t ns_pending_entries(const struct namespace *ns, const struct inode *dir)
 {
-    return later(pending_find_id(ns->pending, PENDING_ENTRIES, dir->id),
-                 pending_find_id(ns->pending, PENDING_INHERITED, dir->id));
+    return max_u64(pending_find_id(ns->pending, PENDING_ENTRIES, dir->id),
+                   pending_find_id(ns->pending, PENDING_INHERITED, dir->id));
 }
 
 uint64_t ns_pending_policy(const struct namespace *ns, const struct inode *inode)
