@@ -193,6 +193,8 @@ void lease_tick(struct lease_table *table, uint64_t now_ms);
 bool lease_is_moving(const struct lease_table *table, uint64_t handle);
 /* A lease is out or on its way: replicas may not have the chunk yet. */
 bool lease_is_live(const struct lease_table *table, uint64_t handle);
+/* Whether `slot` is one of the `count` slots. */
+bool lease_lists_slot(const uint16_t *slots, size_t count, uint16_t slot);
 /* Whether the server is a member of the chunk's running round or granted lease. */
 bool lease_has_member(const struct lease_table *table, uint64_t handle, uint16_t slot);
 /* Whether the server is a member of any running round; looks at `most` leases at most. */

@@ -287,14 +287,19 @@ bool lease_is_live(const struct lease_table *table, uint64_t handle)
     return lease != NULL && lease->state != LEASE_IDLE;
 }
 
-static bool has_member(const struct lease *lease, uint16_t slot)
+bool lease_lists_slot(const uint16_t *slots, size_t count, uint16_t slot)
 {
-    for (uint8_t i = 0; lease->state != LEASE_IDLE && i < lease->count; i++) {
-        if (lease->members[i] == slot) {
+    for (size_t i = 0; i < count; i++) {
+        if (slots[i] == slot) {
             return true;
         }
     }
     return false;
+}
+
+static bool has_member(const struct lease *lease, uint16_t slot)
+{
+    return lease->state != LEASE_IDLE && lease_lists_slot(lease->members, lease->count, slot);
 }
 
 bool lease_has_member(const struct lease_table *table, uint64_t handle, uint16_t slot)

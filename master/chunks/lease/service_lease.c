@@ -251,16 +251,6 @@ static void version_durable(struct journal_wait *wait, enum gfs_err err)
     free(version);
 }
 
-static bool is_member(const struct lease_grant *grant, uint16_t slot)
-{
-    for (uint8_t i = 0; i < grant->count; i++) {
-        if (grant->members[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The members hold the new version; all other good replicas become stale. */
 static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
                                   const struct lease_grant *grant)
@@ -276,7 +266,8 @@ static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
     chunk_doubt(chunk, !all_up);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
-        if (!is_member(grant, location.server) && location.state == CHUNK_LOCATION_OK) {
+        if (!lease_lists_slot(grant->members, grant->count, location.server) &&
+            location.state == CHUNK_LOCATION_OK) {
             enum gfs_err err =
                 chunk_add_location(map, chunk, location.server, CHUNK_LOCATION_STALE);
             if (err != GFS_OK) {

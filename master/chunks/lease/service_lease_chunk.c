@@ -10,16 +10,6 @@ enum lease_fitness {
     LEASE_UNFIT,   /* only if the chunk cannot be written otherwise: failing disk */
 };
 
-static bool is_listed(const uint16_t *slots, size_t count, uint16_t slot)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (slots[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum lease_fitness fitness_of(const struct registry_server *server)
 {
     if (registry_is_failing(server)) {
@@ -67,7 +57,7 @@ void service_lease_chunk(const struct service *service, const struct chunk *chun
                 registry_get(service_registry(service), location.server);
             if (location.state == CHUNK_LOCATION_OK && server->up &&
                 fitness_of(server) == fitness &&
-                !is_listed(exclude, exclude_count, location.server)) {
+                !lease_lists_slot(exclude, exclude_count, location.server)) {
                 ret_chunk->replicas[ret_chunk->count++] = location.server;
             }
         }

@@ -142,12 +142,6 @@ static uint64_t grace_ms(const struct service *service, const struct chunk *chun
     return age_ms < REVOKE_GRACE_MS ? REVOKE_GRACE_MS - age_ms : 0;
 }
 
-/* True while leases of an earlier master may be live. */
-static bool is_young(const struct service *service)
-{
-    return loop_now_ms() - module_servers(service)->started_ms < service_options(service)->lease_ms;
-}
-
 static void revoke_chunk(struct service_revocation *revocation, const struct chunk *chunk)
 {
     const struct service *service = revocation->op->service;
@@ -161,15 +155,16 @@ static void revoke_chunk(struct service_revocation *revocation, const struct chu
         return; /* it has no lease */
     }
     /* The lease from before a round, or from an earlier master, may be on any replica. */
-    if (is_young(service) || lease_is_known(service_leases(service), chunk->handle)) {
+    if (service_is_young(service) || lease_is_known(service_leases(service), chunk->handle)) {
         for (uint32_t i = 0; i < chunk->location_count; i++) {
             revoke_at(revocation, chunk,
                       chunk_location(ns_chunkmap(service_ns(service)), chunk, i).server, 0);
         }
     }
     /* Or on a server that has not reported, or has gone down, which leaves the chunk in doubt. */
-    if (chunk->doubted || (is_young(service) && chunk->location_count < chunk_copies(chunk) &&
-                           service_is_somebody_unheard(service))) {
+    if (chunk->doubted ||
+        (service_is_young(service) && chunk->location_count < chunk_copies(chunk) &&
+         service_is_somebody_unheard(service))) {
         revoke_at(revocation, chunk, SERVICE_NO_SLOT, 0);
     }
 }
@@ -196,7 +191,7 @@ static struct dropped find_dropped(const struct namespace *ns, const struct inod
 bool service_revoke_range_awaits_reports(const struct service *service, const struct inode *inode,
                                          uint32_t first, uint32_t count)
 {
-    bool is_starting = is_young(service) && service_is_starting(service);
+    bool is_starting = service_is_young(service) && service_is_starting(service);
     bool has_lost_lease =
         module_servers(service)->doubted_ms != 0 &&
         loop_now_ms() < module_servers(service)->doubted_ms + service_options(service)->lease_ms;

@@ -283,16 +283,6 @@ struct repair_round {
     uint16_t slot; /* the server that joins or is dropped */
 };
 
-static bool has_member(const struct lease_grant *grant, uint16_t slot)
-{
-    for (uint8_t i = 0; i < grant->count; i++) {
-        if (grant->members[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static struct repair_round *round_new(struct service *service, const struct repair_effect *effect,
                                       void (*leased)(struct op *op, enum gfs_err err,
                                                      const struct lease_grant *grant))
@@ -332,7 +322,7 @@ static void joined(struct op *op, enum gfs_err err, const struct lease_grant *gr
 {
     struct repair_round *round = (struct repair_round *)op;
     struct service *service = op->service;
-    if (err == GFS_OK && !has_member(grant, round->slot)) {
+    if (err == GFS_OK && !lease_lists_slot(grant->members, grant->count, round->slot)) {
         err = GFS_ERR_REPLICA_FAILED;
     }
     service_event(service, err == GFS_OK ? EVENT_REPLICA_JOINED : EVENT_COPY_FAILED,

@@ -125,16 +125,10 @@ static enum gfs_err replica_write(struct replica *replica, struct kv_batch *batc
     return err == GFS_OK && kv_batch_count(batch) > 0 ? kv_write(replica->kv, batch, false) : err;
 }
 
-static bool replica_may_try_again(enum gfs_err err)
-{
-    return err == GFS_ERR_NO_SPACE || err == GFS_ERR_NO_FILES || err == GFS_ERR_NO_MEMORY ||
-           err == GFS_ERR_BUSY;
-}
-
 /* OK, after a pause, if the failed step should be retried; else returns err. */
 static enum gfs_err replica_insist(struct replica *replica, enum gfs_err err)
 {
-    if (!replica_may_try_again(err) || atomic_load(&replica->stopping)) {
+    if (!journal_may_try_again(err) || atomic_load(&replica->stopping)) {
         return err;
     }
     log_event(LOG_WARN, "apply_waits", "error=%s", gfs_err_name(err));

@@ -64,6 +64,8 @@ void service_suspect(struct service *service, const struct registry_server *serv
 /* ---- service_start.c ---- */
 /* True during the startup wait, while chunkservers may still report their replicas. */
 bool service_is_starting(const struct service *service);
+/* True while leases of an earlier master may be live. */
+bool service_is_young(const struct service *service);
 /* True if some server has yet to report to this master: it may hold a replica of any chunk. */
 bool service_awaits_reports(const struct service *service);
 /* True if some server may have replicas, or writes to them, that this master does not know of. */

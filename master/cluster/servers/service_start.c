@@ -37,3 +37,8 @@ bool service_is_somebody_unheard(const struct service *service)
     }
     return false;
 }
+
+bool service_is_young(const struct service *service)
+{
+    return loop_now_ms() - module_servers(service)->started_ms < service_options(service)->lease_ms;
+}

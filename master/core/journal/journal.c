@@ -140,7 +140,7 @@ static void journal_await_work(struct journal *journal)
     }
 }
 
-static bool journal_may_try_again(enum gfs_err err)
+bool journal_may_try_again(enum gfs_err err)
 {
     return err == GFS_ERR_NO_SPACE || err == GFS_ERR_NO_FILES || err == GFS_ERR_NO_MEMORY ||
            err == GFS_ERR_BUSY;

@@ -107,6 +107,9 @@ struct journal_observer {
 /* There is one observer at most. NULL: none any more. */
 void journal_observe(struct journal *journal, const struct journal_observer *observer);
 
+/* True if a write that failed so only lacked a resource. */
+bool journal_may_try_again(enum gfs_err err);
+
 /* The journal is stalled while a commit lacks a resource, or has taken longer than this. */
 #define JOURNAL_STALL_MS 1000u
 struct journal_stall {

@@ -28,12 +28,6 @@ struct settle {
     uint64_t handle;
 };
 
-/* True while leases from the previous master may still be live. */
-static bool is_young(const struct service *service)
-{
-    return loop_now_ms() - module_servers(service)->started_ms < service_options(service)->lease_ms;
-}
-
 void service_snapshot_server_down(struct service *service, const struct registry_server *server)
 {
     const void *cursor = NULL;
@@ -45,7 +39,7 @@ void service_snapshot_server_down(struct service *service, const struct registry
             module_servers(service)->doubted_ms = loop_now_ms();
         }
     }
-    if (server->up || is_young(service)) {
+    if (server->up || service_is_young(service)) {
         module_servers(service)->unheard[server->slot] = true; /* until it has reported */
     }
     module_servers(service)->server_changes++;
@@ -55,7 +49,7 @@ void service_snapshot_server_down(struct service *service, const struct registry
 
 static bool may_have_lease(const struct service *service, const struct chunk *chunk)
 {
-    return chunk->truncating || is_young(service) ||
+    return chunk->truncating || service_is_young(service) ||
            lease_is_known(service_leases(service), chunk->handle);
 }
 
@@ -343,7 +337,7 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
         return GFS_OK;
     }
     /* Only a previous master can have granted this lease: wait for it to expire. */
-    bool ends = err == GFS_ERR_NO_REPLICA && is_young(service) &&
+    bool ends = err == GFS_ERR_NO_REPLICA && service_is_young(service) &&
                 !may_be_in_doubt(snapshot, chunk) &&
                 !lease_is_known(service_leases(service), handle);
     return ends ? GFS_ERR_BUSY : err;
