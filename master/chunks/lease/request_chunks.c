@@ -123,8 +123,7 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
         /* A writer may still have a lease of an earlier leader. */
         if (chunk != NULL && request->session != NULL &&
             chunk->version >> LEASE_EPOCH_SHIFT < module_lineage(op->service)->first_epoch &&
-            loop_now_ms() <
-                module_servers(op->service)->started_ms + service_options(op->service)->lease_ms) {
+            service_is_young(op->service)) {
             service_stable_expect_change(op->service, chunk);
         }
         part_count += infos[i]->stripes != NULL ? infos[i]->stripes->n_parts : 0;

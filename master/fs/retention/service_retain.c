@@ -35,7 +35,7 @@ static bool may_have_lease(const struct service *service, const struct inode *fi
         }
     }
     /* An earlier master may have granted one. */
-    return loop_now_ms() - module_servers(service)->started_ms < service_options(service)->lease_ms;
+    return service_is_young(service);
 }
 
 static bool may_be_written(const struct service *service, const struct inode *file)
