@@ -17,6 +17,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/pack/pack.h"
 #include "common/process/process.h"
 #include "copies.h"
 #include "master/chunks/lease/lease_module.h"
@@ -212,13 +213,8 @@ static void page_done(void *arg, const struct rpc_answer *answer)
     struct reading *reading = arg;
     reading->err = answer->err;
     if (answer->err == GFS_OK) { /* the answer lives only during this call, on another thread */
-        uint8_t *bytes = malloc(protobuf_c_message_get_packed_size(answer->msg) + 1);
-        if (bytes != NULL) {
-            size_t len_bytes = protobuf_c_message_pack(answer->msg, bytes);
-            reading->page = gfs__facts_reply__unpack(NULL, len_bytes, bytes);
-        }
+        reading->page = (Gfs__FactsReply *)pack_copy(answer->msg);
         reading->err = reading->page != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-        free(bytes);
     }
     reading->task.fn = page_arrived;
     loop_post(service_loop(reading->adopt->service), &reading->task);
