@@ -58,16 +58,6 @@ static const struct {
 
 /* ---- collecting ---- */
 
-static void *fsck_grow(void *memory, size_t count, size_t size)
-{
-    void *grown = realloc(memory, count * size);
-    if (!grown) {
-        fputs("gfsctl: out of memory\n", stderr);
-        exit(CTL_FAILED);
-    }
-    return grown;
-}
-
 static void fsck_keep(struct fsck *fsck, const struct gfs_checked_chunk *chunk)
 {
     struct fsck_entry *entry;
@@ -83,26 +73,7 @@ static void fsck_keep(struct fsck *fsck, const struct gfs_checked_chunk *chunk)
         memcpy(entry->replicas, chunk->replicas, bytes);
         HASH_ADD(hh, fsck->entries, handle, sizeof entry->handle, entry);
     }
-    entry->paths = fsck_grow(entry->paths, entry->path_count + 1, sizeof *entry->paths);
-    entry->paths[entry->path_count++] = ctl_escape(chunk->path, false);
-}
-
-static void fsck_keep_orphans(struct fsck *fsck, const struct gfs_found_page *page)
-{
-    size_t count = fsck->orphan_count + page->orphan_count;
-    fsck->orphans = fsck_grow(fsck->orphans, count + 1, sizeof *fsck->orphans);
-    memcpy(fsck->orphans + fsck->orphan_count, page->orphans,
-           page->orphan_count * sizeof *page->orphans);
-    fsck->orphan_count = count;
-}
-
-static void fsck_keep_miscounts(struct fsck *fsck, const struct gfs_found_page *page)
-{
-    size_t count = fsck->miscount_count + page->miscount_count;
-    fsck->miscounts = fsck_grow(fsck->miscounts, count + 1, sizeof *fsck->miscounts);
-    for (size_t i = 0; i < page->miscount_count; i++)
-        fsck->miscounts[fsck->miscount_count++] =
-            (struct fsck_miscount){page->miscounts[i], ctl_escape(page->miscounts[i].path, false)};
+    MEMORY_APPEND(entry->paths, entry->path_count, ctl_escape(chunk->path, false));
 }
 
 static enum gfs_err fsck_count_hosts(struct fsck *fsck)
@@ -125,8 +96,14 @@ static enum ctl_exit fsck_collect(struct fsck *fsck, const char *path)
             return ctl_fail_gfs(fsck->ctl, err, NULL);
         for (size_t i = 0; i < page.chunk_count; i++)
             fsck_keep(fsck, &page.chunks[i]);
-        fsck_keep_orphans(fsck, &page);
-        fsck_keep_miscounts(fsck, &page);
+        for (size_t i = 0; i < page.orphan_count; i++) {
+            MEMORY_APPEND(fsck->orphans, fsck->orphan_count, page.orphans[i]);
+        }
+        for (size_t i = 0; i < page.miscount_count; i++) {
+            const struct fsck_miscount kept = {page.miscounts[i],
+                                               ctl_escape(page.miscounts[i].path, false)};
+            MEMORY_APPEND(fsck->miscounts, fsck->miscount_count, kept);
+        }
         gfs_free(page.chunks);
     }
     enum gfs_err err = gfs_policy_explain(fsck->ctl->fs, path, &fsck->policy);

@@ -14,6 +14,7 @@
 #include "interrupt.h"
 #include "jobs.h"
 #include "links.h"
+#include "memory.h"
 #include "number.h"
 #include "option_texts.h"
 #include "out.h"

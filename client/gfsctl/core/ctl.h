@@ -7,6 +7,7 @@
 #ifndef GFSCTL_CTL_H
 #define GFSCTL_CTL_H
 
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -196,6 +197,7 @@ enum ctl_exit ctl_target(const struct ctl *ctl, const char *path, const char *na
 void *ctl_alloc(size_t size_bytes);
 /* asprintf, likewise. */
 char *ctl_format(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+char *ctl_vformat(const char *fmt, va_list args) __attribute__((format(printf, 1, 0)));
 /* Heap copy; with `escape`, made safe for a terminal by escape_text. */
 char *ctl_escape(const char *text, bool escape);
 

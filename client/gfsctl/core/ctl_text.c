@@ -6,26 +6,27 @@
 
 #include "common/base/base.h"
 #include "ctl.h"
+#include "memory.h"
 
 void *ctl_alloc(size_t size_bytes)
 {
     void *memory = malloc(size_bytes);
-    if (!memory) {
-        fputs("gfsctl: out of memory\n", stderr);
-        exit(CTL_FAILED);
-    }
+    memory_check(memory != NULL);
     return memory;
+}
+
+char *ctl_vformat(const char *fmt, va_list args)
+{
+    char *text = NULL;
+    memory_check(vasprintf(&text, fmt, args) >= 0);
+    return text;
 }
 
 char *ctl_format(const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    size_t size = (size_t)vsnprintf(NULL, 0, fmt, args) + 1;
-    va_end(args);
-    char *text = ctl_alloc(size);
-    va_start(args, fmt);
-    vsnprintf(text, size, fmt, args);
+    char *text = ctl_vformat(fmt, args);
     va_end(args);
     return text;
 }

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "common/base/base.h"
+#include "memory.h"
 
 void out_name(const struct ctl *ctl, const char *name)
 {
@@ -122,16 +123,9 @@ const char *out_replica_state(enum gfs_replica_state state)
     return "missing";
 }
 
-static _Noreturn void out_no_memory(void)
-{
-    fputs("gfsctl: out of memory\n", stderr);
-    exit(CTL_FAILED);
-}
-
 static cJSON *out_checked(cJSON *value)
 {
-    if (!value)
-        out_no_memory();
+    memory_check(value != NULL);
     return value;
 }
 
@@ -147,14 +141,12 @@ cJSON *out_array(void)
 
 void out_add(cJSON *object, const char *key, cJSON *take_value)
 {
-    if (!cJSON_AddItemToObject(object, key, out_checked(take_value)))
-        out_no_memory();
+    memory_check(cJSON_AddItemToObject(object, key, out_checked(take_value)));
 }
 
 void out_append(cJSON *array, cJSON *take_value)
 {
-    if (!cJSON_AddItemToArray(array, out_checked(take_value)))
-        out_no_memory();
+    memory_check(cJSON_AddItemToArray(array, out_checked(take_value)));
 }
 
 cJSON *out_add_object(cJSON *object, const char *key)
@@ -307,8 +299,7 @@ static void out_print(FILE *to, cJSON *take_value)
 {
     char *text = cJSON_PrintUnformatted(take_value);
     cJSON_Delete(take_value);
-    if (!text)
-        out_no_memory();
+    memory_check(text != NULL);
     /* cJSON escapes only the C0 controls. */
     const unsigned char *at = (const unsigned char *)text, *unwritten = at;
     while (*at) {

@@ -34,20 +34,11 @@ static void report_line(struct drill_report *report, const char *verdict, const 
         out_add(step, "held", cJSON_CreateBool(*verdict == 'o'));
 }
 
-static char *report_format(const char *fmt, va_list args)
-{
-    char *text = NULL;
-    if (vasprintf(&text, fmt, args) >= 0)
-        return text;
-    fputs("gfsctl: out of memory\n", stderr);
-    exit(CTL_FAILED);
-}
-
 void drill_did(struct drill_report *report, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    char *text = report_format(fmt, args);
+    char *text = ctl_vformat(fmt, args);
     va_end(args);
     report_line(report, "", text);
     free(text);
@@ -57,7 +48,7 @@ bool drill_expect(struct drill_report *report, bool held, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    char *text = report_format(fmt, args);
+    char *text = ctl_vformat(fmt, args);
     va_end(args);
     report->expected++;
     report->failed += !held;

@@ -240,10 +240,6 @@ enum ctl_exit du_run(struct ctl *ctl)
         du_tell(ctl, path, &sum);
     }
     tdestroy(walk.seen, free);
-    struct du_user *user, *next;
-    HASH_ITER (hh, walk.users, user, next) {
-        HASH_DEL(walk.users, user);
-        free(user);
-    }
+    HASH_FREE_ALL(walk.users);
     return result;
 }

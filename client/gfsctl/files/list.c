@@ -21,7 +21,7 @@ struct list_entry {
 };
 struct list_sorted {
     struct list_entry *entries;
-    size_t count, max;
+    size_t count;
 };
 
 struct list_pending {
@@ -121,8 +121,6 @@ static void list_entry(const struct ctl *ctl, struct out_list *list, const char 
 
 /* ---- sorting ---- */
 
-#define LIST_FIRST 256u
-
 static bool list_is_sorted(const struct ctl *ctl)
 {
     return ctl_has(ctl, CTL_OPTION_BY_TIME) || ctl_has(ctl, CTL_OPTION_BY_SIZE) ||
@@ -131,16 +129,8 @@ static bool list_is_sorted(const struct ctl *ctl)
 
 static void list_keep(struct list_sorted *sorted, const char *name, const struct gfs_attr *attr)
 {
-    if (sorted->count == sorted->max) {
-        size_t max = sorted->max ? 2 * sorted->max : LIST_FIRST;
-        struct list_entry *entries = ctl_alloc(max * sizeof *entries);
-        if (sorted->count)
-            memcpy(entries, sorted->entries, sorted->count * sizeof *entries);
-        free(sorted->entries);
-        sorted->entries = entries;
-        sorted->max = max;
-    }
-    sorted->entries[sorted->count++] = (struct list_entry){ctl_escape(name, false), *attr};
+    const struct list_entry entry = {ctl_escape(name, false), *attr};
+    MEMORY_APPEND(sorted->entries, sorted->count, entry);
 }
 
 static int list_compare(const void *first, const void *second, void *arg)

@@ -28,14 +28,13 @@ enum gfs_err cluster_names_read(struct gfs *fs, struct roster *ret_roster, uint6
     if (err != GFS_OK) {
         return err;
     }
-    struct roster roster = {.room = status->n_names + 1};
-    roster.entries = ctl_alloc(roster.room * sizeof(*roster.entries));
+    struct roster roster = {0};
     for (size_t i = 0; i < status->n_names; i++) {
         const Gfs__CaName *name = status->names[i];
         if (name->name[0] == '\0' || !auth_name_is_valid(name->name + 1)) {
             continue;
         }
-        struct roster_entry *entry = &roster.entries[roster.count++];
+        struct roster_entry *entry = roster_append(&roster);
         *entry = (struct roster_entry){.kind = name->name[0] == 'u' ? ROSTER_USER : ROSTER_GROUP,
                                        .ids = {.has_uid = true, .uid = name->id}};
         snprintf(entry->name, sizeof(entry->name), "%s", name->name + 1);

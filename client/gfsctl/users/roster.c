@@ -10,14 +10,7 @@
 
 struct roster_entry *roster_append(struct roster *roster)
 {
-    if (roster->count == roster->room) {
-        roster->room = roster->room ? 2 * roster->room : 64;
-        struct roster_entry *more = ctl_alloc(roster->room * sizeof *more);
-        if (roster->count > 0)
-            memcpy(more, roster->entries, roster->count * sizeof *more);
-        free(roster->entries);
-        roster->entries = more;
-    }
+    roster->entries = memory_grow(roster->entries, roster->count, sizeof *roster->entries);
     return &roster->entries[roster->count++];
 }
 

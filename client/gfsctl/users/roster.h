@@ -28,7 +28,7 @@ struct roster_entry {
 /* Zeroed: empty. */
 struct roster {
     struct roster_entry *entries;
-    size_t count, room;
+    size_t count;
 };
 
 /* A file that is not there is an empty one, unless it is needed. */
