@@ -151,9 +151,8 @@ cJSON *admin_event_json(const struct gfs_event *event)
 
 void admin_event_human(const struct ctl *ctl, const struct gfs_event *event, const char *indent)
 {
-    char time[OUT_TIME_TEXT_BYTES];
-    out_time(event->time_ms, time);
-    printf("%s%s %-5s %s ", indent, time, admin_level(event->level), OUT_SAFE(event->name));
+    printf("%s%s %-5s %s ", indent, OUT_TIME(event->time_ms), admin_level(event->level),
+           OUT_SAFE(event->name));
     size_t bytes = strlen(event->text) + 1;
     char *fields = memcpy(ctl_alloc(bytes), event->text, bytes);
     char *last = strrchr(fields, ' ');

@@ -124,11 +124,8 @@ static void df_masters_human(const struct df *df)
 static void df_human(const struct ctl *ctl, const struct df *df)
 {
     const struct gfs_statfs *fs = &df->fs;
-    char capacity[OUT_SIZE_TEXT_BYTES], used[OUT_SIZE_TEXT_BYTES], rest[OUT_SIZE_TEXT_BYTES];
-    out_size(fs->capacity_bytes, capacity);
-    out_size(fs->used_bytes, used);
-    out_size(df->status.writable_bytes, rest);
-    printf("space    %s used of %s, %s free, all replicas counted\n", used, capacity, rest);
+    printf("space    %s used of %s, %s free, all replicas counted\n", OUT_SIZE(fs->used_bytes),
+           OUT_SIZE(fs->capacity_bytes), OUT_SIZE(df->status.writable_bytes));
     printf("files    %" PRIu64 " in %s\n", fs->files, OUT_COUNT(fs->directories, "directory"));
     printf("chunks   %" PRIu64 ", %" PRIu64 " under-replicated, %" PRIu64 " lost\n", fs->chunks,
            fs->under_replicated_chunks, fs->lost_chunks);
@@ -136,9 +133,8 @@ static void df_human(const struct ctl *ctl, const struct df *df)
     if (df->coding.left_chunks + df->coding.running > 0) {
         codes_print_conversion(&df->coding);
     }
-    out_size(fs->trash_bytes, rest);
-    printf("trash    %s in %s and %s\n", rest, OUT_COUNT(fs->trash_files, "file"),
-           OUT_COUNT(fs->trash_directories, "directory"));
+    printf("trash    %s in %s and %s\n", OUT_SIZE(fs->trash_bytes),
+           OUT_COUNT(fs->trash_files, "file"), OUT_COUNT(fs->trash_directories, "directory"));
     df_servers_human(df);
     df_hosts_human(&df->hosts);
     df_masters_human(df);

@@ -28,32 +28,24 @@ cJSON *codes_json(const struct gfs_coding *coding)
 
 void codes_print_space(const struct gfs_coding *coding)
 {
-    char coded[OUT_SIZE_TEXT_BYTES];
-    char stored[OUT_SIZE_TEXT_BYTES];
-    char saved[OUT_SIZE_TEXT_BYTES];
     if (coding->coded_chunks == 0) {
         return;
     }
-    out_size(coding->coded_bytes, coded);
-    out_size(coding->stored_bytes, stored);
-    out_size((uint64_t)llabs(coding->saved_bytes), saved);
-    printf("coded    %s in %s, stored in %s: %s %s\n", coded,
-           OUT_COUNT(coding->coded_chunks, "chunk"), stored, saved,
+    printf("coded    %s in %s, stored in %s: %s %s\n", OUT_SIZE(coding->coded_bytes),
+           OUT_COUNT(coding->coded_chunks, "chunk"), OUT_SIZE(coding->stored_bytes),
+           OUT_SIZE((uint64_t)llabs(coding->saved_bytes)),
            coding->saved_bytes >= 0 ? "saved" : "more than in replicas");
 }
 
 void codes_print_conversion(const struct gfs_coding *coding)
 {
-    char left[OUT_SIZE_TEXT_BYTES];
-    char done[OUT_SIZE_TEXT_BYTES];
-    out_size(coding->left_bytes, left);
-    out_size(coding->done_bytes, done);
-    printf("convert  %s left, %s", OUT_COUNT(coding->left_chunks, "chunk"), left);
+    printf("convert  %s left, %s", OUT_COUNT(coding->left_chunks, "chunk"),
+           OUT_SIZE(coding->left_bytes));
     if (coding->hot_chunks > 0) {
         printf(" (%" PRIu64 " changed too recently)", coding->hot_chunks);
     }
     printf("; %u running; %" PRIu64 " done, %s; %" PRIu64 " failed\n", coding->running,
-           coding->done_chunks, done, coding->failed);
+           coding->done_chunks, OUT_SIZE(coding->done_bytes), coding->failed);
     if (coding->stalled_chunks > 0) {
         printf("stalled  conversion of %s: %s\n", OUT_COUNT(coding->stalled_chunks, "chunk"),
                OUT_SAFE(coding->advice));

@@ -171,9 +171,8 @@ enum ctl_exit rebuild_orphans(struct ctl *ctl)
     printf("%s without a file, %s\n", OUT_COUNT(orphans.replicas, "replica"),
            orphans.kept ? "kept until gfsctl orphans give-up" : "deleted after a delay");
     if (orphans.origin != GFS_ORIGIN_OWN) {
-        char text[OUT_TIME_TEXT_BYTES];
-        out_time(orphans.as_of_ms, text);
-        printf("the namespace comes from %s of %s\n", origin_text(orphans.origin), text);
+        printf("the namespace comes from %s of %s\n", origin_text(orphans.origin),
+               OUT_TIME(orphans.as_of_ms));
     }
     return CTL_OK;
 }

@@ -93,24 +93,23 @@ static void repair_span(uint64_t seconds, char ret_text[48])
 
 static void repair_left_human(const struct gfs_repair *repair, const struct gfs_blocked *blocked)
 {
-    char left[OUT_SIZE_TEXT_BYTES], rate[OUT_SIZE_TEXT_BYTES], span[48] = "unknown";
+    char span[48] = "unknown";
     if (repair->left_chunks == 0) {
         printf("left     nothing to copy\n");
         return;
     }
-    out_size(repair->left_bytes, left);
-    out_size(repair->rate, rate);
     if (blocked->chunks > 0) {
         printf("left     %s, %s, at %s a second; %s blocked\n",
-               OUT_COUNT(repair->left_chunks, "chunk"), left, rate,
-               blocked->chunks < repair->left_chunks ? "partly" : "all");
+               OUT_COUNT(repair->left_chunks, "chunk"), OUT_SIZE(repair->left_bytes),
+               OUT_SIZE(repair->rate), blocked->chunks < repair->left_chunks ? "partly" : "all");
         printf("blocked  %s: %s\n", OUT_COUNT(blocked->chunks, "chunk"), OUT_SAFE(blocked->advice));
         return;
     }
     if (repair->eta_known)
         repair_span(repair->eta_s, span);
     printf("left     %s, %s, at %s a second; time left: %s\n",
-           OUT_COUNT(repair->left_chunks, "chunk"), left, rate, span);
+           OUT_COUNT(repair->left_chunks, "chunk"), OUT_SIZE(repair->left_bytes),
+           OUT_SIZE(repair->rate), span);
 }
 
 static const char *repair_limit_text(const char *limit)
@@ -131,13 +130,11 @@ static const char *repair_limit_text(const char *limit)
 
 static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_copy *copy)
 {
-    char done[OUT_SIZE_TEXT_BYTES], all[OUT_SIZE_TEXT_BYTES];
-    out_size(copy->bytes, done);
-    out_size(copy->chunk_bytes, all);
     printf("%016" PRIx64 " %-9s %-10s ", copy->handle, OUT_SAFE(copy->state), OUT_SAFE(copy->why));
     if (copy->from[0] != '\0')
         printf("%s -> ", OUT_SAFE(copy->from));
-    printf("%s  %s of %s  ", OUT_SAFE(copy->to), done, all);
+    printf("%s  %s of %s  ", OUT_SAFE(copy->to), OUT_SIZE(copy->bytes),
+           OUT_SIZE(copy->chunk_bytes));
     out_name(ctl, copy->path);
     putchar('\n');
 }
@@ -146,15 +143,14 @@ static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,
                          const struct gfs_blocked *blocked, const char *limit,
                          const struct gfs_coding *coding)
 {
-    char bytes[OUT_SIZE_TEXT_BYTES];
     repair_left_human(repair, blocked);
     if (limit[0] != '\0') {
         printf("rate     limited by %s\n", OUT_SAFE(repair_limit_text(limit)));
     }
-    out_size(repair->bytes_copied, bytes);
     printf("done     %s, %s; %" PRIu64 " failed, %" PRIu64 " cancelled; %s removed\n",
-           OUT_COUNT(repair->copies_done, "copy"), bytes, repair->copies_failed,
-           repair->copies_dropped, OUT_COUNT(repair->superfluous_removed, "superfluous replica"));
+           OUT_COUNT(repair->copies_done, "copy"), OUT_SIZE(repair->bytes_copied),
+           repair->copies_failed, repair->copies_dropped,
+           OUT_COUNT(repair->superfluous_removed, "superfluous replica"));
     printf("waiting  %s, in the grace period after a server failure or the master's start; %s "
            "without a good replica\n",
            OUT_COUNT(repair->awaited, "chunk"), OUT_COUNT(repair->lost, "chunk"));
@@ -164,9 +160,8 @@ static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,
     printf("\n%-10s %10s %11s %10s %10s\n", "CLASS", "CHUNKS", "TO COPY", "QUEUED", "BLOCKED");
     for (size_t i = 0; i < repair->class_count; i++) {
         const struct gfs_repair_class *cls = &repair->classes[i];
-        out_size(cls->bytes, bytes);
         printf("%-10s %10" PRIu64 " %11s %10" PRIu64 " %10" PRIu64 "\n", OUT_SAFE(cls->name),
-               cls->chunks, bytes, cls->queued, cls->blocked);
+               cls->chunks, OUT_SIZE(cls->bytes), cls->queued, cls->blocked);
     }
     if (repair->copy_count > 0)
         putchar('\n');

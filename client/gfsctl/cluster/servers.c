@@ -308,14 +308,13 @@ static void servers_progress(const struct ctl *ctl, const struct gfs_server_info
                              char told[sizeof server->why])
 {
     const struct gfs_drain_info *drain = &server->drain;
-    char size[OUT_SIZE_TEXT_BYTES], eta[48] = "";
+    char eta[48] = "";
     bool blocked = drain->blocked_chunks > 0 || !server->up;
     if (ctl->shows_progress && drain->counted && !blocked) {
-        out_size(drain->bytes, size);
         if (drain->eta_ms != UINT64_MAX)
             snprintf(eta, sizeof eta, ", about %" PRIu64 " s", drain->eta_ms / 1000 + 1);
         fprintf(stderr, "\r%s: %s left, %s%s\033[K", OUT_SAFE(server->addr),
-                OUT_COUNT(drain->chunks, "chunk"), size, eta);
+                OUT_COUNT(drain->chunks, "chunk"), OUT_SIZE(drain->bytes), eta);
     } else if (blocked && strcmp(told, server->why)) {
         fprintf(stderr, "%s%s: %s\n", ctl->shows_progress ? "\r\033[K" : "", OUT_SAFE(server->addr),
                 OUT_SAFE(server->why));

@@ -160,7 +160,6 @@ static cJSON *top_json(const struct gfs_top *before, const struct gfs_top *now)
 
 static void top_servers_human(const struct gfs_top *now)
 {
-    char used[OUT_SIZE_TEXT_BYTES], capacity[OUT_SIZE_TEXT_BYTES];
     printf("\n%-22s %-12s %10s %11s %11s %8s  %s\n", "SERVER", "STATE", "REQUESTS", "USED",
            "CAPACITY", "CHUNKS", "RACK");
     for (size_t i = 0; i < now->server_count; i++) {
@@ -170,11 +169,9 @@ static void top_servers_human(const struct gfs_top *now)
                    OUT_SAFE(server->state), "-", "-", "-", "-", OUT_SAFE(server->rack));
             continue;
         }
-        out_size(server->used_bytes, used);
-        out_size(server->capacity_bytes, capacity);
         printf("%-22s %-12s %10u %11s %11s %8" PRIu64 "  %s\n", OUT_SAFE(server->addr),
-               OUT_SAFE(server->state), server->requests, used, capacity, server->chunks,
-               OUT_SAFE(server->rack));
+               OUT_SAFE(server->state), server->requests, OUT_SIZE(server->used_bytes),
+               OUT_SIZE(server->capacity_bytes), server->chunks, OUT_SAFE(server->rack));
     }
 }
 

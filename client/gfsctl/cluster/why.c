@@ -192,13 +192,9 @@ static void whatif_json(const struct gfs_whatif *whatif, const struct gfs_blocke
 
 static void whatif_repair_human(const struct gfs_whatif *whatif, const struct gfs_blocked *blocked)
 {
-    char bytes[OUT_SIZE_TEXT_BYTES], rate[OUT_SIZE_TEXT_BYTES], space[OUT_SIZE_TEXT_BYTES];
     uint64_t seconds = whatif_seconds(whatif, blocked);
-    out_size(whatif->copy_bytes, bytes);
-    out_size(whatif->rate_bytes, rate);
-    out_size(whatif->free_bytes, space);
-    printf("repair: %s to copy, to %s with %s free", bytes,
-           OUT_COUNT(whatif->servers_left, "chunkserver"), space);
+    printf("repair: %s to copy, to %s with %s free", OUT_SIZE(whatif->copy_bytes),
+           OUT_COUNT(whatif->servers_left, "chunkserver"), OUT_SIZE(whatif->free_bytes));
     if (whatif->copy_bytes > whatif->free_bytes)
         printf(": TOO LITTLE");
     if (blocked->chunks > 0)
@@ -207,8 +203,8 @@ static void whatif_repair_human(const struct gfs_whatif *whatif, const struct gf
     else if (seconds == UINT64_MAX)
         puts(whatif->servers_left == 0 ? "" : "; no limit on its rate is set");
     else if (seconds > 0)
-        printf("; about %" PRIu64 " s at %s/s, after %u s of waiting\n", seconds, rate,
-               whatif->grace_s);
+        printf("; about %" PRIu64 " s at %s/s, after %u s of waiting\n", seconds,
+               OUT_SIZE(whatif->rate_bytes), whatif->grace_s);
     else
         putchar('\n');
 }

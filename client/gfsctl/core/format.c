@@ -18,12 +18,10 @@ char format_wrong(const char *format)
 
 static void print_time(int64_t time_ms, bool in_seconds)
 {
-    char text[OUT_TIME_TEXT_BYTES];
-    out_time(time_ms, text);
     if (in_seconds)
         printf("%" PRId64, time_ms / 1000);
     else
-        fputs(text, stdout);
+        fputs(OUT_TIME(time_ms), stdout);
 }
 
 static void print_value(const struct ctl *ctl, char letter, const char *path,

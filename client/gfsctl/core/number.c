@@ -24,14 +24,12 @@ enum ctl_exit number_count(const struct ctl *ctl, const char *label, const char 
 enum ctl_exit number_size(const struct ctl *ctl, const char *label, const char *text, uint64_t max,
                           uint64_t *ret_bytes)
 {
-    char limit[OUT_SIZE_TEXT_BYTES];
     uint64_t bytes;
     if (!value_parse_size(text, &bytes)) {
         return ctl_usage(ctl, "%s: invalid size '%s'; write it as " VALUE_SIZE_FORMS, label, text);
     }
     if (bytes > max) {
-        out_size(max, limit);
-        return ctl_usage(ctl, "%s: '%s' is larger than %s", label, text, limit);
+        return ctl_usage(ctl, "%s: '%s' is larger than %s", label, text, OUT_SIZE(max));
     }
     *ret_bytes = bytes;
     return CTL_OK;

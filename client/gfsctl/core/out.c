@@ -50,12 +50,12 @@ void out_checksum(const struct ctl *ctl, const char *path, uint32_t crc, uint64_
     putchar('\n');
 }
 
-void out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES])
+const char *out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES])
 {
     static const char *const units[] = {"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
     if (bytes < 1024) {
         snprintf(ret_text, OUT_SIZE_TEXT_BYTES, "%" PRIu64 " B", bytes);
-        return;
+        return ret_text;
     }
     double value = (double)bytes / 1024;
     size_t unit = 0;
@@ -64,15 +64,17 @@ void out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES])
         unit++;
     }
     snprintf(ret_text, OUT_SIZE_TEXT_BYTES, "%.1f %s", value, units[unit]);
+    return ret_text;
 }
 
-void out_time(int64_t time_ms, char ret_text[OUT_TIME_TEXT_BYTES])
+const char *out_time(int64_t time_ms, char ret_text[OUT_TIME_TEXT_BYTES])
 {
     time_t seconds = (time_t)(time_ms / 1000);
     struct tm tm;
     if (!localtime_r(&seconds, &tm) ||
         !strftime(ret_text, OUT_TIME_TEXT_BYTES, "%Y-%m-%d %H:%M:%S", &tm))
         snprintf(ret_text, OUT_TIME_TEXT_BYTES, "?");
+    return ret_text;
 }
 
 static const struct out_format {

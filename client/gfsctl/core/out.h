@@ -37,10 +37,12 @@ bool out_has_color(const struct ctl *ctl);
 #define OUT_COLOR_DIR "\x1b[1;34m"
 #define OUT_COLOR_OFF "\x1b[0m"
 
-/* "1.5 GiB" */
-void out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES]);
-/* "2026-01-31 12:00:00" of the local time zone */
-void out_time(int64_t time_ms, char ret_text[OUT_TIME_TEXT_BYTES]);
+/* "1.5 GiB". Lives until the end of the block. */
+#define OUT_SIZE(bytes) out_size(bytes, (char[OUT_SIZE_TEXT_BYTES]){""})
+const char *out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES]);
+/* "2026-01-31 12:00:00" of the local time zone. Lives until the end of the block. */
+#define OUT_TIME(time_ms) out_time(time_ms, (char[OUT_TIME_TEXT_BYTES]){""})
+const char *out_time(int64_t time_ms, char ret_text[OUT_TIME_TEXT_BYTES]);
 const char *out_type(const struct gfs_attr *attr);
 /* As in find -type. */
 char out_type_letter(const struct gfs_attr *attr);

@@ -76,14 +76,12 @@ static void progress_draw_tree(const struct progress_tree *tree, uint64_t elapse
 
 static void progress_draw(struct progress *progress, uint64_t done_bytes, uint64_t now_ms)
 {
-    char size[OUT_SIZE_TEXT_BYTES], speed[OUT_SIZE_TEXT_BYTES];
     uint64_t elapsed_ms = now_ms - progress->start_ms;
     double rate = elapsed_ms ? (double)done_bytes * 1000 / (double)elapsed_ms : 0;
     int cells = progress->tree ? PROGRESS_TREE_CELLS : PROGRESS_NAME_CELLS;
-    out_size(done_bytes, size);
-    out_size((uint64_t)rate, speed);
     char *name = ctl_escape(progress->name, true);
-    fprintf(stderr, "\r%-*.*s %10s %10s/s", cells, cells, name, size, speed);
+    fprintf(stderr, "\r%-*.*s %10s %10s/s", cells, cells, name, OUT_SIZE(done_bytes),
+            OUT_SIZE((uint64_t)rate));
     free(name);
     if (progress->tree)
         progress_draw_tree(progress->tree, elapsed_ms);

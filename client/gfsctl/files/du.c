@@ -104,11 +104,10 @@ static void du_print_users(const struct ctl *ctl, const char *path, const struct
                "PATH");
     }
     for (const struct du_user *user = walk->users; user != NULL; user = user->hh.next) {
-        char name[OWNER_NAME_BYTES], size[OUT_SIZE_TEXT_BYTES], stored[OUT_SIZE_TEXT_BYTES];
+        char name[OWNER_NAME_BYTES];
         owner_user(user->uid, name);
-        out_size(user->sum.size_bytes, size);
-        out_size(du_stored_bytes(&user->sum), stored);
-        printf("%-16s %11s %11s %11" PRIu64 " %11" PRIu64 "  ", OUT_SAFE(name), size, stored,
+        printf("%-16s %11s %11s %11" PRIu64 " %11" PRIu64 "  ", OUT_SAFE(name),
+               OUT_SIZE(user->sum.size_bytes), OUT_SIZE(du_stored_bytes(&user->sum)),
                user->sum.files, user->sum.directories);
         out_name(ctl, path);
         putchar('\n');
@@ -117,7 +116,7 @@ static void du_print_users(const struct ctl *ctl, const char *path, const struct
 
 static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum *sum)
 {
-    char size[OUT_SIZE_TEXT_BYTES], stored[OUT_SIZE_TEXT_BYTES], saved[OUT_SIZE_TEXT_BYTES];
+    char size[OUT_SIZE_TEXT_BYTES];
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "path", path);
@@ -126,19 +125,18 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
         return;
     }
     out_size(sum->size_bytes, size);
-    out_size(du_stored_bytes(sum), stored);
-    out_size((uint64_t)llabs(sum->saved_bytes), saved);
     if (ctl_has(ctl, CTL_OPTION_HUMAN))
         printf("%s\t", size);
     else if (ctl_has(ctl, CTL_OPTION_SUM) || ctl_has(ctl, CTL_OPTION_DEPTH))
         printf("%" PRIu64 "\t", sum->size_bytes);
     else if (sum->saved_bytes != 0)
         printf("%s in %s and %s, %s with all replicas and parts, %s %s by coding\t", size,
-               OUT_COUNT(sum->files, "file"), OUT_COUNT(sum->directories, "directory"), stored,
-               saved, sum->saved_bytes > 0 ? "saved" : "added");
+               OUT_COUNT(sum->files, "file"), OUT_COUNT(sum->directories, "directory"),
+               OUT_SIZE(du_stored_bytes(sum)), OUT_SIZE((uint64_t)llabs(sum->saved_bytes)),
+               sum->saved_bytes > 0 ? "saved" : "added");
     else
         printf("%s in %s and %s, %s with all replicas\t", size, OUT_COUNT(sum->files, "file"),
-               OUT_COUNT(sum->directories, "directory"), stored);
+               OUT_COUNT(sum->directories, "directory"), OUT_SIZE(du_stored_bytes(sum)));
     out_name(ctl, path);
     putchar('\n');
 }

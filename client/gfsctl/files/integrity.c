@@ -160,7 +160,7 @@ static enum ctl_exit scrub_wait(struct ctl *ctl, const char *addr, struct gfs_sc
 static enum ctl_exit scrub_server(struct ctl *ctl, const char *server)
 {
     struct gfs_scrub scrub = {0};
-    char addr[64], size[OUT_SIZE_TEXT_BYTES];
+    char addr[64];
     enum ctl_exit result = scrub_server_addr(ctl, server, addr);
     if (result == CTL_OK)
         result = scrub_wait(ctl, addr, &scrub);
@@ -174,9 +174,8 @@ static enum ctl_exit scrub_server(struct ctl *ctl, const char *server)
         out_add_u64(object, "bad", scrub.bad_chunks);
         out_json(object);
     } else {
-        out_size(scrub.bytes_done, size);
         printf("%s: %s checked, %s, %" PRIu64 " bad\n", OUT_SAFE(addr),
-               OUT_COUNT(scrub.chunks_done, "chunk"), size, scrub.bad_chunks);
+               OUT_COUNT(scrub.chunks_done, "chunk"), OUT_SIZE(scrub.bytes_done), scrub.bad_chunks);
     }
     return scrub_found(ctl, addr, scrub.bad_chunks, "chunk");
 }

@@ -63,12 +63,11 @@ static void list_entry_human(const struct ctl *ctl, const char *dir, const char 
                              const struct gfs_attr *attr)
 {
     if (ctl_has(ctl, CTL_OPTION_LONG)) {
-        char mtime[OUT_TIME_TEXT_BYTES], size[OUT_SIZE_TEXT_BYTES];
+        char size[OUT_SIZE_TEXT_BYTES];
         char mode[OWNER_MODE_TEXT_BYTES], user[OWNER_NAME_BYTES], group[OWNER_NAME_BYTES];
         owner_mode_text(attr, mode);
         owner_user(attr->uid, user);
         owner_group(attr->gid, group);
-        out_time(attr->mtime_ms, mtime);
         if (ctl_has(ctl, CTL_OPTION_HUMAN))
             out_size(attr->size_bytes, size);
         else
@@ -77,7 +76,7 @@ static void list_entry_human(const struct ctl *ctl, const char *dir, const char 
             list_device(ctl, dir, name, size);
         }
         printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, OUT_SAFE(user), OUT_SAFE(group), size,
-               mtime);
+               OUT_TIME(attr->mtime_ms));
     }
     bool is_dir = attr->type == GFS_TYPE_DIR, has_color = is_dir && out_has_color(ctl);
     fputs(has_color ? OUT_COLOR_DIR : "", stdout);

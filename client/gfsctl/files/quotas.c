@@ -56,10 +56,7 @@ static void print_quota(struct rows *rows, const struct quota *quota)
         printf("%-11s %11s %11s %6s  %s\n", "QUOTA", "USED", "LIMIT", "FULL", "PATH");
     }
     if (quota->is_bytes) {
-        char used[OUT_SIZE_TEXT_BYTES], limit[OUT_SIZE_TEXT_BYTES];
-        out_size(quota->used, used);
-        out_size(quota->limit, limit);
-        printf("%s %11s %11s", key, used, limit);
+        printf("%s %11s %11s", key, OUT_SIZE(quota->used), OUT_SIZE(quota->limit));
     } else {
         printf("%s %11" PRIu64 " %11" PRIu64, key, quota->used, quota->limit);
     }

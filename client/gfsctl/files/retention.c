@@ -134,16 +134,14 @@ static void print_directory(const struct gfs_inode_attr *attr)
 
 void retention_print(const struct gfs_inode_attr *attr)
 {
-    char until[OUT_TIME_TEXT_BYTES];
     if (S_ISDIR(attr->mode)) {
         print_directory(attr);
         return;
     }
     printf("%s", attr->is_retained ? "protected" : "not protected");
     if (attr->retention_mode != GFS_RETENTION_NONE) {
-        out_time(attr->retain_until_ms, until);
         printf(", %s %s %s", retention_mode_name(attr->retention_mode),
-               attr->is_retained ? "until" : "ended", until);
+               attr->is_retained ? "until" : "ended", OUT_TIME(attr->retain_until_ms));
     }
     puts(attr->legal_hold ? ", legal hold" : "");
 }

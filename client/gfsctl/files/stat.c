@@ -167,11 +167,9 @@ static void stat_human_chunks(const struct gfs_attr *attr, const struct stat_chu
         replicated_bytes += (uint64_t)chunk->length_bytes * attr->goal;
     }
     if (coded_count) {
-        char stored[OUT_SIZE_TEXT_BYTES], replicated[OUT_SIZE_TEXT_BYTES];
-        out_size(stored_bytes, stored);
-        out_size(replicated_bytes, replicated);
         printf("  %zu of %s coded: %s stored, instead of %s in replicas\n", coded_count,
-               OUT_COUNT(chunks->count, "chunk"), stored, replicated);
+               OUT_COUNT(chunks->count, "chunk"), OUT_SIZE(stored_bytes),
+               OUT_SIZE(replicated_bytes));
     }
     if (degraded_count) {
         printf("  %zu of %s %s parts\n", degraded_count, OUT_COUNT(chunks->count, "chunk"),
@@ -186,9 +184,6 @@ static void stat_human_chunks(const struct gfs_attr *attr, const struct stat_chu
 static void stat_human(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
                        const struct gfs_inode_attr *inode, const struct stat_chunks *chunks)
 {
-    char size[OUT_SIZE_TEXT_BYTES], mtime[OUT_TIME_TEXT_BYTES];
-    out_size(attr->size_bytes, size);
-    out_time(attr->mtime_ms, mtime);
     out_name(ctl, path);
     links_print(ctl, path, attr);
     printf(": %s", out_type(attr));
@@ -198,12 +193,13 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
         printf(" %u,%u", major(inode->rdev), minor(inode->rdev));
     }
     if (attr->type != GFS_TYPE_DIR && !ctl_is_special(attr))
-        printf(", %s (%s)", OUT_COUNT(attr->size_bytes, "byte"), size);
+        printf(", %s (%s)", OUT_COUNT(attr->size_bytes, "byte"), OUT_SIZE(attr->size_bytes));
     if (attr->type != GFS_TYPE_DIR && inode->nlink > 1) {
         printf(", %u hard links", inode->nlink);
     }
     printf("\n  goal %u, chunk size %u, mode %04o, uid %u, gid %u, modified %s\n", attr->goal,
-           attr->chunk_size_bytes, attr->mode & 07777, attr->uid, attr->gid, mtime);
+           attr->chunk_size_bytes, attr->mode & 07777, attr->uid, attr->gid,
+           OUT_TIME(attr->mtime_ms));
     if (has_retention(inode)) {
         printf("  ");
         retention_print(inode);

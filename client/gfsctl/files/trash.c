@@ -35,10 +35,8 @@ static void entry_json(struct out_list *list, const struct gfs_trash_entry *entr
 
 static void entry_human(const struct ctl *ctl, const struct gfs_trash_entry *entry)
 {
-    char removed[OUT_TIME_TEXT_BYTES], size[OUT_SIZE_TEXT_BYTES];
-    out_time(entry->removed_ms, removed);
-    out_size(entry->size_bytes, size);
-    printf("%s %11s %8" PRIu64 " %-24s ", removed, size, entry->files, OUT_SAFE(entry->by));
+    printf("%s %11s %8" PRIu64 " %-24s ", OUT_TIME(entry->removed_ms), OUT_SIZE(entry->size_bytes),
+           entry->files, OUT_SAFE(entry->by));
     out_name(ctl, entry->path);
     puts(entry->attr.type == GFS_TYPE_DIR ? "/" : "");
 }

@@ -206,11 +206,8 @@ static void report(const struct warmup *warmup)
         out_json(object);
         return;
     }
-    char size[OUT_SIZE_TEXT_BYTES], fetched[OUT_SIZE_TEXT_BYTES];
-    out_size(warmup->tally.bytes, size);
-    out_size(warmup->fetched_bytes, fetched);
-    printf("%s in %s cached, %s of it fetched now\n", size, OUT_COUNT(warmup->files, "file"),
-           fetched);
+    printf("%s in %s cached, %s of it fetched now\n", OUT_SIZE(warmup->tally.bytes),
+           OUT_COUNT(warmup->files, "file"), OUT_SIZE(warmup->fetched_bytes));
 }
 
 enum ctl_exit warmup_run(struct ctl *ctl)

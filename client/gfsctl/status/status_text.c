@@ -8,14 +8,6 @@
 #define LABEL     "%-13s"
 #define NAMED_MAX 3U
 
-#define SIZE(bytes) size_text((char[OUT_SIZE_TEXT_BYTES]){""}, bytes)
-
-static const char *size_text(char buffer[OUT_SIZE_TEXT_BYTES], uint64_t bytes)
-{
-    out_size(bytes, buffer);
-    return buffer;
-}
-
 /* Leaves the line open. */
 static void print_daemons(const char *label, const struct health_input *input,
                           enum health_role role)
@@ -77,13 +69,13 @@ static void print_data(const struct health_input *input)
 {
     const Gfs__StatfsReply *fs = input->statfs;
     uint64_t writable_bytes = health_writable_bytes(input);
-    printf(LABEL "%s writable", "space", SIZE(writable_bytes));
+    printf(LABEL "%s writable", "space", OUT_SIZE(writable_bytes));
     if (input->status == NULL) {
         printf(" before replication");
     } else if (writable_bytes > 0) {
         printf(" with %s", OUT_COUNT(input->status->replicas, "replica"));
     }
-    printf("; %s of %s used on disks\n", SIZE(fs->used_bytes), SIZE(fs->capacity_bytes));
+    printf("; %s of %s used on disks\n", OUT_SIZE(fs->used_bytes), OUT_SIZE(fs->capacity_bytes));
     printf(LABEL "%s, %s; %" PRIu64 " degraded, %" PRIu64 " unavailable\n", "data",
            OUT_COUNT(fs->files, "file"), OUT_COUNT(fs->chunks, "chunk"), fs->under_replicated,
            fs->lost);
@@ -95,8 +87,8 @@ static void print_repair(const Gfs__RepairReply *repair)
     if (repair->left_chunks == 0) {
         printf("idle");
     } else {
-        printf("%s in %s left, at %s/s", SIZE(repair->left_bytes),
-               OUT_COUNT(repair->left_chunks, "chunk"), SIZE(repair->rate));
+        printf("%s in %s left, at %s/s", OUT_SIZE(repair->left_bytes),
+               OUT_COUNT(repair->left_chunks, "chunk"), OUT_SIZE(repair->rate));
     }
     if (repair->eta_s > 0) {
         printf(", about %s", HEALTH_SPAN((int64_t)repair->eta_s));

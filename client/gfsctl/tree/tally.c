@@ -62,9 +62,7 @@ void tally_print(const struct tally *tally, bool is_dry, bool with_size)
     printf("%s in %s %s", OUT_COUNT(tally->counts[TALLY_COPIED], "file"),
            OUT_COUNT(tally->directories, "directory"), is_dry ? "to be copied" : "copied");
     if (with_size) {
-        char size[OUT_SIZE_TEXT_BYTES];
-        out_size(tally->bytes, size);
-        printf(", %s", size);
+        printf(", %s", OUT_SIZE(tally->bytes));
     }
     print_count(tally->counts[TALLY_UNCHANGED], "already up to date");
     print_count(tally->counts[TALLY_REMOVED], is_dry ? "to be removed" : "removed");

@@ -129,10 +129,8 @@ static void print_credentials(const struct ctl *ctl, const Gfs__CaStatus *status
         const Gfs__CaCredential *credential = status->credentials[i];
         const char *renewal = credential->key_hash.len > 0 ? "automatic" : "manual";
         if (!ctl->json) {
-            char until[OUT_TIME_TEXT_BYTES];
-            out_time(credential->until_s * 1000, until);
             printf(ROW, OUT_SAFE(credential->subject->name), role_of(credential),
-                   OUT_SAFE(credential->serial), until, renewal,
+                   OUT_SAFE(credential->serial), OUT_TIME(credential->until_s * 1000), renewal,
                    state_of(credential, status->now_s));
             continue;
         }

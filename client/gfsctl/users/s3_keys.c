@@ -221,17 +221,16 @@ static bool print_key(void *arg, const struct gfs_s3_key *key)
         out_list_add(&rows->list, json_of(key));
         return true;
     }
-    char created[OUT_TIME_TEXT_BYTES], gids[ROSTER_GIDS_TEXT_BYTES];
+    char gids[ROSTER_GIDS_TEXT_BYTES];
     struct auth_ids ids = {.gid_count = key->gid_count};
     memcpy(ids.gids, key->gids, sizeof(ids.gids));
     roster_gids_text(&ids, gids);
-    out_time(key->created_ms, created);
     if (rows->count++ == 0) {
         printf("%-20s %-16s %-10s %-16s %-16s %-19s %s\n", "ACCESS KEY", "USER", "UID", "GIDS",
                "DIRECTORY", "CREATED", "SCOPE");
     }
     printf("%-20s %-16s %-10u %-16s %-16s %-19s ", OUT_SAFE(key->access_key), OUT_SAFE(key->user),
-           key->uid, gids, OUT_SAFE(key->directory), created);
+           key->uid, gids, OUT_SAFE(key->directory), OUT_TIME(key->created_ms));
     print_scope(key);
     puts(key->is_usable ? "" : " (unusable: made before the cluster's present credentials)");
     return true;

@@ -163,15 +163,14 @@ static void print_issued(const struct ctl *ctl, const struct auth_issued *issued
                          struct out_list *list)
 {
     const struct auth_subject *subject = &issued->subject;
-    char until[OUT_TIME_TEXT_BYTES], uid[16] = "-", gids[ROSTER_GIDS_TEXT_BYTES];
+    char uid[16] = "-", gids[ROSTER_GIDS_TEXT_BYTES];
     if (!ctl->json) {
-        out_time(issued->until_s * 1000, until);
         if (subject->ids.has_uid)
             snprintf(uid, sizeof uid, "%u", subject->ids.uid);
         roster_gids_text(&subject->ids, gids);
         printf("%-24s %-12s %-20s %-7s %-20s %s  %s\n", OUT_SAFE(subject->name),
                auth_role_name(subject->role), subject->groups[0] ? OUT_SAFE(subject->groups) : "-",
-               uid, gids, until, state_of(issued));
+               uid, gids, OUT_TIME(issued->until_s * 1000), state_of(issued));
         if (auth_delegates(subject)) {
             print_delegation(&subject->delegation, NULL);
         }

@@ -49,7 +49,6 @@ static void add_json(void *array, const struct gfs_tenant_load *load)
 
 static void print_limit(const struct gfs_tenant_load *load)
 {
-    char bytes[OUT_SIZE_TEXT_BYTES];
     bool limits_requests = load->limit_requests_per_s != 0;
     if (limits_requests) {
         printf("%s/s", OUT_COUNT(load->limit_requests_per_s, "request"));
@@ -58,8 +57,7 @@ static void print_limit(const struct gfs_tenant_load *load)
         puts(limits_requests ? "" : "-");
         return;
     }
-    out_size(load->limit_bytes_per_s, bytes);
-    printf("%s%s/s\n", limits_requests ? ", " : "", bytes);
+    printf("%s%s/s\n", limits_requests ? ", " : "", OUT_SIZE(load->limit_bytes_per_s));
 }
 
 static void print_row(void *arg, const struct gfs_tenant_load *load)
@@ -77,14 +75,11 @@ static void print_row(void *arg, const struct gfs_tenant_load *load)
         tables->has_output = true;
     }
     char name[OWNER_NAME_BYTES], requests[24];
-    char read[OUT_SIZE_TEXT_BYTES], written[OUT_SIZE_TEXT_BYTES], size[OUT_SIZE_TEXT_BYTES];
     snprintf(requests, sizeof(requests), "%" PRIu64, load->requests_per_s);
-    out_size(load->read_bytes_per_s, read);
-    out_size(load->written_bytes_per_s, written);
-    printf(ROW_FORMAT, OUT_SAFE(name_of(load, name)), requests, read, written);
+    printf(ROW_FORMAT, OUT_SAFE(name_of(load, name)), requests, OUT_SIZE(load->read_bytes_per_s),
+           OUT_SIZE(load->written_bytes_per_s));
     if (is_bucket) {
-        out_size(load->size_bytes, size);
-        puts(size);
+        puts(OUT_SIZE(load->size_bytes));
     } else {
         print_limit(load);
     }

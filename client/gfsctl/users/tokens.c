@@ -242,18 +242,17 @@ static enum ctl_exit run_create(const struct ctl *ctl)
 
 static void print_token(const Gfs__CaToken *token, int64_t now_s, struct out_list *list)
 {
-    char until[OUT_TIME_TEXT_BYTES], uses[32], detail[AUTH_DETAIL_BYTES];
+    char uses[32], detail[AUTH_DETAIL_BYTES];
     struct auth_subject subject;
     if (auth_subject_from_wire(token->subject, &subject, detail) != GFS_OK) {
         return;
     }
     bool is_user = subject.role == AUTH_ROLE_USER;
     if (list == NULL) {
-        out_time(token->until_s * 1000, until);
         snprintf(uses, sizeof(uses), token->uses_max != 0 ? "%u of %u" : "%u", token->uses,
                  token->uses_max);
         printf(ROW, OUT_SAFE(token->id), auth_role_name(subject.role), is_user ? subject.name : "-",
-               uses, until, state_of(token, now_s));
+               uses, OUT_TIME(token->until_s * 1000), state_of(token, now_s));
         return;
     }
     cJSON *object = out_object();
