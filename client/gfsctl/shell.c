@@ -140,8 +140,7 @@ static bool run_line(struct shell *shell, const char *line, enum ctl_exit *resul
     } else if (strcmp(command, "cd") == 0) {
         *result = run_cd(shell, &words);
     } else if (strcmp(command, "pwd") == 0) {
-        out_name(shell->ctl, shell->cwd);
-        putchar('\n');
+        out_name_line(shell->ctl, shell->cwd);
         *result = CTL_OK;
     } else if (words.count > 0 && !is_over) {
         *result = run_words(shell, &words);

@@ -1,9 +1,7 @@
 /* admin: set, unset, options, events. */
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "admin.h"
 #include "client/gfsctl/core/core.h"
@@ -153,8 +151,7 @@ void admin_event_human(const struct ctl *ctl, const struct gfs_event *event, con
 {
     printf("%s%s %-5s %s ", indent, OUT_TIME(event->time_ms), admin_level(event->level),
            OUT_SAFE(event->name));
-    size_t bytes = strlen(event->text) + 1;
-    char *fields = memcpy(ctl_alloc(bytes), event->text, bytes);
+    char *fields = ctl_escape(event->text, false);
     char *last = strrchr(fields, ' ');
     if (last != NULL && strcmp(last, " err=OK") == 0) {
         *last = '\0';
@@ -198,7 +195,6 @@ static enum gfs_err admin_skip(struct ctl *ctl, uint64_t *from)
 /* Until interrupted, or nobody reads any more. */
 static enum ctl_exit admin_follow(struct ctl *ctl, uint64_t *from)
 {
-    struct pollfd out = {.fd = STDOUT_FILENO};
     for (;;) {
         size_t count;
         enum gfs_err err = admin_page(ctl, NULL, from, 0, &count);
@@ -206,9 +202,9 @@ static enum ctl_exit admin_follow(struct ctl *ctl, uint64_t *from)
             return ctl_fail_gfs(ctl, err, NULL);
         if (out_finish(ctl) != CTL_OK)
             return CTL_FAILED;
-        /* While sleeping, notice if stdout's reader goes away. */
-        if (count == 0 && poll(&out, 1, EVENTS_POLL_MS) > 0 && (out.revents & (POLLERR | POLLHUP)))
-            out_reader_gone();
+        if (count == 0) {
+            out_pause(EVENTS_POLL_MS);
+        }
     }
 }
 

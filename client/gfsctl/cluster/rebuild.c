@@ -135,9 +135,7 @@ enum ctl_exit rebuild_backup(struct ctl *ctl)
 
 enum ctl_exit rebuild_check_orphans(struct ctl *ctl)
 {
-    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "give-up") == 0)
-        return CTL_OK;
-    return ctl_usage(ctl, "unknown action '%s'; use give-up", ctl->args[0]);
+    return ctl_check_action(ctl, "give-up");
 }
 
 static const char *origin_text(uint32_t origin)
@@ -181,9 +179,7 @@ enum ctl_exit rebuild_orphans(struct ctl *ctl)
 
 enum ctl_exit rebuild_check_run(struct ctl *ctl)
 {
-    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "go") == 0)
-        return CTL_OK;
-    return ctl_usage(ctl, "unknown action '%s'; use go", ctl->args[0]);
+    return ctl_check_action(ctl, "go");
 }
 
 static void rebuild_json(const struct gfs_rebuild *rebuild)

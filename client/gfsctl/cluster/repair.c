@@ -135,8 +135,7 @@ static void repair_copy_human(const struct ctl *ctl, const struct gfs_repair_cop
         printf("%s -> ", OUT_SAFE(copy->from));
     printf("%s  %s of %s  ", OUT_SAFE(copy->to), OUT_SIZE(copy->bytes),
            OUT_SIZE(copy->chunk_bytes));
-    out_name(ctl, copy->path);
-    putchar('\n');
+    out_name_line(ctl, copy->path);
 }
 
 static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,

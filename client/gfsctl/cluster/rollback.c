@@ -49,10 +49,7 @@ void rollback_show(const struct ctl *ctl, cJSON *object)
 
 enum ctl_exit rollback_check(struct ctl *ctl)
 {
-    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "accept") == 0) {
-        return CTL_OK;
-    }
-    return ctl_usage(ctl, "unknown action '%s'; use accept", ctl->args[0]);
+    return ctl_check_action(ctl, "accept");
 }
 
 enum ctl_exit rollback_run(struct ctl *ctl)

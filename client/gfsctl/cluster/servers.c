@@ -105,8 +105,7 @@ static void servers_human(const struct ctl *ctl, const struct gfs_server_info *s
     putchar('\n');
     if (*server->why) {
         printf("  ");
-        out_name(ctl, server->why);
-        putchar('\n');
+        out_name_line(ctl, server->why);
     }
 }
 

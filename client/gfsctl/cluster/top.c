@@ -3,11 +3,9 @@
  * anew each second until interrupted.
  */
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
 #include "client/gfsctl/users/users.h"
@@ -198,14 +196,6 @@ static void top_human(const struct gfs_top *before, const struct gfs_top *now)
 
 /* ---- the command ---- */
 
-/* Sleeps one period; exits if stdout's reader goes away. */
-static void top_pause(void)
-{
-    struct pollfd out = {.fd = STDOUT_FILENO};
-    if (poll(&out, 1, TOP_PERIOD_MS) > 0 && (out.revents & (POLLERR | POLLHUP)))
-        out_reader_gone();
-}
-
 static enum ctl_exit top_show(struct ctl *ctl, const struct gfs_top *before,
                               const struct gfs_top *now)
 {
@@ -230,7 +220,7 @@ enum ctl_exit top_run(struct ctl *ctl)
     enum ctl_exit result = CTL_OK;
     bool again = err == GFS_OK;
     while (again && result == CTL_OK) {
-        top_pause();
+        out_pause(TOP_PERIOD_MS);
         err = gfs_top(ctl->fs, &now);
         if (err != GFS_OK)
             break;

@@ -229,10 +229,7 @@ static enum gfs_err visit_buckets(struct gfs *fs, bucket_fn *visit)
 
 enum ctl_exit upgrade_check(struct ctl *ctl)
 {
-    if (ctl->arg_count == 0 || strcmp(ctl->args[0], "finish") == 0) {
-        return CTL_OK;
-    }
-    return ctl_usage(ctl, "unknown action '%s'; use finish", ctl->args[0]);
+    return ctl_check_action(ctl, "finish");
 }
 
 enum ctl_exit upgrade_run(struct ctl *ctl)

@@ -74,8 +74,7 @@ static void why_chunk_human(const struct ctl *ctl, const struct gfs_checked_chun
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         printf("    %-7s %s %s ", out_replica_state(chunk->replicas[i].state),
                chunk->replicas[i].server, OUT_SAFE(chunk->replicas[i].addr));
-        out_name(ctl, hosts_of_server(hosts, chunk->replicas[i].server));
-        putchar('\n');
+        out_name_line(ctl, hosts_of_server(hosts, chunk->replicas[i].server));
     }
 }
 
@@ -226,9 +225,8 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif,
         printf("  %-11s %016" PRIx64 " %u of %u %sleft ", whatif_class(example),
                example->chunk.handle, example->left, example->chunk.goal,
                codes_of(&example->chunk).data > 0 ? "parts " : "");
-        out_name(ctl, *example->chunk.path ? example->chunk.path
-                                           : "(in the trash, or shared by snapshots)");
-        putchar('\n');
+        out_name_line(ctl, *example->chunk.path ? example->chunk.path
+                                                : "(in the trash, or shared by snapshots)");
     }
 }
 

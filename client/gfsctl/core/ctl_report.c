@@ -47,6 +47,14 @@ enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
     return CTL_USAGE;
 }
 
+enum ctl_exit ctl_check_action(const struct ctl *ctl, const char *action)
+{
+    if (ctl->arg_count == 0 || strcmp(ctl->args[0], action) == 0) {
+        return CTL_OK;
+    }
+    return ctl_usage(ctl, "unknown action '%s'; use %s", ctl->args[0], action);
+}
+
 /* For errors that come from the state of the cluster, not from the request. */
 static const char *ctl_hint_cluster(enum gfs_err err)
 {

@@ -2,11 +2,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/base/base.h"
 #include "memory.h"
@@ -16,6 +18,12 @@ void out_name(const struct ctl *ctl, const char *name)
     char *text = ctl_escape(name, ctl->out_is_terminal);
     fputs(text, stdout);
     free(text);
+}
+
+void out_name_line(const struct ctl *ctl, const char *name)
+{
+    out_name(ctl, name);
+    putchar('\n');
 }
 
 const char *out_safe(char buffer[OUT_SAFE_BYTES], const char *text)
@@ -46,8 +54,7 @@ bool out_has_color(const struct ctl *ctl)
 void out_checksum(const struct ctl *ctl, const char *path, uint32_t crc, uint64_t size_bytes)
 {
     printf("%08" PRIx32 " %" PRIu64 " ", crc, size_bytes);
-    out_name(ctl, path);
-    putchar('\n');
+    out_name_line(ctl, path);
 }
 
 const char *out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES])
@@ -345,6 +352,14 @@ void out_reader_gone(void)
 {
     signal(SIGPIPE, SIG_DFL);
     raise(SIGPIPE);
+}
+
+void out_pause(int pause_ms)
+{
+    struct pollfd out = {.fd = STDOUT_FILENO};
+    if (poll(&out, 1, pause_ms) > 0 && (out.revents & (POLLERR | POLLHUP))) {
+        out_reader_gone();
+    }
 }
 
 enum ctl_exit out_finish(const struct ctl *ctl)

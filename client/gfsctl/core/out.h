@@ -18,6 +18,8 @@
 
 /* Prints a name to stdout by the rule above. */
 void out_name(const struct ctl *ctl, const char *name);
+/* The same, and a newline. */
+void out_name_line(const struct ctl *ctl, const char *name);
 
 /* A peer's text, escaped for use as an argument of printf. Lives until the end of the block. */
 #define OUT_SAFE(text) out_safe((char[OUT_SAFE_BYTES]){""}, text)
@@ -85,6 +87,8 @@ void out_list_end(struct out_list *list);
 
 /* Ends the program quietly, as SIGPIPE would have. */
 void out_reader_gone(void);
+/* Sleeps, but ends the program likewise if stdout's reader goes away. */
+void out_pause(int pause_ms);
 /* Flushes stdout. A closed pipe ends the program quietly, as SIGPIPE would have. */
 enum ctl_exit out_finish(const struct ctl *ctl);
 

@@ -109,8 +109,7 @@ static void du_print_users(const struct ctl *ctl, const char *path, const struct
         printf("%-16s %11s %11s %11" PRIu64 " %11" PRIu64 "  ", OUT_SAFE(name),
                OUT_SIZE(user->sum.size_bytes), OUT_SIZE(du_stored_bytes(&user->sum)),
                user->sum.files, user->sum.directories);
-        out_name(ctl, path);
-        putchar('\n');
+        out_name_line(ctl, path);
     }
 }
 
@@ -137,8 +136,7 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
     else
         printf("%s in %s and %s, %s with all replicas\t", size, OUT_COUNT(sum->files, "file"),
                OUT_COUNT(sum->directories, "directory"), OUT_SIZE(du_stored_bytes(sum)));
-    out_name(ctl, path);
-    putchar('\n');
+    out_name_line(ctl, path);
 }
 
 /* Adds up what is at `path`. Directories that are at most `levels` further down get a line of their

@@ -65,8 +65,7 @@ static void tell(const struct find *find, const char *path, const struct gfs_att
     } else if (ctl_has(find->ctl, CTL_OPTION_PRINT0)) {
         fwrite(path, 1, strlen(path) + 1, stdout);
     } else {
-        out_name(find->ctl, path);
-        putchar('\n');
+        out_name_line(find->ctl, path);
     }
 }
 

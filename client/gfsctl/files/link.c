@@ -134,8 +134,7 @@ enum ctl_exit link_read(struct ctl *ctl)
         out_add_text(object, "target", target);
         out_json(object);
     } else {
-        out_name(ctl, target);
-        putchar('\n');
+        out_name_line(ctl, target);
     }
     free(target);
     return CTL_OK;

@@ -39,27 +39,16 @@ struct list {
     enum ctl_exit result;
 };
 
-static void list_target(const struct ctl *ctl, const char *dir, const char *name,
-                        const struct gfs_attr *attr)
-{
-    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
-    links_print(ctl, path, attr);
-    free(path);
-}
-
 /* As in ls(1), a device shows its numbers in place of a size. */
-static void list_device(const struct ctl *ctl, const char *dir, const char *name,
-                        char ret_text[OUT_SIZE_TEXT_BYTES])
+static void list_device(const struct ctl *ctl, const char *path, char ret_text[OUT_SIZE_TEXT_BYTES])
 {
     struct gfs_inode_attr inode = {.struct_size = sizeof inode};
-    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
     if (gfs_stat_inode(ctl->fs, path, NULL, &inode) == GFS_OK) {
         snprintf(ret_text, OUT_SIZE_TEXT_BYTES, "%u,%u", major(inode.rdev), minor(inode.rdev));
     }
-    free(path);
 }
 
-static void list_entry_human(const struct ctl *ctl, const char *dir, const char *name,
+static void list_entry_human(const struct ctl *ctl, const char *path, const char *name,
                              const struct gfs_attr *attr)
 {
     if (ctl_has(ctl, CTL_OPTION_LONG)) {
@@ -73,7 +62,7 @@ static void list_entry_human(const struct ctl *ctl, const char *dir, const char 
         else
             snprintf(size, sizeof size, "%" PRIu64, attr->size_bytes);
         if (ctl_is_device(attr)) {
-            list_device(ctl, dir, name, size);
+            list_device(ctl, path, size);
         }
         printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, OUT_SAFE(user), OUT_SAFE(group), size,
                OUT_TIME(attr->mtime_ms));
@@ -85,15 +74,14 @@ static void list_entry_human(const struct ctl *ctl, const char *dir, const char 
     if (is_dir && ctl->out_is_terminal)
         putchar('/');
     if (ctl_has(ctl, CTL_OPTION_LONG) && GFS_IS_LINK(attr->mode))
-        list_target(ctl, dir, name, attr);
+        links_print(ctl, path, attr);
     putchar('\n');
 }
 
-static void list_entry_json(const struct ctl *ctl, struct out_list *list, const char *dir,
+static void list_entry_json(const struct ctl *ctl, struct out_list *list, const char *path,
                             const char *name, const struct gfs_attr *attr)
 {
     cJSON *object = out_object();
-    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
     out_add_text(object, "name", ctl_basename(name));
     out_add_text(object, "path", path);
     out_add(object, "type", cJSON_CreateString(out_type(attr)));
@@ -106,16 +94,17 @@ static void list_entry_json(const struct ctl *ctl, struct out_list *list, const 
     if (ctl_has(ctl, CTL_OPTION_LONG))
         links_add(ctl, path, attr, object);
     out_list_add(list, object);
-    free(path);
 }
 
 static void list_entry(const struct ctl *ctl, struct out_list *list, const char *dir,
                        const char *name, const struct gfs_attr *attr)
 {
+    char *path = dir ? ctl_join(dir, name) : ctl_escape(name, false);
     if (ctl->json)
-        list_entry_json(ctl, list, dir, name, attr);
+        list_entry_json(ctl, list, path, name, attr);
     else
-        list_entry_human(ctl, dir, name, attr);
+        list_entry_human(ctl, path, name, attr);
+    free(path);
 }
 
 /* ---- sorting ---- */

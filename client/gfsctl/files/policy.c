@@ -267,8 +267,7 @@ static void policy_explain_human(const struct ctl *ctl, const struct gfs_policy 
             continue;
         policy_print_value(value);
         fputs(*value->from ? " from " : " by default", stdout);
-        out_name(ctl, value->from);
-        putchar('\n');
+        out_name_line(ctl, value->from);
     }
     for (size_t i = 0; i < policy->quota_count; i++) {
         const struct gfs_policy_quota *quota = &policy->quotas[i];

@@ -45,8 +45,7 @@ static void print_line(const struct ctl *ctl, const char *hex, const char *path)
     }
     *end = '\0';
     printf("%s%s  ", strpbrk(path, SPECIAL) ? "\\" : "", hex);
-    out_name(ctl, name);
-    putchar('\n');
+    out_name_line(ctl, name);
     free(name);
 }
 

@@ -39,13 +39,12 @@ static cJSON *stat_json_layout(const struct gfs_layout *layout)
     out_add_text(object, "code", layout->code);
     out_add_u64(object, "stored", layout->stored_bytes);
     if (layout->part_count > 0) {
-        cJSON *parts = out_array();
+        out_add(object, "overlay", cJSON_CreateBool(layout->chunk.goal > 0));
+        out_add_u64(object, "good_parts", layout->good_parts);
+        cJSON *parts = out_add_array(object, "parts");
         for (uint32_t i = 0; i < layout->part_count; i++) {
             out_append(parts, stat_json_chunk(&layout->parts[i]));
         }
-        out_add(object, "overlay", cJSON_CreateBool(layout->chunk.goal > 0));
-        out_add_u64(object, "good_parts", layout->good_parts);
-        out_add(object, "parts", parts);
     }
     return object;
 }
@@ -59,7 +58,6 @@ static void stat_json(const struct ctl *ctl, const char *path, const struct gfs_
                       const struct gfs_inode_attr *inode, const struct stat_chunks *chunks)
 {
     cJSON *object = out_object();
-    cJSON *array = out_array();
     out_add_text(object, "path", path);
     out_add(object, "type", cJSON_CreateString(out_type(attr)));
     out_add_u64(object, "size", attr->size_bytes);
@@ -82,12 +80,12 @@ static void stat_json(const struct ctl *ctl, const char *path, const struct gfs_
     links_add(ctl, path, attr, object);
     if (attr->type == GFS_TYPE_DIR && !chunks->is_hidden)
         out_add_u64(object, "entries", attr->entry_count);
-    for (size_t i = 0; i < chunks->count; i++)
-        out_append(array, stat_json_layout(&chunks->items[i]));
-    if (chunks->is_hidden && attr->type != GFS_TYPE_DIR)
-        cJSON_Delete(array);
-    else
-        out_add(object, "chunks", array);
+    if (!chunks->is_hidden || attr->type == GFS_TYPE_DIR) {
+        cJSON *array = out_add_array(object, "chunks");
+        for (size_t i = 0; i < chunks->count; i++) {
+            out_append(array, stat_json_layout(&chunks->items[i]));
+        }
+    }
     out_json(object);
 }
 

@@ -128,7 +128,7 @@ enum ctl_exit tree_tree(struct ctl *ctl)
         return CTL_OK;
     result = tree_visit(&walk, path, NULL);
     if (result == CTL_OK)
-        printf("\n%" PRIu64 " director%s, %" PRIu64 " file%s\n", walk.directories,
-               walk.directories == 1 ? "y" : "ies", walk.files, walk.files == 1 ? "" : "s");
+        printf("\n%s, %s\n", OUT_COUNT(walk.directories, "directory"),
+               OUT_COUNT(walk.files, "file"));
     return result;
 }

@@ -130,8 +130,7 @@ static void tell(struct undelete *job, const char *path, const char *to, bool re
         return;
     }
     fputs(restored ? "restored " : "left in the trash, the name is in use: ", stdout);
-    out_name(job->ctl, restored ? to : path);
-    putchar('\n');
+    out_name_line(job->ctl, restored ? to : path);
 }
 
 /* False: the next ones would fail too. */

@@ -29,8 +29,7 @@ void tally_say(const struct ctl *ctl, const char *action, const char *path)
     if (!ctl->json) {
         flockfile(stdout);
         printf("%s ", action);
-        out_name(ctl, path);
-        putchar('\n');
+        out_name_line(ctl, path);
         funlockfile(stdout);
     }
 }

@@ -23,4 +23,7 @@ enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint3
 const char *accounts_user_name(uint32_t uid);
 const char *accounts_group_name(uint32_t gid);
 
+/* Applies --uid and --gids, or prints a usage error. */
+enum ctl_exit accounts_take_options(const struct ctl *ctl, struct auth_ids *inout_ids);
+
 #endif

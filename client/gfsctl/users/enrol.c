@@ -106,11 +106,9 @@ static enum ctl_exit find_own_ids(struct enrol *enrol)
     }
     if (!subject->ids.has_uid)
         (void)accounts_find_local(subject->name, &subject->ids);
-    if (ctl->uid && !auth_uid_parse(ctl->uid, &subject->ids))
-        return ctl_usage(ctl, "--uid: invalid user id '%s'; write it as 1000", ctl->uid);
-    if (ctl->gids && !auth_gids_parse(ctl->gids, &subject->ids))
-        return ctl_usage(ctl, "--gids: invalid list '%s'; give up to %u group ids, as in 1000,50",
-                         ctl->gids, AUTH_GIDS_MAX);
+    if (accounts_take_options(ctl, &subject->ids) != CTL_OK) {
+        return CTL_USAGE;
+    }
     uint32_t id = free_id(enrol);
     if (!subject->ids.has_uid) {
         subject->ids.has_uid = true;

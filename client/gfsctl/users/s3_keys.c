@@ -79,12 +79,8 @@ static enum ctl_exit choose_ids(const struct ctl *ctl, const char *name, struct 
     if (result != CTL_OK) {
         return result;
     }
-    if (ctl->uid != NULL && !auth_uid_parse(ctl->uid, ret_ids)) {
-        return ctl_usage(ctl, "--uid: invalid user id '%s'; write it as 1000", ctl->uid);
-    }
-    if (ctl->gids != NULL && !auth_gids_parse(ctl->gids, ret_ids)) {
-        return ctl_usage(ctl, "--gids: invalid list '%s'; give up to %u group ids, as in 1000,50",
-                         ctl->gids, AUTH_GIDS_MAX);
+    if (accounts_take_options(ctl, ret_ids) != CTL_OK) {
+        return CTL_USAGE;
     }
     if (ret_ids->gid_count == 0) {
         ret_ids->gids[ret_ids->gid_count++] = ret_ids->uid;
