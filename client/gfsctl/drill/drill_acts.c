@@ -158,6 +158,13 @@ static void act_expect_goal(struct drill *drill)
                  fs.under_replicated_chunks, fs.lost_chunks);
 }
 
+static void act_expect_no_pause(struct drill *drill)
+{
+    uint64_t longest_ms = drill_load_longest_ms(&drill->load);
+    drill_expect(&drill->report, longest_ms < ACT_PAUSE_MAX, "no user waited longer than %.1f s",
+                 (double)longest_ms / 1000);
+}
+
 /* Every drill ends so: nothing that was acknowledged is missing, and every chunk is at its goal. */
 static enum ctl_exit act_end(struct drill *drill)
 {
@@ -188,7 +195,6 @@ static enum ctl_exit act_lose_server(struct drill *drill)
     uint32_t goal = 3;
     TRY(act_begin(drill, 5, NULL));
     uint64_t held = chunks_of(drill, 0);
-    drill_kill(&drill->cluster, 0);
     TRY(drill_wipe(&drill->cluster, 0));
     drill_did(&drill->report,
               "chunkserver 1 is killed and its directory removed, with %" PRIu64
@@ -203,7 +209,6 @@ static enum ctl_exit act_lose_server(struct drill *drill)
 static enum ctl_exit act_wipe_disk(struct drill *drill)
 {
     TRY(act_begin(drill, 4, NULL));
-    drill_kill(&drill->cluster, 0);
     TRY(drill_wipe(&drill->cluster, 0));
     drill_did(&drill->report, "chunkserver 1 is killed and its directory removed");
     act_goes_on(drill);
@@ -305,19 +310,17 @@ static enum ctl_exit act_fill_disk(struct drill *drill)
 static enum ctl_exit act_stop_process(struct drill *drill)
 {
     TRY(act_begin(drill, 4, NULL));
-    drill_freeze(&drill->cluster, 0);
+    child_signal(&drill->cluster.servers[0], SIGSTOP);
     drill_did(&drill->report,
               "chunkserver 1 is stopped (SIGSTOP): its connections stay, it answers "
               "nothing");
     act_goes_on(drill);
     act_expect(drill, is_down, 0, "the master counts it as down");
-    drill_thaw(&drill->cluster, 0);
+    child_signal(&drill->cluster.servers[0], SIGCONT);
     drill_did(&drill->report, "it goes on (SIGCONT)");
     act_expect(drill, is_up, 0, "it serves again");
     act_goes_on(drill);
-    drill_expect(&drill->report, drill_load_longest_ms(&drill->load) < ACT_PAUSE_MAX,
-                 "no user waited longer than %.1f s",
-                 (double)drill_load_longest_ms(&drill->load) / 1000);
+    act_expect_no_pause(drill);
     return act_end(drill);
 }
 
@@ -349,9 +352,7 @@ static enum ctl_exit act_hang_disk(struct drill *drill)
     TRY(delay_reads(drill, 0, 0));
     drill_did(&drill->report, "the disk moves again");
     act_expect(drill, is_up, 0, "it serves again");
-    drill_expect(&drill->report, drill_load_longest_ms(&drill->load) < ACT_PAUSE_MAX,
-                 "no user waited longer than %.1f s",
-                 (double)drill_load_longest_ms(&drill->load) / 1000);
+    act_expect_no_pause(drill);
     return act_end(drill);
 }
 
@@ -404,7 +405,6 @@ static enum ctl_exit act_lose_master(struct drill *drill)
     drill_load_finish(&drill->load, &drill->report);
     TRY(take_backup(drill, backup));
     drill_did(&drill->report, "gfsctl backup of the metadata");
-    drill_kill(&drill->cluster, DRILL_MASTER);
     TRY(drill_wipe(&drill->cluster, DRILL_MASTER));
     drill_did(&drill->report, "the master is killed and its directory removed");
     uint64_t began_ms = progress_now_ms();
@@ -434,7 +434,6 @@ static enum ctl_exit act_rebuild_master(struct drill *drill)
     bool told = drill_wait(&drill->cluster, is_told, NULL, ACT_WAIT_S, &took_ms);
     drill_expect(&drill->report, told, "chunkservers %s told all names %.1f s later",
                  told ? "were" : "were not", (double)took_ms / 1000);
-    drill_kill(&drill->cluster, DRILL_MASTER);
     TRY(drill_wipe(&drill->cluster, DRILL_MASTER));
     drill_did(&drill->report,
               "the master is killed and its directory removed; there is no backup of it");
@@ -476,7 +475,6 @@ static enum ctl_exit act_lose_leader(struct drill *drill)
     int leader = leader_now(&drill->cluster);
     if (leader < 0)
         return ctl_fail(drill->ctl, "no master leads");
-    drill_kill(&drill->cluster, DRILL_MASTER - leader);
     TRY(drill_wipe(&drill->cluster, DRILL_MASTER - leader));
     drill_did(
         &drill->report,
@@ -485,9 +483,7 @@ static enum ctl_exit act_lose_leader(struct drill *drill)
         leader + 1);
     act_expect(drill, other_leads, leader, "another one leads");
     act_goes_on(drill);
-    drill_expect(&drill->report, drill_load_longest_ms(&drill->load) < ACT_PAUSE_MAX,
-                 "no user waited longer than %.1f s",
-                 (double)drill_load_longest_ms(&drill->load) / 1000);
+    act_expect_no_pause(drill);
     return act_end(drill);
 }
 

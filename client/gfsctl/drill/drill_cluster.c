@@ -73,7 +73,7 @@ static enum ctl_exit keeper_start(struct drill_cluster *cluster)
 /* ---- daemons ----------------------------------------------------------------------------------
  */
 
-struct child *drill_daemon(struct drill_cluster *cluster, int i)
+static struct child *drill_daemon(struct drill_cluster *cluster, int i)
 {
     return i <= DRILL_MASTER ? &cluster->masters[DRILL_MASTER - i] : &cluster->servers[i];
 }
@@ -124,19 +124,10 @@ void drill_kill(struct drill_cluster *cluster, int i)
     child_kill(drill_daemon(cluster, i));
 }
 
-void drill_freeze(struct drill_cluster *cluster, int i)
-{
-    child_signal(drill_daemon(cluster, i), SIGSTOP);
-}
-
-void drill_thaw(struct drill_cluster *cluster, int i)
-{
-    child_signal(drill_daemon(cluster, i), SIGCONT);
-}
-
 enum ctl_exit drill_wipe(struct drill_cluster *cluster, int i)
 {
-    const struct child *daemon = drill_daemon(cluster, i);
+    struct child *daemon = drill_daemon(cluster, i);
+    child_kill(daemon);
     if (!remove_tree(daemon->data))
         return ctl_fail(cluster->ctl, "%s: cannot be removed: %s", daemon->data, strerror(errno));
     return CTL_OK;

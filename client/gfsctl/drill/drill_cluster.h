@@ -57,17 +57,14 @@ void drill_cluster_release(struct drill_cluster *cluster);
 
 /* Options beside the usual ones from its next start on. */
 void drill_set_options(struct drill_cluster *cluster, int i, const char *const *options);
-/* i: a chunkserver, or DRILL_MASTER and below. */
-struct child *drill_daemon(struct drill_cluster *cluster, int i);
-/* Waits until it serves. */
+/* Waits until it serves. Here and below, i is a chunkserver, or DRILL_MASTER and below. */
 enum ctl_exit drill_start(struct drill_cluster *cluster, int i);
 enum ctl_exit drill_start_child(struct drill_cluster *cluster, struct child *daemon);
 /* Runs its program once, to its end, with these extra options: gfs-master --restore. */
 enum ctl_exit drill_run_once(struct drill_cluster *cluster, int i, const char *const *options);
 void drill_kill(struct drill_cluster *cluster, int i); /* SIGKILL */
-void drill_freeze(struct drill_cluster *cluster, int i);
-void drill_thaw(struct drill_cluster *cluster, int i);
-enum ctl_exit drill_wipe(struct drill_cluster *cluster, int i); /* its directory; not running */
+/* Kills it and removes its directory. */
+enum ctl_exit drill_wipe(struct drill_cluster *cluster, int i);
 
 /* Polls until fn says true; false: it did not within timeout_s, or we were interrupted. *ret_ms
  * (may be NULL): how long it took. */

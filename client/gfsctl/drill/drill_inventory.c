@@ -12,10 +12,9 @@ static enum gfs_err print_digest(FILE *out, const char *label, const void *data,
     if (!auth_sha256(data, len_bytes, digest)) {
         return GFS_ERR_NO_MEMORY;
     }
-    (void)fprintf(out, " %s=", label);
-    for (size_t i = 0; i < sizeof digest; i++) {
-        (void)fprintf(out, "%02x", digest[i]);
-    }
+    char hex[2 * sizeof digest + 1];
+    hex_encode(digest, sizeof digest, hex);
+    (void)fprintf(out, " %s=%s", label, hex);
     return GFS_OK;
 }
 

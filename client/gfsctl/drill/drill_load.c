@@ -116,10 +116,7 @@ static bool load_goes_on(struct drill_load *load)
 {
     struct timespec pause = {.tv_nsec = DRILL_LOAD_PAUSE_MS * 1000000L};
     nanosleep(&pause, NULL);
-    pthread_mutex_lock(&load->lock);
-    bool stop = load->stop;
-    pthread_mutex_unlock(&load->lock);
-    return !stop && !interrupt_pending();
+    return !load->stop && !interrupt_pending();
 }
 
 static void *load_writer(void *arg)
@@ -161,9 +158,7 @@ enum ctl_exit drill_load_start(struct drill_load *load, struct drill_cluster *cl
     if (pthread_create(&load->writer, NULL, load_writer, load) != 0)
         return ctl_fail(cluster->ctl, "no thread can be made");
     if (pthread_create(&load->reader, NULL, load_reader, load) != 0) {
-        pthread_mutex_lock(&load->lock);
         load->stop = true;
-        pthread_mutex_unlock(&load->lock);
         pthread_join(load->writer, NULL);
         return ctl_fail(cluster->ctl, "no thread can be made");
     }
@@ -191,9 +186,7 @@ void drill_load_stop(struct drill_load *load)
 {
     if (!load->running)
         return;
-    pthread_mutex_lock(&load->lock);
     load->stop = true;
-    pthread_mutex_unlock(&load->lock);
     pthread_join(load->writer, NULL);
     pthread_join(load->reader, NULL);
     load->running = false;

@@ -28,9 +28,9 @@ struct drill_load {
     uint32_t goal;
     pthread_t writer, reader;
     bool running;
+    atomic_bool stop;
 
     pthread_mutex_t lock; /* of the rest */
-    bool stop;
     struct {
         uint32_t acknowledged; /* the generation that is stored for sure; 0: none */
         uint32_t tried;        /* the latest that may be stored */

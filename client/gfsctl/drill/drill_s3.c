@@ -39,11 +39,6 @@ static void derive(uint8_t key[KEY_BYTES], const char *text)
     memset(key + AUTH_SHA256_BYTES, 0, KEY_BYTES - AUTH_SHA256_BYTES);
 }
 
-static void to_hex(const uint8_t digest[AUTH_SHA256_BYTES], char ret_text[HEX_BYTES])
-{
-    hex_encode(digest, AUTH_SHA256_BYTES, ret_text);
-}
-
 /* With Signature Version 4. */
 static char *format_request(const char *gateway, const struct gfs_access_key *key,
                             const struct drill_s3_request *request)
@@ -58,14 +53,14 @@ static char *format_request(const char *gateway, const struct gfs_access_key *ke
                                  "x-amz-date:%s\n\n" SIGNED_HEADERS "\nUNSIGNED-PAYLOAD",
                                  request->method, request->path, request->query, gateway, stamp);
     (void)auth_sha256(canonical, strlen(canonical), digest);
-    to_hex(digest, hex);
+    hex_encode(digest, AUTH_SHA256_BYTES, hex);
     char *to_sign = ctl_format("AWS4-HMAC-SHA256\n%s\n%s/" SCOPE "\n%s", stamp, day, hex);
     const char *const steps[] = {day, "us-east-1", "s3", "aws4_request", to_sign};
     (void)snprintf((char *)secret, sizeof secret, "AWS4%s", key->secret_key);
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         derive(secret, steps[i]);
     }
-    to_hex(secret, hex);
+    hex_encode(secret, AUTH_SHA256_BYTES, hex);
     free(canonical);
     free(to_sign);
     return ctl_format("%s %s?%s HTTP/1.0\r\nHost: %s\r\nx-amz-date: %s\r\n"
