@@ -39,7 +39,7 @@ static void known_answers(void **state)
     for (enum checksum_type type = CHECKSUM_CRC32; type <= CHECKSUM_MD5; type++) {
         struct checksum checksum = hash(type, "123456789", 9);
         char hex[TEXT_HEX_BYTES(CHECKSUM_MAX_BYTES)];
-        text_hex(checksum.bytes, checksum_info(type)->len_bytes, hex);
+        hex_encode(checksum.bytes, checksum_info(type)->len_bytes, hex);
         assert_string_equal(hex, answers[type]);
     }
 }

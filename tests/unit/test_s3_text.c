@@ -25,7 +25,7 @@ static void base64_and_hex_round_trip(void **state)
         assert_int_equal(len, n);
         assert_memory_equal(back, data, n);
         assert_true(n == 0 || !text_parse_base64(text, back, n - 1, &len));
-        text_hex(data, n, text);
+        hex_encode(data, n, text);
         assert_true(text_parse_hex(text, back, n));
         assert_memory_equal(back, data, n);
         assert_true(n == 0 || !text_parse_hex(text, back, n - 1));

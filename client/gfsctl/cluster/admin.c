@@ -7,7 +7,6 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "common/process/process.h"
-#include "journal_warning.h"
 
 #define EVENTS_POLL_MS     300
 #define EVENTS_FOLLOW_LAST 10u
@@ -93,6 +92,19 @@ enum ctl_exit admin_options(struct ctl *ctl)
 }
 
 /* ---- events ---- */
+
+void admin_warn_of_journal(struct ctl *ctl)
+{
+    char *text;
+    if (gfs_journal_warning(ctl->fs, &text) != GFS_OK) {
+        return;
+    }
+    if (text[0] != '\0') {
+        fflush(stdout);
+        fprintf(stderr, "gfsctl: warning: %s\n", OUT_SAFE(text));
+    }
+    gfs_free(text);
+}
 
 static const char *admin_level(enum gfs_event_level level)
 {
@@ -226,7 +238,7 @@ enum ctl_exit admin_events(struct ctl *ctl)
         } while (err == GFS_OK && count > 0);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    journal_warning_print(ctl);
+    admin_warn_of_journal(ctl);
     if (follow)
         return admin_follow(ctl, &from);
     if (ctl->json)

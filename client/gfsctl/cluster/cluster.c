@@ -7,7 +7,6 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "codes.h"
-#include "journal_warning.h"
 
 static void df_hosts_human(const struct gfs_host_counts *hosts)
 {
@@ -154,7 +153,7 @@ enum ctl_exit cluster_df(struct ctl *ctl)
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
-    journal_warning_print(ctl);
+    admin_warn_of_journal(ctl);
     if (ctl->json) {
         df_json(ctl, &df);
     } else {

@@ -48,6 +48,9 @@ enum ctl_exit ok_to_stop_run(struct ctl *ctl);
 enum ctl_exit top_run(struct ctl *ctl);
 enum ctl_exit repair_run(struct ctl *ctl);
 
+/* Warns on stderr if the master cannot write metadata. Call it after a request that the leader
+ * answered. A failure to ask is not reported: the command has its own result. */
+void admin_warn_of_journal(struct ctl *ctl);
 /* For repair and whatif. JSON null if nothing is blocked. */
 cJSON *repair_blocked_json(const struct gfs_blocked *blocked);
 

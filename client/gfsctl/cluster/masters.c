@@ -8,7 +8,6 @@
 #include "cluster.h"
 #include "gfs_inode.h"
 #include "gfs_upgrade.h"
-#include "journal_warning.h"
 
 #define ID_TEXT_BYTES  17
 #define REMOVE_RETRIES 5
@@ -77,7 +76,7 @@ static enum ctl_exit masters_list(struct ctl *ctl)
     if (ctl->json)
         out_list_end(&list);
     if (count == 1 && masters[0].id == 0) /* a group has the problem in its masters' states */
-        journal_warning_print(ctl);
+        admin_warn_of_journal(ctl);
     gfs_free(masters);
     return CTL_OK;
 }

@@ -6,7 +6,6 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "codes.h"
-#include "journal_warning.h"
 
 static void repair_class_json(cJSON *array, const struct gfs_repair_class *from)
 {
@@ -182,7 +181,7 @@ enum ctl_exit repair_run(struct ctl *ctl)
         gfs_repair_status_limit(ctl->fs, &repair, &blocked, sizeof(blocked), &limit, sizeof(limit));
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    journal_warning_print(ctl);
+    admin_warn_of_journal(ctl);
     if (ctl->json)
         repair_json(repair, &blocked, limit.name, &coding);
     else
