@@ -279,7 +279,7 @@ static enum s3_err step(struct scan *scan, const struct gfs_inode_attr *dir)
     }
     if (err == S3_OK) {
         scan->lifecycle.day_ms = (int64_t)request->gateway->options.lifecycle_day_ms;
-        scan->now_ms = request_now_ms();
+        scan->now_ms = clock_wall_ms();
         /* Uploads come first: they free the quota that delete markers need. */
         err = scan->has_more_uploads ? step_uploads(scan) : step_keys(scan);
     }

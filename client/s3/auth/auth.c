@@ -138,7 +138,7 @@ static enum s3_err verify_session(struct request *request,
     if (err != S3_OK) {
         return err;
     }
-    if (request_now_ms() / 1000 >= session->expires_s) {
+    if (clock_wall_ms() / 1000 >= session->expires_s) {
         return S3_ERR_EXPIRED_TOKEN;
     }
     if (session->policy[0] == '\0') {
@@ -207,7 +207,7 @@ enum s3_err auth_action(struct request *request, const struct checksum *body_sha
         return request_fail(request, S3_ERR_ACCESS_DENIED,
                             "An action needs an Authorization header of Signature Version 4.");
     }
-    text_hex(body_sha256->bytes, checksum_info(CHECKSUM_SHA256)->len_bytes, hash);
+    hex_encode(body_sha256->bytes, checksum_info(CHECKSUM_SHA256)->len_bytes, hash);
     authorization.payload_hash = hash;
     return authenticate(request, &authorization);
 }

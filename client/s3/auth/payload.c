@@ -129,7 +129,7 @@ static enum s3_err parse_checksum(struct request *request, enum checksum_type ty
 /* Also true for an algorithm that is not supported. */
 static bool is_checksum_header(const char *name)
 {
-    return strncmp(name, CHECKSUM_PREFIX, strlen(CHECKSUM_PREFIX)) == 0 &&
+    return text_has_prefix(name, CHECKSUM_PREFIX) &&
            strcmp(name, CHECKSUM_PREFIX "algorithm") != 0 &&
            strcmp(name, CHECKSUM_PREFIX "mode") != 0 && strcmp(name, CHECKSUM_PREFIX "type") != 0;
 }

@@ -49,7 +49,7 @@ bool session_derive(const uint8_t session_key[GFS_S3_SESSION_KEY_BYTES], const c
              strlen(token), mac, NULL) == NULL) {
         return false;
     }
-    text_hex(mac, SECRET_BYTES, ret_keys->secret_key);
+    hex_encode(mac, SECRET_BYTES, ret_keys->secret_key);
     strcpy(ret_keys->access_key, GFS_S3_TEMPORARY_PREFIX);
     for (size_t i = strlen(GFS_S3_TEMPORARY_PREFIX); i < GFS_ACCESS_KEY_CHARS; i++) {
         ret_keys->access_key[i] = GFS_ACCESS_KEY_ALPHABET[mac[SECRET_BYTES + i] % 32];

@@ -68,7 +68,7 @@ static const char *next_amz_name(const struct fields *headers, const char *after
     const char *next = NULL;
     for (size_t i = 0; i < headers->count; i++) {
         const char *name = headers->items[i].name;
-        if (strncmp(name, "x-amz-", strlen("x-amz-")) == 0 && strcmp(name, after) > 0 &&
+        if (text_has_prefix(name, "x-amz-") && strcmp(name, after) > 0 &&
             (next == NULL || strcmp(name, next) < 0)) {
             next = name;
         }

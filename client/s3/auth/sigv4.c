@@ -84,7 +84,7 @@ static bool verify_text(struct signer *signer, const char *text, const char *sig
         CRYPTO_memcmp(given, right, sizeof(right)) != 0) {
         return false;
     }
-    text_hex(right, sizeof(right), signer->previous);
+    hex_encode(right, sizeof(right), signer->previous);
     return true;
 }
 
@@ -191,7 +191,7 @@ static bool hash_request(struct request *request, const struct authorization *au
     is_done = fclose(out) == 0 && is_done && text != NULL &&
               EVP_Digest(text, len_bytes, digest, NULL, sha256_digest, NULL) == 1;
     if (is_done) {
-        text_hex(digest, sizeof(digest), ret_hash);
+        hex_encode(digest, sizeof(digest), ret_hash);
     }
     free(text);
     return is_done;
@@ -213,8 +213,8 @@ static enum s3_err list_signed_headers(struct request *request, const struct aut
     for (size_t i = 0; i < request->headers.count; i++) {
         const char *name = request->headers.items[i].name;
         /* The payload's hash has a line of its own in what is signed. */
-        if (strncmp(name, "x-amz-", strlen("x-amz-")) == 0 &&
-            strcmp(name, "x-amz-content-sha256") != 0 && fields_get(ret_names, name) == NULL) {
+        if (text_has_prefix(name, "x-amz-") && strcmp(name, "x-amz-content-sha256") != 0 &&
+            fields_get(ret_names, name) == NULL) {
             return request_fail(request, S3_ERR_ACCESS_DENIED, "The header %.64s must be signed.",
                                 name);
         }
@@ -289,7 +289,7 @@ static bool verify_part(struct signer *signer, const char *kind, const char *bef
 {
     char hash[DIGEST_TEXT];
     char *text = NULL;
-    text_hex(sha256->bytes, DIGEST_BYTES, hash);
+    hex_encode(sha256->bytes, DIGEST_BYTES, hash);
     if (asprintf(&text, AUTHORIZATION_V4_ALGORITHM "-%s\n%s\n%s\n%s%s", kind, signer->context,
                  signer->previous, before_hash, hash) < 0) {
         return false;

@@ -5,20 +5,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/base/base.h"
-
 #define DIGITS       "0123456789"
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" DIGITS
-
-void text_hex(const uint8_t *data, size_t len_bytes, char *ret_text)
-{
-    static const char HEX[] = DIGITS "abcdef";
-    for (size_t i = 0; i < len_bytes; i++) {
-        *ret_text++ = HEX[data[i] >> 4];
-        *ret_text++ = HEX[data[i] & 15];
-    }
-    *ret_text = '\0';
-}
 
 /* -1 unless two hexadecimal digits follow. */
 static int hex_byte(const char *at)
@@ -87,6 +75,11 @@ bool text_is_utf8(const char *text)
         text += len;
     }
     return *text == '\0';
+}
+
+bool text_has_prefix(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 void text_write_url(FILE *out, const char *text, const char *keep)

@@ -7,11 +7,12 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define TEXT_HEX_BYTES(len)    (2 * (len) + 1)
+#include "common/base/base.h"
+
+#define TEXT_HEX_BYTES(len)    (2 * (len) + 1) /* for hex_encode */
 #define TEXT_BASE64_BYTES(len) (4 * (((len) + 2) / 3) + 1)
 #define TEXT_DATE_BYTES        40
 
-void text_hex(const uint8_t *data, size_t len_bytes, char *ret_text); /* lower case */
 void text_base64(const uint8_t *data, size_t len_bytes, char *ret_text);
 /* False unless the text encodes exactly len_bytes. */
 bool text_parse_hex(const char *text, uint8_t *ret_data, size_t len_bytes);
@@ -21,6 +22,7 @@ bool text_parse_base64(const char *text, uint8_t *ret_data, size_t max_bytes,
 /* Decimal digits only. */
 bool text_parse_u64(const char *text, uint64_t *ret_value);
 bool text_is_utf8(const char *text);
+bool text_has_prefix(const char *text, const char *prefix);
 
 /* Percent-encodes all but the unreserved characters of RFC 3986 and those of `keep`. */
 void text_write_url(FILE *out, const char *text, const char *keep);

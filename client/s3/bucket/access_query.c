@@ -169,7 +169,7 @@ static const char *signature_value(const struct request *request, enum iam_key k
         is_v4 = fields_get(request->form, "x-amz-algorithm") != NULL;
     } else if (header != NULL) {
         type = "REST-HEADER";
-        is_v4 = strncmp(header, "AWS4-", strlen("AWS4-")) == 0;
+        is_v4 = text_has_prefix(header, "AWS4-");
     }
     if (key == IAM_KEY_AUTH_TYPE) {
         return type;
@@ -247,7 +247,7 @@ static const char *remaining_days_value(struct request *request)
     if (date == NULL || !text_parse_iso_date(date, &until_s)) {
         return NULL;
     }
-    int64_t days = (until_s - request_now_ms() / 1000 + DAY_S - 1) / DAY_S;
+    int64_t days = (until_s - clock_wall_ms() / 1000 + DAY_S - 1) / DAY_S;
     return request_printf(request, "%" PRId64, days);
 }
 
@@ -273,10 +273,10 @@ static const char *compute_value(const struct access_context *context, enum iam_
     case IAM_KEY_SECURE_TRANSPORT:
         return request->is_secure ? "true" : "false";
     case IAM_KEY_CURRENT_TIME:
-        text_iso_date(request_now_ms(), date);
+        text_iso_date(clock_wall_ms(), date);
         return request_printf(request, "%s", date);
     case IAM_KEY_EPOCH_TIME:
-        return request_printf(request, "%" PRId64, request_now_ms() / 1000);
+        return request_printf(request, "%" PRId64, clock_wall_ms() / 1000);
     case IAM_KEY_RESOURCE_ACCOUNT:
         return bucket != NULL ? request_printf(request, "%" PRIu32, bucket->uid) : NULL;
     case IAM_KEY_PREFIX:

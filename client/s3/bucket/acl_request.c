@@ -31,7 +31,7 @@ static enum s3_err add_grant(struct request *request, const char *type, const ch
     if (strcasecmp(type, "emailAddress") == 0) {
         return S3_ERR_UNRESOLVABLE_GRANT;
     }
-    if (strncmp(value, GID_URI, strlen(GID_URI)) == 0) {
+    if (text_has_prefix(value, GID_URI)) {
         return S3_OK; /* a client that changes an ACL sends back what it has read */
     }
     enum acl_grantee grantee = ACL_GRANTEE_COUNT;

@@ -305,8 +305,8 @@ static bool matches(const struct lifecycle_rule *rule, const struct lifecycle_it
             return false;
         }
     }
-    return strncmp(item->key, rule->prefix, strlen(rule->prefix)) == 0 &&
-           item->size_bytes >= rule->min_bytes && item->size_bytes <= rule->max_bytes;
+    return text_has_prefix(item->key, rule->prefix) && item->size_bytes >= rule->min_bytes &&
+           item->size_bytes <= rule->max_bytes;
 }
 
 /* S3 rounds up to midnight in UTC. The short days of tests have none. */
@@ -424,7 +424,7 @@ static const struct xml_element *with_ids(struct request *request, const struct 
             char *text = request_alloc(request, TEXT_HEX_BYTES(sizeof(random)));
             struct xml_element *id = request_alloc(request, sizeof(*id));
             uuid_make(random);
-            text_hex(random, sizeof(random), text);
+            hex_encode(random, sizeof(random), text);
             *id = (struct xml_element){.name = "ID", .text = text, .next = given->child};
             rule->child = id;
         }

@@ -25,11 +25,6 @@ static const struct field FILES[] = {
 #undef CONSOLE_FILE
 };
 
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* ---- the console's files ---- */
 
 static const char *type_of(const char *name)
@@ -97,7 +92,7 @@ bool console_route(struct request *request)
     const char *path = request->raw_path;
     const char *accept = request_header(request, "accept");
     bool is_browser = accept != NULL && strstr(accept, "text/html") != NULL;
-    if (has_prefix(path, CONSOLE_PATH)) {
+    if (text_has_prefix(path, CONSOLE_PATH)) {
         request->operation = &GET_FILE;
     } else if ((is_browser && strcmp(path, "/") == 0) ||
                strcmp(request_printf(request, "%s/", path), CONSOLE_PATH) == 0) {
@@ -115,8 +110,8 @@ bool console_route(struct request *request)
  * a sandbox may disable it. The second test refuses +xml, and a list, whose last type counts. */
 static bool is_for_viewer(const char *type)
 {
-    return (strcmp(type, "application/pdf") == 0 || has_prefix(type, "video/") ||
-            has_prefix(type, "audio/")) &&
+    return (strcmp(type, "application/pdf") == 0 || text_has_prefix(type, "video/") ||
+            text_has_prefix(type, "audio/")) &&
            type[strspn(type, "abcdefghijklmnopqrstuvwxyz0123456789/.-")] == '\0';
 }
 

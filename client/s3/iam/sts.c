@@ -30,10 +30,10 @@ static enum s3_err issue(struct request *request, const struct fields *parameter
     uint8_t random[GFS_UUID_BYTES];
     char nonce[TEXT_HEX_BYTES(sizeof(random))];
     uuid_make(random);
-    text_hex(random, sizeof(random), nonce);
+    hex_encode(random, sizeof(random), nonce);
     const struct session session = {
         .parent = parent->access_key,
-        .expires_s = request_now_ms() / 1000 + (int64_t)duration_s,
+        .expires_s = clock_wall_ms() / 1000 + (int64_t)duration_s,
         .nonce = nonce,
         .policy = policy,
     };

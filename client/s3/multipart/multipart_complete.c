@@ -110,7 +110,7 @@ static enum s3_err compute_etag(struct completion *self)
     enum s3_err err = digest_of_digests(self, CHECKSUM_MD5, &md5);
     if (err == S3_OK) {
         char hex[TEXT_HEX_BYTES(CHECKSUM_MD5_BYTES)];
-        text_hex(md5.bytes, CHECKSUM_MD5_BYTES, hex);
+        hex_encode(md5.bytes, CHECKSUM_MD5_BYTES, hex);
         snprintf(self->etag, sizeof(self->etag), "%s-%" PRIu32, hex, self->count);
     }
     return err;

@@ -98,8 +98,8 @@ static void add_upload(void *arg, const struct upload_entry *upload)
 {
     struct upload_page *page = arg;
     struct request *request = page->request;
-    if (page->is_truncated || (page->skipped != NULL &&
-                               strncmp(upload->key, page->skipped, strlen(page->skipped)) == 0)) {
+    if (page->is_truncated ||
+        (page->skipped != NULL && text_has_prefix(upload->key, page->skipped))) {
         return;
     }
     const char *rest = upload->key + strnlen(upload->key, strlen(page->prefix));

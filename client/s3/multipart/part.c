@@ -248,7 +248,7 @@ enum s3_err part_commit(struct part_writer *writer, const struct checksum *md5,
     }
     writer->part.md5 = sse_etag(sse, writer->part.number, md5);
     writer->part.checksum = *checksum;
-    writer->part.modified_ms = request_now_ms();
+    writer->part.modified_ms = clock_wall_ms();
     const struct record record = pack(sse, &writer->part);
     uint64_t previous = find_previous_file(writer);
     err = gfs_setxattr_at(fs, writer->upload->dir, writer->name, RECORD_XATTR, &record,
@@ -319,7 +319,7 @@ enum s3_err part_list(struct request *request, const struct upload *upload, uint
 const char *part_etag(struct request *request, const struct part *part)
 {
     char hex[TEXT_HEX_BYTES(CHECKSUM_MD5_BYTES)];
-    text_hex(part->md5.bytes, CHECKSUM_MD5_BYTES, hex);
+    hex_encode(part->md5.bytes, CHECKSUM_MD5_BYTES, hex);
     return request_printf(request, "\"%s\"", hex);
 }
 

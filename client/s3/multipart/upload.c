@@ -50,11 +50,11 @@ static void make_id(char ret_id[UPLOAD_ID_BYTES])
     _Static_assert(TEXT_HEX_BYTES(ID_BYTES) == UPLOAD_ID_BYTES && ID_BYTES == GFS_UUID_BYTES, "id");
     uint8_t bytes[ID_BYTES];
     uuid_make(bytes);
-    uint64_t now_ms = (uint64_t)request_now_ms();
+    uint64_t now_ms = (uint64_t)clock_wall_ms();
     for (size_t i = ID_TIME_BYTES; i > 0; i--, now_ms >>= 8) {
         bytes[i - 1] = (uint8_t)now_ms;
     }
-    text_hex(bytes, sizeof(bytes), ret_id);
+    hex_encode(bytes, sizeof(bytes), ret_id);
 }
 
 /* ---- creating, finding and removing ---- */

@@ -23,15 +23,11 @@ static enum s3_err invalid(const struct check *check, const char *why)
     return request_fail(check->request, S3_ERR_INVALID_POLICY_DOCUMENT, "Invalid policy: %s.", why);
 }
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* A browser uses the last of several content types, so each one must match. */
 static bool all_start_with(const char *list, const char *prefix)
 {
-    for (const char *item = list; starts_with(item, prefix); item += 1 + strspn(item + 1, " ")) {
+    for (const char *item = list; text_has_prefix(item, prefix);
+         item += 1 + strspn(item + 1, " ")) {
         item = strchr(item, ',');
         if (item == NULL) {
             return true;
@@ -56,7 +52,7 @@ static void match(struct check *check, const char *name, const char *wanted, boo
     }
     bool holds = !is_prefix                              ? strcmp(value, wanted) == 0
                  : strcasecmp(name, "content-type") == 0 ? all_start_with(value, wanted)
-                                                         : starts_with(value, wanted);
+                                                         : text_has_prefix(value, wanted);
     if (!holds && check->failed == NULL) {
         check->failed = name;
     }
@@ -118,7 +114,7 @@ static bool needs_condition(const char *name)
 {
     return strcmp(name, "policy") != 0 && strcmp(name, "signature") != 0 &&
            strcmp(name, "x-amz-signature") != 0 && strcmp(name, "awsaccesskeyid") != 0 &&
-           !starts_with(name, "x-ignore-") && !starts_with(name, "x-amz-checksum-");
+           !text_has_prefix(name, "x-ignore-") && !text_has_prefix(name, "x-amz-checksum-");
 }
 
 /* NULL: the policy covers them all. */

@@ -187,7 +187,7 @@ static enum s3_err rewrite_object(struct request *request, const struct object *
                                 &inout_meta->checksum);
     }
     if (err == S3_OK) {
-        text_hex(md5.bytes, CHECKSUM_MD5_BYTES, inout_meta->etag);
+        hex_encode(md5.bytes, CHECKSUM_MD5_BYTES, inout_meta->etag);
     }
     return err;
 }

@@ -35,7 +35,7 @@ void object_crypt_sign(struct request *request, uint64_t size_bytes, struct obje
         bool is_md5 = text_parse_hex(inout_meta->etag, md5.bytes, CHECKSUM_MD5_BYTES);
         assert(is_md5);
         md5 = sse_etag(sse, 0, &md5);
-        text_hex(md5.bytes, CHECKSUM_MD5_BYTES, inout_meta->etag);
+        hex_encode(md5.bytes, CHECKSUM_MD5_BYTES, inout_meta->etag);
     }
     sse->checksum = sse_mask(sse, 0, NULL, &inout_meta->checksum);
     mask_parts(request, inout_meta);

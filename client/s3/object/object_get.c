@@ -153,7 +153,7 @@ static void send_stored(struct request *request, const struct object *object, bo
         }
     }
     for (size_t i = 0; is_modified && i < stored->count; i++) {
-        if (strncmp(stored->items[i].name, "x-amz-", strlen("x-amz-")) == 0) {
+        if (text_has_prefix(stored->items[i].name, "x-amz-")) {
             response_header(request, stored->items[i].name, "%s", stored->items[i].value);
         }
     }

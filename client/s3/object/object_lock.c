@@ -25,7 +25,7 @@ enum s3_err object_lock_parse_date(struct request *request, const char *text, in
         digit++;
         until_ms += (*digit - '0') * unit;
     }
-    if (until_ms <= request_now_ms()) {
+    if (until_ms <= clock_wall_ms()) {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,
                             "The retain-until date must be in the future.");
     }
@@ -43,7 +43,7 @@ static struct object_lock least_lock(const struct request *request)
         return (struct object_lock){0};
     }
     int64_t days = lock->days + lock->years * 365LL + (lock->years + 3) / 4;
-    return (struct object_lock){.mode = lock->mode, .until_ms = request_now_ms() + days * DAY_MS};
+    return (struct object_lock){.mode = lock->mode, .until_ms = clock_wall_ms() + days * DAY_MS};
 }
 
 enum s3_err object_lock_from_fields(struct request *request, const struct fields *fields,

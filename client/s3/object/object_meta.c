@@ -18,18 +18,6 @@ static const char *const KEPT[] = {
     "x-amz-website-redirect-location",
 };
 
-static const struct {
-    const char *prefix;
-    const char *feature;
-} REFUSED[] = {
-    {"x-amz-write-offset-bytes", "Appending to an object"},
-};
-
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 bool object_meta_keeps(const char *name)
 {
     static const char token[] = "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~";
@@ -38,16 +26,14 @@ bool object_meta_keeps(const char *name)
             return true;
         }
     }
-    return has_prefix(name, USER_PREFIX) && name[strspn(name, token)] == '\0';
+    return text_has_prefix(name, USER_PREFIX) && name[strspn(name, token)] == '\0';
 }
 
 static enum s3_err refuse_field(struct request *request, const struct field *field)
 {
-    for (size_t i = 0; i < sizeof(REFUSED) / sizeof(REFUSED[0]); i++) {
-        if (has_prefix(field->name, REFUSED[i].prefix)) {
-            return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "%s (%s) is not implemented.",
-                                REFUSED[i].feature, field->name);
-        }
+    if (text_has_prefix(field->name, "x-amz-write-offset-bytes")) {
+        return request_fail(request, S3_ERR_NOT_IMPLEMENTED,
+                            "Appending to an object (%s) is not implemented.", field->name);
     }
     if (strcmp(field->name, "x-amz-storage-class") == 0 && strcmp(field->value, "STANDARD") != 0 &&
         strcmp(field->value, "REDUCED_REDUNDANCY") != 0) {
@@ -104,7 +90,7 @@ static enum s3_err take_headers(struct request *request, const struct fields *fi
     for (size_t i = 0; i < fields->count; i++) {
         const char *name = fields->items[i].name;
         const char *value = fields->items[i].value;
-        bool is_user = has_prefix(name, USER_PREFIX);
+        bool is_user = text_has_prefix(name, USER_PREFIX);
         if (!object_meta_keeps(name)) {
             if (is_user) {
                 return request_fail(request, S3_ERR_INVALID_ARGUMENT,

@@ -32,7 +32,7 @@ static const char *expand_key(struct request *request, const char *pattern, cons
     }
     char *key = request_alloc(request, REQUEST_KEY_MAX_BYTES + 2);
     for (size_t len = 0; *pattern != '\0' && len <= REQUEST_KEY_MAX_BYTES;) {
-        if (strncmp(pattern, FILENAME_VARIABLE, strlen(FILENAME_VARIABLE)) == 0) {
+        if (text_has_prefix(pattern, FILENAME_VARIABLE)) {
             size_t step = strnlen(filename, REQUEST_KEY_MAX_BYTES + 1 - len);
             memcpy(key + len, filename, step);
             len += step;
@@ -152,7 +152,7 @@ static enum s3_err verify_digests(struct post *post)
     struct checksum actual;
     struct checksum sent;
     hasher_finish(post->md5, &actual);
-    text_hex(actual.bytes, checksum_info(CHECKSUM_MD5)->len_bytes, post->meta.etag);
+    hex_encode(actual.bytes, checksum_info(CHECKSUM_MD5)->len_bytes, post->meta.etag);
     const char *md5 = fields_get(&post->form, "content-md5");
     if (md5 != NULL && !checksum_parse(CHECKSUM_MD5, md5, &sent)) {
         return S3_ERR_INVALID_DIGEST;

@@ -49,8 +49,8 @@ static enum s3_err put_finish(struct request *request)
 {
     struct put *put = request->state;
     struct object_meta *meta = &put->meta;
-    text_hex(payload_checksum(request->payload, CHECKSUM_MD5)->bytes,
-             checksum_info(CHECKSUM_MD5)->len_bytes, meta->etag);
+    hex_encode(payload_checksum(request->payload, CHECKSUM_MD5)->bytes,
+               checksum_info(CHECKSUM_MD5)->len_bytes, meta->etag);
     enum checksum_type type = wanted_checksum(request);
     if (type != CHECKSUM_NONE) {
         meta->checksum = *payload_checksum(request->payload, type);

@@ -90,7 +90,7 @@ static enum s3_err scan(struct request *request, const char *below, const char *
         }
         char key[REQUEST_KEY_MAX_BYTES + 1];
         if (is_restorable(request, &entry.attr) && stored_path_key(path, key) &&
-            strncmp(key, prefix, strlen(prefix)) == 0) {
+            text_has_prefix(key, prefix)) {
             add(listing, path, &entry);
         }
     }

@@ -154,7 +154,7 @@ static enum s3_err resume_key(struct version_walk *walk, const char *key, const 
     if (!version_id_parse(marker, &id)) {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "version-id-marker is not valid.");
     }
-    if (strncmp(key, walk->prefix, strlen(walk->prefix)) != 0 || rolled_up_bytes(walk, key) > 0 ||
+    if (!text_has_prefix(key, walk->prefix) || rolled_up_bytes(walk, key) > 0 ||
         walk->archive.base == 0 || strlen(key) > REQUEST_KEY_MAX_BYTES) {
         return S3_OK;
     }

@@ -6,7 +6,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/s3/base/s3_base.h"
 #include "common/auth/auth.h"
@@ -218,13 +217,6 @@ const char *request_object_url(struct request *request)
 bool request_is_action(const struct request *request)
 {
     return request->bucket_name == NULL && strcmp(request->method, "POST") == 0;
-}
-
-int64_t request_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
 /* ---- errors ---- */

@@ -9,6 +9,7 @@
 
 #include "client/s3/base/s3_base.h"
 #include "common/iam/iam.h"
+#include "common/loop/loop.h"
 #include "gateway.h"
 
 #define REQUEST_FIELDS_MAX     128U /* of headers, and of query parameters */
@@ -171,7 +172,6 @@ const char *request_key_for_url(struct request *request, const char *keep);
 const char *request_object_url(struct request *request);
 /* Whether it is for STS or IAM. */
 bool request_is_action(const struct request *request);
-int64_t request_now_ms(void); /* since the epoch */
 
 /* ---- errors: the client gets the error that the operation returns ---- */
 

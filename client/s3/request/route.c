@@ -166,7 +166,7 @@ static int match(const struct request *request, const char *selector)
         char word[64];
         size_t len = strcspn(at, " ");
         snprintf(word, sizeof(word), "%.*s", (int)len, at);
-        bool is_header = strncmp(word, "x-amz-", strlen("x-amz-")) == 0;
+        bool is_header = text_has_prefix(word, "x-amz-");
         if (fields_get(is_header ? &request->headers : &request->query, word) == NULL) {
             return -1;
         }
