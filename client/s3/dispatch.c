@@ -201,7 +201,11 @@ static enum s3_err read_small_body(struct request *request)
 
 static enum s3_err finish_operation(struct request *request)
 {
-    enum s3_err err = request->operation->finish(request);
+    const char *root = request->operation->xml_root;
+    bool has_root = root == NULL || (request->xml != NULL && strcmp(request->xml->name, root) == 0);
+    enum s3_err err =
+        has_root ? request->operation->finish(request)
+                 : request_fail(request, S3_ERR_MALFORMED_XML, "The body must be a %s.", root);
     console_isolate(request);
     if (request->response.is_broken) {
         request->response.headers.count = 0;

@@ -42,10 +42,6 @@ BUCKET_CONFIG_OPERATION(get_bucket_ownership_controls, 0);
 
 static enum s3_err put_bucket_ownership_controls(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, "OwnershipControls");
-    if (err != S3_OK) {
-        return err;
-    }
     const struct xml_element *rule = xml_child(request->xml, "Rule");
     const char *name = xml_child_text(rule, "ObjectOwnership");
     enum bucket_ownership ownership = bucket_ownership_named(name);
@@ -54,7 +50,7 @@ static enum s3_err put_bucket_ownership_controls(struct request *request)
                             "There must be one Rule, whose ObjectOwnership is ObjectWriter, "
                             "BucketOwnerPreferred or BucketOwnerEnforced.");
     }
-    err = bucket_config_begin(request);
+    enum s3_err err = bucket_config_begin(request);
     if (err != S3_OK) {
         return err;
     }
@@ -66,6 +62,6 @@ static enum s3_err put_bucket_ownership_controls(struct request *request)
     return bucket_config_set_access(request, BUCKET_OWNERSHIP, name, &bucket->access);
 }
 
-BUCKET_CONFIG_OPERATION(put_bucket_ownership_controls, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_bucket_ownership_controls, "OwnershipControls");
 BUCKET_CONFIG_CALL(delete_bucket_ownership_controls,
                    bucket_config_remove(request, BUCKET_OWNERSHIP));

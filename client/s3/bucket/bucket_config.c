@@ -20,13 +20,6 @@ enum s3_err bucket_config_begin(struct request *request)
     return err == S3_OK ? bucket_check_owner(request, request->bucket) : err;
 }
 
-enum s3_err bucket_config_check_root(struct request *request, const char *root)
-{
-    return request->xml != NULL && strcmp(request->xml->name, root) == 0
-               ? S3_OK
-               : request_fail(request, S3_ERR_MALFORMED_XML, "The body must be a %s.", root);
-}
-
 enum s3_err bucket_config_check_rule(struct request *request, const struct iam_policy *policy,
                                      bool has_versions)
 {
@@ -186,10 +179,6 @@ BUCKET_CONFIG_OPERATION(get_bucket_versioning, 0);
 
 static enum s3_err put_bucket_versioning(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, "VersioningConfiguration");
-    if (err != S3_OK) {
-        return err;
-    }
     const char *mfa = xml_child_text(request->xml, "MfaDelete");
     if ((mfa != NULL && strcmp(mfa, "Disabled") != 0) ||
         request_header(request, "x-amz-mfa") != NULL) {
@@ -206,6 +195,7 @@ static enum s3_err put_bucket_versioning(struct request *request)
                             "An Object Lock configuration is present on this bucket, so the "
                             "versioning state cannot be changed.");
     }
+    enum s3_err err = S3_OK;
     const struct iam_policy *policy = request->bucket->access.policy;
     if (request->bucket->versioning == BUCKET_UNVERSIONED &&
         iam_policy_newer_rule(policy, false) == NULL) {
@@ -225,7 +215,7 @@ static enum s3_err put_bucket_versioning(struct request *request)
     return err;
 }
 
-BUCKET_CONFIG_OPERATION(put_bucket_versioning, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_bucket_versioning, "VersioningConfiguration");
 
 /* ---- tags ---------------------------------------------------------------------------------- */
 

@@ -12,7 +12,13 @@ enum s3_err bucket_config_begin(struct request *request) GFS_MUST_CHECK;
     const struct operation operation_##function = {.flags = (operation_flags),   \
                                                    .begin = bucket_config_begin, \
                                                    .finish = (function)}
-/* The same, and the function too, if it only returns an expression of `request`. */
+/* The same for one whose body is XML with this root. */
+#define BUCKET_CONFIG_PUT(function, root)                                        \
+    const struct operation operation_##function = {.flags = OPERATION_XML_BODY,  \
+                                                   .xml_root = (root),           \
+                                                   .begin = bucket_config_begin, \
+                                                   .finish = (function)}
+/* Defines the function too, if it only returns an expression of `request`. */
 #define BUCKET_CONFIG_CALL(function, result)             \
     static enum s3_err function(struct request *request) \
     {                                                    \
@@ -20,8 +26,6 @@ enum s3_err bucket_config_begin(struct request *request) GFS_MUST_CHECK;
     }                                                    \
     BUCKET_CONFIG_OPERATION(function, 0)
 
-/* MALFORMED_XML unless the body has this root. */
-enum s3_err bucket_config_check_root(struct request *request, const char *root) GFS_MUST_CHECK;
 /* NOT_IMPLEMENTED: a downgrade is still possible, and would weaken the policy. */
 enum s3_err bucket_config_check_rule(struct request *request, const struct iam_policy *policy,
                                      bool has_versions) GFS_MUST_CHECK;

@@ -234,10 +234,7 @@ static enum s3_err create_bucket(struct request *request)
     return err;
 }
 
-const struct operation operation_create_bucket = {
-    .flags = OPERATION_XML_BODY | OPERATION_NO_BUCKET,
-    .finish = create_bucket,
-};
+OPERATION_DEFINE(create_bucket, create_bucket, OPERATION_XML_BODY | OPERATION_NO_BUCKET);
 
 /* Clients wait with this for a bucket to appear or disappear, so it does not use the cache. */
 static enum s3_err head_bucket(struct request *request)
@@ -254,9 +251,7 @@ static enum s3_err head_bucket(struct request *request)
     return request_gfs(request, listed, S3_ERR_NO_SUCH_BUCKET);
 }
 
-const struct operation operation_head_bucket = {
-    .finish = head_bucket,
-};
+OPERATION_DEFINE(head_bucket, head_bucket, 0);
 
 static enum s3_err get_bucket_location(struct request *request)
 {
@@ -275,6 +270,4 @@ static enum s3_err get_bucket_location(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_bucket_location = {
-    .finish = get_bucket_location,
-};
+OPERATION_DEFINE(get_bucket_location, get_bucket_location, 0);

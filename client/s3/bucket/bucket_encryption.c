@@ -76,10 +76,7 @@ static enum s3_err check_cluster(struct request *request)
 
 static enum s3_err put_bucket_encryption(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, ROOT);
-    if (err == S3_OK) {
-        err = check_rule(request, xml_child(request->xml, "Rule"));
-    }
+    enum s3_err err = check_rule(request, xml_child(request->xml, "Rule"));
     if (err == S3_OK) {
         err = check_cluster(request);
     }
@@ -92,7 +89,7 @@ static enum s3_err put_bucket_encryption(struct request *request)
     return err;
 }
 
-BUCKET_CONFIG_OPERATION(put_bucket_encryption, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_bucket_encryption, ROOT);
 BUCKET_CONFIG_CALL(get_bucket_encryption,
                    bucket_config_respond(request, BUCKET_ENCRYPTION, ROOT,
                                          S3_ERR_NO_ENCRYPTION_CONFIGURATION));

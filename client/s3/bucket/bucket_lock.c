@@ -90,21 +90,17 @@ static enum s3_err parse_default(struct request *request, const struct xml_eleme
 
 static enum s3_err put_object_lock_configuration(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, "ObjectLockConfiguration");
-    if (err != S3_OK) {
-        return err;
-    }
     const char *enabled = xml_child_text(request->xml, "ObjectLockEnabled");
     if (enabled == NULL || strcmp(enabled, "Enabled") != 0) {
         return request_fail(request, S3_ERR_MALFORMED_XML, "ObjectLockEnabled must be Enabled.");
     }
     struct gfs_inode_attr lock = {.struct_size = sizeof(lock)};
     const struct xml_element *rule = xml_child(request->xml, "Rule");
-    err = rule != NULL ? parse_default(request, rule, &lock) : S3_OK;
+    enum s3_err err = rule != NULL ? parse_default(request, rule, &lock) : S3_OK;
     return err == S3_OK ? store(request, &lock) : err;
 }
 
-BUCKET_CONFIG_OPERATION(put_object_lock_configuration, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_object_lock_configuration, "ObjectLockConfiguration");
 
 static enum s3_err get_object_lock_configuration(struct request *request)
 {

@@ -136,10 +136,7 @@ BUCKET_CONFIG_OPERATION(get_bucket_policy_status, 0);
 
 static enum s3_err put_public_access_block(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, BLOCK_ROOT);
-    if (err == S3_OK) {
-        err = bucket_config_begin(request);
-    }
+    enum s3_err err = bucket_config_begin(request);
     if (err != S3_OK) {
         return err;
     }
@@ -161,7 +158,7 @@ static enum s3_err put_public_access_block(struct request *request)
                                     &next);
 }
 
-BUCKET_CONFIG_OPERATION(put_public_access_block, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_public_access_block, BLOCK_ROOT);
 BUCKET_CONFIG_CALL(get_public_access_block,
                    bucket_config_respond(request, BUCKET_PUBLIC_BLOCK, BLOCK_ROOT,
                                          S3_ERR_NO_SUCH_PUBLIC_ACCESS_BLOCK));

@@ -39,10 +39,6 @@ static enum s3_err get_bucket_quota(struct request *request)
 /* Anything unknown is refused, since it would remove the limit that it was meant to set. */
 static enum s3_err put_bucket_quota(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, "BucketQuota");
-    if (err != S3_OK) {
-        return err;
-    }
     struct gfs_policy_change changes[LIMIT_COUNT];
     for (size_t i = 0; i < LIMIT_COUNT; i++) {
         changes[i] = (struct gfs_policy_change){.key = LIMITS[i].key, .unset = true};
@@ -67,4 +63,4 @@ static enum s3_err put_bucket_quota(struct request *request)
 }
 
 BUCKET_CONFIG_OPERATION(get_bucket_quota, 0);
-BUCKET_CONFIG_OPERATION(put_bucket_quota, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_bucket_quota, "BucketQuota");

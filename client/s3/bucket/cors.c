@@ -163,15 +163,9 @@ static enum s3_err preflight(struct request *request)
                : S3_ERR_ACCESS_FORBIDDEN;
 }
 
-const struct operation operation_preflight_bucket = {
-    .flags = OPERATION_UNSIGNED,
-    .finish = preflight,
-};
+OPERATION_DEFINE(preflight_bucket, preflight, OPERATION_UNSIGNED);
 
-const struct operation operation_preflight_object = {
-    .flags = OPERATION_UNSIGNED,
-    .finish = preflight,
-};
+OPERATION_DEFINE(preflight_object, preflight, OPERATION_UNSIGNED);
 
 /* ---- configuration ------------------------------------------------------------------------- */
 
@@ -213,10 +207,6 @@ static enum s3_err check_item(struct request *request, const struct xml_element 
 
 static enum s3_err put_bucket_cors(struct request *request)
 {
-    enum s3_err err = bucket_config_check_root(request, ROOT);
-    if (err != S3_OK) {
-        return err;
-    }
     size_t count = 0;
     for (const struct xml_element *rule = request->xml->child; rule != NULL; rule = rule->next) {
         if (strcmp(rule->name, "CORSRule") != 0 || xml_child(rule, "AllowedOrigin") == NULL ||
@@ -225,7 +215,7 @@ static enum s3_err put_bucket_cors(struct request *request)
                                 "A CORSRule needs an AllowedOrigin and an AllowedMethod.");
         }
         for (const struct xml_element *item = rule->child; item != NULL; item = item->next) {
-            err = check_item(request, item);
+            enum s3_err err = check_item(request, item);
             if (err != S3_OK) {
                 return err;
             }
@@ -238,7 +228,7 @@ static enum s3_err put_bucket_cors(struct request *request)
     return bucket_put_document(request, request->bucket, BUCKET_CORS, request->xml);
 }
 
-BUCKET_CONFIG_OPERATION(put_bucket_cors, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_bucket_cors, ROOT);
 BUCKET_CONFIG_CALL(get_bucket_cors, bucket_config_respond(request, BUCKET_CORS, ROOT,
                                                           S3_ERR_NO_SUCH_CORS_CONFIGURATION));
 BUCKET_CONFIG_CALL(delete_bucket_cors, bucket_config_remove(request, BUCKET_CORS));

@@ -437,8 +437,7 @@ static const struct xml_element *with_ids(struct request *request, const struct 
 static enum s3_err put_bucket_lifecycle(struct request *request)
 {
     struct lifecycle lifecycle = {0};
-    enum s3_err err = bucket_config_check_root(request, ROOT);
-    err = err == S3_OK ? parse_rules(request, request->xml, &lifecycle) : err;
+    enum s3_err err = parse_rules(request, request->xml, &lifecycle);
     err = err == S3_OK ? check_ids(request, &lifecycle) : err;
     err = err == S3_OK ? put_transition_size(request) : err;
     return err == S3_OK ? bucket_put_document(request, request->bucket, BUCKET_LIFECYCLE,
@@ -467,6 +466,6 @@ static enum s3_err delete_bucket_lifecycle(struct request *request)
     return err == S3_OK ? bucket_config_remove(request, BUCKET_LIFECYCLE) : err;
 }
 
-BUCKET_CONFIG_OPERATION(put_bucket_lifecycle, OPERATION_XML_BODY);
+BUCKET_CONFIG_PUT(put_bucket_lifecycle, ROOT);
 BUCKET_CONFIG_OPERATION(get_bucket_lifecycle, 0);
 BUCKET_CONFIG_OPERATION(delete_bucket_lifecycle, 0);

@@ -146,7 +146,4 @@ static enum s3_err list_buckets(struct request *request)
     return err;
 }
 
-const struct operation operation_list_buckets = {
-    .flags = OPERATION_NO_BUCKET,
-    .finish = list_buckets,
-};
+OPERATION_DEFINE(list_buckets, list_buckets, OPERATION_NO_BUCKET);

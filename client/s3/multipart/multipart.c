@@ -54,10 +54,7 @@ static enum s3_err create_multipart_upload(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_create_multipart_upload = {
-    .flags = OPERATION_OBJECT_CHECKSUM,
-    .finish = create_multipart_upload,
-};
+OPERATION_DEFINE(create_multipart_upload, create_multipart_upload, OPERATION_OBJECT_CHECKSUM);
 
 static enum s3_err abort_multipart_upload(struct request *request)
 {
@@ -65,9 +62,7 @@ static enum s3_err abort_multipart_upload(struct request *request)
     return upload_remove(request, request->key, request_query(request, "uploadId"));
 }
 
-const struct operation operation_abort_multipart_upload = {
-    .finish = abort_multipart_upload,
-};
+OPERATION_DEFINE(abort_multipart_upload, abort_multipart_upload, 0);
 
 /* ---- parts ---- */
 
@@ -224,6 +219,4 @@ static enum s3_err upload_part_copy(struct request *request)
     return err;
 }
 
-const struct operation operation_upload_part_copy = {
-    .finish = upload_part_copy,
-};
+OPERATION_DEFINE(upload_part_copy, upload_part_copy, 0);

@@ -473,7 +473,5 @@ static enum s3_err complete_multipart_upload(struct request *request)
     return may_be_done && repeat_response(&self) ? S3_OK : err;
 }
 
-const struct operation operation_complete_multipart_upload = {
-    .flags = OPERATION_XML_BODY | OPERATION_OBJECT_CHECKSUM,
-    .finish = complete_multipart_upload,
-};
+OPERATION_DEFINE(complete_multipart_upload, complete_multipart_upload,
+                 OPERATION_XML_BODY | OPERATION_OBJECT_CHECKSUM);

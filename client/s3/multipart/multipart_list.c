@@ -76,7 +76,7 @@ static enum s3_err list_parts(struct request *request)
     return err;
 }
 
-const struct operation operation_list_parts = {.finish = list_parts};
+OPERATION_DEFINE(list_parts, list_parts, 0);
 
 /* ---- uploads ---- */
 
@@ -202,4 +202,4 @@ static enum s3_err list_multipart_uploads(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_list_multipart_uploads = {.finish = list_multipart_uploads};
+OPERATION_DEFINE(list_multipart_uploads, list_multipart_uploads, 0);

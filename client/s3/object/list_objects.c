@@ -149,9 +149,7 @@ static enum s3_err list_objects(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_list_objects = {
-    .finish = list_objects,
-};
+OPERATION_DEFINE(list_objects, list_objects, 0);
 
 /* A token is the last key or common prefix of the previous page, in base64. */
 static enum s3_err parse_token(struct request *request, const char *token, const char **ret_after)
@@ -205,6 +203,4 @@ static enum s3_err list_objects_v2(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_list_objects_v2 = {
-    .finish = list_objects_v2,
-};
+OPERATION_DEFINE(list_objects_v2, list_objects_v2, 0);

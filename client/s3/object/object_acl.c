@@ -25,8 +25,7 @@ static enum s3_err get_object_acl(struct request *request)
     return err;
 }
 
-const struct operation operation_get_object_acl = {.flags = OPERATION_AUTHORIZES,
-                                                   .finish = get_object_acl};
+OPERATION_DEFINE(get_object_acl, get_object_acl, OPERATION_AUTHORIZES);
 
 static enum s3_err put_object_acl(struct request *request)
 {
@@ -45,7 +44,4 @@ static enum s3_err put_object_acl(struct request *request)
     return err;
 }
 
-const struct operation operation_put_object_acl = {
-    .flags = OPERATION_XML_BODY,
-    .finish = put_object_acl,
-};
+OPERATION_DEFINE(put_object_acl, put_object_acl, OPERATION_XML_BODY);

@@ -127,5 +127,4 @@ static enum s3_err get_attributes(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_get_object_attributes = {.flags = OPERATION_AUTHORIZES,
-                                                          .finish = get_attributes};
+OPERATION_DEFINE(get_object_attributes, get_attributes, OPERATION_AUTHORIZES);

@@ -221,4 +221,4 @@ static enum s3_err copy_object(struct request *request)
     return err;
 }
 
-const struct operation operation_copy_object = {.finish = copy_object};
+OPERATION_DEFINE(copy_object, copy_object, 0);

@@ -171,7 +171,7 @@ static enum s3_err delete_object(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_delete_object = {.finish = delete_object};
+OPERATION_DEFINE(delete_object, delete_object, 0);
 
 /* ---- DeleteObjects ---- */
 
@@ -327,6 +327,4 @@ static enum s3_err delete_objects(struct request *request)
     return S3_OK;
 }
 
-const struct operation operation_delete_objects = {.flags =
-                                                       OPERATION_XML_BODY | OPERATION_AUTHORIZES,
-                                                   .finish = delete_objects};
+OPERATION_DEFINE(delete_objects, delete_objects, OPERATION_XML_BODY | OPERATION_AUTHORIZES);

@@ -270,6 +270,5 @@ static enum s3_err get_object(struct request *request)
     return err;
 }
 
-const struct operation operation_get_object = {.flags = OPERATION_AUTHORIZES, .finish = get_object};
-const struct operation operation_head_object = {.flags = OPERATION_AUTHORIZES,
-                                                .finish = get_object};
+OPERATION_DEFINE(get_object, get_object, OPERATION_AUTHORIZES);
+OPERATION_DEFINE(head_object, get_object, OPERATION_AUTHORIZES);

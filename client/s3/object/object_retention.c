@@ -113,9 +113,7 @@ static enum s3_err put_legal_hold(struct request *request)
     return store(request, &attr, GFS_SET_LEGAL_HOLD);
 }
 
-const struct operation operation_get_object_retention = {.finish = get_retention};
-const struct operation operation_put_object_retention = {.flags = OPERATION_XML_BODY,
-                                                         .finish = put_retention};
-const struct operation operation_get_object_legal_hold = {.finish = get_legal_hold};
-const struct operation operation_put_object_legal_hold = {.flags = OPERATION_XML_BODY,
-                                                          .finish = put_legal_hold};
+OPERATION_DEFINE(get_object_retention, get_retention, 0);
+OPERATION_DEFINE(put_object_retention, put_retention, OPERATION_XML_BODY);
+OPERATION_DEFINE(get_object_legal_hold, get_legal_hold, 0);
+OPERATION_DEFINE(put_object_legal_hold, put_legal_hold, OPERATION_XML_BODY);

@@ -60,7 +60,6 @@ static enum s3_err delete_tagging(struct request *request)
     return set_tags(request, &(struct fields){.count = 0});
 }
 
-const struct operation operation_get_object_tagging = {.finish = get_tagging};
-const struct operation operation_put_object_tagging = {.flags = OPERATION_XML_BODY,
-                                                       .finish = put_tagging};
-const struct operation operation_delete_object_tagging = {.finish = delete_tagging};
+OPERATION_DEFINE(get_object_tagging, get_tagging, 0);
+OPERATION_DEFINE(put_object_tagging, put_tagging, OPERATION_XML_BODY);
+OPERATION_DEFINE(delete_object_tagging, delete_tagging, 0);

@@ -234,5 +234,5 @@ static enum s3_err restore_from_trash(struct request *request)
     return may_write ? S3_ERR_NO_SUCH_TRASH_ENTRY : S3_ERR_ACCESS_DENIED;
 }
 
-const struct operation operation_list_trash = {.finish = list_trash};
-const struct operation operation_restore_from_trash = {.finish = restore_from_trash};
+OPERATION_DEFINE(list_trash, list_trash, 0);
+OPERATION_DEFINE(restore_from_trash, restore_from_trash, 0);

@@ -110,4 +110,4 @@ static enum s3_err list_versions(struct request *request)
     return err;
 }
 
-const struct operation operation_list_object_versions = {.finish = list_versions};
+OPERATION_DEFINE(list_object_versions, list_versions, 0);

@@ -17,11 +17,17 @@ enum operation_flags {
 
 struct operation {
     uint32_t flags;
+    /* Optional. Unless the body has this root, `finish` does not run. */
+    const char *xml_root;
     /* Optional. Runs before the body is asked for, and may set request->sink. */
     enum s3_err (*begin)(struct request *request);
     /* Runs once the whole body has arrived and its length, checksums and signatures are right. */
     enum s3_err (*finish)(struct request *request);
 };
+
+/* Defines operation_NAME, which has no `begin`. */
+#define OPERATION_DEFINE(name, function, operation_flags) \
+    const struct operation operation_##name = {.flags = (operation_flags), .finish = (function)}
 
 #define OPERATION(name, function, method, target, selector, action) \
     extern const struct operation operation_##function;
