@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "common/kv/kv.h"
 #include "gfs_facts.h"
 
@@ -19,20 +20,6 @@ struct facts_db {
     uint64_t pass;
 };
 
-static void put_u64(uint8_t *at, uint64_t value)
-{
-    for (size_t i = 0; i < 8; i++, value >>= 8)
-        at[i] = (uint8_t)value;
-}
-
-static uint64_t get_u64(const uint8_t *at)
-{
-    uint64_t value = 0;
-    for (size_t i = 8; i > 0; i--)
-        value = value << 8 | at[i - 1];
-    return value;
-}
-
 static enum gfs_err read_pass(struct facts_db *db)
 {
     struct kv_value value;
@@ -42,7 +29,7 @@ static enum gfs_err read_pass(struct facts_db *db)
         return GFS_OK;
     if (err != GFS_OK)
         return err;
-    db->pass = value.len_bytes == STAMP_BYTES ? get_u64(value.data) : 0;
+    db->pass = value.len_bytes == STAMP_BYTES ? le64_get(value.data) : 0;
     kv_value_release(&value);
     return GFS_OK;
 }
@@ -126,7 +113,7 @@ static enum gfs_err is_older(struct facts_db *db, const Gfs__Fact *fact, bool *r
     if (err == GFS_ERR_NOT_FOUND)
         return GFS_OK;
     if (err == GFS_OK) {
-        *ret_older = known.len_bytes >= HEAD_BYTES && get_u64(known.data) > fact->stamp;
+        *ret_older = known.len_bytes >= HEAD_BYTES && le64_get(known.data) > fact->stamp;
         kv_value_release(&known);
     }
     return err;
@@ -143,7 +130,7 @@ static enum gfs_err put_one(struct facts_db *db, struct kv_batch *batch, const G
     err = is_older(db, fact, &older);
     if (err != GFS_OK || older)
         return err;
-    put_u64(value, fact->stamp);
+    le64_put(value, fact->stamp);
     value[8] = fact->gone;
     if (fact->value.len > 0)
         memcpy(value + HEAD_BYTES, fact->value.data, fact->value.len);
@@ -177,7 +164,7 @@ enum gfs_err facts_db_end_pass(struct facts_db *db, uint64_t pass)
     uint8_t value[STAMP_BYTES];
     enum gfs_err err;
 
-    put_u64(value, pass);
+    le64_put(value, pass);
     err = kv_put(db->kv, PASS_KEY, sizeof PASS_KEY, value, sizeof value, true);
     if (err == GFS_OK)
         db->pass = pass;
@@ -211,7 +198,7 @@ static enum gfs_err collect_old(struct kv_iter *iter, uint64_t pass, struct fact
         const uint8_t *key = kv_iter_key(iter, &key_bytes);
         const uint8_t *value = kv_iter_value(iter, &value_bytes);
 
-        if (value_bytes < HEAD_BYTES || key_bytes > sizeof at->data || get_u64(value) < pass)
+        if (value_bytes < HEAD_BYTES || key_bytes > sizeof at->data || le64_get(value) < pass)
             kv_batch_delete(batch, key, key_bytes);
         if (key_bytes <= sizeof at->data) {
             memcpy(at->data, key, key_bytes);
@@ -254,7 +241,7 @@ static size_t add_fact(struct facts_page *page, uint8_t *at, const uint8_t *key,
     fact->key.len = key_bytes;
     fact->value.data = at + key_bytes;
     fact->value.len = value_bytes - HEAD_BYTES;
-    fact->stamp = get_u64(value);
+    fact->stamp = le64_get(value);
     fact->gone = value[8] != 0;
     return key_bytes + value_bytes - HEAD_BYTES;
 }

@@ -2,7 +2,6 @@
  * checksums, for a scrub of one file. On a storage thread. */
 #include "digest.h"
 
-#include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,24 +20,18 @@ struct digest_job {
 
 void digest_window_put(uint8_t *at, const struct store_append *entry)
 {
-    const uint64_t ids[2] = {htole64(entry->producer), htole64(entry->sequence)};
-    const uint32_t range[2] = {htole32(entry->offset_bytes), htole32(entry->length_bytes)};
-
-    memcpy(at, ids, sizeof ids);
-    memcpy(at + sizeof ids, range, sizeof range);
+    le64_put(at, entry->producer);
+    le64_put(at + 8, entry->sequence);
+    le32_put(at + 16, entry->offset_bytes);
+    le32_put(at + 20, entry->length_bytes);
 }
 
 void digest_window_get(const uint8_t *at, struct store_append *ret_entry)
 {
-    uint64_t ids[2];
-    uint32_t range[2];
-
-    memcpy(ids, at, sizeof ids);
-    memcpy(range, at + sizeof ids, sizeof range);
-    ret_entry->producer = le64toh(ids[0]);
-    ret_entry->sequence = le64toh(ids[1]);
-    ret_entry->offset_bytes = le32toh(range[0]);
-    ret_entry->length_bytes = le32toh(range[1]);
+    ret_entry->producer = le64_get(at);
+    ret_entry->sequence = le64_get(at + 8);
+    ret_entry->offset_bytes = le32_get(at + 16);
+    ret_entry->length_bytes = le32_get(at + 20);
 }
 
 static void payload_free(void *arg)

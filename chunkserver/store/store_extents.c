@@ -64,9 +64,9 @@ enum gfs_err store_extents_decode(const uint8_t *at, size_t len_bytes,
     uint32_t end = 0;
     for (size_t i = 0; i < count; i++, at += STORE_EXTENT_BYTES) {
         struct store_extent extent = {
-            .seq = store_get_u64(at),
-            .start_bytes = store_get_u32(at + 8),
-            .length_bytes = store_get_u32(at + 12),
+            .seq = le64_get(at),
+            .start_bytes = le32_get(at + 8),
+            .length_bytes = le32_get(at + 12),
         };
         if (extent.start_bytes < end || extent.start_bytes >= GFS_BLOCK_SIZE_BYTES ||
             extent.length_bytes == 0 ||

@@ -39,7 +39,7 @@ struct store_index {
 static void key_block(uint8_t ret_key[KEY_BLOCK_BYTES], uint64_t handle, uint32_t block)
 {
     ret_key[0] = KEY_BLOCK;
-    store_put_key64(ret_key + 1, handle);
+    be64_put(ret_key + 1, handle);
     for (int i = 0; i < 4; i++)
         ret_key[9 + i] = (uint8_t)(block >> (24 - 8 * i));
 }
@@ -47,7 +47,7 @@ static void key_block(uint8_t ret_key[KEY_BLOCK_BYTES], uint64_t handle, uint32_
 static void key_u64(uint8_t ret_key[KEY_CHUNK_BYTES], char letter, uint64_t number)
 {
     ret_key[0] = (uint8_t)letter;
-    store_put_key64(ret_key + 1, number);
+    be64_put(ret_key + 1, number);
 }
 
 bool store_index_is_lost(const struct store_index *index)
@@ -189,7 +189,7 @@ static enum gfs_err mark_get(struct store_index *index, const char *key, uint64_
         return err == GFS_ERR_NOT_FOUND ? GFS_OK : err; /* a missing mark keeps its default */
     }
     if (value.len_bytes == 8)
-        *inout_seq = store_get_u64(value.data);
+        *inout_seq = le64_get(value.data);
     else
         err = GFS_ERR_CORRUPT;
     kv_value_release(&value);
@@ -217,7 +217,7 @@ enum gfs_err store_index_marks(struct store_index *index, struct store_index_mar
 static void mark_put(struct kv_batch *batch, const char *key, uint64_t seq)
 {
     uint8_t value[8];
-    store_put_u64(value, seq);
+    le64_put(value, seq);
     kv_batch_put(batch, key, KEY_MARK_BYTES, value, sizeof(value));
 }
 
@@ -255,13 +255,13 @@ static enum gfs_err chunk_decode(const void *key, size_t key_bytes, const void *
     if (key_bytes != KEY_CHUNK_BYTES || value_bytes != STORE_CHUNK_BYTES)
         return GFS_ERR_CORRUPT;
     *ret_entry = (struct store_entry){
-        .handle = store_get_key64((const uint8_t *)key + 1),
-        .serial = store_get_u64(at),
-        .state_seq = store_get_u64(at + 8),
-        .family = store_get_u64(at + 16),
-        .version = store_get_u32(at + 24),
-        .length_bytes = store_get_u32(at + 28),
-        .flags = store_get_u32(at + 32) & STORE_ENTRY_KEPT,
+        .handle = be64_get((const uint8_t *)key + 1),
+        .serial = le64_get(at),
+        .state_seq = le64_get(at + 8),
+        .family = le64_get(at + 16),
+        .version = le32_get(at + 24),
+        .length_bytes = le32_get(at + 28),
+        .flags = le32_get(at + 32) & STORE_ENTRY_KEPT,
     };
     return GFS_OK;
 }
@@ -325,9 +325,9 @@ enum gfs_err store_index_load_db(struct store_index *index, struct store_db *db)
         return index_judge(index, err);
     if (value.len_bytes == STORE_DB_BYTES) {
         const uint8_t *at = value.data;
-        db->live_bytes = store_get_u64(at);
-        db->total_bytes = store_get_u64(at + 8);
-        db->counted_seq = store_get_u64(at + 16);
+        db->live_bytes = le64_get(at);
+        db->total_bytes = le64_get(at + 8);
+        db->counted_seq = le64_get(at + 16);
     } else {
         err = GFS_ERR_CORRUPT;
     }
@@ -348,7 +348,7 @@ enum gfs_err store_index_next_db(struct store_index *index, uint64_t from_seq, u
     const uint8_t *key = kv_iter_valid(iter) ? kv_iter_key(iter, &key_bytes) : NULL;
     err = kv_iter_err(iter);
     bool found = key_bytes == KEY_CHUNK_BYTES && key[0] == KEY_DB;
-    uint64_t seq = found ? store_get_key64(key + 1) : 0;
+    uint64_t seq = found ? be64_get(key + 1) : 0;
     iter_end(index, iter);
     if (err == GFS_OK && !found)
         err = GFS_ERR_NOT_FOUND;
@@ -407,9 +407,8 @@ static enum gfs_err block_next(struct store_block_iter *iter, uint64_t *ret_hand
     err = store_extents_decode(value, value_bytes, ret_extents, ret_count);
     if (err != GFS_OK)
         return kv_iter_judge(iter->iter, err);
-    *ret_handle = store_get_key64(key + 1);
-    *ret_block =
-        (uint32_t)key[9] << 24 | (uint32_t)key[10] << 16 | (uint32_t)key[11] << 8 | key[12];
+    *ret_handle = be64_get(key + 1);
+    *ret_block = be32_get(key + 9);
     kv_iter_next(iter->iter);
     return GFS_OK;
 }
@@ -459,9 +458,9 @@ void store_index_put_block(struct kv_batch *batch, uint64_t handle, uint32_t blo
     uint8_t value[STORE_EXTENTS_MAX * STORE_EXTENT_BYTES];
     uint8_t *at = value;
     for (size_t i = 0; i < count; i++, at += STORE_EXTENT_BYTES) {
-        store_put_u64(at, extents[i].seq);
-        store_put_u32(at + 8, extents[i].start_bytes);
-        store_put_u32(at + 12, extents[i].length_bytes);
+        le64_put(at, extents[i].seq);
+        le32_put(at + 8, extents[i].start_bytes);
+        le32_put(at + 12, extents[i].length_bytes);
     }
     kv_batch_put(batch, key, sizeof(key), value, (size_t)(at - value));
 }
@@ -471,12 +470,12 @@ void store_index_put_chunk(struct kv_batch *batch, const struct store_entry *ent
     uint8_t key[KEY_CHUNK_BYTES];
     uint8_t value[STORE_CHUNK_BYTES] = {0};
     key_u64(key, KEY_CHUNK, entry->handle);
-    store_put_u64(value, entry->serial);
-    store_put_u64(value + 8, entry->state_seq);
-    store_put_u64(value + 16, entry->family);
-    store_put_u32(value + 24, entry->version);
-    store_put_u32(value + 28, entry->length_bytes);
-    store_put_u32(value + 32, entry->flags & STORE_ENTRY_KEPT);
+    le64_put(value, entry->serial);
+    le64_put(value + 8, entry->state_seq);
+    le64_put(value + 16, entry->family);
+    le32_put(value + 24, entry->version);
+    le32_put(value + 28, entry->length_bytes);
+    le32_put(value + 32, entry->flags & STORE_ENTRY_KEPT);
     kv_batch_put(batch, key, sizeof(key), value, sizeof(value));
 }
 
@@ -492,9 +491,9 @@ void store_index_put_db(struct kv_batch *batch, const struct store_db *db)
     uint8_t key[KEY_CHUNK_BYTES];
     uint8_t value[STORE_DB_BYTES];
     key_u64(key, KEY_DB, db->first_seq);
-    store_put_u64(value, __atomic_load_n(&db->live_bytes, __ATOMIC_RELAXED));
-    store_put_u64(value + 8, __atomic_load_n(&db->total_bytes, __ATOMIC_RELAXED));
-    store_put_u64(value + 16, db->counted_seq);
+    le64_put(value, __atomic_load_n(&db->live_bytes, __ATOMIC_RELAXED));
+    le64_put(value + 8, __atomic_load_n(&db->total_bytes, __ATOMIC_RELAXED));
+    le64_put(value + 16, db->counted_seq);
     kv_batch_put(batch, key, sizeof(key), value, sizeof(value));
 }
 
@@ -506,9 +505,9 @@ void store_index_put_settled(struct kv_batch *batch, uint64_t seq)
 static void key_append(uint8_t ret_key[KEY_APPEND_BYTES], const struct store_index_append *append)
 {
     ret_key[0] = KEY_APPEND;
-    store_put_key64(ret_key + 1, append->handle);
-    store_put_key64(ret_key + 9, append->producer);
-    store_put_key64(ret_key + 17, append->sequence);
+    be64_put(ret_key + 1, append->handle);
+    be64_put(ret_key + 9, append->producer);
+    be64_put(ret_key + 17, append->sequence);
 }
 
 void store_index_put_append(struct kv_batch *batch, const struct store_index_append *append)
@@ -516,8 +515,8 @@ void store_index_put_append(struct kv_batch *batch, const struct store_index_app
     uint8_t key[KEY_APPEND_BYTES];
     uint8_t value[8];
     key_append(key, append);
-    store_put_u32(value, append->offset_bytes);
-    store_put_u32(value + 4, append->length_bytes);
+    le32_put(value, append->offset_bytes);
+    le32_put(value + 4, append->length_bytes);
     kv_batch_put(batch, key, sizeof(key), value, sizeof(value));
 }
 
@@ -562,10 +561,10 @@ enum gfs_err store_index_each_append(struct store_index *index, uint64_t handle,
                   : kv_iter_judge(iter, GFS_ERR_CORRUPT);
         if (err != GFS_OK)
             break;
-        append.producer = store_get_key64(key + 9);
-        append.sequence = store_get_key64(key + 17);
-        append.offset_bytes = store_get_u32(value);
-        append.length_bytes = store_get_u32(value + 4);
+        append.producer = be64_get(key + 9);
+        append.sequence = be64_get(key + 17);
+        append.offset_bytes = le32_get(value);
+        append.length_bytes = le32_get(value + 4);
         err = each(arg, &append);
         if (err != GFS_OK)
             break;

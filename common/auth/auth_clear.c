@@ -20,6 +20,7 @@
 #include <openssl/evp.h>
 
 #include "auth_int.h"
+#include "common/base/base.h"
 
 #define CLEAR_HEAD_BYTES   4u
 #define CLEAR_TAG_BYTES    16u
@@ -142,10 +143,7 @@ static ssize_t receive_more(struct auth_clear *clear)
 /* Data length of the record at in_begin, whose header must have arrived. */
 static uint32_t length_of(const struct auth_clear *clear)
 {
-    uint32_t length;
-
-    memcpy(&length, clear->in + clear->in_begin, sizeof(length));
-    return le32toh(length);
+    return le32_get(clear->in + clear->in_begin);
 }
 
 /* 1: a verified record is ready. Otherwise like recv; EPROTO: the record is damaged or forged. */

@@ -12,6 +12,7 @@
 #include "block_crc.h"
 #include "bucket_name.h"
 #include "buf.h"
+#include "byte_order.h"
 #include "cores.h"
 #include "crc.h"
 #include "dir_next.h"

@@ -97,13 +97,10 @@ uint32_t code_crc_table_bytes(uint32_t length_bytes)
 
 uint32_t code_crc_get(const uint8_t *crc_table, uint32_t block)
 {
-    const uint8_t *at = crc_table + code_crc_offset(block);
-    return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
+    return le32_get(crc_table + code_crc_offset(block));
 }
 
 void code_crc_put(uint8_t *crc_table, uint32_t block, uint32_t crc)
 {
-    for (uint32_t i = 0; i < sizeof(crc); i++) {
-        crc_table[code_crc_offset(block) + i] = (uint8_t)(crc >> 8 * i);
-    }
+    le32_put(crc_table + code_crc_offset(block), crc);
 }

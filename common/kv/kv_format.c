@@ -66,13 +66,6 @@ static struct kv_cursor take_string(struct kv_cursor *cursor)
     return take_bytes(cursor, len_bytes);
 }
 
-static uint32_t get_u32(const uint8_t *at)
-{
-    uint32_t value;
-    memcpy(&value, at, sizeof(value));
-    return le32toh(value);
-}
-
 /* A shorter key is padded with zeros. */
 static uint64_t number_of(const uint8_t *key, size_t key_bytes)
 {
@@ -213,7 +206,7 @@ void kv_entries_start(struct kv_entries *entries, const uint8_t *block, size_t l
         return;
     }
     size_t count_at = len_bytes - KV_BLOCK_TRAILER_BYTES - sizeof(uint32_t);
-    uint64_t restarts_bytes = (uint64_t)get_u32(block + count_at) * sizeof(uint32_t);
+    uint64_t restarts_bytes = (uint64_t)le32_get(block + count_at) * sizeof(uint32_t);
     bool is_compressed = block[len_bytes - KV_BLOCK_TRAILER_BYTES] != 0;
     if (restarts_bytes <= count_at && !is_compressed) {
         entries->rest = (struct kv_cursor){block, block + count_at - restarts_bytes, false};
@@ -261,7 +254,7 @@ static struct kv_cursor index_find(const uint8_t *tail, size_t len_bytes, uint64
     struct kv_cursor block = take_bytes(&rest, take_varint(&footer));
     struct kv_cursor trailer = take_bytes(&rest, KV_BLOCK_TRAILER_BYTES);
     if (rest.failed ||
-        get_u32(trailer.at + 1) != kv_log_mask(crc32c(0, block.at, left_bytes(&block) + 1))) {
+        le32_get(trailer.at + 1) != kv_log_mask(crc32c(0, block.at, left_bytes(&block) + 1))) {
         fail(&rest);
         return rest;
     }

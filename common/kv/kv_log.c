@@ -49,8 +49,7 @@ static bool read_fragment(const uint8_t *data, size_t len_bytes, size_t at, stru
         bytes > len_bytes - at) {
         return false;
     }
-    uint32_t stored = header[0] | (uint32_t)header[1] << 8 | (uint32_t)header[2] << 16 |
-                      (uint32_t)header[3] << 24;
+    uint32_t stored = le32_get(header);
     uint32_t crc = crc32c(0, header + 6, 1 + payload_bytes);
     *ret = (struct fragment){type == FRAGMENT_FULL || type == FRAGMENT_FIRST,
                              type == FRAGMENT_FULL || type == FRAGMENT_LAST, payload_bytes};

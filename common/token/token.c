@@ -8,6 +8,8 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
+
 #define TOKEN_OVER_AT    8u
 #define TOKEN_MAC_AT     12u
 #define TOKEN_MAC_BYTES  (TOKEN_BYTES - TOKEN_MAC_AT)
@@ -16,24 +18,9 @@
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-static void put_le(uint8_t *at, uint64_t value, size_t bytes)
-{
-    for (size_t i = 0; i < bytes; i++)
-        at[i] = (uint8_t)(value >> (8 * i));
-}
-
-static uint64_t get_le(const uint8_t *at, size_t bytes)
-{
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < bytes; i++)
-        value |= (uint64_t)at[i] << (8 * i);
-    return value;
-}
-
 uint32_t token_version_over(const uint8_t token[TOKEN_BYTES])
 {
-    return (uint32_t)get_le(token + TOKEN_OVER_AT, 4);
+    return le32_get(token + TOKEN_OVER_AT);
 }
 
 static enum gfs_err sign(const struct auth_hmac *keyed, const struct token_scope *scope,
@@ -44,9 +31,9 @@ static enum gfs_err sign(const struct auth_hmac *keyed, const struct token_scope
 
     text[0] = (uint8_t)scope->who->role;
     text[1] = (uint8_t)scope->right;
-    put_le(text + 2, scope->version, 4);
-    put_le(text + 6, scope->handle, 8);
-    put_le(text + 14, scope->version_over, 4);
+    le32_put(text + 2, scope->version);
+    le64_put(text + 6, scope->handle);
+    le32_put(text + 14, scope->version_over);
     memcpy(text + TOKEN_HEAD_BYTES, scope->who->name, name_bytes);
     if (!auth_hmac(keyed, text, TOKEN_HEAD_BYTES + name_bytes, mac))
         return GFS_ERR_NO_MEMORY;
@@ -212,8 +199,8 @@ enum gfs_err token_make(struct token_mint *mint, const char *host, const struct 
 
     if (err)
         return err;
-    put_le(ret_token, key->id, sizeof(key->id));
-    put_le(ret_token + TOKEN_OVER_AT, scope->version_over, 4);
+    le64_put(ret_token, key->id);
+    le32_put(ret_token + TOKEN_OVER_AT, scope->version_over);
     memcpy(ret_token + TOKEN_MAC_AT, mac, sizeof(mac));
     return GFS_OK;
 }
@@ -327,7 +314,7 @@ enum gfs_err token_ring_check(struct token_ring *ring, const void *token, size_t
         return GFS_ERR_TOKEN;
     claimed.version_over = token_version_over(token);
     pthread_rwlock_rdlock(&ring->lock);
-    key = ring_find(ring, get_le(token, sizeof(key->id)));
+    key = ring_find(ring, le64_get(token));
     if (key && now_ms < key->until_ms)
         err = sign(key->keyed, &claimed, mac);
     pthread_rwlock_unlock(&ring->lock);

@@ -207,8 +207,8 @@ static void a_garbled_manifest_with_a_valid_checksum_is_survived(void **state)
         size_t len = round % 2 == 0 ? payload : 1 + (size_t)rand_r(&seed) % payload, count = 0;
         uint8_t *log = copy_of(file, LOG_HEADER_BYTES + len);
         scramble(log + LOG_HEADER_BYTES, len, &seed);
-        store_put_u32(log + 3, (uint32_t)len << 8 | 1u << 24); /* length; type: a full record */
-        store_put_u32(log, kv_log_mask(crc32c(0, log + LOG_HEADER_BYTES - 1, len + 1)));
+        le32_put(log + 3, (uint32_t)len << 8 | 1u << 24); /* length; type: a full record */
+        le32_put(log, kv_log_mask(crc32c(0, log + LOG_HEADER_BYTES - 1, len + 1)));
         struct kv_table_file *tables = kv_format_manifest(log, LOG_HEADER_BYTES + len, &count);
         for (size_t i = 1; i < count; i++) {
             assert_true(tables[i - 1].first_number <= tables[i].first_number);
@@ -234,7 +234,7 @@ static void a_garbled_index_with_a_valid_checksum_gives_ordered_blocks(void **st
     for (unsigned round = 0, seed = 1; round < ROUNDS; round++) {
         uint8_t *tail = copy_of(file + from, len);
         scramble(tail, len, &seed);
-        store_put_u32(tail + crc_at, kv_log_mask(crc32c(0, tail, crc_at)));
+        le32_put(tail + crc_at, kv_log_mask(crc32c(0, tail, crc_at)));
         blocks = kv_format_index(tail, len, file_bytes, FIRST, &count);
         for (size_t i = 0; blocks != NULL && i < count; i++) {
             assert_in_range(blocks[i].end_bytes, i > 0 ? blocks[i - 1].end_bytes + 1 : 1,

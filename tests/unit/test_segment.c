@@ -83,7 +83,7 @@ static enum gfs_err look(struct fixture *fixture, uint64_t seq, char *ret_fill)
     size_t len;
     enum gfs_err err = segment_read(fixture->segment, seq, bytes, sizeof(bytes), &len);
     if (err == GFS_OK) {
-        assert_int_equal(store_get_key64(bytes), seq);
+        assert_int_equal(be64_get(bytes), seq);
         *ret_fill = (char)bytes[STORE_RECORD_KEY_BYTES];
     }
     return err;

@@ -76,8 +76,7 @@ static enum gfs_err records_delete(struct kv *kv, const uint8_t from[STORE_RECOR
         struct store_record record;
         const void *key = kv_iter_key(iter, &len);
         /* A damaged key could widen the compaction to the tables that stay. */
-        if (store_record_decode(key, len, &record) != GFS_OK ||
-            record.seq < store_get_key64(from)) {
+        if (store_record_decode(key, len, &record) != GFS_OK || record.seq < be64_get(from)) {
             err = kv_iter_judge(iter, GFS_ERR_CORRUPT);
             break;
         }
@@ -122,7 +121,7 @@ static enum gfs_err files_check(const struct store_db *db)
 enum gfs_err leveldb_tail_truncate(struct store_db *db, uint64_t from_seq)
 {
     uint8_t from[STORE_RECORD_SEQ_BYTES];
-    store_put_key64(from, from_seq);
+    be64_put(from, from_seq);
     enum gfs_err err = kv_is_unwanted(db->body) ? GFS_ERR_NO_SPACE : records_delete(db->body, from);
     if (err == GFS_OK) {
         err = kv_flush(db->body);

@@ -239,7 +239,7 @@ static enum gfs_err leveldb_read(struct store_db *db, uint64_t seq, struct store
         return GFS_ERR_NO_MEMORY;
     struct store_pin pin = {.db = db, .hold = iter};
     uint8_t from[STORE_RECORD_SEQ_BYTES];
-    store_put_key64(from, seq);
+    be64_put(from, seq);
     kv_iter_seek(iter, from, sizeof(from));
     /* An iterator skips a table that it cannot open, so its position then proves nothing. */
     enum gfs_err err = iter_shortage(iter);
@@ -317,7 +317,7 @@ static enum gfs_err leveldb_scan_start(struct store_scan *scan, uint64_t from_se
         return GFS_ERR_NO_MEMORY;
     }
     uint8_t from[STORE_RECORD_SEQ_BYTES];
-    store_put_key64(from, from_seq);
+    be64_put(from, from_seq);
     kv_iter_seek(place->iter, from, sizeof(from));
     scan->place = place;
     return GFS_OK;

@@ -40,19 +40,18 @@ struct segment {
 static void header_encode(const struct segment *segment, uint8_t *ret_page)
 {
     memset(ret_page, 0, SEGMENT_PAGE_BYTES);
-    store_put_u32(ret_page, SEGMENT_MAGIC);
-    store_put_u32(ret_page + 4, SEGMENT_FORMAT);
-    store_put_u64(ret_page + 8, segment->first_seq);
-    store_put_u64(ret_page + 16, segment->salt);
-    store_put_u32(ret_page + 24, crc32c(0, ret_page, 24));
+    le32_put(ret_page, SEGMENT_MAGIC);
+    le32_put(ret_page + 4, SEGMENT_FORMAT);
+    le64_put(ret_page + 8, segment->first_seq);
+    le64_put(ret_page + 16, segment->salt);
+    le32_put(ret_page + 24, crc32c(0, ret_page, 24));
 }
 
 static bool header_decode(struct segment *segment, const uint8_t *page)
 {
-    segment->salt = store_get_u64(page + 16);
-    return store_get_u32(page) == SEGMENT_MAGIC && store_get_u32(page + 4) == SEGMENT_FORMAT &&
-           store_get_u64(page + 8) == segment->first_seq &&
-           store_get_u32(page + 24) == crc32c(0, page, 24);
+    segment->salt = le64_get(page + 16);
+    return le32_get(page) == SEGMENT_MAGIC && le32_get(page + 4) == SEGMENT_FORMAT &&
+           le64_get(page + 8) == segment->first_seq && le32_get(page + 24) == crc32c(0, page, 24);
 }
 
 static struct segment *segment_new(uint64_t first_seq)
@@ -183,27 +182,26 @@ static void places_note(const struct segment *segment)
     uint8_t *bytes = malloc(len + 4);
     if (bytes == NULL)
         return;
-    store_put_u32(bytes, SEGMENT_NOTE_MAGIC);
-    store_put_u32(bytes + 4, SEGMENT_FORMAT);
-    store_put_u64(bytes + 8, segment->salt);
-    store_put_u64(bytes + 16, segment_file_size(segment->file));
-    store_put_u64(bytes + 24, count);
+    le32_put(bytes, SEGMENT_NOTE_MAGIC);
+    le32_put(bytes + 4, SEGMENT_FORMAT);
+    le64_put(bytes + 8, segment->salt);
+    le64_put(bytes + 16, segment_file_size(segment->file));
+    le64_put(bytes + 24, count);
     for (uint64_t i = 0; i < count; i++)
-        store_put_u32(bytes + SEGMENT_NOTE_BYTES + 4 * i,
-                      (uint32_t)(place_of(segment, i) / SEGMENT_PLACE_UNIT));
-    store_put_u32(bytes + len, crc32c(0, bytes, len));
+        le32_put(bytes + SEGMENT_NOTE_BYTES + 4 * i,
+                 (uint32_t)(place_of(segment, i) / SEGMENT_PLACE_UNIT));
+    le32_put(bytes + len, crc32c(0, bytes, len));
     segment_file_note(segment->file, bytes, len + 4);
     free(bytes);
 }
 
 static bool note_fits(const struct segment *segment, const uint8_t *bytes, size_t len)
 {
-    return len > SEGMENT_NOTE_BYTES + 4 && store_get_u32(bytes) == SEGMENT_NOTE_MAGIC &&
-           store_get_u32(bytes + 4) == SEGMENT_FORMAT &&
-           store_get_u64(bytes + 8) == segment->salt &&
-           store_get_u64(bytes + 16) == segment_file_size(segment->file) &&
-           store_get_u64(bytes + 24) == (len - SEGMENT_NOTE_BYTES - 4) / 4 &&
-           store_get_u32(bytes + len - 4) == crc32c(0, bytes, len - 4);
+    return len > SEGMENT_NOTE_BYTES + 4 && le32_get(bytes) == SEGMENT_NOTE_MAGIC &&
+           le32_get(bytes + 4) == SEGMENT_FORMAT && le64_get(bytes + 8) == segment->salt &&
+           le64_get(bytes + 16) == segment_file_size(segment->file) &&
+           le64_get(bytes + 24) == (len - SEGMENT_NOTE_BYTES - 4) / 4 &&
+           le32_get(bytes + len - 4) == crc32c(0, bytes, len - 4);
 }
 
 /* False: no cached places match the file. */
@@ -215,11 +213,11 @@ static bool places_recall(struct segment *segment)
                            &len) != GFS_OK)
         return false;
     bool fits = note_fits(segment, bytes, len);
-    uint64_t count = fits ? store_get_u64(bytes + 24) : 0;
+    uint64_t count = fits ? le64_get(bytes + 24) : 0;
     fits = fits && places_reserve(segment, 0, count) == GFS_OK;
     for (uint64_t i = 0; fits && i < count; i++)
         place_set(segment, i,
-                  (uint64_t)store_get_u32(bytes + SEGMENT_NOTE_BYTES + 4 * i) * SEGMENT_PLACE_UNIT);
+                  (uint64_t)le32_get(bytes + SEGMENT_NOTE_BYTES + 4 * i) * SEGMENT_PLACE_UNIT);
     if (fits)
         segment->count = count;
     free(bytes);
@@ -321,7 +319,7 @@ static enum gfs_err step_take(struct segment *segment, uint32_t unread_max,
         err = GFS_OK; /* and len is 0 */
     if (err == GFS_OK && len == places_bytes && crc32c(0, places, len) == head->places_crc) {
         for (uint32_t i = 0; i < head->count; i++)
-            place_set(segment, first + i, step->at + store_get_u32(places + 4 * (size_t)i));
+            place_set(segment, first + i, step->at + le32_get(places + 4 * (size_t)i));
     }
     if (err == GFS_OK)
         segment->count = first + head->count;

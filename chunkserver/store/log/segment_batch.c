@@ -116,7 +116,7 @@ uint32_t segment_batch_place(const struct segment_batch *batch, uint32_t i)
 
 uint64_t segment_batch_first_seq(const struct segment_batch *batch)
 {
-    return store_get_key64(batch->bytes + SEGMENT_HEAD_BYTES);
+    return be64_get(batch->bytes + SEGMENT_HEAD_BYTES);
 }
 
 enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt, size_t align_bytes,
@@ -130,17 +130,17 @@ enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt, size_
     uint8_t *bytes = batch->bytes;
     uint8_t *places = bytes + batch->used_bytes;
     for (uint32_t i = 0; i < batch->count; i++)
-        store_put_u32(places + 4 * (size_t)i, batch->places[i]);
+        le32_put(places + 4 * (size_t)i, batch->places[i]);
     size_t end = batch->used_bytes + 4 * (size_t)batch->count;
     memset(bytes + end, 0, len - end);
     memset(bytes, 0, SEGMENT_HEAD_BYTES);
-    store_put_u32(bytes + AT_MAGIC, SEGMENT_MAGIC);
-    store_put_u32(bytes + AT_COUNT, batch->count);
-    store_put_u32(bytes + AT_RECORDS, head.records_bytes);
-    store_put_u64(bytes + AT_FIRST_SEQ, segment_batch_first_seq(batch));
-    store_put_u64(bytes + AT_SALT, salt);
-    store_put_u32(bytes + AT_PLACES_CRC, crc32c(0, places, 4 * (size_t)batch->count));
-    store_put_u32(bytes + AT_CRC, crc32c(0, bytes, AT_CRC));
+    le32_put(bytes + AT_MAGIC, SEGMENT_MAGIC);
+    le32_put(bytes + AT_COUNT, batch->count);
+    le32_put(bytes + AT_RECORDS, head.records_bytes);
+    le64_put(bytes + AT_FIRST_SEQ, segment_batch_first_seq(batch));
+    le64_put(bytes + AT_SALT, salt);
+    le32_put(bytes + AT_PLACES_CRC, crc32c(0, places, 4 * (size_t)batch->count));
+    le32_put(bytes + AT_CRC, crc32c(0, bytes, AT_CRC));
     *ret_pages = bytes;
     *ret_len_bytes = len;
     return GFS_OK;
@@ -154,14 +154,13 @@ size_t segment_head_pages_bytes(const struct segment_head *head)
 enum gfs_err segment_head_decode(const uint8_t *bytes, uint64_t salt, struct segment_head *ret_head)
 {
     const struct segment_head head = {
-        .first_seq = store_get_u64(bytes + AT_FIRST_SEQ),
-        .count = store_get_u32(bytes + AT_COUNT),
-        .records_bytes = store_get_u32(bytes + AT_RECORDS),
-        .places_crc = store_get_u32(bytes + AT_PLACES_CRC),
+        .first_seq = le64_get(bytes + AT_FIRST_SEQ),
+        .count = le32_get(bytes + AT_COUNT),
+        .records_bytes = le32_get(bytes + AT_RECORDS),
+        .places_crc = le32_get(bytes + AT_PLACES_CRC),
     };
-    if (store_get_u32(bytes + AT_MAGIC) != SEGMENT_MAGIC ||
-        store_get_u64(bytes + AT_SALT) != salt ||
-        store_get_u32(bytes + AT_CRC) != crc32c(0, bytes, AT_CRC) || head.count == 0 ||
+    if (le32_get(bytes + AT_MAGIC) != SEGMENT_MAGIC || le64_get(bytes + AT_SALT) != salt ||
+        le32_get(bytes + AT_CRC) != crc32c(0, bytes, AT_CRC) || head.count == 0 ||
         head.count > SEGMENT_COUNT_MAX || head.records_bytes > SEGMENT_RECORDS_MAX ||
         head.records_bytes < SEGMENT_HEAD_BYTES + head.count * STORE_RECORD_KEY_BYTES)
         return GFS_ERR_CORRUPT;

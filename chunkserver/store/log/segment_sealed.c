@@ -13,10 +13,9 @@ enum gfs_err segment_sealed_put(struct seal *seal, const uint8_t key[STORE_RECOR
     enum gfs_err err = seal_hide(seal, &number, key + STORE_RECORD_SEQ_BYTES,
                                  STORE_RECORD_KEY_BYTES - STORE_RECORD_SEQ_BYTES,
                                  ret_record + STORE_RECORD_SEQ_BYTES);
-    return err == GFS_OK
-               ? seal_close_chunk(seal, store_get_u64(key + STORE_RECORD_HANDLE_AT), &header, data,
-                                  data_bytes, ret_record + SEGMENT_SEALED_KEY_BYTES)
-               : err;
+    return err == GFS_OK ? seal_close_chunk(seal, le64_get(key + STORE_RECORD_HANDLE_AT), &header,
+                                            data, data_bytes, ret_record + SEGMENT_SEALED_KEY_BYTES)
+                         : err;
 }
 
 enum gfs_err segment_sealed_get(struct seal *seal, const uint8_t *stored, size_t stored_bytes,

@@ -28,24 +28,24 @@ enum {
 
 void store_record_encode(const struct store_record *record, uint8_t ret_key[STORE_RECORD_KEY_BYTES])
 {
-    store_put_key64(ret_key + AT_SEQ, record->seq);
+    be64_put(ret_key + AT_SEQ, record->seq);
     ret_key[AT_FORMAT] = STORE_RECORD_FORMAT;
     ret_key[AT_KIND] = (uint8_t)record->kind;
     ret_key[AT_FLAGS] = (uint8_t)record->flags;
     ret_key[AT_FLAGS + 1] = (uint8_t)(record->flags >> 8);
-    store_put_u64(ret_key + AT_HANDLE, record->handle);
-    store_put_u64(ret_key + AT_SERIAL, record->serial);
-    store_put_u64(ret_key + AT_PREV_SEQ, record->prev_seq);
-    store_put_u64(ret_key + AT_AS_OF, record->as_of);
-    store_put_u64(ret_key + AT_FAMILY, record->family);
-    store_put_u64(ret_key + AT_SOURCE, record->source);
-    store_put_u32(ret_key + AT_VERSION, record->version);
-    store_put_u32(ret_key + AT_CHUNK_LENGTH, record->chunk_length);
-    store_put_u32(ret_key + AT_OFFSET, record->offset_bytes);
-    store_put_u32(ret_key + AT_LENGTH, record->length_bytes);
-    store_put_u32(ret_key + AT_DATA_CRC, record->data_crc);
-    store_put_u64(ret_key + AT_SEQUENCE, record->sequence);
-    store_put_u32(ret_key + AT_CRC, crc32c(0, ret_key, AT_CRC));
+    le64_put(ret_key + AT_HANDLE, record->handle);
+    le64_put(ret_key + AT_SERIAL, record->serial);
+    le64_put(ret_key + AT_PREV_SEQ, record->prev_seq);
+    le64_put(ret_key + AT_AS_OF, record->as_of);
+    le64_put(ret_key + AT_FAMILY, record->family);
+    le64_put(ret_key + AT_SOURCE, record->source);
+    le32_put(ret_key + AT_VERSION, record->version);
+    le32_put(ret_key + AT_CHUNK_LENGTH, record->chunk_length);
+    le32_put(ret_key + AT_OFFSET, record->offset_bytes);
+    le32_put(ret_key + AT_LENGTH, record->length_bytes);
+    le32_put(ret_key + AT_DATA_CRC, record->data_crc);
+    le64_put(ret_key + AT_SEQUENCE, record->sequence);
+    le32_put(ret_key + AT_CRC, crc32c(0, ret_key, AT_CRC));
 }
 
 enum gfs_err store_record_decode(const void *key, size_t key_bytes, struct store_record *ret_record)
@@ -53,26 +53,26 @@ enum gfs_err store_record_decode(const void *key, size_t key_bytes, struct store
     const uint8_t *at = key;
     if (key_bytes != STORE_RECORD_KEY_BYTES || at[AT_FORMAT] != STORE_RECORD_FORMAT)
         return GFS_ERR_CORRUPT;
-    if (store_get_u32(at + AT_CRC) != crc32c(0, at, AT_CRC))
+    if (le32_get(at + AT_CRC) != crc32c(0, at, AT_CRC))
         return GFS_ERR_CORRUPT;
     if (at[AT_KIND] < STORE_RECORD_HEAD || at[AT_KIND] > STORE_RECORD_MAP)
         return GFS_ERR_CORRUPT;
     struct store_record record = {
-        .seq = store_get_key64(at + AT_SEQ),
+        .seq = be64_get(at + AT_SEQ),
         .kind = (enum store_record_kind)at[AT_KIND],
         .flags = at[AT_FLAGS] | (uint32_t)at[AT_FLAGS + 1] << 8,
-        .handle = store_get_u64(at + AT_HANDLE),
-        .serial = store_get_u64(at + AT_SERIAL),
-        .prev_seq = store_get_u64(at + AT_PREV_SEQ),
-        .as_of = store_get_u64(at + AT_AS_OF),
-        .family = store_get_u64(at + AT_FAMILY),
-        .source = store_get_u64(at + AT_SOURCE),
-        .sequence = store_get_u64(at + AT_SEQUENCE),
-        .version = store_get_u32(at + AT_VERSION),
-        .chunk_length = store_get_u32(at + AT_CHUNK_LENGTH),
-        .offset_bytes = store_get_u32(at + AT_OFFSET),
-        .length_bytes = store_get_u32(at + AT_LENGTH),
-        .data_crc = store_get_u32(at + AT_DATA_CRC),
+        .handle = le64_get(at + AT_HANDLE),
+        .serial = le64_get(at + AT_SERIAL),
+        .prev_seq = le64_get(at + AT_PREV_SEQ),
+        .as_of = le64_get(at + AT_AS_OF),
+        .family = le64_get(at + AT_FAMILY),
+        .source = le64_get(at + AT_SOURCE),
+        .sequence = le64_get(at + AT_SEQUENCE),
+        .version = le32_get(at + AT_VERSION),
+        .chunk_length = le32_get(at + AT_CHUNK_LENGTH),
+        .offset_bytes = le32_get(at + AT_OFFSET),
+        .length_bytes = le32_get(at + AT_LENGTH),
+        .data_crc = le32_get(at + AT_DATA_CRC),
     };
     uint32_t in_block = record.offset_bytes % GFS_BLOCK_SIZE_BYTES;
     bool mapped = record.flags & STORE_RECORD_MAPPED;

@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/base/base.h"
 #include "gfs_err.h"
 
 #define STORE_RECORD_KEY_BYTES 92
@@ -82,43 +83,6 @@ static inline bool store_record_is_append(const struct store_record *record)
 {
     return (record->kind == STORE_RECORD_WRITE || record->kind == STORE_RECORD_APPEND) &&
            record->source != 0;
-}
-
-static inline void store_put_u32(uint8_t *at, uint32_t value)
-{
-    for (int i = 0; i < 4; i++)
-        at[i] = (uint8_t)(value >> (8 * i));
-}
-
-static inline void store_put_u64(uint8_t *at, uint64_t value)
-{
-    store_put_u32(at, (uint32_t)value);
-    store_put_u32(at + 4, (uint32_t)(value >> 32));
-}
-
-static inline uint32_t store_get_u32(const uint8_t *at)
-{
-    return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
-}
-
-static inline uint64_t store_get_u64(const uint8_t *at)
-{
-    return store_get_u32(at) | (uint64_t)store_get_u32(at + 4) << 32;
-}
-
-/* Big-endian, for keys that must sort. */
-static inline void store_put_key64(uint8_t *at, uint64_t value)
-{
-    for (int i = 0; i < 8; i++)
-        at[i] = (uint8_t)(value >> (56 - 8 * i));
-}
-
-static inline uint64_t store_get_key64(const uint8_t *at)
-{
-    uint64_t value = 0;
-    for (int i = 0; i < 8; i++)
-        value = value << 8 | at[i];
-    return value;
 }
 
 #endif

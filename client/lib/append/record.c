@@ -13,28 +13,6 @@ enum {
     AT_SEQUENCE = 24
 };
 
-static void put_u32(uint8_t *at, uint32_t value)
-{
-    for (int i = 0; i < 4; i++)
-        at[i] = (uint8_t)(value >> (8 * i));
-}
-
-static void put_u64(uint8_t *at, uint64_t value)
-{
-    put_u32(at, (uint32_t)value);
-    put_u32(at + 4, (uint32_t)(value >> 32));
-}
-
-static uint32_t get_u32(const uint8_t *at)
-{
-    return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
-}
-
-static uint64_t get_u64(const uint8_t *at)
-{
-    return get_u32(at) | (uint64_t)get_u32(at + 4) << 32;
-}
-
 static uint32_t header_crc(const uint8_t bytes[GFS_RECORD_HEADER_BYTES])
 {
     uint32_t crc = crc32c(0, bytes, AT_HEADER_CRC);
@@ -43,12 +21,12 @@ static uint32_t header_crc(const uint8_t bytes[GFS_RECORD_HEADER_BYTES])
 
 void record_encode(const struct record_header *header, uint8_t ret_bytes[GFS_RECORD_HEADER_BYTES])
 {
-    put_u32(ret_bytes + AT_MAGIC, GFS_RECORD_MAGIC);
-    put_u32(ret_bytes + AT_LENGTH, header->length_bytes);
-    put_u32(ret_bytes + AT_CRC, header->crc);
-    put_u64(ret_bytes + AT_PRODUCER, header->producer);
-    put_u64(ret_bytes + AT_SEQUENCE, header->sequence);
-    put_u32(ret_bytes + AT_HEADER_CRC, header_crc(ret_bytes));
+    le32_put(ret_bytes + AT_MAGIC, GFS_RECORD_MAGIC);
+    le32_put(ret_bytes + AT_LENGTH, header->length_bytes);
+    le32_put(ret_bytes + AT_CRC, header->crc);
+    le64_put(ret_bytes + AT_PRODUCER, header->producer);
+    le64_put(ret_bytes + AT_SEQUENCE, header->sequence);
+    le32_put(ret_bytes + AT_HEADER_CRC, header_crc(ret_bytes));
 }
 
 enum record_kind record_decode(const uint8_t bytes[GFS_RECORD_HEADER_BYTES], uint64_t room_bytes,
@@ -57,18 +35,18 @@ enum record_kind record_decode(const uint8_t bytes[GFS_RECORD_HEADER_BYTES], uin
     static const uint8_t zeros[GFS_RECORD_HEADER_BYTES];
     if (memcmp(bytes, zeros, sizeof(zeros)) == 0)
         return RECORD_PADDING;
-    if (get_u32(bytes + AT_MAGIC) != GFS_RECORD_MAGIC ||
-        get_u32(bytes + AT_HEADER_CRC) != header_crc(bytes))
+    if (le32_get(bytes + AT_MAGIC) != GFS_RECORD_MAGIC ||
+        le32_get(bytes + AT_HEADER_CRC) != header_crc(bytes))
         return RECORD_BAD;
-    uint32_t length_bytes = get_u32(bytes + AT_LENGTH);
+    uint32_t length_bytes = le32_get(bytes + AT_LENGTH);
     if (length_bytes > GFS_RECORD_MAX_BYTES || room_bytes < GFS_RECORD_HEADER_BYTES ||
         length_bytes > room_bytes - GFS_RECORD_HEADER_BYTES)
         return RECORD_BAD;
     *ret_header = (struct record_header){
         .length_bytes = length_bytes,
-        .crc = get_u32(bytes + AT_CRC),
-        .producer = get_u64(bytes + AT_PRODUCER),
-        .sequence = get_u64(bytes + AT_SEQUENCE),
+        .crc = le32_get(bytes + AT_CRC),
+        .producer = le64_get(bytes + AT_PRODUCER),
+        .sequence = le64_get(bytes + AT_SEQUENCE),
     };
     return RECORD_HERE;
 }
