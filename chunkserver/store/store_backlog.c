@@ -73,16 +73,6 @@ void store_backlog_note_writes(struct store_backlog *backlog, const struct store
     }
 }
 
-static struct timespec time_after(uint64_t wait_ms)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    uint64_t ns = (uint64_t)until.tv_nsec + wait_ms * 1000000;
-    until.tv_sec += (time_t)(ns / 1000000000);
-    until.tv_nsec = (long)(ns % 1000000000);
-    return until;
-}
-
 static bool is_near(const struct store_backlog *backlog, uint64_t handle, uint32_t block)
 {
     return !backlog->is_slow && backlog->handle == handle && block >= backlog->next_block &&
@@ -92,7 +82,7 @@ static bool is_near(const struct store_backlog *backlog, uint64_t handle, uint32
 /* REQUIRES: the lock is held. */
 static void block_wait(struct store_backlog *backlog, uint64_t handle, uint32_t block)
 {
-    struct timespec until = time_after(BACKLOG_WAIT_MS);
+    struct timespec until = clock_after_us(BACKLOG_WAIT_MS * 1000ULL);
     while (is_near(backlog, handle, block)) {
         if (pthread_cond_timedwait(&backlog->progress, &backlog->lock, &until) != 0) {
             backlog->is_slow = true;
@@ -132,8 +122,7 @@ static void change_wait(struct store_backlog *backlog, uint64_t poll_ms)
         pthread_cond_wait(&backlog->wake, &backlog->lock);
         return;
     }
-    struct timespec until = time_after(poll_ms);
-    pthread_cond_timedwait(&backlog->wake, &backlog->lock, &until);
+    clock_cond_wait_ms(&backlog->wake, &backlog->lock, poll_ms);
 }
 
 bool store_backlog_take(struct store_backlog *backlog, bool idle, uint64_t pause_ms,

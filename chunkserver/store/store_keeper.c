@@ -17,9 +17,7 @@
 /* Waits for a second or until there is something to do. True when the thread is to end. */
 static bool keeper_wait(struct store *store)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += STORE_KEEPER_PERIOD_MS / 1000;
+    struct timespec until = clock_after_us(STORE_KEEPER_PERIOD_MS * 1000ULL);
     pthread_mutex_lock(&store->queue_lock);
     int timed_out = 0;
     while (!store->keeper_stopping && store->sealed_db == NULL && timed_out == 0)
@@ -74,15 +72,10 @@ static void lost_pages_watch(struct store *store)
     store_fail_index(store, GFS_ERR_IO);
 }
 
-static uint64_t now_of_ms(void)
-{
-    return clock_now_us() / 1000;
-}
-
 /* Nobody has written much for a while. */
 static bool is_quiet(struct store *store)
 {
-    uint64_t now_ms = now_of_ms();
+    uint64_t now_ms = loop_now_ms();
     uint64_t bytes = store->bytes_user;
     uint64_t passed_ms = now_ms - store->looked_ms;
     if (passed_ms < STORE_KEEPER_PERIOD_MS / 2)
@@ -98,7 +91,7 @@ static bool is_quiet(struct store *store)
 static void shared_watch(struct store *store)
 {
     uint64_t seq = store->applied_seq;
-    uint64_t from_ms = now_of_ms();
+    uint64_t from_ms = loop_now_ms();
     pthread_mutex_lock(&store->table_lock);
     size_t copies = store->table.copy_count;
     pthread_mutex_unlock(&store->table_lock);
@@ -106,7 +99,7 @@ static void shared_watch(struct store *store)
         from_ms < store->shared_next_ms)
         return;
     enum gfs_err err = store_shared_count(store);
-    uint64_t took_ms = now_of_ms() - from_ms;
+    uint64_t took_ms = loop_now_ms() - from_ms;
     store->shared_next_ms = from_ms + STORE_SHARED_PAUSE_MS + STORE_SHARED_PAUSES * took_ms;
     if (err != GFS_OK)
         return;
@@ -134,7 +127,7 @@ static bool is_replay_long(const struct store *store)
 /* False: that has to wait, or the store has failed. */
 static bool keeper_look(struct store *store)
 {
-    store->kept_ms = now_of_ms();
+    store->kept_ms = loop_now_ms();
     sealed_rest(store);
     lost_pages_watch(store);
     if (store->failed)
@@ -153,7 +146,7 @@ static bool keeper_look(struct store *store)
 
 static void keeper_glance(struct store *store)
 {
-    if (now_of_ms() - store->kept_ms >= STORE_KEEPER_PERIOD_MS)
+    if (loop_now_ms() - store->kept_ms >= STORE_KEEPER_PERIOD_MS)
         (void)keeper_look(store);
 }
 

@@ -106,11 +106,7 @@ static void change_wait(struct store *store, const struct store_queued *queued)
         pthread_cond_wait(&store->queue_wake, &store->queue_lock);
         return;
     }
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    uint64_t ns = (uint64_t)until.tv_nsec + (STORE_PLAN_LINGER_US - queued->idle_us) * 1000;
-    until.tv_sec += (time_t)(ns / 1000000000);
-    until.tv_nsec = (long)(ns % 1000000000);
+    struct timespec until = clock_after_us(STORE_PLAN_LINGER_US - queued->idle_us);
     pthread_cond_timedwait(&store->queue_wake, &store->queue_lock, &until);
 }
 

@@ -54,11 +54,6 @@ struct supervisor {
     uint64_t upgrade_limit_ms;
 };
 
-static uint64_t now_ms(void)
-{
-    return clock_now_us() / 1000;
-}
-
 static void drop_next(struct supervisor *self)
 {
     char why[CHILD_WHY_BYTES];
@@ -120,7 +115,7 @@ static void accept_upgrader(struct supervisor *self)
         close(channel);
     } else if (channel >= 0) {
         self->upgrader = channel;
-        self->upgrade_limit_ms = now_ms() + UPGRADE_LIMIT_MS;
+        self->upgrade_limit_ms = loop_now_ms() + UPGRADE_LIMIT_MS;
     }
 }
 
@@ -163,7 +158,7 @@ static void note_ready(struct supervisor *self, const char *proc_name)
     struct child *daemon = &self->daemon;
     snprintf(daemon->proc_name, sizeof(daemon->proc_name), "%.15s", proc_name);
     daemon->is_ready = true;
-    daemon->started_ms = now_ms();
+    daemon->started_ms = loop_now_ms();
     if (!self->has_served) {
         self->has_served = true;
         if (self->ready_fd >= 0 && !background_detach(self->ready_fd)) {
@@ -219,7 +214,7 @@ static void note_crash(struct supervisor *self, uint64_t lived_ms, const char *w
 {
     log_event(LOG_ERROR, "daemon_crashed", "path=\"%s\" why=\"%s\"", self->hello.mountpoint, why);
     self->crashes = lived_ms < STABLE_MS ? self->crashes + 1 : 1;
-    self->restart_ms = now_ms() + (uint64_t)(self->crashes - 1) * RESTART_STEP_MS;
+    self->restart_ms = loop_now_ms() + (uint64_t)(self->crashes - 1) * RESTART_STEP_MS;
     if (self->crashes >= CRASHES_MAX || !self->device.can_resend) {
         log_event(LOG_ERROR, "mount_failed", "path=\"%s\" why=\"%s\"", self->hello.mountpoint,
                   self->device.can_resend ? "its daemon keeps crashing"
@@ -249,7 +244,7 @@ static void watch_daemon(struct supervisor *self)
     if (!was.is_ready && self->new_program >= 0) {
         end_upgrade(self, "the new daemon failed to take over, with ", why);
     } else if (!was.has_retired) {
-        note_crash(self, was.is_ready ? now_ms() - was.started_ms : 0, why);
+        note_crash(self, was.is_ready ? loop_now_ms() - was.started_ms : 0, why);
     }
 }
 
@@ -288,7 +283,7 @@ static void replace_daemon(struct supervisor *self)
         channel_send(self->daemon.channel, CHANNEL_START, NULL, 0, STDERR_FILENO);
     } else if (device_is_gone(self->device.fd)) {
         finish(self, 0);
-    } else if (self->next.pid == 0 && now_ms() >= self->restart_ms &&
+    } else if (self->next.pid == 0 && loop_now_ms() >= self->restart_ms &&
                !start_next(self, self->program)) {
         note_crash(self, 0, strerror(errno));
     }
@@ -349,7 +344,7 @@ static void run_once(struct supervisor *self)
     }
     /* A daemon that is taking over has no limit: its predecessor could do no better. */
     bool is_taking_over = self->new_program >= 0 && self->next.pid == 0;
-    if (self->upgrader >= 0 && !is_taking_over && now_ms() >= self->upgrade_limit_ms) {
+    if (self->upgrader >= 0 && !is_taking_over && loop_now_ms() >= self->upgrade_limit_ms) {
         drop_next(self);
         end_upgrade(self, "a daemon did not answer for a minute", "");
     }

@@ -59,17 +59,6 @@ static size_t step_of(const struct audit_line *line)
     return (offsetof(struct audit_line, text) + line->text_bytes + 7) & ~(size_t)7;
 }
 
-static struct timespec in_ms(uint32_t ms)
-{
-    struct timespec at;
-
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_nsec += (long)(ms % 1000) * 1000000;
-    at.tv_sec += ms / 1000 + at.tv_nsec / 1000000000;
-    at.tv_nsec %= 1000000000;
-    return at;
-}
-
 /* ---- the thread ------------------------------------------------------------------------------ */
 
 static void tell_failure(struct audit_writer *writer, bool has_failed, int why)
@@ -156,7 +145,7 @@ static bool wait_for_lines(struct audit_writer *writer)
 
     while (writer->next.bytes == 0 && !writer->is_stopping)
         pthread_cond_wait(&writer->wake, &writer->lock);
-    until = in_ms(GATHER_MS);
+    until = clock_after_us(GATHER_MS * 1000ULL);
     while (!writer->is_hurried && !writer->is_stopping &&
            pthread_cond_timedwait(&writer->wake, &writer->lock, &until) == 0)
         continue;
@@ -299,7 +288,7 @@ void audit_writer_push(struct audit_writer *writer, const struct audit_line *lin
 
 bool audit_writer_flush(struct audit_writer *writer)
 {
-    struct timespec until = in_ms(AUDIT_FLUSH_MS);
+    struct timespec until = clock_after_us(AUDIT_FLUSH_MS * 1000ULL);
     bool is_done;
 
     pthread_mutex_lock(&writer->lock);

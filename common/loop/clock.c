@@ -36,13 +36,21 @@ void clock_cond_init(pthread_cond_t *cond)
     pthread_condattr_destroy(&attr);
 }
 
-void clock_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *lock, uint64_t wait_ms)
+struct timespec clock_after_us(uint64_t wait_us)
 {
     struct timespec until;
 
     clock_gettime(CLOCK_MONOTONIC, &until);
-    long nsec = until.tv_nsec + (long)(wait_ms % 1000) * 1000000L;
-    until.tv_sec += (time_t)(wait_ms / 1000) + nsec / 1000000000L;
+    long nsec = until.tv_nsec + (long)(wait_us % 1000000) * 1000L;
+    until.tv_sec += (time_t)(wait_us / 1000000) + nsec / 1000000000L;
     until.tv_nsec = nsec % 1000000000L;
+    return until;
+}
+
+void clock_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *lock, uint64_t wait_ms)
+{
+    struct timespec until = clock_after_us(wait_ms % 1000 * 1000);
+
+    until.tv_sec += (time_t)(wait_ms / 1000); /* in microseconds it could overflow */
     (void)pthread_cond_timedwait(cond, lock, &until);
 }

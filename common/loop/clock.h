@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <stdint.h>
+#include <time.h>
 
 /* Sleeps at least that long, signals or not. Never on a loop. */
 void clock_sleep_us(uint64_t us);
@@ -16,6 +17,8 @@ int64_t clock_wall_ms(void);
 /* Condition variables cannot use that clock. Theirs stands still during a suspend, so never pass a
  * time of clock_now_us or loop_now_ms to pthread_cond_timedwait: wait for a duration. */
 void clock_cond_init(pthread_cond_t *cond);
+/* The time on their clock, CLOCK_MONOTONIC, after that duration. */
+struct timespec clock_after_us(uint64_t wait_us);
 /* May return early. REQUIRES: cond is from clock_cond_init, and lock is held. */
 void clock_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *lock, uint64_t wait_ms);
 

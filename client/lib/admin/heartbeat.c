@@ -60,11 +60,7 @@ static uint32_t send_heartbeat(struct heartbeat *heartbeat)
 /* False: it is time to stop. */
 static bool pause_for(struct heartbeat *heartbeat, uint32_t wait_ms)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    int64_t ns = until.tv_nsec + (int64_t)wait_ms * 1000000;
-    until.tv_sec += ns / 1000000000;
-    until.tv_nsec = ns % 1000000000;
+    struct timespec until = clock_after_us(wait_ms * 1000ULL);
     return sem_clockwait(&heartbeat->stop, CLOCK_MONOTONIC, &until) != 0;
 }
 
