@@ -13,9 +13,7 @@
 #include "kv_files.h"
 #include "kv_sealed.h"
 
-/* One batch of kv_delete_range. */
-#define KV_DELETE_STEP 1000
-#define KV_TELL_S      10 /* for kv_totals_get */
+#define KV_TELL_S 10 /* for kv_totals_get */
 /* Attempts of kv_flush that let other threads write meanwhile. */
 #define KV_FLUSH_SHARED_TRIES 3
 #define KV_SHARED_CACHE_BYTES (16u << 20)
@@ -439,44 +437,6 @@ void kv_value_release(struct kv_value *value)
 struct kv_iter *kv_iter_new(struct kv *kv)
 {
     return kv_iter_make(leveldb_create_iterator(kv->db, kv->read), &kv->sealed);
-}
-
-static bool kv_key_below(const void *a, size_t a_bytes, const void *b, size_t b_bytes)
-{
-    int order = memcmp(a, b, a_bytes < b_bytes ? a_bytes : b_bytes);
-    return order < 0 || (order == 0 && a_bytes < b_bytes);
-}
-
-enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes, const void *to,
-                             size_t to_bytes)
-{
-    enum gfs_err err = GFS_OK;
-    struct kv_batch *batch = kv_batch_new();
-    struct kv_iter *iter = kv_iter_new(kv);
-    if (batch == NULL || iter == NULL) {
-        err = GFS_ERR_NO_MEMORY;
-        goto out;
-    }
-    for (kv_iter_seek(iter, from, from_bytes); kv_iter_valid(iter); kv_iter_next(iter)) {
-        size_t len;
-        const void *key = kv_iter_key(iter, &len);
-        if (!kv_key_below(key, len, to, to_bytes))
-            break;
-        kv_batch_delete(batch, key, len);
-        if (kv_batch_count(batch) < KV_DELETE_STEP)
-            continue;
-        err = kv_write(kv, batch, false);
-        if (err != GFS_OK)
-            goto out;
-        kv_batch_clear(batch);
-    }
-    err = kv_iter_err(iter);
-    if (err == GFS_OK && kv_batch_count(batch) > 0)
-        err = kv_write(kv, batch, false);
-out:
-    kv_iter_free(iter);
-    kv_batch_free(batch);
-    return err;
 }
 
 /* LevelDB removes a log only after its records are in synced tables. */

@@ -158,9 +158,6 @@ bool kv_scan_next(struct kv_scan *scan, struct kv_scan_record *ret_record);
 size_t kv_scan_some(struct kv_scan *scan, struct kv_scan_record *ret_records, size_t max);
 enum gfs_err kv_scan_err(const struct kv_scan *scan) GFS_MUST_CHECK;
 
-/* Deletes every key in [from, to), in several unsynced batches: not atomic. */
-enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes, const void *to,
-                             size_t to_bytes) GFS_MUST_CHECK;
 /* On success, every write that returned before the call is in a synced table. After a failure the
  * database needs kv_mend if kv_is_unwanted says so; otherwise it is as before. */
 enum gfs_err kv_flush(struct kv *kv) GFS_MUST_CHECK;

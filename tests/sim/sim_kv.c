@@ -326,23 +326,6 @@ enum gfs_err kv_put(struct kv *kv, const void *key, size_t key_bytes, const void
     return err;
 }
 
-enum gfs_err kv_delete_range(struct kv *kv, const void *from, size_t from_bytes, const void *to,
-                             size_t to_bytes)
-{
-    struct kv_batch *batch = kv_batch_new();
-    struct kv_iter *iter = kv_iter_new(kv);
-    enum gfs_err err;
-
-    assert(batch && iter);
-    for (kv_iter_seek(iter, from, from_bytes);
-         kv_iter_valid(iter) && sim_key_order(iter->key, to, to_bytes) < 0; kv_iter_next(iter))
-        kv_batch_delete(batch, iter->key->bytes, iter->key->len_bytes);
-    err = kv_write(kv, batch, false);
-    kv_iter_free(iter);
-    kv_batch_free(batch);
-    return err;
-}
-
 enum gfs_err kv_flush(struct kv *kv)
 {
     uint64_t number = kv->db->visible_number;

@@ -147,7 +147,12 @@ static void iterators_see_one_moment_and_pin(void **state)
     kv_iter_seek(iter, "000004", 6);
     size_t bytes;
     const void *value = kv_iter_value(iter, &bytes);
-    assert_int_equal(kv_delete_range(kv, "000002", 6, "000008", 6), GFS_OK);
+    struct kv_batch *batch = kv_batch_new();
+    for (char key[] = "000002"; key[5] < '8'; key[5]++) {
+        kv_batch_delete(batch, key, 6);
+    }
+    assert_int_equal(kv_write(kv, batch, false), GFS_OK);
+    kv_batch_free(batch);
     assert_int_equal(kv_flush(kv), GFS_OK);
     kv_compact(kv, NULL, 0, NULL, 0);
     assert_memory_equal(value, "000004", 6);
