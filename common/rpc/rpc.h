@@ -380,9 +380,6 @@ void rpc_client_set_cluster(struct rpc_client *client, const uint8_t cluster_id[
 void rpc_client_judge_masters(struct rpc_client *client);
 /* Sets limits.conn_below, for calls with is_named_by_peer. Call before the first of them. */
 void rpc_client_keep_below(struct rpc_client *client, uint32_t conn_below);
-/* cluster id the peer at addr told in its hello-ok; false: not connected. Loop thread. */
-bool rpc_client_peer_cluster(struct rpc_client *client, const char *addr,
-                             uint8_t ret_cluster_id[GFS_UUID_BYTES]);
 /* Takes back `dest` from the call to addr with that arg: no more of the reply is written there;
  * done is still called. False: no such call is in flight; it may be about to begin or end. Loop
  * thread. */

@@ -219,22 +219,6 @@ void rpc_client_keep_below(struct rpc_client *client, uint32_t conn_below)
     client->owner.limits.conn_below = conn_below;
 }
 
-bool rpc_client_peer_cluster(struct rpc_client *client, const char *addr,
-                             uint8_t ret_cluster_id[GFS_UUID_BYTES])
-{
-    const struct rpc_peer *peer;
-    bool known;
-
-    assert(loop_is_current(client->loop));
-    pthread_mutex_lock(&client->owner.lock);
-    peer = rpc_client_find(client, addr);
-    known = peer && peer->conn && peer->conn->state == RPC_CONN_OPEN;
-    if (known)
-        memcpy(ret_cluster_id, peer->conn->peer_cluster, GFS_UUID_BYTES);
-    pthread_mutex_unlock(&client->owner.lock);
-    return known;
-}
-
 bool rpc_client_detach(struct rpc_client *client, const char *addr, const void *arg)
 {
     struct rpc_peer *peer;

@@ -91,19 +91,6 @@ void rpc_client_judge_masters(struct rpc_client *client)
     client->owner.limits.judges_masters = true;
 }
 
-bool rpc_client_peer_cluster(struct rpc_client *client, const char *addr,
-                             uint8_t ret_cluster_id[GFS_UUID_BYTES])
-{
-    struct sim_peer *peer = find_peer(client, addr);
-
-    assert(loop_is_current(client->loop));
-    if (!peer || !peer->conn || peer->conn->state != SIM_CONN_OPEN) {
-        return false;
-    }
-    memcpy(ret_cluster_id, peer->conn->with.cluster_id, GFS_UUID_BYTES);
-    return true;
-}
-
 bool rpc_client_detach(struct rpc_client *client, const char *addr, const void *arg)
 {
     struct sim_peer *peer = find_peer(client, addr);

@@ -400,40 +400,6 @@ static void a_reply_whose_memory_is_wanted_back_goes_nowhere(void **state)
     assert_false(want_back(&result));
 }
 
-struct ask {
-    struct loop_task task;
-    sem_t done;
-    bool known;
-    uint8_t cluster_id[GFS_UUID_BYTES];
-};
-
-static void on_ask(struct loop_task *task)
-{
-    struct ask *ask = (struct ask *)task;
-
-    ask->known = rpc_client_peer_cluster(t.client, rpc_server_addr(t.server), ask->cluster_id);
-    sem_post(&ask->done);
-}
-
-static void a_client_learns_the_cluster(void **state)
-{
-    struct rpc_call_args args = ping_args();
-    struct ask ask = {.task = {.fn = on_ask}};
-    struct result result;
-
-    sem_init(&ask.done, 0, 0);
-    start_server("127.0.0.1:0", NULL);
-    start_client(&client_identity, NULL);
-    loop_post(t.client_loop, &ask.task);
-    sem_wait(&ask.done);
-    assert_false(ask.known);
-    assert_int_equal(call(&result, &args), GFS_OK);
-    loop_post(t.client_loop, &ask.task);
-    sem_wait(&ask.done);
-    assert_true(ask.known);
-    assert_memory_equal(ask.cluster_id, server_identity.cluster_id, GFS_UUID_BYTES);
-}
-
 static void an_address_in_use_or_absurd_is_an_error(void **state)
 {
     struct rpc_events events = {.on_request = on_request};
@@ -469,7 +435,6 @@ int main(void)
         RPC_TEST(freeing_the_client_ends_every_call),
         RPC_TEST(freeing_the_server_with_requests_held_is_fine),
         RPC_TEST(another_cluster_is_refused_and_told_so),
-        RPC_TEST(a_client_learns_the_cluster),
         RPC_TEST(an_address_in_use_or_absurd_is_an_error),
     };
 
