@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "escape.h"
+
 /* A line of mountinfo. The fields point into it. */
 struct cgroup_mount {
     char *root; /* the cgroup that is mounted */
@@ -45,21 +47,6 @@ void cgroup_read_numbers(const char *dir, const char *name, long long ret_number
     ret_numbers[1] = strtoll(rest, NULL, 10);
 }
 
-/* The kernel writes blanks and backslashes in paths as \ooo. */
-static void unescape(char *text)
-{
-    char *to = text;
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
-            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
-            at += 3;
-        } else {
-            *to++ = *at;
-        }
-    }
-    *to = '\0';
-}
-
 /* ID PARENT DEVICE ROOT POINT OPTIONS [TAG ...] - TYPE SOURCE OPTIONS */
 static bool mount_parse(char *line, struct cgroup_mount *ret_mount)
 {
@@ -80,8 +67,8 @@ static bool mount_parse(char *line, struct cgroup_mount *ret_mount)
     if (ret_mount->point == NULL || ret_mount->options == NULL) {
         return false;
     }
-    unescape(ret_mount->root);
-    unescape(ret_mount->point);
+    escape_decode_octal(ret_mount->root);
+    escape_decode_octal(ret_mount->point);
     return true;
 }
 

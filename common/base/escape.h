@@ -24,4 +24,8 @@ bool escape_is_needed(const char *text);
  * bytes at `at` if it is unsafe, else -1. */
 int32_t escape_unsafe_code(const unsigned char *at, size_t len);
 
+/* In mountinfo, the kernel writes white space and backslashes as three octal digits. Decodes them
+ * in place, and returns text. */
+char *escape_decode_octal(char *text);
+
 #endif

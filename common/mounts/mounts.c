@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
+#include "common/base/base.h"
+
 /* The fields of a line in /proc/self/mountinfo; see proc(5). */
 struct line {
     char *device; /* MAJOR:MINOR */
@@ -13,22 +15,6 @@ struct line {
     char *type;
     char *source;
 };
-
-/* The kernel writes white space and backslashes as three octal digits. */
-static char *unescape(char *text)
-{
-    char *to = text;
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
-            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
-            at += 3;
-        } else {
-            *to++ = *at;
-        }
-    }
-    *to = '\0';
-    return text;
-}
 
 static bool parse_line(char *text, struct line *ret_line)
 {
@@ -54,7 +40,7 @@ static bool to_entry(const struct line *line, struct mounts_entry *ret_entry)
         strncmp(line->source, "gfs://", strlen("gfs://")) != 0) {
         return false;
     }
-    const char *source = unescape(line->source), *root = unescape(line->root);
+    const char *source = escape_decode_octal(line->source), *root = escape_decode_octal(line->root);
     bool needs_no_slash = root[1] == '\0' || source[strlen(source) - 1] == '/';
     return snprintf(ret_entry->point, PATH_MAX, "%s", line->point) < PATH_MAX &&
            snprintf(ret_entry->url, sizeof(ret_entry->url), "%s%s", source,
@@ -82,7 +68,7 @@ static bool search(const char *path, const char *device, struct mounts_entry *re
         if (!parse_line(text, &line) || (device != NULL && strcmp(line.device, device) != 0)) {
             continue;
         }
-        unescape(line.point);
+        escape_decode_octal(line.point);
         if (path == NULL) {
             found = found || to_entry(&line, ret_entry);
         } else if (mounts_is_within(path, line.point) && strlen(line.point) >= longest) {
