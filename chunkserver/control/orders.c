@@ -15,9 +15,7 @@
 /* A change of one chunk that the store makes durable. */
 struct order {
     struct store_mutation mutation;
-    enum gfs_err err;
-    struct loop_task task;
-    struct chunkserver *cs;
+    struct cs_step step;
     struct rpc_request *request; /* of a SET_VERSION */
     struct delete_run *run;      /* of a DELETE_CHUNKS */
 };
@@ -36,33 +34,24 @@ struct delete_run {
 
 static struct order *order_of(struct loop_task *task)
 {
-    return container_of(task, struct order, task);
-}
-
-/* Committer thread. */
-static void order_done(struct store_mutation *mutation, enum gfs_err err)
-{
-    struct order *order = mutation->arg;
-
-    order->err = err;
-    loop_post(order->cs->control.loop, &order->task);
+    return container_of(task, struct order, step.task);
 }
 
 static void set_version_done(struct loop_task *task)
 {
     struct order *order = order_of(task);
 
-    if (order->err == GFS_OK) {
+    if (order->step.err == GFS_OK) {
         Gfs__SetVersionReply reply = GFS__SET_VERSION_REPLY__INIT;
 
         reply.length = order->mutation.result.length_bytes;
         reply.serial = order->mutation.result.serial;
         reply.corrupt = order->mutation.result.corrupt;
         reply.incoming = order->mutation.result.incoming;
-        cs_chunk_changed(order->cs, order->mutation.handle);
-        cs_reply(order->cs, order->request, &reply.base, NULL);
+        cs_chunk_changed(order->step.cs, order->mutation.handle);
+        cs_reply(order->step.cs, order->request, &reply.base, NULL);
     } else {
-        cs_reply_error(order->cs, order->request, order->err, NULL);
+        cs_reply_error(order->step.cs, order->request, order->step.err, NULL);
     }
     free(order);
 }
@@ -85,16 +74,14 @@ static enum gfs_err set_version_check(struct chunkserver *cs, const Gfs__SetVers
     return GFS_OK;
 }
 
-static struct order *set_version_make(struct chunkserver *cs, struct rpc_request *request,
+static struct order *set_version_make(struct rpc_request *request,
                                       const Gfs__SetVersionRequest *msg, bool join)
 {
     struct order *order = calloc(1, sizeof *order);
 
     if (!order)
         return NULL;
-    order->cs = cs;
     order->request = request;
-    order->task.fn = set_version_done;
     order->mutation.op = STORE_OP_SET_VERSION;
     order->mutation.handle = msg->handle;
     order->mutation.version = msg->version;
@@ -103,8 +90,6 @@ static struct order *set_version_make(struct chunkserver *cs, struct rpc_request
     order->mutation.join = join;
     order->mutation.truncate = msg->truncate;
     order->mutation.length_bytes = msg->length;
-    order->mutation.done = order_done;
-    order->mutation.arg = order;
     return order;
 }
 
@@ -119,8 +104,9 @@ void set_version_serve(struct chunkserver *cs, struct rpc_request *take_request)
 
     if (err == GFS_OK) {
         cs_mark_take(cs, msg->mark);
-        order = set_version_make(cs, take_request, msg, join);
-        err = order ? store_submit(cs->store, &order->mutation) : GFS_ERR_NO_MEMORY;
+        order = set_version_make(take_request, msg, join);
+        err = order ? cs_step_submit(cs, &order->step, &order->mutation, set_version_done)
+                    : GFS_ERR_NO_MEMORY;
     }
     if (err != GFS_OK) {
         free(order);
@@ -147,6 +133,8 @@ static void delete_run_end(struct delete_run *run)
     free(run);
 }
 
+static void delete_done(struct loop_task *task);
+
 /* Submits the next delete, if any, in this slot. */
 static void delete_next(struct delete_run *run, struct order *order)
 {
@@ -164,9 +152,7 @@ static void delete_next(struct delete_run *run, struct order *order)
         order->mutation.op = STORE_OP_DELETE;
         order->mutation.handle = handle;
         order->mutation.version = version; /* a higher one may be in the store's queue */
-        order->mutation.done = order_done;
-        order->mutation.arg = order;
-        err = store_submit(cs->store, &order->mutation);
+        err = cs_step_submit(cs, &order->step, &order->mutation, delete_done);
         if (err != GFS_OK) {
             run->err = err;
             return;
@@ -184,10 +170,10 @@ static void delete_done(struct loop_task *task)
     struct delete_run *run = order->run;
 
     run->in_flight--;
-    if (order->err == GFS_OK)
+    if (order->step.err == GFS_OK)
         cs_chunk_changed(run->cs, order->mutation.handle);
-    else if (order->err != GFS_ERR_NO_CHUNK && order->err != GFS_ERR_STALE_VERSION)
-        run->err = order->err;
+    else if (order->step.err != GFS_ERR_NO_CHUNK && order->step.err != GFS_ERR_STALE_VERSION)
+        run->err = order->step.err;
     delete_next(run, order);
     cs_mutations_drain(run->cs);
     if (run->in_flight == 0)
@@ -210,9 +196,7 @@ void delete_chunks_serve(struct chunkserver *cs, struct rpc_request *take_reques
     run->versions = msg->versions;
     run->count = msg->n_handles;
     for (size_t i = 0; i < ORDERS_DELETES_AT_ONCE; i++) {
-        run->orders[i].cs = cs;
         run->orders[i].run = run;
-        run->orders[i].task.fn = delete_done;
         delete_next(run, &run->orders[i]);
     }
     cs_mutations_drain(cs);

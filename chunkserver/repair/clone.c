@@ -51,13 +51,12 @@ struct cs_clone {
 
 struct clone {
     struct storepool_job job; /* first */
-    struct loop_task task;
+    struct cs_step step;
     struct store_mutation mutation;
     struct pull pull;
     struct chunkserver *cs;
     struct rpc_request *request;
     struct clone_place *place;
-    enum gfs_err err;
     uint64_t end_ms; /* of this slice */
     uint32_t range_blocks;
 };
@@ -220,12 +219,12 @@ static void job_dropped(struct storepool_job *job)
 
 static void proved(struct loop_task *task)
 {
-    struct clone *clone = container_of(task, struct clone, task);
+    struct clone *clone = container_of(task, struct clone, step.task);
     const struct pull *pull = &clone->pull;
     uint64_t total = ((uint64_t)pull->length_bytes + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT;
 
-    if (clone->err != GFS_OK) {
-        clone_fail(clone, clone->err, "the copy cannot be read back");
+    if (clone->step.err != GFS_OK) {
+        clone_fail(clone, clone->step.err, "the copy cannot be read back");
         return;
     }
     clone->place->block = pull->block;
@@ -243,11 +242,10 @@ static void prove(struct storepool_job *job)
     const struct pull *pull = &clone->pull;
     struct store_digest digest = {0};
 
-    clone->err = store_digest(clone->cs->store, pull->handle, 0, pull->first_block,
-                              pull->block - pull->first_block, true, &digest);
+    enum gfs_err err = store_digest(clone->cs->store, pull->handle, 0, pull->first_block,
+                                    pull->block - pull->first_block, true, &digest);
     free(digest.crcs);
-    clone->task.fn = proved;
-    loop_post(clone->cs->control.loop, &clone->task);
+    cs_step_end(clone->cs, &clone->step, err, proved);
 }
 
 static void on_storage_thread(struct clone *clone, void (*fn)(struct storepool_job *job))
@@ -267,21 +265,21 @@ static void pulled(struct pull *pull, enum gfs_err err)
 {
     struct clone *clone = container_of(pull, struct clone, pull);
 
-    clone->err = GFS_OK;
+    clone->step.err = GFS_OK;
     if (err != GFS_OK)
         clone_fail(clone, err, "in transit from the source");
     else if (pull->block > pull->first_block)
         on_storage_thread(clone, prove);
     else
-        proved(&clone->task);
+        proved(&clone->step.task);
 }
 
 static void compared(struct loop_task *task)
 {
-    struct clone *clone = container_of(task, struct clone, task);
+    struct clone *clone = container_of(task, struct clone, step.task);
 
-    if (clone->err != GFS_OK)
-        clone_fail(clone, clone->err, NULL);
+    if (clone->step.err != GFS_OK)
+        clone_fail(clone, clone->step.err, NULL);
     else
         pull_run(&clone->pull);
 }
@@ -291,9 +289,7 @@ static void compare(struct storepool_job *job)
 {
     struct clone *clone = (struct clone *)job;
 
-    clone->err = pull_compare(&clone->pull);
-    clone->task.fn = compared;
-    loop_post(clone->cs->control.loop, &clone->task);
+    cs_step_end(clone->cs, &clone->step, pull_compare(&clone->pull), compared);
 }
 
 static enum gfs_err range_take(struct clone *clone, const struct rpc_answer *answer)
@@ -343,16 +339,6 @@ static void range_ask(struct clone *clone)
 
 static void received(struct loop_task *task);
 
-/* Committer thread. */
-static void receive_done(struct store_mutation *mutation, enum gfs_err err)
-{
-    struct clone *clone = mutation->arg;
-
-    clone->err = err;
-    clone->task.fn = received;
-    loop_post(clone->cs->control.loop, &clone->task);
-}
-
 static void receive(struct clone *clone, uint64_t relative)
 {
     struct store_mutation *mutation = &clone->mutation;
@@ -364,24 +350,22 @@ static void receive(struct clone *clone, uint64_t relative)
     mutation->version = clone->pull.version;
     mutation->source = relative;
     mutation->family = request_of(clone)->family;
-    mutation->done = receive_done;
-    mutation->arg = clone;
-    err = store_submit(clone->cs->store, mutation);
+    err = cs_step_submit(clone->cs, &clone->step, mutation, received);
     if (err != GFS_OK)
         clone_fail(clone, err, NULL);
 }
 
 static void received(struct loop_task *task)
 {
-    struct clone *clone = container_of(task, struct clone, task);
+    struct clone *clone = container_of(task, struct clone, step.task);
 
     cs_chunk_changed(clone->cs, clone->pull.handle);
-    if (clone->err == GFS_OK)
+    if (clone->step.err == GFS_OK)
         range_ask(clone);
-    else if (clone->mutation.source != 0 && clone->err != GFS_ERR_IO)
+    else if (clone->mutation.source != 0 && clone->step.err != GFS_ERR_IO)
         receive(clone, 0); /* the relative is gone, or is too much for one copy */
     else
-        clone_fail(clone, clone->err, NULL);
+        clone_fail(clone, clone->step.err, NULL);
 }
 
 static void clone_begin(struct clone *clone)

@@ -7,37 +7,25 @@
 
 struct copy {
     struct store_mutation mutation;
-    struct loop_task task;
-    struct chunkserver *cs;
+    struct cs_step step;
     struct rpc_request *request;
-    enum gfs_err err;
 };
 
 static void copy_end(struct loop_task *task)
 {
-    struct copy *copy = container_of(task, struct copy, task);
+    struct copy *copy = container_of(task, struct copy, step.task);
 
-    if (copy->err == GFS_OK) {
+    if (copy->step.err == GFS_OK) {
         Gfs__CopyChunkReply reply = GFS__COPY_CHUNK_REPLY__INIT;
 
         reply.length = copy->mutation.result.length_bytes;
         reply.serial = copy->mutation.result.serial;
-        cs_chunk_changed(copy->cs, copy->mutation.handle);
-        cs_reply(copy->cs, copy->request, &reply.base, NULL);
+        cs_chunk_changed(copy->step.cs, copy->mutation.handle);
+        cs_reply(copy->step.cs, copy->request, &reply.base, NULL);
     } else {
-        cs_reply_error(copy->cs, copy->request, copy->err, NULL);
+        cs_reply_error(copy->step.cs, copy->request, copy->step.err, NULL);
     }
     free(copy);
-}
-
-/* Committer thread. */
-static void copy_done(struct store_mutation *mutation, enum gfs_err err)
-{
-    struct copy *copy = mutation->arg;
-
-    copy->err = err;
-    copy->task.fn = copy_end;
-    loop_post(copy->cs->control.loop, &copy->task);
 }
 
 void copy_serve(struct chunkserver *cs, struct rpc_request *take_request)
@@ -61,16 +49,13 @@ void copy_serve(struct chunkserver *cs, struct rpc_request *take_request)
         cs_reply_error(cs, take_request, GFS_ERR_NO_MEMORY, NULL);
         return;
     }
-    copy->cs = cs;
     copy->request = take_request;
     copy->mutation.op = STORE_OP_COPY;
     copy->mutation.handle = msg->to_handle;
     copy->mutation.version = msg->to_version;
     copy->mutation.source = msg->handle;
     copy->mutation.from_version = msg->version;
-    copy->mutation.done = copy_done;
-    copy->mutation.arg = copy;
-    err = store_submit(cs->store, &copy->mutation);
+    err = cs_step_submit(cs, &copy->step, &copy->mutation, copy_end);
     if (err != GFS_OK) {
         free(copy);
         cs_reply_error(cs, take_request, err, NULL);

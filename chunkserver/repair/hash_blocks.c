@@ -12,13 +12,12 @@
 
 struct hash_job {
     struct storepool_job job; /* first */
-    struct loop_task task;
+    struct cs_step step;
     struct chunkserver *cs;
     struct rpc_request *request;
     struct store_chunk before;
     bool was_settled;
     struct store_digest digest;
-    enum gfs_err err;
 };
 
 static const Gfs__HashBlocksRequest *request_of(const struct hash_job *job)
@@ -47,17 +46,17 @@ static bool has_changed(const struct hash_job *job)
 
 static void hashed(struct loop_task *task)
 {
-    struct hash_job *job = container_of(task, struct hash_job, task);
+    struct hash_job *job = container_of(task, struct hash_job, step.task);
     const Gfs__HashBlocksRequest *msg = request_of(job);
     Gfs__HashBlocksReply reply = GFS__HASH_BLOCKS_REPLY__INIT;
 
-    if (job->err == GFS_ERR_CORRUPT) {
+    if (job->step.err == GFS_ERR_CORRUPT) {
         cs_chunk_bad(job->cs, msg->handle);
     }
-    if (job->err == GFS_OK && job->digest.chunk.length_bytes < msg->end) {
-        job->err = GFS_ERR_SHORT;
+    if (job->step.err == GFS_OK && job->digest.chunk.length_bytes < msg->end) {
+        job->step.err = GFS_ERR_SHORT;
     }
-    if (job->err == GFS_OK) {
+    if (job->step.err == GFS_OK) {
         reply.sha256s.data = job->digest.sha256s;
         reply.sha256s.len = (size_t)job->digest.count * AUTH_SHA256_BYTES;
         reply.serial = job->before.serial;
@@ -65,7 +64,7 @@ static void hashed(struct loop_task *task)
         reply.pause_ms = msg->background ? scrub_run_charge(job->cs, range_bytes(msg)) : 0;
         cs_reply(job->cs, job->request, &reply.base, NULL);
     } else {
-        cs_reply_error(job->cs, job->request, job->err, NULL);
+        cs_reply_error(job->cs, job->request, job->step.err, NULL);
     }
     free(job->digest.crcs);
     free(job);
@@ -73,9 +72,7 @@ static void hashed(struct loop_task *task)
 
 static void hash_end(struct hash_job *job, enum gfs_err err)
 {
-    job->err = err;
-    job->task.fn = hashed;
-    loop_post(job->cs->control.loop, &job->task);
+    cs_step_end(job->cs, &job->step, err, hashed);
 }
 
 static void hash_dropped(struct storepool_job *base)

@@ -70,24 +70,14 @@ static void pull_step(struct pull *pull);
 
 static void run_stored(struct loop_task *task)
 {
-    struct pull *pull = container_of(task, struct pull, task);
+    struct pull *pull = container_of(task, struct pull, step.task);
 
     buf_unref(pull->data);
     pull->data = NULL;
-    if (pull->err != GFS_OK)
-        pull->done(pull, pull->err);
+    if (pull->step.err != GFS_OK)
+        pull->done(pull, pull->step.err);
     else
         pull_step(pull);
-}
-
-/* Committer thread. */
-static void run_done(struct store_mutation *mutation, enum gfs_err err)
-{
-    struct pull *pull = mutation->arg;
-
-    pull->err = err;
-    pull->task.fn = run_stored;
-    loop_post(pull->cs->control.loop, &pull->task);
 }
 
 static enum gfs_err run_store(struct pull *pull)
@@ -103,12 +93,10 @@ static enum gfs_err run_store(struct pull *pull)
     mutation->piece_count = pull->run_blocks;
     for (uint32_t i = 0; i < pull->run_blocks; i++)
         mutation->length_bytes += pull->pieces[i].length_bytes;
-    mutation->done = run_done;
-    mutation->arg = pull;
     pull->fetched += pull->run_blocks;
     pull->fetched_bytes += mutation->length_bytes;
     pull->block += pull->run_blocks;
-    return store_submit(pull->cs->store, mutation);
+    return cs_step_submit(pull->cs, &pull->step, mutation, run_stored);
 }
 
 /* ---- what the source sends ---- */
@@ -194,7 +182,7 @@ static void hashes_arrived(struct pull *pull)
     if (--pull->hashes.pending > 0) {
         return;
     }
-    enum gfs_err err = pull->err != GFS_OK ? pull->err : pull->hashes.source_err;
+    enum gfs_err err = pull->step.err != GFS_OK ? pull->step.err : pull->hashes.source_err;
     if (err != GFS_OK) {
         pull->done(pull, err);
         return;
@@ -204,14 +192,7 @@ static void hashes_arrived(struct pull *pull)
 
 static void ours_hashed(struct loop_task *task)
 {
-    hashes_arrived(container_of(task, struct pull, task));
-}
-
-static void ours_hash_end(struct pull *pull, enum gfs_err err)
-{
-    pull->err = err;
-    pull->task.fn = ours_hashed;
-    loop_post(pull->cs->control.loop, &pull->task);
+    hashes_arrived(container_of(task, struct pull, step.task));
 }
 
 /* Storage thread. */
@@ -222,13 +203,16 @@ static void ours_hash(struct storepool_job *job)
                                              .first_block = pull->hashes.first_block,
                                              .count = pull->hashes.count,
                                              .sha256 = true};
+    enum gfs_err err = store_digest_by(pull->cs->store, &query, &pull->hashes.ours);
 
-    ours_hash_end(pull, store_digest_by(pull->cs->store, &query, &pull->hashes.ours));
+    cs_step_end(pull->cs, &pull->step, err, ours_hashed);
 }
 
 static void ours_hash_dropped(struct storepool_job *job)
 {
-    ours_hash_end(container_of(job, struct pull, hashes), GFS_ERR_IO);
+    struct pull *pull = container_of(job, struct pull, hashes);
+
+    cs_step_end(pull->cs, &pull->step, GFS_ERR_IO, ours_hashed);
 }
 
 static enum gfs_err source_hashes_take(struct pull *pull, const Gfs__DigestReply *reply)

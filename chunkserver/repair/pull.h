@@ -68,8 +68,7 @@ struct pull {
     struct buf *data;
     struct store_piece pieces[PULL_RUN_BLOCKS];
     struct store_mutation mutation;
-    struct loop_task task;
-    enum gfs_err err;
+    struct cs_step step;
 };
 
 /* Takes the source's digest of up to `count` blocks (0: all) from first_block, replacing the

@@ -29,12 +29,11 @@
 
 struct sync {
     struct storepool_job job; /* first */
-    struct loop_task task;
+    struct cs_step step;
     struct store_mutation mutation;
     struct pull pull;
     struct chunkserver *cs;
     struct rpc_request *request;
-    enum gfs_err err; /* of the job or the mutation */
 
     uint64_t serial;             /* the source's */
     struct store_append *window; /* to be taken over */
@@ -76,24 +75,14 @@ static void sync_end(struct sync *take_sync, enum gfs_err err)
 
 static void mutation_end(struct loop_task *task)
 {
-    struct sync *sync = container_of(task, struct sync, task);
+    struct sync *sync = container_of(task, struct sync, step.task);
 
-    if (sync->err != GFS_OK)
-        sync_end(sync, sync->err);
+    if (sync->step.err != GFS_OK)
+        sync_end(sync, sync->step.err);
     else if (sync->mutation.op == STORE_OP_ADOPT)
         sync_end(sync, GFS_OK);
     else
         sync_step(sync);
-}
-
-/* Committer thread. */
-static void mutation_done(struct store_mutation *mutation, enum gfs_err err)
-{
-    struct sync *sync = mutation->arg;
-
-    sync->err = err;
-    sync->task.fn = mutation_end;
-    loop_post(sync->cs->control.loop, &sync->task);
 }
 
 static void sync_submit(struct sync *sync, enum store_op op)
@@ -104,9 +93,7 @@ static void sync_submit(struct sync *sync, enum store_op op)
     mutation->op = op;
     mutation->handle = request_of(sync)->handle;
     mutation->version = request_of(sync)->version;
-    mutation->done = mutation_done;
-    mutation->arg = sync;
-    err = store_submit(sync->cs->store, mutation);
+    err = cs_step_submit(sync->cs, &sync->step, mutation, mutation_end);
     if (err != GFS_OK)
         sync_end(sync, err);
 }
@@ -159,23 +146,24 @@ static void pulled(struct pull *pull, enum gfs_err err)
 
 static void compared(struct loop_task *task)
 {
-    struct sync *sync = container_of(task, struct sync, task);
+    struct sync *sync = container_of(task, struct sync, step.task);
     struct chunkserver *cs = sync->cs;
     const struct mutation_have have = {.exists = true,
                                        .version = sync->pull.ours.chunk.version,
                                        .length_bytes = sync->pull.ours.chunk.length_bytes,
                                        .serial = sync->pull.ours.chunk.serial};
 
-    if (sync->err == GFS_OK && have.version != request_of(sync)->version)
-        sync->err = GFS_ERR_STALE_VERSION;
-    if (sync->err == GFS_OK)
-        sync->err = mutation_mixed(cs->mutations, request_of(sync)->handle, &have, loop_now_ms());
+    if (sync->step.err == GFS_OK && have.version != request_of(sync)->version)
+        sync->step.err = GFS_ERR_STALE_VERSION;
+    if (sync->step.err == GFS_OK)
+        sync->step.err =
+            mutation_mixed(cs->mutations, request_of(sync)->handle, &have, loop_now_ms());
     cs_unsettled_note(cs);
     if (sync->pull.ours.chunk.incoming) {
         sync->pull.current = sync->current;
     }
-    if (sync->err != GFS_OK)
-        sync_end(sync, sync->err);
+    if (sync->step.err != GFS_OK)
+        sync_end(sync, sync->step.err);
     else
         pull_run(&sync->pull);
 }
@@ -229,12 +217,11 @@ static enum gfs_err window_unknow(struct sync *sync)
 static void compare(struct storepool_job *job)
 {
     struct sync *sync = (struct sync *)job;
+    enum gfs_err err = pull_compare(&sync->pull);
 
-    sync->err = pull_compare(&sync->pull);
-    if (sync->err == GFS_OK)
-        sync->err = window_unknow(sync);
-    sync->task.fn = compared;
-    loop_post(sync->cs->control.loop, &sync->task);
+    if (err == GFS_OK)
+        err = window_unknow(sync);
+    cs_step_end(sync->cs, &sync->step, err, compared);
 }
 
 static enum gfs_err window_take(struct sync *sync, const struct buf *payload)

@@ -6,8 +6,37 @@
 #include "build.pb-c.h"
 #include "chunk.pb-c.h"
 #include "chunkserver/mutation/mutation.h"
+#include "chunkserver/store/store.h"
 #include "control.pb-c.h"
 #include "rpc.pb-c.h"
+
+/* ---- steps on other threads ---- */
+
+void cs_step_end(struct chunkserver *cs, struct cs_step *step, enum gfs_err err,
+                 void (*next)(struct loop_task *task))
+{
+    step->err = err;
+    step->task.fn = next;
+    loop_post(cs->control.loop, &step->task);
+}
+
+/* Committer thread. */
+static void step_stored(struct store_mutation *mutation, enum gfs_err err)
+{
+    struct cs_step *step = mutation->arg;
+
+    cs_step_end(step->cs, step, err, step->task.fn);
+}
+
+enum gfs_err cs_step_submit(struct chunkserver *cs, struct cs_step *step,
+                            struct store_mutation *mutation, void (*next)(struct loop_task *task))
+{
+    step->cs = cs;
+    step->task.fn = next;
+    mutation->done = step_stored;
+    mutation->arg = step;
+    return store_submit(cs->store, mutation);
+}
 
 /* ---- replies ---- */
 

@@ -256,6 +256,24 @@ struct cs_part {
 
 #define CS_HANDLERS(table) .handlers = (table), .handler_count = sizeof(table) / sizeof((table)[0])
 
+struct store_mutation;
+
+/* A step of a request that ends on a storage thread or on the committer. Its task then runs on the
+ * control thread. */
+struct cs_step {
+    struct loop_task task;
+    struct chunkserver *cs; /* set by cs_step_submit */
+    enum gfs_err err;       /* the step's result */
+};
+
+/* Any thread: posts `next` to the control thread. */
+void cs_step_end(struct chunkserver *cs, struct cs_step *step, enum gfs_err err,
+                 void (*next)(struct loop_task *task));
+/* store_submit for a mutation whose end is that of the step. On failure `next` is not called. */
+enum gfs_err cs_step_submit(struct chunkserver *cs, struct cs_step *step,
+                            struct store_mutation *mutation,
+                            void (*next)(struct loop_task *task)) GFS_MUST_CHECK;
+
 /* Every request ends in one of these. */
 void cs_reply(struct chunkserver *cs, struct rpc_request *take_request,
               const ProtobufCMessage *reply, const struct rpc_payload *payload);
