@@ -100,8 +100,7 @@ static enum gfs_err send_add(struct gfs *fs, Gfs__AccessKeyAddRequest msg,
         make_access_key(access_key);
         msg.access_key = access_key;
     }
-    fs_make_id(fs, id);
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     return call_for_key(fs, is_newer ? GFS_MSG_ACCESS_KEY_CREATE : GFS_MSG_ACCESS_KEY_ADD,
                         &msg.base, ret_key);
 }
@@ -158,10 +157,9 @@ enum gfs_err gfs_s3_key_remove(struct gfs *fs, const char *admin_key, const char
     const struct call call = {.type = GFS_MSG_ACCESS_KEY_DELETE,
                               .msg = &msg.base,
                               .what = "access key"};
-    fs_make_id(fs, id);
     msg.access_key = (char *)access_key;
     msg.admin_key = or_empty(admin_key);
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     return newer_call(fs, &call, NEWER_FEATURE);
 }
 
@@ -272,9 +270,8 @@ enum gfs_err gfs_access_key_remove(struct gfs *fs, const char *access_key_or_use
     const struct call call = {.type = GFS_MSG_ACCESS_KEY_REMOVE,
                               .msg = &msg.base,
                               .what = "access key"};
-    fs_make_id(fs, id);
     msg.name = (char *)access_key_or_user;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     return newer_call(fs, &call, FEATURE);
 }
 

@@ -90,11 +90,8 @@ static enum gfs_err masters_change(struct gfs *fs, enum masters_change change, c
         if (msg.id == 0 || *end != '\0')
             return failure_set(GFS_ERR_INVAL, "masters: %s is neither HOST:PORT nor an id", master);
     }
-    struct call call = {.type = GFS_MSG_MASTERS_CHANGE,
-                        .msg = &msg.base,
-                        .what = "masters",
-                        .path = master};
-    enum gfs_err err = call_master(fs, &call);
+    enum gfs_err err =
+        reply_ask(fs, GFS_MSG_MASTERS_CHANGE, &msg.base, "masters", master, NULL, NULL);
     if (err == GFS_ERR_NOT_FOUND)
         return failure_set(err, "masters: the group has no master %s", master);
     if (err == GFS_ERR_TIMEOUT && change == MASTERS_ADD)

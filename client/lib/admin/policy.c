@@ -105,13 +105,12 @@ static enum gfs_err policy_set(struct gfs *fs, const char *admin_key, const char
         err = policy_fill(path, changes, count, items, list);
     if (err == GFS_OK) {
         uint8_t id[FS_ID_BYTES];
-        fs_make_id(fs, id);
         Gfs__PolicySetRequest msg = GFS__POLICY_SET_REQUEST__INIT;
         msg.path = call_bytes(path);
         msg.changes = list;
         msg.n_changes = count;
         msg.force = force;
-        msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+        msg.op_id = fs_make_id(fs, id);
         struct call call = {.type = GFS_MSG_POLICY_SET,
                             .msg = &msg.base,
                             .what = "set policy of",

@@ -217,6 +217,11 @@ static enum gfs_err block_allocate(struct block *block)
 
 #include "replies.tbl"
 
+void reply_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_replica)
+{
+    copy_replica(NULL, from, ret_replica); /* the row allocates nothing */
+}
+
 enum gfs_err reply_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                        const char *what, const char *path, call_take_fn *take, void *arg)
 {

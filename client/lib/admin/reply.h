@@ -39,6 +39,7 @@ struct reply_trash_page {
 
 /* "" when it is no id. */
 void servers_id_text(const ProtobufCBinaryData *id, char ret_text[37]);
+void reply_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_replica);
 
 /* call_master for a request that needs only these fields of struct call. */
 enum gfs_err reply_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,

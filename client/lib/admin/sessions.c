@@ -41,8 +41,7 @@ enum gfs_err gfs_evict(struct gfs *fs, uint64_t session)
     uint8_t id[GFS_UUID_BYTES];
     Gfs__EvictRequest msg = GFS__EVICT_REQUEST__INIT;
     const struct call call = {.type = GFS_MSG_EVICT, .msg = &msg.base, .what = "evict"};
-    fs_make_id(fs, id);
     msg.session = session;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     return newer_call(fs, &call, FEATURE);
 }

@@ -15,12 +15,11 @@ enum gfs_err gfs_rate_limit_set(struct gfs *fs, enum gfs_tenant_kind kind, const
                               .msg = &msg.base,
                               .what = "rate limit",
                               .path = name};
-    fs_make_id(fs, id);
     msg.kind = kind;
     msg.name = (char *)name;
     msg.requests_per_s = requests_per_s;
     msg.bytes_per_s = bytes_per_s;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     return newer_call(fs, &call, "rate limits");
 }
 

@@ -45,13 +45,12 @@ static enum gfs_err undelete(struct gfs *fs, const struct context *context, cons
     if (err != GFS_OK)
         return err;
     uint8_t id[FS_ID_BYTES];
-    fs_make_id(fs, id);
     Gfs__UndeleteRequest msg = GFS__UNDELETE_REQUEST__INIT;
     msg.path = call_bytes(path);
     if (to != NULL)
         msg.to = call_bytes(to);
     msg.recursive = recursive;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     msg.context = context_msg(context);
     struct gfs_attr attr;
     struct call call = {.type = GFS_MSG_UNDELETE,

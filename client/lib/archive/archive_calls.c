@@ -18,10 +18,9 @@ enum gfs_err archive_call_snapshot(struct gfs *fs, const char *path, uint64_t *r
     if (err != GFS_OK) {
         return err;
     }
-    fs_make_id(fs, id);
     Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
     msg.from = call_bytes(path);
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     msg.context = &context;
     const struct call call = {.type = GFS_MSG_ARCHIVE_SNAPSHOT,
                               .msg = &msg.base,
@@ -48,7 +47,6 @@ enum gfs_err archive_call_set(struct gfs *fs, const char *path, uint64_t inode,
                               const Gfs__ArchiveAttrs *attrs)
 {
     uint8_t id[FS_ID_BYTES];
-    fs_make_id(fs, id);
     Gfs__Context context = GFS__CONTEXT__INIT;
     /* Only to tighten a retention. */
     context.bypass_governance =
@@ -57,7 +55,7 @@ enum gfs_err archive_call_set(struct gfs *fs, const char *path, uint64_t inode,
     msg.base_inode = inode;
     msg.now_ms = clock_wall_ms();
     msg.attrs = (Gfs__ArchiveAttrs *)attrs;
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id = fs_make_id(fs, id);
     msg.context = &context;
     const struct call call = {.type = GFS_MSG_ARCHIVE_SET,
                               .msg = &msg.base,

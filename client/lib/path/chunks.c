@@ -1,5 +1,4 @@
 /* The call of gfs.h that shows where a file's chunks are. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,24 +58,13 @@ static enum gfs_err chunks_grow(struct chunks_list *list, const Gfs__ChunksReply
     return GFS_OK;
 }
 
-void chunks_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_replica)
-{
-    memset(ret_replica, 0, sizeof(*ret_replica));
-    servers_id_text(&from->server, ret_replica->server);
-    snprintf(ret_replica->addr, sizeof(ret_replica->addr), "%s", from->addr);
-    ret_replica->state = from->state >= GFS__REPLICA_STATE__REPLICA_OK &&
-                                 from->state <= GFS__REPLICA_STATE__REPLICA_INCOMING
-                             ? (enum gfs_replica_state)from->state
-                             : GFS_REPLICA_MISSING;
-}
-
 static void add_entry(struct chunks_list *list, const struct gfs_chunk_info *entry,
                       Gfs__Replica *const *replicas)
 {
     list->chunks[list->count++] = *entry;
     for (size_t i = 0; i < entry->replica_count; i++) {
         attr_take_pass(replicas[i], &list->passes[list->replica_count]);
-        chunks_take_replica(replicas[i], &list->replicas[list->replica_count++]);
+        reply_take_replica(replicas[i], &list->replicas[list->replica_count++]);
     }
 }
 

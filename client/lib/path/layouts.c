@@ -44,7 +44,7 @@ static void take_replicas(Gfs__Replica *const *from, size_t count, struct entry 
     to->replicas = &entry->replicas[entry->replica_count];
     to->replica_count = (uint32_t)count;
     for (size_t i = 0; i < count; i++) {
-        chunks_take_replica(from[i], &entry->replicas[entry->replica_count++]);
+        reply_take_replica(from[i], &entry->replicas[entry->replica_count++]);
     }
 }
 

@@ -17,7 +17,6 @@ typedef enum gfs_err chunks_visit_fn(void *arg, const Gfs__ChunkInfo *chunk);
 /* Calls `visit` for each chunk of the file, on the loop's thread. what: for the error text. */
 enum gfs_err chunks_visit(struct gfs *fs, const char *what, const char *path, bool skips_holes,
                           chunks_visit_fn *visit, void *arg) GFS_MUST_CHECK;
-void chunks_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_replica);
 
 /* integrity.c: sends one DigestRequest. It sets no error text. */
 enum gfs_err integrity_call(struct gfs *fs, const Gfs__Replica *replica,
