@@ -40,8 +40,7 @@ static void key_block(uint8_t ret_key[KEY_BLOCK_BYTES], uint64_t handle, uint32_
 {
     ret_key[0] = KEY_BLOCK;
     be64_put(ret_key + 1, handle);
-    for (int i = 0; i < 4; i++)
-        ret_key[9 + i] = (uint8_t)(block >> (24 - 8 * i));
+    be32_put(ret_key + 9, block);
 }
 
 static void key_u64(uint8_t ret_key[KEY_CHUNK_BYTES], char letter, uint64_t number)
