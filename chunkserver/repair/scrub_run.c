@@ -208,12 +208,6 @@ void scrub_run_serve(struct chunkserver *cs, struct rpc_request *take_request)
 
 /* ---- bad chunks ---- */
 
-struct bad_task {
-    struct loop_task task;
-    struct chunkserver *cs;
-    uint64_t handle;
-};
-
 /*
  * The store marks a bad chunk with its next commit. Reports carry the chunk's current state, so
  * wait for the mark before telling the master, or until a timeout.
@@ -233,29 +227,9 @@ static void mark_add(struct chunkserver *cs, uint64_t handle)
         (struct scrub_mark){handle, loop_now_ms() + SCRUB_MARK_WAIT_MS};
 }
 
-static void bad_run(struct loop_task *task)
-{
-    struct bad_task *bad = (struct bad_task *)task;
-
-    mark_add(bad->cs, bad->handle);
-    free(bad);
-}
-
 void cs_chunk_bad(struct chunkserver *cs, uint64_t handle)
 {
-    struct bad_task *bad;
-
-    if (loop_is_current(cs->control.loop)) {
-        mark_add(cs, handle);
-        return;
-    }
-    bad = malloc(sizeof *bad);
-    if (!bad)
-        return; /* the rolling report will tell */
-    bad->task.fn = bad_run;
-    bad->cs = cs;
-    bad->handle = handle;
-    loop_post(cs->control.loop, &bad->task);
+    cs_chunk_note(cs, handle, mark_add);
 }
 
 /* The scrub options can change at run time. */

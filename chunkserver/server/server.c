@@ -146,35 +146,38 @@ static void mark(struct chunkserver *cs, uint64_t handle)
             delta_mark(&cs->shadows.list[i].delta, handle);
 }
 
-struct changed_task {
-    struct loop_task task;
+struct note_task {
+    struct loop_task task; /* first */
     struct chunkserver *cs;
     uint64_t handle;
+    cs_note_fn *note;
 };
 
-static void changed_run(struct loop_task *task)
+static void note_run(struct loop_task *task)
 {
-    struct changed_task *changed = (struct changed_task *)task;
+    struct note_task *posted = (struct note_task *)task;
 
-    mark(changed->cs, changed->handle);
-    free(changed);
+    posted->note(posted->cs, posted->handle);
+    free(posted);
+}
+
+void cs_chunk_note(struct chunkserver *cs, uint64_t handle, cs_note_fn *note)
+{
+    if (loop_is_current(cs->control.loop)) {
+        note(cs, handle);
+        return;
+    }
+    struct note_task *posted = malloc(sizeof *posted);
+    if (!posted) {
+        return; /* the rolling report will tell */
+    }
+    *posted = (struct note_task){.task.fn = note_run, .cs = cs, .handle = handle, .note = note};
+    loop_post(cs->control.loop, &posted->task);
 }
 
 void cs_chunk_changed(struct chunkserver *cs, uint64_t handle)
 {
-    struct changed_task *changed;
-
-    if (loop_is_current(cs->control.loop)) {
-        mark(cs, handle);
-        return;
-    }
-    changed = malloc(sizeof *changed);
-    if (!changed)
-        return; /* the rolling report will tell */
-    changed->task.fn = changed_run;
-    changed->cs = cs;
-    changed->handle = handle;
-    loop_post(cs->control.loop, &changed->task);
+    cs_chunk_note(cs, handle, mark);
 }
 
 /* ---- the end ---- */

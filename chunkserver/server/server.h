@@ -294,6 +294,10 @@ struct cs_net *cs_net_of(struct chunkserver *cs, const struct loop *loop);
 /* Control thread. Before a mutation is given to the store: readers must be able to see that it is
  * unsettled. */
 void cs_unsettled_note(struct chunkserver *cs);
+/* Any thread: calls `note` on the control thread, at once if this is it. Without memory the call is
+ * dropped. */
+typedef void cs_note_fn(struct chunkserver *cs, uint64_t handle);
+void cs_chunk_note(struct chunkserver *cs, uint64_t handle, cs_note_fn *note);
 /* Any thread: tell the master about this chunk with the next heartbeat. */
 void cs_chunk_changed(struct chunkserver *cs, uint64_t handle);
 /* Control thread: starts no new work and calls `stopped`. */
