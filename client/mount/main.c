@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include "background.h"
-#include "bdi.h"
 #include "client/lib/admin/admin.h"
 #include "client/lib/inode/inode.h"
 #include "common/base/base.h"
@@ -20,7 +20,6 @@
 #include "disk_cache.h"
 #include "handlers.h"
 #include "holders.h"
-#include "invalidate.h"
 #include "monitor.h"
 #include "replies.h"
 #include "request.h"
@@ -40,6 +39,8 @@
 #define NAMES_MAX       500000U
 #define WRITE_MAX_BYTES (1U << 20)
 
+#define READ_AHEAD_BYTES (4U << 20)
+
 /* Of Linux 6.6 and 6.9, which Debian 12's header lacks. */
 #define FLAGS2_MAPS_DIRECT (1U << 4)
 #define FLAGS2_NO_EXPORT   (1U << 6)
@@ -56,7 +57,7 @@ static void on_init(void *arg, struct fuse_conn_info *conn)
                    FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_PARALLEL_DIROPS |
                    (mount->acts_for_callers ? FUSE_CAP_POSIX_ACL : 0));
     conn->max_write = WRITE_MAX_BYTES;
-    conn->max_readahead = BDI_READ_AHEAD_BYTES;
+    conn->max_readahead = READ_AHEAD_BYTES;
     conn->max_background = BACKGROUND_MAX;
     mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
     if (!mount->can_expire) {
@@ -259,6 +260,32 @@ static bool attach(struct mount *mount)
            answer_init(mount);
 }
 
+/* This and the next drop from the kernel's caches what has changed elsewhere. */
+static bool invalidate_inode(void *arg, uint64_t inode, int64_t offset)
+{
+    struct mount *mount = arg;
+    return fuse_lowlevel_notify_inval_inode(mount->session, mount_swap_root(mount, inode), offset,
+                                            0) != -ENOENT;
+}
+
+/* Expiring keeps the entry if the next lookup finds the same inode. Detaching it would also break
+ * getcwd and the mounts below it. */
+static void invalidate_name(void *arg, uint64_t dir, const char *name)
+{
+    struct mount *mount = arg;
+    fuse_ino_t parent = mount_swap_root(mount, dir);
+    if (mount->can_expire) {
+#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 15)
+        fuse_lowlevel_notify_expire_entry(mount->session, parent, name, strlen(name));
+#else
+        fuse_lowlevel_notify_expire_entry(mount->session, parent, name, strlen(name),
+                                          FUSE_LL_EXPIRE_ONLY);
+#endif
+    } else {
+        fuse_lowlevel_notify_inval_entry(mount->session, parent, name, strlen(name));
+    }
+}
+
 static void log_failed_sync(void *arg, uint64_t inode, const char *why)
 {
     log_event(LOG_ERROR, "writeback_failed", "inode=%" PRIu64 " why=\"%s\"", inode, why);
@@ -334,6 +361,24 @@ static bool detach(const struct mount *mount)
     return mount->options.foreground || background_detach(-1);
 }
 
+/* The kernel reads 128 KiB ahead, which the FUSE protocol can only lower. Does nothing
+ * without root. REQUIRES: just mounted, and INIT is not answered yet. */
+static void raise_read_ahead(const char *mountpoint)
+{
+    /* An ordinary stat would wait for this daemon. */
+    struct statx st;
+    if (statx(AT_FDCWD, mountpoint, AT_STATX_DONT_SYNC, 0, &st) != 0 || st.stx_dev_major != 0) {
+        return;
+    }
+    char path[64];
+    snprintf(path, sizeof(path), "/sys/class/bdi/0:%u/read_ahead_kb", st.stx_dev_minor);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        dprintf(fd, "%u\n", READ_AHEAD_BYTES >> 10);
+        close(fd);
+    }
+}
+
 /* What only the first daemon does, once it has mounted. */
 static bool announce(const struct mount *mount)
 {
@@ -341,7 +386,7 @@ static bool announce(const struct mount *mount)
     if (!generic_after_mount(&options->flags, options->mountpoint) || !detach(mount)) {
         return false;
     }
-    bdi_raise_read_ahead(options->mountpoint);
+    raise_read_ahead(options->mountpoint);
     if (!options->foreground) {
         log_event(LOG_INFO, "mounted", "path=\"%s\" master=%s dir=\"%s\"", options->mountpoint,
                   options->master, options->subdir);

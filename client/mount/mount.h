@@ -1,8 +1,7 @@
 /*
  * gfs-mount: the cluster as a FUSE file system (docs/reference/mount.md). Layer 7.
  *
- *   kernel --> libfuse's threads --> handlers.c --> client/mount/vfs --> replies.c, invalidate.c
- * --> kernel
+ *   kernel --> libfuse's threads --> handlers.c --> client/mount/vfs --> replies.c --> kernel
  *
  * It only translates, and the threads that read requests never wait (docs/internals/mount.md).
  */
