@@ -41,7 +41,8 @@ static void save(struct service *service)
     }
     size_t bytes = gfs__heat_record__get_packed_size(&record);
     if (journal_full(service_journal(service)) ||
-        changes_reserve(service_changes(service), sizeof(key) + bytes) != GFS_OK) {
+        changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + sizeof(key) + bytes) !=
+            GFS_OK) {
         return; /* the next tick tries again */
     }
     if (record.n_handles == 0) {
