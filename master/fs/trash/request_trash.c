@@ -43,7 +43,8 @@ static void fill_page(struct op *op, const Gfs__TrashRequest *msg, Gfs__TrashRep
     size_t bytes = 0;
     size_t look = TRASH_LOOK;
     bool more = true;
-    while (more && reply->n_entries < max && bytes < TRASH_PAGE_BYTES && look > 0) {
+    while (op->err == GFS_OK && more && reply->n_entries < max && bytes < TRASH_PAGE_BYTES &&
+           look > 0) {
         struct ns_trash_entry entry;
         size_t count;
         struct ns_trash_place before = place;
