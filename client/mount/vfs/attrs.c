@@ -227,7 +227,7 @@ static void end_get(struct op *op, bool has_none)
 /* A removed inode has none of those that the kernel itself checks. */
 static void got_xattr(struct op *op)
 {
-    const char *name = op->req->name != NULL ? op->req->name : "";
+    const char *name = op->req->type == VFS_GETXATTR ? op->req->name : "";
     bool is_checked = strncmp(name, "system.", strlen("system.")) == 0 ||
                       strncmp(name, "security.", strlen("security.")) == 0;
     end_get(op, op->err == GFS_ERR_STALE_HANDLE && (is_checked || !op->task.node->attr.has_xattrs));
