@@ -112,11 +112,11 @@ enum module_id {
 void *service_module_state(const struct service *service, enum module_id id) SERVICE_GETTER;
 
 /* module_NAME(service) is the module's state. Most of the types are complete only in one file. */
-#define MODULE(name, state)                                           \
-    extern const struct master_module name##_module;                  \
-    static inline state *module_##name(const struct service *service) \
-    {                                                                 \
-        return service_module_state(service, MODULE_##name);          \
+#define MODULE(name, state)                                                       \
+    extern const struct master_module name##_module;                              \
+    static inline __typeof__(state) *module_##name(const struct service *service) \
+    {                                                                             \
+        return service_module_state(service, MODULE_##name);                      \
     }
 #include "modules.tbl"
 #undef MODULE

@@ -129,26 +129,25 @@ struct request {
     bool refuses_caller; /* the credential may not act for the caller that the message names */
     const Gfs__Context *context;         /* NULL: the message has none */
     const struct replica_view *follower; /* NULL on the leader */
+    int64_t now_ms;                      /* the wall time of its change */
     uint32_t age_ms;                     /* of a follower's metadata; 0 on the leader */
-
-    int64_t now_ms; /* the wall time of its change */
 
     /* How far it has come. */
     uint32_t next_guard;
-    bool has_waited;      /* for a close lock */
     uint64_t checked_top; /* the tree below this inode has just been checked; 0: none */
     const void *saved;    /* by the guard that has taken and continued it; NULL: none has */
+    bool has_waited;      /* for a close lock */
 
     /* What the context names; set by the hook `identify`. */
+    bool is_open_to_read, is_open_to_write;
     uint64_t session_id;               /* 0: none */
     struct session *session;           /* NULL: none */
     const struct open_file *open_file; /* NULL: none, or it is yet to be opened */
-    bool is_open_to_read, is_open_to_write;
 
     /* Set by `parse`. */
-    unsigned flags; /* enum request_flag; at first those of the type */
-    struct request_change change;
+    unsigned flags;    /* enum request_flag; at first those of the type */
     uint32_t stale_ms; /* a follower may answer if it is at most this far behind; 0: none may */
+    struct request_change change;
     struct request_file file;
     ProtobufCBinaryData op_id;       /* makes a retry recognizable; empty: none */
     const Gfs__Condition *condition; /* on the last path; NULL: none */

@@ -370,13 +370,12 @@ void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const ch
     }
 }
 
-enum gfs_err op_refuse(struct op *op, enum gfs_err err, const char *fmt, ...)
+void op_set_detail(struct op *op, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
     (void)vsnprintf(op->detail, sizeof(op->detail), fmt, args);
     va_end(args);
-    return err;
 }
 
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail)

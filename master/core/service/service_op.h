@@ -150,9 +150,9 @@ void op_finish(struct op *op);
 void op_finish_after(struct op *op, uint64_t sequence);
 /* Frees the op without a reply, for a request that waits under limits of its own. */
 struct rpc_request *op_give_up_request(struct op *take_op);
-/* For a stage: writes the cause into op->detail, and returns `err`. */
-enum gfs_err op_refuse(struct op *op, enum gfs_err err, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
+void op_set_detail(struct op *op, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* For a stage: sets the cause and yields `err`. A macro, so that static analysis sees the error. */
+#define op_refuse(op, err, ...) (op_set_detail((op), __VA_ARGS__), (enum gfs_err)(err))
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Gives the audit log the whole paths of a request that has relative ones or follows links. */
 void op_name_paths(struct op *op, const struct request *request);

@@ -225,6 +225,7 @@ static enum step step_ending(struct service *service, struct session_shell *shel
     } else if (!shell->end_journaled) {
         put_end(service, session);
         service_save(service);
+        assert(shell != state->ending || shell->next != NULL || shell->prev == shell);
         DL_DELETE(state->ending, shell);
         DL_APPEND(state->ending, shell);
     } else if (!needs_fence(session)) {
