@@ -465,12 +465,14 @@ def test_released_gfsctl_linked_with_its_shared_library_runs_with_this_one(clust
                                      "libcjson", "libprotobuf-c", "libevent_core", "libsystemd"],
                                     text=True)
     # From 0.4.0 on it also calls private functions that look into the library's opaque structs.
-    # Those must be of the same release as the shared library.
+    # Those must be of the same release as the shared library. Its own archive comes last, for
+    # private helpers that no longer exist.
     private = built(release, "lib") if release in BEFORE_ARCHIVES else os.path.join(BUILD, "lib")
     if release not in BEFORE_ARCHIVES:  # the messages of an archive are gfsctl's own
         objects.append(built(release, "proto", "archive.pb-c.o"))
     subprocess.run(["gcc", "-o", os.path.join(folder, "gfsctl"), *objects,
                     built(release, "lib", "libgfs.so"), os.path.join(private, "libgfs.a"),
+                    "-Wl,--allow-multiple-definition", built(release, "lib", "libgfs.a"),
                     *needs.split(), "-ledit", "-lm"], check=True)
     monkeypatch.setenv("LD_LIBRARY_PATH", os.path.join(BUILD, "lib"))
     monkeypatch.setattr("cluster.BIN", folder)
