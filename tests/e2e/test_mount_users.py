@@ -251,14 +251,15 @@ def test_a_user_of_a_confined_mount_names_a_temporary_file(share):
 
 
 @pytest.mark.root
-def test_a_file_that_another_user_replaces_stays_readable(share):
+@pytest.mark.parametrize("before", ["true", "exec 3<f"], ids=["closed", "open"])
+def test_a_file_that_another_user_replaces_stays_readable(share, before):
     """The reader's kernel still knows the old file, which is in its owner's trash by then."""
     writing, reading = share(), share()
     ok(writing, BOB, "echo 0 >f")
     with ThreadPoolExecutor() as pool:
         reads = pool.submit(shell, reading, ANN, "until [ -e done ]; do true <f || true; done")
         try:
-            ok(writing, BOB, "for n in $(seq 100); do echo $n >new; mv new f; done")
+            ok(writing, BOB, f"for n in $(seq 100); do {before}; echo $n >new; mv new f; done")
         finally:
             ok(writing, BOB, "touch done")
     assert reads.result().returncode == 0 and "Permission denied" not in reads.result().stderr

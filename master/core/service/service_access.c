@@ -121,6 +121,19 @@ static const char *explain_caller(const struct request *request, char buffer[REQ
     return buffer;
 }
 
+/* A removed file is its owner's alone. To anybody else it is gone, so a mount that has raced with
+ * the removal looks the name up again. */
+static bool is_denied_as_removed(const struct request *request)
+{
+    const struct request_path *path = request->denied_path;
+    struct inode *inode = path != NULL && !path->at.base_is_open ? path->at.base : NULL;
+    if (path == NULL && request->opens &&
+        ns_inode(request->ns, request->file.id, &inode) != GFS_OK) {
+        return false;
+    }
+    return inode != NULL && ns_has_lost_names(request->ns, inode);
+}
+
 enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
                                const char **ret_detail)
 {
@@ -133,6 +146,9 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
     }
     enum gfs_err err = request->type->authorize != NULL ? request->type->authorize(request)
                                                         : request_authorize_targets(request);
+    if (err == GFS_ERR_ACCESS && is_denied_as_removed(request)) {
+        return GFS_ERR_STALE_HANDLE;
+    }
     if (err != GFS_OK) {
         *ret_detail = explain(request, err, buffer);
     }

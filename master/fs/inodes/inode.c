@@ -476,6 +476,11 @@ bool ns_is_removed(const struct namespace *ns, const struct inode *inode)
     return !may_be_open && inode_live_dentry(ns, inode, NULL) == NULL;
 }
 
+bool ns_has_lost_names(const struct namespace *ns, const struct inode *inode)
+{
+    return !inode->anonymous && inode_live_dentry(ns, inode, NULL) == NULL;
+}
+
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode)
 {
     const struct dentry *top = inode_dentry(ns, inode);

@@ -568,6 +568,8 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot);
 bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t above_id);
 /* Each of its names, or a directory above that, was removed, and it is not held (orphans.h). */
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode);
+/* The same, whether it is held or not. An unpublished file never had a name. */
+bool ns_has_lost_names(const struct namespace *ns, const struct inode *inode);
 /* It, or a directory above it, is in the trash. */
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode);
 /* A counter, never 0, that changes whenever anything is removed, replaced or renamed. */

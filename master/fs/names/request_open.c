@@ -13,18 +13,6 @@ static void parse(struct request *request)
     request->change.write = msg->write ? REQUEST_OPENS_TO_WRITE : REQUEST_NO_WRITE;
 }
 
-/* A removed file is its owner's alone. To anybody else it is gone, so a mount that has raced with
- * the removal looks the name up again. */
-static enum gfs_err authorize(struct request *request)
-{
-    struct inode *inode = NULL;
-    enum gfs_err err = request_authorize_targets(request);
-    bool is_gone = err == GFS_ERR_ACCESS &&
-                   ns_inode(request->ns, request->file.id, &inode) == GFS_OK &&
-                   ns_is_removed(request->ns, inode);
-    return is_gone ? GFS_ERR_STALE_HANDLE : err;
-}
-
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__OpenRequest *msg = request->msg;
@@ -47,6 +35,5 @@ static enum gfs_err apply(struct op *op, struct request *request)
 const struct request_type request_open = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_OPENS_FILE | REQUEST_NEEDS_LENGTH,
     .parse = parse,
-    .authorize = authorize,
     .apply = apply,
 };
