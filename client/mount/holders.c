@@ -26,6 +26,12 @@ static bool has_thread(uint32_t process, uint32_t thread)
     return access(path, F_OK) == 0;
 }
 
+bool holders_shares_process(void *arg, uint32_t thread, uint32_t other)
+{
+    const struct mount *mount = arg;
+    return mount->sees_callers && has_thread(thread, other);
+}
+
 /* Returns a descriptor of the file, or -1 with errno. It sends no request to any file system. */
 static int find_open(const struct mount *mount, uint32_t process, uint64_t inode)
 {

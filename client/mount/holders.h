@@ -8,6 +8,7 @@
 enum vfs_answer holders_is_holder(void *arg, const struct vfs_op *op,
                                   const struct vfs_lost_lock *lock);
 void holders_await_readers(void *arg, uint64_t inode, const uint32_t *openers, size_t count);
+bool holders_shares_process(void *arg, uint32_t thread, uint32_t other);
 uint32_t holders_own_thread(void *arg);
 bool holders_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
 

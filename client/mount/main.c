@@ -315,6 +315,7 @@ static bool start_vfs(struct mount *mount)
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
                                   .is_holder = holders_is_holder,
+                                  .shares_process = holders_shares_process,
                                   .sync_failed = log_failed_sync,
                                   .writes_lost = log_lost_writes,
                                   .changes_lost = log_lost_changes};

@@ -412,6 +412,33 @@ def test_a_file_that_is_lost_after_its_close_is_not_published(make_cluster, make
     assert cluster.get_bytes("/old") + cluster.get_bytes("/f") == b"oldnew"
 
 
+@pytest.mark.parametrize("restarts", [0, 1])
+@pytest.mark.parametrize("call", ["os.fsync(root)", "os.fsync(os.open('d/new', 0))",
+                                  "os.rename('d', 'e')", "fcntl.flock(lock, fcntl.LOCK_UN)"])
+def test_a_loss_is_reported_to_the_writer_although_others_have_seen_it(make_cluster, make_mount,
+                                                                       make_program, call, restarts):
+    cluster = make_cluster(servers=1, master_options=PATIENT)
+    mounted = make_mount(cluster, "-o", "async_close")
+    writer, other = make_program(mounted), make_program(mounted)
+    writer.do(f"{FAILS}; os.mkdir('d'); root = os.open('.', 0); lock = open('lock', 'w')")
+    writer.do("fcntl.flock(lock, fcntl.LOCK_EX)")
+    other.do(f"{FAILS}; root = os.open('.', 0); open('kept', 'w').write('x'); os.fsync(root)")
+    cluster.servers[0].signal(signal.SIGSTOP)
+    try:
+        writer.do("f = open('d/new', 'w'); f.write('lost'); f.close()")
+        kill_daemon(mounted)
+        wait_until(lambda: count(mounted, "writes_lost") == 1, "the loss is logged")
+    finally:
+        os.kill(cluster.servers[0].pid, signal.SIGCONT)
+    other.do(f"assert fails(lambda: os.fsync(root)) == {errno.EIO}; os.fsync(root)")
+    other.do(f"assert fails(lambda: os.fsync(os.open('d/new', 0))) == {errno.EIO}")
+    for _ in range(restarts):
+        crash(mounted)
+    writer.do(f"import concurrent.futures as c; call = lambda: {call}")
+    writer.do(f"assert c.ThreadPoolExecutor().submit(fails, call).result() == {errno.EIO}")
+    writer.do("os.fsync(root)")
+
+
 def test_a_file_whose_sync_fails_after_its_close_is_not_published(make_cluster, make_mount,
                                                                   make_program):
     cluster = make_cluster(servers=1, master_options=PATIENT)

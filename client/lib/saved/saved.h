@@ -42,6 +42,7 @@ enum saved_type {
     SAVED_LOST_CHANGES = 21, /* no fsync has reported that yet */
     SAVED_RETRY_STATE = 22,
     SAVED_HAS_RETRY_STATES = 23, /* empty: the daemon saves those, which 0.4.0 does not */
+    SAVED_CLOSER = 24,
 };
 
 /* ---- of client/lib/inode ---- */
@@ -107,6 +108,12 @@ struct saved_holder {
     uint64_t handle, owner;
     uint32_t threads[2]; /* that took the lock, and opened the file */
     uint8_t flock;
+};
+
+/* From a close that does not wait until its sync succeeds, or its process learns of the loss. */
+struct saved_closer {
+    uint64_t inode;
+    uint32_t thread;
 };
 
 /* The last reply to a READDIR. The listing goes on at `position + i` after the i-th name. */

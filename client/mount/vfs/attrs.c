@@ -91,6 +91,7 @@ static void attr_set(struct op *op)
         node_set_size(nodes, &op->task, node->inode, op->attr.size_bytes);
         if (node->has_loss && op->req->attr.size_bytes == 0) {
             node_clear_error(nodes, node); /* the file is being rewritten */
+            op_take_own_loss(op, node->inode);
         }
     }
     op_complete_attr(op);

@@ -53,7 +53,7 @@ static void lock_set(struct op *op)
         op_revalidate_lock(op);
     } else if (op->err == GFS_OK && op->req->lock.type == GFS_LOCK_NONE &&
                op->task.node->was_locked_exclusively && !op->req->is_abandoned) {
-        op_end(op, nodes_take_loss(op->vfs->nodes));
+        op_end(op, op_take_loss(op));
     } else {
         op_complete(op);
     }

@@ -380,8 +380,9 @@ static void found_source(struct op *op)
         op_complete(op);
     } else if (awaits_source_data(op)) {
         return;
-    } else if (S_ISDIR(op->attr.mode) ? nodes_take_loss(nodes) != GFS_OK
-                                      : node_has_loss(nodes, op->attr.inode)) {
+    } else if (S_ISDIR(op->attr.mode) && op_take_loss(op) != GFS_OK) {
+        op_end(op, GFS_ERR_IO);
+    } else if (op_take_own_loss(op, op->attr.inode) || node_has_loss(nodes, op->attr.inode)) {
         op_end(op, GFS_ERR_IO);
     } else if (!op->rename.is_second_source && (op->req->flags & GFS_RENAME_EXCHANGE)) {
         op->rename = (struct rename_state){.is_second_source = true};
@@ -394,7 +395,8 @@ static void found_source(struct op *op)
 void op_rename(struct op *op)
 {
     const struct node_table *nodes = op->vfs->nodes;
-    if (nodes->loss_count > 0 || (op->vfs->options.async && nodes->memory_bytes > 0)) {
+    bool has_loss = nodes->loss_count > 0 || op->vfs->lost_closers != NULL;
+    if (has_loss || (op->vfs->options.async && nodes->memory_bytes > 0)) {
         op_run(op, NODE_CHANGES, find_source, found_source);
     } else {
         op_run(op, NODE_CHANGES, move_name, moved);

@@ -61,6 +61,14 @@ struct vfs_holder {
     struct vfs_holder *next;
 };
 
+/* A thread whose close returned before the file's sync. */
+struct vfs_closer {
+    struct saved_closer record;
+    void *saved;          /* may be NULL */
+    bool has_other_files; /* that lost data too */
+    struct vfs_closer *prev, *next;
+};
+
 /* An open file or directory. The kernel, operations and an unsynced state each hold it. */
 struct vfs_handle {
     struct node_handle core; /* first */
@@ -77,6 +85,7 @@ struct vfs_handle {
 
     uint32_t refs;
     struct vfs_holder *holders;
+    struct vfs_closer *closers; /* until its next sync ends */
     /* for the running sync */
     struct vfs_handle *next_synced;
     enum gfs_err sync_err;
@@ -243,8 +252,9 @@ struct vfs {
     pthread_cond_t changed; /* for the timer */
     uint64_t timer_ms;      /* until when that sleeps */
     struct node_table *nodes;
-    struct vfs_handle *handles;   /* of the kernel */
-    struct vfs_handle *unlocking; /* released, and closing them may unlock; oldest first */
+    struct vfs_handle *handles;      /* of the kernel */
+    struct vfs_handle *unlocking;    /* released, and closing them may unlock; oldest first */
+    struct vfs_closer *lost_closers; /* whose processes have not learned of it; oldest first */
     uint64_t last_handle;
     uint64_t busy_count; /* operations, and handles that are not closed */
     uint32_t invalidation_count;
@@ -380,6 +390,20 @@ void vfs_add_holder(struct vfs_handle *handle, const struct saved_holder *record
 void vfs_forget_holders(struct vfs_handle *handle);
 /* An inode_guard_fn for the work of a change. */
 enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
+
+/* ---- losses.c ---- */
+
+/* The FLUSH returns before the sync. */
+void op_note_closer(const struct op *op);
+/* These two empty the list: its sync has succeeded, or failed. */
+void vfs_forget_closers(struct vfs *vfs, struct vfs_closer **list);
+void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list);
+void vfs_restore_closers(struct vfs *vfs);
+/* Whether the caller's process closed this file, which then lost data, and learns of it only now.
+ * Inode 0: any file. */
+bool op_take_own_loss(const struct op *op, uint64_t inode);
+/* IO: a closed file lost data, and it is the caller's, or nobody has learned of it yet. */
+enum gfs_err op_take_loss(const struct op *op);
 
 /* ---- rate_limit.c ---- */
 

@@ -173,6 +173,7 @@ enum gfs_err vfs_resume(struct vfs *vfs, uint32_t pid, bool is_successor)
     }
     restore_listings(vfs, saved);
     restore_holders(vfs, saved);
+    vfs_restore_closers(vfs);
     vfs_unlock(vfs);
 
     enum gfs_err err = inode_resume(vfs->fs, &args);

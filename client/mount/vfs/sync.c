@@ -109,7 +109,9 @@ static void handles_synced(struct op *op)
         next = handle->next_synced;
         if (handle->sync_err != GFS_OK) {
             node_keep_error(nodes, &handle->core, handle->sync_err);
+            vfs_keep_closers(op->vfs, &handle->closers);
         }
+        vfs_forget_closers(op->vfs, &handle->closers);
         if (handle->sync_err != GFS_OK && was_closed) {
             node_note_loss(nodes, node);
         }
@@ -166,6 +168,9 @@ static void await_changes(struct op *op, op_step_fn *next)
 static void report_errors(struct op *op)
 {
     enum gfs_err err = node_take_error(op->vfs->nodes, &op->handle->core, true);
+    if (op_take_own_loss(op, op->req->inode) && err == GFS_OK) {
+        err = GFS_ERR_IO;
+    }
     op_end(op, err != GFS_OK ? err : op->err);
 }
 
@@ -189,7 +194,7 @@ void op_fsync(struct op *op)
 static void report_loss(struct op *op)
 {
     /* The attribute that is read before an unmount leaves the report to the mount's other users. */
-    enum gfs_err err = op->req->name == NULL ? nodes_take_loss(op->vfs->nodes) : GFS_OK;
+    enum gfs_err err = op->req->name == NULL ? op_take_loss(op) : GFS_OK;
     op_end(op, err != GFS_OK ? err : op->err);
 }
 
@@ -257,6 +262,7 @@ static void close_locked(struct op *op)
     }
     vfs_handle_mark(op->handle, NULL);
     node_close_early(op->vfs->nodes, &op->handle->core, true);
+    op_note_closer(op);
     flushed(op);
 }
 

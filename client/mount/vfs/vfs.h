@@ -125,6 +125,7 @@ struct vfs_host {
     /* Whether the caller relies on that lock. If that is unknown, all callers of its uid do. */
     enum vfs_answer (*is_holder)(void *arg, const struct vfs_op *op,
                                  const struct vfs_lost_lock *lock);
+    bool (*shares_process)(void *arg, uint32_t thread, uint32_t other); /* it must not wait */
     void (*sync_failed)(void *arg, uint64_t inode, const char *why);
     void (*writes_lost)(void *arg, uint64_t inode); /* with a predecessor */
     /* It must not wait, and may be called until gfs_disconnect. */

@@ -1,0 +1,103 @@
+/*
+ * Reports data that was lost after its close had returned. Layer 6.
+ *
+ * The first caller that asks gets the error, since it may act for the writer, as sync(1) does. The
+ * writer's own process gets it too, however many others have.
+ */
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "op.h"
+
+#define LOST_CLOSERS_MAX 1024U /* beyond that, the oldest is forgotten */
+
+static void forget(struct vfs *vfs, struct vfs_closer **list, struct vfs_closer *closer)
+{
+    DL_DELETE(*list, closer);
+    saved_remove(vfs->options.saved, closer->saved);
+    free(closer);
+}
+
+void vfs_forget_closers(struct vfs *vfs, struct vfs_closer **list)
+{
+    while (*list != NULL) {
+        forget(vfs, list, *list);
+    }
+}
+
+static void add(struct vfs_closer **list, const struct saved_closer *record, void *saved)
+{
+    struct vfs_closer *closer = need_memory(sizeof(*closer));
+    *closer = (struct vfs_closer){.record = *record, .saved = saved};
+    DL_APPEND(*list, closer);
+}
+
+void op_note_closer(const struct op *op)
+{
+    const struct saved_closer record = {.inode = op->req->inode, .thread = op->req->thread};
+    /* A handle without unsynced writes has nothing to lose. */
+    if (record.thread != 0 && (op->handle->saved == NULL || op->handle->saved->is_unsynced)) {
+        add(&op->handle->closers, &record,
+            saved_add(op->vfs->options.saved, SAVED_CLOSER, &record, sizeof(record), NULL, 0));
+    }
+}
+
+/* One entry stands for all files of a thread. */
+void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list)
+{
+    while (*list != NULL) {
+        struct vfs_closer *closer = *list, *earlier;
+        size_t count;
+        DL_SEARCH_SCALAR(vfs->lost_closers, earlier, record.thread, closer->record.thread);
+        if (earlier != NULL) {
+            earlier->has_other_files |= earlier->record.inode != closer->record.inode;
+            forget(vfs, list, closer);
+            continue;
+        }
+        DL_DELETE(*list, closer);
+        DL_APPEND(vfs->lost_closers, closer);
+        DL_COUNT(vfs->lost_closers, earlier, count);
+        if (count > LOST_CLOSERS_MAX) {
+            forget(vfs, &vfs->lost_closers, vfs->lost_closers);
+        }
+    }
+}
+
+/* A record is removed when its sync succeeds, so each one that is left stands for a loss. */
+void vfs_restore_closers(struct vfs *vfs)
+{
+    struct vfs_closer *list = NULL;
+    for (struct saved_closer *at = NULL; (at = saved_next(vfs->options.saved, SAVED_CLOSER, at));) {
+        add(&list, at, at);
+    }
+    vfs_keep_closers(vfs, &list);
+}
+
+static bool is_of_caller(const struct op *op, const struct vfs_closer *closer)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    return closer->record.thread == op->req->thread ||
+           (host->shares_process != NULL &&
+            host->shares_process(host->arg, op->req->thread, closer->record.thread));
+}
+
+bool op_take_own_loss(const struct op *op, uint64_t inode)
+{
+    struct vfs *vfs = op->vfs;
+    bool has_loss = false;
+    for (struct vfs_closer *closer = vfs->lost_closers, *next; closer != NULL; closer = next) {
+        next = closer->next;
+        bool is_asked = inode == 0 || (inode == closer->record.inode && !closer->has_other_files);
+        if (is_asked && is_of_caller(op, closer)) {
+            forget(vfs, &vfs->lost_closers, closer);
+            has_loss = true;
+        }
+    }
+    return has_loss;
+}
+
+enum gfs_err op_take_loss(const struct op *op)
+{
+    enum gfs_err err = nodes_take_loss(op->vfs->nodes);
+    return op_take_own_loss(op, 0) ? GFS_ERR_IO : err;
+}
