@@ -8,6 +8,7 @@
 #define UNMOUNT_MAX_US  (30 * SIM_S)
 #define UNMOUNT_STEP_US (50 * SIM_MS)
 #define RETIRE_MS       20000U
+#define OUTAGE_MAX_US   (60 * SIM_S)
 #define START_MAX_US    (100 * SIM_MS)
 
 static void on_sync_failed(void *arg, uint64_t inode, const char *why)
@@ -98,8 +99,13 @@ static void successor_main(void *arg)
 {
     struct kernel *kernel = arg;
     sim_sleep_us(sim_below(SIM_STREAM_WORK, START_MAX_US >> sim_below(SIM_STREAM_WORK, 10)));
-    if (gfs_connect(sim_masters(), kernel->options.successor, &kernel->fs) != GFS_OK) {
-        sim_fail("a successor cannot connect: %s", gfs_last_error());
+    /* Like gfs-mount, it outlasts an outage. */
+    uint64_t until_us = sim->now_us + OUTAGE_MAX_US;
+    while (gfs_connect(sim_masters(), kernel->options.successor, &kernel->fs) != GFS_OK) {
+        if (sim->now_us > until_us) {
+            sim_fail("a successor cannot connect: %s", gfs_last_error());
+        }
+        sim_sleep_us(START_MAX_US);
     }
     start_daemon(kernel, true);
     sim_trace("the successor serves");
