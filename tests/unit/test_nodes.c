@@ -310,6 +310,56 @@ static void an_open_does_not_rely_on_a_size_that_the_kernel_may_have_ignored(voi
 }
 
 /* Before Linux 6.2, its invalidation would detach the mounts below it. */
+/* The repeated lookup could otherwise show the size only up to the limit that the drop lifts. */
+static void a_refusal_waits_for_a_drop_that_was_put_off(void **state)
+{
+    struct node_task refusal;
+    look_up("a", 7);
+    struct node *node = table->nodes->hh.next;
+    node->cache.has_pages = true;
+    node->invalidation.not_before_ms = table->now_ms + 3 * (uint64_t)NODE_HOLD_MS;
+    node_drop_pages(table, node, 0);
+    node_task_begin(table, &refusal, ROOT, 1);
+    node_wait_all_drops(table, &refusal);
+    table->now_ms = node->invalidation.not_before_ms - 1;
+    expect_nothing();
+    table->now_ms++;
+    expect(NODE_INVALIDATE_INODE);
+    node_invalidated(table, effect.node, true);
+    expect(NODE_RESUME);
+    node_task_end(table, &refusal);
+}
+
+static void *add_record(struct saved *saved, enum saved_type type, const void *head,
+                        size_t head_bytes, const void *tail, size_t tail_bytes)
+{
+    return saved;
+}
+
+static void remove_record(struct saved *saved, void *record)
+{
+}
+
+static void the_size_stays_saved_while_an_open_turns_a_pin_into_a_handle(void **state)
+{
+    static struct saved saved = {.add = add_record, .remove = remove_record};
+    struct node_handle pin = {0};
+    struct node_task open;
+    table->saved = &saved;
+    look_up("a", 7);
+    node_add_handle(table, &pin, 7);
+    node_task_begin(table, &open, 7, 1);
+    expect_nothing();
+    assert_non_null(open.node->size_copy);
+    node_remove_handle(table, &pin);
+    expect_nothing();
+    const struct node *node = open.node;
+    assert_non_null(node->size_copy);
+    node_task_end(table, &open);
+    expect_nothing();
+    assert_null(node->size_copy);
+}
+
 static void a_name_that_may_be_right_is_left_to_expire(void **state)
 {
     const struct gfs_inode_attr attr = {.inode = 7, .mode = S_IFDIR, .change = 1};
@@ -472,6 +522,8 @@ int main(void)
         TEST(the_size_grows_only_after_the_thread_with_the_earlier_one_has_returned),
         TEST(a_thread_that_computes_has_handled_its_reply),
         TEST(an_open_does_not_rely_on_a_size_that_the_kernel_may_have_ignored),
+        TEST(a_refusal_waits_for_a_drop_that_was_put_off),
+        TEST(the_size_stays_saved_while_an_open_turns_a_pin_into_a_handle),
         TEST(a_name_that_may_be_right_is_left_to_expire),
         TEST(the_oldest_name_yields_to_a_new_one),
         TEST(nothing_is_left_of_what_the_kernel_has_forgotten),

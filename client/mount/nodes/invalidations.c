@@ -34,6 +34,14 @@ static void relist(struct node_table *table, struct node *node)
     }
 }
 
+/* Refused reads put a drop off, and that time does not make it stuck. */
+static uint64_t stuck_ms(const struct node_invalidation *self)
+{
+    uint64_t free_ms = self->wanted_offset != NODE_NO_PAGES ? self->not_before_ms : 0;
+    return node_min(node_max(self->listed_ms, free_ms) + ALL_DROPS_MS,
+                    self->listed_ms + NODE_WALK_MS);
+}
+
 bool nodes_have_dropped(struct node_table *table, uint64_t ticket)
 {
     for (const struct node *node = table->dropping;
@@ -41,7 +49,7 @@ bool nodes_have_dropped(struct node_table *table, uint64_t ticket)
         const struct node_invalidation *self = &node->invalidation;
         bool may_resize = !node->cache.has_size || self->wanted_offset != NODE_NO_PAGES ||
                           (self->is_running && self->offset != NODE_NO_PAGES);
-        if (may_resize && !nodes_is_kernel_due(table, self->listed_ms + ALL_DROPS_MS)) {
+        if (may_resize && !nodes_is_kernel_due(table, stuck_ms(self))) {
             return false;
         }
     }

@@ -184,7 +184,7 @@ struct node {
     uint64_t inode;
     uint64_t lookups;
     void *copy, *attr_copy; /* saved records; may be NULL */
-    void *size_copy;        /* while it has handles */
+    void *size_copy;        /* while it has handles, or is about to */
     uint64_t copied_sizes[3];
     uint32_t refs;
     uint32_t interrupted; /* changes that run although their callers have left */

@@ -184,7 +184,9 @@ void node_copy_size(struct node_table *table, struct node *node)
 {
     const struct node_cache *cache = &node->cache;
     const uint64_t sizes[] = {cache->size, cache->size_max, cache->size_limit};
-    if (node->handles == NULL || !node_is_file(node)) {
+    /* An open that has taken a pin has no handle yet, and a successor has not restored its pins. */
+    bool awaits_handle = node->size_copy != NULL && (node->refs > 0 || table->is_restoring);
+    if (!awaits_handle && (node->handles == NULL || !node_is_file(node))) {
         nodes_drop_copy(table, &node->size_copy);
     } else if (node->size_copy == NULL || memcmp(node->copied_sizes, sizes, sizeof(sizes)) != 0) {
         memcpy(node->copied_sizes, sizes, sizeof(sizes));
