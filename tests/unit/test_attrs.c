@@ -314,7 +314,7 @@ static void a_missing_part_is_damage(void **state)
         struct opwindow *window = NULL;
         char detail[IMAGE_DETAIL_BYTES] = "";
         uint8_t key[RARE_KEY_BYTES] = {RECORD_KIND_RARE, [RARE_KEY_BYTES - 1] = part};
-        record_set_u64(key + 1, attr_of("/f").inode);
+        be64_put(key + 1, attr_of("/f").inode);
         OK(set_xattr("/f", "user.a", 40000));
         follower_feed(&follower, &fx, 1);
         OK(changes_reserve(&fx.changes, 100));

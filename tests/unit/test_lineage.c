@@ -197,7 +197,7 @@ static void old_runs_are_forgotten_without_an_alarm(void **state)
     struct kv_iter *iter = kv_iter_new(fx.kv);
     size_t key_bytes = 0;
     kv_iter_seek(iter, first_key, sizeof(first_key));
-    assert_int_equal(record_get_u32((const uint8_t *)kv_iter_key(iter, &key_bytes) + 1), 3);
+    assert_int_equal(be32_get((const uint8_t *)kv_iter_key(iter, &key_bytes) + 1), 3);
     kv_iter_free(iter);
 }
 

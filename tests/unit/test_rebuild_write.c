@@ -76,7 +76,7 @@ static void tell(struct rig *rig, char kind, uint64_t id, const char *name,
     uint8_t value[512];
     size_t name_bytes = name != NULL ? strlen(name) : 0;
     key[0] = (uint8_t)kind;
-    record_set_u64(key + 1, id);
+    be64_put(key + 1, id);
     memcpy(key + RECORD_NAME_KEY_BYTES, name != NULL ? name : "", name_bytes);
     tell_bytes(rig, key, RECORD_NAME_KEY_BYTES + name_bytes, value,
                protobuf_c_message_pack(message, value), stamp);
@@ -143,7 +143,7 @@ static bool is_written(struct rig *rig, char kind, uint64_t id)
     uint8_t key[RECORD_NAME_KEY_BYTES];
     struct kv_value value;
     key[0] = (uint8_t)kind;
-    record_set_u64(key + 1, id);
+    be64_put(key + 1, id);
     enum gfs_err err = kv_get(rig->fresh.kv, key, sizeof(key), &value);
     if (err == GFS_OK) {
         kv_value_release(&value);
@@ -236,7 +236,7 @@ static void a_file_reaches_to_what_its_replicas_have(void **state)
     Gfs__ChunkSegmentRecord segment = GFS__CHUNK_SEGMENT_RECORD__INIT;
     segment.n_handles = 2;
     segment.handles = handles;
-    record_set_u64(key + 1, 2);
+    be64_put(key + 1, 2);
     tell_bytes(&rig, key, sizeof(key), value, gfs__chunk_segment_record__pack(&segment, value), 1);
     for (unsigned i = 0; i < 2; i++) {
         Gfs__ChunkRecord chunk = GFS__CHUNK_RECORD__INIT;
@@ -252,7 +252,7 @@ static void a_file_reaches_to_what_its_replicas_have(void **state)
     assert_int_equal(rig.outcome.chunks.longer, 1);
     assert_int_equal(rig.outcome.longer.count, 1);
     assert_int_equal(rig.outcome.longer.ids[0], 2);
-    record_set_u64(key + 1, 2);
+    be64_put(key + 1, 2);
     key[0] = 'I';
     struct kv_value stored;
     assert_int_equal(kv_get(rig.fresh.kv, key, RECORD_NAME_KEY_BYTES, &stored), GFS_OK);

@@ -265,7 +265,7 @@ static void expect_damage(struct fixture *fx, uint64_t handle, const Gfs__ChunkR
     char detail[IMAGE_DETAIL_BYTES] = "";
     struct fixture loaded;
     struct kv_batch *batch = kv_batch_new();
-    record_set_u64(key + 1, handle);
+    be64_put(key + 1, handle);
     if (record != NULL) {
         kv_batch_put(batch, key, sizeof(key), value, gfs__chunk_record__pack(record, value));
     } else {

@@ -82,7 +82,7 @@ static struct registry_server *server_of(const struct service *service,
 static void make_key(uint64_t first, uint8_t ret_key[KEY_BYTES])
 {
     memcpy(ret_key, KEY_PREFIX, sizeof(KEY_PREFIX));
-    record_set_u64(ret_key + sizeof(KEY_PREFIX), first);
+    be64_put(ret_key + sizeof(KEY_PREFIX), first);
 }
 
 static void add(struct service *service, struct reserved *take_reservation)
@@ -123,7 +123,7 @@ static enum gfs_err load(struct service *service, const struct change *stored)
     if (reservation != NULL && record != NULL &&
         code_from_number(record->code, &reservation->code) &&
         record->servers.len == (size_t)code_parts(reservation->code) * GFS_UUID_BYTES) {
-        reservation->first = record_get_u64(stored->key + sizeof(KEY_PREFIX));
+        reservation->first = be64_get(stored->key + sizeof(KEY_PREFIX));
         reservation->inode = record->inode;
         reservation->index = record->index;
         memcpy(reservation->servers, record->servers.data, record->servers.len);

@@ -138,10 +138,10 @@ static enum gfs_err note_place(struct service_adopt *adopt, uint64_t inode, uint
 static enum gfs_err note_segment(struct service_adopt *adopt, const uint8_t *key,
                                  const Gfs__ChunkSegmentRecord *record)
 {
-    uint64_t first = (uint64_t)record_get_u32(key + RECORD_NAME_KEY_BYTES) * SEGMENT_CHUNKS;
+    uint64_t first = (uint64_t)be32_get(key + RECORD_NAME_KEY_BYTES) * SEGMENT_CHUNKS;
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; err == GFS_OK && i < record->n_handles; i++) {
-        err = note_place(adopt, record_get_u64(key + 1), first + i, record->handles[i]);
+        err = note_place(adopt, be64_get(key + 1), first + i, record->handles[i]);
     }
     return err;
 }
@@ -169,7 +169,7 @@ static enum gfs_err note_fact(struct service_adopt *adopt, const Gfs__Fact *fact
     if (record == NULL) {
         return GFS_OK;
     }
-    uint64_t id = record_get_u64(fact->key.data + 1);
+    uint64_t id = be64_get(fact->key.data + 1);
     enum gfs_err err = GFS_OK;
     if (fact->key.data[0] == RECORD_KIND_CHUNK) {
         err = note_chunk(adopt, id, record);

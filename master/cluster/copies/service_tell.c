@@ -432,7 +432,7 @@ static void service_tell_collected(struct service *service, const struct chunk *
     if (service_parts(service)->inbox != NULL &&
         chunk_codings(ns_chunkmap(service_ns(service)), chunk) > 0) {
         uint8_t key[RECORD_NAME_KEY_BYTES] = {RECORD_KIND_CHUNK};
-        record_set_u64(key + 1, chunk->handle);
+        be64_put(key + 1, chunk->handle);
         tell_note(module_tell(service)->tell, key, sizeof(key));
     }
 }

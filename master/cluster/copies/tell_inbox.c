@@ -137,7 +137,7 @@ bool tell_outlives_record(const struct chunkmap *map, const uint8_t *key, size_t
     if (key_bytes != RECORD_NAME_KEY_BYTES || key[0] != RECORD_KIND_CHUNK) {
         return false;
     }
-    const struct chunk *chunk = chunkmap_find(map, record_get_u64(key + 1));
+    const struct chunk *chunk = chunkmap_find(map, be64_get(key + 1));
     return chunk != NULL && chunk_released(chunk) && chunk_codings(map, chunk) > 0;
 }
 

@@ -75,7 +75,7 @@ static bool parse_run(const uint8_t *key, const uint8_t *value, size_t value_byt
     }
     *ret_run = (struct lineage_run){
         .id = record->id,
-        .epoch = record_get_u32(key + 1),
+        .epoch = be32_get(key + 1),
         .position = record->position,
         .changed_ms = record->changed_ms,
         .skipped_handle = record->skipped_handle,
@@ -159,13 +159,13 @@ static enum gfs_err note_change(struct progress *progress, const struct change *
     }
     bool has_handle = record_is(RECORD_TYPE_CHUNK, change->key, change->key_bytes) ||
                       record_is(RECORD_TYPE_RESERVED_HANDLE, change->key, change->key_bytes);
-    if (has_handle && record_get_u64(change->key + 1) >= progress->run.next_handle) {
-        progress->run.next_handle = record_get_u64(change->key + 1) + 1;
+    if (has_handle && be64_get(change->key + 1) >= progress->run.next_handle) {
+        progress->run.next_handle = be64_get(change->key + 1) + 1;
     }
     /* A master writes these without any change to files, also while it is outdated. They would make
      * a fork of an idle start on a copy. */
     bool is_uptime = kind == RECORD_KIND_PAST && change->key_bytes == RECORD_NAME_KEY_BYTES &&
-                     record_get_u64(change->key + 1) == 0;
+                     be64_get(change->key + 1) == 0;
     bool is_routine = record_kind_has(kind, RECORD_ROUTINE) || is_uptime;
     progress->changed = progress->changed || has_handle || !is_routine;
     return GFS_OK;
@@ -230,7 +230,7 @@ enum gfs_err lineage_reserve_handle(uint64_t handle, struct changes *changes)
     uint8_t key[HANDLE_KEY_BYTES] = {RECORD_KIND_RESERVED_HANDLE};
     enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + sizeof(key));
     if (err == GFS_OK) {
-        record_set_u64(key + 1, handle);
+        be64_put(key + 1, handle);
         changes_delete(changes, key, sizeof(key)); /* it never exists; only note_change looks */
     }
     return err;

@@ -24,7 +24,7 @@ enum gfs_err rebuild_write_rare(struct rebuild_writer *writer, const struct rebu
         writer->out->bad_facts++;
         return GFS_OK;
     }
-    uint64_t inode = record_get_u64(fact->key + 1);
+    uint64_t inode = be64_get(fact->key + 1);
     writer->out->attributes_dropped += inode != writer->rare_inode; /* until it proves whole */
     writer->rare_inode = inode;
     struct ns_bytes whole = {0};

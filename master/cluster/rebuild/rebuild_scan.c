@@ -58,7 +58,7 @@ static enum gfs_err scan_chunk(struct rebuild_writer *writer, const struct rebui
         return bad_fact(writer);
     }
     struct rebuild_chunk told = {
-        .handle = record_get_u64(fact->key + 1),
+        .handle = be64_get(fact->key + 1),
         .version = record->version,
         .length_bytes = record->length,
         .goal = record->goal,
@@ -99,7 +99,7 @@ static enum gfs_err place(struct rebuild_writer *writer, const struct rebuild_in
 bool rebuild_inode_is_sane(const struct rebuild_fact *fact, const Gfs__InodeRecord *record)
 {
     if (record == NULL || fact->key_bytes != RECORD_NAME_KEY_BYTES ||
-        record_get_u64(fact->key + 1) == 0) {
+        be64_get(fact->key + 1) == 0) {
         return false;
     }
     uint32_t size = record->chunk_size;
@@ -144,7 +144,7 @@ static enum gfs_err scan_inode(struct rebuild_writer *writer, const struct rebui
         return bad_fact(writer);
     }
     struct rebuild_inode *inode;
-    uint64_t id = record_get_u64(fact->key + 1);
+    uint64_t id = be64_get(fact->key + 1);
     uint32_t file_format = record->mode & ~NS_MODE_MASK;
     see_new_record(writer, record->orphan || (file_format != 0 && file_format != NS_MODE_LINK));
     bool hidden =
@@ -184,7 +184,7 @@ static enum gfs_err scan_name(struct rebuild_writer *writer, const struct rebuil
     if (child == 0) {
         return bad_fact(writer);
     }
-    uint64_t parent = record_get_u64(fact->key + 1);
+    uint64_t parent = be64_get(fact->key + 1);
     see_inode(writer, child);
     see_inode(writer, parent);
     struct rebuild_inode *inode = rebuild_tree_find(writer->tree, child);
@@ -205,7 +205,7 @@ const struct rebuild_inode *rebuild_file_of(const struct rebuild_writer *writer,
 {
     const struct rebuild_inode *file =
         fact->key_bytes == RECORD_SEGMENT_KEY_BYTES
-            ? rebuild_tree_find(writer->tree, record_get_u64(fact->key + 1))
+            ? rebuild_tree_find(writer->tree, be64_get(fact->key + 1))
             : NULL;
     return file != NULL && !file->is_dir ? file : NULL;
 }
@@ -219,8 +219,7 @@ static enum gfs_err scan_segment(struct rebuild_writer *writer, const struct reb
     if (file == NULL || record == NULL || record->n_handles > SEGMENT_CHUNKS) {
         err = bad_fact(writer);
     } else {
-        uint64_t first =
-            (uint64_t)record_get_u32(fact->key + RECORD_NAME_KEY_BYTES) * SEGMENT_CHUNKS;
+        uint64_t first = (uint64_t)be32_get(fact->key + RECORD_NAME_KEY_BYTES) * SEGMENT_CHUNKS;
         for (size_t i = 0; err == GFS_OK && i < record->n_handles; i++) {
             if (record->handles[i] != 0) {
                 err = place(writer, file, first + i, record->handles[i]);

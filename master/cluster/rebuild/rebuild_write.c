@@ -20,7 +20,7 @@ static enum gfs_err write_inode(struct rebuild_writer *writer, const struct rebu
 {
     const struct rebuild_inode *inode =
         fact->key_bytes == RECORD_NAME_KEY_BYTES
-            ? rebuild_tree_find(writer->tree, record_get_u64(fact->key + 1))
+            ? rebuild_tree_find(writer->tree, be64_get(fact->key + 1))
             : NULL;
     Gfs__InodeRecord *record = gfs__inode_record__unpack(NULL, fact->value_bytes, fact->value);
     enum gfs_err err = GFS_OK;
@@ -77,10 +77,9 @@ static bool is_other(uint8_t kind)
 /* Keeps the policy of any directory that exists, also one that the rebuild created. */
 static bool policy_fits(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
-    const struct rebuild_inode *dir =
-        fact->key_bytes == RECORD_NAME_KEY_BYTES
-            ? rebuild_tree_find(writer->tree, record_get_u64(fact->key + 1))
-            : NULL;
+    const struct rebuild_inode *dir = fact->key_bytes == RECORD_NAME_KEY_BYTES
+                                          ? rebuild_tree_find(writer->tree, be64_get(fact->key + 1))
+                                          : NULL;
     Gfs__PolicyRecord *record = gfs__policy_record__unpack(NULL, fact->value_bytes, fact->value);
     bool fits = dir != NULL && dir->is_dir && record != NULL && record->n_keys > 0 &&
                 record->n_keys == record->n_values;
@@ -129,7 +128,7 @@ static enum gfs_err write_name(struct rebuild_writer *writer, const struct rebui
     if (!rebuild_tree_keeps(writer->tree, child, fact->number)) {
         return GFS_OK;
     }
-    if (record_get_u64(fact->key + 1) == REBUILD_ROOT && name_bytes == strlen(lost_found) &&
+    if (be64_get(fact->key + 1) == REBUILD_ROOT && name_bytes == strlen(lost_found) &&
         memcmp(fact->key + RECORD_NAME_KEY_BYTES, lost_found, name_bytes) == 0) {
         writer->lost_found = child;
     }

@@ -14,7 +14,7 @@ static void make_key(uint64_t id, uint8_t ret_key[KEY_BYTES])
 {
     ret_key[0] = RECORD_KIND_FRONTEND;
     ret_key[1] = RECORD_TAG_FRONTEND;
-    record_set_u64(ret_key + 2, id);
+    be64_put(ret_key + 2, id);
 }
 
 /* REQUIRES: RECORD_MAX_BYTES are reserved. */

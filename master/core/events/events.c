@@ -303,7 +303,7 @@ enum gfs_err events_restore(struct events *events, const uint8_t *key, size_t ke
     if (key_bytes != EVENTS_KEY_BYTES || value_bytes > EVENTS_RESTORE_BYTES) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t sequence = record_get_u64(key + 1);
+    uint64_t sequence = be64_get(key + 1);
     if (sequence < events->next || sequence > EVENTS_SEQUENCE_MAX) {
         return GFS_ERR_CORRUPT;
     }

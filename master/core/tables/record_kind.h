@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "changes.h"
+#include "common/base/base.h"
 #include "records.h"
 
 #define RECORD_FORMAT_BASE       1u /* see format.h */
@@ -26,9 +27,6 @@ struct ns_readers {
     size_t count;
 };
 
-uint64_t record_get_u64(const uint8_t *at); /* big-endian, as in keys */
-uint32_t record_get_u32(const uint8_t *at);
-void record_set_u64(uint8_t *at, uint64_t value);
 void record_set_key(uint8_t ret_key[RECORD_NAME_KEY_BYTES], enum record_kind kind, uint64_t id);
 
 struct ProtobufCMessage;

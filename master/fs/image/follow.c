@@ -82,7 +82,7 @@ static bool is_numbered(const struct follow_key *key)
 
 static uint64_t number_of(const struct follow_key *key)
 {
-    return record_get_u64(key->record.key + 1);
+    return be64_get(key->record.key + 1);
 }
 
 /* ---- leaving places ------------------------------------------------------------------------ */
@@ -272,7 +272,7 @@ static enum gfs_err clear_segment(struct follow *follow, const struct follow_key
         return image_damage(&follow->image, &key->record, "bad segment record");
     }
     struct inode *file = inode_find(follow->ns, number_of(key));
-    uint32_t first = record_get_u32(key->record.key + RECORD_NAME_KEY_BYTES) * NS_SEGMENT;
+    uint32_t first = be32_get(key->record.key + RECORD_NAME_KEY_BYTES) * NS_SEGMENT;
     for (uint32_t i = first == 0; err == GFS_OK && file != NULL && i < NS_SEGMENT; i++) {
         err = put_place(follow, key, file, first + i, 0);
     }

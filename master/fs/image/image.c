@@ -16,7 +16,7 @@ static enum gfs_err image_chunk(struct image *image, const struct image_record *
     if (stored == NULL) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t handle = record_get_u64(record->key + 1);
+    uint64_t handle = be64_get(record->key + 1);
     chunkmap_prefetch(&image->ns->chunkmap, handle + IMAGE_AHEAD);
     enum gfs_err err = image_add_chunk(image, handle, stored, &chunk);
     if (err == GFS_OK) {
@@ -61,7 +61,7 @@ static enum gfs_err image_inode(struct image *image, const struct image_record *
     if (stored == NULL) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t id = record_get_u64(record->key + 1);
+    uint64_t id = be64_get(record->key + 1);
     inode_prefetch(ns, id + IMAGE_AHEAD);
     chunkmap_prefetch(&ns->chunkmap, stored->first_handle + IMAGE_AHEAD);
     enum gfs_err err = ns_reserve_slots(ns, 1);

@@ -10,7 +10,7 @@ const Gfs__ChunkRecord *image_read_chunk(struct image *image, const struct image
         image_damage(image, record, "bad chunk record");
         return NULL;
     }
-    uint64_t handle = record_get_u64(record->key + 1);
+    uint64_t handle = be64_get(record->key + 1);
     if (handle == 0 || handle >= image->ns->handle_ids.next || stored->version == 0 ||
         stored->length > GFS_CHUNK_SIZE_MAX_BYTES || stored->goal == 0 ||
         stored->goal > GFS_GOAL_MAX || stored->refcount == 0 || stored->cuts > UINT16_MAX ||

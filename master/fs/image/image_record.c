@@ -137,7 +137,7 @@ const Gfs__InodeRecord *image_read_inode(struct image *image, const struct image
         image_damage(image, record, "bad inode record");
         return NULL;
     }
-    if (!image_inode_sane(image, record_get_u64(record->key + 1), stored)) {
+    if (!image_inode_sane(image, be64_get(record->key + 1), stored)) {
         image_damage(image, record, "inode with impossible values");
         return NULL;
     }
@@ -206,8 +206,8 @@ const Gfs__ChunkSegmentRecord *image_read_segment(struct image *image,
         image_damage(image, record, "bad segment record");
         return NULL;
     }
-    struct inode *file = inode_find(image->ns, record_get_u64(record->key + 1));
-    uint32_t segment = record_get_u32(record->key + RECORD_NAME_KEY_BYTES);
+    struct inode *file = inode_find(image->ns, be64_get(record->key + 1));
+    uint32_t segment = be32_get(record->key + RECORD_NAME_KEY_BYTES);
     if (file == NULL || file->is_dir || segment >= NS_FILE_CHUNKS_MAX / NS_SEGMENT ||
         (segment == 0 && stored->handles[0] != 0)) {
         image_damage(image, record, "segment of no file, or at an impossible place");
@@ -280,7 +280,7 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
     }
     struct path_name name = {record->key + RECORD_NAME_KEY_BYTES,
                              (uint32_t)(record->key_bytes - RECORD_NAME_KEY_BYTES)};
-    uint64_t parent = record_get_u64(record->key + 1);
+    uint64_t parent = be64_get(record->key + 1);
     if (image->dir == NULL || image->dir->id != parent) {
         image->dir = inode_find(ns, parent);
         image->last = NULL;
@@ -333,7 +333,7 @@ enum gfs_err image_policy(struct image *image, const struct image_record *record
         stored->n_keys != stored->n_values) {
         return image_damage(image, record, "bad policy record");
     }
-    struct inode *dir = inode_find(image->ns, record_get_u64(record->key + 1));
+    struct inode *dir = inode_find(image->ns, be64_get(record->key + 1));
     if (dir == NULL || !dir->is_dir) {
         return image_damage(image, record, "policy of no directory");
     }
@@ -421,11 +421,11 @@ static enum gfs_err image_history(struct image *image, const struct image_record
 enum gfs_err image_past(struct image *image, const struct image_record *record)
 {
     struct namespace *ns = image->ns;
-    if (record->key_bytes == RECORD_NAME_KEY_BYTES && record_get_u64(record->key + 1) == 0) {
+    if (record->key_bytes == RECORD_NAME_KEY_BYTES && be64_get(record->key + 1) == 0) {
         return image_history(image, record);
     }
     const Gfs__PastRecord *stored = image_unpack(image, &gfs__past_record__descriptor, record);
-    uint64_t seq = record->key_bytes == RECORD_NAME_KEY_BYTES ? record_get_u64(record->key + 1) : 0;
+    uint64_t seq = record->key_bytes == RECORD_NAME_KEY_BYTES ? be64_get(record->key + 1) : 0;
     if (stored == NULL || !image_past_sane(image, seq, stored)) {
         return image_damage(image, record, "bad record of a name that was");
     }

@@ -26,7 +26,7 @@ void rare_parts_put(uint64_t inode_id, struct ns_bytes packed, size_t former_byt
 {
     assert(packed.len_bytes <= RARE_MAX_BYTES && former_bytes <= RARE_MAX_BYTES);
     uint8_t key[RARE_KEY_BYTES] = {RECORD_KIND_RARE};
-    record_set_u64(key + 1, inode_id);
+    be64_put(key + 1, inode_id);
     uint32_t crc = packed.len_bytes > 0 ? crc32c(0, packed.data, packed.len_bytes) : 0;
     size_t part = 0;
     for (; part < count_parts(packed.len_bytes); part++) {
@@ -35,7 +35,7 @@ void rare_parts_put(uint64_t inode_id, struct ns_bytes packed, size_t former_byt
         bytes = bytes < RARE_PART_BYTES ? bytes : RARE_PART_BYTES;
         key[RARE_KEY_BYTES - 1] = (uint8_t)part;
         uint8_t *value = changes_put(changes, key, sizeof(key), HEAD_BYTES + bytes);
-        record_set_u64(value, (uint64_t)packed.len_bytes << 32 | crc);
+        be64_put(value, (uint64_t)packed.len_bytes << 32 | crc);
         memcpy(value + HEAD_BYTES, packed.data + at, bytes);
     }
     for (; part < count_parts(former_bytes); part++) {
@@ -50,10 +50,10 @@ static enum gfs_err join_part(struct rare_join *join, struct ns_bytes key, struc
         return GFS_ERR_CORRUPT;
     }
     const struct rare_join said = {
-        .inode = record_get_u64(key.data + 1),
+        .inode = be64_get(key.data + 1),
         .len_bytes = key.data[RARE_KEY_BYTES - 1] * RARE_PART_BYTES,
-        .total_bytes = record_get_u32(value.data),
-        .crc = record_get_u32(value.data + 4),
+        .total_bytes = be32_get(value.data),
+        .crc = be32_get(value.data + 4),
     };
     size_t bytes = value.len_bytes - HEAD_BYTES;
     if (said.total_bytes > RARE_MAX_BYTES || said.len_bytes + bytes > said.total_bytes) {

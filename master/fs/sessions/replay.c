@@ -24,8 +24,8 @@ static void make_key(const struct replay_session *session, uint64_t dir,
                      uint8_t ret_key[MARK_KEY_BYTES])
 {
     memcpy(ret_key, KEY_PREFIX, sizeof(KEY_PREFIX));
-    record_set_u64(ret_key + sizeof(KEY_PREFIX), session->id);
-    record_set_u64(ret_key + NUMBER_KEY_BYTES, dir);
+    be64_put(ret_key + sizeof(KEY_PREFIX), session->id);
+    be64_put(ret_key + NUMBER_KEY_BYTES, dir);
 }
 
 /* ---- dirty directories ---- */
@@ -211,7 +211,7 @@ static void put_number(const struct replay_session *session, struct changes *cha
 {
     uint8_t key[MARK_KEY_BYTES];
     make_key(session, 0, key);
-    record_set_u64(changes_put(changes, key, NUMBER_KEY_BYTES, sizeof(uint64_t)), session->number);
+    be64_put(changes_put(changes, key, NUMBER_KEY_BYTES, sizeof(uint64_t)), session->number);
 }
 
 uint64_t replay_add_change(struct replay_session *session, uint64_t sequence,
@@ -314,7 +314,7 @@ enum gfs_err replay_load(struct replay_table *table, const struct change *record
     if (!is_number && record->key_bytes != MARK_KEY_BYTES) {
         return GFS_ERR_CORRUPT;
     }
-    uint64_t id = record_get_u64(record->key + sizeof(KEY_PREFIX));
+    uint64_t id = be64_get(record->key + sizeof(KEY_PREFIX));
     struct replay_session *session = table->sessions;
     if (session == NULL || session->id != id) {
         session = replay_session_new(table, id);
@@ -324,9 +324,9 @@ enum gfs_err replay_load(struct replay_table *table, const struct change *record
     }
     session->resume_sequence = UINT64_MAX;
     if (is_number) {
-        session->number = session->durable_number = record_get_u64(record->value);
+        session->number = session->durable_number = be64_get(record->value);
     } else {
-        const struct replay_mark mark = {.dir = record_get_u64(record->key + NUMBER_KEY_BYTES),
+        const struct replay_mark mark = {.dir = be64_get(record->key + NUMBER_KEY_BYTES),
                                          .used_ms = now_ms};
         add_mark(table, session, &mark);
     }

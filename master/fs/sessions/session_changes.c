@@ -74,7 +74,7 @@ static void note_change(const struct service *service, const struct change *chan
         return;
     }
     struct inode_change noted = {.sequence = sequence,
-                                 .inode = record_get_u64(change->key + 1),
+                                 .inode = be64_get(change->key + 1),
                                  .author = actor->session_id};
     bool is_name = change->key[0] == RECORD_KIND_NAME;
     if ((!is_name && change->key[0] != RECORD_KIND_INODE) ||

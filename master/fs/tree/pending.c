@@ -27,7 +27,7 @@ static void mark_key(struct pending *pending, const uint8_t *key, size_t key_byt
     if (key_bytes < RECORD_NAME_KEY_BYTES) {
         return;
     }
-    uint64_t id = record_get_u64(key + 1);
+    uint64_t id = be64_get(key + 1);
     const struct path_name name = {key + RECORD_NAME_KEY_BYTES,
                                    (uint32_t)(key_bytes - RECORD_NAME_KEY_BYTES)};
     switch (key[0]) {
@@ -91,7 +91,7 @@ uint64_t ns_pending_overwritten(const struct namespace *ns, const struct changes
         if (kind == RECORD_KIND_INODE || kind == RECORD_KIND_SEGMENT || kind == RECORD_KIND_NAME) {
             /* Any name in a directory is also among its entries. */
             enum pending_part part = kind == RECORD_KIND_NAME ? PENDING_ENTRIES : PENDING_INODE;
-            uint64_t id = record_get_u64(change.key + 1);
+            uint64_t id = be64_get(change.key + 1);
             sequence = max_u64(sequence, pending_find_id(ns->pending, part, id));
         }
     }
