@@ -236,8 +236,8 @@ bool auth_tls_is_resumed(const struct auth_tls *tls);
 /* False: the peer's credential has expired since it was checked, or ours was reloaded and revokes
  * it. Fast if nothing has changed. */
 bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYTES]);
-/* Like readv, but fills all buffers unless the socket is empty. If they were all filled, more data
- * may be buffered that no event will announce. */
+/* Like readv. If all buffers were filled, more data may be buffered that no event will announce.
+ * Otherwise any further data is still in the socket. */
 ssize_t auth_tls_read(struct auth_tls *tls, const struct iovec *iov, int count);
 /* Like writev. Accepted bytes may not be sent yet (see auth_tls_unsent): call again, with count 0
  * if need be, when the socket is writable. EAGAIN: nothing was accepted. */

@@ -434,13 +434,21 @@ static ssize_t read_ended(struct auth_tls *tls, int result, size_t total)
     return total > 0 && (ended == 0 || errno == EAGAIN) ? (ssize_t)total : ended;
 }
 
+/* SSL_get_error needs an empty queue. Looking costs a fraction of clearing. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
 ssize_t auth_tls_read(struct auth_tls *tls, const struct iovec *iov, int count)
 {
     size_t total = 0, got, at;
 
     if (tls->clear)
         return auth_clear_read(tls->clear, iov, count);
-    ERR_clear_error();
+    clear_errors();
     for (int i = 0; i < count; i++) {
         for (at = 0; at < iov[i].iov_len; at += got) {
             int result;
@@ -451,12 +459,15 @@ ssize_t auth_tls_read(struct auth_tls *tls, const struct iovec *iov, int count)
             if (result != 1)
                 return read_ended(tls, result, total);
             total += got;
+            if (!SSL_has_pending(tls->ssl)) {
+                return (ssize_t)total;
+            }
         }
     }
     return (ssize_t)total;
 }
 
-/* Short pieces are gathered, so that they share a record. */
+/* Short pieces are gathered, so that they share a record with what follows and fits. */
 struct gather {
     size_t used;
     uint8_t bytes[TLS_RECORD_BYTES];
@@ -471,7 +482,8 @@ static bool encrypt(struct auth_tls *tls, const void *data, size_t bytes)
 
 static bool take_piece(struct auth_tls *tls, struct gather *gather, const void *data, size_t bytes)
 {
-    bool is_small = bytes < TLS_SMALL_BYTES;
+    bool fits = gather->used > 0 && gather->used + bytes <= sizeof(gather->bytes);
+    bool is_small = bytes < TLS_SMALL_BYTES || fits;
 
     if (!is_small || gather->used + bytes > sizeof(gather->bytes)) {
         if (!encrypt(tls, gather->bytes, gather->used))
@@ -534,7 +546,7 @@ ssize_t auth_tls_write(struct auth_tls *tls, const struct iovec *iov, int count)
     }
     gather.used = 0;
     update_keys(tls);
-    ERR_clear_error();
+    clear_errors();
     for (int i = 0; done && i < count && total < tls->batch_bytes; i++) {
         size_t bytes = batch_share(tls, total, iov[i].iov_len);
 
