@@ -16,7 +16,7 @@
 #define MASTER_SERVICE_CONVERT_H
 
 #include "convert.h"
-#include "master/chunks/repair/repair.h"
+#include "master/chunks/repair/repair_module.h"
 #include "master/core/service/core.h"
 
 struct service_job;
@@ -56,6 +56,7 @@ struct service_converts {
     /* One walk counts. The other begins jobs, and stands still while there are enough. */
     struct ns_check census, work;
     uint64_t census_due_ms;
+    struct walk_pause pause; /* of the census */
     uint64_t counted_chunks[CONVERT_WAITS], counted_bytes[CONVERT_WAITS];
     uint64_t progress_ms; /* when a job last succeeded */
     bool is_stalled;

@@ -80,6 +80,9 @@ static void end_census(struct service_converts *converts)
         status->last_err = GFS_OK;
         converts->failures = 0;
     }
+    if (!has_work && status->unsafe_chunks == 0) {
+        converts->pause = service_walk_pause(converts->service);
+    }
     /* The space that a job has freed shows only after a while. */
     bool is_stalled = convert_is_stalled(worst) && status->running == 0 &&
                       (status->done == 0 || loop_now_ms() - converts->progress_ms >= STALLED_MS);
@@ -143,7 +146,9 @@ static void on_timer(struct loop_timer *timer)
     bool is_due = loop_now_ms() >= converts->census_due_ms;
     if (is_due) {
         converts->census_due_ms = loop_now_ms() + WALK_MS;
-        if (!walk(service, &converts->census, count_chunk)) {
+        bool is_paused = converts->counted_policy_changes == converts->policy_changes &&
+                         service_walk_is_paused(service, converts->pause);
+        if (!is_paused && !walk(service, &converts->census, count_chunk)) {
             end_census(converts);
         }
     }

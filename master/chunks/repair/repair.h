@@ -211,6 +211,8 @@ void repair_judge(const struct repair_view *view, const struct chunk *chunk,
 bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk);
 /* The walk has seen all chunks: updates each server's fill from its replicas. */
 void repair_round_over(struct repair *repair, const struct repair_view *view);
+/* The last round found nothing to copy, move or wait for. */
+bool repair_is_idle(const struct repair *repair);
 /* A client waits for the chunk. */
 void repair_hurry(struct repair *repair, uint64_t handle);
 

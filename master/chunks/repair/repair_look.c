@@ -144,6 +144,15 @@ void repair_round_over(struct repair *repair, const struct repair_view *view)
     find_light(repair, view);
 }
 
+bool repair_is_idle(const struct repair *repair)
+{
+    uint64_t work = repair->copy_count + repair->counted.awaited + repair->uneven;
+    for (uint32_t cls = 0; cls < REPAIR_CLASSES; cls++) {
+        work += repair->counted.chunks[cls];
+    }
+    return work == 0;
+}
+
 void repair_hurry(struct repair *repair, uint64_t handle)
 {
     repair_queue_front(&repair->queue, handle);

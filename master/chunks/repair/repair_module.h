@@ -26,6 +26,16 @@ const struct repair_copy *service_repair_copy(const struct service *service, uin
 /* A client waits for the chunk. */
 void service_repair_hurry(struct service *service, uint64_t handle);
 
+/* ---- walk_pause.c ---- */
+/* Between two rounds of a walk over all chunks, if the last one found no work. It grows with the
+ * number of chunks up to two seconds, and ends when a server comes or goes. Zeroed: it has ended.
+ */
+struct walk_pause {
+    uint64_t until_ms, up_count;
+};
+struct walk_pause service_walk_pause(const struct service *service);
+bool service_walk_is_paused(const struct service *service, struct walk_pause pause);
+
 /* ---- service_count.c: chunks below their goal, and lost ones ---- */
 struct replica_counts {
     uint64_t under_replicated, lost, on_one_machine;

@@ -14,6 +14,7 @@ struct service_count {
     struct replica_counts last;
     uint64_t told_under, told_lost;           /* as last reported in events */
     bool partial_is_current, last_is_current; /* no server has gone down since its walk began */
+    struct walk_pause pause;
 };
 
 const struct replica_counts *service_replica_counts(const struct service *service)
@@ -29,6 +30,7 @@ bool service_is_fragile(const struct service *service)
 void service_count_outdate(struct service *service)
 {
     module_count(service)->partial_is_current = module_count(service)->last_is_current = false;
+    module_count(service)->pause = (struct walk_pause){0};
 }
 
 struct coded_space service_coded_space(const struct layout *layout, uint32_t length_bytes,
@@ -150,7 +152,11 @@ static bool count_slice(struct service *service, uint32_t max)
 /* Each tick: counts one slice of the chunks. */
 static void service_count_slice(struct service *service)
 {
-    (void)count_slice(service, COUNT_SLICE);
+    struct service_count *self = module_count(service);
+    if (!service_walk_is_paused(service, self->pause) && count_slice(service, COUNT_SLICE) &&
+        self->last_is_current && self->last.under_replicated == 0) {
+        self->pause = service_walk_pause(service);
+    }
 }
 
 void service_count_replicas(struct service *service)

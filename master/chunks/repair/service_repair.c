@@ -32,6 +32,7 @@ struct service_repair {
     struct loop_timer timer;
     struct loop_timer walk;
     uint32_t walk_at;
+    struct walk_pause pause;
 };
 
 /* ---- what the core is shown ---------------------------------------------------------------- */
@@ -494,12 +495,19 @@ static void on_walk(struct loop_timer *timer)
     struct service *service = self->service;
     struct repair_view view;
     uint64_t next_ms = WALK_GO_ON_MS;
+    if (service_walk_is_paused(service, self->pause)) {
+        loop_timer_arm(&self->walk, WALK_AGAIN_MS);
+        return;
+    }
     service_repair_view(service, &view);
     for (uint32_t i = 0; i < WALK_SLICE; i++) {
         struct chunk *chunk = chunkmap_walk(view.map, &self->walk_at);
         if (chunk == NULL) {
             self->walk_at = 0;
             repair_round_over(self->core, &view);
+            if (repair_is_idle(self->core)) {
+                self->pause = service_walk_pause(service);
+            }
             next_ms = WALK_AGAIN_MS;
             break;
         }
