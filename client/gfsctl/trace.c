@@ -143,8 +143,7 @@ enum ctl_exit trace_begin(const struct ctl *ctl)
 {
     if (!ctl->trace)
         return CTL_OK;
-    enum gfs_err err = gfs_trace_begin(ctl->fs);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    return ctl_report(ctl, gfs_trace_begin(ctl->fs));
 }
 
 void trace_end(const struct ctl *ctl)

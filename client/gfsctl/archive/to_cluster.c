@@ -300,11 +300,8 @@ static bool begin(struct walk *walk)
     const struct tree *target = &run->target;
     enum gfs_err err =
         target->top == NULL ? gfs_mkdir(target->ctl->fs, target->path, S_IRWXU, false) : GFS_OK;
-    if (err != GFS_OK) {
-        const char *hint = err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL;
-        return ctl_fail_gfs(target->ctl, err, hint) == CTL_OK;
-    }
-    return staging_open(&walk->staging, run) && set_top(run, false);
+    return ctl_report_with(target->ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR) == CTL_OK &&
+           staging_open(&walk->staging, run) && set_top(run, false);
 }
 
 static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)

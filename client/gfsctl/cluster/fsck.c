@@ -108,7 +108,7 @@ static enum ctl_exit fsck_collect(struct fsck *fsck, const char *path)
     }
     enum gfs_err err = gfs_policy_explain(fsck->ctl->fs, path, &fsck->policy);
     err = err == GFS_OK ? fsck_count_hosts(fsck) : err;
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(fsck->ctl, err, NULL);
+    return ctl_report(fsck->ctl, err);
 }
 
 static void fsck_release(struct fsck *fsck)

@@ -268,5 +268,5 @@ enum ctl_exit upgrade_run(struct ctl *ctl)
     }
     gfs_free(report.masters);
     gfs_free(report.servers);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    return ctl_report(ctl, err);
 }

@@ -122,7 +122,7 @@ enum ctl_exit why_run(struct ctl *ctl)
     }
     hosts_release(&hosts);
     gfs_free(why);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    return ctl_report(ctl, err);
 }
 
 /* ---- whatif ---- */

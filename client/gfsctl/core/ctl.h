@@ -158,7 +158,12 @@ enum ctl_exit ctl_fail(const struct ctl *ctl, const char *fmt, ...)
 /* The line for a failed gfs call, from gfs_last_error(), with what to do. hint NULL: the usual one
  * for the error. Call it right after the failure. */
 enum ctl_exit ctl_fail_gfs(const struct ctl *ctl, enum gfs_err err, const char *hint);
-/* The same for a saved error text. Always prints a line, even if the command has given up. */
+/* CTL_OK for GFS_OK, else ctl_fail_gfs with the usual hint. */
+enum ctl_exit ctl_report(const struct ctl *ctl, enum gfs_err err);
+/* Likewise, but the error `hinted` gets this hint. */
+enum ctl_exit ctl_report_with(const struct ctl *ctl, enum gfs_err err, enum gfs_err hinted,
+                              const char *hint);
+/* ctl_fail_gfs for a saved error text. Always prints a line, even if the command has given up. */
 enum ctl_exit ctl_fail_line(const struct ctl *ctl, enum gfs_err err, const char *text,
                             const char *hint);
 #define CTL_HINT_NO_DIR "create its directory with gfsctl mkdir -p"

@@ -45,3 +45,14 @@ enum ctl_exit ctl_fail_gfs(const struct ctl *ctl, enum gfs_err err, const char *
     free(text);
     return CTL_FAILED;
 }
+
+enum ctl_exit ctl_report(const struct ctl *ctl, enum gfs_err err)
+{
+    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+}
+
+enum ctl_exit ctl_report_with(const struct ctl *ctl, enum gfs_err err, enum gfs_err hinted,
+                              const char *hint)
+{
+    return err == hinted ? ctl_fail_gfs(ctl, err, hint) : ctl_report(ctl, err);
+}

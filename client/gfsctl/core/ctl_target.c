@@ -37,8 +37,7 @@ static enum ctl_exit require_dir(const struct ctl *ctl, const char *path, bool e
     } else if (!ctl_ends_in_slash(path)) {
         result = ctl_fail(ctl, "%s: no such directory; end it with / to create it", path);
     } else {
-        enum gfs_err err = gfs_mkdir(ctl->fs, path, ctl_new_mode(0777), true);
-        result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+        result = ctl_report(ctl, gfs_mkdir(ctl->fs, path, ctl_new_mode(0777), true));
     }
     if (result != CTL_OK) {
         ctl_give_up(ctl);

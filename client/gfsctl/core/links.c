@@ -26,8 +26,7 @@ static char *read_contents(const struct ctl *ctl, const char *path)
         len += err == GFS_OK ? got : 0;
     }
     target[len] = '\0';
-    if (err != GFS_OK)
-        ctl_fail_gfs(ctl, err, NULL);
+    (void)ctl_report(ctl, err);
     gfs_abandon(link);
     if (err == GFS_OK)
         return target;

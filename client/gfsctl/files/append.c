@@ -59,7 +59,7 @@ static enum ctl_exit append_records(struct append_run *run, const struct gfs_rec
         return CTL_OK;
     enum gfs_err err = gfs_append_many(run->file, records, count, offsets, &done);
     append_print(run, offsets, err == GFS_OK ? count : done);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(run->ctl, err, NULL);
+    return ctl_report(run->ctl, err);
 }
 
 static enum ctl_exit append_too_large(const struct append_run *run, const char *what)
@@ -150,10 +150,8 @@ enum ctl_exit append_run(struct ctl *ctl)
         const struct gfs_create_options options = {.mode = ctl_new_mode(0666)};
         err = gfs_open(ctl->fs, run.path, flags | GFS_OPEN_CREATE, &options, &run.file);
     }
-    if (err != GFS_OK) {
-        return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
-    }
-    if (append_check_content(&run) != CTL_OK) {
+    if (ctl_report_with(ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR) != CTL_OK ||
+        append_check_content(&run) != CTL_OK) {
         gfs_abandon(run.file);
         return CTL_FAILED;
     }
@@ -166,7 +164,5 @@ enum ctl_exit append_run(struct ctl *ctl)
         printf("], \"records\": %" PRIu64 "}\n", run.records);
     free(run.buffer);
     err = gfs_close(run.file);
-    if (err != GFS_OK && result == CTL_OK)
-        result = ctl_fail_gfs(ctl, err, NULL);
-    return result;
+    return result == CTL_OK ? ctl_report(ctl, err) : result;
 }

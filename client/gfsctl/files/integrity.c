@@ -224,7 +224,7 @@ static enum ctl_exit scrub_wait(struct ctl *ctl, const char *addr, struct gfs_sc
         err = gfs_scrub_server(ctl->fs, addr, false, ret_scrub);
     }
     progress_end(&progress, ret_scrub->bytes_done, true);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    return ctl_report(ctl, err);
 }
 
 static enum ctl_exit scrub_server(struct ctl *ctl, const char *server)

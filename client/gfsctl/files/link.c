@@ -29,11 +29,9 @@ static enum ctl_exit link_at(const struct ctl *ctl, const char *target, uint64_t
         return CTL_OK;
     }
     char *made = old->type ? links_temporary_name(path) : ctl_escape(path, false);
-    enum gfs_err err = make_link(ctl, target, made);
-    enum ctl_exit result = CTL_OK;
-    if (err != GFS_OK) {
-        result = ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
-    } else if (old->type) {
+    enum ctl_exit result =
+        ctl_report_with(ctl, make_link(ctl, target, made), GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR);
+    if (result == CTL_OK && old->type) {
         result = links_replace(ctl, made, path);
     }
     free(made);

@@ -15,11 +15,7 @@ enum ctl_exit names_mkdir(struct ctl *ctl)
 {
     enum gfs_err err =
         gfs_mkdir(ctl->fs, ctl->args[0], ctl_new_mode(0777), ctl_has(ctl, CTL_OPTION_PARENTS));
-    if (err == GFS_OK)
-        return CTL_OK;
-    return ctl_fail_gfs(ctl, err,
-                        err == GFS_ERR_NOT_FOUND ? "create its parents with gfsctl mkdir -p"
-                                                 : NULL);
+    return ctl_report_with(ctl, err, GFS_ERR_NOT_FOUND, "create its parents with gfsctl mkdir -p");
 }
 
 /* Asks for confirmation only on a terminal: a script cannot answer. */
@@ -45,12 +41,11 @@ enum ctl_exit names_rm(struct ctl *ctl)
     };
     enum gfs_err err =
         calls[ctl_has(ctl, CTL_OPTION_TREE)][ctl_has(ctl, CTL_OPTION_NOW)](ctl->fs, ctl->args[0]);
-    if (err == GFS_OK || (err == GFS_ERR_NOT_FOUND && ctl_has(ctl, CTL_OPTION_IGNORE)))
+    if (err == GFS_ERR_NOT_FOUND && ctl_has(ctl, CTL_OPTION_IGNORE)) {
         return CTL_OK;
-    return ctl_fail_gfs(ctl, err,
-                        err == GFS_ERR_IS_DIR
-                            ? "use gfsctl rm -r to remove a directory and its contents"
-                            : NULL);
+    }
+    return ctl_report_with(ctl, err, GFS_ERR_IS_DIR,
+                           "use gfsctl rm -r to remove a directory and its contents");
 }
 
 /* A rename between two names of one file would succeed, and leave both. */
@@ -81,8 +76,7 @@ enum ctl_exit names_mv(struct ctl *ctl)
         result = ctl_fail(ctl, "%s and %s are the same file; remove one name with gfsctl rm",
                           ctl->args[0], target);
     } else {
-        err = gfs_rename(ctl->fs, ctl->args[0], target);
-        result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+        result = ctl_report(ctl, gfs_rename(ctl->fs, ctl->args[0], target));
     }
     free(target);
     return result;
@@ -94,13 +88,11 @@ enum ctl_exit names_touch(struct ctl *ctl)
     const struct gfs_create_options options = {.mode = ctl_new_mode(0666)};
     enum gfs_err err = gfs_set_mtime(ctl->fs, ctl->args[0], 0);
     if (err != GFS_ERR_NOT_FOUND)
-        return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+        return ctl_report(ctl, err);
     err = gfs_open(ctl->fs, ctl->args[0], GFS_OPEN_WRITE | GFS_OPEN_CREATE, &options, &file);
     if (err == GFS_OK)
         err = gfs_close(file);
-    if (err == GFS_OK)
-        return CTL_OK;
-    return ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+    return ctl_report_with(ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR);
 }
 
 enum ctl_exit names_check_size(struct ctl *ctl)
@@ -113,8 +105,7 @@ enum ctl_exit names_truncate(struct ctl *ctl)
 {
     uint64_t size = 0;
     (void)number_size(ctl, "SIZE", ctl->args[0], UINT64_MAX, &size); /* checked before */
-    enum gfs_err err = gfs_truncate(ctl->fs, ctl->args[1], size);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    return ctl_report(ctl, gfs_truncate(ctl->fs, ctl->args[1], size));
 }
 
 enum ctl_exit names_check_goal(struct ctl *ctl)

@@ -229,7 +229,7 @@ enum ctl_exit xattr_set(struct ctl *ctl)
     enum gfs_err err = ctl_has(ctl, CTL_OPTION_REMOVE_XATTR)
                            ? gfs_removexattr_at(ctl->fs, 0, ctl->args[0], name, &call)
                            : gfs_setxattr_at(ctl->fs, 0, ctl->args[0], name, value, len, 0, &call);
-    enum ctl_exit result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+    enum ctl_exit result = ctl_report(ctl, err);
     free(name);
     free(value);
     return result;

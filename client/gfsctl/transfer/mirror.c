@@ -56,8 +56,7 @@ static enum ctl_exit make_parents(const struct copies *copies, const char *from,
     if (copies->to.ops == &side_local) {
         result = get_make_dirs(ctl, parent);
     } else {
-        enum gfs_err err = gfs_mkdir(ctl->fs, parent, ctl_new_mode(0777), true);
-        result = err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+        result = ctl_report(ctl, gfs_mkdir(ctl->fs, parent, ctl_new_mode(0777), true));
     }
     free(parent);
     return result;

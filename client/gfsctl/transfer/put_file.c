@@ -121,8 +121,7 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
     if (err == GFS_OK && (target->old.exists || target->old.goal != 0)) {
         err = match_old(ctl, target, path, flags, &file);
     }
-    if (err != GFS_OK) {
-        ctl_fail_gfs(ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+    if (ctl_report_with(ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR) != CTL_OK) {
         gfs_abandon(file);
         return CTL_FAILED;
     }
@@ -169,7 +168,7 @@ static enum ctl_exit put_copy(struct source *source, struct gfs_file *file, uint
     if (err == GFS_OK && written_end < source->offset) {
         err = gfs_ftruncate(file, source->offset);
     }
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(source->ctl, err, NULL);
+    return ctl_report(source->ctl, err);
 }
 
 /* Once it has its name: sets a goal of --goal on the file itself, so that no code replaces it. */

@@ -51,12 +51,9 @@ static enum ctl_exit look(const struct side *side, const char *path, struct side
 
 static void *open_dir(const struct side *side, const char *path)
 {
-    struct gfs_dir *dir;
+    struct gfs_dir *dir = NULL;
     enum gfs_err err = gfs_opendir_replicas(side->ctl->fs, path, &dir);
-    if (err == GFS_OK)
-        return dir;
-    ctl_fail_gfs(side->ctl, err, NULL);
-    return NULL;
+    return ctl_report(side->ctl, err) == CTL_OK ? dir : NULL;
 }
 
 static enum ctl_exit next(const struct side *side, void *dir, struct side_entry *ret_entry)
@@ -85,9 +82,7 @@ static void close_dir(void *dir)
 static enum ctl_exit make_dir(const struct side *side, const char *path, uint32_t mode)
 {
     enum gfs_err err = gfs_mkdir(side->ctl->fs, path, mode, false);
-    return err == GFS_OK
-               ? CTL_OK
-               : ctl_fail_gfs(side->ctl, err, err == GFS_ERR_NOT_FOUND ? CTL_HINT_NO_DIR : NULL);
+    return ctl_report_with(side->ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR);
 }
 
 static enum gfs_err set_mtime(struct gfs *fs, const char *path, struct timespec mtime)
@@ -210,13 +205,11 @@ static enum ctl_exit write_link_as_file(const struct side *side, const struct si
     if (put_open(side->ctl, &link, file->path, flags, &opened) != CTL_OK) {
         return CTL_FAILED;
     }
-    enum gfs_err err = gfs_write(opened, target, strlen(target));
-    if (err != GFS_OK) {
-        ctl_fail_gfs(side->ctl, err, NULL);
+    if (ctl_report(side->ctl, gfs_write(opened, target, strlen(target))) != CTL_OK) {
         gfs_abandon(opened);
         return CTL_FAILED;
     }
-    err = gfs_close(opened);
+    enum gfs_err err = gfs_close(opened);
     return err == GFS_OK ? set_attr(side, file->path, &file->wanted, &now)
                          : ctl_fail_gfs(side->ctl, err, NULL);
 }
@@ -255,7 +248,7 @@ static enum ctl_exit write_link(const struct side *side, const struct side_file 
     if (err == GFS_ERR_UNSUPPORTED) {
         return write_link_as_file(side, file, target);
     }
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(side->ctl, err, NULL);
+    return ctl_report(side->ctl, err);
 }
 
 static enum side_result result_of(const struct side *side, enum gfs_err err)
@@ -326,8 +319,7 @@ static bool list_xattrs(const struct side *side, const char *path, struct side_b
     char *names = NULL;
     size_t len = 0;
     enum gfs_err err = gfs_listxattr_at(side->ctl->fs, 0, path, &names, &len, &links_not_followed);
-    if (err != GFS_OK) {
-        (void)ctl_fail_gfs(side->ctl, err, NULL);
+    if (ctl_report(side->ctl, err) != CTL_OK) {
         return false;
     }
     *ret_names = take_bytes(names, len);

@@ -93,10 +93,8 @@ enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
         err = gfs_fstat(source.file, &source.attr);
     }
     if (err != GFS_OK) {
-        ctl_fail_gfs(ctl, err,
-                     err == GFS_ERR_IS_DIR
-                         ? "copy a tree with gfsctl get -r, gfsctl cp -r or gfsctl snapshot"
-                         : NULL);
+        (void)ctl_report_with(ctl, err, GFS_ERR_IS_DIR,
+                              "copy a tree with gfsctl get -r, gfsctl cp -r or gfsctl snapshot");
         source_close(&source);
         return CTL_FAILED;
     }

@@ -272,7 +272,7 @@ static enum ctl_exit print_sharing(const struct ctl *ctl, const char *path, uint
     bool is_recorded = err == GFS_OK && sharing_parse(text, len_bytes, &sharing);
     gfs_free(text);
     if (!is_recorded) { /* a master of an older release */
-        return err == GFS_OK ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
+        return ctl_report(ctl, err);
     }
     printf("S3 access to %s, besides its policy and ACL:\n  uid %u: owner\n", OUT_SAFE(path),
            sharing.uid);
