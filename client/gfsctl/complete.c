@@ -87,26 +87,22 @@ static void offer_paths(const struct complete *complete)
     const char *path = paths_split(word).path, *name = ctl_basename(path);
     size_t name_len = strlen(name), found = 0;
     char *typed = ctl_escape(word, false);
-    struct gfs_dirent entry;
-    struct gfs_dir *dir;
     typed[strlen(word) - name_len] = '\0';
     char *folder = paths_resolve(complete->ctl->cwd, name == path ? "." : typed);
-    if (*folder == '/' && is_connected(complete->ctl) &&
-        gfs_opendir(complete->ctl->fs, folder, &dir) == GFS_OK) {
-        for (size_t i = 0; i < COMPLETE_SCAN_MAX && found < COMPLETE_MAX; i++) {
-            char *candidate;
-            if (gfs_readdir(dir, &entry) != GFS_OK)
-                break;
-            if (strncmp(entry.name, name, name_len) != 0)
-                continue;
-            if (asprintf(&candidate, "%s%s%s", typed, entry.name,
-                         entry.attr.type == GFS_TYPE_DIR ? "/" : "") >= 0) {
+    if (*folder == '/' && is_connected(complete->ctl)) {
+        struct entries entries = entries_open(complete->ctl->fs, folder);
+        const struct gfs_dirent *entry = &entries.entry;
+        for (size_t i = 0; i < COMPLETE_SCAN_MAX && found < COMPLETE_MAX && entries_next(&entries);
+             i++) {
+            if (strncmp(entry->name, name, name_len) == 0) {
+                char *candidate = ctl_format("%s%s%s", typed, entry->name,
+                                             entry->attr.type == GFS_TYPE_DIR ? "/" : "");
                 offer(complete, candidate, "");
                 free(candidate);
+                found++;
             }
-            found++;
         }
-        gfs_closedir(dir);
+        (void)entries_close(&entries);
     }
     free(folder);
     free(typed);

@@ -9,6 +9,7 @@
 #include "connect.h"
 #include "content.h"
 #include "ctl.h"
+#include "entries.h"
 #include "format.h"
 #include "glob.h"
 #include "interrupt.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "entries.h"
 #include "interrupt.h"
 
 struct glob {
@@ -41,21 +42,15 @@ static enum gfs_err take(struct glob *glob, const char *path, const struct gfs_a
 static enum gfs_err search(struct glob *glob, const char *dir_path, const char *component,
                            const char *rest)
 {
-    struct gfs_dir *dir;
-    struct gfs_dirent entry;
-    enum gfs_err err = gfs_opendir(glob->ctl->fs, dir_path, &dir);
-    if (err != GFS_OK)
-        return unless_missing(err);
-    while (err == GFS_OK && !glob->is_over && !interrupt_pending()) {
-        err = gfs_readdir(dir, &entry);
-        if (err != GFS_OK || fnmatch(component, entry.name, FNM_PERIOD) != 0)
-            continue;
-        char *path = ctl_join(dir_path, entry.name);
-        err = take(glob, path, &entry.attr, rest);
-        free(path);
+    struct entries entries = entries_open(glob->ctl->fs, dir_path);
+    enum gfs_err err = GFS_OK;
+    while (err == GFS_OK && !glob->is_over && !interrupt_pending() && entries_next(&entries)) {
+        if (fnmatch(component, entries.entry.name, FNM_PERIOD) == 0) {
+            err = take(glob, entries.path, &entries.entry.attr, rest);
+        }
     }
-    gfs_closedir(dir);
-    return unless_missing(err);
+    enum gfs_err listing_err = entries_close(&entries);
+    return unless_missing(err != GFS_OK ? err : listing_err);
 }
 
 /* pattern: with the slashes before it. */

@@ -218,24 +218,20 @@ static void visit_file(struct run *run, const char *path)
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the longest path */
 static void visit(struct run *run, const char *path, const struct gfs_attr *attr)
 {
-    struct gfs_dir *dir = NULL;
-    struct gfs_dirent entry;
     if (attr->type != GFS_TYPE_DIR) {
         if (out_type_letter(attr) == 'f' && attr->size_bytes > 0) {
             visit_file(run, path);
         }
         return;
     }
-    enum gfs_err err = gfs_opendir(run->ctl->fs, path, &dir);
-    while (err == GFS_OK && !is_over(run) && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
-        char *name = ctl_join(path, entry.name);
-        visit(run, name, &entry.attr);
-        free(name);
+    struct entries entries = entries_open(run->ctl->fs, path);
+    while (!is_over(run) && entries_next(&entries)) {
+        visit(run, entries.path, &entries.entry.attr);
     }
+    enum gfs_err err = entries_close(&entries);
     if (err != GFS_OK) {
         note_failure(run, err, false);
     }
-    gfs_closedir(dir);
 }
 
 /* ---- the summary ---- */

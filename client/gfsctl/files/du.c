@@ -144,38 +144,33 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
 static enum ctl_exit du_visit(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
                               int64_t levels, struct du_walk *walk, struct du_sum *ret_sum)
 {
-    struct gfs_dir *dir;
-    struct gfs_dirent entry;
-    struct gfs_inode_attr inode = {.struct_size = sizeof inode};
+    struct entries entries = {.dir_path = path};
+    const struct gfs_inode_attr *inode = &entries.inode;
     struct du_sum sum = {0};
     enum ctl_exit result = CTL_OK;
     if (attr->type != GFS_TYPE_DIR) {
         *ret_sum = (struct du_sum){attr->size_bytes, attr->size_bytes * attr->goal, 0, 1, 0};
         return CTL_OK;
     }
-    enum gfs_err err = gfs_opendir_replicas(ctl->fs, path, &dir);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
+    entries.err = gfs_opendir_replicas(ctl->fs, path, &entries.dir);
     sum.directories = 1;
     du_add_to_user(walk, attr->uid, &sum);
-    while (result == CTL_OK && (err = gfs_readdir_inode(dir, &entry, &inode)) == GFS_OK) {
-        if (!S_ISDIR(inode.mode) && inode.nlink > 1 &&
-            seen_before(&walk->seen, &inode.inode, sizeof inode.inode)) {
+    while (result == CTL_OK && entries_next(&entries)) {
+        if (!S_ISDIR(inode->mode) && inode->nlink > 1 &&
+            seen_before(&walk->seen, &inode->inode, sizeof inode->inode)) {
             continue;
         }
         struct du_sum below = {0};
-        char *name = entry.attr.type == GFS_TYPE_DIR ? ctl_join(path, entry.name) : NULL;
-        result = du_visit(ctl, name, &entry.attr, levels - 1, walk, &below);
-        free(name);
-        below.saved_bytes += gfs_dir_saved_bytes(dir);
+        result = du_visit(ctl, entries.path, &entries.entry.attr, levels - 1, walk, &below);
+        below.saved_bytes += gfs_dir_saved_bytes(entries.dir);
         du_add(&sum, &below);
-        if (entry.attr.type != GFS_TYPE_DIR) {
-            du_add_to_user(walk, entry.attr.uid, &below);
+        if (entries.entry.attr.type != GFS_TYPE_DIR) {
+            du_add_to_user(walk, entries.entry.attr.uid, &below);
         }
     }
-    if (result == CTL_OK && err != GFS_ERR_NOT_FOUND)
-        result = ctl_fail_gfs(ctl, err, NULL);
-    gfs_closedir(dir);
+    if (ctl_report(ctl, entries_close(&entries)) != CTL_OK) {
+        result = CTL_FAILED;
+    }
     if (result == CTL_OK && levels >= 0)
         du_tell(ctl, path, &sum);
     *ret_sum = sum;

@@ -74,35 +74,26 @@ static bool is_over(const struct ctl *ctl)
     return ferror(stdout) || ctl_is_over(ctl);
 }
 
-static enum ctl_exit visit(const struct find *find, const char *path, const struct gfs_attr *attr)
+static void visit(struct find *find, const char *path, const struct gfs_attr *attr)
 {
-    struct gfs_dir *dir;
-    struct gfs_dirent entry;
-    enum ctl_exit result = CTL_OK;
     if (is_wanted(find, ctl_basename(path), attr))
         tell(find, path, attr);
-    if (attr->type != GFS_TYPE_DIR)
-        return CTL_OK;
-    enum gfs_err err = gfs_opendir(find->ctl->fs, path, &dir);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(find->ctl, err, NULL);
-    while (!is_over(find->ctl) && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
-        char *below = ctl_join(path, entry.name);
-        if (visit(find, below, &entry.attr) != CTL_OK)
-            result = CTL_FAILED;
-        free(below);
+    if (attr->type != GFS_TYPE_DIR) {
+        return;
     }
-    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND)
-        result = ctl_fail_gfs(find->ctl, err, NULL);
-    gfs_closedir(dir);
-    return result;
+    struct entries entries = entries_open(find->ctl->fs, path);
+    while (!is_over(find->ctl) && entries_next(&entries)) {
+        visit(find, entries.path, &entries.entry.attr);
+    }
+    if (ctl_report(find->ctl, entries_close(&entries)) != CTL_OK) {
+        find->result = CTL_FAILED;
+    }
 }
 
 static enum ctl_exit begin(void *arg, const char *path, const struct gfs_attr *attr)
 {
     struct find *find = arg;
-    if (visit(find, path, attr) != CTL_OK)
-        find->result = CTL_FAILED;
+    visit(find, path, attr);
     return is_over(find->ctl) ? CTL_FAILED : CTL_OK;
 }
 

@@ -24,11 +24,6 @@ struct list_sorted {
     size_t count;
 };
 
-struct list_pending {
-    struct list_pending *next;
-    char *path;
-};
-
 struct list {
     const struct ctl *ctl;
     struct out_list json;
@@ -151,57 +146,41 @@ static void list_print_sorted(const struct ctl *ctl, struct out_list *list, cons
 
 /* ---- directories ---- */
 
-/* Lists one directory; subdirectories found are put, in order, at *tail. */
-static enum ctl_exit list_dir(const struct ctl *ctl, const char *path, struct out_list *list,
-                              struct list_pending **tail)
-{
-    struct gfs_dir *dir;
-    struct gfs_dirent entry;
-    struct list_sorted sorted = {0};
-    enum gfs_err err = gfs_opendir(ctl->fs, path, &dir);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    while (!ferror(stdout) && (err = gfs_readdir(dir, &entry)) == GFS_OK) {
-        if (list_is_sorted(ctl))
-            list_keep(&sorted, entry.name, &entry.attr);
-        else
-            list_entry(ctl, list, path, entry.name, &entry.attr);
-        if (entry.attr.type != GFS_TYPE_DIR || !ctl_has(ctl, CTL_OPTION_RECURSIVE))
-            continue;
-        struct list_pending *pending = ctl_alloc(sizeof *pending);
-        pending->path = ctl_join(path, entry.name);
-        pending->next = *tail;
-        *tail = pending;
-        tail = &pending->next;
-    }
-    enum ctl_exit result =
-        err == GFS_OK || err == GFS_ERR_NOT_FOUND ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
-    gfs_closedir(dir);
-    list_print_sorted(ctl, list, path, &sorted);
-    return result;
-}
-
+/* Lists one directory, and with -R then those in it, until one fails. */
 static enum ctl_exit list_tree(struct list *list, const char *path)
 {
     const struct ctl *ctl = list->ctl;
-    bool has_headings = (list->has_headings || ctl_has(ctl, CTL_OPTION_RECURSIVE)) && !ctl->json;
-    struct list_pending *pending = ctl_alloc(sizeof *pending);
-    *pending = (struct list_pending){.path = ctl_escape(path, false)};
-    enum ctl_exit result = CTL_OK;
-    while (pending) {
-        struct list_pending *here = pending;
-        pending = here->next;
-        if (has_headings && result == CTL_OK) {
-            fputs(list->has_printed ? "\n" : "", stdout);
-            out_name(ctl, here->path);
-            puts(":");
-        }
-        list->has_printed = true;
-        if (result == CTL_OK)
-            result = list_dir(ctl, here->path, &list->json, &pending);
-        free(here->path);
-        free(here);
+    bool is_recursive = ctl_has(ctl, CTL_OPTION_RECURSIVE);
+    struct list_sorted sorted = {0};
+    char **subdirs = NULL;
+    size_t subdir_count = 0;
+    if ((list->has_headings || is_recursive) && !ctl->json) {
+        fputs(list->has_printed ? "\n" : "", stdout);
+        out_name(ctl, path);
+        puts(":");
     }
+    list->has_printed = true;
+    struct entries entries = entries_open(ctl->fs, path);
+    const struct gfs_dirent *entry = &entries.entry;
+    while (!ferror(stdout) && entries_next(&entries)) {
+        if (list_is_sorted(ctl)) {
+            list_keep(&sorted, entry->name, &entry->attr);
+        } else {
+            list_entry(ctl, &list->json, path, entry->name, &entry->attr);
+        }
+        if (is_recursive && entry->attr.type == GFS_TYPE_DIR) {
+            MEMORY_APPEND(subdirs, subdir_count, ctl_escape(entries.path, false));
+        }
+    }
+    enum ctl_exit result = ctl_report(ctl, entries_close(&entries));
+    list_print_sorted(ctl, &list->json, path, &sorted);
+    for (size_t i = 0; i < subdir_count; i++) {
+        if (result == CTL_OK) {
+            result = list_tree(list, subdirs[i]);
+        }
+        free(subdirs[i]);
+    }
+    free(subdirs);
     return result;
 }
 

@@ -191,25 +191,17 @@ static enum ctl_exit apply(const struct ctl *ctl, const struct change *change, c
 static enum ctl_exit apply_below(const struct ctl *ctl, const struct change *change,
                                  const char *path)
 {
-    struct gfs_dir *dir = NULL;
-    struct gfs_dirent entry;
-    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    struct entries entries = entries_open(ctl->fs, path);
+    const struct gfs_inode_attr *attr = &entries.inode;
     enum ctl_exit result = CTL_OK;
-    enum gfs_err err = gfs_opendir(ctl->fs, path, &dir);
-    while (err == GFS_OK && !ctl_is_over(ctl) &&
-           (err = gfs_readdir_inode(dir, &entry, &attr)) == GFS_OK) {
-        char *child = ctl_join(path, entry.name);
-        if ((S_ISDIR(attr.mode) && apply_below(ctl, change, child) != CTL_OK) ||
-            (S_ISREG(attr.mode) && apply(ctl, change, child, &attr) != CTL_OK)) {
+    while (!ctl_is_over(ctl) && entries_next(&entries)) {
+        if ((S_ISDIR(attr->mode) && apply_below(ctl, change, entries.path) != CTL_OK) ||
+            (S_ISREG(attr->mode) && apply(ctl, change, entries.path, attr) != CTL_OK)) {
             result = CTL_FAILED;
         }
-        free(child);
     }
-    if (err != GFS_OK && (dir == NULL || err != GFS_ERR_NOT_FOUND)) { /* that ends a listing */
-        result = ctl_fail_gfs(ctl, err, NULL);
-    }
-    gfs_closedir(dir);
-    return err == GFS_OK ? CTL_FAILED : result;
+    bool is_listed = ctl_report(ctl, entries_close(&entries)) == CTL_OK;
+    return is_listed && !ctl_is_over(ctl) ? result : CTL_FAILED;
 }
 
 enum ctl_exit retention_run(struct ctl *ctl)

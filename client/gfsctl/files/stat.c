@@ -218,14 +218,9 @@ enum ctl_exit stat_check(struct ctl *ctl)
 /* The master reports 0 entries for a directory that we may not read, so try to list it. */
 static bool stat_is_closed(const struct ctl *ctl, const char *path)
 {
-    struct gfs_dir *dir;
-    struct gfs_dirent entry;
-    enum gfs_err err = gfs_opendir(ctl->fs, path, &dir);
-    if (err == GFS_OK) {
-        err = gfs_readdir(dir, &entry);
-        gfs_closedir(dir);
-    }
-    return err == GFS_ERR_ACCESS;
+    struct entries entries = entries_open(ctl->fs, path);
+    (void)entries_next(&entries);
+    return entries_close(&entries) == GFS_ERR_ACCESS;
 }
 
 enum ctl_exit stat_run(struct ctl *ctl)

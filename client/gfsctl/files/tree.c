@@ -43,12 +43,12 @@ static void tree_draw(const struct tree_walk *walk, const char *name, const char
 
 static enum ctl_exit tree_visit(struct tree_walk *walk, const char *dir_path, cJSON *children);
 
-/* An entry, whose name and path are the caller's, and all below it. children NULL: draw it. */
-static enum ctl_exit tree_entry(struct tree_walk *walk, const char *dir_path, const char *name,
+/* An entry and all below it. children NULL: draw it. */
+static enum ctl_exit tree_entry(struct tree_walk *walk, const char *path,
                                 const struct gfs_attr *attr, cJSON *children)
 {
     cJSON *node = NULL;
-    char *path = ctl_join(dir_path, name);
+    const char *name = ctl_basename(path);
     if (attr->type == GFS_TYPE_DIR)
         walk->directories++;
     else
@@ -59,49 +59,33 @@ static enum ctl_exit tree_entry(struct tree_walk *walk, const char *dir_path, co
     } else {
         tree_draw(walk, name, path, attr);
     }
-    enum ctl_exit result =
-        attr->type != GFS_TYPE_DIR
-            ? CTL_OK
-            : tree_visit(walk, path, node ? cJSON_GetObjectItem(node, "children") : NULL);
-    free(path);
-    return result;
+    if (attr->type != GFS_TYPE_DIR) {
+        return CTL_OK;
+    }
+    return tree_visit(walk, path, node ? cJSON_GetObjectItem(node, "children") : NULL);
 }
 
 /* One entry is held back, since the last of a directory is drawn differently. */
 static enum ctl_exit tree_visit(struct tree_walk *walk, const char *dir_path, cJSON *children)
 {
-    struct gfs_dir *dir;
-    struct gfs_dirent entry;
-    struct gfs_attr held_attr;
-    char *held = NULL;
+    struct entries entries = entries_open(walk->ctl->fs, dir_path);
     enum ctl_exit result = CTL_OK;
-    enum gfs_err err = gfs_opendir(walk->ctl->fs, dir_path, &dir);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(walk->ctl, err, NULL);
-    if (walk->depth + 1 >= TREE_DEPTH_MAX) {
-        gfs_closedir(dir);
-        return ctl_fail(walk->ctl, "%s: too deep", dir_path);
+    if (entries.err == GFS_OK && walk->depth + 1 >= TREE_DEPTH_MAX) {
+        result = ctl_fail(walk->ctl, "%s: too deep", dir_path);
     }
     walk->depth++;
-    for (bool more = true; more && result == CTL_OK && !ferror(stdout);) {
-        err = gfs_readdir(dir, &entry);
-        more = err == GFS_OK;
-        if (!more && err != GFS_ERR_NOT_FOUND) {
-            result = ctl_fail_gfs(walk->ctl, err, NULL);
-            break;
-        }
+    for (bool more = entries_next(&entries); more && result == CTL_OK && !ferror(stdout);) {
+        char *held = ctl_escape(entries.path, false);
+        const struct gfs_attr held_attr = entries.entry.attr;
+        more = entries_next(&entries);
         walk->last[walk->depth - 1] = !more;
-        if (held)
-            result = tree_entry(walk, dir_path, held, &held_attr, children);
+        if (entries.err == GFS_OK) {
+            result = tree_entry(walk, held, &held_attr, children);
+        }
         free(held);
-        held = more ? ctl_escape(entry.name, false) : NULL;
-        if (more)
-            held_attr = entry.attr;
     }
     walk->depth--;
-    free(held);
-    gfs_closedir(dir);
-    return result;
+    return ctl_report(walk->ctl, entries_close(&entries)) == CTL_OK ? result : CTL_FAILED;
 }
 
 enum ctl_exit tree_tree(struct ctl *ctl)

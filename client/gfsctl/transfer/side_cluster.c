@@ -125,20 +125,16 @@ static enum ctl_exit finish(const struct side *side, const char *path)
 /* Gives the owner full access to the directories of a tree, as far as we may. */
 static void unlock_tree(struct gfs *fs, const char *path, const struct gfs_attr *attr)
 {
-    struct gfs_dir *dir = NULL;
-    struct gfs_dirent entry;
     if (attr->type != GFS_TYPE_DIR ||
         ((attr->mode & S_IRWXU) != S_IRWXU &&
-         gfs_change_mode(fs, path, S_IRWXU, ALLPERMS, false, NULL) != GFS_OK) ||
-        gfs_opendir(fs, path, &dir) != GFS_OK) {
+         gfs_change_mode(fs, path, S_IRWXU, ALLPERMS, false, NULL) != GFS_OK)) {
         return;
     }
-    while (!interrupt_pending() && gfs_readdir(dir, &entry) == GFS_OK) {
-        char *below = ctl_join(path, entry.name);
-        unlock_tree(fs, below, &entry.attr);
-        free(below);
+    struct entries entries = entries_open(fs, path);
+    while (!interrupt_pending() && entries_next(&entries)) {
+        unlock_tree(fs, entries.path, &entries.entry.attr);
     }
-    gfs_closedir(dir);
+    (void)entries_close(&entries);
 }
 
 static enum ctl_exit remove_all(const struct side *side, const char *path)
