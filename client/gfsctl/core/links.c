@@ -143,6 +143,21 @@ char *links_canonical(const struct ctl *ctl, const char *path)
     return resolve(ctl, path, true);
 }
 
+enum ctl_exit links_read_operand(const struct ctl *ctl,
+                                 enum ctl_exit (*use)(const struct ctl *ctl, struct gfs_file *file))
+{
+    struct gfs_file *file = NULL;
+    char *path = links_follow(ctl, ctl->args[0]);
+    if (!path) {
+        return CTL_FAILED;
+    }
+    enum gfs_err err = gfs_open(ctl->fs, path, GFS_OPEN_READ, NULL, &file);
+    free(path);
+    enum ctl_exit result = err == GFS_OK ? use(ctl, file) : ctl_fail_gfs(ctl, err, NULL);
+    gfs_abandon(file);
+    return result;
+}
+
 char *links_temporary_name(const char *path)
 {
     const char *name = ctl_basename(path);

@@ -15,6 +15,11 @@ char *links_follow(const struct ctl *ctl, const char *path);
 /* The same, but the last component may be missing. */
 char *links_canonical(const struct ctl *ctl, const char *path);
 
+/* Opens the file that the first operand leads to for reading, and runs `use` on it. */
+enum ctl_exit links_read_operand(const struct ctl *ctl,
+                                 enum ctl_exit (*use)(const struct ctl *ctl,
+                                                      struct gfs_file *file));
+
 /* A new link needs a free name. To replace `path`, make it under this name, which is on the heap.
  */
 char *links_temporary_name(const char *path);

@@ -51,10 +51,22 @@ bool out_has_color(const struct ctl *ctl)
     return ctl->out_is_terminal && !(refused && *refused) && !(term && !strcmp(term, "dumb"));
 }
 
-void out_checksum(const struct ctl *ctl, const char *path, uint32_t crc, uint64_t size_bytes)
+void out_checksum(const struct ctl *ctl, const char *path, const uint32_t *crc, uint64_t size_bytes)
 {
-    printf("%08" PRIx32 " %" PRIu64 " ", crc, size_bytes);
-    out_name_line(ctl, path);
+    char digits[16];
+    snprintf(digits, sizeof digits, "%08" PRIx32, crc ? *crc : 0);
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "path", path);
+        if (crc) {
+            out_add_text(object, "crc32c", digits);
+        }
+        out_add_u64(object, "size", size_bytes);
+        out_json(object);
+    } else if (crc) {
+        printf("%s %" PRIu64 " ", digits, size_bytes);
+        out_name_line(ctl, path);
+    }
 }
 
 const char *out_size(uint64_t bytes, char ret_text[OUT_SIZE_TEXT_BYTES])
@@ -239,13 +251,6 @@ void out_add_faults(cJSON *object, const char *key, const struct gfs_policy *pol
         out_add_text(item, "path", policy->faults[i].path);
         out_add_text(item, "unmet", policy->faults[i].text);
     }
-}
-
-void out_add_crc(cJSON *object, uint32_t crc)
-{
-    char text[16];
-    snprintf(text, sizeof text, "%08" PRIx32, crc);
-    out_add(object, "crc32c", cJSON_CreateString(text));
 }
 
 void out_add_owner(cJSON *object, const struct gfs_attr *attr)

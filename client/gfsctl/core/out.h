@@ -31,8 +31,9 @@ const char *out_safe(char buffer[OUT_SAFE_BYTES], const char *text);
 #define OUT_COUNT_BYTES        64
 const char *out_count(char buffer[OUT_COUNT_BYTES], uint64_t count, const char *noun);
 
-/* "e3069283 9 /path" */
-void out_checksum(const struct ctl *ctl, const char *path, uint32_t crc, uint64_t size_bytes);
+/* "e3069283 9 /path", or its JSON. crc NULL: only JSON is printed, without the CRC. */
+void out_checksum(const struct ctl *ctl, const char *path, const uint32_t *crc,
+                  uint64_t size_bytes);
 
 /* By --color, else on a terminal, unless $NO_COLOR says otherwise. */
 bool out_has_color(const struct ctl *ctl);
@@ -68,7 +69,6 @@ void out_add_lines(cJSON *object, const char *key, const char *const *lines, siz
 void out_add_gids(cJSON *object, const uint32_t *gids, size_t count);
 void out_add_replicas(cJSON *object, const struct gfs_replica *replicas, size_t count);
 void out_add_faults(cJSON *object, const char *key, const struct gfs_policy *policy);
-void out_add_crc(cJSON *object, uint32_t crc);
 /* mode ("0640"), uid, gid */
 void out_add_owner(cJSON *object, const struct gfs_attr *attr);
 /* With --at: adds changed_since for a file. */

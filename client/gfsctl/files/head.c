@@ -49,16 +49,8 @@ static enum ctl_exit head_copy(const struct ctl *ctl, struct gfs_file *file, cha
     return result;
 }
 
-enum ctl_exit head_run(struct ctl *ctl)
+static enum ctl_exit head_file(const struct ctl *ctl, struct gfs_file *file)
 {
-    struct gfs_file *file;
-    char *path = links_follow(ctl, ctl->args[0]);
-    if (!path)
-        return CTL_FAILED;
-    enum gfs_err err = gfs_open(ctl->fs, path, GFS_OPEN_READ, NULL, &file);
-    free(path);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
     char *buffer = ctl_alloc(HEAD_COPY_BYTES);
     enum ctl_exit result = sink_heading(ctl, ctl->args[0]);
     if (result == CTL_OK)
@@ -67,6 +59,10 @@ enum ctl_exit head_run(struct ctl *ctl)
         content_suggest_records(ctl, file, ctl->args[0]);
     }
     free(buffer);
-    gfs_abandon(file);
     return result;
+}
+
+enum ctl_exit head_run(struct ctl *ctl)
+{
+    return links_read_operand(ctl, head_file);
 }

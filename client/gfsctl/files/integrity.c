@@ -51,31 +51,6 @@ enum ctl_exit integrity_snapshot(struct ctl *ctl)
 
 /* ---- checksum ---- */
 
-static enum ctl_exit hash_file(const struct ctl *ctl, const char *path,
-                               uint8_t ret_digest[AUTH_DIGEST_BYTES], uint64_t *ret_size_bytes)
-{
-    struct gfs_file *file = NULL;
-    struct auth_hash *hash = auth_hash_new();
-    uint64_t size = 0;
-    bool is_hashed = hash != NULL;
-    enum gfs_err err = gfs_open(ctl->fs, path, GFS_OPEN_READ, NULL, &file);
-    for (size_t len = 1; err == GFS_OK && is_hashed && len > 0; size += len) {
-        const void *data = NULL;
-        err = gfs_read_borrow(file, UINT64_MAX, &data, &len);
-        is_hashed = err == GFS_OK && auth_hash_add(hash, data, len);
-    }
-    enum ctl_exit result = CTL_OK;
-    if (err != GFS_OK) {
-        result = ctl_fail_gfs(ctl, err, NULL);
-    } else if (!is_hashed || !auth_hash_finish(hash, ret_digest)) {
-        result = ctl_fail(ctl, "%s: out of memory", path);
-    }
-    gfs_abandon(file);
-    auth_hash_free(hash);
-    *ret_size_bytes = size;
-    return result;
-}
-
 /* Like sha256sum, marks a line whose name has escapes with a leading backslash. */
 static void print_line(const struct ctl *ctl, const char *hex, const char *path)
 {
@@ -94,17 +69,24 @@ static void print_line(const struct ctl *ctl, const char *hex, const char *path)
     free(name);
 }
 
-static enum ctl_exit sha256_run(const struct ctl *ctl)
+static enum ctl_exit print_sha256(const struct ctl *ctl, struct gfs_file *file)
 {
     const char *path = ctl->args[0];
     uint8_t digest[AUTH_DIGEST_BYTES] = {0};
     char hex[2 * AUTH_DIGEST_BYTES + 1];
     uint64_t size = 0;
-    char *real = links_follow(ctl, path);
-    enum ctl_exit result = real ? hash_file(ctl, real, digest, &size) : CTL_FAILED;
-    free(real);
-    if (result != CTL_OK) {
-        return result;
+    enum gfs_err err = GFS_OK;
+    struct auth_hash *hash = auth_hash_new();
+    memory_check(hash != NULL);
+    for (size_t len = 1; err == GFS_OK && len > 0; size += len) {
+        const void *data = NULL;
+        err = gfs_read_borrow(file, UINT64_MAX, &data, &len);
+        memory_check(err != GFS_OK || auth_hash_add(hash, data, len));
+    }
+    memory_check(auth_hash_finish(hash, digest));
+    auth_hash_free(hash);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
     }
     hex_encode(digest, sizeof digest, hex);
     if (ctl->json) {
@@ -125,7 +107,7 @@ enum ctl_exit integrity_checksum(struct ctl *ctl)
     uint32_t crc;
     uint64_t size;
     if (ctl_has(ctl, CTL_OPTION_SHA256)) {
-        return sha256_run(ctl);
+        return links_read_operand(ctl, print_sha256);
     }
     char *real = links_follow(ctl, path);
     if (!real)
@@ -134,15 +116,7 @@ enum ctl_exit integrity_checksum(struct ctl *ctl)
     free(real);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    if (ctl->json) {
-        cJSON *object = out_object();
-        out_add_text(object, "path", path);
-        out_add_crc(object, crc);
-        out_add_u64(object, "size", size);
-        out_json(object);
-        return CTL_OK;
-    }
-    out_checksum(ctl, path, crc, size);
+    out_checksum(ctl, path, &crc, size);
     return CTL_OK;
 }
 

@@ -178,32 +178,26 @@ enum ctl_exit tail_check(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit tail_run(struct ctl *ctl)
+static enum ctl_exit tail_file(const struct ctl *ctl, struct gfs_file *file)
 {
-    struct tail tail = {.ctl = ctl, .path = ctl->args[0]};
-    uint64_t count = ctl_has(ctl, CTL_OPTION_LAST) ? ctl->last : TAIL_DEFAULT;
     struct gfs_attr attr;
-    char *path = links_follow(ctl, tail.path);
-    if (!path)
+    if (ctl_report(ctl, gfs_fstat(file, &attr)) != CTL_OK) {
         return CTL_FAILED;
-    enum gfs_err err = gfs_open(ctl->fs, path, GFS_OPEN_READ, NULL, &tail.file);
-    free(path);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    tail.buffer = ctl_alloc(TAIL_COPY_BYTES);
+    }
+    struct tail tail = {.ctl = ctl,
+                        .file = file,
+                        .path = ctl->args[0],
+                        .buffer = ctl_alloc(TAIL_COPY_BYTES),
+                        .size_bytes = attr.size_bytes,
+                        .chunk_size_bytes = attr.chunk_size_bytes};
+    uint64_t count = ctl_has(ctl, CTL_OPTION_LAST) ? ctl->last : TAIL_DEFAULT;
     enum ctl_exit result = CTL_OK;
-    err = gfs_fstat(tail.file, &attr);
-    if (err != GFS_OK) {
-        result = ctl_fail_gfs(ctl, err, NULL);
+    if (ctl_has(ctl, CTL_OPTION_BYTES)) {
+        tail.at = attr.size_bytes > ctl->bytes ? attr.size_bytes - ctl->bytes : 0;
+    } else if (ctl_has(ctl, CTL_OPTION_RECORDS)) {
+        result = tail_find_records(&tail, count);
     } else {
-        tail.size_bytes = attr.size_bytes;
-        tail.chunk_size_bytes = attr.chunk_size_bytes;
-        if (ctl_has(ctl, CTL_OPTION_BYTES))
-            tail.at = attr.size_bytes > ctl->bytes ? attr.size_bytes - ctl->bytes : 0;
-        else if (ctl_has(ctl, CTL_OPTION_RECORDS))
-            result = tail_find_records(&tail, count);
-        else
-            result = tail_find_lines(&tail, count);
+        result = tail_find_lines(&tail, count);
     }
     if (result == CTL_OK)
         result = sink_heading(ctl, tail.path);
@@ -215,6 +209,10 @@ enum ctl_exit tail_run(struct ctl *ctl)
     if (result == CTL_OK && ctl_has(ctl, CTL_OPTION_FOLLOW))
         result = tail_follow(&tail);
     free(tail.buffer);
-    gfs_abandon(tail.file);
     return result;
+}
+
+enum ctl_exit tail_run(struct ctl *ctl)
+{
+    return links_read_operand(ctl, tail_file);
 }

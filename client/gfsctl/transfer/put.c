@@ -22,21 +22,6 @@ enum ctl_exit put_check(struct ctl *ctl)
     return CTL_OK;
 }
 
-static void put_tell(const struct ctl *ctl, const char *target, const struct source *source)
-{
-    bool has_crc = ctl_has(ctl, CTL_OPTION_PRINT_CRC);
-    if (ctl->json) {
-        cJSON *object = out_object();
-        out_add_text(object, "path", target);
-        if (has_crc)
-            out_add_crc(object, source->crc);
-        out_add_u64(object, "size", source->offset);
-        out_json(object);
-    } else if (has_crc) {
-        out_checksum(ctl, target, source->crc, source->offset);
-    }
-}
-
 static enum ctl_exit put_to(struct source *source, const char *path, const struct gfs_attr *old)
 {
     const struct ctl *ctl = source->ctl;
@@ -52,7 +37,8 @@ static enum ctl_exit put_to(struct source *source, const char *path, const struc
     bool resumes = ctl_has(ctl, CTL_OPTION_RESUME) && !source->is_stream;
     enum ctl_exit result = resumes ? put_resume(source, &target) : put_store(source, &target);
     if (result == CTL_OK) {
-        put_tell(ctl, path, source);
+        const uint32_t *crc = ctl_has(ctl, CTL_OPTION_PRINT_CRC) ? &source->crc : NULL;
+        out_checksum(ctl, path, crc, source->offset);
     }
     return result;
 }
