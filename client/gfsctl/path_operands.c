@@ -200,9 +200,9 @@ enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths
     if (result == CTL_OK && ctl->to) {
         result = resolve(ctl, paths, &ctl->to, false);
     }
-    if (ctl->cwd && ctl->arg_count == 0 &&
+    if (ctl->arg_count == 0 &&
         (is_command(ctl, "ls") || is_command(ctl, "find") || is_command(ctl, "du"))) {
-        ctl->args[ctl->arg_count++] = ctl->cwd;
+        ctl->args[ctl->arg_count++] = ctl->cwd ? ctl->cwd : "/";
     }
     return result;
 }

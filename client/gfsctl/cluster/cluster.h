@@ -8,16 +8,12 @@
 #include "client/gfsctl/core/core.h"
 
 enum ctl_exit rebuild_backup(struct ctl *ctl);
-enum ctl_exit rebuild_check_orphans(struct ctl *ctl);
-enum ctl_exit rebuild_check_run(struct ctl *ctl);
 enum ctl_exit rebuild_run(struct ctl *ctl);
 enum ctl_exit rebuild_orphans(struct ctl *ctl);
 /* upgrade.c */
-enum ctl_exit upgrade_check(struct ctl *ctl);
 enum ctl_exit upgrade_run(struct ctl *ctl);
 
 /* rollback.c */
-enum ctl_exit rollback_check(struct ctl *ctl);
 enum ctl_exit rollback_run(struct ctl *ctl);
 /* For df: prints what keeps the master from writing or deleting, or adds the metadata's state to
  * `object` if that is not NULL. A master of an older release gives neither. */

@@ -133,11 +133,6 @@ enum ctl_exit rebuild_backup(struct ctl *ctl)
 
 /* ---- orphans ------------------------------------------------------------------------------- */
 
-enum ctl_exit rebuild_check_orphans(struct ctl *ctl)
-{
-    return ctl_check_action(ctl, "give-up");
-}
-
 static const char *origin_text(uint32_t origin)
 {
     switch (origin) {
@@ -176,11 +171,6 @@ enum ctl_exit rebuild_orphans(struct ctl *ctl)
 }
 
 /* ---- rebuild ------------------------------------------------------------------------------- */
-
-enum ctl_exit rebuild_check_run(struct ctl *ctl)
-{
-    return ctl_check_action(ctl, "go");
-}
 
 static void rebuild_json(const struct gfs_rebuild *rebuild)
 {

@@ -47,11 +47,6 @@ void rollback_show(const struct ctl *ctl, cJSON *object)
     }
 }
 
-enum ctl_exit rollback_check(struct ctl *ctl)
-{
-    return ctl_check_action(ctl, "accept");
-}
-
 enum ctl_exit rollback_run(struct ctl *ctl)
 {
     bool accept = ctl->arg_count > 0;

@@ -53,11 +53,9 @@ static enum ctl_exit list_sessions(const struct ctl *ctl)
 
 enum ctl_exit sessions_check(struct ctl *ctl)
 {
-    if (ctl->arg_count == 0) {
-        return CTL_OK;
-    }
-    if (strcmp(ctl->args[0], "evict") != 0) {
-        return ctl_usage(ctl, "unknown action '%s'; use evict", ctl->args[0]);
+    enum ctl_exit result = ctl_check_action(ctl);
+    if (result != CTL_OK || ctl->arg_count == 0) {
+        return result;
     }
     if (ctl->arg_count != 2) {
         return ctl_usage(ctl, "evict needs the id of a session");

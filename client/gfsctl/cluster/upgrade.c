@@ -227,11 +227,6 @@ static enum gfs_err visit_buckets(struct gfs *fs, bucket_fn *visit)
     return err;
 }
 
-enum ctl_exit upgrade_check(struct ctl *ctl)
-{
-    return ctl_check_action(ctl, "finish");
-}
-
 enum ctl_exit upgrade_run(struct ctl *ctl)
 {
     if (ctl->arg_count > 0) {

@@ -180,8 +180,9 @@ bool ctl_is_over(const struct ctl *ctl);
 /* A line on stderr that points to --help. Always CTL_USAGE. */
 enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
-/* ctl_usage unless there is no operand, or the first one is this word. */
-enum ctl_exit ctl_check_action(const struct ctl *ctl, const char *action);
+/* The `check` of a command whose usage is "[ACTION]" or "[ACTION ...]": ctl_usage unless there is
+ * no operand, or the first one is that word. */
+enum ctl_exit ctl_check_action(struct ctl *ctl);
 
 /* The last component of a path, "" when it has none. Points into path. */
 const char *ctl_basename(const char *path);

@@ -47,12 +47,14 @@ enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
     return CTL_USAGE;
 }
 
-enum ctl_exit ctl_check_action(const struct ctl *ctl, const char *action)
+enum ctl_exit ctl_check_action(struct ctl *ctl)
 {
-    if (ctl->arg_count == 0 || strcmp(ctl->args[0], action) == 0) {
+    const char *action = ctl->command->usage + strlen("[");
+    size_t len = strcspn(action, " ]");
+    if (ctl->arg_count == 0 || (strncmp(ctl->args[0], action, len) == 0 && !ctl->args[0][len])) {
         return CTL_OK;
     }
-    return ctl_usage(ctl, "unknown action '%s'; use %s", ctl->args[0], action);
+    return ctl_usage(ctl, "unknown action '%s'; use %.*s", ctl->args[0], (int)len, action);
 }
 
 /* For errors that come from the state of the cluster, not from the request. */

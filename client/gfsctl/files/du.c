@@ -211,7 +211,7 @@ enum ctl_exit du_check(struct ctl *ctl)
 
 enum ctl_exit du_run(struct ctl *ctl)
 {
-    const char *path = ctl->arg_count > 0 ? ctl->args[0] : "/";
+    const char *path = ctl->args[0];
     struct gfs_attr attr;
     struct du_sum sum;
     enum gfs_err err = gfs_stat(ctl->fs, path, &attr);

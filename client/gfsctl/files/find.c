@@ -103,8 +103,8 @@ enum ctl_exit find_run(struct ctl *ctl)
     struct find find = {.ctl = ctl, .list = ctl->json ? &list : NULL};
     (void)find_size(ctl, &find); /* checked before */
     ctl->go_on = "repeat the command";
-    for (int i = 0; (i < ctl->arg_count || i == 0) && !ctl_is_over(ctl); i++)
-        if (glob_each(ctl, ctl->arg_count ? ctl->args[i] : "/", begin, &find) != CTL_OK)
+    for (int i = 0; i < ctl->arg_count && !ctl_is_over(ctl); i++)
+        if (glob_each(ctl, ctl->args[i], begin, &find) != CTL_OK)
             find.result = CTL_FAILED;
     if (ctl->json && find.result == CTL_OK)
         out_list_end(&list);

@@ -230,13 +230,6 @@ static void list_dirs(struct list *list, const bool *has_dirs)
 
 enum ctl_exit list_run(struct ctl *ctl)
 {
-    static const char *const root[] = {"/"};
-    if (ctl->arg_count == 0) {
-        struct ctl of_root = *ctl;
-        of_root.args = (const char **)(uintptr_t)root;
-        of_root.arg_count = 1;
-        return list_run(&of_root);
-    }
     struct list list = {.ctl = ctl};
     bool *has_dirs = ctl_alloc((size_t)ctl->arg_count * sizeof *has_dirs);
     for (int i = 0; i < ctl->arg_count; i++) {

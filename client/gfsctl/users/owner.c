@@ -1,7 +1,6 @@
 /* owner: chmod and chown, and how permissions and owners are written. */
 #include "owner.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -159,39 +158,32 @@ enum ctl_exit owner_chmod(struct ctl *ctl)
 
 /* ---- owners ---- */
 
-static bool parse_number(const char *text, uint32_t *ret_number)
-{
-    char *end;
-    errno = 0;
-    unsigned long number = strtoul(text, &end, 10);
-    if (*text < '0' || *text > '9' || *end || errno || number >= GFS_OWNER_KEEP)
-        return false;
-    *ret_number = (uint32_t)number;
-    return true;
-}
-
 enum ctl_exit owner_find_user(const struct ctl *ctl, const char *text, uint32_t *ret_uid)
 {
-    if (parse_number(text, ret_uid))
-        return CTL_OK;
-    struct auth_ids ids;
-    enum ctl_exit result = accounts_find_user(ctl, text, &ids);
-    if (result == CTL_OK)
+    struct auth_ids ids = {0};
+    enum ctl_exit result =
+        auth_uid_parse(text, &ids) ? CTL_OK : accounts_find_user(ctl, text, &ids);
+    if (result == CTL_OK) {
         *ret_uid = ids.uid;
+    }
     return result;
 }
 
 enum ctl_exit owner_find_group(const struct ctl *ctl, const char *text, uint32_t *ret_gid)
 {
-    return parse_number(text, ret_gid) ? CTL_OK : accounts_find_group(ctl, text, ret_gid);
+    struct auth_ids number = {0};
+    if (!auth_uid_parse(text, &number)) {
+        return accounts_find_group(ctl, text, ret_gid);
+    }
+    *ret_gid = number.uid;
+    return CTL_OK;
 }
 
 /* By name, where there is one: two accounts may share a number. */
 static enum ctl_exit find_first_group(const struct ctl *ctl, const char *user, uint32_t *ret_gid)
 {
     struct auth_ids ids = {0};
-    uint32_t uid;
-    const char *found = parse_number(user, &uid) ? accounts_user_name(uid) : user;
+    const char *found = auth_uid_parse(user, &ids) ? accounts_user_name(ids.uid) : user;
     char *name = found ? ctl_escape(found, false) : NULL;
     enum ctl_exit result = name ? accounts_find_user(ctl, name, &ids) : CTL_OK;
     free(name);
