@@ -26,6 +26,28 @@ static void help_lines(const char *text, const char *prefix)
     }
 }
 
+/* Paragraphs, broken between words. The cursor is at column `indent`, where further lines begin. */
+static void help_wrap(const char *text, size_t indent, size_t width)
+{
+    size_t column = indent;
+    for (const char *word = text; *word;) {
+        size_t len = strcspn(word, " \n");
+        if (column > indent && column + 1 + len > width) {
+            printf("\n%*s", (int)indent, "");
+            column = indent;
+        }
+        column += (size_t)printf("%s%.*s", column > indent ? " " : "", (int)len, word);
+        word += len;
+        for (; *word == ' ' || *word == '\n'; word++) {
+            if (*word == '\n') {
+                printf("\n%*s", (int)indent, "");
+                column = indent;
+            }
+        }
+    }
+    putchar('\n');
+}
+
 /* "-l, --long", "--goal N" */
 static void help_option_name(const struct args_option *option, const char *indent, char *ret_text,
                              size_t text_bytes)
@@ -41,7 +63,6 @@ static void help_option_name(const struct args_option *option, const char *inden
 static void help_option(const struct args_option *option)
 {
     char name[48];
-    size_t column = HELP_OPTION_COLUMN;
     help_option_name(option, "    ", name, sizeof name);
     int used = printf("  %s", name);
     if (used >= HELP_OPTION_COLUMN) {
@@ -49,16 +70,7 @@ static void help_option(const struct args_option *option)
         used = 0;
     }
     printf("%*s", HELP_OPTION_COLUMN - used, "");
-    for (const char *word = option->help; *word;) {
-        size_t len = strcspn(word, " ");
-        if (column > HELP_OPTION_COLUMN && column + 1 + len > HELP_OPTION_WIDTH) {
-            printf("\n%*s", HELP_OPTION_COLUMN, "");
-            column = HELP_OPTION_COLUMN;
-        }
-        column += (size_t)printf("%s%.*s", column == HELP_OPTION_COLUMN ? "" : " ", (int)len, word);
-        word += len + (word[len] == ' ');
-    }
-    putchar('\n');
+    help_wrap(option->help, HELP_OPTION_COLUMN, HELP_OPTION_WIDTH);
 }
 
 static void help_global_options(void)
@@ -101,33 +113,11 @@ void help_program(void)
     printf("\n%s", help_exits);
 }
 
-/* Paragraphs, broken between words. */
-static void help_wrapped(const char *text)
-{
-    size_t column = 0;
-    for (const char *word = text; *word;) {
-        size_t len = strcspn(word, " \n");
-        if (column && column + 1 + len > HELP_WIDTH) {
-            putchar('\n');
-            column = 0;
-        }
-        column += (size_t)printf("%s%.*s", column ? " " : "", (int)len, word);
-        word += len;
-        for (; *word == ' ' || *word == '\n'; word++) {
-            if (*word == '\n') {
-                putchar('\n');
-                column = 0;
-            }
-        }
-    }
-    putchar('\n');
-}
-
 static void help_summary(const struct ctl_command *command)
 {
     printf("%c%s.\n", command->summary[0] - 'a' + 'A', command->summary + 1);
     if (command->text)
-        help_wrapped(command->text);
+        help_wrap(command->text, 0, HELP_WIDTH);
 }
 
 void help_command(const struct ctl_command *command)
@@ -167,7 +157,7 @@ void help_markdown(void)
     for (size_t i = 0; i < topics_count; i++) {
         printf("### `gfsctl help %s`\n\n%c%s.\n", topics[i].name, topics[i].summary[0] - 'a' + 'A',
                topics[i].summary + 1);
-        help_wrapped(topics[i].text);
+        help_wrap(topics[i].text, 0, HELP_WIDTH);
         puts(*topics[i].examples ? "\n```" : "");
         help_lines(topics[i].examples, "");
         puts(*topics[i].examples ? "```\n" : "");
@@ -180,10 +170,10 @@ void help_topic(const struct topic *topic)
     if (command != NULL && topic->examples[0] == '\0') { /* a short topic follows its namesake */
         help_command(command);
         puts("\nFor all commands:");
-        help_wrapped(topic->text);
+        help_wrap(topic->text, 0, HELP_WIDTH);
         return;
     }
-    help_wrapped(topic->text);
+    help_wrap(topic->text, 0, HELP_WIDTH);
     puts("");
     help_lines(topic->examples, "  ");
     if (command != NULL) {

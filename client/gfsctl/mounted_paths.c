@@ -46,11 +46,8 @@ static bool cluster_lacks(const struct ctl *ctl, struct probe *probe, const char
 static char *make_url(const char *mount_url, const char *below, const char *operand)
 {
     const char *end = paths_ends_in_dots(operand) ? "/." : ctl_ends_in_slash(operand) ? "/" : "";
-    size_t bytes = strlen(mount_url) + strlen(below) + strlen(end) + 1;
-    char *url = ctl_alloc(bytes);
-    snprintf(url, bytes, "%.*s%s%s", (int)strlen(mount_url) - ctl_ends_in_slash(mount_url),
-             mount_url, below, end);
-    return url;
+    return ctl_format("%.*s%s%s", (int)strlen(mount_url) - ctl_ends_in_slash(mount_url), mount_url,
+                      below, end);
 }
 
 /* Sets path->url. Returns whether the command would certainly fail without it. */

@@ -37,12 +37,7 @@ static enum ctl_exit run_into(struct operands *operands, struct ctl *one)
     enum ctl_exit result = one->command->run(one);
     /* A tree that failed may be there in part. */
     if (!earlier && (result == CTL_OK || ctl_has(one, CTL_OPTION_BELOW))) {
-        char *kept = ctl_escape(source, false);
-        if (!tsearch(kept, &operands->placed, compare_names)) {
-            free(kept);
-            ctl_give_up(one);
-            return ctl_fail(one, "out of memory");
-        }
+        memory_check(tsearch(ctl_escape(source, false), &operands->placed, compare_names) != NULL);
     }
     return result;
 }

@@ -122,11 +122,8 @@ static enum ctl_exit resolve(struct ctl *ctl, struct path_operands *paths, const
         ctl_has(ctl, CTL_OPTION_BELOW)) {
         slash = "/.";
     }
-    size_t size = strlen(scheme) + strlen(path) + strlen(slash) + 1;
-    char *whole = ctl_alloc(size);
-    snprintf(whole, size, "%s%s%s", scheme, path, slash);
+    *operand = keep(paths, ctl_format("%s%s%s", scheme, path, slash));
     free(path);
-    *operand = keep(paths, whole);
     bool is_second_cluster = is_command(ctl, "mirror") && operand == &ctl->args[1] &&
                              paths_split(ctl->args[0]).has_scheme;
     return note_master(ctl, paths, text, is_second_cluster);

@@ -17,25 +17,18 @@
 #define HEAD_CLUSTER_AT 16u
 #define HEAD_MADE_MS_AT 32u
 
-static int64_t head_made_ms(const uint8_t *head)
-{
-    uint64_t value = 0;
-    for (size_t i = 8; i > 0; i--)
-        value = value << 8 | head[HEAD_MADE_MS_AT + i - 1];
-    return (int64_t)value;
-}
-
 /* As gfs-master --backup names it. */
 static void backup_name(const uint8_t *head, char ret_name[64])
 {
     char at[32];
     const uint8_t *id = head + HEAD_CLUSTER_AT;
-    time_t seconds = (time_t)(head_made_ms(head) / 1000);
+    int64_t made_ms = (int64_t)le64_get(head + HEAD_MADE_MS_AT);
+    time_t seconds = (time_t)(made_ms / 1000);
     struct tm parts;
     gmtime_r(&seconds, &parts);
     strftime(at, sizeof(at), "%Y%m%dT%H%M%S", &parts);
     snprintf(ret_name, 64, "gfs-%02x%02x%02x%02x-%s.%03uZ.backup", id[0], id[1], id[2], id[3], at,
-             (unsigned)(head_made_ms(head) % 1000));
+             (unsigned)(made_ms % 1000));
 }
 
 static enum ctl_exit backup_to_stdout(const struct ctl *ctl, struct gfs_backup *backup)

@@ -21,13 +21,11 @@ static const char *ctl_awaited(const struct ctl *ctl, enum gfs_err err)
 
 enum ctl_exit ctl_fail_rest(const struct ctl *ctl, const char *text, const char *awaited)
 {
-    char *hint = NULL;
     /* One line is enough, whichever thread comes first. */
     if (atomic_exchange(ctl->given_up, true))
         return CTL_FAILED;
-    if (asprintf(&hint, "%s, %s", awaited, ctl->go_on) < 0)
-        hint = NULL;
-    ctl_fail_line(ctl, GFS_OK, text, hint ? hint : awaited);
+    char *hint = ctl_format("%s, %s", awaited, ctl->go_on);
+    ctl_fail_line(ctl, GFS_OK, text, hint);
     free(hint);
     return CTL_FAILED;
 }

@@ -193,10 +193,5 @@ char *ctl_join(const char *dir, const char *name)
     size_t dir_len = strlen(dir);
     while (dir_len && dir[dir_len - 1] == '/')
         dir_len--;
-    size_t name_len = strlen(name);
-    char *path = ctl_alloc(dir_len + name_len + 2);
-    memcpy(path, dir, dir_len);
-    path[dir_len] = '/';
-    memcpy(path + dir_len + 1, name, name_len + 1);
-    return path;
+    return ctl_format("%.*s/%s", (int)dir_len, dir, name);
 }

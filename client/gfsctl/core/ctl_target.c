@@ -9,10 +9,7 @@ char *ctl_strip(const char *path)
     size_t len = strlen(path);
     while (len > 1 && path[len - 1] == '/')
         len--;
-    char *stripped = ctl_alloc(len + 1);
-    memcpy(stripped, path, len);
-    stripped[len] = 0;
-    return stripped;
+    return ctl_format("%.*s", (int)len, path);
 }
 
 bool ctl_ends_in_slash(const char *path)

@@ -58,10 +58,8 @@ static enum gfs_err expand(struct glob *glob, const char *dir, const char *patte
 {
     const char *begin = pattern + strspn(pattern, "/");
     size_t len = strcspn(begin, "/");
-    char *component = ctl_alloc(len + 1);
+    char *component = ctl_format("%.*s", (int)len, begin);
     enum gfs_err err;
-    memcpy(component, begin, len);
-    component[len] = '\0';
     if (strpbrk(component, "*?[\\")) {
         err = search(glob, dir, component, begin + len);
     } else {

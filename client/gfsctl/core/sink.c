@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 
 #include "gfs_limits.h"
 #include "interrupt.h"
+#include "out.h"
 
 #define SINK_BUFFER_BYTES (256u << 10) /* small records go out together */
 
@@ -88,18 +88,12 @@ void sink_install(void)
     stderr = waiting_stream(stderr, &err_fd, _IONBF);
 }
 
-void sink_reader_gone(void)
-{
-    signal(SIGPIPE, SIG_DFL);
-    raise(SIGPIPE);
-}
-
 enum ctl_exit sink_fail(const struct ctl *ctl, const struct sink *sink, int error)
 {
     if (interrupt_pending())
         return CTL_FAILED;
     if (error == EPIPE && sink->fd == STDOUT_FILENO)
-        sink_reader_gone();
+        out_reader_gone();
     if (ctl->go_on && (error == ENOSPC || error == EDQUOT)) {
         char text[PATH_MAX + 64];
         snprintf(text, sizeof text, "%s: %s", sink->name, strerror(error));
@@ -123,10 +117,8 @@ enum ctl_exit sink_heading(const struct ctl *ctl, const char *path)
     if (ctl->number == 0)
         return CTL_OK;
     char *name = ctl_escape(path, ctl->out_is_terminal);
-    size_t size = strlen(name) + 16;
-    char *line = ctl_alloc(size);
-    int len = snprintf(line, size, "%s==> %s <==\n", ctl->number > 1 ? "\n" : "", name);
-    enum ctl_exit result = sink_write(ctl, &sink_stdout, line, (size_t)len);
+    char *line = ctl_format("%s==> %s <==\n", ctl->number > 1 ? "\n" : "", name);
+    enum ctl_exit result = sink_write(ctl, &sink_stdout, line, strlen(line));
     free(line);
     free(name);
     return result;

@@ -28,8 +28,6 @@ enum ctl_exit sink_write(const struct ctl *ctl, const struct sink *sink, const c
                          size_t len_bytes);
 /* "==> PATH <==" before each of several files. */
 enum ctl_exit sink_heading(const struct ctl *ctl, const char *path);
-/* Dies of SIGPIPE. */
-void sink_reader_gone(void);
 /* The payloads of the records from *offset to the end of the file to standard output, each followed
  * by a newline. *offset moves past the last one printed. */
 enum ctl_exit sink_records(const struct ctl *ctl, struct gfs_file *file, uint64_t *offset);

@@ -133,7 +133,7 @@ static void tail_check_reader(void)
 {
     struct pollfd out = {.fd = STDOUT_FILENO};
     if (poll(&out, 1, 0) > 0 && (out.revents & POLLERR))
-        sink_reader_gone();
+        out_reader_gone();
 }
 
 /* Called after an idle wait: if the file was truncated, continue from its new end. */

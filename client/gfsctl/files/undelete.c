@@ -12,8 +12,6 @@
 #include "files.h"
 #include "gfs_limits.h"
 
-#define PIECES_FIRST 64u
-
 /* An entry of the trash. */
 struct piece {
     char *path;
@@ -25,7 +23,7 @@ struct undelete {
     struct ctl *ctl;
     size_t depth;         /* of the path that was asked for */
     struct piece *pieces; /* at and below it: the newest of each path, by path */
-    size_t count, cap;
+    size_t count;
     size_t restored;
     struct out_list list;
     enum ctl_exit result;
@@ -57,25 +55,6 @@ static const char *behind(const char *path, size_t depth)
 }
 
 /* ---- what there is ------------------------------------------------------------------------- */
-static bool add_piece(struct undelete *job, const struct gfs_trash_entry *entry)
-{
-    if (job->count == job->cap) {
-        size_t cap = job->cap == 0 ? PIECES_FIRST : 2 * job->cap;
-        struct piece *pieces = realloc(job->pieces, cap * sizeof(*pieces));
-        if (pieces == NULL)
-            return false;
-        job->pieces = pieces;
-        job->cap = cap;
-    }
-    struct piece *piece = &job->pieces[job->count];
-    piece->path = strdup(entry->path);
-    if (piece->path == NULL)
-        return false;
-    piece->is_tree = entry->attr.type == GFS_TYPE_DIR && entry->files > 0;
-    piece->order = job->count++;
-    return true;
-}
-
 static int compare_pieces(const void *a, const void *b)
 {
     const struct piece *left = a, *right = b;
@@ -105,13 +84,14 @@ static enum ctl_exit find_pieces(struct undelete *job)
     enum gfs_err err = gfs_trash_open(ctl->fs, ctl->args[0], &trash);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    bool has_room = true;
-    while (has_room && (err = gfs_trash_next(trash, &entry)) == GFS_OK)
-        has_room = depth_of(entry.path) < job->depth || entry.removed_ms < ctl->newer_ms ||
-                   add_piece(job, &entry);
-    enum ctl_exit result = !has_room                  ? ctl_fail(ctl, "out of memory")
-                           : err == GFS_ERR_NOT_FOUND ? CTL_OK
-                                                      : ctl_fail_gfs(ctl, err, NULL);
+    while ((err = gfs_trash_next(trash, &entry)) == GFS_OK) {
+        if (depth_of(entry.path) >= job->depth && entry.removed_ms >= ctl->newer_ms) {
+            bool is_tree = entry.attr.type == GFS_TYPE_DIR && entry.files > 0;
+            const struct piece piece = {ctl_escape(entry.path, false), job->count, is_tree};
+            MEMORY_APPEND(job->pieces, job->count, piece);
+        }
+    }
+    enum ctl_exit result = err == GFS_ERR_NOT_FOUND ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
     gfs_trash_close(trash);
     keep_newest(job);
     return result;

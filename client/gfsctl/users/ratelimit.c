@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "accounts.h"
+#include "cluster_names.h"
 #include "common/base/base.h"
 #include "common/rate/rate.h"
 #include "gfs_object.h"
@@ -78,33 +79,20 @@ enum ctl_exit ratelimit_check(struct ctl *ctl)
     return is_listing(ctl) ? CTL_OK : parse_change(ctl, per_s);
 }
 
-struct key_search {
-    const char *user;
-    uint32_t uid;
-    bool is_found;
-};
-
-static bool match_key(void *arg, const struct gfs_s3_key *key)
-{
-    struct key_search *search = arg;
-    search->uid = key->uid;
-    search->is_found = strcmp(key->user, search->user) == 0;
-    return !search->is_found;
-}
-
 /* A user of S3 may have no account, and be known only by a key. */
 static enum ctl_exit find_user(const struct ctl *ctl, const char *name, struct tenant *ret_user)
 {
-    struct key_search search = {.user = name};
+    struct roster keys = {0};
     struct auth_ids ids = {0};
-    if (!auth_uid_parse(name, &ids) && !accounts_has_user(name)) {
-        enum gfs_err err = gfs_s3_keys(ctl->fs, NULL, NULL, match_key, &search);
-        if (err != GFS_OK) {
-            return ctl_fail_gfs(ctl, err, NULL);
-        }
+    bool is_known = auth_uid_parse(name, &ids) || accounts_has_user(name);
+    enum ctl_exit result =
+        is_known ? CTL_OK : ctl_report(ctl, cluster_names_of_keys(ctl->fs, &keys));
+    const struct roster_entry *key = roster_by_name(&keys, ROSTER_USER, name);
+    if (result == CTL_OK && key == NULL) {
+        result = owner_find_user(ctl, name, &ids.uid);
     }
-    enum ctl_exit result = search.is_found ? CTL_OK : owner_find_user(ctl, name, &search.uid);
-    tenant_init_user(ret_user, search.uid);
+    tenant_init_user(ret_user, key != NULL ? key->ids.uid : ids.uid);
+    roster_release(&keys);
     return result;
 }
 
