@@ -28,16 +28,8 @@ static bool has_settings(const Gfs__ArchiveEntry *dir)
 /* An empty directory without settings is new: the operator or an interrupted restore made it. */
 static bool is_existing_bucket(struct run *run, const struct run_pair *dir)
 {
-    if (has_settings(dir->target)) {
-        return true;
-    }
-    if (!has_settings(dir->source)) {
-        return false;
-    }
-    Gfs__ArchiveListing *listing = tree_list(&run->target, dir->to, dir->target);
-    bool has_entries = listing == NULL || listing->n_entries > 0;
-    entry_free(listing);
-    return has_entries;
+    return has_settings(dir->target) ||
+           (has_settings(dir->source) && tree_has_entries(&run->target, dir->to, dir->target));
 }
 
 static void add_name(char **list, const char *name)

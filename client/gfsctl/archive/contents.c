@@ -49,12 +49,10 @@ static void clone_file(const char *base, const char *partial)
 static bool fetch(struct run *run, const struct run_pair *pair, const struct data *from,
                   const char *content, struct data *ret_data)
 {
-    uint8_t id[ENTRY_ID_BYTES];
-    char name[ENTRY_ID_TEXT_BYTES];
     struct stat st;
-    entry_make_id(pair->from, id);
-    entry_id_text(id, name);
-    char *partial = ctl_format("%s/" PARTIAL_DIR "/%s", run->target.store, name);
+    char *dir = ctl_join(run->target.store, PARTIAL_DIR "/");
+    char *partial = entry_id_name(dir, pair->from);
+    free(dir);
     bool is_done = make_parent(run->ctl, partial) && make_parent(run->ctl, content);
     if (lstat(partial, &st) == 0 && st.st_nlink > 1) { /* a copy of the archive shares it */
         (void)unlink(partial);

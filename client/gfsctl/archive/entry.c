@@ -62,6 +62,15 @@ void entry_id_text(const uint8_t id[ENTRY_ID_BYTES], char ret_text[ENTRY_ID_TEXT
     hex_encode(id, ENTRY_ID_BYTES, ret_text);
 }
 
+char *entry_id_name(const char *prefix, const char *text)
+{
+    uint8_t id[ENTRY_ID_BYTES];
+    char digits[ENTRY_ID_TEXT_BYTES];
+    entry_make_id(text, id);
+    entry_id_text(id, digits);
+    return ctl_format("%s%s", prefix, digits);
+}
+
 char *entry_text(ProtobufCBinaryData bytes)
 {
     return (char *)entry_bytes(bytes.data, bytes.len).data;

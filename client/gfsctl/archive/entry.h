@@ -19,6 +19,8 @@ int entry_compare_bytes(ProtobufCBinaryData a, ProtobufCBinaryData b);
 /* The start of the text's SHA-256. */
 void entry_make_id(const char *text, uint8_t ret_id[ENTRY_ID_BYTES]);
 void entry_id_text(const uint8_t id[ENTRY_ID_BYTES], char ret_text[ENTRY_ID_TEXT_BYTES]);
+/* The prefix, and then the id of the text in hexadecimal; on the heap. */
+char *entry_id_name(const char *prefix, const char *text);
 
 /* False for NULL. */
 static inline bool entry_is_dir(const Gfs__ArchiveEntry *entry)

@@ -26,10 +26,7 @@ static bool has_something_to_hide(struct run *run, const struct run_pair *pair)
     if (entry_is_file(pair->target)) {
         return pair->source->attrs->uid == pair->target->attrs->uid;
     }
-    Gfs__ArchiveListing *listing = tree_list(&run->target, pair->to, pair->target);
-    bool has_entries = listing == NULL || listing->n_entries > 0;
-    entry_free(listing);
-    return has_entries;
+    return tree_has_entries(&run->target, pair->to, pair->target);
 }
 
 static void keep_acl(const struct run_pair *pair, const char *name)

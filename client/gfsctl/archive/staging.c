@@ -11,16 +11,6 @@
 #define LOCK_TRIES      180U /* outlasts the session of a run that was killed */
 #define REUSE_MIN_BYTES ((uint64_t)ARCHIVE_LANES * GFS_BLOCK_SIZE_BYTES)
 
-static char *name_for(const char *prefix, char *take_text)
-{
-    uint8_t id[ENTRY_ID_BYTES];
-    char name[ENTRY_ID_TEXT_BYTES];
-    entry_make_id(take_text, id);
-    entry_id_text(id, name);
-    free(take_text);
-    return ctl_format("%s%s", prefix, name);
-}
-
 /* The run that held the lock may have removed it with the directory. */
 static enum gfs_err try_lock(struct staging *staging, struct gfs *fs, const char *path)
 {
@@ -77,7 +67,7 @@ bool staging_open(struct staging *staging, struct run *run)
 {
     const struct ctl *ctl = run->target.ctl;
     staging->run = run;
-    staging->path = name_for("/" TREE_STAGING_PREFIX, ctl_escape(run->target.path, false));
+    staging->path = entry_id_name("/" TREE_STAGING_PREFIX, run->target.path);
     for (unsigned i = 0; i < LOCK_TRIES; i++) {
         if (ctl_is_over(ctl) || !make_private_dir(staging)) {
             return false;
@@ -212,8 +202,10 @@ char *staging_make(const struct staging *staging, const struct run_pair *pair, u
     const struct ctl *ctl = staging->run->target.ctl;
     const Gfs__ArchiveEntry *source = pair->source;
     char *dir = ctl_join(staging->path, "");
-    char *path = name_for(dir, ctl_format("%o %u %d %s", source->attrs->mode & S_IFMT,
-                                          source->chunk_size, source->encrypted, pair->to));
+    char *key = ctl_format("%o %u %d %s", source->attrs->mode & S_IFMT, source->chunk_size,
+                           source->encrypted, pair->to);
+    char *path = entry_id_name(dir, key);
+    free(key);
     free(dir);
     Gfs__ArchiveAttrs attrs = *source->attrs;
     attrs.retention = NULL;

@@ -129,9 +129,7 @@ static bool is_unused(const struct tree *target)
     }
     bool is_empty = true;
     for (const struct dirent *entry; is_empty && (entry = readdir(dir)) != NULL;) {
-        const char *name = entry->d_name;
-        is_empty = strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
-                   strcmp(name, "lost+found") == 0 || strcmp(name, ARCHIVE_DIR) == 0;
+        is_empty = view_is_reserved(entry->d_name, true);
     }
     closedir(dir);
     return is_empty ||

@@ -357,6 +357,14 @@ Gfs__ArchiveListing *tree_list(struct tree *tree, const char *path, const Gfs__A
                                : list_cluster(tree, path, dir);
 }
 
+bool tree_has_entries(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)
+{
+    Gfs__ArchiveListing *listing = tree_list(tree, path, dir);
+    bool has_some = listing == NULL || listing->n_entries > 0;
+    entry_free(listing);
+    return has_some;
+}
+
 static bool has_files(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)
 {
     Gfs__ArchiveListing *listing = tree_list(tree, path, dir);

@@ -51,6 +51,8 @@ void tree_close(struct tree *tree);
 Gfs__ArchiveListing *tree_list(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir);
 /* REQUIRES: a cluster. */
 Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t inode);
+/* True also after a failure. */
+bool tree_has_entries(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir);
 /* Whether it has anything but directories; true also after a failure. */
 bool tree_has_files(struct tree *tree);
 /* A local file is first checked against its fingerprint. Call data_close after a failure too. */

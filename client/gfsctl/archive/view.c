@@ -81,7 +81,7 @@ static void show_entry(struct view *view, int fd, const char *name, const Gfs__A
 }
 
 /* Another archive that was put inside this one stays whole. */
-static bool is_reserved(const char *name, bool is_top)
+bool view_is_reserved(const char *name, bool is_top)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, ARCHIVE_DIR) == 0 ||
            (is_top && strcmp(name, "lost+found") == 0);
@@ -97,13 +97,13 @@ static void show_dir(struct view *view, int take_fd, const Gfs__ArchiveEntry *di
     }
     Gfs__ArchiveListing *listing = dir != NULL ? manifest_list(view->manifest, dir) : NULL;
     for (const struct dirent *found; (found = readdir(stream)) != NULL;) {
-        if (!is_reserved(found->d_name, is_top)) {
+        if (!view_is_reserved(found->d_name, is_top)) {
             remove_stale(view, take_fd, found->d_name, entry_find(listing, found->d_name));
         }
     }
     for (size_t i = 0; listing != NULL && i < listing->n_entries; i++) {
         char *name = entry_text(listing->entries[i]->name);
-        if (!is_reserved(name, is_top)) {
+        if (!view_is_reserved(name, is_top)) {
             show_entry(view, take_fd, name, listing->entries[i]);
         }
         free(name);
