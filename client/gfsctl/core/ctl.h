@@ -191,6 +191,8 @@ char *ctl_join(const char *dir, const char *name);
 /* Heap copy without trailing slashes; "/" stays. */
 char *ctl_strip(const char *path);
 bool ctl_ends_in_slash(const char *path);
+/* Call only while the process has a single thread. */
+uint32_t ctl_umask(void);
 /* `all` less the umask; 0, the cluster's default, under the usual umask. Not thread-safe. */
 uint32_t ctl_new_mode(uint32_t all);
 /*

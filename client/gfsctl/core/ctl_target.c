@@ -17,10 +17,16 @@ bool ctl_ends_in_slash(const char *path)
     return *path && !*ctl_basename(path);
 }
 
-uint32_t ctl_new_mode(uint32_t all)
+uint32_t ctl_umask(void)
 {
     mode_t mask = umask(0);
     (void)umask(mask);
+    return mask;
+}
+
+uint32_t ctl_new_mode(uint32_t all)
+{
+    uint32_t mask = ctl_umask();
     return mask == (S_IWGRP | S_IWOTH) ? 0 : all & ~mask;
 }
 

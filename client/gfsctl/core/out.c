@@ -216,14 +216,6 @@ void out_add_id(cJSON *object, const char *key, uint64_t id)
     out_add(object, key, cJSON_CreateString(text));
 }
 
-void out_add_lines(cJSON *object, const char *key, const char *const *lines, size_t count)
-{
-    cJSON *array = out_add_array(object, key);
-    for (size_t i = 0; i < count; i++) {
-        out_append_text(array, lines[i]);
-    }
-}
-
 void out_add_gids(cJSON *object, const uint32_t *gids, size_t count)
 {
     cJSON *array = out_add_array(object, "gids");
@@ -288,10 +280,13 @@ static cJSON *out_clean_text(const char *text, bool *ret_bad)
     return value;
 }
 
-void out_append_text(cJSON *array, const char *text)
+void out_add_lines(cJSON *object, const char *key, const char *const *lines, size_t count)
 {
-    bool bad;
-    out_append(array, out_clean_text(text, &bad));
+    cJSON *array = out_add_array(object, key);
+    for (size_t i = 0; i < count; i++) {
+        bool bad;
+        out_append(array, out_clean_text(lines[i], &bad));
+    }
 }
 
 void out_add_text(cJSON *object, const char *key, const char *text)

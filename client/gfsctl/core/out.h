@@ -60,7 +60,6 @@ void out_append(cJSON *array, cJSON *take_value);
 cJSON *out_add_object(cJSON *object, const char *key);
 cJSON *out_add_array(cJSON *object, const char *key);
 cJSON *out_append_object(cJSON *array);
-void out_append_text(cJSON *array, const char *text);
 void out_add_u64(cJSON *object, const char *key, uint64_t value); /* exact, unlike a double */
 void out_add_i64(cJSON *object, const char *key, int64_t value);
 void out_add_seconds(cJSON *object, const char *key, int64_t time_ms);

@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/gfsctl/users/users.h"
 #include "common/base/base.h"
 #include "part.h"
 
@@ -224,7 +223,7 @@ static enum ctl_exit get_publish(const struct source *source, int fd, const char
         old = (struct modes_old){.exists = true, .mode = st.st_mode, .gid = st.st_gid};
     }
     /* Some file systems have no permissions. On others a failure leaves the file private. */
-    (void)fchmod(fd, get_limit_mode(fd, source->mode & ~owner_umask(), &old));
+    (void)fchmod(fd, get_limit_mode(fd, source->mode & ~ctl_umask(), &old));
     /* EINVAL: the file system cannot sync a directory. */
     bool is_durable = fsync(fd) == 0 && rename(temporary, local) == 0 &&
                       (whole_file_sync_name(local) || errno == EINVAL);

@@ -9,8 +9,6 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 
-#define OWNER_ALL 0777u
-
 /* ---- permissions ---- */
 
 /* The letters before the sign, as the bits that they mean; 0: there are none. */
@@ -53,7 +51,10 @@ static uint32_t parse_what(const char **inout_at, uint32_t who)
     return bits;
 }
 
-bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint32_t *ret_keep)
+/* Octal, or as chmod(1) takes it: u+x,go=rX. The bits of *ret_keep stay as they are; without u, g,
+ * o or a, the bits of `umask` are left alone. */
+static bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode,
+                             uint32_t *ret_keep)
 {
     size_t len = strlen(text);
     uint32_t mode = 0, keep = 07777;
@@ -94,13 +95,6 @@ void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_
             ret_text[3 * i + 3] = i < 2 ? (has_x ? 's' : 'S') : (has_x ? 't' : 'T');
         }
     ret_text[10] = '\0';
-}
-
-uint32_t owner_umask(void)
-{
-    mode_t mask = umask(0);
-    (void)umask(mask);
-    return mask & OWNER_ALL;
 }
 
 enum ctl_exit owner_check_mode(struct ctl *ctl)
@@ -152,7 +146,7 @@ enum ctl_exit owner_chmod(struct ctl *ctl)
 {
     struct owner_change change = {0};
     /* Checked before. */
-    (void)owner_parse_mode(ctl->args[0], owner_umask(), &change.mode, &change.keep);
+    (void)owner_parse_mode(ctl->args[0], ctl_umask(), &change.mode, &change.keep);
     return owner_change_each(ctl, change_mode, &change);
 }
 

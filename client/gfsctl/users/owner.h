@@ -7,11 +7,6 @@
 #define OWNER_MODE_TEXT_BYTES 11
 #define OWNER_NAME_BYTES      33
 
-/* Octal, or as chmod(1) takes it: u+x,go=rX. The bits of *ret_keep stay as they are; without u, g,
- * o or a, the bits of `umask` are left alone. */
-bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mode, uint32_t *ret_keep);
-/* Call only while the process has a single thread. */
-uint32_t owner_umask(void);
 /* Calls `make` for each PATH after the first operand, and prints what was changed. */
 enum ctl_exit owner_change_each(struct ctl *ctl,
                                 enum gfs_err (*make)(struct ctl *ctl, const void *change,
