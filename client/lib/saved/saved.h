@@ -43,6 +43,7 @@ enum saved_type {
     SAVED_RETRY_STATE = 22,
     SAVED_HAS_RETRY_STATES = 23, /* empty: the daemon saves those, which 0.4.0 does not */
     SAVED_CLOSER = 24,
+    SAVED_TARGET = 25,
 };
 
 /* ---- of client/lib/inode ---- */
@@ -130,6 +131,7 @@ struct saved_listing {
  *   SAVED_INODE, _LOSS  inode       none
  *   SAVED_NAME          directory   a name in it
  *   SAVED_ATTR          inode       "MODE UID GID RDEV MTIME", if it is no regular file
+ *   SAVED_TARGET        link        its target, which a repeated call may need after its removal
  *   SAVED_SIZE          open file   size, size_max and size_limit
  *   SAVED_RESIZER       inode       the thread
  *   SAVED_CALLER        thread      none

@@ -89,6 +89,11 @@ static bool restore_copy(struct node_table *table, enum saved_type kind, uint64_
         node_restore_attr(node, name);
         return true;
     }
+    if (kind == SAVED_TARGET && node != NULL && node->target == NULL) {
+        node->target_copy = copy;
+        node->target = strdup(name);
+        return true;
+    }
     if (kind == SAVED_SIZE && node != NULL && node->size_copy == NULL) {
         node->size_copy = copy;
         node_restore_size(table, node, name);
@@ -111,7 +116,8 @@ void nodes_restore(struct node_table *table, struct saved *saved)
     /* A copy may need those of an earlier type. */
     static const enum saved_type TYPES[] = {SAVED_INODE, SAVED_NAME,   SAVED_ATTR,
                                             SAVED_LOSS,  SAVED_SIZE,   SAVED_RETRY_STATE,
-                                            SAVED_RETRY, SAVED_CALLER, SAVED_RESIZER};
+                                            SAVED_RETRY, SAVED_CALLER, SAVED_RESIZER,
+                                            SAVED_TARGET};
     for (size_t i = 0; i < sizeof(TYPES) / sizeof(TYPES[0]); i++) {
         for (struct saved_node *at = NULL; (at = saved_next(saved, TYPES[i], at)) != NULL;) {
             if (!restore_copy(table, TYPES[i], at->number, at->name, at)) {
@@ -217,6 +223,7 @@ static void put_away(struct node_table *table, struct node *node)
         node_clear_error(table, node);
         nodes_drop_copy(table, &node->copy);
         nodes_drop_copy(table, &node->attr_copy);
+        nodes_drop_copy(table, &node->target_copy);
         free(node->target);
         free(node);
     } else if (node->due_ms != UINT64_MAX) {

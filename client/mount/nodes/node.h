@@ -194,6 +194,7 @@ struct node {
     uint64_t no_xattrs_ticket; /* of a reply that showed none; 0: there was no such reply */
     struct node_deferred *deferred;
     char *target; /* of a symbolic link; may be NULL */
+    void *target_copy;
 
     struct node_cache cache;
     struct node_invalidation invalidation;

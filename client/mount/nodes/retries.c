@@ -330,6 +330,7 @@ void node_keep_target(struct node_table *table, uint64_t inode, char **inout_tar
     if (node->target == NULL) {
         node->target = *inout_target;
         *inout_target = NULL;
+        node->target_copy = nodes_copy(table, SAVED_TARGET, inode, node->target);
     }
 }
 
