@@ -243,8 +243,7 @@ size_t request_read_groups(void *arg, const struct vfs_op *op,
     static atomic_bool has_warned;
     const struct request *request = (const struct request *)op;
     if (request->mount->sees_callers && op->thread != 0) {
-        int count = fuse_req_getgroups(request->req, GFS_CALLER_GROUPS_MAX, ret_groups);
-        return count > 0 ? MIN((size_t)count, GFS_CALLER_GROUPS_MAX) : 0;
+        return signals_groups(op->thread, ret_groups);
     }
     if (!atomic_exchange(&has_warned, true)) {
         log_event(LOG_WARN, "groups_unknown", NULL);

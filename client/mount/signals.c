@@ -1,11 +1,13 @@
 #include "signals.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PROC_FILE_BYTES  16384U
 #define RUNNING_TRIES    20
@@ -23,13 +25,13 @@ static void read_proc(uint32_t tid, const char *name, char ret_text[PROC_FILE_BY
 {
     char path[64];
     snprintf(path, sizeof(path), "/proc/%u/task/%u/%s", tid, tid, name);
-    FILE *file = fopen(path, "re");
-    size_t len_bytes = 0;
-    if (file != NULL) {
-        len_bytes = fread(ret_text, 1, PROC_FILE_BYTES - 1, file);
-        fclose(file);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t len_bytes = 0;
+    if (fd >= 0) {
+        len_bytes = read(fd, ret_text, PROC_FILE_BYTES - 1); /* /proc gives all that fits */
+        close(fd);
     }
-    ret_text[len_bytes] = '\0';
+    ret_text[len_bytes > 0 ? len_bytes : 0] = '\0';
 }
 
 static uint64_t mask_of(const char *status, const char *label)
@@ -76,6 +78,28 @@ uint32_t signals_parent(uint32_t tid)
     read_proc(tid, "status", text);
     const char *line = strstr(text, LABEL);
     return line != NULL ? (uint32_t)strtoul(line + strlen(LABEL), NULL, 10) : 0;
+}
+
+_Static_assert(GFS_CALLER_GROUPS_MAX * sizeof("4294967295") + 1024 < PROC_FILE_BYTES,
+               "the groups that count are never cut off");
+
+size_t signals_groups(uint32_t tid, uint32_t ret_groups[GFS_CALLER_GROUPS_MAX])
+{
+    static const char LABEL[] = "\nGroups:\t";
+    char text[PROC_FILE_BYTES];
+    read_proc(tid, "status", text);
+    char *at = strstr(text, LABEL);
+    if (at == NULL) {
+        return 0;
+    }
+    size_t count = 0;
+    for (at += strlen(LABEL); count < GFS_CALLER_GROUPS_MAX && *at >= '0' && *at <= '9'; at++) {
+        ret_groups[count++] = (uint32_t)strtoul(at, &at, 10);
+        if (*at != ' ') {
+            break;
+        }
+    }
+    return count;
 }
 
 enum node_thread_state signals_thread_state(uint32_t tid, uint64_t *ret_cpu_ms)

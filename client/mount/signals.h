@@ -22,6 +22,8 @@ bool signals_is_kernel_thread(uint32_t tid);
 long signals_system_call(uint32_t tid);
 /* 0: it has none. */
 uint32_t signals_parent(uint32_t tid);
+/* Its first supplementary groups. */
+size_t signals_groups(uint32_t tid, uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);
 /* It reads no file that /proc would make it wait for. */
 enum node_thread_state signals_thread_state(uint32_t tid, uint64_t *ret_cpu_ms);
 

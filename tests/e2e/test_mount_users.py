@@ -55,6 +55,17 @@ def refused(*args, **options):
 
 
 @pytest.mark.root
+@pytest.mark.parametrize("count", [1, 1000, 3000])
+def test_a_group_counts_among_many(home, share, count):
+    home.ok("mkdir", "/srv/home/team")
+    home.ok("chown", f"0:{STAFF}", "/srv/home/team")
+    home.ok("chmod", "770", "/srv/home/team")
+    mount, others = share(), range(4_000_000_000, 4_000_000_000 + count - 1)
+    ok(mount, ANN, "touch team/f", groups=[STAFF, *others])
+    assert refused(mount, ANN, "touch team/g", groups=others)
+
+
+@pytest.mark.root
 def test_each_user_has_their_own_permissions_whatever_is_cached(share):
     mount = share()
     ok(mount, ANN, "mkdir -m 700 d; echo secret >d/f; echo mine >f; chmod 640 f; "
