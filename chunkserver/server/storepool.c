@@ -170,7 +170,6 @@ static void *background_run(void *arg)
 enum gfs_err storepool_new(size_t thread_count, size_t queue_max, struct storepool **ret_pool)
 {
     struct storepool *pool;
-    sigset_t old;
     int rc = 0;
 
     if (thread_count == 0 || thread_count > STOREPOOL_THREADS_MAX || queue_max == 0)
@@ -187,13 +186,11 @@ enum gfs_err storepool_new(size_t thread_count, size_t queue_max, struct storepo
     pthread_mutex_init(&pool->lock, NULL);
     pthread_cond_init(&pool->wake, NULL);
     pthread_cond_init(&pool->wake_background, NULL);
-    thread_signals_block(&old);
     while (rc == 0 && pool->thread_count < thread_count + pool->background_max) {
-        rc = pthread_create(&pool->threads[pool->thread_count], NULL,
-                            pool->thread_count < thread_count ? ahead_run : background_run, pool);
+        rc = thread_start_masked(pool->thread_count < thread_count ? ahead_run : background_run,
+                                 pool, &pool->threads[pool->thread_count]);
         pool->thread_count += rc == 0;
     }
-    thread_signals_restore(&old);
     if (rc != 0) {
         storepool_free(pool);
         return GFS_ERR_NO_MEMORY;

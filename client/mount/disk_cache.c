@@ -55,12 +55,9 @@ static void *check(void *arg)
 static const char *find_mistake(struct options *options)
 {
     pthread_t thread;
-    sigset_t signals;
     void *mistake = NULL;
     const struct timespec until = {.tv_sec = time(NULL) + CHECK_WAIT_S};
-    thread_signals_block(&signals);
-    int code = pthread_create(&thread, NULL, check, options);
-    thread_signals_restore(&signals);
+    int code = thread_start_masked(check, options, &thread);
     if (code != 0) {
         return strerror(code);
     }

@@ -7,7 +7,6 @@
 #include <linux/fuse.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,10 +90,7 @@ static __attribute__((noreturn)) void *retire_when_asked(void *arg)
 static void start_thread(void *(*run)(void *arg))
 {
     pthread_t thread;
-    sigset_t signals;
-    thread_signals_block(&signals);
-    int code = pthread_create(&thread, NULL, run, NULL);
-    thread_signals_restore(&signals);
+    int code = thread_start_masked(run, NULL, &thread);
     if (code != 0) {
         log_plain("gfs-mount: cannot start a thread: %s", strerror(code));
         log_flush();

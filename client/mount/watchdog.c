@@ -110,12 +110,9 @@ bool watchdog_start(struct mount *mount)
 {
     const struct sigaction action = {.sa_handler = on_signal};
     pthread_t thread;
-    sigset_t signals;
     dog.mount = mount;
     dog.server = pthread_self();
-    thread_signals_block(&signals);
-    int code = pthread_create(&thread, NULL, watch, NULL);
-    thread_signals_restore(&signals);
+    int code = thread_start_masked(watch, NULL, &thread);
     if (code != 0) {
         log_plain("gfs-mount: cannot watch requests: %s", strerror(code));
         return false;

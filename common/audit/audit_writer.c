@@ -207,17 +207,12 @@ static void init_locks(struct audit_writer *writer)
 
 static enum gfs_err start(struct audit_writer *writer)
 {
-    sigset_t old;
-    int failed;
 
     writer->now.data = malloc(AUDIT_QUEUE_BYTES);
     writer->next.data = malloc(AUDIT_QUEUE_BYTES);
     if (!writer->now.data || !writer->next.data)
         return GFS_ERR_NO_MEMORY;
-    thread_signals_block(&old);
-    failed = pthread_create(&writer->thread, NULL, run, writer);
-    thread_signals_restore(&old);
-    return failed ? GFS_ERR_NO_MEMORY : GFS_OK;
+    return thread_start_masked(run, writer, &writer->thread) == 0 ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
 enum gfs_err audit_writer_new(const char *dir, uint64_t file_bytes, uint32_t files,

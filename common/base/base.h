@@ -34,7 +34,7 @@
 #include "text_copy.h"
 #include "text_file.h"
 #include "thread_background.h"
-#include "thread_signals.h"
+#include "thread_start.h"
 #include "utf8.h"
 #include "value.h"
 #include "version.h"

@@ -287,16 +287,13 @@ enum gfs_err renewer_new(struct auth *auth, const char *masters, renewer_report_
     }
     struct renewer *renewer = need_memory(sizeof(*renewer));
     struct auth_subject subject;
-    sigset_t signals;
     auth_get_subject(auth, &subject);
     *renewer = (struct renewer){.auth = auth, .role = subject.role, .report = on_report};
     renewer->link.auth = auth;
     snprintf(renewer->masters, sizeof(renewer->masters), "%s", masters);
     pthread_mutex_init(&renewer->lock, NULL);
     clock_cond_init(&renewer->wake);
-    thread_signals_block(&signals);
-    int error = pthread_create(&renewer->thread, NULL, run, renewer);
-    thread_signals_restore(&signals);
+    int error = thread_start_masked(run, renewer, &renewer->thread);
     if (error != 0) {
         destroy(renewer);
         return GFS_ERR_NO_MEMORY;

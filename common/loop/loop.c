@@ -15,7 +15,6 @@
 #include <assert.h>
 #include <event2/event.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -224,7 +223,6 @@ static void *loop_thread(void *arg)
 
 enum gfs_err loop_start(struct loop *loop)
 {
-    sigset_t old;
     bool was_running;
     int rc;
 
@@ -232,9 +230,7 @@ enum gfs_err loop_start(struct loop *loop)
     /* Claimed for the thread before it runs: loop_turn must not come in between. */
     was_running = atomic_exchange(&loop->running, true);
     assert(!was_running);
-    thread_signals_block(&old);
-    rc = pthread_create(&loop->thread, NULL, loop_thread, loop);
-    thread_signals_restore(&old);
+    rc = thread_start_masked(loop_thread, loop, &loop->thread);
     if (rc) {
         atomic_store(&loop->running, false);
         return GFS_ERR_NO_MEMORY;

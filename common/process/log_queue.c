@@ -107,10 +107,7 @@ struct log_queue *log_queue_start(const struct log_output *output)
     pthread_mutex_init(&queue->lock, NULL);
     pthread_cond_init(&queue->has_lines, NULL);
     pthread_t thread;
-    sigset_t old;
-    thread_signals_block(&old);
-    int error = pthread_create(&thread, NULL, run, queue);
-    thread_signals_restore(&old);
+    int error = thread_start_masked(run, queue, &thread);
     if (error != 0) {
         free(queue);
         return NULL;

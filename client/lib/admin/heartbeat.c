@@ -87,10 +87,7 @@ struct heartbeat *heartbeat_start(struct gfs *fs, Gfs__FrontendKind kind, const 
     heartbeat->info.name = heartbeat->name;
     heartbeat->info.version = (char *)gfs_version();
     sem_init(&heartbeat->stop, 0, 0);
-    sigset_t signals;
-    thread_signals_block(&signals);
-    int code = pthread_create(&heartbeat->thread, NULL, run, heartbeat);
-    thread_signals_restore(&signals);
+    int code = thread_start_masked(run, heartbeat, &heartbeat->thread);
     if (code != 0) {
         sem_destroy(&heartbeat->stop);
         free(heartbeat);

@@ -64,13 +64,10 @@ static void add_thread(struct workers *workers)
         return;
     }
     workers->threads = threads;
-    sigset_t signals;
-    thread_signals_block(&signals);
-    if (pthread_create(&workers->threads[workers->thread_count], NULL, work, workers) == 0) {
+    if (thread_start_masked(work, workers, &workers->threads[workers->thread_count]) == 0) {
         workers->thread_count++;
         workers->idle_count++;
     }
-    thread_signals_restore(&signals);
 }
 
 enum gfs_err workers_start(struct workers *workers)

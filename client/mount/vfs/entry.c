@@ -300,11 +300,7 @@ static bool start_threads(struct vfs *vfs)
         workers_init(&vfs->pools[i], i == VFS_STALLED ? most / STALLED_PART + 1 : most);
         has_threads &= workers_start(&vfs->pools[i]) == GFS_OK;
     }
-    sigset_t signals;
-    thread_signals_block(&signals);
-    has_threads = has_threads && pthread_create(&vfs->timer, NULL, run_timer, vfs) == 0;
-    thread_signals_restore(&signals);
-    return has_threads;
+    return has_threads && thread_start_masked(run_timer, vfs, &vfs->timer) == 0;
 }
 
 enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const struct vfs_host *host,
