@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "gfs_limits.h"
 
 #define STORE_VARINT_MAX 10u
@@ -41,19 +42,6 @@ static uint64_t unzigzag(uint64_t value)
     return value >> 1 ^ (0 - (value & 1));
 }
 
-static enum gfs_err map_reserve(struct store_map *map, size_t more_bytes)
-{
-    if (map->cap_bytes - map->len_bytes >= more_bytes)
-        return GFS_OK;
-    size_t cap = 2 * map->cap_bytes + more_bytes;
-    uint8_t *grown = realloc(map->bytes, cap);
-    if (grown == NULL)
-        return GFS_ERR_NO_MEMORY;
-    map->bytes = grown;
-    map->cap_bytes = cap;
-    return GFS_OK;
-}
-
 static size_t part_start(const struct store_map *map, size_t i)
 {
     return i > 0 ? map->ends[i - 1] : 0;
@@ -74,9 +62,9 @@ enum gfs_err store_map_add(struct store_map *map, uint32_t block,
         map->last_seq = 0;
         map->last_block = -1;
     }
-    enum gfs_err err = map_reserve(map, most);
-    if (err != GFS_OK)
-        return err;
+    if (!ARRAY_RESERVE(map->bytes, map->cap_bytes, map->len_bytes + most)) {
+        return GFS_ERR_NO_MEMORY;
+    }
     uint8_t *at = varint_put(map->bytes + map->len_bytes, (uint64_t)(block - map->last_block));
     at = varint_put(at, count);
     for (size_t i = 0; i < count; i++) {

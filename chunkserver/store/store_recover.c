@@ -85,13 +85,8 @@ static enum gfs_err claims_collect(struct store_replay *replay)
                                              : store_table_at_least(table, entry->handle + 1)) {
         if (entry->state_seq <= replay->marks.watermark_seq)
             continue;
-        if (replay->claim_count == replay->claim_cap) {
-            size_t cap = replay->claim_cap != 0 ? 2 * replay->claim_cap : 64;
-            struct store_claim *grown = realloc(replay->claims, cap * sizeof(*grown));
-            if (grown == NULL)
-                return GFS_ERR_NO_MEMORY;
-            replay->claims = grown;
-            replay->claim_cap = cap;
+        if (!ARRAY_RESERVE(replay->claims, replay->claim_cap, replay->claim_count + 1)) {
+            return GFS_ERR_NO_MEMORY;
         }
         replay->claims[replay->claim_count++] =
             (struct store_claim){.handle = entry->handle, .seq = entry->state_seq};
@@ -188,12 +183,8 @@ static enum gfs_err doubts_collect(struct store *store, uint64_t settled_seq)
         /* A version set since proves nothing: its round may have been given up. */
         if (entry->state_seq <= settled_seq || (uint32_t)entry->serial == 0)
             continue;
-        if (store->doubt_count == cap) {
-            cap = cap != 0 ? 2 * cap : 64;
-            struct store_doubt *grown = realloc(store->doubts, cap * sizeof(*grown));
-            if (grown == NULL)
-                return GFS_ERR_NO_MEMORY;
-            store->doubts = grown;
+        if (!ARRAY_RESERVE(store->doubts, cap, store->doubt_count + 1)) {
+            return GFS_ERR_NO_MEMORY;
         }
         store->doubts[store->doubt_count++] =
             (struct store_doubt){.handle = entry->handle, .version = entry->version};

@@ -15,6 +15,8 @@
 
 #include "store_replay.h"
 
+#include "common/base/base.h"
+
 #define STORE_REPLAY_STEP 1024
 
 static void gap_note(struct store_replay *replay, uint64_t first, uint64_t last)
@@ -200,13 +202,8 @@ static int carried_order(const void *a, const void *b)
 
 static enum gfs_err carried_add(struct store_replay *replay, const struct store_record *record)
 {
-    if (replay->carried_count == replay->carried_cap) {
-        size_t cap = replay->carried_cap != 0 ? 2 * replay->carried_cap : 64;
-        struct store_record *grown = realloc(replay->carried, cap * sizeof(*grown));
-        if (grown == NULL)
-            return GFS_ERR_NO_MEMORY;
-        replay->carried = grown;
-        replay->carried_cap = cap;
+    if (!ARRAY_RESERVE(replay->carried, replay->carried_cap, replay->carried_count + 1)) {
+        return GFS_ERR_NO_MEMORY;
     }
     replay->carried[replay->carried_count] = *record;
     replay->carried[replay->carried_count++].map = NULL;

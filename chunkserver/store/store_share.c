@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "store_impl.h"
 
 #define STORE_MEMBERS_STEP 1024u /* chunks looked at with the table's lock held */
@@ -262,14 +263,9 @@ enum gfs_err store_members_collect(struct store *store, struct store_member **re
     uint64_t from = 0;
     bool more = true;
     while (more) {
-        if (cap - count < STORE_MEMBERS_STEP) {
-            cap = 2 * cap + STORE_MEMBERS_STEP;
-            struct store_member *grown = realloc(members, cap * sizeof(*grown));
-            if (grown == NULL) {
-                free(members);
-                return GFS_ERR_NO_MEMORY;
-            }
-            members = grown;
+        if (!ARRAY_RESERVE(members, cap, count + STORE_MEMBERS_STEP)) {
+            free(members);
+            return GFS_ERR_NO_MEMORY;
         }
         pthread_mutex_lock(&store->table_lock);
         more = members_step(&store->table, &from, members, &count);

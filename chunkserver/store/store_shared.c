@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "store_impl.h"
 
 #define STORE_SHARED_STEP_BLOCKS 4096u
@@ -28,13 +29,8 @@ static enum gfs_err extents_add(struct shared_count *shared, const struct store_
         shared->too_many = true;
         return GFS_OK;
     }
-    if (shared->count + count > shared->cap) {
-        size_t cap = 2 * shared->cap + count + 1024;
-        struct store_extent *grown = realloc(shared->extents, cap * sizeof(*grown));
-        if (grown == NULL)
-            return GFS_ERR_NO_MEMORY;
-        shared->extents = grown;
-        shared->cap = cap;
+    if (!ARRAY_RESERVE(shared->extents, shared->cap, shared->count + count)) {
+        return GFS_ERR_NO_MEMORY;
     }
     memcpy(shared->extents + shared->count, extents, count * sizeof(*extents));
     shared->count += count;

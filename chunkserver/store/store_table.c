@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
+
 #define STORE_LEAF_MAX 256
 
 struct store_leaf {
@@ -75,13 +77,8 @@ struct store_entry *store_table_find(const struct store_table *table, uint64_t h
 
 static enum gfs_err leaf_insert(struct store_table *table, size_t at, struct store_leaf **ret_leaf)
 {
-    if (table->leaf_count == table->leaf_cap) {
-        size_t cap = table->leaf_cap != 0 ? 2 * table->leaf_cap : 16;
-        struct store_leaf **grown = realloc(table->leaves, cap * sizeof(*grown));
-        if (grown == NULL)
-            return GFS_ERR_NO_MEMORY;
-        table->leaves = grown;
-        table->leaf_cap = cap;
+    if (!ARRAY_RESERVE(table->leaves, table->leaf_cap, table->leaf_count + 1)) {
+        return GFS_ERR_NO_MEMORY;
     }
     struct store_leaf *leaf = malloc(sizeof(*leaf));
     if (leaf == NULL)

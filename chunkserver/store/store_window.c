@@ -1,6 +1,7 @@
 /* Reading the append window of a chunk: the appends that it knows. */
 #include <stdlib.h>
 
+#include "common/base/base.h"
 #include "gfs_limits.h"
 #include "store_impl.h"
 
@@ -15,13 +16,8 @@ static enum gfs_err list_add(void *arg, const struct store_index_append *append)
     struct window_list *list = arg;
     if (list->count >= GFS_APPEND_ENTRIES_MAX)
         return GFS_OK; /* the chunk is sealed */
-    if (list->count == list->cap) {
-        size_t cap = list->cap != 0 ? 2 * list->cap : 64;
-        struct store_append *grown = realloc(list->entries, cap * sizeof(*grown));
-        if (grown == NULL)
-            return GFS_ERR_NO_MEMORY;
-        list->entries = grown;
-        list->cap = cap;
+    if (!ARRAY_RESERVE(list->entries, list->cap, list->count + 1)) {
+        return GFS_ERR_NO_MEMORY;
     }
     list->entries[list->count++] = (struct store_append){
         .producer = append->producer,

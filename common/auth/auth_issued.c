@@ -61,14 +61,8 @@ static enum gfs_err read_lines(struct text_file *file, struct auth_issued **ret_
     size_t room = 0;
 
     for (const char *line; (line = text_file_next(file));) {
-        if (*ret_count == room) {
-            struct auth_issued *more;
-
-            room = room ? 2 * room : 64;
-            more = realloc(*ret_list, room * sizeof(*more));
-            if (!more)
-                return GFS_ERR_NO_MEMORY;
-            *ret_list = more;
+        if (!ARRAY_RESERVE(*ret_list, room, *ret_count + 1)) {
+            return GFS_ERR_NO_MEMORY;
         }
         if (!parse(line, &(*ret_list)[*ret_count]))
             return GFS_ERR_BAD_FORMAT;

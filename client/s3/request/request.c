@@ -9,6 +9,7 @@
 
 #include "client/s3/base/s3_base.h"
 #include "common/auth/auth.h"
+#include "common/base/base.h"
 #include "gfs_msg.h"
 
 struct cleanup {
@@ -305,13 +306,8 @@ static ssize_t append_text(void *arg, const char *data, size_t len_bytes)
     if (total_bytes > RESPONSE_XML_MAX_BYTES) {
         return 0;
     }
-    if (total_bytes >= response->text_capacity_bytes) {
-        char *grown = realloc(response->text, 2 * total_bytes + 1);
-        if (grown == NULL) {
-            return 0;
-        }
-        response->text = grown;
-        response->text_capacity_bytes = 2 * total_bytes + 1;
+    if (!ARRAY_RESERVE(response->text, response->text_capacity_bytes, total_bytes + 1)) {
+        return 0;
     }
     memcpy(response->text + response->len_bytes, data, len_bytes);
     response->text[total_bytes] = '\0';
