@@ -8,30 +8,6 @@
 
 #define STORE_VARINT_MAX 10u
 
-static uint8_t *varint_put(uint8_t *at, uint64_t value)
-{
-    while (value >= 0x80) {
-        *at++ = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    *at++ = (uint8_t)value;
-    return at;
-}
-
-static bool varint_get(struct store_map_reader *reader, uint64_t *ret_value)
-{
-    uint64_t value = 0;
-    for (unsigned shift = 0; shift < 64 && reader->at < reader->end; shift += 7) {
-        uint8_t byte = *reader->at++;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (!(byte & 0x80)) {
-            *ret_value = value;
-            return true;
-        }
-    }
-    return false;
-}
-
 static uint64_t zigzag(uint64_t difference)
 {
     return difference << 1 ^ (0 - (difference >> 63));
@@ -108,7 +84,8 @@ enum gfs_err store_map_next(struct store_map_reader *reader, uint32_t *ret_block
     uint64_t step, count;
     if (reader->at == reader->end)
         return GFS_ERR_NOT_FOUND;
-    if (!varint_get(reader, &step) || !varint_get(reader, &count) || step == 0 ||
+    if (!varint_get(&reader->at, reader->end, &step) ||
+        !varint_get(&reader->at, reader->end, &count) || step == 0 ||
         step > GFS_CHUNK_SIZE_MAX_BYTES >> GFS_BLOCK_SHIFT || count > STORE_EXTENTS_MAX)
         return GFS_ERR_CORRUPT;
     reader->last_block += (int64_t)step;
@@ -117,8 +94,9 @@ enum gfs_err store_map_next(struct store_map_reader *reader, uint32_t *ret_block
     uint64_t upto = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t seq, start, length;
-        if (!varint_get(reader, &seq) || !varint_get(reader, &start) ||
-            !varint_get(reader, &length) || start < upto || length == 0 ||
+        if (!varint_get(&reader->at, reader->end, &seq) ||
+            !varint_get(&reader->at, reader->end, &start) ||
+            !varint_get(&reader->at, reader->end, &length) || start < upto || length == 0 ||
             start > GFS_BLOCK_SIZE_BYTES || length > GFS_BLOCK_SIZE_BYTES - start)
             return GFS_ERR_CORRUPT;
         reader->last_seq += unzigzag(seq);

@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "handlers.h"
 
 #define PREFIX_BYTES 5U /* a flag for compression, and the length */
@@ -33,29 +34,17 @@ static const struct method *find_method(struct csi_call *call, const char *path)
     return NULL;
 }
 
-static uint64_t take_varint(const uint8_t **at, const uint8_t *end)
-{
-    uint64_t value = 0;
-    for (unsigned shift = 0; *at < end && shift < 64; shift += 7) {
-        uint8_t byte = *(*at)++;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            break;
-        }
-    }
-    return value;
-}
-
 /* protobuf-c would cut a string at a NUL, and so turn it into the id of another volume. */
 static bool has_whole_strings(const ProtobufCMessageDescriptor *type, const uint8_t *at,
                               const uint8_t *end)
 {
     while (at < end) {
-        uint64_t tag = take_varint(&at, end), bytes = 0;
+        uint64_t tag = 0, number = 0, bytes = 0;
+        varint_get(&at, end, &tag);
         if ((tag & 7) == PROTOBUF_C_WIRE_TYPE_VARINT) {
-            take_varint(&at, end);
+            varint_get(&at, end, &number);
         } else if ((tag & 7) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) {
-            bytes = take_varint(&at, end);
+            varint_get(&at, end, &bytes);
         } else {
             bytes = (tag & 7) == PROTOBUF_C_WIRE_TYPE_64BIT ? 8 : 4;
         }

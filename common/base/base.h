@@ -38,6 +38,7 @@
 #include "thread_start.h"
 #include "utf8.h"
 #include "value.h"
+#include "varint.h"
 #include "version.h"
 #include "whole_file.h"
 

@@ -39,15 +39,10 @@ static void fail(struct kv_cursor *cursor)
 static uint64_t take_varint(struct kv_cursor *cursor)
 {
     uint64_t value = 0;
-    for (unsigned shift = 0; shift < 64 && cursor->at < cursor->end; shift += 7) {
-        uint8_t byte = *cursor->at++;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            return value;
-        }
+    if (!varint_get(&cursor->at, cursor->end, &value)) {
+        fail(cursor);
     }
-    fail(cursor);
-    return 0;
+    return value;
 }
 
 static struct kv_cursor take_bytes(struct kv_cursor *cursor, uint64_t len_bytes)

@@ -159,13 +159,6 @@ bool kv_log_oldest_needed(const struct kv_log *manifest, uint64_t *ret_number)
     if (at >= KV_LOG_HEAD_BYTES || head[at++] != TAG_LOG_NUMBER) {
         return false;
     }
-    uint64_t number = 0;
-    for (unsigned shift = 0; at < KV_LOG_HEAD_BYTES && shift < 64; shift += 7, at++) {
-        number |= (uint64_t)(head[at] & 0x7f) << shift;
-        if ((head[at] & 0x80) == 0) {
-            *ret_number = number;
-            return true;
-        }
-    }
-    return false;
+    const uint8_t *number = head + at;
+    return varint_get(&number, head + KV_LOG_HEAD_BYTES, ret_number);
 }

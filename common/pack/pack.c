@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
+
 #define FIELD_MAX_BYTES 15 /* a tag and a number or length */
 #define DEPTH_MAX       4U
 
@@ -12,18 +14,9 @@
 static uint8_t *put_message(uint8_t *at, const uint8_t *end, const ProtobufCMessage *message,
                             unsigned depth);
 
-static inline uint8_t *put_varint(uint8_t *at, uint64_t value)
-{
-    for (; value >= 0x80; value >>= 7) {
-        *at++ = (uint8_t)(value | 0x80);
-    }
-    *at = (uint8_t)value;
-    return at + 1;
-}
-
 static inline uint8_t *put_number(uint8_t *at, uint32_t id, uint64_t value)
 {
-    return value != 0 ? put_varint(put_varint(at, (uint64_t)id << 3), value) : at;
+    return value != 0 ? varint_put(varint_put(at, (uint64_t)id << 3), value) : at;
 }
 
 static uint8_t *put_fixed(uint8_t *at, uint32_t id, uint64_t value)
@@ -32,7 +25,7 @@ static uint8_t *put_fixed(uint8_t *at, uint32_t id, uint64_t value)
         return at;
     }
     value = htole64(value);
-    at = put_varint(at, (uint64_t)id << 3 | PROTOBUF_C_WIRE_TYPE_64BIT);
+    at = varint_put(at, (uint64_t)id << 3 | PROTOBUF_C_WIRE_TYPE_64BIT);
     memcpy(at, &value, sizeof(value));
     return at + sizeof(value);
 }
@@ -43,8 +36,8 @@ static uint8_t *put_bytes(uint8_t *at, const uint8_t *end, uint32_t id, const vo
     if (len_bytes == 0) {
         return at;
     }
-    at = put_varint(at, (uint64_t)id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
-    at = put_varint(at, len_bytes);
+    at = varint_put(at, (uint64_t)id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    at = varint_put(at, len_bytes);
     return len_bytes <= (size_t)(end - at) ? mempcpy(at, data, len_bytes) : NULL;
 }
 
@@ -53,7 +46,7 @@ static uint8_t *put_bytes(uint8_t *at, const uint8_t *end, uint32_t id, const vo
 static uint8_t *put_nested(uint8_t *at, const uint8_t *end, uint32_t id,
                            const ProtobufCMessage *message, unsigned depth)
 {
-    uint8_t *length = put_varint(at, (uint64_t)id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    uint8_t *length = varint_put(at, (uint64_t)id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
     at = depth < DEPTH_MAX ? put_message(length + 1, end, message, depth + 1) : NULL;
     if (at == NULL || at - length > 0x80) {
         return NULL;
