@@ -92,13 +92,10 @@ static void put_out(struct audit_writer *writer)
 
 static size_t frame(char *to, int64_t time_ms)
 {
-    time_t time_s = (time_t)(time_ms / 1000);
-    struct tm utc;
-    size_t len;
+    char date[TEXT_DATE_BYTES];
 
-    gmtime_r(&time_s, &utc);
-    len = strftime(to, FRAME_BYTES, "{\"time\":\"%Y-%m-%dT%H:%M:%S", &utc);
-    return len + (size_t)sprintf(to + len, ".%03dZ\",", (int)(time_ms % 1000));
+    text_iso_date(time_ms, date);
+    return (size_t)snprintf(to, FRAME_BYTES, "{\"time\":\"%s\",", date);
 }
 
 static void write_line(struct audit_writer *writer, const struct audit_line *line)

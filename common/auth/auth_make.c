@@ -7,6 +7,7 @@
 #include <openssl/rand.h>
 
 #include "auth_int.h"
+#include "common/base/base.h"
 
 #define SERIAL_BYTES 16
 #define X509_V3      2 /* versions count from 0 */
@@ -14,17 +15,12 @@
 
 void auth_make_serial(char ret_serial[41])
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t bytes[SERIAL_BYTES];
     int done = RAND_bytes(bytes, sizeof(bytes));
 
     assert(done == 1);                   /* the kernel always has random bytes */
     bytes[0] = (bytes[0] & 0x3f) | 0x40; /* positive, and as long as all others */
-    for (size_t i = 0; i < sizeof(bytes); i++) {
-        ret_serial[2 * i] = digits[bytes[i] >> 4];
-        ret_serial[2 * i + 1] = digits[bytes[i] & 15];
-    }
-    ret_serial[2 * sizeof(bytes)] = '\0';
+    hex_encode(bytes, sizeof(bytes), ret_serial);
 }
 
 static bool set_serial(ASN1_INTEGER *integer, const char *serial)

@@ -32,6 +32,7 @@
 #include "retention_mode.h"
 #include "scatter.h"
 #include "secret_file.h"
+#include "text_codec.h"
 #include "text_copy.h"
 #include "text_file.h"
 #include "thread_background.h"

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
 #include "common/base/base.h"
 #include "pattern.h"
@@ -85,26 +84,16 @@ static bool parse_number(const char *text, double *ret_number)
 static bool parse_date(const char *text, double *ret_time_s)
 {
     static const char *const formats[] = {"%Y-%m-%dT%H:%M:%S%z", "%Y%m%dT%H%M%S%z",
-                                          "%Y-%m-%dT%H:%M%z", "%Y-%m-%d"};
+                                          "%Y-%m-%dT%H:%M%z", "%Y-%m-%d", NULL};
     if (text[strspn(text, DIGITS)] == '\0') {
         return parse_number(text, ret_time_s);
     }
-    char whole[40];
-    size_t len = strcspn(text, ".");
-    const char *zone = text[len] == '.' ? text + len + 1 + strspn(text + len + 1, DIGITS) : "";
-    if (snprintf(whole, sizeof(whole), "%.*s%s", (int)len, text, zone) >= (int)sizeof(whole)) {
+    int64_t time_s;
+    if (!text_parse_fractional_date(text, formats, &time_s)) {
         return false;
     }
-    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
-        struct tm fields = {0};
-        const char *end = strptime(whole, formats[i], &fields);
-        if (end != NULL && *end == '\0') {
-            long offset_s = fields.tm_gmtoff;
-            *ret_time_s = (double)(timegm(&fields) - offset_s);
-            return true;
-        }
-    }
-    return false;
+    *ret_time_s = (double)time_s;
+    return true;
 }
 
 static bool parse_network(const char *text, struct network *ret_network)

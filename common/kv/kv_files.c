@@ -1,6 +1,5 @@
 #include "kv_files.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -103,12 +102,10 @@ enum gfs_err kv_files_create_err(const char *path)
 /* LevelDB writes unprintable bytes as \xNN, and does not escape a backslash. */
 static const char *key_byte_parse(const char *at, uint8_t *ret_byte)
 {
-    if (at[0] == '\\' && at[1] == 'x' && isxdigit((uint8_t)at[2]) && isxdigit((uint8_t)at[3])) {
-        const char digits[] = {at[2], at[3], '\0'};
-        *ret_byte = (uint8_t)strtoul(digits, NULL, 16);
-        if (*ret_byte < ' ' || *ret_byte > '~') {
-            return at + 4;
-        }
+    int byte = at[0] == '\\' && at[1] == 'x' ? text_parse_hex_byte(at + 2) : -1;
+    if (byte >= 0 && (byte < ' ' || byte > '~')) {
+        *ret_byte = (uint8_t)byte;
+        return at + 4;
     }
     *ret_byte = (uint8_t)at[0];
     return at[0] != '\0' ? at + 1 : at;

@@ -40,26 +40,6 @@ static enum gfs_err fail(enum gfs_err err, const char *path, const char *what, c
 
 /* ---- hexadecimal ----------------------------------------------------------------------------- */
 
-static int digit_of(char letter)
-{
-    static const char digits[] = "0123456789abcdef0123456789ABCDEF";
-    const char *at = letter ? strchr(digits, letter) : NULL;
-
-    return at ? (int)((at - digits) % 16) : -1;
-}
-
-static bool take_hex(const char *text, uint8_t *ret_bytes, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        int high = digit_of(text[2 * i]), low = high < 0 ? -1 : digit_of(text[2 * i + 1]);
-
-        if (low < 0)
-            return false;
-        ret_bytes[i] = (uint8_t)(high << 4 | low);
-    }
-    return text[2 * count] == '\0';
-}
-
 /* ---- wrapping keys --------------------------------------------------------------------------- */
 
 static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *ret_keys,
@@ -71,7 +51,7 @@ static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *re
     setvbuf(from, NULL, _IONBF, 0); /* its buffer would be freed with the keys in it */
     while (!file.problem && ret_keys->count < KEYS_MAX && (line = text_file_next(&file))) {
         text_split_words(line, 1, &key);
-        if (!take_hex(key, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES)) {
+        if (!text_parse_hex(key, ret_keys->keys[ret_keys->count++], SEAL_KEY_BYTES)) {
             file.problem = "not a key";
         }
     }
@@ -136,8 +116,8 @@ static enum gfs_err write_key(const char *path, const uint8_t key[SEAL_KEY_BYTES
     seal_free(seal);
     if (err)
         return fail(err, path, gfs_err_text(err), ret_detail);
-    for (size_t i = 0; i < WRAPPED_BYTES; i++)
-        used += (size_t)snprintf(text + used, sizeof(text) - used, "%02x", wrapped[i]);
+    hex_encode(wrapped, sizeof(wrapped), text + used);
+    used += 2 * sizeof(wrapped);
     text[used++] = '\n';
     return whole_file_replace(path, 0600, text, used)
                ? GFS_OK
@@ -182,7 +162,7 @@ static enum gfs_err open_text(const char *name, const char *text, const struct w
     bool is_old = strncmp(text, KEY_FORMAT_OLD, strlen(KEY_FORMAT_OLD)) == 0;
 
     if ((!is_old && strncmp(text, KEY_FORMAT, strlen(KEY_FORMAT)) != 0) ||
-        !take_hex(text + strlen(KEY_FORMAT), wrapped, WRAPPED_BYTES))
+        !text_parse_hex(text + strlen(KEY_FORMAT), wrapped, WRAPPED_BYTES))
         return fail(GFS_ERR_BAD_FORMAT, name, "damaged, or written by a later release", ret_detail);
     for (size_t i = 0; i < keys->count; i++) {
         if (unwrap(keys->keys[i], wrapped, ret_key)) {

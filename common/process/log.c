@@ -85,18 +85,12 @@ const char *log_level_name(enum log_level level)
 static size_t log_head(char *line, size_t line_bytes, enum log_level level, const char *event)
 {
     struct timespec now;
-    struct tm utc;
-    size_t len;
-    int more;
+    char date[TEXT_DATE_BYTES];
 
     clock_gettime(CLOCK_REALTIME, &now);
-    gmtime_r(&now.tv_sec, &utc);
-    len = strftime(line, line_bytes, "%Y-%m-%dT%H:%M:%S", &utc);
-    more = snprintf(line + len, line_bytes - len, ".%03dZ level=%s event=%s",
-                    (int)(now.tv_nsec / 1000000), log_names[level], event);
-    if (more > 0)
-        len += (size_t)more;
-    return len < line_bytes ? len : line_bytes - 1;
+    text_iso_date((int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000, date);
+    int len = snprintf(line, line_bytes, "%s level=%s event=%s", date, log_names[level], event);
+    return min_u64((size_t)len, line_bytes - 1);
 }
 
 /* Another process that shares the descriptor may have made it non-blocking. */

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "common/base/base.h"
+
 void uuid_make(uint8_t ret_uuid[GFS_UUID_BYTES])
 {
     ssize_t got;
@@ -31,31 +33,18 @@ void uuid_format(const uint8_t uuid[GFS_UUID_BYTES], char ret_text[37])
     *out = '\0';
 }
 
-static int uuid_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
-
 bool uuid_parse(const char *text, uint8_t ret_uuid[GFS_UUID_BYTES])
 {
     uint8_t uuid[GFS_UUID_BYTES];
 
     for (size_t i = 0; i < GFS_UUID_BYTES; i++) {
-        int high, low;
-
         if ((i == 4 || i == 6 || i == 8 || i == 10) && *text++ != '-')
             return false;
-        high = uuid_digit(text[0]);
-        low = high < 0 ? -1 : uuid_digit(text[1]);
-        if (low < 0)
+        int byte = text_parse_hex_byte(text);
+        if (byte < 0) {
             return false;
-        uuid[i] = (uint8_t)(high << 4 | low);
+        }
+        uuid[i] = (uint8_t)byte;
         text += 2;
     }
     if (*text != '\0')

@@ -8,26 +8,6 @@
 #define DIGITS       "0123456789"
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" DIGITS
 
-/* -1 unless two hexadecimal digits follow. */
-static int hex_byte(const char *at)
-{
-    int high = OPENSSL_hexchar2int((unsigned char)at[0]);
-    int low = high < 0 ? -1 : OPENSSL_hexchar2int((unsigned char)at[1]);
-    return low < 0 ? -1 : high * 16 + low;
-}
-
-bool text_parse_hex(const char *text, uint8_t *ret_data, size_t len_bytes)
-{
-    for (size_t i = 0; i < len_bytes; i++) {
-        int byte = hex_byte(text + 2 * i);
-        if (byte < 0) {
-            return false;
-        }
-        ret_data[i] = (uint8_t)byte;
-    }
-    return text[2 * len_bytes] == '\0';
-}
-
 void text_base64(const uint8_t *data, size_t len_bytes, char *ret_text)
 {
     EVP_EncodeBlock((unsigned char *)ret_text, data, (int)len_bytes);
@@ -100,7 +80,7 @@ bool text_decode_url(char *inout_text, bool plus_is_space)
     for (const char *at = inout_text; *at != '\0'; at++) {
         int byte = *at == '+' && plus_is_space ? ' ' : (unsigned char)*at;
         if (byte == '%') {
-            byte = hex_byte(at + 1);
+            byte = text_parse_hex_byte(at + 1);
             if (byte <= 0) {
                 return false;
             }
@@ -112,55 +92,26 @@ bool text_decode_url(char *inout_text, bool plus_is_space)
     return true;
 }
 
-static size_t format_time(int64_t time_s, const char *format, char ret_text[TEXT_DATE_BYTES])
+void text_http_date(int64_t time_s, char ret_text[TEXT_DATE_BYTES])
 {
     const time_t time = time_s;
     struct tm fields = {0};
     gmtime_r(&time, &fields);
-    return strftime(ret_text, TEXT_DATE_BYTES, format, &fields);
-}
-
-void text_http_date(int64_t time_s, char ret_text[TEXT_DATE_BYTES])
-{
-    format_time(time_s, "%a, %d %b %Y %H:%M:%S GMT", ret_text);
-}
-
-void text_iso_date(int64_t time_ms, char ret_text[TEXT_DATE_BYTES])
-{
-    int64_t ms = (time_ms % 1000 + 1000) % 1000;
-    size_t len = format_time((time_ms - ms) / 1000, "%Y-%m-%dT%H:%M:%S", ret_text);
-    snprintf(ret_text + len, TEXT_DATE_BYTES - len, ".%03dZ", (int)ms);
-}
-
-static bool parse_time(const char *text, const char *format, int64_t *ret_time_s)
-{
-    struct tm fields = {0};
-    const char *end = strptime(text, format, &fields);
-    if (end == NULL || *end != '\0') {
-        return false;
-    }
-    long offset_s = fields.tm_gmtoff;
-    *ret_time_s = timegm(&fields) - offset_s;
-    return true;
+    strftime(ret_text, TEXT_DATE_BYTES, "%a, %d %b %Y %H:%M:%S GMT", &fields);
 }
 
 bool text_parse_http_date(const char *text, int64_t *ret_time_s)
 {
-    return parse_time(text, "%a, %d %b %Y %H:%M:%S GMT", ret_time_s) ||
-           parse_time(text, "%a, %d %b %Y %H:%M:%S UTC", ret_time_s) ||
-           parse_time(text, "%a, %d %b %Y %H:%M:%S %z", ret_time_s) ||
-           parse_time(text, "%a, %d-%b-%y %H:%M:%S GMT", ret_time_s) ||
-           parse_time(text, "%a %b %d %H:%M:%S %Y", ret_time_s);
+    static const char *const formats[] = {"%a, %d %b %Y %H:%M:%S GMT", "%a, %d %b %Y %H:%M:%S UTC",
+                                          "%a, %d %b %Y %H:%M:%S %z",  "%a, %d-%b-%y %H:%M:%S GMT",
+                                          "%a %b %d %H:%M:%S %Y",      NULL};
+    return text_parse_date(text, formats, ret_time_s);
 }
 
 bool text_parse_iso_date(const char *text, int64_t *ret_time_s)
 {
-    char whole[TEXT_DATE_BYTES];
-    size_t len = strcspn(text, ".");
-    const char *zone = text[len] == '.' ? text + len + 1 + strspn(text + len + 1, DIGITS) : "";
-    return snprintf(whole, sizeof(whole), "%.*s%s", (int)len, text, zone) < (int)sizeof(whole) &&
-           (parse_time(whole, "%Y-%m-%dT%H:%M:%S%z", ret_time_s) ||
-            parse_time(whole, "%Y%m%dT%H%M%S%z", ret_time_s));
+    static const char *const formats[] = {"%Y-%m-%dT%H:%M:%S%z", "%Y%m%dT%H%M%S%z", NULL};
+    return text_parse_fractional_date(text, formats, ret_time_s);
 }
 
 bool text_is_host(const char *text)

@@ -11,11 +11,8 @@
 
 #define TEXT_HEX_BYTES(len)    (2 * (len) + 1) /* for hex_encode */
 #define TEXT_BASE64_BYTES(len) (4 * (((len) + 2) / 3) + 1)
-#define TEXT_DATE_BYTES        40
 
 void text_base64(const uint8_t *data, size_t len_bytes, char *ret_text);
-/* False unless the text encodes exactly len_bytes. */
-bool text_parse_hex(const char *text, uint8_t *ret_data, size_t len_bytes);
 /* False: it is not padded base64, or holds more than max_bytes. */
 bool text_parse_base64(const char *text, uint8_t *ret_data, size_t max_bytes,
                        size_t *ret_len_bytes);
@@ -30,7 +27,6 @@ void text_write_url(FILE *out, const char *text, const char *keep);
 bool text_decode_url(char *inout_text, bool plus_is_space);
 
 void text_http_date(int64_t time_s, char ret_text[TEXT_DATE_BYTES]); /* Sun, 06 Nov 1994 ... */
-void text_iso_date(int64_t time_ms, char ret_text[TEXT_DATE_BYTES]); /* 1994-11-06T08:49:37.000Z */
 /* Also the two obsolete forms of HTTP, and a numeric zone. */
 bool text_parse_http_date(const char *text, int64_t *ret_time_s);
 /* ISO 8601 with a zone, in the basic or extended form. A fraction is dropped. */
