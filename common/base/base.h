@@ -25,6 +25,7 @@
 #include "known_hosts.h"
 #include "label.h"
 #include "machine.h"
+#include "mountinfo.h"
 #include "nearest.h"
 #include "need.h"
 #include "per_second.h"

@@ -5,15 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "escape.h"
-
-/* A line of mountinfo. The fields point into it. */
-struct cgroup_mount {
-    char *root; /* the cgroup that is mounted */
-    char *point;
-    char *type;
-    char *options;
-};
+#include "mountinfo.h"
 
 uint64_t cgroup_lower(uint64_t a, uint64_t b)
 {
@@ -47,34 +39,9 @@ void cgroup_read_numbers(const char *dir, const char *name, long long ret_number
     ret_numbers[1] = strtoll(rest, NULL, 10);
 }
 
-/* ID PARENT DEVICE ROOT POINT OPTIONS [TAG ...] - TYPE SOURCE OPTIONS */
-static bool mount_parse(char *line, struct cgroup_mount *ret_mount)
-{
-    char *tail = strstr(line, " - ");
-    if (tail == NULL) {
-        return false;
-    }
-    *tail = '\0';
-    tail += 3;
-    for (int i = 0; i < 4; i++) {
-        ret_mount->root = strsep(&line, " ");
-    }
-    ret_mount->point = strsep(&line, " ");
-    ret_mount->type = strsep(&tail, " ");
-    for (int i = 0; i < 2; i++) {
-        ret_mount->options = strsep(&tail, " \n");
-    }
-    if (ret_mount->point == NULL || ret_mount->options == NULL) {
-        return false;
-    }
-    escape_decode_octal(ret_mount->root);
-    escape_decode_octal(ret_mount->point);
-    return true;
-}
-
 /* From the cgroup up to the mount point. A container often has only its own subtree mounted. */
 static uint64_t mount_limit(const struct cgroup_controller *controller,
-                            const struct cgroup_mount *mount, const char *cgroup, bool v2)
+                            const struct mountinfo *mount, const char *cgroup, bool v2)
 {
     char dir[PATH_MAX];
     size_t root_len = strcmp(mount->root, "/") == 0 ? 0 : strlen(mount->root);
@@ -106,8 +73,8 @@ static uint64_t hierarchy_limit(const struct cgroup_controller *controller,
     char *line = NULL;
     size_t cap = 0;
     while (getline(&line, &cap, file) > 0) {
-        struct cgroup_mount mount;
-        if (mount_parse(line, &mount) && strcmp(mount.type, v2 ? "cgroup2" : "cgroup") == 0 &&
+        struct mountinfo mount;
+        if (mountinfo_parse(line, &mount) && strcmp(mount.type, v2 ? "cgroup2" : "cgroup") == 0 &&
             (v2 || has_name(mount.options, controller->name))) {
             lowest = cgroup_lower(lowest, mount_limit(controller, &mount, cgroup, v2));
         }

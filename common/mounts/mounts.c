@@ -7,40 +7,13 @@
 
 #include "common/base/base.h"
 
-/* The fields of a line in /proc/self/mountinfo; see proc(5). */
-struct line {
-    char *device; /* MAJOR:MINOR */
-    char *root;   /* not "/" for a bind mount of a subdirectory */
-    char *point;
-    char *type;
-    char *source;
-};
-
-static bool parse_line(char *text, struct line *ret_line)
-{
-    char *rest = strstr(text, " - ");
-    if (rest == NULL) {
-        return false;
-    }
-    rest += strlen(" - ");
-    for (int skipped = 0; skipped < 2; skipped++) {
-        strsep(&text, " ");
-    }
-    ret_line->device = strsep(&text, " ");
-    ret_line->root = strsep(&text, " ");
-    ret_line->point = strsep(&text, " ");
-    ret_line->type = strsep(&rest, " ");
-    ret_line->source = strsep(&rest, " ");
-    return ret_line->point != NULL && ret_line->source != NULL;
-}
-
-static bool to_entry(const struct line *line, struct mounts_entry *ret_entry)
+static bool to_entry(const struct mountinfo *line, struct mounts_entry *ret_entry)
 {
     if (strcmp(line->type, "fuse." MOUNTS_SUBTYPE) != 0 ||
         strncmp(line->source, "gfs://", strlen("gfs://")) != 0) {
         return false;
     }
-    const char *source = escape_decode_octal(line->source), *root = escape_decode_octal(line->root);
+    const char *source = line->source, *root = line->root;
     bool needs_no_slash = root[1] == '\0' || source[strlen(source) - 1] == '/';
     return snprintf(ret_entry->point, PATH_MAX, "%s", line->point) < PATH_MAX &&
            snprintf(ret_entry->url, sizeof(ret_entry->url), "%s%s", source,
@@ -64,11 +37,10 @@ static bool search(const char *path, const char *device, struct mounts_entry *re
     size_t text_bytes = 0, longest = 0;
     bool found = false;
     while (getline(&text, &text_bytes, table) > 0) {
-        struct line line;
-        if (!parse_line(text, &line) || (device != NULL && strcmp(line.device, device) != 0)) {
+        struct mountinfo line;
+        if (!mountinfo_parse(text, &line) || (device != NULL && strcmp(line.device, device) != 0)) {
             continue;
         }
-        escape_decode_octal(line.point);
         if (path == NULL) {
             found = found || to_entry(&line, ret_entry);
         } else if (mounts_is_within(path, line.point) && strlen(line.point) >= longest) {
