@@ -13,11 +13,6 @@
 
 #define CONNECTING "connecting" /* the key of the call that connects for all */
 
-struct allocation {
-    struct allocation *next;
-    max_align_t data[];
-};
-
 struct holder {
     const struct csi_call *call;
     const char *key;
@@ -44,18 +39,12 @@ static void unlock(struct csi_call *call, const char *key)
 void call_release(struct csi_call *call)
 {
     unlock(call, NULL);
-    while (call->allocations != NULL) {
-        struct allocation *first = call->allocations;
-        call->allocations = first->next;
-        free(first);
-    }
+    arena_release(&call->arena);
 }
 
 void *call_alloc(struct csi_call *call, size_t bytes)
 {
-    struct allocation *allocation = need_memory(sizeof(*allocation) + bytes);
-    LL_PREPEND(call->allocations, allocation);
-    return memset(allocation->data, 0, bytes);
+    return arena_alloc(&call->arena, bytes);
 }
 
 void *call_new(struct csi_call *call, const ProtobufCMessageDescriptor *type)

@@ -9,6 +9,7 @@
 
 #include <pthread.h>
 
+#include "common/base/base.h"
 #include "common/process/process.h"
 #include "csi.pb-c.h"
 #include "gfs_inode.h"
@@ -56,7 +57,7 @@ struct csi_call {
     void *reply;
     enum grpc_status status;
     char message[CALL_MESSAGE_BYTES];
-    struct allocation *allocations;
+    struct arena arena;
 };
 
 /* Frees the call's memory, and releases its locks. */

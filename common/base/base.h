@@ -9,6 +9,7 @@
 #include "acl.h"
 #include "acl_xattr.h"
 #include "addr.h"
+#include "arena.h"
 #include "array.h"
 #include "block_crc.h"
 #include "bucket_name.h"

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "arena.h"
+#include "common/base/base.h"
 
 #define MEDIA_TYPES_PATH "/etc/mime.types"
 

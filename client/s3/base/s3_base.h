@@ -5,7 +5,6 @@
 #ifndef S3_BASE_MODULE_H
 #define S3_BASE_MODULE_H
 
-#include "arena.h"
 #include "checksum.h"
 #include "errors.h"
 #include "key_escape.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "arena.h"
+#include "common/base/base.h"
 #include "xml.h"
 
 #define TEXT_MAX_BYTES 8192U

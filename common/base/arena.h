@@ -1,6 +1,6 @@
-/* arena: many small allocations that are freed together. Pure. */
-#ifndef S3_ARENA_H
-#define S3_ARENA_H
+/* arena: many small allocations that are freed together. Layer 1. */
+#ifndef COMMON_ARENA_H
+#define COMMON_ARENA_H
 
 #include <stddef.h>
 

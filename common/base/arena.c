@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "common/base/base.h"
+#include "need.h"
 
 #define BLOCK_BYTES 4000U
 
