@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
 #include "gfs_limits.h"
 
 struct producer {
@@ -30,14 +31,9 @@ struct window *window_new(size_t entries_max)
 
 void window_free(struct window *window)
 {
-    struct producer *producer, *next;
-
     if (!window)
         return;
-    HASH_ITER (hh, window->by_id, producer, next) {
-        HASH_DEL(window->by_id, producer);
-        free(producer);
-    }
+    HASH_FREE_ALL(window->by_id);
     free(window);
 }
 

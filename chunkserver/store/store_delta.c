@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "gfs_limits.h"
 
 /* A block with this many extents is merged into one record; a full one sooner, for readers. */
@@ -33,12 +34,7 @@ enum gfs_err store_delta_init(struct store_delta *delta, struct store_index *ind
 
 void store_delta_clear(struct store_delta *delta, const struct store_set *set)
 {
-    struct store_delta_chunk *chunk;
-    struct store_delta_chunk *chunk_next;
-    HASH_ITER (hh, delta->chunks, chunk, chunk_next) {
-        HASH_DEL(delta->chunks, chunk);
-        free(chunk);
-    }
+    HASH_FREE_ALL(delta->chunks);
     struct store_delta_block *block;
     struct store_delta_block *block_next;
     HASH_ITER (hh, delta->blocks, block, block_next) {

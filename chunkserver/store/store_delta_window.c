@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "gfs_limits.h"
 #include "store_delta.h"
 
@@ -197,9 +198,5 @@ void store_delta_window_write(struct store_delta *delta)
 
 void store_delta_window_clear(struct store_delta *delta)
 {
-    struct store_delta_append *append, *next;
-    HASH_ITER (hh, delta->appends, append, next) {
-        HASH_DEL(delta->appends, append);
-        free(append);
-    }
+    HASH_FREE_ALL(delta->appends);
 }

@@ -260,17 +260,13 @@ void cs_append_release(struct chunkserver *cs)
 
 void cs_append_drop(struct chunkserver *cs)
 {
-    struct append_lease *lease, *next_lease;
     struct write_op *write, *next;
 
     DL_FOREACH_SAFE (cs->append.waiting, write, next) {
         DL_DELETE(cs->append.waiting, write);
         answer(cs, write, GFS_ERR_STOPPING);
     }
-    HASH_ITER (hh, cs->append.leases, lease, next_lease) {
-        HASH_DEL(cs->append.leases, lease);
-        free(lease);
-    }
+    HASH_FREE_ALL(cs->append.leases);
 }
 
 void append_serve(struct chunkserver *cs, struct rpc_request *take_request)

@@ -247,8 +247,6 @@ void rpc_client_drop(struct rpc_client *client, const char *addr)
 
 void rpc_client_free(struct rpc_client *client)
 {
-    struct rpc_peer *peer, *next;
-
     if (!client)
         return;
     assert(!loop_is_current(client->loop));
@@ -257,10 +255,7 @@ void rpc_client_free(struct rpc_client *client)
     rpc_owner_close_all(&client->owner);
     rpc_owner_wait(&client->owner, &client->loop, 1, NULL);
     pthread_mutex_unlock(&client->owner.lock);
-    HASH_ITER (hh, client->peers, peer, next) {
-        HASH_DEL(client->peers, peer);
-        free(peer);
-    }
+    HASH_FREE_ALL(client->peers);
     rpc_owner_release(&client->owner);
     free(client);
 }

@@ -107,11 +107,7 @@ static void report_count(const struct rpc_owner *owner)
 void rpc_owner_add(struct rpc_owner *owner, struct rpc_conn *conn)
 {
     atomic_store(&conn->term, owner->standing.term);
-    conn->owner_prev = NULL;
-    conn->owner_next = owner->conns;
-    if (owner->conns)
-        owner->conns->owner_prev = conn;
-    owner->conns = conn;
+    DL_PREPEND2(owner->conns, conn, owner_prev, owner_next);
     owner->conn_count++;
     report_count(owner);
 }
@@ -134,12 +130,7 @@ void rpc_owner_know(struct rpc_owner *owner, struct rpc_conn *conn)
 
 void rpc_owner_remove(struct rpc_owner *owner, struct rpc_conn *conn)
 {
-    if (conn->owner_prev)
-        conn->owner_prev->owner_next = conn->owner_next;
-    else
-        owner->conns = conn->owner_next;
-    if (conn->owner_next)
-        conn->owner_next->owner_prev = conn->owner_prev;
+    DL_DELETE2(owner->conns, conn, owner_prev, owner_next);
     owner->conn_count--;
     report_count(owner);
     rpc_owner_know(owner, conn);
