@@ -71,11 +71,6 @@ static enum gfs_err toward_master(const char *master_addr, int listen_port,
     return GFS_OK;
 }
 
-static bool is_same_host(const char *addr, const char *other)
-{
-    return strncmp(addr, other, (size_t)(strrchr(addr, ':') - addr) + 1) == 0;
-}
-
 /* Of a name's addresses, prefers the current one (may be empty), then one of the IP version that we
  * listen on. */
 static enum gfs_err from_option(const char *given, const char *listen, const char *current,
@@ -93,7 +88,7 @@ static enum gfs_err from_option(const char *given, const char *listen, const cha
         chosen++;
     }
     for (size_t i = 0; i < count; i++) {
-        if (is_same_host(addrs[i], current)) {
+        if (addr_is_same_host(addrs[i], current)) {
             chosen = i;
         }
     }
@@ -152,10 +147,11 @@ bool advertise_may_move(const char *given, const char *listen)
 /* An address of another machine may be forwarded to us, if the current one is. */
 static bool may_reach_us(const char *addr, const char *listen, const char *current)
 {
-    if (addr_covers(listen, addr) || is_same_host(addr, listen) || is_same_host(addr, current)) {
+    if (addr_covers(listen, addr) || addr_is_same_host(addr, listen) ||
+        addr_is_same_host(addr, current)) {
         return true;
     }
-    return !addr_is_local(addr) && !is_same_host(current, listen);
+    return !addr_is_local(addr) && !addr_is_same_host(current, listen);
 }
 
 enum advertise_verdict advertise_renew(const char *given, const char *listen,

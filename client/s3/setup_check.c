@@ -2,6 +2,7 @@
 
 #include "common/auth/auth.h"
 #include "common/base/base.h"
+#include "common/mounts/mounts.h"
 #include "gfs_object.h"
 
 static bool read_delegation(const struct options *options, struct auth_delegation *ret_delegation)
@@ -45,7 +46,7 @@ static bool check_root(const struct gateway *gateway, const char *directory)
     struct gfs_listing *listing = NULL;
     enum gfs_err err = gfs_list_at(gateway->fs, 0, root, NULL, 1, &listing, &call);
     gfs_free(listing);
-    if (err == GFS_ERR_ACCESS && !options_root_is_inside(&gateway->options, directory)) {
+    if (err == GFS_ERR_ACCESS && !mounts_is_within(gateway->options.root, directory)) {
         log_plain("gfs-s3: --root %s is outside %s, the only directory that %s can reach", root,
                   directory, gateway->options.credential);
         return false;

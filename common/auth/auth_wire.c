@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "auth_int.h"
+#include "common/base/base.h"
 
 struct wire_block {
     Gfs__CaSubject wire; /* first */
@@ -32,11 +33,6 @@ Gfs__CaSubject *auth_subject_to_wire(const struct auth_subject *subject)
     return wire;
 }
 
-static bool copy_text(const char *text, char *ret_text, size_t text_bytes)
-{
-    return (size_t)snprintf(ret_text, text_bytes, "%s", text) < text_bytes;
-}
-
 static bool copy_ranges(const char *text, struct auth_ranges *ret_ranges)
 {
     return text[0] == '\0' ||
@@ -57,9 +53,8 @@ static bool copy_fields(const Gfs__CaSubject *wire, struct auth_subject *subject
         subject->ids.gids[subject->ids.gid_count++] = wire->gids[i];
     }
     delegation->keeps_root = wire->keeps_root;
-    return copy_text(wire->name, subject->name, sizeof(subject->name)) &&
-           copy_text(wire->groups, subject->groups, sizeof(subject->groups)) &&
-           copy_text(wire->directory, delegation->directory, sizeof(delegation->directory)) &&
+    return COPY_TEXT(subject->name, wire->name) && COPY_TEXT(subject->groups, wire->groups) &&
+           COPY_TEXT(delegation->directory, wire->directory) &&
            copy_ranges(wire->caller_uids, &delegation->uids) &&
            copy_ranges(wire->caller_gids, &delegation->gids);
 }

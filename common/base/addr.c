@@ -167,6 +167,13 @@ bool addr_is_wildcard(const char *addr)
     return strncmp(addr, "0.0.0.0:", 8) == 0 || strncmp(addr, "[::]:", 5) == 0;
 }
 
+bool addr_is_same_host(const char *addr, const char *other)
+{
+    const char *port = strrchr(addr, ':'); /* NULL: the "?" of addr_of_socket */
+
+    return strncmp(addr, other, port ? (size_t)(port - addr) + 1 : strlen(addr)) == 0;
+}
+
 bool addr_covers(const char *listen, const char *addr)
 {
     return addr_is_wildcard(listen) && (listen[0] == '[' || addr[0] != '[');

@@ -33,6 +33,7 @@ bool addr_is_loopback(const char *addr);
 /* These take numeric addresses too. */
 int addr_port(const char *addr);
 bool addr_is_wildcard(const char *addr);
+bool addr_is_same_host(const char *addr, const char *other);
 /* Whether listen is a wildcard that accepts the IP version of addr: [::] accepts both. */
 bool addr_covers(const char *listen, const char *addr);
 /* Whether a socket can be bound to its IP address. It does not try the port. */

@@ -48,6 +48,16 @@ size_t escape_text(char *to, size_t to_bytes, const char *text)
     return used;
 }
 
+void escape_to_ascii(char *to, size_t to_bytes, const char *text)
+{
+    size_t len = 0;
+
+    for (; len < to_bytes - 1 && text[len] != '\0'; len++) {
+        to[len] = (char)(text[len] > ' ' && text[len] < 0x7f ? text[len] : '?');
+    }
+    to[len] = '\0';
+}
+
 bool escape_is_needed(const char *text)
 {
     size_t len;

@@ -18,6 +18,8 @@
 /* Copies text with each unsafe byte as \xHH. A result that does not fit is cut between two
  * characters. Returns its length. REQUIRES: to_bytes > 0, and the buffers do not overlap. */
 size_t escape_text(char *to, size_t to_bytes, const char *text);
+/* Copies text with each byte that is not visible ASCII as '?', truncated if necessary. */
+void escape_to_ascii(char *to, size_t to_bytes, const char *text);
 /* Whether escape_text would change the text. */
 bool escape_is_needed(const char *text);
 /* For formats with their own escapes. Returns the code point of the valid UTF-8 sequence of len

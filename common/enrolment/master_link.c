@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/pack/pack.h"
 #include "common/process/process.h"
 
 #define CALL_MS   5000U
@@ -41,26 +42,13 @@ static bool start(struct master_link *link)
            loop_start(link->loop) == GFS_OK;
 }
 
-static ProtobufCMessage *copy_message(const ProtobufCMessage *msg)
-{
-    uint8_t *packed = malloc(protobuf_c_message_get_packed_size(msg) + 1);
-    if (packed == NULL) {
-        return NULL;
-    }
-    size_t bytes = protobuf_c_message_pack(msg, packed);
-    ProtobufCMessage *copy = protobuf_c_message_unpack(msg->descriptor, NULL, bytes, packed);
-    explicit_bzero(packed, bytes);
-    free(packed);
-    return copy;
-}
-
 static void on_answer(void *arg, const struct rpc_answer *answer)
 {
     struct master_call *call = arg;
     /* A revoked master counts as absent, so that the call waits for the leader. */
     call->err = strstr(answer->detail, AUTH_SELF_REVOKED) != NULL ? GFS_ERR_CONN : answer->err;
     if (call->err == GFS_OK) {
-        call->reply = copy_message(answer->msg);
+        call->reply = pack_copy(answer->msg);
         call->err = call->reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
     }
     COPY_TEXT(call->detail, answer->detail[0] != '\0' ? answer->detail : gfs_err_text(call->err));

@@ -1,5 +1,4 @@
 /* What every daemon has: see common_metrics.tbl. Floor 4. */
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -39,19 +38,6 @@ static uint64_t resident_bytes(bool with_files)
     return (uint64_t)resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-static uint64_t open_files(void)
-{
-    DIR *dir = opendir("/proc/self/fd");
-    uint64_t count = 0;
-
-    if (!dir)
-        return 0;
-    while (readdir(dir))
-        count++;
-    closedir(dir);
-    return count - 3; /* . and .., and this one */
-}
-
 /* Field 22 of /proc/self/stat: clock ticks since the machine was started. */
 static double started_s(void)
 {
@@ -88,7 +74,7 @@ static void process_look(struct process *ret_process)
         .started_s = started_s(),
         .resident_bytes = resident_bytes(true),
         .anonymous_bytes = resident_bytes(false),
-        .open_files = open_files(),
+        .open_files = descriptors_in_use(),
         .files_max = files.rlim_cur,
     };
 }

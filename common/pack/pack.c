@@ -146,6 +146,7 @@ ProtobufCMessage *pack_copy(const ProtobufCMessage *msg)
     }
     size_t len_bytes = protobuf_c_message_pack(msg, packed);
     ProtobufCMessage *copy = protobuf_c_message_unpack(msg->descriptor, NULL, len_bytes, packed);
+    explicit_bzero(packed, len_bytes); /* it may hold a key */
     free(packed);
     return copy;
 }

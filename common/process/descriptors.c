@@ -30,7 +30,7 @@ uint32_t descriptors_limit(void)
 }
 
 /* 0 where /proc is missing: the reserve still holds, see the header. */
-static uint32_t descriptors_in_use(void)
+uint32_t descriptors_in_use(void)
 {
     DIR *dir = opendir("/proc/self/fd");
     uint32_t count = 0;

@@ -31,6 +31,7 @@ struct descriptors {
 /* Raises the process's limit as far as it may. Before LevelDB is used, which looks at it once. */
 void descriptors_raise(void);
 uint32_t descriptors_limit(void);
+uint32_t descriptors_in_use(void);
 /* Plans around the descriptors open now. LOCAL: too few are left; detail says what to do. */
 enum gfs_err descriptors_plan(uint64_t conn_max, struct descriptors *ret_plan,
                               char ret_detail[DESCRIPTORS_DETAIL_BYTES]) GFS_MUST_CHECK;

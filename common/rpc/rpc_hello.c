@@ -29,16 +29,6 @@ static bool rpc_hello_get_uuid(const ProtobufCBinaryData *data, uint8_t ret_uuid
     return true;
 }
 
-/* It goes to logs and terminals: nothing but visible ASCII. */
-static void rpc_hello_get_user(const char *said, char ret_user[RPC_USER_TEXT_BYTES])
-{
-    size_t len = 0;
-
-    for (; len < RPC_USER_TEXT_BYTES - 1 && said[len]; len++)
-        ret_user[len] = said[len] > ' ' && said[len] < 0x7f ? said[len] : '?';
-    ret_user[len] = '\0';
-}
-
 enum gfs_err rpc_hello_send(struct rpc_conn *conn)
 {
     struct rpc_identity identity;
@@ -192,7 +182,9 @@ static enum gfs_err rpc_hello_answer(struct rpc_conn *conn, const Gfs__Hello *he
     if (err)
         return err;
     conn->peer_role = (enum gfs_role)hello->role;
-    rpc_hello_get_user(conn->secure ? conn->secure->subject.name : hello->user, conn->peer_user);
+    /* It goes to logs and terminals. */
+    escape_to_ascii(conn->peer_user, sizeof(conn->peer_user),
+                    conn->secure ? conn->secure->subject.name : hello->user);
     ok.version = rpc_hello_agree(hello);
     ok.cluster_id = rpc_hello_uuid(identity.cluster_id);
     ok.role = identity.role;

@@ -83,11 +83,6 @@ void rpc_progress_tell(const struct rpc_conn *conn, uint64_t now_ms, Gfs__Pong *
         pong->moved_ago_ms = moved_ms < now_ms ? (uint32_t)(now_ms - moved_ms) : 1;
 }
 
-static uint64_t rpc_progress_later(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms > b_ms ? a_ms : b_ms;
-}
-
 uint64_t rpc_progress_until_ms(const struct rpc_conn *conn, struct rpc_call *call, uint64_t now_ms)
 {
     uint64_t moved_ms = 0;
@@ -104,9 +99,9 @@ uint64_t rpc_progress_until_ms(const struct rpc_conn *conn, struct rpc_call *cal
             moved_ms = conn->out_moved_ms; /* its timeout starts at about that time */
         call->is_delivered = true;
         if (conn->received_bytes < call->due_bytes)
-            moved_ms = rpc_progress_later(moved_ms, conn->in_moved_ms);
+            moved_ms = max_u64(moved_ms, conn->in_moved_ms);
         if (!call->dest && now_ms < call->sent_ms + (uint64_t)times * call->timeout_ms)
-            moved_ms = rpc_progress_later(moved_ms, conn->peer_moved_ms);
+            moved_ms = max_u64(moved_ms, conn->peer_moved_ms);
     }
     return moved_ms && moved_ms + call->timeout_ms > now_ms ? moved_ms + call->timeout_ms : 0;
 }

@@ -63,13 +63,6 @@ static bool rpc_server_has_room(const struct rpc_server *server, int fd)
            (uint32_t)fd < server->owner.limits.conn_below;
 }
 
-static bool rpc_server_is_same_host(const char *addr, const char *other)
-{
-    const char *port = strrchr(addr, ':'); /* NULL: the peer has disconnected */
-
-    return strncmp(addr, other, port ? (size_t)(port - addr) + 1 : strlen(addr)) == 0;
-}
-
 /* owner.lock held */
 static bool rpc_server_thin_out(struct rpc_server *server, const struct rpc_conn *newest)
 {
@@ -78,7 +71,7 @@ static bool rpc_server_thin_out(struct rpc_server *server, const struct rpc_conn
 
     if (owner->stranger_count <= (owner->limits.conn_max + 1) / 2)
         return false;
-    while (!rpc_server_is_same_host(newest->peer_addr, goes->peer_addr))
+    while (!addr_is_same_host(newest->peer_addr, goes->peer_addr))
         goes = goes->stranger_next;
     if (goes == newest)
         goes = owner->strangers;

@@ -190,16 +190,6 @@ static void take_spent(const Gfs__Span *told, struct rpc_span *span)
         span->spent_us[i] = i < told->n_spent_us ? told->spent_us[i] : 0;
 }
 
-/* It goes to terminals: nothing but visible ASCII. */
-static void take_addr(const char *addr, char ret_addr[ADDR_TEXT_MAX_BYTES])
-{
-    size_t len = 0;
-
-    for (; len < ADDR_TEXT_MAX_BYTES - 1 && addr[len]; len++)
-        ret_addr[len] = addr[len] > ' ' && addr[len] < 0x7f ? addr[len] : '?';
-    ret_addr[len] = '\0';
-}
-
 /* Lock held. Adds a call that the server made for ours; shift_us is when the server began, in our
  * trace's time. */
 static void take_call(struct rpc_trace *trace, const Gfs__Span *told, uint64_t shift_us)
@@ -217,7 +207,7 @@ static void take_call(struct rpc_trace *trace, const Gfs__Span *told, uint64_t s
     if (!type)
         return;
     span.name = type->name;
-    take_addr(told->addr, span.addr);
+    escape_to_ascii(span.addr, sizeof(span.addr), told->addr); /* it goes to terminals */
     take_spent(told, &span);
     trace_add(trace, &span);
 }

@@ -5,6 +5,7 @@
 
 #include "common/auth/auth.h"
 #include "common/loop/loop.h"
+#include "common/mounts/mounts.h"
 #include "session.h"
 #include "sigv2.h"
 #include "sigv4.h"
@@ -20,7 +21,7 @@ static enum gfs_err ask_master(struct request *request, const char *access_key,
         request->cause = request_printf(request, "%s", gfs_last_error());
         return err;
     }
-    if (gateway->has_credential && !options_root_is_inside(&gateway->options, stored.directory)) {
+    if (gateway->has_credential && !mounts_is_within(gateway->options.root, stored.directory)) {
         request->cause = "the access key is for another directory";
         gfs_s3_key_release(&stored);
         return GFS_ERR_ACCESS;

@@ -42,13 +42,6 @@ static bool check(const void *values, char ret_why[CONFIG_WHY_BYTES])
     return true;
 }
 
-bool options_root_is_inside(const struct options *options, const char *directory)
-{
-    size_t len = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
-    return strncmp(options->root, directory, len) == 0 &&
-           (options->root[len] == '/' || options->root[len] == '\0');
-}
-
 static const struct config_group GROUPS[] = {
     {"common options", "master|listen|credential|http"},
     {"buckets", "root|region|domain|console|lifecycle_*"},

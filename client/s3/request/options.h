@@ -12,7 +12,4 @@ struct options {
 
 extern const struct config_program options_program;
 
-/* By the text alone. REQUIRES: only the directory / ends in a slash. */
-bool options_root_is_inside(const struct options *options, const char *directory);
-
 #endif
