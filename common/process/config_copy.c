@@ -1,4 +1,4 @@
-/* config_copy: values of options, copied and compared. Floor 4. */
+/* config_copy: values of options, zeroed, freed, copied and compared. Floor 4. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,6 +24,27 @@ static size_t config_field_bytes(const struct config_option *option)
         break;
     }
     return sizeof(uint64_t);
+}
+
+void config_zero(const struct config_program *program, void *values)
+{
+    for (size_t i = 0; i < program->option_count; i++) {
+        const struct config_option *option = &program->options[i];
+
+        memset((char *)values + option->offset, 0, config_field_bytes(option));
+    }
+}
+
+void config_release(const struct config_program *program, void *values)
+{
+    for (size_t i = 0; i < program->option_count; i++) {
+        if (config_is_text(&program->options[i])) {
+            char **field = (char **)((char *)values + program->options[i].offset);
+
+            free(*field);
+            *field = NULL;
+        }
+    }
 }
 
 enum gfs_err config_copy(const struct config_program *program, const void *values, void *ret_copy)

@@ -10,6 +10,7 @@ bool config_is_text(const struct config_option *option);
 /* The word of a CHOICE at that index, and its length; NULL: out of range. */
 const char *config_word(const struct config_option *option, unsigned place, size_t *ret_len);
 bool config_is_size(const struct config_option *option);
+void config_zero(const struct config_program *program, void *values);
 /* Into a zeroed struct of the same kind; config_release frees it. */
 enum gfs_err config_copy(const struct config_program *program, const void *values,
                          void *ret_copy) GFS_MUST_CHECK;

@@ -99,11 +99,6 @@ static void config_unknown(const struct config_parse *parse, const char *where, 
     config_complain(parse, "%sunknown option %s%.*s%s", where, dashes, (int)name_len, name, hint);
 }
 
-static void *config_field(void *values, const struct config_option *option)
-{
-    return (char *)values + option->offset;
-}
-
 /*
  * The text of a value in a file. Quotes and semicolons are ordinary characters in a shell command,
  * and in a path that exists as written: a daemon must not lose sight of its data directory.
@@ -306,36 +301,6 @@ static bool config_has_required(const struct config_parse *parse)
     return true;
 }
 
-static void config_zero(const struct config_program *program, void *values)
-{
-    for (size_t i = 0; i < program->option_count; i++) {
-        void *field = config_field(values, &program->options[i]);
-
-        switch (program->options[i].type) {
-        case CONFIG_STRING:
-        case CONFIG_SECRET:
-        case CONFIG_ADDR:
-        case CONFIG_ADDRS:
-            *(char **)field = NULL;
-            break;
-        case CONFIG_LEVEL:
-            *(enum log_level *)field = LOG_INFO;
-            break;
-        case CONFIG_CHOICE:
-            *(unsigned *)field = 0;
-            break;
-        case CONFIG_BOOL:
-            *(bool *)field = false;
-            break;
-        case CONFIG_U64:
-        case CONFIG_SIZE:
-        case CONFIG_POWER:
-            *(uint64_t *)field = 0;
-            break;
-        }
-    }
-}
-
 /* Sets defaults, parses files and arguments, and checks the result. */
 static bool config_read(struct config_parse *parse, int argc, char **argv)
 {
@@ -409,18 +374,6 @@ enum gfs_err config_parse_again(const struct config_program *program, int argc, 
     struct config_parse parse = {.program = program, .values = values, .ret_why = ret_why};
 
     return config_read(&parse, argc, argv) ? GFS_OK : GFS_ERR_INVAL;
-}
-
-void config_release(const struct config_program *program, void *values)
-{
-    for (size_t i = 0; i < program->option_count; i++) {
-        if (config_is_text(&program->options[i])) {
-            char **field = config_field(values, &program->options[i]);
-
-            free(*field);
-            *field = NULL;
-        }
-    }
 }
 
 /* ---- while the program runs ---- */
