@@ -1,9 +1,7 @@
 #include "drill_cluster.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,37 +35,12 @@ static bool remove_tree(const char *path)
     return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS) == 0 || access(path, F_OK) != 0;
 }
 
-/* A process that removes the directory when the other end of its pipe is closed: by us, or by our
- * death. The daemons may take a moment to be gone. */
-static void keeper_run(const char *dir, int fd)
+/* The daemons may take a moment to be gone. */
+static void keeper_run(const char *dir)
 {
-    char byte;
-    setsid(); /* so that Ctrl-C does not reach the keeper */
-    while (read(fd, &byte, 1) < 0 && errno == EINTR) {
-    }
-    for (int i = 0; i < DRILL_REMOVE_TRIES && !remove_tree(dir); i++)
+    for (int i = 0; i < DRILL_REMOVE_TRIES && !remove_tree(dir); i++) {
         pause_ms(DRILL_POLL_MS);
-    _exit(access(dir, F_OK) == 0);
-}
-
-static enum ctl_exit keeper_start(struct drill_cluster *cluster)
-{
-    int fds[2];
-    if (pipe2(fds, O_CLOEXEC) != 0)
-        return ctl_fail(cluster->ctl, "pipe: %s", strerror(errno));
-    pid_t pid = fork();
-    if (pid == 0) {
-        close(fds[1]);
-        keeper_run(cluster->dir, fds[0]);
     }
-    close(fds[0]);
-    if (pid < 0) {
-        close(fds[1]);
-        return ctl_fail(cluster->ctl, "fork: %s", strerror(errno));
-    }
-    cluster->keeper = pid;
-    cluster->keeper_fd = fds[1];
-    return CTL_OK;
 }
 
 /* ---- daemons ----------------------------------------------------------------------------------
@@ -189,7 +162,7 @@ enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl,
                                  int masters)
 {
     const char *tmp = getenv("TMPDIR");
-    *cluster = (struct drill_cluster){.ctl = ctl, .keeper_fd = -1};
+    *cluster = (struct drill_cluster){.ctl = ctl};
     snprintf(cluster->bin, sizeof cluster->bin, "%s", bin);
     if (snprintf(cluster->dir, sizeof cluster->dir, "%s/gfs-drill-XXXXXX",
                  tmp != NULL && *tmp ? tmp : "/tmp") >= DRILL_DIR_BYTES)
@@ -200,9 +173,11 @@ enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl,
         cluster->dir[0] = 0;
         return failed;
     }
-    enum ctl_exit result = keeper_start(cluster);
-    return result == CTL_OK && masters > 0 ? drill_cluster_start(cluster, masters, NULL, "")
-                                           : result;
+    const char *failed_call = child_guard_start(&cluster->keeper, false, keeper_run, cluster->dir);
+    if (failed_call != NULL) {
+        return ctl_fail(ctl, "%s: %s", failed_call, strerror(errno));
+    }
+    return masters > 0 ? drill_cluster_start(cluster, masters, NULL, "") : CTL_OK;
 }
 
 enum ctl_exit drill_cluster_start(struct drill_cluster *cluster, int masters,
@@ -244,11 +219,8 @@ void drill_cluster_release(struct drill_cluster *cluster)
         drill_kill(cluster, DRILL_MASTER - i);
     gfs_disconnect(cluster->fs);
     cluster->fs = NULL;
-    if (cluster->keeper != 0) {
-        close(cluster->keeper_fd);
-        while (waitpid(cluster->keeper, NULL, 0) < 0 && errno == EINTR) {
-        }
-        cluster->keeper = 0;
+    if (cluster->keeper.pid != 0) {
+        child_guard_finish(&cluster->keeper);
     } else if (cluster->dir[0]) {
         remove_tree(cluster->dir);
     }

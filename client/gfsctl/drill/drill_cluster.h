@@ -30,8 +30,7 @@ struct drill_cluster {
     struct ctl *ctl;
     char bin[CHILD_PATH_BYTES];
     char dir[DRILL_DIR_BYTES];
-    int keeper_fd;
-    pid_t keeper;
+    struct child_guard keeper;
     struct child masters[DRILL_MASTERS_MAX];
     int master_count;
     char master_list[PORTS_LIST_BYTES]; /* all masters' addresses */

@@ -244,3 +244,44 @@ void child_describe_end(const struct child *child, char ret_line[CHILD_LINE_BYTE
         fclose(log);
     }
 }
+
+static void wait_for_parent(int fd, bool closes_files)
+{
+    char byte;
+    setsid(); /* so that Ctrl-C does not reach the guard */
+    dup2(fd, STDIN_FILENO);
+    if (closes_files) {
+        closefrom(STDOUT_FILENO);
+    }
+    (void)TEMP_FAILURE_RETRY(read(STDIN_FILENO, &byte, 1));
+}
+
+const char *child_guard_start(struct child_guard *guard, bool closes_files,
+                              void (*clean_up)(const char *path), const char *path)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return "pipe";
+    }
+    pid_t pid = fork();
+    if (pid == 0) {
+        close(ends[1]);
+        wait_for_parent(ends[0], closes_files);
+        clean_up(path);
+        _exit(0);
+    }
+    close(ends[0]);
+    if (pid < 0) {
+        close(ends[1]);
+        return "fork";
+    }
+    *guard = (struct child_guard){.pid = pid, .fd = ends[1]};
+    return NULL;
+}
+
+void child_guard_finish(struct child_guard *guard)
+{
+    close(guard->fd);
+    (void)TEMP_FAILURE_RETRY(waitpid(guard->pid, NULL, 0));
+    guard->pid = 0;
+}

@@ -67,4 +67,17 @@ void child_kill(struct child *child);
 /* Why it ended: the signal, or else the error in its log. */
 void child_describe_end(const struct child *child, char ret_line[CHILD_LINE_BYTES]);
 
+/* A process that outlives gfsctl, however that ends, and cleans up. A zeroed struct is none. */
+struct child_guard {
+    pid_t pid;
+    int fd; /* the guard acts when this is closed */
+};
+
+/* The guard calls clean_up(path) and exits. closes_files: it keeps none of gfsctl's files open.
+ * Returns NULL, or the name of the call that failed; see errno. */
+const char *child_guard_start(struct child_guard *guard, bool closes_files,
+                              void (*clean_up)(const char *path), const char *path);
+/* Lets it clean up now, and waits for it. */
+void child_guard_finish(struct child_guard *guard);
+
 #endif

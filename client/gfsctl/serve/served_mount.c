@@ -1,13 +1,10 @@
 #include "served_mount.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/loop/loop.h"
@@ -16,10 +13,10 @@
 
 #define POLL_US 10000
 
-static bool is_mounted(const struct served_mount *mount)
+static bool is_mounted(const char *point)
 {
     struct mounts_entry entry;
-    return mounts_find_at(mount->point, &entry);
+    return mounts_find_at(point, &entry);
 }
 
 enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl *ctl,
@@ -32,7 +29,7 @@ enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl 
         realpath(ctl->mount, mount->point) == NULL) {
         return ctl_fail(ctl, "--mount %s: %s", ctl->mount, strerror(errno));
     }
-    if (is_mounted(mount) && !mount->may_exist) {
+    if (is_mounted(mount->point) && !mount->may_exist) {
         return ctl_fail(ctl, "--mount %s: a cluster is mounted there; unmount it first",
                         ctl->mount);
     }
@@ -48,38 +45,11 @@ enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl 
 }
 
 /* libfuse's auto_unmount is not used: in 3.14 it leaves the mounts of ordinary users behind. */
-static __attribute__((noreturn)) void run_guard(const struct served_mount *mount, int fd)
+static void unmount(const char *point)
 {
-    char byte;
-    setsid();
-    dup2(fd, STDIN_FILENO);
-    closefrom(STDOUT_FILENO); /* among them the locks of the data directories */
-    while (read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR) {
+    if (is_mounted(point)) {
+        execlp("fusermount3", "fusermount3", "-u", "-z", "-q", point, (char *)NULL);
     }
-    if (is_mounted(mount)) {
-        execlp("fusermount3", "fusermount3", "-u", "-z", "-q", mount->point, (char *)NULL);
-    }
-    _exit(0);
-}
-
-static bool start_guard(struct served_mount *mount)
-{
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC) != 0) {
-        return false;
-    }
-    pid_t pid = fork();
-    if (pid == 0) {
-        run_guard(mount, ends[0]);
-    }
-    close(ends[0]);
-    if (pid < 0) {
-        close(ends[1]);
-        return false;
-    }
-    mount->guard = pid;
-    mount->guard_fd = ends[1];
-    return true;
 }
 
 enum ctl_exit served_mount_start(struct served_mount *mount, const struct ctl *ctl,
@@ -95,11 +65,12 @@ enum ctl_exit served_mount_start(struct served_mount *mount, const struct ctl *c
         options[count++] = "--credential";
         options[count] = credential;
     }
-    if (!start_guard(mount)) {
+    /* The guard must not keep the locks of the data directories. */
+    if (child_guard_start(&mount->guard, true, unmount, mount->point) != NULL) {
         return ctl_fail(ctl, "cannot start a process: %s", strerror(errno));
     }
     enum ctl_exit result = child_spawn(ctl, &mount->daemon, options);
-    while (result == CTL_OK && !is_mounted(mount)) {
+    while (result == CTL_OK && !is_mounted(mount->point)) {
         clock_sleep_us(POLL_US);
         result = supervisor_check(ctl, &mount->daemon, 1);
     }
@@ -108,11 +79,9 @@ enum ctl_exit served_mount_start(struct served_mount *mount, const struct ctl *c
 
 void served_mount_stop(struct served_mount *mount, const struct ctl *ctl)
 {
-    if (mount->guard == 0) {
+    if (mount->guard.pid == 0) {
         return;
     }
     supervisor_stop(ctl, &mount->daemon, 1);
-    close(mount->guard_fd);
-    waitpid(mount->guard, NULL, 0);
-    mount->guard = 0;
+    child_guard_finish(&mount->guard);
 }

@@ -16,8 +16,7 @@ struct served_mount {
     char point[PATH_MAX]; /* absolute */
     bool may_exist;       /* set by the caller: a mount that is there already is its own */
     struct child daemon;
-    pid_t guard;  /* 0: there is none */
-    int guard_fd; /* the guard acts when this is closed */
+    struct child_guard guard;
 };
 
 /* Creates and checks the mount point of --mount. Prints the error. */
