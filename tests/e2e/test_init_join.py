@@ -164,6 +164,17 @@ def test_a_token_from_a_mail_works_on_standard_input(add):
     assert "carol" in second.run("gfsctl whoami")
 
 
+@pytest.mark.fuse
+def test_mount_options_are_remembered_until_they_are_removed(add):
+    machine = add()
+    for arguments, is_read_only in [("--mount m --mount-options nosuid,ro", True), ("", True),
+                                    ("--mount-options ''", False)]:
+        start(machine, f"init --masters 1 {arguments} d")
+        assert ("Read-only" in machine.attempt("mkdir m/new").stderr) == is_read_only
+        assert "allow_other" in machine.run("findmnt -no options m")
+        machine.stop()
+
+
 def test_mistakes_get_one_line(add):
     machine = add()
     for arguments, words in [
@@ -173,6 +184,9 @@ def test_mistakes_get_one_line(add):
         ("init --listen 10.92.0.99 d", "not an address of this machine"),
         ("init --s3 127.0.0.1:0 d", "fixed port"),
         ("init --mount d d", "would hide"),
+        ("init --mount-options async d", "needs --mount DIR"),
+        ("init --mount m --mount-options asink d", "asink"),
+        ("init --mount m --mount-options memory=lots d", "memory must be"),
         ("init d e e", "twice"),
         ("init 'a\"b'", "double quotes"),
         ("init $(seq 64)", "more than 63"),

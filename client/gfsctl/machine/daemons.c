@@ -156,10 +156,15 @@ enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin)
 
 enum ctl_exit daemons_start_mount(struct daemons *daemons)
 {
-    static const char *const shared[] = {"-o", "allow_other", NULL};
     struct plan *plan = daemons->plan;
     if (plan_get(plan, SETTING_MOUNT) == NULL) {
         return leave_out(plan, "gfs-mount");
+    }
+    const char **option = daemons->options[PLAN_MOUNT];
+    plan->mount.daemon.usual = option;
+    if (plan_get(plan, SETTING_MOUNT_OPTIONS) != NULL) {
+        *option++ = "-o";
+        *option++ = plan_get(plan, SETTING_MOUNT_OPTIONS);
     }
     if (!plan_shares_mount(plan)) {
         return served_mount_start(&plan->mount, plan->ctl, NULL,
@@ -168,7 +173,8 @@ enum ctl_exit daemons_start_mount(struct daemons *daemons)
                                       : NULL);
     }
     const char *credential = plan->credentials[PLAN_MOUNT];
-    plan->mount.daemon.usual = shared;
+    option[0] = "-o";
+    option[1] = "allow_other";
     return plan->installs ? units_start_mount(plan->ctl, &plan->mount, credential)
                           : served_mount_start(&plan->mount, plan->ctl, NULL, credential);
 }

@@ -12,7 +12,7 @@
 struct daemons {
     struct plan *plan;
     char configs[PLAN_MOUNT][CHILD_PATH_BYTES]; /* empty: the role has no file */
-    const char *options[PLAN_MOUNT][CHILD_OPTIONS_MAX];
+    const char *options[PLAN_ADMIN][CHILD_OPTIONS_MAX];
     bool has_started_servers;
     int server_count;
     const char *page; /* the address of the status page; NULL: there is no master */

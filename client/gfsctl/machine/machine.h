@@ -10,7 +10,8 @@
 #define MACHINE_OPTIONS                                                                        \
     (CTL_BIT(CTL_OPTION_INSTALL) | CTL_BIT(CTL_OPTION_ADDRESS) | CTL_BIT(CTL_OPTION_METRICS) | \
      CTL_BIT(CTL_OPTION_STATE) | CTL_BIT(CTL_OPTION_MOUNT) | CTL_BIT(CTL_OPTION_S3) |          \
-     CTL_BIT(CTL_OPTION_MACHINE_NAME) | CTL_BIT(CTL_OPTION_BIN) | CTL_LOCAL)
+     CTL_BIT(CTL_OPTION_MOUNT_OPTIONS) | CTL_BIT(CTL_OPTION_MACHINE_NAME) |                    \
+     CTL_BIT(CTL_OPTION_BIN) | CTL_LOCAL)
 
 enum ctl_exit machine_init(struct ctl *ctl);
 enum ctl_exit machine_join(struct ctl *ctl);

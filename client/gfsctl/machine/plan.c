@@ -180,12 +180,36 @@ static enum ctl_exit add_disk(struct plan *plan, const char *given)
     return CTL_OK;
 }
 
+/* gfs-mount checks them before they are saved, or a typing error would fail every later start. */
+static enum ctl_exit choose_mount_options(struct plan *plan)
+{
+    const struct ctl *ctl = plan->ctl;
+    const char *given = ctl->values[CTL_OPTION_MOUNT_OPTIONS];
+    if (given != NULL) {
+        settings_set(&plan->settings, SETTING_MOUNT_OPTIONS, given);
+    }
+    const char *options = plan_get(plan, SETTING_MOUNT_OPTIONS);
+    if (options == NULL) {
+        return CTL_OK;
+    }
+    if (check_path(ctl, options) != CTL_OK) {
+        return CTL_USAGE;
+    }
+    char *program = ctl_join(plan->layout.bin, "gfs-mount");
+    bool is_valid = LOCAL_FILES_RUN(ctl, "sh", "-c", "exec \"$@\" >/dev/null", "sh", program, "-o",
+                                    options, "--version");
+    free(program);
+    return is_valid ? CTL_OK : CTL_USAGE;
+}
+
 static enum ctl_exit choose_mount(struct plan *plan)
 {
     struct ctl *ctl = plan->ctl;
     const char *before = plan_get(plan, SETTING_MOUNT);
     if (ctl->mount == NULL && before == NULL) {
-        return CTL_OK;
+        return ctl_has(ctl, CTL_OPTION_MOUNT_OPTIONS)
+                   ? ctl_usage(ctl, "--mount-options needs --mount DIR")
+                   : CTL_OK;
     }
     if (ctl->mount == NULL) {
         ctl->mount = before;
@@ -205,7 +229,8 @@ static enum ctl_exit choose_mount(struct plan *plan)
         }
     }
     settings_set(&plan->settings, SETTING_MOUNT, ctl->mount);
-    return check_path(ctl, ctl->mount);
+    enum ctl_exit result = check_path(ctl, ctl->mount);
+    return result == CTL_OK ? choose_mount_options(plan) : result;
 }
 
 /* ---- addresses ---- */

@@ -12,9 +12,15 @@
 static const char *name_of(int setting, char buffer[NAME_BYTES])
 {
     static const char *const names[SETTING_DISK] = {
-        [SETTING_LISTEN] = "listen", [SETTING_HTTP] = "http",          [SETTING_S3] = "s3",
-        [SETTING_MOUNT] = "mount",   [SETTING_MASTERS] = "masters",    [SETTING_JOIN] = "join",
-        [SETTING_MEMBER] = "member", [SETTING_TOKEN] = "token_digest",
+        [SETTING_LISTEN] = "listen",
+        [SETTING_HTTP] = "http",
+        [SETTING_S3] = "s3",
+        [SETTING_MOUNT] = "mount",
+        [SETTING_MASTERS] = "masters",
+        [SETTING_JOIN] = "join",
+        [SETTING_MEMBER] = "member",
+        [SETTING_TOKEN] = "token_digest",
+        [SETTING_MOUNT_OPTIONS] = "mount_options",
     };
     if (setting < SETTING_DISK) {
         return names[setting];

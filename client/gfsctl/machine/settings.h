@@ -12,6 +12,7 @@ enum setting {
     SETTING_HTTP,
     SETTING_S3,
     SETTING_MOUNT,
+    SETTING_MOUNT_OPTIONS,
     SETTING_MASTERS, /* only on the first machine: the intended size of the group */
     SETTING_JOIN,    /* the other masters, when this machine's master was created */
     SETTING_MEMBER,  /* set once that master was added to the group */
