@@ -18,13 +18,12 @@ import tempfile
 import urllib.request
 from collections.abc import Callable, Iterator
 
+from peers_costs import TIMED
 from peers_machine import run
 from peers_mount import GIT, expect, make_archive
 
 Counts = dict[str, float]
 
-# About ten and sixteen a second: their number depends on time, and no call waits for them.
-TIMED = ("KEEPALIVE", "NAME_LEASE", "FRONTEND_HEARTBEAT", "TENANT_REPORT")
 WARM_UP_ROWS = 20  # until the mount creates each journal with its first chunk
 SAMPLE = re.compile(r'^gfs_mount_(calls|operations)_total\{type="(\w+)".*\} (\S+)$', re.MULTILINE)
 

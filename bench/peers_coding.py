@@ -1,6 +1,6 @@
 """bench/peers --coding: the code 4+2 on six servers, against three replicas, Ceph and MinIO.
 
-The methods run inside peers_machine.isolated. Every stream is measured by System.measure_writes.
+The methods run in a player of peers_turns. Every stream is measured by System.measure_writes.
 """
 
 import io
@@ -12,7 +12,7 @@ import statistics
 import time
 from collections.abc import Callable
 
-from peers_machine import MIB, REPLICAS, Failure, Figures, run, sync_file_system
+from peers_machine import MIB, Failure, Figures, run, sync_file_system
 from peers_mount import seconds_of
 from peers_s3 import Gateway, GfsGateway, MinIO
 from peers_systems import MASTER, READ_BYTES, SMALL_BYTES, Ceph, Plan, System
@@ -25,7 +25,7 @@ CHUNK_BYTES = 64 * MIB
 
 
 def measure_stream(system: System, kind: str, write: Callable[[str], float]) -> Figures:
-    found = system.measure_writes(write)
+    found = system.measure_writes(write, kind)
     figures = {f"{kind}_mb_per_s": found["write_mb_per_s"]}
     if "disk_bytes_per_byte" in found:
         figures[f"{kind}_disk_bytes"] = found["disk_bytes_per_byte"] * system.stored_per_byte
@@ -38,28 +38,16 @@ def measure_uploads(gateway: Gateway) -> Figures:
 
 
 class GfsSix(GfsGateway):
-    """Six chunkservers that count as six machines. `code` is CODE or "none"."""
+    """Six machines. `code` is CODE or "none"."""
+
+    servers = SERVERS
 
     def __init__(self, plan: Plan, folder: pathlib.Path, programs: pathlib.Path, code: str):
-        super().__init__(plan, folder, programs)
-        self.code = code
-        self.stored_per_byte = SERVERS / DATA if code == CODE else REPLICAS
+        super().__init__(plan, folder, programs, code)
         self.paths = [f"/file{number}" for number in range(plan.rounds + 1)]
 
     def count_up(self) -> int:
         return sum(each["state"] == "up" for each in json.loads(self.gfsctl("--json", "servers")))
-
-    def start(self) -> dict[str, str]:
-        self.spawn("master", self.programs / "gfs-master", "--data", self.folder / "master",
-                   "--listen", MASTER)
-        for number in range(SERVERS):
-            self.spawn(f"server{number}", self.programs / "gfs-chunkserver", "--master", MASTER,
-                       "--data", self.folder / f"server{number}", "--listen", "127.0.0.1:0",
-                       "--host", f"machine{number}")
-        self.wait_until(lambda: MASTER in run("ss", "-ltn") and self.count_up() == SERVERS,
-                        "the chunkservers are up")
-        self.gfsctl("policy", "set", "/", f"code={self.code}", "code_after_s=0")
-        return self.start_gateway()
 
     def check_layout(self, path: str) -> None:
         chunks = json.loads(self.gfsctl("--json", "stat", path))["chunks"]
@@ -67,14 +55,14 @@ class GfsSix(GfsGateway):
             raise Failure(f"{path} was not written with the code {self.code}")
 
     def write(self, name: str) -> float:
-        seconds = seconds_of(lambda: self.gfsctl("put", self.large, f"/{name}"))
+        seconds = self.put(name)
         self.check_layout(f"/{name}")
         return seconds
 
     def allocated_bytes(self) -> int:
         sync_file_system(self.folder)
-        return sum(int(run("du", "-s", "-B1", self.folder / f"server{number}").split()[0])
-                   for number in range(SERVERS))
+        return sum(int(run("du", "-s", "-B1", disk).split()[0])
+                   for disk in self.folder.glob("disk*"))
 
     def read(self) -> float:
         import gfs  # loads libgfs, which `bench/peers --help` does without
@@ -106,10 +94,10 @@ class GfsSix(GfsGateway):
         return 1000 * statistics.median(seconds)
 
     def measure_degraded(self) -> Figures:
-        for number in range(PARITY):
-            self.daemons.pop(f"server{number}").kill()
+        for number in range(DATA + 1, SERVERS + 1):
+            self.daemons.pop(f"machine{number}").terminate()
         self.wait_until(lambda: self.count_up() == DATA, "two chunkservers are down")
-        figures = {"degraded_mb_per_s": self.measure_reads(self.read)["read_mb_per_s"]}
+        figures = {"degraded_mb_per_s": self.measure_reads(self.read, "degraded")["read_mb_per_s"]}
         self.gfsctl("get", self.paths[0], self.large.with_name("copy"))
         run("cmp", self.large, self.large.with_name("copy"))
         return figures
@@ -131,6 +119,7 @@ class GfsSix(GfsGateway):
             figures |= self.measure_memory()
         self.gfsctl("policy", "set", "/", "code_after_s=3600")  # no conversion runs from here on
         if plan.wants("overwrite"):
+            self.turn("overwrite", 0)
             figures["overwrite_ms"] = self.overwrite_ms()
         if plan.wants("read") and is_coded:
             figures |= self.measure_degraded()

@@ -3,14 +3,13 @@
     bench/peers        waits; its end, even by SIGKILL, closes a pipe
       supervisor       sees that, kills the run, and removes the directory and the cgroup
         the run        first process of a PID and mount namespace, which holds the limited disk
-          a system     first process of a PID, mount and network namespace, with its daemons
+          each system  first process of a PID, mount and network namespace, with its daemons
 
 When the first process of a PID namespace ends, the kernel kills all others in it. Mounts and the
 loop device go with their namespace. So no daemon is stopped and nothing is unmounted explicitly.
 """
 
 import ctypes
-import json
 import mmap
 import os
 import pathlib
@@ -122,23 +121,6 @@ def supervise(parent: str, work: Callable[[pathlib.Path], int]) -> int:
         os.close(held)
         exit_status(pid)
         return 128 + signal.SIGINT
-
-
-def isolated(folder: pathlib.Path, measure: Callable[[], Figures]) -> Figures | None:
-    """Runs measure in a network of its own, and then removes folder. None if it failed."""
-    result = folder / "figures.json"
-
-    def inside() -> int:
-        run("ip", "link", "set", "lo", "up")
-        result.write_text(json.dumps(measure()))
-        return 0
-
-    folder.mkdir()
-    pid = os.fork() or exit_with(lambda: exit_status(fork_into_namespaces(CLONE_NEWNET, inside)))
-    figures = json.loads(result.read_text()) if exit_status(pid) == 0 else None
-    shutil.rmtree(folder)
-    sync_file_system(folder.parent)
-    return figures
 
 
 def cgroup_of(folder: pathlib.Path) -> pathlib.Path:

@@ -1,6 +1,6 @@
 """bench/peers --mount: unmodified programs on gfs-mount and on MooseFS's mount.
 
-The methods run inside peers_machine.isolated, which ends the daemons and mounts that they start.
+The methods run in a player of peers_turns, whose end is also that of their daemons and mounts.
 """
 
 import abc
@@ -9,15 +9,15 @@ import mmap
 import os
 import pathlib
 import random
-import statistics
 import tarfile
 import time
 from collections.abc import Callable
 
 from figure3_warm import Warm
-from peers_machine import REPLICAS, Failure, Figures, run, sync_file_system
+from peers_machine import MIB, REPLICAS, Failure, Figures, run
 from peers_systems import (MASTER, READ_BYTES, READ_WARM_ROUNDS, SMALL_BYTES, START_TIMEOUT_S,
-                           WRITE_BYTES, MooseFS, Plan, System)
+                           WRITE_BYTES, MooseFS, Ours, Plan, System)
+from peers_turns import Rounds
 
 FILES_PER_DIRECTORY = 20
 FILE_BYTES_MIN, FILE_BYTES_MAX = 512, 16384
@@ -60,6 +60,7 @@ class Mounted(System):
         super().__init__(plan, folder)
         self.root = folder / "mount"
         self.tree = self.root / "tree"
+        self.round = 0
 
     @abc.abstractmethod
     def start(self) -> None:
@@ -84,25 +85,33 @@ class Mounted(System):
     def git(self, *arguments: str) -> str:
         return run(*GIT, "-C", self.tree, *arguments)
 
+    def step(self, name: str, units: float, work: Callable[[], float]) -> float:
+        self.turn(name, self.round)
+        return self.count(name, units, work)
+
+    def seconds(self, name: str, units: float, work: Callable[[], object]) -> Figures:
+        return {f"{name}_s": self.step(name, units, lambda: seconds_of(work))}
+
     def measure_tree(self) -> Figures:
-        archive, figures = self.folder / "tree.tar", {}
-        tree_bytes = make_archive(archive, self.plan.files)
-        figures["untar_s"] = seconds_of(lambda: run("tar", "-xf", archive, "-C", self.root))
+        archive, files = self.folder / "tree.tar", self.plan.files
+        tree_bytes = make_archive(archive, files)
+        figures = self.seconds("untar", files, lambda: run("tar", "-xf", archive, "-C", self.root))
         self.remount()
         if self.plan.wants("ls"):
-            figures["ls_s"] = seconds_of(lambda: run("ls", "-lR", self.tree))
+            figures |= self.seconds("ls", files, lambda: run("ls", "-lR", self.tree))
             self.remount()
         if self.plan.wants("cat"):
-            figures["cat_cold_s"] = seconds_of(lambda: self.read_tree(tree_bytes))
-            figures["cat_again_s"] = seconds_of(lambda: self.read_tree(tree_bytes))
+            figures |= self.seconds("cat_cold", files, lambda: self.read_tree(tree_bytes))
+            # In the same turn, because a peer's cache may last only for a second.
+            figures["cat_again_s"] = self.count(
+                "cat_again", files, lambda: seconds_of(lambda: self.read_tree(tree_bytes)))
         if self.plan.wants("commit", "status"):
             self.git("init", "-q")
-            figures["git_commit_s"] = seconds_of(
-                lambda: (self.git("add", "."), self.git("commit", "-qm", "tree")))
+            figures |= self.seconds("git_commit", files, lambda: (
+                self.git("add", "."), self.git("commit", "-qm", "tree")))
             expect("git status", self.git("status", "--porcelain"), "")
             figures["git_status_s"] = seconds_of(lambda: self.git("status"))
-        figures["rm_s"] = seconds_of(lambda: run("rm", "-rf", self.tree))
-        return figures
+        return figures | self.seconds("rm", files, lambda: run("rm", "-rf", self.tree))
 
     def write(self, name: str) -> float:
         block, began = os.urandom(WRITE_BYTES), time.monotonic()
@@ -121,11 +130,12 @@ class Mounted(System):
 
     def measure_read(self, name: str) -> Figures:
         """The first reads warm the servers' caches."""
-        rates = []
-        for _ in range(READ_WARM_ROUNDS + 3):
+        for _ in range(READ_WARM_ROUNDS):
             self.remount()
-            rates.append(self.read_rate(io.FileIO(self.root / name)))
-        return {"read_mb_per_s": statistics.median(rates[READ_WARM_ROUNDS:])}
+            self.read_rate(io.FileIO(self.root / name))
+        self.remount()
+        return {"read_mb_per_s": self.step("read", self.plan.size / MIB,
+                                           lambda: self.read_rate(io.FileIO(self.root / name)))}
 
     def random_rate(self, name: str, flags: int, count: int,
                     call: Callable[[int, mmap.mmap, int], int]) -> float:
@@ -148,20 +158,24 @@ class Mounted(System):
             return written
 
         plan, name = self.plan, "large"
-        expected_s = max(plan.size / 100e6, 0.1)
-        with Warm(1.1 * REPLICAS * plan.size / 1e6 / expected_s, expected_s):
-            figures = {"write_mb_per_s": plan.size / 1e6 / self.write(name)}
-        sync_file_system(self.folder)
+        expected_s, writes = max(plan.size / 100e6, 0.1), max(plan.files // 5, 1)
+
+        def write_rate() -> float:
+            with Warm(1.1 * REPLICAS * plan.size / 1e6 / expected_s, expected_s):
+                return plan.size / 1e6 / self.write(name)
+        figures = {"write_mb_per_s": self.step("write", plan.size / MIB, write_rate)}
         if plan.wants("read"):
             figures |= self.measure_read(name)
         if plan.wants("randread"):
             self.remount()
-            figures["random_reads_per_s"] = self.random_rate(
-                name, os.O_RDONLY | os.O_DIRECT, plan.files,
-                lambda fd, block, offset: os.preadv(fd, [block], offset))
+            figures["random_reads_per_s"] = self.step(
+                "randread", plan.files, lambda: self.random_rate(
+                    name, os.O_RDONLY | os.O_DIRECT, plan.files,
+                    lambda fd, block, offset: os.preadv(fd, [block], offset)))
         if plan.wants("randwrite"):
-            figures["random_writes_per_s"] = self.random_rate(
-                name, os.O_WRONLY, max(plan.files // 5, 1), write_and_sync)
+            figures["random_writes_per_s"] = self.step(
+                "randwrite", writes,
+                lambda: self.random_rate(name, os.O_WRONLY, writes, write_and_sync))
         (self.root / name).unlink()
         return figures
 
@@ -171,19 +185,19 @@ class Mounted(System):
         script.write_text("INSERT INTO t VALUES (randomblob(100));\n" * count)
         sqlite = ("sqlite3", "-bail", "-init", "/dev/null", database)
         run(*sqlite, "CREATE TABLE t (value)")
-        seconds = seconds_of(lambda: run(*sqlite, f".read '{script}'"))
+        figures = self.seconds("sqlite", count, lambda: run(*sqlite, f".read '{script}'"))
         expect("rows", int(run(*sqlite, "SELECT count(*) FROM t")), count)
         database.unlink()
-        return {"sqlite_s": seconds}
+        return figures
 
     def measure_round(self) -> Figures:
         figures: Figures = {}
+        self.round += 1
         for rows, measure in (
                 (("untar", "ls", "cat", "commit", "status", "rm"), self.measure_tree),
                 (("sqlite",), self.measure_sqlite),
                 (("write", "read", "randread", "randwrite"), self.measure_large_file)):
             if self.plan.wants(*rows):
-                sync_file_system(self.folder)
                 figures |= measure()
         self.check_daemons()
         return figures
@@ -193,30 +207,26 @@ class Mounted(System):
         self.start()
         self.remount()
         rounds = [self.measure_round() for _ in range(self.plan.rounds)]
-        return {name: statistics.median(found[name] for found in rounds) for name in rounds[0]}
+        return {name: Rounds(found[name] for found in rounds) for name in rounds[0]}
 
 
-class GfsMount(Mounted):
+class GfsMount(Mounted, Ours):
     def __init__(self, plan: Plan, folder: pathlib.Path, programs: pathlib.Path, *options: str):
         super().__init__(plan, folder)
         self.programs = programs
         self.options = options
 
     def start(self) -> None:
-        self.spawn("serve", self.programs / "gfsctl", "serve", "--no-restart",
-                   self.folder / "cluster")
-        self.wait_until(lambda: "listening on" in (self.folder / "serve.out").read_text(),
-                        "gfsctl serve is listening")
+        self.command = self.start_mounted_cluster()
 
     def mount_command(self) -> list[object]:
-        return [self.programs / "gfs-mount", "--master", MASTER, "-f", *self.options, self.root]
+        return [*self.command, *self.options, self.root]
 
     def measure_read(self, name: str) -> Figures:
         import gfs  # loads libgfs, which `bench/peers --help` does without
         figures = super().measure_read(name)
         with gfs.connect(MASTER) as fs:
-            rates = [self.read_rate(fs.open_raw(f"/{name}")) for _ in range(3)]
-        return figures | {"libgfs_read_mb_per_s": statistics.median(rates)}
+            return figures | {"libgfs_read_mb_per_s": self.read_rate(fs.open_raw(f"/{name}"))}
 
 
 class MooseFSMount(Mounted):

@@ -1,6 +1,6 @@
 """bench/peers --s3: s5cmd against gfs-s3, SeaweedFS and MinIO.
 
-The methods run inside peers_machine.isolated: a network with only a loopback interface.
+The methods run in a player of peers_turns: a network with only a loopback interface.
 """
 
 import abc
@@ -9,14 +9,11 @@ import os
 import pathlib
 import random
 import shutil
-import statistics
-import time
 from collections.abc import Callable
 
-from figure3_warm import Warm
-from peers_machine import MIB, REPLICAS, Failure, Figures, run, sync_file_system
+from peers_machine import MIB, REPLICAS, Failure, Figures, run
 from peers_mount import expect, seconds_of
-from peers_systems import MASTER, SMALL_BYTES, SMALL_CLIENTS, Plan, System
+from peers_systems import MASTER, SMALL_BYTES, SMALL_CLIENTS, Ours, Plan, System
 
 ENDPOINT = "127.0.0.1:7490"
 DUMMY_KEY = {"access_key": "benchmark", "secret_key": "benchmark-secret"}
@@ -59,14 +56,11 @@ class Gateway(System):
     def write(self, name: str) -> float:
         return seconds_of(lambda: self.s5cmd("cp", self.large, f"s3://bench/{name}"))
 
-    def rate(self, count: float, work: Callable[[int], object]) -> float:
+    def rate(self, step: str, count: float, work: Callable[[int], object]) -> float:
         """Round 0 warms up."""
-        seconds = []
-        for number in range(self.plan.rounds + 1):
-            began = time.monotonic()
-            work(number)
-            seconds.append(time.monotonic() - began)
-        return count / statistics.median(seconds[1:])
+        self.turn(step, 0)
+        work(0)
+        return self.rates(step, count, count, lambda number: seconds_of(lambda: work(number)))
 
     def measure_large(self) -> Figures:
         figures = {"put_mb_per_s": self.measure_writes()["write_mb_per_s"]}
@@ -76,8 +70,9 @@ class Gateway(System):
             copy.unlink()  # the next copy reuses its memory
             return seconds_of(lambda: self.s5cmd("cp", f"s3://bench/{name}", copy))
         shutil.copyfile(self.large, copy)
-        first_s = get(f"file{self.plan.rounds}")
-        figures["first_get_mb_per_s"] = self.plan.size / 1e6 / first_s
+        figures["first_get_mb_per_s"] = self.rates("first get", self.plan.size / 1e6,
+                                                   self.plan.size / MIB,
+                                                   lambda number: get(f"file{number}"))
         figures |= self.measure_reads(get)
         figures["get_mb_per_s"] = figures.pop("read_mb_per_s")
         run("cmp", self.large, copy)
@@ -87,11 +82,11 @@ class Gateway(System):
         files, copies = self.plan.files, self.small.with_name("copies")
         listed = files * (self.plan.rounds + 1)
         figures = {
-            "puts_per_s": self.rate(
-                files, lambda n: self.s5cmd("cp", f"{self.small}/*", f"s3://bench/small/{n}/")),
+            "puts_per_s": self.rate("puts", files, lambda n: self.s5cmd(
+                "cp", f"{self.small}/*", f"s3://bench/small/{n}/")),
             "gets_per_s": self.rate(
-                files, lambda n: self.s5cmd("cp", f"s3://bench/small/{n}/*", f"{copies}/")),
-            "listed_per_s": self.rate(listed, lambda _: expect(
+                "gets", files, lambda n: self.s5cmd("cp", f"s3://bench/small/{n}/*", f"{copies}/")),
+            "listed_per_s": self.rate("list", listed, lambda _: expect(
                 "keys listed", self.s5cmd("ls", "s3://bench/small/*").count("\n"), listed)),
         }
         run("diff", "-r", self.small, copies)
@@ -112,34 +107,36 @@ class Gateway(System):
         return figures | (self.measure_large() if self.plan.wants("large") else {})
 
 
-class GfsGateway(Gateway):
-    def __init__(self, plan: Plan, folder: pathlib.Path, programs: pathlib.Path):
+class GfsGateway(Gateway, Ours):
+    """With a code, it has a chunkserver for each part."""
+
+    def __init__(self, plan: Plan, folder: pathlib.Path, programs: pathlib.Path, code: str):
         super().__init__(plan, folder)
         self.programs = programs
-
-    def gfsctl(self, *arguments: object) -> str:
-        return run(self.programs / "gfsctl", "--master", MASTER, *arguments)
+        self.code = code
+        if code != "none":
+            data, parity = map(int, code.split("+"))
+            self.servers, self.stored_per_byte = data + parity, (data + parity) / data
 
     def start(self) -> dict[str, str]:
-        self.spawn("serve", self.programs / "gfsctl", "serve", "--no-restart",
-                   self.folder / "cluster")
-        self.wait_until(lambda: "listening on" in (self.folder / "serve.out").read_text(),
-                        "gfsctl serve is listening")
-        return self.start_gateway()
-
-    def start_gateway(self) -> dict[str, str]:
-        self.spawn("s3", self.programs / "gfs-s3", "--master", MASTER, "--listen", ENDPOINT)
-        key: dict[str, str] = json.loads(self.gfsctl("--json", "s3", "key", "add", "bench"))
+        if self.is_secure:
+            self.start_cluster("--s3", ENDPOINT)
+        else:
+            self.start_cluster()
+            self.spawn("s3", self.programs / "gfs-s3", "--master", MASTER, "--listen", ENDPOINT)
+        if self.code != "none":
+            self.gfsctl("policy", "set", "/", f"code={self.code}", "code_after_s=0")
+        user = ("bench", "--uid", 2000) if self.is_secure else ("bench",)
+        key: dict[str, str] = json.loads(self.gfsctl("--json", "s3", "key", "add", *user))
         return key
 
+    def put(self, name: str) -> float:
+        return seconds_of(lambda: self.gfsctl("put", self.large, f"/{name}"))
+
     def measure_large(self) -> Figures:
-        figures, seconds = super().measure_large(), []
-        for number in range(self.plan.rounds):
-            expected_s = 0.8 * self.plan.size / 1e6 / figures["put_mb_per_s"]
-            sync_file_system(self.folder)
-            with Warm(1.1 * REPLICAS * self.plan.size / 1e6 / expected_s, expected_s):
-                seconds.append(seconds_of(lambda: self.gfsctl("put", self.large, f"/{number}")))
-        return figures | {"gfsctl_put_mb_per_s": self.plan.size / 1e6 / statistics.median(seconds)}
+        figures = super().measure_large()
+        rate = self.measure_writes(self.put, "gfsctl put")["write_mb_per_s"]
+        return figures | {"gfsctl_put_mb_per_s": rate}
 
     def measure_memory(self) -> Figures:
         source = self.large.with_name("upload")
@@ -148,7 +145,7 @@ class GfsGateway(Gateway):
         commands.write_text("".join(f"cp {source} s3://bench/many/{number}\n"
                                     for number in range(MEMORY_UPLOADS)))
         self.s5cmd("run", commands, workers=MEMORY_UPLOADS)
-        status = pathlib.Path(f"/proc/{self.daemons['s3'].pid}/status").read_text()
+        status = pathlib.Path(f"/proc/{run('pgrep', '-x', 'gfs-s3').strip()}/status").read_text()
         return {"peak_mib": int(status.split("VmHWM:")[1].split()[0]) / 1024}
 
     def measure(self) -> Figures:

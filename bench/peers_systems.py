@@ -1,27 +1,28 @@
 """The systems that bench/peers compares. Each has three servers and keeps three replicas.
 
-The methods run inside peers_machine.isolated, which ends the daemons that they start.
+The methods run in a player of peers_turns, whose end is also that of the daemons that they start.
 """
 
 import abc
+import collections
 import dataclasses
 import json
 import mmap
 import os
 import pathlib
 import re
-import shutil
-import statistics
 import subprocess
 import time
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import peers_costs
 from figure3_warm import Warm
 from peers_machine import (MIB, REPLICAS, Failure, Figures, disk_bytes, loopback_bytes, run,
                            sync_file_system)
+from peers_turns import Rounds, Turn
 
 START_TIMEOUT_S = 180
 MASTER = "127.0.0.1:7400"
@@ -49,11 +50,37 @@ class Plan:
 
 class System(abc.ABC):
     stored_per_byte: float = REPLICAS
+    turn: Turn
 
     def __init__(self, plan: Plan, folder: pathlib.Path):
         self.plan = plan
         self.folder = folder
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
+        self.costs: dict[str, list[float]] = collections.defaultdict(list)
+
+    def play(self, turn: Turn) -> Figures:
+        self.turn = turn
+        figures = self.measure()
+        self.check_daemons()
+        return figures | {name: Rounds(values) for name, values in self.costs.items()}
+
+    def used(self) -> Figures:
+        return peers_costs.cpu_ms() | {"packets": peers_costs.packets()}
+
+    def count(self, step: str, units: float, work: Callable[[], float]) -> float:
+        """Notes what the work costs for each unit, and returns its result."""
+        before = self.used()
+        result = work()
+        for name, after in self.used().items():
+            self.costs[f"{step} {name}"].append((after - before.get(name, 0)) / units)
+        return result
+
+    def rates(self, step: str, amount: float, units: float, work: Callable[[int], float]) -> Rounds:
+        """`work` gets the round's number, from 1, and returns its seconds."""
+        def one(number: int) -> float:
+            self.turn(step, number)
+            return amount / self.count(step, units, lambda: work(number))
+        return Rounds(map(one, range(1, self.plan.rounds + 1)))
 
     @abc.abstractmethod
     def measure(self) -> Figures:
@@ -82,35 +109,43 @@ class System(abc.ABC):
                 raise Failure(f"not true after {START_TIMEOUT_S} s: {what}")
             time.sleep(0.2)
 
-    def measure_writes(self, write: Callable[[str], float] | None = None) -> Figures:
+    def measure_writes(self, write: Callable[[str], float] | None = None,
+                       step: str = "write") -> Figures:
         """Round 0 warms up. The others get memory that was touched before."""
-        write = write or self.write
-        seconds = [write("file0")]
-        sync_file_system(self.folder)
-        before = disk_bytes(self.folder)[1]
-        stored = self.stored_per_byte * self.plan.size
-        for number in range(1, self.plan.rounds + 1):
-            expected_s = max(0.8 * min(seconds), 0.1)
+        store = write or self.write
+        self.turn(step, 0)
+        expected_s = max(0.8 * store("file0"), 0.1)
+        stored, written = self.stored_per_byte * self.plan.size, []
+
+        def one(number: int) -> float:
+            before = disk_bytes(self.folder)[1]
             with Warm(1.1 * stored / 1e6 / expected_s, expected_s):
-                seconds.append(write(f"file{number}"))
+                seconds = store(f"file{number}")
             sync_file_system(self.folder)
-        self.check_daemons()
-        figures = {"write_mb_per_s": self.plan.size / 1e6 / statistics.median(seconds[1:])}
-        if written := disk_bytes(self.folder)[1] - before:
-            figures["disk_bytes_per_byte"] = written / (stored * self.plan.rounds)
+            written.append((disk_bytes(self.folder)[1] - before) / stored)
+            return seconds
+        size = self.plan.size
+        figures: Figures = {"write_mb_per_s": self.rates(step, size / 1e6, size / MIB, one)}
+        if any(written):  # a round may pay for the tables of the one before
+            figures["disk_bytes_per_byte"] = sum(written) / len(written)
         return figures
 
-    def measure_reads(self, read: Callable[[], float]) -> Figures:
+    def measure_reads(self, read: Callable[[], float], step: str = "read") -> Figures:
         """From the servers' caches. Every byte must cross the network in every round."""
+        size, from_disk = self.plan.size, []
+        self.turn(step, 0)
         for _ in range(READ_WARM_ROUNDS):
             read()
-        from_disk, sent = disk_bytes(self.folder)[0], loopback_bytes()
-        seconds = [read() for _ in range(self.plan.rounds)]
-        total = self.plan.size * self.plan.rounds
-        if (share := (loopback_bytes() - sent) / total) < 1:
-            raise Failure(f"a client's cache served reads: {share:.0%} crossed the network")
-        return {"read_mb_per_s": self.plan.size / 1e6 / statistics.median(seconds),
-                "read_share_from_disk": (disk_bytes(self.folder)[0] - from_disk) / total}
+
+        def one(_: int) -> float:
+            before, sent = disk_bytes(self.folder)[0], loopback_bytes()
+            seconds = read()
+            if (share := (loopback_bytes() - sent) / size) < 1:
+                raise Failure(f"a client's cache served reads: {share:.0%} crossed the network")
+            from_disk.append((disk_bytes(self.folder)[0] - before) / size)
+            return seconds
+        return {"read_mb_per_s": self.rates(step, size / 1e6, size / MIB, one),
+                "read_share_from_disk": sum(from_disk) / len(from_disk)}
 
     def read_file(self, path: pathlib.Path, buffer: mmap.mmap) -> float:
         """The seconds for a stream on a mount, which the kernel has not cached."""
@@ -127,8 +162,8 @@ class System(abc.ABC):
     def measure_mount_reads(self, *paths: pathlib.Path) -> Figures:
         """Of the fastest of several mounts."""
         buffer = mmap.mmap(-1, READ_BYTES)
-        figures = max((self.measure_reads(lambda: self.read_file(path, buffer)) for path in paths),
-                      key=lambda found: found["read_mb_per_s"])
+        fastest = min(paths, key=lambda path: min(self.read_file(path, buffer) for _ in range(3)))
+        figures = self.measure_reads(lambda: self.read_file(fastest, buffer), "mount read")
         figures["mount_read_mb_per_s"] = figures.pop("read_mb_per_s")
         return figures
 
@@ -138,7 +173,57 @@ class System(abc.ABC):
                 raise Failure("a write was short")
 
 
-class Gfs(System):
+class Ours(System):
+    """The cluster that `gfsctl init` and `join` make: one master, and a machine with an address of
+    its own for each chunkserver. If it is not secure, that of `gfsctl serve`."""
+
+    programs: pathlib.Path
+    is_secure = True
+    servers = REPLICAS
+
+    def gfsctl(self, *arguments: object) -> str:
+        return run(self.programs / "gfsctl", "--master", MASTER, *arguments)
+
+    def start_machine(self, name: str, says: str, *arguments: object) -> None:
+        self.spawn(name, self.programs / "gfsctl", *arguments)
+        self.wait_until(lambda: says in (self.folder / f"{name}.out").read_text(), f"{name} runs")
+
+    def start_cluster(self, *options: object, backend: str = "leveldb") -> None:
+        """`options` are for `init`."""
+        os.environ["HOME"] = str(self.folder)
+        states = [self.folder / f"machine{number}" for number in range(1, self.servers + 1)]
+        for state in states:
+            state.mkdir()
+            (state / "chunkserver.conf").write_text(f"data_log = {backend}\n")
+        if not self.is_secure:
+            self.start_machine("serve", "listening on", "serve", "--no-restart", states[0])
+            return
+        for number, state in enumerate(states, 1):
+            command = (("init", "--masters", 1, *options) if number == 1
+                       else ("join", "--no-master", (states[0] / "token").read_text().split()[0]))
+            self.start_machine(state.name, "This machine runs", *command, "--state", state,
+                               "--listen", f"127.0.0.{number}", "--http", f"127.0.0.{number}",
+                               "--name", state.name, self.folder / f"disk{number}")
+        os.environ["GFS_CREDENTIAL"] = str(self.credential("admin"))
+
+    def credential(self, role: str) -> pathlib.Path:
+        return self.folder / "machine1/credentials" / role / "credential"
+
+    def start_mounted_cluster(self, backend: str = "leveldb") -> list[object]:
+        """Returns a command for mounts like that of `init`, which only lacks the directory."""
+        command: list[object] = [self.programs / "gfs-mount", "--master", MASTER, "-f"]
+        if not self.is_secure:
+            self.start_cluster(backend=backend)
+            return command
+        self.start_cluster("--mount", self.folder / "first-mount", backend=backend)
+        run("umount", self.folder / "first-mount")
+        return [*command, "-o", "allow_other", "--credential", self.credential("mount")]
+
+    def used(self) -> Figures:
+        return super().used() | ({"requests": peers_costs.requests()} if self.is_secure else {})
+
+
+class Gfs(Ours):
     """One backend of this build. Streams are written here, because `gfs-bench write` also runs raw
     engines, whose bytes would count as written to the disk."""
 
@@ -147,9 +232,25 @@ class Gfs(System):
         self.programs = programs
         self.backend = backend
 
-    def bench(self, *arguments: object) -> Any:
-        options = ("--dir", self.folder, "--rounds", self.plan.rounds, "--data-log", self.backend)
-        return json.loads(run(self.programs / "gfs-bench", *arguments, "--json", *options))
+    def bench_once(self, *arguments: object) -> Any:
+        """One round on a new cluster."""
+        return json.loads(run(self.programs / "gfs-bench", *arguments, "--json", "--dir",
+                              self.folder, "--rounds", 1, "--data-log", self.backend))
+
+    def bench(self, step: str, *arguments: object) -> Iterator[Any]:
+        for number in range(1, self.plan.rounds + 1):
+            self.turn(step, number)
+            yield self.bench_once(*arguments)
+
+    def measure_library_reads(self) -> Figures:
+        """Each round reads with credentials, and then without."""
+        self.turn("read", 0)
+        arguments = ("read", "--size", self.plan.size)
+        pairs = [(report, self.bench_once(*arguments))
+                 for report in self.bench("read", *arguments, "--secure")]
+        return {"tls_read_mb_per_s": Rounds(secure["mb_per_s"] for secure, _ in pairs),
+                "read_mb_per_s": Rounds(clear["mb_per_s"] for _, clear in pairs),
+                "tcp_stream_mb_per_s": Rounds(clear["stream_mb_per_s"] for _, clear in pairs)}
 
     def write(self, name: str) -> float:
         import gfs  # loads libgfs, which `bench/peers --help` does without
@@ -160,55 +261,35 @@ class Gfs(System):
                 self.stream_to(file.write, block)
             return time.monotonic() - began
 
-    def measure_mount(self) -> Figures:
-        root = self.folder / "mount"
-        root.mkdir()
-        self.spawn("mount", self.programs / "gfs-mount", "--master", MASTER, "-f", root)
-        self.wait_until(root.is_mount, "it is mounted")
-        figures = self.measure_mount_reads(root / "file0")
-        run("umount", root)
-        self.daemons.pop("mount").wait()
-        return figures
-
     def measure_cluster(self) -> Figures:
-        data = self.folder / "cluster"
-        data.mkdir()
-        (data / "chunkserver.conf").write_text(f"data_log = {self.backend}\n")
-        self.spawn("serve", self.programs / "gfsctl", "serve", "--no-restart", data)
-        self.wait_until(lambda: "listening on" in (self.folder / "serve.out").read_text(),
-                        "gfsctl serve is listening")
+        command, root = self.start_mounted_cluster(self.backend), self.folder / "mount"
         figures = {}
         if self.plan.wants("bytes", "write"):
             figures = self.measure_writes()
         else:
             self.write("file0")
         if self.plan.wants("read"):
-            figures |= self.measure_mount()
-        serve = self.daemons.pop("serve")
-        serve.terminate()
-        serve.wait()
-        shutil.rmtree(data)
+            root.mkdir()
+            self.spawn("mount", *command, root)
+            self.wait_until(root.is_mount, "it is mounted")
+            figures |= self.measure_mount_reads(root / "file0")
+        os.environ["GFS_CREDENTIAL"] = ""
         return figures
 
     def measure(self) -> Figures:
-        plan = self.plan
+        plan, secure = self.plan, ["--secure"] * self.is_secure
         figures = self.measure_cluster() if plan.wants("bytes", "write", "read") else {}
         if plan.wants("read", "tls"):
-            report = self.bench("read", "--size", plan.size)
-            figures["read_mb_per_s"] = report["mb_per_s"]
-            figures["tcp_stream_mb_per_s"] = report["stream_mb_per_s"]
-        if plan.wants("tls"):
-            report = self.bench("read", "--size", plan.size, "--secure")
-            figures["tls_read_mb_per_s"] = report["mb_per_s"]
-        if plan.wants("small"):
-            report = self.bench("small", "--clients", SMALL_CLIENTS, "--files", plan.files)
-            figures["small_files_per_s"] = report["ops_per_s"]
-        if plan.wants("single"):
-            report = self.bench("small", "--clients", 1, "--files", plan.serial_files)
-            figures["single_files_per_s"] = report["ops_per_s"]
+            figures |= self.measure_library_reads()
+        for row, clients, files in (("small", SMALL_CLIENTS, plan.files),
+                                    ("single", 1, plan.serial_files)):
+            if plan.wants(row):
+                reports = self.bench(row, "small", "--clients", clients, "--files", files, *secure)
+                figures[f"{row}_files_per_s"] = Rounds(report["ops_per_s"] for report in reports)
         if plan.wants("append"):
-            report = self.bench("append", "--files", plan.serial_files)
-            figures["appends_per_s"] = report["bytes_1024"]["clients_1"]["records_per_s"]
+            reports = self.bench("append", "append", "--files", plan.serial_files, *secure)
+            figures["appends_per_s"] = Rounds(report["bytes_1024"]["clients_1"]["records_per_s"]
+                                              for report in reports)
         return figures
 
 
@@ -388,8 +469,7 @@ cluster addr = 127.0.0.1
             figures |= self.measure_reads(lambda: self.bench("file0", count, "seq", "--no-verify"))
         if plan.wants("small"):
             self.write_objects("warm", plan.files // SMALL_WARM_SHARE + 1, SMALL_BYTES)
-            seconds = [self.write_objects(f"small{number}", plan.files, SMALL_BYTES)
-                       for number in range(plan.rounds)]
-            figures["small_files_per_s"] = plan.files / statistics.median(seconds)
-        self.check_daemons()
+            figures["small_files_per_s"] = self.rates(
+                "small", plan.files, plan.files,
+                lambda number: self.write_objects(f"small{number}", plan.files, SMALL_BYTES))
         return figures

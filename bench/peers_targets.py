@@ -1,32 +1,34 @@
-"""The targets of bench/peers: each is a ratio of two figures of one run."""
+"""The targets of bench/peers: each is the median ratio of the paired rounds of two figures."""
 
 import dataclasses
 from collections.abc import Iterator
 
 from peers_machine import MIB, REPLICAS, Figures
+from peers_turns import ratio
 
 BACKENDS = ("leveldb", "segment")
 PEERS = ("moosefs", "ceph")
 ROWS = ("bytes", "write", "read", "tls", "small", "single", "append")
-MOUNTS = ("gfs", "async", "moosefs")
+MOUNTS = ("gfs", "async", "insecure", "moosefs")
+SMALL_FILE_ROWS = ("untar", "cat", "commit", "rm", "sqlite")
 # Row, label, figure, and how many times as fast as MooseFS: by default, and with -o async.
 MOUNT_TARGETS = (
-    ("untar", "untar", "untar_s", 1.2, 2.5),
+    ("untar", "untar", "untar_s", 1.6, 2.5),
     ("ls", "ls -lR", "ls_s", 3.3, None),
     ("cat", "read all files, cold", "cat_cold_s", 2, None),
-    ("cat", "read all files again", "cat_again_s", 4, None),
-    ("commit", "git add and commit", "git_commit_s", 1.3, 2),
+    ("cat", "read all files again", "cat_again_s", 3, None),
+    ("commit", "git add and commit", "git_commit_s", 1.4, 2),
     ("status", "git status", "git_status_s", 3.5, None),
     ("rm", "rm -rf", "rm_s", 0.6, 1.3),
-    ("write", "sequential write", "write_mb_per_s", 1.2, None),
+    ("write", "sequential write", "write_mb_per_s", 1.1, None),
     ("randwrite", "random write with fsync", "random_writes_per_s", 1, None),
     ("randread", "random direct read", "random_reads_per_s", 1.3, None),
     ("sqlite", "SQLite", "sqlite_s", 1.1, 1.3),
 )
 MOUNT_ROWS = (*dict.fromkeys(target[0] for target in MOUNT_TARGETS), "read")
-GATEWAYS = ("gfs", "seaweedfs", "minio")
+GATEWAYS = ("gfs", "coded", "seaweedfs", "minio")
 GATEWAY_ROWS = ("large", "small", "memory")
-CODERS = ("replicas", "coded", "ceph", "minio")
+CODERS = ("coded", "replicas", "ceph", "minio")
 CODING_ROWS = ("put", "s3", "read", "overwrite", "memory")
 STREAM_BYTES_MIN = 64 * MIB
 
@@ -49,10 +51,6 @@ class Target:
         if self.ratio <= self.target if self.at_most else self.ratio >= self.target:
             return "met"
         return "not needed" if self.has_met_alternative else "missed"
-
-
-def ratio(figure: float | None, other: float | None) -> float | None:
-    return figure / other if figure is not None and other else None
 
 
 def best_peer(figures: dict[str, Figures], name: str,
@@ -96,6 +94,9 @@ def backend_targets(figures: dict[str, Figures], backend: str) -> Iterator[Targe
                              ("mount", "mount_read_mb_per_s", "moosefs")):
         yield Target("read", f"sequential read, {what}, {backend} / {peer}",
                      ratio(ours.get(name), figures.get(peer, {}).get(name)), 2)
+    yield Target("read", f"TLS read, library, {backend} / ceph",
+                 ratio(ours.get("tls_read_mb_per_s"), figures.get("ceph", {}).get("read_mb_per_s")),
+                 None)
     yield Target("read", f"sequential read, {backend} / TCP stream with CRCs",
                  ratio(read, ours.get("tcp_stream_mb_per_s")), 0.8)
     yield from tls_targets(backend, ours, machine.get("cipher_mb_per_s"))
@@ -116,11 +117,12 @@ def targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
 def mount_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
     found, peer = [], figures.get("moosefs", {})
     for row, what, name, target, async_target in MOUNT_TARGETS:
-        for system, goal in (("gfs", target), ("async", async_target)):
-            if system in figures:
-                pair = figures[system].get(name), peer.get(name)
+        for system, other, goal in (("gfs", "moosefs", target), ("async", "moosefs", async_target),
+                                    ("gfs", "insecure", 0.9 if row in SMALL_FILE_ROWS else None)):
+            if system in figures and (other == "moosefs" or other in figures):
+                pair = figures[system].get(name), figures.get(other, {}).get(name)
                 speed = ratio(*pair) if name.endswith("_per_s") else ratio(*reversed(pair))
-                found.append(Target(row, f"{what}, {system} / moosefs", speed, goal))
+                found.append(Target(row, f"{what}, {system} / {other}", speed, goal))
     if "gfs" in figures:
         ours = figures["gfs"]
         speed = ratio(ours.get("read_mb_per_s"), ours.get("libgfs_read_mb_per_s"))
@@ -147,10 +149,14 @@ def gateway_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target
                           figures.get("minio", {}).get("first_get_mb_per_s")), 1)]
     for row, what, name, target in (("large", "large GET", "get_mb_per_s", 1.1),
                                     ("small", "4 KiB PUT", "puts_per_s", 2),
-                                    ("small", "4 KiB GET", "gets_per_s", 1.3),
+                                    ("small", "4 KiB GET", "gets_per_s", 2),
                                     ("small", "LIST", "listed_per_s", 1.5)):
-        peer, rate = best_peer(figures, name, GATEWAYS[1:])
+        peer, rate = best_peer(figures, name, GATEWAYS[2:])
         found.append(Target(row, f"{what} / {peer}", ratio(ours.get(name), rate), target))
+    found += [Target("large", f"large {what}, coded / minio",
+                     ratio(figures.get("coded", {}).get(name), figures.get("minio", {}).get(name)),
+                     target)
+              for what, name, target in (("PUT", "put_mb_per_s", 1.1), ("GET", "get_mb_per_s", 1))]
     if "old" in figures:
         found += [Target("small", f"4 KiB {what} / fe6a8277",
                          ratio(ours.get(name), figures["old"].get(name)), 1)

@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.join(ROOT, "bench"))
 import peers_systems  # noqa: E402
 from peers_targets import (CODING_ROWS, ROWS, coding_targets, mount_targets, targets,  # noqa: E402
                            warnings)
+from peers_turns import Rounds, next_players, ratio  # noqa: E402
 
 FIGURES = {
     "machine": {"disk_mb_per_s": 450, "cipher_mb_per_s": 700},
@@ -47,6 +48,18 @@ def test_each_target_is_a_ratio_within_the_run():
         "4 KiB files, one client, leveldb / old": (1.4, "missed"),
         "appends, one producer, leveldb / old": (2.0, "met"),
     }
+
+
+def test_a_ratio_pairs_the_rounds_however_the_machine_drifts():
+    ours, theirs = Rounds([200, 20, 2, 60, 600]), Rounds([100, 10, 1, 300, 300])
+    assert (ratio(ours, theirs), ratio(ours, theirs).rounds) == (2, [2, 2, 2, 0.2, 2])
+    assert ratio(ours, 2).rounds == [100, 10, 1, 30, 300] and ratio(600, theirs) == 6
+
+
+def test_systems_take_a_round_together_and_in_changing_order():
+    steps = {"ours": ("write", 2), "reader": ("read", 0), "peer": ("write", 2)}
+    assert next_players(steps) == ["ours", "peer"]
+    assert next_players(steps | {"ours": ("write", 3), "peer": ("write", 3)}) == ["peer", "ours"]
 
 
 def test_a_system_that_failed_or_was_left_out_meets_no_target():
