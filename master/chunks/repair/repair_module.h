@@ -26,7 +26,7 @@ const struct repair_copy *service_repair_copy(const struct service *service, uin
 /* A client waits for the chunk. */
 void service_repair_hurry(struct service *service, uint64_t handle);
 
-/* ---- walk_pause.c ---- */
+/* ---- service_pause.c ---- */
 /* Between two rounds of a walk over all chunks, if the last one found no work. It grows with the
  * number of chunks up to two seconds, and ends when a server comes or goes. Zeroed: it has ended.
  */
