@@ -373,16 +373,21 @@ static bool awaits_source_data(struct op *op)
 }
 
 /* A file with lost data must not be published. A directory may contain one. */
+static bool takes_source_loss(const struct op *op)
+{
+    if (S_ISDIR(op->attr.mode)) {
+        return op_take_loss(op) != GFS_OK;
+    }
+    return op_take_own_loss(op, op->attr.inode) || node_has_loss(op->vfs->nodes, op->attr.inode);
+}
+
 static void found_source(struct op *op)
 {
-    struct node_table *nodes = op->vfs->nodes;
     if (op->err != GFS_OK) {
         op_complete(op);
     } else if (awaits_source_data(op)) {
         return;
-    } else if (S_ISDIR(op->attr.mode) && op_take_loss(op) != GFS_OK) {
-        op_end(op, GFS_ERR_IO);
-    } else if (op_take_own_loss(op, op->attr.inode) || node_has_loss(nodes, op->attr.inode)) {
+    } else if (takes_source_loss(op)) {
         op_end(op, GFS_ERR_IO);
     } else if (!op->rename.is_second_source && (op->req->flags & GFS_RENAME_EXCHANGE)) {
         op->rename = (struct rename_state){.is_second_source = true};
