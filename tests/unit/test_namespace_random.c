@@ -52,7 +52,7 @@ static uint32_t *content(struct world *world, const struct chunk *chunk)
 }
 
 /* What the service does before it lets a chunk be changed. */
-static struct chunk *unshare(struct world *world, struct inode *inode, uint32_t index)
+static struct chunk *unshare_chunk(struct world *world, struct inode *inode, uint32_t index)
 {
     struct fixture *fx = &world->fx;
     struct chunk *chunk = ns_chunk_at(fx->ns, inode, index);
@@ -231,7 +231,7 @@ static void do_write(struct world *world, const char *path)
     if (chunk == NULL) {
         assert_int_equal(ns_chunk_create(fx->ns, inode, index, &fx->changes, &chunk), GFS_OK);
     } else {
-        chunk = unshare(world, inode, index);
+        chunk = unshare_chunk(world, inode, index);
         if (ns_chunk_claim(fx->ns, inode, chunk)) {
             assert_true(chunk->truncating);
         }
@@ -271,7 +271,7 @@ static void do_truncate(struct world *world, const char *path)
     if (err == GFS_ERR_BUSY) {
         uint32_t index = (uint32_t)(length / GFS_CHUNK_SIZE_MIN_BYTES);
         assert_true(ns_chunk_at(fx->ns, inode, index)->references > 1);
-        unshare(world, inode, index);
+        unshare_chunk(world, inode, index);
         err = ns_truncate(fx->ns, inode, length, fx->now_ms, &fx->changes, &cut);
     }
     assert_int_equal(err, GFS_OK);
