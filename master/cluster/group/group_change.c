@@ -33,6 +33,7 @@ struct change_op {
     struct rpc_request *request;
     uint64_t id;
     uint64_t retry_until_ms;
+    bool is_committed; /* its reply waits for the next tick */
     char addr[ADDR_TEXT_MAX_BYTES];
     char at[ADDR_TEXT_MAX_BYTES]; /* the same, numeric */
 };
@@ -86,6 +87,14 @@ static void change_done(void *arg, enum gfs_err err)
     const Gfs__MastersChangeRequest *msg = (const void *)op->request->msg;
     if (err == GFS_ERR_CANNOT_MEET && loop_now_ms() < op->retry_until_ms &&
         op->group->node != NULL && op->group->waiting_change == NULL) {
+        op->group->waiting_change = op;
+        return;
+    }
+    /* The caller's next request must see the new list of masters, which the tick publishes. */
+    if (err == GFS_OK && msg->what != CHANGE_TRANSFER && !op->is_committed &&
+        op->group->node != NULL && op->group->waiting_change == NULL &&
+        group_peers_lag(op->group)) {
+        op->is_committed = true;
         op->group->waiting_change = op;
         return;
     }
@@ -348,6 +357,10 @@ void group_change_tick(struct group *group)
         return;
     }
     group->waiting_change = NULL;
+    if (op->is_committed) {
+        change_done(op, GFS_OK);
+        return;
+    }
     raft_node_stat(group->node, &stat);
     if (stat.role != RAFT_NODE_LEADER) {
         group_redirect(group, op->request);

@@ -103,7 +103,7 @@ struct group {
     struct raft_node *node;
     struct group_follow follow;
     struct group_confirms confirms;
-    struct change_op *waiting_change; /* for masters to answer; NULL: none */
+    struct change_op *waiting_change; /* for the next tick; NULL: none */
     struct group_behind behind;
     struct backup_giver giver; /* of the database, to members that are behind */
     struct loop_task hand_over;
