@@ -2,42 +2,40 @@
 
 #include <assert.h>
 #include <isa-l/crc.h>
-#include <openssl/evp.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "common/base/base.h"
 #include "crc_math.h"
+#include "digest.h"
 #include "text.h"
 
 #define TYPE_COUNT (CHECKSUM_MD5 + 1)
 
-/* Each is a CRC, or else a digest that libcrypto knows by its name. */
+/* Each is a CRC, or else a digest. */
 static const struct {
     struct checksum_info info;
     const struct crc_polynomial *polynomial;
+    enum digest_type digest;
 } TYPES[TYPE_COUNT] = {
-    [CHECKSUM_CRC32] = {{"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4}, &CRC_POLYNOMIAL_32},
+    [CHECKSUM_CRC32] = {{"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4},
+                        .polynomial = &CRC_POLYNOMIAL_32},
     [CHECKSUM_CRC32C] = {{"CRC32C", "x-amz-checksum-crc32c", "ChecksumCRC32C", 4},
-                         &CRC_POLYNOMIAL_32C},
+                         .polynomial = &CRC_POLYNOMIAL_32C},
     [CHECKSUM_CRC64NVME] = {{"CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8},
-                            &CRC_POLYNOMIAL_64NVME},
-    [CHECKSUM_SHA1] = {{"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20}, NULL},
-    [CHECKSUM_SHA256] = {{"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32}, NULL},
-    [CHECKSUM_MD5] = {{"MD5", "content-md5", "ChecksumMD5", 16}, NULL},
+                            .polynomial = &CRC_POLYNOMIAL_64NVME},
+    [CHECKSUM_SHA1] = {{"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20}, .digest = DIGEST_SHA1},
+    [CHECKSUM_SHA256] = {{"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32},
+                         .digest = DIGEST_SHA256},
+    [CHECKSUM_MD5] = {{"MD5", "content-md5", "ChecksumMD5", 16}, .digest = DIGEST_MD5},
 };
 
 struct hasher {
     enum checksum_type type;
     uint64_t crc;
-    EVP_MD_CTX *digest; /* NULL for a CRC */
+    struct digest *digest; /* NULL for a CRC */
 };
-
-/* Looking up a digest costs more than hashing a small object. */
-static pthread_once_t digests_once = PTHREAD_ONCE_INIT;
-static EVP_MD *digests[TYPE_COUNT];
 
 const struct checksum_info *checksum_info(enum checksum_type type)
 {
@@ -129,15 +127,6 @@ void checksum_combine(struct checksum *inout_a, const struct checksum *b, uint64
             crc_math_combine(TYPES[b->type].polynomial, crc_of(inout_a), crc_of(b), b_len_bytes));
 }
 
-static void fetch_digests(void)
-{
-    for (enum checksum_type type = CHECKSUM_CRC32; type < TYPE_COUNT; type++) {
-        if (!checksum_is_crc(type)) {
-            digests[type] = EVP_MD_fetch(NULL, TYPES[type].info.name, NULL);
-        }
-    }
-}
-
 struct hasher *hasher_new(enum checksum_type type)
 {
     assert(type > CHECKSUM_NONE && type < TYPE_COUNT);
@@ -149,9 +138,8 @@ struct hasher *hasher_new(enum checksum_type type)
     if (checksum_is_crc(type)) {
         return hasher;
     }
-    pthread_once(&digests_once, fetch_digests);
-    hasher->digest = EVP_MD_CTX_new();
-    if (!hasher->digest || EVP_DigestInit_ex2(hasher->digest, digests[type], NULL) != 1) {
+    hasher->digest = digest_new(TYPES[type].digest);
+    if (!hasher->digest) {
         hasher_free(hasher);
         return NULL;
     }
@@ -164,8 +152,7 @@ void hasher_update(struct hasher *hasher, const void *data, size_t len_bytes)
         return;
     }
     if (hasher->digest) {
-        int is_done = EVP_DigestUpdate(hasher->digest, data, len_bytes);
-        assert(is_done == 1);
+        digest_update(hasher->digest, data, len_bytes);
     } else if (hasher->type == CHECKSUM_CRC32) {
         hasher->crc = crc32_gzip_refl((uint32_t)hasher->crc, data, len_bytes);
     } else if (hasher->type == CHECKSUM_CRC32C) {
@@ -179,9 +166,7 @@ void hasher_finish(struct hasher *hasher, struct checksum *ret_checksum)
 {
     *ret_checksum = (struct checksum){.type = hasher->type};
     if (hasher->digest) {
-        bool is_done = EVP_DigestFinal_ex(hasher->digest, ret_checksum->bytes, NULL) == 1 &&
-                       EVP_DigestInit_ex2(hasher->digest, NULL, NULL) == 1;
-        assert(is_done);
+        digest_finish(hasher->digest, ret_checksum->bytes);
     } else {
         set_crc(ret_checksum, hasher->crc);
         hasher->crc = 0;
@@ -191,7 +176,7 @@ void hasher_finish(struct hasher *hasher, struct checksum *ret_checksum)
 void hasher_free(struct hasher *hasher)
 {
     if (hasher) {
-        EVP_MD_CTX_free(hasher->digest);
+        digest_free(hasher->digest);
         free(hasher);
     }
 }

@@ -1,4 +1,4 @@
-/* checksum: the digests of the S3 API. Values are big-endian, as S3 encodes them. Pure. */
+/* checksum: the digests of the S3 API. Values are big-endian, as S3 encodes them. */
 #ifndef S3_CHECKSUM_H
 #define S3_CHECKSUM_H
 
