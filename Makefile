@@ -46,7 +46,7 @@ LEVELDB_FILES := libleveldb.a libsnappy.so.1 libstdc++.so.6
 LEVELDB_FOUND = $(foreach file,$(LEVELDB_FILES),$(shell $(CC) -print-file-name=$(file)))
 LEVELDB_STATIC = $(if $(filter-out /% static,$(LEVELDB) $(LEVELDB_FOUND)),,\
                  -Xlinker --wrap=_ZN7leveldb6crc32c6ExtendEjPKcm $(call obj,common/kv/kv_crc.c) \
-                 -Xlinker --wrap=open -Xlinker --wrap=write -u __wrap_open \
+                 $(foreach name,open write fdatasync close,-Xlinker --wrap=$(name)) -u __wrap_open \
                  $(LEVELDB_FOUND) $(filter-out -lleveldb,$(PKG_LIBS)))
 # Of masters, and of daemons only: libgfs and its users do without.
 RAFT_LIBS := -lraft
@@ -298,6 +298,9 @@ $(UNIT_O): | $(BUILD)/.deps-test
 # A test runs once, so compiling it with -O2 costs more time than it saves.
 $(UNIT_O): private CFLAGS += $(if $(filter -O2,$(OPT)),-Og)
 
+# Under a sanitizer, unoptimized vector code is many times slower.
+$(call obj,client/s3/base/digest_vector.c): private CFLAGS += $(if $(SANITIZE),-O2)
+
 # The checker of histories, for the simulator and the soak test.
 HISTORY_O := $(call obj,$(wildcard tests/sim/history*.c))
 CHAOS_O   := $(call obj,$(wildcard tests/soak/*.c))
@@ -345,7 +348,8 @@ SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \
              opendir readdir closedir dirfd fstatat statvfs store_open kv_drop_provisional \
              kv_keep_intact_prefix ram_usable_bytes ns_yield_is_due ns_yield_run \
              repair_plan repair_plan_move repair_victim collect_unknown auth_sha256 \
-             ns_chunk_encode ns_chunk_decode ns_chunk_fill ns_chunk_create_coded stripes_share stripe_decode
+             ns_chunk_encode ns_chunk_decode ns_chunk_fill ns_chunk_create_coded stripes_share stripe_decode \
+             history_take history_has_many_leases
 $(BUILD)/tests/sim: $(SIM_O) $(SIM_UNDER) $(PROTO_O)
 	@mkdir -p $(@D)
 	$(call say,LINK)
@@ -404,9 +408,9 @@ LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_han
 # A cross-section, which lets `make test` end within seven minutes in a new clone. The other
 # files, mostly of kills, freezes, partitions and damage, are make test-faults. CI runs both.
 QUICK_TESTS = admin backup clone coding_convert daemons face files json kept_data libgfs_inodes lint \
-              lint_new manual masters_failover mirror mount mount_data namespace python_abi python_inodes \
+              lint_new manual masters_failover mount mount_data namespace python_abi python_inodes \
               records released_interface retention s3_auth s3_multipart s3_objects s3_versions serve \
-              snapshot status trash users
+              snapshot status users
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install finish_upgrade \
@@ -470,7 +474,7 @@ test-threads: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	    $(ONLY:%=--only %) $(APART:%=--skip %)
 test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
 	@$(submake) all
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e $(DATA_TESTS:%=--only %)
+	@GFS_ALWAYS_TLS= BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e $(DATA_TESTS:%=--only %)
 # The newest fsspec, pyarrow, zarr, xarray and dask, from an environment that has them.
 CURRENT_PYTHON ?= python3
 test-python-current: $(BUILD)/.deps-build
@@ -525,7 +529,7 @@ tsan-mount:
 	@$(submake) $(TSAN_FLAGS) $(BUILD)/tsan/bin/gfs-mount
 test-tsan-mount: $(BUILD)/.deps-build $(BUILD)/.deps-test tsan-mount
 	@$(submake) all
-	@MOUNT_BIN=$(abspath $(BUILD)/tsan/bin) BUILD=$(BUILD) SANITIZE=thread $(RUN_TESTS) \
+	@GFS_ALWAYS_TLS= MOUNT_BIN=$(abspath $(BUILD)/tsan/bin) BUILD=$(BUILD) SANITIZE=thread $(RUN_TESTS) \
 	    --name test-tsan-mount e2e $(MOUNT_TESTS:%=--only %)
 fresh:
 	@BUILD=$(BUILD) tools/fresh.sh $(DEBIAN)
@@ -555,7 +559,7 @@ soak-mutants: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@BUILD=$(BUILD) $(PYTHON) tests/soak/mutants.py $(SOAK_ARGS)
 
 # ---- figures of a network of 100 Mbit/s (root) ---------------------------------------------------
-.PHONY: figure3 bench-check
+.PHONY: figure3 bench-check bench-counts
 FIGURE3_ARGS ?= --out docs/img
 figure3: $(BUILD)/.deps-build
 	@$(submake) all
@@ -564,6 +568,10 @@ figure3: $(BUILD)/.deps-build
 bench-check: $(BUILD)/.deps-build $(BUILD)/.deps-bench
 	@$(submake) all
 	@BUILD=$(BUILD) $(PYTHON) bench/check $(BENCH_CHECK_ARGS)
+
+bench-counts: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(submake) all
+	@BUILD=$(BUILD) $(PYTHON) -B bench/counts.py
 
 sweep: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(FAULTY_SO)
@@ -714,6 +722,7 @@ help:
 	@echo "make soak-mutants  bugs planted in the code: the soak test must find each (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"
 	@echo "make bench-check   nothing is slower than it was, beside raw LevelDB and TCP (3 min)"
+	@echo "make bench-counts  requests, context switches and system calls for small calls on a mount (root)"
 	@echo "make bench-limits  the tests that measure a time, one at a time; needs an idle machine (root)"
 	@echo "make sweep         every call that can fail made to fail, once and for good; SWEEP_ARGS=--help"
 	@echo "make lint          format, static analysis, layering, sizes, the manual's links; make format: clang-format"

@@ -403,6 +403,7 @@ static enum gfs_err make_server(struct chunkserver *cs, char *ret_detail)
                                 .slow = &cs->slow,
                                 .audit = audit_requests(cs->audit),
                                 .squash = &cs->squash,
+                                .local_sockets = true,
                                 .congestion = cs->congestion};
     struct rpc_events events = {.on_request = on_request,
                                 .on_refused = daemon_on_refused,

@@ -38,6 +38,12 @@
 #define GFS_NAME_MAX_BYTES 255u  /* one path component */
 #define GFS_PATH_MAX_BYTES 4096u /* a whole path */
 
+/* Read-only snapshots. */
+#define GFS_SNAPSHOTS_DIR   ".snapshots"
+#define GFS_SNAPSHOTS_MAX   256U                /* of one directory */
+#define GFS_SNAPSHOTS_TIME  "%Y.%m.%d-%H.%M.%S" /* in default names, as UTC */
+#define GFS_SNAPSHOTS_SHIFT 48U /* the lower bits of a file's inode number are its live one */
+
 #define GFS_GOAL_MAX     16u
 #define GFS_GOAL_DEFAULT 3u
 

@@ -254,6 +254,7 @@ bool cs_masters_go(struct chunkserver *cs)
     if (!uuid_is_zero(cs->dir->cluster_id)) {
         memcpy(list->cluster_id, cs->dir->cluster_id, GFS_UUID_BYTES);
         list->settled = true;
+        list->term = cs->dir->term; /* a former leader may answer first */
     }
     cs_masters_look(cs);
     return false;

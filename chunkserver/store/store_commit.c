@@ -519,9 +519,10 @@ void *store_committer_main(void *arg)
     struct store *store = arg;
     enum store_plan plan;
     while ((plan = store_queue_wait(store)) != STORE_PLAN_WAIT) {
-        if (store->gathers)
-            clock_sleep_us(STORE_GATHER_US);
         batch_run(store, plan);
+        if (store->gathers) {
+            clock_sleep_us(STORE_GATHER_US);
+        }
     }
     return NULL;
 }

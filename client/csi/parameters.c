@@ -9,7 +9,7 @@
 
 #define RESERVED_PREFIX "csi.storage.k8s.io/"
 
-enum key_type { KEY_COUNT, KEY_POWER, KEY_WORD, KEY_CODE, KEY_MODE, KEY_OCTAL };
+enum key_type { KEY_COUNT, KEY_POWER, KEY_WORD, KEY_CODE, KEY_MODE, KEY_SCHEDULE, KEY_OCTAL };
 
 static const struct key {
     const char *name;
@@ -61,6 +61,9 @@ static const struct key *find_key(struct csi_call *call, const char *name)
     for (size_t i = 0; i < sizeof(KEYS) / sizeof(KEYS[0]); i++) {
         if (strcmp(KEYS[i].name, "quota_bytes") == 0) {
             continue; /* it is the volume's size */
+        }
+        if (KEYS[i].type == KEY_SCHEDULE) {
+            continue; /* a volume with snapshots could not be deleted */
         }
         if (strcmp(KEYS[i].name, name) == 0) {
             return &KEYS[i];

@@ -6,6 +6,7 @@
 #include "client/gfsctl/files/files.h"
 #include "client/gfsctl/machine/machine.h"
 #include "client/gfsctl/serve/serve.h"
+#include "client/gfsctl/snapshots/snapshots.h"
 #include "client/gfsctl/status/status_command.h"
 #include "client/gfsctl/transfer/transfer.h"
 #include "client/gfsctl/users/users.h"

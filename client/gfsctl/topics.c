@@ -48,7 +48,7 @@ const struct topic topics[] = {
      "gfsctl login get one from the cluster's certificate authority (CA), with a token of gfsctl "
      "token create, and it renews itself. gfsctl security issues them by hand. With credentials, "
      "all "
-     "connections are encrypted. A daemon takes its credential from --credential; gfsctl and "
+     "network traffic is encrypted. A daemon takes its credential from --credential; gfsctl and "
      "libgfs take it from $GFS_CREDENTIAL, ~/.gfs/credential or /etc/gfs/credential. An empty "
      "$GFS_CREDENTIAL means none.\n\n"
      "Only the group admin may change servers, masters or options. gfsctl looks up user and "

@@ -331,7 +331,8 @@ static bool start_vfs(struct mount *mount)
                                         .is_exclusive = mount->options.is_exclusive,
                                         .memory_bytes = mount->options.memory_bytes,
                                         .names_max = mount->options.caches_no_names ? 0 : NAMES_MAX,
-                                        .threads = WORKERS_MAX};
+                                        .threads = WORKERS_MAX,
+                                        .lent_threads = READERS_MAX / 2};
     gfs_set_session_name(mount->fs, mount->options.mountpoint);
     inode_outlast_wrong_clocks(mount->fs);
     enum gfs_err err = vfs_new(mount->fs, &options, &host, &mount->vfs);

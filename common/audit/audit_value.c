@@ -10,6 +10,7 @@
 #include "inode.pb-c.h"
 #include "master.pb-c.h"
 #include "policy.pb-c.h"
+#include "snapshots.pb-c.h"
 
 #define POLICY_CHANGES_MAX 32u /* logged per request */
 #define XATTRS_MAX         32u /* likewise */
@@ -127,6 +128,9 @@ static void add_policy(char *text, const Gfs__PolicySetRequest *msg)
         else if (strcmp(keys[change->key].type, "CODE") == 0)
             add_word(text, "%s=%s", keys[change->key].name,
                      code_policy_format(change->value, code));
+        else if (strcmp(keys[change->key].type, "SCHEDULE") == 0)
+            add_word(text, "%s=%s", keys[change->key].name,
+                     schedule_format(change->value, (char[SCHEDULE_TEXT_BYTES]){""}));
         else if (strcmp(keys[change->key].type, "MODE") == 0)
             add_word(text, "%s=%s", keys[change->key].name, retention_mode_name(change->value));
         else
@@ -144,6 +148,10 @@ void audit_value_of(const struct rpc_request *request, char ret_text[AUDIT_VALUE
         add_mknod(ret_text, (const void *)request->msg);
     } else if (request->type == GFS_MSG_PUBLISH) {
         add_published(ret_text, (const void *)request->msg);
+    } else if (request->type == GFS_MSG_SNAPSHOTS_CREATE ||
+               request->type == GFS_MSG_SNAPSHOTS_REMOVE) {
+        const ProtobufCBinaryData name = ((const Gfs__SnapshotsChangeRequest *)request->msg)->name;
+        add_word(ret_text, "name=%.*s", (int)name.len, name.len > 0 ? (const char *)name.data : "");
     }
     if (request->type == GFS_MSG_SETATTR)
         add_attributes(ret_text, (const Gfs__SetattrRequest *)request->msg);

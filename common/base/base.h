@@ -33,6 +33,7 @@
 #include "ram.h"
 #include "retention_mode.h"
 #include "scatter.h"
+#include "schedule.h"
 #include "secret_file.h"
 #include "text_codec.h"
 #include "text_copy.h"

@@ -282,6 +282,7 @@ static void check_metadata(const struct health_input *input, struct health *heal
     }
     if (fs->status != NULL) {
         set(health, HEALTH_ORPHANS_KEPT, fs->status->keeps_orphans, "");
+        set(health, HEALTH_SNAPSHOTS_FAILING, fs->status->failing_schedules, "");
         set(health, HEALTH_MASTER_EMPTY, fs->status->looks_empty, fs->status->foreign_warning);
         set(health, HEALTH_SERVER_FOREIGN, fs->status->foreign_servers,
             fs->status->looks_empty ? "" : fs->status->foreign_warning);

@@ -15,8 +15,9 @@
 
 #define KV_TELL_S 10 /* for kv_totals_get */
 /* Attempts of kv_flush that let other threads write meanwhile. */
-#define KV_FLUSH_SHARED_TRIES 3
-#define KV_SHARED_CACHE_BYTES (16u << 20)
+#define KV_FLUSH_SHARED_TRIES  3
+#define KV_SHARED_CACHE_BYTES  (16u << 20)
+#define KV_PREALLOCATE_MARKERS 64U /* between two looks at the log's length */
 
 struct kv {
     leveldb_t *db;
@@ -32,6 +33,7 @@ struct kv {
     enum gfs_err flush_err;   /* under writing: a flush tore the database, so writes fail */
     /* Calls of kv_write_unlogged that have returned, and how many of them a flush has covered. */
     _Atomic uint64_t unlogged, unlogged_flushed;
+    _Atomic uint64_t markers;
     pthread_mutex_t lock; /* guards what follows */
     struct kv_text text;
     bool torn; /* a write has failed */
@@ -180,13 +182,24 @@ enum gfs_err kv_open(const char *path, const struct kv_options *opts, struct kv 
     return GFS_OK;
 }
 
+/* LevelDB accepts a partial record at the end of a log, but not before preallocated zeros. */
+static enum gfs_err kv_stop(struct kv *kv, struct kv_text *ret_text)
+{
+    kv_untell(kv);
+    if (kv->db != NULL) {
+        leveldb_close(kv->db);
+    }
+    kv->db = NULL;
+    return kv->markers < KV_PREALLOCATE_MARKERS
+               ? GFS_OK
+               : kv_check_tail(kv->path, ret_text->text, sizeof(ret_text->text));
+}
+
 void kv_close(struct kv *kv)
 {
     if (kv == NULL)
         return;
-    kv_untell(kv);
-    if (kv->db != NULL)
-        leveldb_close(kv->db);
+    (void)kv_stop(kv, &kv->text); /* the next start checks again */
     leveldb_options_destroy(kv->options);
     leveldb_readoptions_destroy(kv->read);
     leveldb_writeoptions_destroy(kv->write_sync);
@@ -311,6 +324,20 @@ enum gfs_err kv_write(struct kv *kv, struct kv_batch *batch, bool sync)
     return err == GFS_OK ? kv_write_batch(kv, batch, sync) : err;
 }
 
+/* A sync within the file's length does not have to write the inode too. */
+enum gfs_err kv_mark_synced(struct kv *kv)
+{
+    struct kv_batch *nothing = kv_batch_new();
+    enum gfs_err err = nothing != NULL ? kv_write(kv, nothing, false) : GFS_ERR_NO_MEMORY;
+    kv_batch_free(nothing);
+    if (err == GFS_OK && ++kv->markers % KV_PREALLOCATE_MARKERS == 0) {
+        pthread_rwlock_wrlock(&kv->writing);
+        kv_files_preallocate(kv->path);
+        pthread_rwlock_unlock(&kv->writing);
+    }
+    return err;
+}
+
 static _Thread_local bool skips_log;
 
 bool kv_is_skipping_log(void)
@@ -374,12 +401,11 @@ enum gfs_err kv_mend(struct kv *kv)
         return GFS_OK;
     if (held)
         return GFS_ERR_BUSY;
-    kv_untell(kv);
-    if (kv->db != NULL)
-        leveldb_close(kv->db);
-    kv->db = NULL;
     struct kv_text text = {.text = ""};
-    enum gfs_err err = kv_start(kv, &(struct kv_options){.create = false}, &text);
+    enum gfs_err err = kv_stop(kv, &text);
+    if (err == GFS_OK) {
+        err = kv_start(kv, &(struct kv_options){.create = false}, &text);
+    }
     kv->flush_err = GFS_OK;
     pthread_mutex_lock(&kv->lock);
     kv->torn = err != GFS_OK;
@@ -501,6 +527,23 @@ enum gfs_err kv_flush(struct kv *kv)
         kv->unlogged_flushed = unlogged;
     }
     return err;
+}
+
+/* The CRC of a database's path, for LevelDB's own thread. A false match costs only speed. */
+static _Atomic uint32_t uncached_crc;
+
+enum gfs_err kv_flush_uncached(struct kv *kv)
+{
+    uncached_crc = crc32c(0, kv->path, strlen(kv->path));
+    enum gfs_err err = kv_flush(kv);
+    uncached_crc = 0;
+    return err;
+}
+
+bool kv_is_uncached(const char *path)
+{
+    const char *name = strrchr(path, '/');
+    return name != NULL && crc32c(0, path, (size_t)(name - path)) == uncached_crc;
 }
 
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to, size_t to_bytes)

@@ -161,6 +161,11 @@ enum gfs_err kv_scan_err(const struct kv_scan *scan) GFS_MUST_CHECK;
 /* On success, every write that returned before the call is in a synced table. After a failure the
  * database needs kv_mend if kv_is_unwanted says so; otherwise it is as before. */
 enum gfs_err kv_flush(struct kv *kv) GFS_MUST_CHECK;
+/* Likewise, past the page cache where the build allows it (kv_io.c). If two run at once, they may
+ * use the cache. */
+enum gfs_err kv_flush_uncached(struct kv *kv) GFS_MUST_CHECK;
+/* Whether this file is in a database that is in kv_flush_uncached. */
+bool kv_is_uncached(const char *path);
 /* Compacts [from, to); NULL is an open end. Slow. Its failure shows at the next write. */
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                 size_t to_bytes);

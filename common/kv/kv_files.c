@@ -3,12 +3,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "kv_log.h"
 
 /* As LevelDB's own errors are reported: what is no shortage is an I/O error. */
 static enum gfs_err kv_files_err(int number)
@@ -97,6 +101,41 @@ enum gfs_err kv_files_create_err(const char *path)
     }
     close(fd);
     return GFS_OK;
+}
+
+/* The length comes first, so that a crash leaves either the old one or the new one. The zeros go
+ * page by page, or the kernel would use a large folio, and might write all of it at each sync. */
+static bool fill_with_zeros(int fd, off_t from, off_t to)
+{
+    static const uint8_t ZEROS[4096];
+    bool is_good = ftruncate(fd, to) == 0;
+    while (is_good && from < to) {
+        size_t bytes = sizeof(ZEROS) - (size_t)from % sizeof(ZEROS);
+        is_good = pwrite(fd, ZEROS, bytes, from) == (ssize_t)bytes;
+        from += (off_t)bytes;
+    }
+    return is_good;
+}
+
+void kv_files_preallocate(const char *path)
+{
+    struct kv_files files = {0};
+    if (kv_files_list(path, false, &files) != GFS_OK) {
+        return;
+    }
+    char name[WHOLE_FILE_PATH_BYTES];
+    snprintf(name, sizeof(name), "%s/%06" PRIu64 ".log", path, files.newest_log);
+    int fd = open(name, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    off_t end = lseek(fd, 0, SEEK_END);
+    if (end > 0 && end % KV_LOG_STEP_BYTES != 0 &&
+        !fill_with_zeros(fd, end, roundup(end, KV_LOG_STEP_BYTES))) {
+        int result = ftruncate(fd, end); /* a full disk needs the space */
+        (void)result;                    /* a hole reads as zeros too */
+    }
+    close(fd);
 }
 
 /* LevelDB writes unprintable bytes as \xNN, and does not escape a backslash. */

@@ -95,9 +95,14 @@ void kv_log_scan(const uint8_t *data, size_t len_bytes, struct kv_log *ret_log)
     struct kv_log log = {0};
     size_t at = scan_valid(data, len_bytes, &log);
     size_t behind_marker = skip_padding(marker_end(log.valid_bytes));
-    log.bad_is_marker = len_bytes <= behind_marker;
+    log.used_bytes = len_bytes;
+    while (len_bytes % KV_LOG_STEP_BYTES == 0 && log.used_bytes > log.valid_bytes &&
+           data[log.used_bytes - 1] == 0) {
+        log.used_bytes--;
+    }
+    log.bad_is_marker = log.used_bytes <= behind_marker;
     /* The bad fragment's length cannot be trusted, so try every offset. */
-    while (at < len_bytes) {
+    while (at < log.used_bytes) {
         struct fragment fragment;
         if (!read_fragment(data, len_bytes, at, &fragment)) {
             at++;

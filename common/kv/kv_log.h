@@ -15,8 +15,11 @@
 #include <stdint.h>
 
 #define KV_LOG_HEAD_BYTES 64u
+/* A log whose length is a multiple of this may end in zeros that were written ahead. */
+#define KV_LOG_STEP_BYTES (256U << 10)
 
 struct kv_log {
+    size_t used_bytes;    /* without such zeros; at least valid_bytes */
     size_t valid_bytes;   /* up to the end of the last record before the first bad one */
     size_t later_records; /* valid beginnings of records behind the bad one */
     /* The bad record has the size of a marker (kv_tail.h): the file ends within that size, or the

@@ -178,6 +178,11 @@ static enum gfs_err check_log(struct pass *pass, const char *name, const struct 
     if (log->valid_bytes == file->len_bytes) {
         return GFS_OK;
     }
+    /* Earlier releases take the zeros for a torn write. */
+    if (log->valid_bytes == log->used_bytes) {
+        pass->found_torn = true;
+        return pass->cuts ? cut_at(pass, file, log->valid_bytes) : GFS_OK;
+    }
     if (!log->bad_is_marker || log->later_records > 0) {
         snprintf(pass->torn_name, sizeof(pass->torn_name), "%s", name);
         pass->torn_at = log->valid_bytes;

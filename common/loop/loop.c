@@ -19,13 +19,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "turns.h"
 
 #define LOOP_NAME_BYTES        16
 #define LOOP_CALLBACKS_A_ROUND 256
 #define LOOP_DEFERRED_MAX      8 /* further loops are woken at once */
+#define LOOP_AWAIT_MAX_MS      100U
 
 struct loop_signal {
     struct loop_signal *next;
@@ -40,11 +43,14 @@ struct loop {
     atomic_bool stopping;
     atomic_bool running;
     int wake_fd;
+    atomic_bool is_shared;
+    struct turns turns;
 
-    /* the loop's thread */
+    /* the thread that runs the loop */
     struct event_base *base;
     struct event *wake_event;
     struct loop_signal *signals;
+    struct loop_timer await_timer;
 
     /* the owner's thread */
     pthread_t thread;
@@ -97,6 +103,11 @@ static void loop_on_wake(evutil_socket_t fd, short what, void *arg)
         event_base_loopbreak(loop->base);
 }
 
+/* It only ends the turn. */
+static void loop_on_await_timer(struct loop_timer *timer)
+{
+}
+
 static enum gfs_err loop_make_base(struct loop *loop)
 {
     struct event_config *config = event_config_new();
@@ -113,7 +124,7 @@ static enum gfs_err loop_make_base(struct loop *loop)
         event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST | EV_ET, loop_on_wake, loop);
     if (!loop->wake_event || event_add(loop->wake_event, NULL) < 0)
         return GFS_ERR_NO_MEMORY;
-    return GFS_OK;
+    return loop_timer_init(&loop->await_timer, loop, loop_on_await_timer);
 }
 
 enum gfs_err loop_new(const char *name, struct loop **ret_loop)
@@ -124,6 +135,7 @@ enum gfs_err loop_new(const char *name, struct loop **ret_loop)
     if (!loop)
         return GFS_ERR_NO_MEMORY;
     strncpy(loop->name, name, LOOP_NAME_BYTES - 1);
+    turns_init(&loop->turns);
     loop->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     err = loop->wake_fd < 0 ? GFS_ERR_LOCAL : loop_make_base(loop);
     if (err) {
@@ -165,6 +177,8 @@ void loop_free(struct loop *loop)
         event_free(sig->event);
         free(sig);
     }
+    loop_timer_release(&loop->await_timer);
+    turns_release(&loop->turns);
     if (loop->wake_event)
         event_free(loop->wake_event);
     if (loop->base)
@@ -181,9 +195,11 @@ static void loop_run_claimed(struct loop *loop)
 
     loop_of_this_thread = loop;
     loop_run_tasks(loop);
-    while (!atomic_load(&loop->stopping))
-        if (event_base_loop(loop->base, EVLOOP_NO_EXIT_ON_EMPTY) < 0)
-            break;
+    while (!atomic_load(&loop->stopping) && event_base_loop(loop->base, EVLOOP_ONCE) >= 0) {
+        if (loop->is_shared && turns_wake_and_park(&loop->turns)) {
+            event_active(loop->wake_event, 0, 0); /* for the posts that woke no thread */
+        }
+    }
     loop_run_tasks(loop);
     loop_of_this_thread = outer;
     atomic_store(&loop->running, false);
@@ -265,7 +281,8 @@ void loop_post(struct loop *loop, struct loop_task *task)
     do {
         task->next = head;
     } while (!atomic_compare_exchange_weak(&loop->mailbox, &head, task));
-    if (head)
+    /* A thread that takes over a shared loop begins with its mailbox. */
+    if (head || loop->turns.runner == TURNS_NO_THREAD)
         return;
     if (loop_is_current(loop)) {
         event_active(loop->wake_event, 0, 0);
@@ -289,6 +306,61 @@ void loop_flush_wakes(void)
     }
     while (loop_deferred.count > 0) {
         loop_wake(loop_deferred.loops[--loop_deferred.count]);
+    }
+}
+
+void loop_share(struct loop *loop)
+{
+    assert(loop->started);
+    loop->is_shared = true;
+}
+
+struct loop_wait {
+    struct turns_wait wait;
+    struct loop *loop;
+};
+
+/* True: the wait has ended. */
+static bool loop_await_turn(const struct loop_wait *self, int flags)
+{
+    bool has_failed = event_base_loop(self->loop->base, EVLOOP_ONCE | flags) < 0;
+    turns_wake(&self->loop->turns);
+    return has_failed || self->wait.is_done(self->wait.arg);
+}
+
+static bool loop_poll(void *arg)
+{
+    return loop_await_turn(arg, EVLOOP_NONBLOCK);
+}
+
+void loop_await(struct loop *loop, bool (*is_done)(void *arg), void *arg, uint64_t until_ms)
+{
+    if (!loop->is_shared || loop_of_this_thread != NULL) {
+        return;
+    }
+    until_ms = MIN(until_ms, loop_now_ms() + LOOP_AWAIT_MAX_MS);
+    struct loop_wait self = {{is_done, arg, until_ms * 1000}, loop};
+    if (!turns_enter(&loop->turns, &self.wait)) {
+        return;
+    }
+    loop_of_this_thread = loop;
+    loop_run_tasks(loop);
+    turns_wake(&loop->turns);
+    spin_until(loop_poll, &self);
+    bool has_ended = is_done(arg);
+    for (uint64_t now_ms = loop_now_ms(); !has_ended && now_ms < until_ms; now_ms = loop_now_ms()) {
+        loop_timer_arm(&loop->await_timer, until_ms - now_ms);
+        has_ended = loop_await_turn(&self, 0);
+    }
+    loop_timer_disarm(&loop->await_timer);
+    loop_of_this_thread = NULL;
+    turns_leave(&loop->turns);
+}
+
+void loop_hurry(struct loop *loop)
+{
+    if (loop->is_shared) {
+        turns_hurry(&loop->turns);
     }
 }
 

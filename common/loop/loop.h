@@ -51,6 +51,18 @@ void loop_post(struct loop *loop, struct loop_task *task);
  * needs. REQUIRES: the thread does not wait for a loop in between. */
 void loop_defer_wakes(void);
 void loop_flush_wakes(void);
+/*
+ * A shared loop is run by the thread that waits for it, which saves two wake-ups for each request.
+ * Between two such waits, no thread runs it for up to 2 ms. "The loop's thread" is then whichever
+ * runs it, and that may hold any lock with which it may wait for the loop. REQUIRES: loop_start.
+ */
+void loop_share(struct loop *loop);
+/* Waits until the loop's work has made is_done true, which any thread may ask. It gives up at
+ * until_ms or sooner, and at once unless the loop is shared. The caller then waits as usual. */
+void loop_await(struct loop *loop, bool (*is_done)(void *arg), void *arg, uint64_t until_ms);
+/* Keeps a shared loop running for a while, for work that does not use loop_await.
+ * REQUIRES, as does that: the caller holds no lock that an is_done takes. */
+void loop_hurry(struct loop *loop);
 /* clock_now_us in milliseconds; any thread. */
 uint64_t loop_now_ms(void);
 struct event_base *loop_base(struct loop *loop);

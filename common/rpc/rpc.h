@@ -331,7 +331,8 @@ struct rpc_limits {            /* 0: default */
     const struct auth_squash *squash;
     /* TCP congestion control; the caller owns the string. NULL or unavailable: the default. */
     const char *congestion;
-    uint64_t features; /* GFS_FEATURE_* that a server announces */
+    uint64_t features;  /* GFS_FEATURE_* that a server announces */
+    bool local_sockets; /* if both ends set it, a Unix socket replaces TLS within one machine */
 };
 
 /* The system has that congestion control, and lets us use it. */

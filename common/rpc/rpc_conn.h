@@ -39,6 +39,8 @@
 #define RPC_FAIL_DETAIL_BYTES  512
 #define RPC_NO_CALL_ID         0u   /* of frames that belong to no call */
 #define RPC_TLS_FIRST_BYTE     0x16 /* of a handshake; a hello begins with G */
+#define RPC_LOCAL_RANDOM_BYTES 16
+#define RPC_LOCAL_ROUTE_BYTES  256
 
 struct event;
 
@@ -78,6 +80,20 @@ enum rpc_conn_state {
     RPC_CONN_CLOSED,
 };
 
+/* As it is sent. */
+struct rpc_local_offer {
+    uint8_t name[RPC_LOCAL_RANDOM_BYTES];
+    uint8_t server_secret[RPC_LOCAL_RANDOM_BYTES];
+    uint8_t client_secret[RPC_LOCAL_RANDOM_BYTES];
+};
+
+struct rpc_local {
+    struct rpc_local_offer offer;
+    int fd;             /* the Unix socket, only during the hello; otherwise -1 */
+    bool is_used;       /* frames bypass TLS */
+    bool awaits_secret; /* incoming: the client's */
+};
+
 /* The TLS state of a connection. */
 struct rpc_secure {
     struct auth_tls *tls;            /* NULL: the peer uses no TLS, and only gets a refusal */
@@ -86,6 +102,7 @@ struct rpc_secure {
     char refusal[AUTH_DETAIL_BYTES]; /* "": not refused */
     bool is_guest;                   /* the peer has no credential, and may only ask for one */
     uint32_t guest_requests;
+    struct rpc_local local;
 };
 
 /* A request being served, around the public part. */
@@ -279,6 +296,16 @@ void rpc_secure_denied(const struct rpc_conn *conn, const char *what, const char
 enum gfs_err rpc_secure_check_again(struct rpc_conn *conn) GFS_MUST_CHECK;
 /* After hello: whether it may send such a request. */
 bool rpc_secure_may(const struct rpc_conn *conn, const struct rpc_type *type);
+
+/* rpc_local.c. Errors end the connection. */
+/* Adds an offer if the server may be local. The hello then points into route. */
+void rpc_local_offer(struct rpc_conn *conn, Gfs__Hello *hello, char route[RPC_LOCAL_ROUTE_BYTES]);
+enum gfs_err rpc_local_on_answer(struct rpc_conn *conn, const Gfs__HelloOk *ok) GFS_MUST_CHECK;
+/* REQUIRES: the peer is authenticated. True: queue the answer, and call rpc_local_send_answer. */
+bool rpc_local_connect(struct rpc_conn *conn, const Gfs__Hello *hello);
+enum gfs_err rpc_local_send_answer(struct rpc_conn *conn) GFS_MUST_CHECK;
+ssize_t rpc_local_read(struct rpc_conn *conn, const struct iovec *iov, int count);
+void rpc_local_release(struct rpc_local *local);
 
 /* rpc_hello.c. Errors end the connection. */
 enum gfs_err rpc_hello_send(struct rpc_conn *conn) GFS_MUST_CHECK;

@@ -33,6 +33,7 @@ enum gfs_err rpc_hello_send(struct rpc_conn *conn)
 {
     struct rpc_identity identity;
     Gfs__Hello hello = GFS__HELLO__INIT;
+    char route[RPC_LOCAL_ROUTE_BYTES];
 
     rpc_owner_get_identity(conn->owner, &identity);
     hello.version_min = GFS_PROTO_VERSION_MIN;
@@ -44,6 +45,7 @@ enum gfs_err rpc_hello_send(struct rpc_conn *conn)
     hello.peer_id = rpc_hello_uuid(identity.peer_id);
     hello.user = identity.user;
     hello.guest = auth_is_guest(identity.auth);
+    rpc_local_offer(conn, &hello, route);
     if (conn->secure && identity.role == GFS_ROLE_MASTER) { /* a refusal may carry a long list */
         conn->in.message_max_bytes = GFS_MESSAGE_MAX_BYTES;
     }
@@ -191,7 +193,11 @@ static enum gfs_err rpc_hello_answer(struct rpc_conn *conn, const Gfs__Hello *he
     conn->peer_features = hello->features;
     ok.features = conn->owner->limits.features;
     ok.peer_id = rpc_hello_uuid(identity.peer_id);
+    ok.local = rpc_local_connect(conn, hello);
     err = rpc_conn_send_control(conn, GFS_MSG_HELLO, FRAME_FLAG_REPLY, &ok.base);
+    if (!err && ok.local) {
+        err = rpc_local_send_answer(conn);
+    }
     if (!err)
         rpc_hello_open(conn);
     return err;
@@ -219,6 +225,9 @@ static enum gfs_err rpc_hello_check_ok(struct rpc_conn *conn, const Gfs__HelloOk
         return GFS_ERR_OTHER_CLUSTER;
     }
     err = rpc_hello_keep_subject(conn);
+    if (!err) {
+        err = rpc_local_on_answer(conn, ok);
+    }
     if (err)
         return err;
     conn->peer_role = (enum gfs_role)ok->role;

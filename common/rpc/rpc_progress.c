@@ -41,11 +41,11 @@ void rpc_progress_sample(struct rpc_conn *conn, uint64_t now_ms)
 
     if (conn->fd < 0 || ioctl(conn->fd, SIOCOUTQ, &queued_bytes))
         return;
-    /* With TLS the socket has some more bytes than we gave. */
+    /* TLS and Unix sockets count more bytes than we gave, so taken_bytes can also fall. */
     conn->queued_bytes = (uint64_t)queued_bytes + rpc_secure_unsent(conn);
     conn->taken_bytes =
         conn->sent_bytes > conn->queued_bytes ? conn->sent_bytes - conn->queued_bytes : 0;
-    if (conn->taken_bytes == before_bytes || was_queued_bytes < RPC_PROGRESS_QUEUE_BYTES)
+    if (conn->taken_bytes <= before_bytes || was_queued_bytes < RPC_PROGRESS_QUEUE_BYTES)
         return;
     conn->out_moved_ms = now_ms;
     if (conn->is_outgoing)

@@ -33,6 +33,7 @@ enum gfs_err rpc_secure_begin(struct rpc_conn *conn)
     if (!secure)
         return GFS_ERR_NO_MEMORY;
     conn->secure = secure;
+    secure->local.fd = -1;
     err = auth_tls_new(conn->owner->identity.auth, conn->fd, conn->is_outgoing, &secure->tls);
     if (err)
         rpc_conn_fail(conn, err, "%s: cannot begin TLS: %s", conn->peer_addr, gfs_err_text(err));
@@ -43,6 +44,7 @@ void rpc_secure_end(struct rpc_conn *conn)
 {
     if (!conn->secure)
         return;
+    rpc_local_release(&conn->secure->local);
     auth_tls_free(conn->secure->tls);
     free(conn->secure);
     conn->secure = NULL;
@@ -249,7 +251,7 @@ ssize_t rpc_secure_write(struct rpc_conn *conn, struct iovec *iov, int count, bo
     size_t want = 0;
     ssize_t put;
 
-    if (conn->secure && conn->secure->tls) {
+    if (conn->secure && conn->secure->tls && !conn->secure->local.is_used) {
         put = auth_tls_write(conn->secure->tls, iov, count);
         *ret_full = rpc_secure_unsent(conn) > 0;
         return put;
@@ -263,6 +265,9 @@ ssize_t rpc_secure_write(struct rpc_conn *conn, struct iovec *iov, int count, bo
 
 ssize_t rpc_secure_read(struct rpc_conn *conn, const struct iovec *iov, int count)
 {
+    if (conn->secure && conn->secure->local.is_used) {
+        return rpc_local_read(conn, iov, count);
+    }
     if (conn->secure && conn->secure->tls)
         return auth_tls_read(conn->secure->tls, iov, count);
     return readv(conn->fd, iov, count);

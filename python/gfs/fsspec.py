@@ -295,7 +295,15 @@ class GFSFileSystem(AbstractFileSystem):
             return
         self.client.mkdir(self._parent(target), parents=True)
         beside = f"{self._parent(target).rstrip('/')}/.copy-{secrets.token_hex(8)}"
-        self.client.snapshot(source, beside)
+        try:
+            self.client.snapshot(source, beside)
+        except OSError as error:
+            if error.errno != errno.EROFS:  # a file in a read-only snapshot cannot be cloned
+                raise
+            with self.client.open(source, "rb") as old, \
+                    self.client.atomic(target, permissions=self._mode_of(source) or 0o600) as new:
+                _copy(old, new, _DEFAULT_CALLBACK)
+            return
         try:
             self.client.rename(beside, target)
         except OSError:

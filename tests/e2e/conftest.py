@@ -31,6 +31,8 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # Whoever runs the tests may have a credential, for a cluster of his own.
 os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
 os.environ["OPENSSL_CONF"] = OPENSSL_CONF
+# The servers of most tests stand for other machines.
+os.environ.setdefault("GFS_ALWAYS_TLS", "1")
 
 if PLAIN_BIN:  # Python cannot load a libgfs that was built with a sanitizer
     os.environ["GFS_LIBRARY"] = os.path.join(os.path.dirname(PLAIN_BIN), "lib", "libgfs.so.0")

@@ -5,6 +5,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -16,6 +17,8 @@ from coding import DIR, chunks, is_coded, make_coded, part_servers, put_coded, s
 from daemon import ROOT
 from mounts import read
 from test_corruption import SAMPLE_BYTES, flip_stored
+from test_http import HTTP, metrics
+from test_libgfs import LIB, build_with_pkg_config
 from waiting import assert_in_time, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
@@ -57,6 +60,19 @@ def test_every_byte_is_read_without_any_two_servers(coded):
         restart(coded, pair)
 
 
+def test_a_stream_asks_each_part_for_several_cells_at_once(make_cluster, folder):
+    cluster = make_coded(make_cluster, server_options=HTTP)
+    data = random_bytes(32 * MIB + 77)
+    put_coded(cluster, data, FILE, chunk_size="16M")
+    program = build_with_pkg_config(f"{ROOT}/tests/e2e/programs/borrow.c", f"{folder}/borrow",
+                                    f"{LIB}/pkgconfig")
+    assert subprocess.check_output([program, cluster.master.addr, FILE], timeout=120,
+                                   env=os.environ | {"LD_LIBRARY_PATH": LIB}) == data
+    reads = sum(metrics(server)["gfs_requests_total"].get('type="READ",result="ok"', 0)
+                for server in cluster.servers)
+    assert 0 < reads < 0.9 * len(data) / BLOCK  # about half, and the hedged ones
+
+
 def test_without_three_servers_reads_fail_and_say_why(coded):
     put_coded(coded, DATA, FILE)
     lost = part_servers(coded, chunks(coded, FILE)[0])[1:4]
@@ -88,6 +104,36 @@ def test_a_frozen_server_does_not_hold_up_reads(coded):
         finally:
             frozen.signal(signal.SIGCONT)
         assert fs.stats().hedges > 0
+
+
+def test_a_slow_part_stands_in_for_one_that_hangs(make_cluster, tmp_path):
+    delays = tmp_path / "delays"
+    delays.write_text("")
+    cluster = make_coded(make_cluster, "2+1", 3,
+                         server_options=[*HTTP, "--debug-delay-file", delays])
+    put_coded(cluster, DATA[:MIB], FILE, "2+1")
+    hanging, slow, _ = part_servers(cluster, chunks(cluster, FILE)[0])
+
+    def delay(server, delay_ms):
+        loads = server.log(1000).count("debug_delays_loaded")
+        delays.write_text(f"0:{delay_ms}" if delay_ms else "")
+        server.signal(signal.SIGHUP)
+        wait_until(lambda: server.log(1000).count("debug_delays_loaded") > loads, "it is set")
+
+    def count_reads(server):
+        return metrics(server)["gfs_requests_total"].get('type="READ",result="ok"', 0)
+
+    with gfs.connect(cluster.master.addr, server_timeout_ms=60_000) as fs:
+        delay(slow, 3000)
+        answered = count_reads(slow)
+        with fs.open_raw(FILE) as file:
+            assert file.pread(1, BLOCK) == DATA[BLOCK:][:1]
+            wait_until(lambda: count_reads(slow) > answered, "the client knows that it is slow")
+            delay(slow, 0)
+            delay(hanging, 7000)
+            answered = count_reads(hanging)
+            assert file.pread(1, 8 * BLOCK) == DATA[8 * BLOCK:][:1]
+            assert count_reads(hanging) == answered
 
 
 def gf_times(one, other):

@@ -5,7 +5,7 @@ import os
 import sys
 import urllib.request
 
-from cluster import MIB, random_bytes
+from cluster import BLOCK, MIB, random_bytes
 from coding import (DIR, chunks, keep_layouts, make_coded, part_servers, put_coded, set_code,
                     wait_coded)
 from daemon import ROOT
@@ -180,19 +180,20 @@ def test_a_waiting_conversion_says_why(make_cluster):
 
 def test_many_coded_chunks(make_cluster):
     """More than fsck judges in one slice, and more than du samples in a full page."""
-    cluster = make_coded(make_cluster, "2+1", 3, master_options=["--repair-grace-s", "3600"])
+    # Without a spare part, repair would ignore the grace and change the chunks during fsck.
+    cluster = make_coded(make_cluster, "2+2", 4, master_options=["--repair-grace-s", "3600"])
     cluster.ok("policy", "set", DIR, "chunk_size=1M")
     with gfs.connect(cluster.master.addr) as client, client.open(FILE, "wb") as file:
         for index in range(80):
             file.seek(index * MIB)
-            file.write(b"x" * 1000)
-    wait_coded(cluster, FILE, "2+1")
+            file.write(b"x" * (BLOCK + 1000))
+    wait_coded(cluster, FILE, "2+2")
     exact = cluster.json("du", FILE)["saved"]
     cluster.ok("mkdir", *(f"{DIR}/z{index}" for index in range(255)))
     assert cluster.json("du", DIR)["saved"] == exact > 0
     for index in range(15):
         cluster.ok("snapshot", FILE, f"{DIR}/z0/{index}")
-    kill(cluster, part_servers(cluster, chunks(cluster, FILE)[0])[0])  # the second parts are empty
+    kill(cluster, part_servers(cluster, chunks(cluster, FILE)[0])[0])
     found = cluster.fails("--json", "fsck").json()
     assert (found["files"], found["chunks"], found["lost"]) == (16, 1280, [])
     assert {len(chunk["paths"]) for chunk in found["under_replicated"]} == {16}

@@ -139,6 +139,7 @@ def test_credentials_that_replace_revoked_ones_are_taken_up(site, controller, no
     authority.issue("gateway", "node", "--caller-uids", "1-65535", "--directory", "/kubernetes",
                     "--no-root-squash")
     wait_until(lambda: "revoked" in site.ctl("--credential", old, "stat", "/").err, "it is refused")
+    wait_until(lambda: site.ctl("stat", "/").code == 0, "the master has its new credential")
     assert status(controller.create, "new") != "OK"
     assert controller.proc.wait(40 * SLOW) == 1
     controller.start()

@@ -256,6 +256,8 @@ def test_the_examples_of_every_command(make_reader, first, end):
         assert examples or name in ("clusters", "status"), name
         if any("/" in example for example in examples):
             others = [f"/{top}" for top in cluster.ok("ls", "/").lines if top != "sample"]
+            for left in cluster.json("snapshots", "list", "-R", "/"):
+                cluster.ok("snapshots", "remove", left["directory"], left["name"])
             cluster.ok("rm", "-rf", "/none", *others)
             if name not in ("put", "mirror", "append", "mkdir"):  # these begin with nothing
                 cluster.ok("snapshot", "/sample", "/copy")

@@ -230,7 +230,8 @@ def test_whatif_one_server_were_down(one):
     assert report["repair_s"] is None and report["blocked"]["reason"] == "too_few_servers"
     would = {example["path"]: example["would_be"] for example in report["examples"]}
     assert would == dict({"/single": "lost"}, **({"/two": "endangered"} if two else {}))
-    assert dict(whatif(one, report["down"][0]["id"][:8]), free=report["free"]) == report
+    measured = {key: report[key] for key in ("free", "rate")}
+    assert whatif(one, report["down"][0]["id"][:8]) | measured == report
     text = one.ok("whatif", "--down", holder.addr).text
     assert "1 lost" in text and "/single" in text and "to copy" in text
 

@@ -31,6 +31,7 @@ ADVICE = "run gfsctl upgrade finish"
 NEW_COMMANDS = [("policy", "set", "--force", "/docs/empty", "code=2+1"),
                 ("policy", "set", "/docs/empty", "retain_s=60"),
                 ("s3", "key", "add", "bob", "--read-only")]
+FORMAT_4_COMMANDS = [("policy", "set", "/docs", "snapshots=1h"), ("snapshots", "create", "/")]
 
 
 def output(*argv, **options):
@@ -132,9 +133,13 @@ def test_what_the_previous_release_offered_needs_no_command(no_credentials, fold
         kept.start(cluster, "single")
         for command in NEW_COMMANDS:
             cluster.ok(*command)
+        for command in FORMAT_4_COMMANDS:
+            assert ADVICE in cluster.fails(*command).err
         state = cluster.json("upgrade")
         assert (state["finished"], state["format"], state["obstacle"]) == (False, 3, "")
         assert cluster.json("upgrade", "finish")["format"] == FORMAT
+        for command in FORMAT_4_COMMANDS:
+            cluster.ok(*command)
     finally:
         cluster.kill_all()
 

@@ -1,11 +1,12 @@
 """Daemons with LevelDB's own checksum and with ours read each other's databases (decision 49), and
-neither loses a log that it failed to list."""
+neither loses a log that it failed to list. Only the static one bypasses the page cache."""
 
 import glob
 import os
 
 import pytest
 from cluster import MIB, random_bytes
+from coding import DIR, make_coded
 from daemon import BIN, SHARED_BIN
 from waiting import wait_until
 
@@ -49,3 +50,23 @@ def test_a_failed_listing_loses_no_log(make_cluster, programs):
         master.restart()
         cluster.ok("stat", f"/d{call}")
     assert "cannot list" in master.log(200)
+
+
+def test_parts_bypass_the_page_cache_and_replicas_do_not(make_cluster, tmp_path):
+    cluster = make_coded(make_cluster, "2+1", 3, server_options=["--data-log", "leveldb"])
+    server, trace = cluster.servers[0], tmp_path / "trace"
+    server.bin = BIN
+    server.prefix = ["strace", "-D", "-f", "-o", str(trace), "-e", "trace=fcntl"]
+    server.restart()
+    cluster.wait_servers_up(3)
+    data = random_bytes(16 * MIB)
+    cluster.put_bytes(data, "/replicated", "--chunk-size", "16M")
+    assert "O_DIRECT)" not in trace.read_text()
+    cluster.put_bytes(data, f"{DIR}/coded", "--chunk-size", "16M")
+    assert ("O_DIRECT)" in trace.read_text()) != has_shared_leveldb(server)
+    server.prefix = []
+    server.kill()
+    server.start()
+    cluster.wait_servers_up(3)
+    cluster.servers[1].kill()
+    assert cluster.get_bytes(f"{DIR}/coded") == data

@@ -363,6 +363,16 @@ def test_machines_start_while_the_metadata_is_outdated(add):
     first.run("gfsctl rollback accept; gfsctl mkdir /new")
 
 
+def test_a_snapshot_is_taken_and_rolled_back_to(site):
+    first = site.nodes[0]
+    create, rest = blocks("reference/snapshots.md", "Read-only snapshots")[0].split("\n", 1)
+    first.run("gfsctl mkdir /films; echo film | gfsctl put - /films/a")
+    site.type(create + "\n")
+    first.run("gfsctl mv /films/a /films/b")
+    site.type(rest)
+    assert first.run("gfsctl ls /films; gfsctl cat /films/a") == "a\nfilm\n"
+
+
 def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     first, standby, new = site.nodes[0], site.add(), site.add()
     for node in (standby, new):
@@ -395,7 +405,7 @@ def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     new.run("gfsctl login $(gfsctl token create ann) --to ann.cred")
     assert new.run(describe) == before
     new.run("gfsctl --credential ann.cred chmod 600 /films/a")
-    backup = site.localize(daily.splitlines()[1])
+    backup = site.localize(daily.splitlines()[2])
     assert "--force" in refused(new, backup.removeprefix("gfsctl "))
     new.run(f"{backup} --force; {backup}")
 

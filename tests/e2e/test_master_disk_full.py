@@ -198,6 +198,7 @@ def test_a_denial_is_not_shown_before_the_permissions_are_durable(folder, small_
     try:
         cluster.master.start()
         cluster.ok("mkdir", "-p", "/open", *(f"/d/{number}" for number in range(200)))
+        cluster.master.restart()  # a new log has no space preallocated
         cluster.ok(*bob, "stat", "/d/0")
         fill(disk)
         change = cluster.popen("--timeout", "120", "chmod", "-R", "700", "/d")

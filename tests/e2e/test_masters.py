@@ -11,6 +11,7 @@ import pytest
 from daemon import BIN
 from masters import GroupCluster, in_use, wait_refusal
 from released import VERSION
+from test_python_inodes import gfs
 from waiting import SLOW, wait_until
 
 
@@ -66,11 +67,17 @@ def test_without_a_majority_an_error_says_who_is_missing(group):
     group.wait_whole()  # a master knows by then which cluster it is of, also after it began anew
     leader = group.wait_leader()
     others = [master for master in group.masters if master is not leader]
+    # Only a client that is connected already gets as far as a request, and so hears the reason.
+    with gfs.connect(group.master.addr, timeout_ms=5000) as fs:
+        for master in others:
+            master.kill()
+        wait_until(lambda: "role=candidate" in leader.log(200).partition("event=leads_no_more")[2],
+                   "it has restarted, and looks for votes")
+        with pytest.raises(OSError, match="no majority of masters: 1 of 3 are up") as raised:
+            fs.mkdir("/b")
+    late = wait_refusal(group, "no master leads", "--timeout", "2", "mkdir", "/b")
     for master in others:
-        master.kill()
-    err = wait_refusal(group, "no majority of masters: 1 of 3 are up", "--timeout", "2", "mkdir", "/b")
-    for master in others:
-        assert master.addr in err
+        assert master.addr in str(raised.value) and master.addr in late
     others[0].start()
     group.ok("mkdir", "/c")
     assert {"a", "c"} <= set(names(group))

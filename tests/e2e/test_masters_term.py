@@ -95,6 +95,26 @@ def test_a_stopped_leader_is_left_for_the_next_at_once_and_not_obeyed_later(list
         second.kill()
 
 
+def test_a_restarted_server_knows_that_the_only_leader_to_answer_is_a_former_one(listed, free_addr):
+    listed.master.kill()
+    second = second_master(listed, free_addr, "--term", "2")
+    try:
+        second.start()
+        wait_until(lambda: up_at(listed, free_addr), "they are with the next one")
+        for server in listed.servers:
+            server.kill()
+    finally:
+        second.kill()
+    listed.master.args += ["--term", "1"]
+    listed.master.start()
+    server = listed.servers[0]
+    before = len(log_of(server))
+    server.start()
+    first = wait_until(lambda: re.search(r"event=(master_of_old_term|registered|register_failed)",
+                                         log_of(server)[before:]), "it has heard from the master")
+    assert first[1] == "master_of_old_term"
+
+
 def test_a_term_of_the_past_is_refused_for_ever_and_a_person_may_end_it(cluster):
     for server in cluster.servers:
         assert term_of(server) == 0

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from test_records import each_once, make_file, payloads
-from waiting import SLOW, assert_in_time, wait_until
+from waiting import BENCHMARK, SLOW, assert_in_time, wait_until
 
 LEASE_MS = 3000
 # A server that is killed is down at once. One that stalls for some seconds stays in use.
@@ -138,7 +138,10 @@ class Stream(threading.Thread):
     ("secondary", "killed", 1), ("secondary", "frozen", 2)])
 def test_a_lost_server_stalls_a_stream_no_longer_than_promised(make_cluster, role, how, bound_s):
     """Of a frozen secondary a second is promised as well, and takes 0.9: gfs-bench failover says."""
-    cluster = make_cluster(servers=3, master_options=["--lease-ms", str(LEASE_MS)])
+    # The promise rests on the default, which the other tests lengthen.
+    silence = ["--peer-silence-ms", "800"] if BENCHMARK else []
+    cluster = make_cluster(servers=3, master_options=["--lease-ms", str(LEASE_MS)],
+                           server_options=silence)
     make_file(cluster, chunk_size="64M")
     stream = Stream(cluster)
     stream.start()

@@ -65,6 +65,15 @@ def reread(path):
         return file.read()
 
 
+def read_from_cache(mount, name):
+    """received() cannot show that: the second reply to an earlier, hedged read may still come."""
+    hits, misses = (metric(mount, f"cache_{kind}_bytes_total") for kind in ("hit", "miss"))
+    data = reread(mount / name)
+    assert metric(mount, "cache_hit_bytes_total") >= hits + len(data)
+    assert metric(mount, "cache_miss_bytes_total") == misses
+    return data
+
+
 def warmup(cluster, *paths):
     return json.loads(cluster.ok("--json", "warmup", *paths).out)
 
@@ -228,8 +237,7 @@ def test_records_are_cached_once_their_lease_has_ended(make_cluster, cached):
     for record in b"one", b"two":
         cluster.ok("append", "/log", stdin=record)
         assert warmup(cluster, mount / "log")["fetched_bytes"] > 0
-        before = received(mount)
-        assert record in reread(mount / "log") and received(mount) == before
+        assert record in read_from_cache(mount, "log")
 
 
 def test_data_that_requires_encryption_is_not_cached(make_cluster, cached, cache, folder):
@@ -294,8 +302,7 @@ def test_a_damaged_or_removed_cache_is_filled_again(cluster, cached, cache):
         if is_removed:
             shutil.rmtree(cache)
             assert warmup(cluster, mount / "f")["fetched_bytes"] == len(data)
-        before = received(mount)
-        assert reread(mount / "f") == data and received(mount) == before
+        assert read_from_cache(mount, "f") == data
 
 
 def test_a_cache_that_hangs_holds_up_neither_reads_nor_the_unmount(cluster, cached, cache):

@@ -235,7 +235,7 @@ def test_a_killed_writer_without_a_session_leaves_no_old_pages(make_cluster, mak
     mount = make_mount(cluster)
     writer = make_program(mount)
     writer.do(f"sys.path.insert(0, {PYTHON!r}); sys.dont_write_bytecode = True")
-    writer.do(f"os.environ['GFS_LIBRARY'] = {BIN + '/../lib/libgfs.so'!r}; import gfs")
+    writer.do(f"os.environ.setdefault('GFS_LIBRARY', {BIN + '/../lib/libgfs.so'!r}); import gfs")
     writer.do(f"fs = gfs.connect({cluster.master.addr!r}); file = fs.open('/f', 'r+b', 0)")
     writer.do("file.write(b'o'); file.sync()")
     if fails_over:

@@ -163,3 +163,16 @@ def test_ctrl_c_ends_a_wait_and_the_file_stays_usable(cluster, fs):
     finally:
         thread.join()
         signal.signal(signal.SIGINT, before)
+
+
+def test_a_file_is_copied_out_of_a_snapshot(cluster):
+    cluster.put_bytes(b"old", "/f")
+    cluster.ok("chmod", "600", "/f")
+    cluster.ok("snapshots", "create", "/", "s")
+    fs = GFSFileSystem(master=cluster.master.addr)
+    fs.rm("/f")
+    fs.copy("/.snapshots/s/f", "/f")
+    assert fs.cat("/f") == b"old" and stat.S_IMODE(fs.info("/f")["mode"]) == 0o600
+    with pytest.raises(OSError) as raised:
+        fs.copy("/f", "/.snapshots/s/g")
+    assert raised.value.errno == errno.EROFS

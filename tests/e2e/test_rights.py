@@ -220,6 +220,7 @@ def test_what_was_open_before_is_looked_at_again(secure, bob, eve):
 
 def test_rights_that_end_while_a_lease_is_granted_give_no_token(secure, bob, eve):
     bob.ok("put", "-", "/home/bob/f", stdin=b"x")
+    bob.ok("chmod", "600", "/home/bob/f")
     bob.ok("chmod", "666", "/home/bob/f")
     wait_until(lambda: "event=lease_ended" in secure.master.log(100), "the put's lease has ended")
     lease = wire.field(1, secure.json("stat", "/home/bob/f")["inode"])
@@ -233,6 +234,37 @@ def test_rights_that_end_while_a_lease_is_granted_give_no_token(secure, bob, eve
         server.signal(signal.SIGCONT)
     assert wire.read_frame(peer.sock)[1] & wire.FLAG_ERROR
     peer.close()
+
+
+def test_only_a_change_that_may_take_a_permission_away_ends_a_lease(secure, bob):
+    def version(name):
+        return secure.json("stat", f"/home/bob/{name}")["chunks"][0]["version"]
+
+    harmless = {"same": ("chmod", "644"), "wider": ("chmod", "666"), "own": ("chown", BOB)}
+    harmful = {"narrower": ("chmod", "640"), "traded": ("chmod", "662"), "given": ("chown", EVE),
+               "regrouped": ("chown", f"{BOB}:{EVE}")}
+    before = {}
+    for name, command in (harmless | harmful).items():
+        bob.ok("put", "-", f"/home/bob/{name}", stdin=b"x")
+        before[name] = version(name)
+        secure.ok(*command, f"/home/bob/{name}")
+    wait_until(lambda: all(version(name) > before[name] for name in harmful), "leases have ended")
+    assert [name for name in harmless if version(name) != before[name]] == []
+
+
+@pytest.mark.parametrize("mode, command", [
+    ("777", ("chmod", "4777")), ("777", ("chmod", "2777")), ("2666", ("chmod", "2676")),
+    ("777", ("setfattr", "-n", "security.capability", "-v", "x"))])
+def test_a_privilege_ends_the_lease_of_a_writer_who_must_clear_it(secure, bob, eve, mode, command):
+    def version():
+        return secure.json("stat", "/home/bob/f")["chunks"][0]["version"]
+
+    bob.ok("put", "-", "/home/bob/f", stdin=b"")
+    bob.ok("chmod", mode, "/home/bob/f")
+    eve.ok("append", "/home/bob/f", stdin=b"x")
+    before = version()
+    secure.ok(*command, "/home/bob/f")
+    wait_until(lambda: version() > before, "eve's lease has ended", 5)
 
 
 def test_the_survivor_of_a_round_that_failed_is_read(secure, bob):

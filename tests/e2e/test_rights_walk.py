@@ -80,6 +80,8 @@ class Home:
         bob.ok("MKDIR", b"/bob/closed", 0, 0o700)
         bob.ok("MKDIR", b"/bob/unlisted", 0, 0o711)
         self.unlisted = cluster.json("stat", "/bob/unlisted")["inode"]
+        cluster.ok("snapshots", "create", "/bob/unlisted", "s")
+        self.saved = cluster.json("stat", "/bob/unlisted/.snapshots/s")["inode"]
         self.files = {name: bob.create(b"/bob/" + name.encode()) for name in (
             "closed/f", "open", "remove", "rename", "truncate", "commit", "lease", "back", "purge")}
         for name in b"", b"/.s3", b"/.s3/versions":
@@ -123,6 +125,8 @@ class Home:
                 ("READDIR", message(b"/bob/unlisted")),
                 ("READDIR", message(b"/bob/unlisted") + now),
                 ("LIST_OBJECTS", message(self.unlisted)),
+                ("SNAPSHOTS_LIST", message(b"/bob/unlisted")),
+                ("SNAPSHOTS_DIFF", message(self.saved, self.unlisted)),
                 ("VERSION_LOOKUP", message(self.box, b"closed/k")),
                 ("CHUNKS", message(self.secret)),
                 ("CHUNKS", message(self.files["closed/f"])),

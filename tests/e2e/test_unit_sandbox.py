@@ -99,7 +99,9 @@ def work(group, gateway):
 
 
 @pytest.mark.parametrize("is_secure", [False, True])
-def test_no_daemon_needs_what_its_unit_forbids(is_secure, request, folder, no_credentials):
+def test_no_daemon_needs_what_its_unit_forbids(is_secure, request, folder, no_credentials,
+                                               monkeypatch):
+    monkeypatch.delenv("GFS_ALWAYS_TLS")
     common = ["--http", "127.0.0.1:0", "--audit", "all"]
     options = {"master": common + ["--goal", "2"], "chunkserver": list(common), "gateway": []}
     if is_secure:

@@ -56,9 +56,9 @@ def frame(kind, message=b"", payload=b"", flags=0, request=1, magic=MAGIC, versi
     return head + struct.pack("<I", crc) + message + payload
 
 
-def hello(role=ROLE_CLIENT, cluster=b"", peer_id=PEER_ID):
+def hello(role=ROLE_CLIENT, cluster=b"", peer_id=PEER_ID, more=b""):
     return frame(HELLO, field(1, VERSION) + field(2, VERSION) + field(4, cluster) + field(5, role) +
-                 field(6, peer_id))
+                 field(6, peer_id) + more)
 
 
 def tls_context(credential):

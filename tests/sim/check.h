@@ -61,6 +61,8 @@ void check_clocks(const struct sim_node *node);
 void check_group_at_end(void);
 /* Of a master's namespace in memory and in its journal, also of one that follows: the same. */
 void check_namespace(void);
+/* Each read-only snapshot equals the full copy that was made when it was taken. */
+void check_snapshots(struct namespace *ns);
 /* What chunkservers were told is what the master's database has. */
 void check_facts(void);
 /* What is used below each directory, counted anew. */

@@ -175,6 +175,8 @@ static void check_memory(const struct sim_node *master, struct namespace *ns)
     check_same_tree(ns, loaded);
     check_use(ns);
     check_use(loaded);
+    check_snapshots(ns);
+    check_snapshots(loaded);
 }
 
 void check_namespace(void)

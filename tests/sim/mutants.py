@@ -22,6 +22,7 @@ from mutants_async import ASYNC_MUTANTS
 from mutants_coding import CODING_MUTANTS
 from mutants_mounts import MOUNT_MUTANTS
 from mutants_restart import RESTART_MUTANTS
+from mutants_snapshots import SNAPSHOT_MUTANTS
 from mutants_versions import VERSIONS_MUTANTS
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -283,8 +284,8 @@ MUTANTS = [
      "request->op_id.len > 0 && type->replay != NULL && op_find_done("),
     ("a tree that is moved below a quota is not counted first",
      "master/fs/tree/namespace_rename.c",
-     "    err = quota_check_move(ns, inode, from->dir, to_dir, there);",
-     "    err = GFS_OK;"),
+     "err = quota_check_move(ns, from->inode, from->dir, to->dir, to->inode);",
+     "err = GFS_OK;"),
     ("a record is acknowledged that a quota has refused", "master/chunks/lease/service_append.c",
      "        errors[i] = (uint32_t)append_one(service, slot, msg->chunks[i], &inodes[i]);",
      "        errors[i] = (uint32_t)append_one(service, slot, msg->chunks[i], &inodes[i]);\n"
@@ -320,6 +321,7 @@ MUTANTS = [
     *ASYNC_MUTANTS,
     *CODING_MUTANTS,
     *RESTART_MUTANTS,
+    *SNAPSHOT_MUTANTS,
     *VERSIONS_MUTANTS,
 ]
 # Of a group of masters: tests/sim finds them in clusters with three.
@@ -481,8 +483,8 @@ def run(tools, mutant, seeds):
         options = ["--faults", name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
     if name.startswith(("async:", "restart:")):
         options = ["--faults", "mounts," + name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
-    if name.startswith("coding:"):
-        options = ["--coding"]
+    if name.startswith(("coding:", "snapshots:")):
+        options = ["--" + name.split(":")[0]]
     os.makedirs(folder, exist_ok=True)
     program = tools.build(texts, folder)
     began = time.monotonic()

@@ -313,6 +313,14 @@ enum gfs_err kv_mend(struct kv *kv)
     return GFS_OK;
 }
 
+enum gfs_err kv_mark_synced(struct kv *kv)
+{
+    struct kv_batch *nothing = kv_batch_new();
+    enum gfs_err err = nothing != NULL ? kv_write(kv, nothing, false) : GFS_ERR_NO_MEMORY;
+    kv_batch_free(nothing);
+    return err;
+}
+
 enum gfs_err kv_put(struct kv *kv, const void *key, size_t key_bytes, const void *value,
                     size_t value_bytes, bool sync)
 {
@@ -346,6 +354,11 @@ enum gfs_err kv_flush(struct kv *kv)
     }
     sim_db_make_durable(kv->db, number, UINT64_MAX);
     return GFS_OK;
+}
+
+enum gfs_err kv_flush_uncached(struct kv *kv)
+{
+    return kv_flush(kv);
 }
 
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to, size_t to_bytes)

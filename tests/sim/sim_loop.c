@@ -147,6 +147,19 @@ void loop_stop(struct loop *loop)
 {
 }
 
+/* Callers wait as usual, so it makes no difference which thread runs a loop. */
+void loop_share(struct loop *loop)
+{
+}
+
+void loop_await(struct loop *loop, bool (*is_done)(void *arg), void *arg, uint64_t until_ms)
+{
+}
+
+void loop_hurry(struct loop *loop)
+{
+}
+
 bool loop_turn(struct loop *loop)
 {
     run_tasks(loop);

@@ -173,12 +173,13 @@ struct gfs_file *work_open(struct worker *worker, const char *path, int flags)
 static void run_one(struct worker *worker)
 {
     static void (*const runs[WORK_KINDS])(struct worker * worker) = {
-        [WORK_REGION] = work_region_run, [WORK_APPEND] = work_append_run,
-        [WORK_NAME] = work_name_run,     [WORK_OWN] = work_own_run,
-        [WORK_COPY] = work_copy_run,     [WORK_QUOTA] = work_quota_run,
-        [WORK_DUTY] = work_duty_run,     [WORK_MASTERS] = work_masters_run,
-        [WORK_THEFT] = work_theft_run,   [WORK_FRESH] = work_fresh_run,
-        [WORK_CODING] = work_coding_run, [WORK_CA] = work_ca_run,
+        [WORK_REGION] = work_region_run,       [WORK_APPEND] = work_append_run,
+        [WORK_NAME] = work_name_run,           [WORK_OWN] = work_own_run,
+        [WORK_COPY] = work_copy_run,           [WORK_QUOTA] = work_quota_run,
+        [WORK_DUTY] = work_duty_run,           [WORK_MASTERS] = work_masters_run,
+        [WORK_THEFT] = work_theft_run,         [WORK_FRESH] = work_fresh_run,
+        [WORK_CODING] = work_coding_run,       [WORK_CA] = work_ca_run,
+        [WORK_SNAPSHOTS] = work_snapshots_run,
     };
 
     runs[worker->kind](worker);
@@ -312,6 +313,9 @@ void work_begin(void)
         begin_operator(WORK_MASTERS);
     if (sim->options.coding) {
         begin_operator(WORK_CODING);
+    }
+    if (sim->options.snapshots) {
+        begin_operator(WORK_SNAPSHOTS);
     }
     if (sim_has_users())
         begin_operator(WORK_THEFT);

@@ -32,7 +32,7 @@
 #define WORK_FILES_MAX   12u /* shared ones, copies included */
 #define WORK_LOGS_MAX    8u
 #define WORK_REGIONS     12u
-#define WORK_WORKERS_MAX 29u
+#define WORK_WORKERS_MAX 30u
 #define WORK_PENDING_MAX 4u
 #define WORK_PATH_BYTES  40u
 #define WORK_TIMEOUT_MS  15000u
@@ -51,8 +51,9 @@ enum work_kind {
     WORK_MASTERS, /* likewise */
     WORK_THEFT,   /* likewise */
     WORK_FRESH,
-    WORK_CODING, /* one, in runs with coding */
-    WORK_CA,     /* one, in some runs with credentials */
+    WORK_CODING,    /* one, in runs with coding */
+    WORK_CA,        /* one, in some runs with credentials */
+    WORK_SNAPSHOTS, /* one, in runs with snapshots */
     WORK_KINDS,
 };
 
@@ -149,6 +150,18 @@ void work_fresh_run(struct worker *worker);
 void work_ca_begin(void);
 void work_ca_run(struct worker *worker);
 
+/* work_copy.c */
+struct work_copy {
+    char path[WORK_PATH_BYTES];
+    uint64_t call_us, return_us;
+    bool is_read_only;
+};
+/* Adds what a copy of WORK_SHARED shows to the history. */
+void work_copy_read_tree(struct worker *worker, const struct work_copy *tree);
+/* work_snapshots.c */
+void work_snapshots_run(struct worker *worker);
+/* Plays a scene; with --snapshots, some are taken meanwhile. */
+void work_snapshots_during(void (*play)(struct gfs *fs), struct gfs *fs);
 /* work_compare.c */
 /* Replaces 4 KiB of a replica behind the cluster's back, and leaves its serial as it is. */
 bool work_forge(struct sim_node *server, uint64_t handle, uint32_t version, uint32_t offset);

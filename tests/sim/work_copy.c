@@ -17,17 +17,12 @@
 #define COPY_TRIES      60u
 #define COPY_TRIES_LOST 2u /* when replicas may be lost for good */
 
-struct copy {
-    char path[WORK_PATH_BYTES];
-    uint64_t call_us, return_us;
-};
-
 static uint32_t tries_max(void)
 {
     return sim_disk_damages(sim_server(0)->disk) > 0 ? COPY_TRIES_LOST : COPY_TRIES;
 }
 
-static void note(const struct worker *worker, const struct copy *copy, enum history_kind kind,
+static void note(const struct worker *worker, const struct work_copy *copy, enum history_kind kind,
                  uint64_t object, uint64_t value)
 {
     const struct history_op op = {.kind = kind,
@@ -41,7 +36,7 @@ static void note(const struct worker *worker, const struct copy *copy, enum hist
 }
 
 /* Nobody else knows the copy yet: it may be read at leisure. */
-static void copy_of_file(struct worker *worker, const struct copy *copy, uint32_t source)
+static void copy_of_file(struct worker *worker, const struct work_copy *copy, uint32_t source)
 {
     struct work *work = sim->work;
     uint64_t values[WORK_REGIONS];
@@ -62,7 +57,7 @@ static void copy_of_file(struct worker *worker, const struct copy *copy, uint32_
             sim_sleep_us(COPY_AGAIN_US);
     }
     gfs_abandon(file);
-    if (region < WORK_REGIONS || work->file_count == WORK_FILES_MAX)
+    if (region < WORK_REGIONS || (work->file_count == WORK_FILES_MAX && !copy->is_read_only))
         return;
     for (region = 0; region < WORK_REGIONS; region++) {
         uint64_t to = (uint64_t)work->file_count * WORK_REGIONS + region;
@@ -70,10 +65,12 @@ static void copy_of_file(struct worker *worker, const struct copy *copy, uint32_
         sim_trace("copy %s region %u value %llu", copy->path, region,
                   (unsigned long long)values[region]);
         note(worker, copy, HISTORY_READ, (uint64_t)source * WORK_REGIONS + region, values[region]);
-        if (values[region])
+        if (values[region] && !copy->is_read_only)
             note(worker, copy, HISTORY_WRITE, to, values[region]);
     }
-    snprintf(work->files[work->file_count++].path, WORK_PATH_BYTES, "%s", copy->path);
+    if (!copy->is_read_only) {
+        snprintf(work->files[work->file_count++].path, WORK_PATH_BYTES, "%s", copy->path);
+    }
 }
 
 static const struct work_record *record_of(const struct work_record *records, size_t count,
@@ -86,8 +83,8 @@ static const struct work_record *record_of(const struct work_record *records, si
 }
 
 /* What was acknowledged before the call is in it, and nothing that began after the return. */
-static void check_log(const struct copy *copy, uint32_t source, const struct work_record *records,
-                      size_t count)
+static void check_log(const struct work_copy *copy, uint32_t source,
+                      const struct work_record *records, size_t count)
 {
     const struct history *history = &sim->work->history;
 
@@ -107,7 +104,7 @@ static void check_log(const struct copy *copy, uint32_t source, const struct wor
     }
 }
 
-static void copy_of_log(struct worker *worker, const struct copy *copy, uint32_t source)
+static void copy_of_log(struct worker *worker, const struct work_copy *copy, uint32_t source)
 {
     struct work *work = sim->work;
     struct work_record *records = NULL;
@@ -130,7 +127,7 @@ static void copy_of_log(struct worker *worker, const struct copy *copy, uint32_t
     gfs_abandon(file);
     if (err == GFS_OK)
         check_log(copy, source, records, count);
-    if (err == GFS_OK && work->log_count < WORK_LOGS_MAX) {
+    if (err == GFS_OK && work->log_count < WORK_LOGS_MAX && !copy->is_read_only) {
         for (size_t i = 0; i < count; i++) {
             const struct history_op op = {.kind = HISTORY_APPEND,
                                           .proc = worker->proc,
@@ -167,7 +164,7 @@ static bool is_there(struct worker *worker, const char *path, bool *ret_told)
 }
 
 /* The path in a copy of the directory; false: it is not below it. */
-static bool path_in(const struct copy *tree, const char *path, struct copy *ret_part)
+static bool path_in(const struct work_copy *tree, const char *path, struct work_copy *ret_part)
 {
     const size_t len = strlen(WORK_SHARED);
 
@@ -180,11 +177,11 @@ static bool path_in(const struct copy *tree, const char *path, struct copy *ret_
 }
 
 /* What is not in it was not yet made: a file without bytes. */
-static void copy_of_tree(struct worker *worker, const struct copy *tree)
+void work_copy_read_tree(struct worker *worker, const struct work_copy *tree)
 {
     const struct work *work = sim->work;
     const uint32_t files = work->file_count, logs = work->log_count;
-    struct copy part;
+    struct work_copy part;
     bool told;
 
     for (uint32_t i = 0; i < files; i++) {
@@ -213,7 +210,7 @@ void work_copy_run(struct worker *worker)
     for (worker->left = worker->left < 5 ? worker->left : 5; worker->left > 0; worker->left--) {
         bool of_log = work_draw(3) == 0, of_tree = work_draw(3) == 0;
         uint32_t source = (uint32_t)work_draw(of_log ? work->log_count : work->file_count);
-        struct copy copy = {.call_us = sim->now_us};
+        struct work_copy copy = {.call_us = sim->now_us};
         const char *path = of_tree  ? WORK_SHARED
                            : of_log ? work->logs[source].path
                                     : work->files[source].path;
@@ -227,7 +224,7 @@ void work_copy_run(struct worker *worker)
         if (err != GFS_ERR_NOT_FOUND) /* nobody has made it yet */
             work_judge(worker, err, "snapshot", copy.path);
         if (err == GFS_OK && of_tree)
-            copy_of_tree(worker, &copy);
+            work_copy_read_tree(worker, &copy);
         else if (err == GFS_OK && of_log)
             copy_of_log(worker, &copy, source);
         else if (err == GFS_OK)

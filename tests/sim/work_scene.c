@@ -283,11 +283,11 @@ static void scene_main(void *arg)
     }
     gfs_disconnect(scene.other);
     if (scene.fs && has_versions()) {
-        work_versions_play(scene.fs);
+        work_snapshots_during(work_versions_play, scene.fs);
     } else if (scene.fs && has_mounts()) {
-        work_mounts_play(scene.fs);
+        work_snapshots_during(work_mounts_play, scene.fs);
     } else if (scene.fs && has_sessions()) {
-        work_sessions_play(scene.fs);
+        work_snapshots_during(work_sessions_play, scene.fs);
     } else if (scene.fs && has_rates()) {
         work_rates_play(scene.fs);
     }

@@ -3,6 +3,7 @@ DURING, among its work and its faults, and two of AFTER, when the cluster is hea
 
 import collections
 import contextlib
+import functools
 import os
 import shutil
 import signal
@@ -89,6 +90,9 @@ def snapshot(cluster, current, source):
     for top in current.tops:
         cluster.insist("snapshot", top, f"{target}{os.path.dirname(top)}/", done_if="exists")
     current.copies.append((target, (begin, time.monotonic())))
+    begin = time.monotonic()
+    cluster.insist("snapshots", "create", "/", current.number, done_if="exists")
+    current.copies.append((f"/.snapshots/{current.number}", (begin, time.monotonic())))
 
 
 def mirror_into_private_bucket(cluster, current, source):
@@ -98,6 +102,20 @@ def mirror_into_private_bucket(cluster, current, source):
     (folder / "page").write_text(str(current.number))
     cluster.insist("mirror", folder, "gfs:/buckets/private")
     cluster.insist("chmod", "755", "/buckets/private")
+
+
+def copy_on_a_server(cluster, current, source):
+    """There gfsctl reaches some chunkservers over Unix sockets."""
+    local = functools.partial(cluster.ctl, host=cluster.servers[0].host)
+    original = cluster.folder / "local-file"
+    for top in current.tops[:3] * 3:
+        text = source.randbytes(source.randrange(1_500_000)).hex()
+        original.write_text(text)
+        path = f"{top}/local{source.getrandbits(64):x}"
+        cluster.insist("put", "--force", original, path, run=local)
+        pause(1)
+        if any(cluster.insist("cat", path, run=run) != text for run in (local, cluster.ctl)):
+            raise Wrong(1, f"{path} differs from what {cluster.servers[0]} wrote")
 
 
 def revoke_user(cluster, current, source):
@@ -429,6 +447,7 @@ NOTHING = Action(nothing, 2)
 CHORES = [
     Action(snapshot),
     Action(mirror_into_private_bucket),
+    Action(copy_on_a_server),
     Action(revoke_user),
 ]
 DURING = [

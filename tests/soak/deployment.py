@@ -98,10 +98,10 @@ class Cluster:
 
     # ---- gfsctl, on the administrator's own computer ----
 
-    def ctl(self, *args, user="admin"):
+    def ctl(self, *args, user="admin", host=None):
         home = self.folder / "home" / user
         masters = ",".join(machine.addr() for machine in self.masters())
-        argv = self.admin.wrap([str(arg) for arg in (self.bin / "gfsctl", *args)])
+        argv = (host or self.admin).wrap([str(arg) for arg in (self.bin / "gfsctl", *args)])
         env = {"HOME": str(home), "PATH": os.defpath, "GFS_MASTER": masters,
                "OPENSSL_CONF": OPENSSL_CONF}
         return subprocess.run(argv, env=env, cwd=self.folder, stdin=subprocess.DEVNULL, text=True,

@@ -136,7 +136,10 @@ class Round:
         while self.copies:
             path, made = self.copies.pop()
             self.observe_copy(f"{self.cluster.clients[0].mount}{path}", made)
-            self.cluster.remove_tree(path)
+            if path.startswith("/.snapshots/"):
+                self.cluster.insist("snapshots", "remove", "/", self.number)
+            else:
+                self.cluster.remove_tree(path)
 
     def events(self):
         """A change is noted at its beginning, and again if it is acknowledged."""

@@ -98,6 +98,20 @@ static void what_was_measured_long_ago_is_not_believed(void **state)
     read_one(SLOW, 0, 1, 500);
     assert_int_equal(expected_us(SLOW, 1000), 500000);
     assert_int_equal(expected_us(SLOW, 501 + SPEED_BELIEVED_MS), SPEED_FLOOR_US);
+    read_one(SLOW, 0, 600 + SPEED_BELIEVED_MS, 2);
+    assert_int_equal(expected_us(SLOW, 700 + SPEED_BELIEVED_MS), 2000);
+}
+
+static void a_short_stall_is_not_decoded_around_for_long(void **state)
+{
+    read_one(FAST, 0, 0, 12);
+    read_one(SLOW, 0, 0, 500);
+    assert_int_equal(speed_recent_mean_us(&speed, FAST, 100), 12000);
+    assert_int_equal(speed_recent_mean_us(&speed, FAST, 1000), SPEED_FLOOR_US);
+    assert_int_equal(speed_recent_mean_us(&speed, SLOW, 9000), 500000);
+    struct speed_request unanswered;
+    speed_begin(&speed, FAST, 0, 1000, &unanswered);
+    assert_int_equal(speed_recent_mean_us(&speed, FAST, 5000), 12000);
 }
 
 static void nearly_all_answers_are_quicker_than_the_most(void **state)
@@ -116,6 +130,33 @@ static void nearly_all_answers_are_quicker_than_the_most(void **state)
     assert_in_range(speed_most_us(&speed, NEW, 0, now_ms), 70000, 200000);
     forget(state);
     assert_int_equal(speed_most_us(&speed, NEW, 0, now_ms), 0);
+}
+
+static void a_handshake_does_not_delay_later_hedges(void **state)
+{
+    struct speed_request first, second;
+    speed_begin(&speed, FAST, 0, 1, &first);
+    speed_begin(&speed, FAST, 0, 1, &second);
+    speed_is_late(&speed, FAST, &first, 101);
+    speed_end(&speed, FAST, &first, true, 200);
+    speed_end(&speed, FAST, &second, true, 200);
+    read_one(SLOW, 0, 1, 200);
+    read_one(FAST, 0, 300, 2);
+    assert_int_equal(speed_most_us(&speed, FAST, 0, 310), 4000);
+    assert_int_equal(speed_most_us(&speed, SLOW, 0, 310), 4000);
+}
+
+static void a_server_is_silent_until_its_first_answer_if_others_answer(void **state)
+{
+    struct speed_request first, second;
+    speed_begin(&speed, SLOW, 0, 1000, &first);
+    speed_begin(&speed, SLOW, 0, 1500, &second);
+    assert_false(speed_is_silent(&speed, SLOW, 3000));
+    read_one(FAST, 0, 1500, 2);
+    assert_false(speed_is_silent(&speed, SLOW, 999 + SPEED_SILENT_MS));
+    assert_true(speed_is_silent(&speed, SLOW, 1000 + SPEED_SILENT_MS));
+    speed_end(&speed, SLOW, &first, true, 3000);
+    assert_false(speed_is_silent(&speed, SLOW, 5000));
 }
 
 static void as_many_servers_are_remembered_as_there_is_room_for(void **state)
@@ -182,7 +223,10 @@ int main(void)
         TEST(what_is_owed_counts_until_it_is_there),
         TEST(one_that_is_late_is_known_to_be_slow_before_it_answers),
         TEST(what_was_measured_long_ago_is_not_believed),
+        TEST(a_short_stall_is_not_decoded_around_for_long),
+        TEST(a_server_is_silent_until_its_first_answer_if_others_answer),
         TEST(nearly_all_answers_are_quicker_than_the_most),
+        TEST(a_handshake_does_not_delay_later_hedges),
         TEST(as_many_servers_are_remembered_as_there_is_room_for),
         TEST(a_twentieth_at_most_is_asked_for_twice),
         TEST(a_read_is_late_when_another_would_have_answered),

@@ -1,7 +1,8 @@
-/* kv_io: unlogged writes and early writeback. Linked like the daemons: with the static LevelDB,
- * unless the build has none. */
+/* kv_io: unlogged writes, early writeback and direct I/O. Linked like the daemons: with the static
+ * LevelDB, unless the build has none. */
 #include <fcntl.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -22,7 +23,10 @@ extern int wrapped_open(const char *path, int flags, ...) __asm__("__wrap_open")
     __attribute__((weak));
 
 static char path[64];
-static const struct kv_options options = {.create = true, .paranoid = true};
+static const struct kv_options options = {.create = true,
+                                          .paranoid = true,
+                                          .verify = true,
+                                          .write_buffer_bytes = 8 * MIB};
 static _Atomic off_t writeback_end;
 static _Atomic bool writeback_is_wrong;
 
@@ -166,6 +170,39 @@ static void a_table_goes_to_the_disk_while_it_is_built(void **state)
     assert_true(has(reopen(state), 69));
 }
 
+/* Enough for two direct writes and a rest. */
+static void put_hundred(struct kv *kv)
+{
+    for (uint8_t key = 0; key < 100; key++) {
+        assert_int_equal(put(kv, key, false), GFS_OK);
+    }
+}
+
+/* The file size limit makes a write short or unaligned, and fails the next one. */
+static void an_uncached_flush_is_complete_or_fails(void **state)
+{
+    static const rlim_t limits[] = {MIB, 3 * MIB + 1, 4 * MIB + 1};
+    struct rlimit usual;
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &usual), 0);
+    signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(put(*state, 200, true), GFS_OK);
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
+        put_hundred(*state);
+        assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){limits[i], usual.rlim_max}), 0);
+        enum gfs_err err = kv_flush_uncached(*state);
+        assert_int_equal(setrlimit(RLIMIT_FSIZE, &usual), 0);
+        assert_int_not_equal(err, GFS_OK);
+        assert_true(has(reopen(state), 200));
+        assert_false(has(*state, 0));
+    }
+    put_hundred(*state);
+    assert_int_equal(kv_flush_uncached(*state), GFS_OK);
+    struct kv *kv = reopen(state);
+    for (uint8_t key = 0; key < 100; key++) {
+        assert_true(has(kv, key));
+    }
+}
+
 #define IO_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -175,6 +212,7 @@ int main(void)
         IO_TEST(a_synced_write_behind_an_unlogged_one_lasts),
         IO_TEST(a_synced_write_fails_while_the_flush_before_it_does),
         IO_TEST(a_table_goes_to_the_disk_while_it_is_built),
+        IO_TEST(an_uncached_flush_is_complete_or_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,12 +2,14 @@
 #include <assert.h>
 #include <glob.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -259,6 +261,84 @@ static void a_hole_drops_the_rest_of_its_log_and_all_newer_logs(void **state)
     assert_opens_whole();
 }
 
+/* Loads the log as a kill would leave it. */
+static void write_until_preallocated(void)
+{
+    for (int i = 0; i < 100; i++) {
+        write_acknowledged(10);
+    }
+    assert_int_equal(load("*.log"), FILE_MAX_BYTES);
+}
+
+/* Returns the length of the log's records. */
+static size_t close_preallocated(void)
+{
+    struct stat info;
+    close_database();
+    assert_int_equal(stat(file.path, &info), 0);
+    assert_in_range(info.st_size, 100 * MARKER_BYTES, BLOCK_BYTES);
+    return (size_t)info.st_size;
+}
+
+static void preallocated_zeros_are_neither_torn_nor_damage(void **state)
+{
+    char torn[128], newer[128];
+    snprintf(torn, sizeof(torn), "%s/TORN", dir);
+    snprintf(newer, sizeof(newer), "%s/000099.log", dir);
+    write_until_preallocated();
+    size_t used = close_preallocated();
+    assert_torn(FILE_MAX_BYTES, used);
+    store(newer, file.data, used);
+    assert_torn(FILE_MAX_BYTES, used);
+    assert_int_not_equal(access(torn, F_OK), 0);
+    spoiled[used - MARKER_BYTES] ^= 1;
+    assert_torn(FILE_MAX_BYTES, used - MARKER_BYTES);
+    memset(spoiled + used - MARKER_BYTES - 2, 0, MARKER_BYTES + 2);
+    assert_damaged(FILE_MAX_BYTES);
+}
+
+static void damage_before_preallocated_zeros_is_found(void **state)
+{
+    write_until_preallocated();
+    size_t used = close_preallocated();
+    for (size_t at = used - 150; at < used - MARKER_BYTES - 60; at += 7) {
+        memset(spoiled + at, 0, 60);
+        assert_damaged(FILE_MAX_BYTES);
+    }
+    spoiled[used - MARKER_BYTES - 1] ^= 1;
+    assert_damaged(FILE_MAX_BYTES);
+    memset(spoiled + used + SECTOR_BYTES, 0x5a, SECTOR_BYTES);
+    assert_torn(FILE_MAX_BYTES, used);
+    assert_opens_whole();
+}
+
+static void writes_go_on_beyond_the_zeros(void **state)
+{
+    for (int i = 0; i < 200; i++) {
+        write_acknowledged(3000);
+    }
+    close_database();
+    assert_opens_whole();
+}
+
+/* On a file system that copies on write, even an overwrite can find the disk full. */
+static void a_write_that_fails_within_the_zeros_is_mended(void **state)
+{
+    static const uint8_t value[2 * BLOCK_BYTES] = {1};
+    struct rlimit usual;
+    write_until_preallocated();
+    signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &usual), 0);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){BLOCK_BYTES, usual.rlim_max}), 0);
+    enum gfs_err err = kv_put(kv, "k", 1, value, sizeof(value), true);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &usual), 0);
+    assert_int_not_equal(err, GFS_OK);
+    assert_int_equal(kv_mend(kv), GFS_OK);
+    write_acknowledged(10);
+    close_database();
+    assert_opens_whole();
+}
+
 int main(void)
 {
 #define TAIL_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -268,6 +348,10 @@ int main(void)
         TAIL_TEST(a_zeroed_sector_is_damage),
         TAIL_TEST(a_lost_marker_before_the_write_under_way_is_torn),
         TAIL_TEST(a_bad_end_before_a_newer_log_is_damage),
+        TAIL_TEST(preallocated_zeros_are_neither_torn_nor_damage),
+        TAIL_TEST(damage_before_preallocated_zeros_is_found),
+        TAIL_TEST(writes_go_on_beyond_the_zeros),
+        TAIL_TEST(a_write_that_fails_within_the_zeros_is_mended),
         TAIL_TEST(the_manifest_is_checked_too),
         TAIL_TEST(a_hole_drops_the_rest_of_its_log_and_all_newer_logs),
     };

@@ -149,7 +149,7 @@ static void recover_in_the_trash(void)
         }
     }
     service_lazy_note_round(service, held->handle, first_chunk()->version, APPENDED_BYTES);
-    chunk_doubt(first_chunk(), false);
+    first_chunk()->doubted = false;
 }
 
 static void list_as_appending(void)

@@ -47,12 +47,14 @@ static void readers_cannot_condemn_the_last_good_replica(void **state)
 {
     uint64_t file = make_file("/f");
     struct written chunk = write_file(file, 1000);
+    rig_hold_raises(true); /* a round between two reports would repair the first */
     report(&chunk, 0, GFS_ERR_CORRUPT);
     assert_int_equal(count_corrupt(file), 1);
     report(&chunk, 1, GFS_ERR_SHORT);
     assert_int_equal(count_corrupt(file), 2);
     report(&chunk, 2, GFS_ERR_CORRUPT);
     assert_int_equal(count_corrupt(file), 2);
+    rig_hold_raises(false);
 }
 
 static void server_says(const struct written *chunk, size_t server, Gfs__ReplicaState state)
@@ -94,6 +96,7 @@ static void a_copy_in_the_making_is_not_shown_as_corrupt(void **state)
     Gfs__WhyRequest msg = GFS__WHY_REQUEST__INIT;
     struct rig_answer answer;
     char handle[17];
+    rig_hold_raises(true);
     server_says(&chunk, 0, GFS__REPLICA_STATE__REPLICA_INCOMING);
     snprintf(handle, sizeof(handle), "%016llx", (unsigned long long)chunk.handle);
     msg.what = rig_bytes(handle);
@@ -104,6 +107,7 @@ static void a_copy_in_the_making_is_not_shown_as_corrupt(void **state)
         incoming += shown->replicas[i]->state == GFS__REPLICA_STATE__REPLICA_INCOMING;
     assert_int_equal(incoming, 1);
     rig_free_msg(&answer);
+    rig_hold_raises(false);
 }
 
 int main(void)

@@ -150,6 +150,9 @@ static void the_index_is_made_of_more_than_may_be_open(void **state)
 static void a_read_opens_no_leveldb(void **state)
 {
     struct rig *rig = *state;
+    /* The keeper may not have flushed its log in time. The first read then does. */
+    rig_expect(rig, 1, 0, CHUNK_BYTES, data[1]);
+    rig_reopen(rig);
     if (strcmp(rig_medium, "leveldb") == 0) {
         rig_run("cd %s/%s && rm LOCK && mkdir LOCK", rig->path, FIRST_DB);
     }

@@ -209,8 +209,7 @@ static enum gfs_err leveldb_write_unsynced(struct store_db *db, const struct sto
 
 static enum gfs_err leveldb_flush(struct store_db *db, const struct store_batch *batch)
 {
-    (void)batch;
-    return kv_flush(db->body);
+    return batch->is_hot ? kv_flush(db->body) : kv_flush_uncached(db->body);
 }
 
 /* ---- reading -----------------------------------------------------------------------------------

@@ -175,6 +175,7 @@ uint64_t store_log_stage(struct store_log *log, struct store_record *record, con
     const struct store_medium *medium =
         log->active != NULL ? log->active->medium : log->opts.medium;
     medium->stage(&log->batch, key, data != NULL ? data : "", record->length_bytes);
+    log->batch.is_hot |= record->length_bytes > 0 && !(record->flags & STORE_RECORD_INCOMING);
     log->staged_bytes += record->length_bytes;
     return record->seq;
 }
@@ -221,6 +222,7 @@ void store_log_bulk_begin(struct store_log *log)
 {
     assert(log->active != NULL && log->staged_bytes == 0);
     log->batch.is_bulk = true;
+    log->batch.is_hot = false;
     log->written_bytes = 0;
     log->write_err = GFS_OK;
 }
@@ -250,7 +252,9 @@ void store_log_flush_begin(struct store_log *log)
 {
     struct segment_batch *spare = log->flush.batch.segment;
     log->flush = (struct store_flush){.db = log->active,
-                                      .batch = {.segment = log->batch.segment, .is_bulk = true},
+                                      .batch = {.segment = log->batch.segment,
+                                                .is_bulk = true,
+                                                .is_hot = log->batch.is_hot},
                                       .end_seq = log->staged_seq,
                                       .bytes = log->staged_bytes};
     segment_batch_clear(spare);

@@ -84,6 +84,7 @@ struct store_batch {
     struct kv_batch *kv;
     struct segment_batch *segment;
     bool is_bulk;
+    bool is_hot; /* it has data other than new parts and repair copies, which may be read soon */
 };
 
 /* A bulk commit that is being made durable. */

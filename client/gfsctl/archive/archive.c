@@ -103,3 +103,22 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     free(run.passphrase);
     return is_done ? CTL_OK : CTL_FAILED;
 }
+
+enum ctl_exit archive_roll_back(const struct ctl *ctl, const char *snapshot, const char *dir)
+{
+    struct run run = {.ctl = ctl,
+                      .source = {.ctl = ctl, .path = snapshot},
+                      .target = {.ctl = ctl, .path = dir},
+                      .is_restore = true,
+                      .is_rollback = true,
+                      .deletes = true,
+                      .is_dry = ctl_has(ctl, CTL_OPTION_DRY_RUN)};
+    gfs_set_session_name(ctl->fs, "gfsctl snapshots rollback");
+    bool is_done = tree_open_read_only(&run.source, dir) && to_cluster_run(&run);
+    if (is_done) {
+        (ctl->json ? print_json : print_text)(&run);
+    }
+    tree_close(&run.source);
+    tree_close(&run.target);
+    return is_done && run.tally.counts[TALLY_FAILED] == 0 ? CTL_OK : CTL_FAILED;
+}

@@ -148,7 +148,9 @@ enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
     }
     if (!place->is_shared && is_same_file(run, place->pair)) {
         *ret_inode = place->pair->target->inode;
-        return run->is_dry || update_attrs(place) ? TALLY_UNCHANGED : TALLY_FAILED;
+        bool is_restored = run->is_rollback && !entry_equal(source->attrs, target->attrs);
+        enum tally_outcome outcome = is_restored ? TALLY_COPIED : TALLY_UNCHANGED;
+        return run->is_dry || update_attrs(place) ? outcome : TALLY_FAILED;
     }
     if (!marks_check_target(run, place->pair)) {
         return TALLY_FAILED;

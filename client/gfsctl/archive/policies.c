@@ -88,11 +88,30 @@ static bool is_safer(enum policy_number number, const Gfs__PolicyChange *wanted,
         number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE) {
         return wanted == NULL || now->value > wanted->value;
     }
-    return number == NUMBER_CODE || (number == NUMBER_LABEL && now->value == LABEL_ENCRYPTED);
+    return number == NUMBER_CODE || number == NUMBER_SNAPSHOTS ||
+           (number == NUMBER_LABEL && now->value == LABEL_ENCRYPTED);
+}
+
+static bool is_any(enum policy_number number, const Gfs__PolicyChange *wanted,
+                   const Gfs__PolicyChange *now)
+{
+    return true;
+}
+
+/* A backup keeps snapshots on a schedule of its own. */
+static bool is_own_schedule(enum policy_number number, const Gfs__PolicyChange *wanted,
+                            const Gfs__PolicyChange *now)
+{
+    return number == NUMBER_SNAPSHOTS;
 }
 
 void policies_keep_safety(const struct run *run, const struct run_pair *dir)
 {
+    if (run->is_rollback && entry_is_dir(dir->target)) {
+        (void)keep(dir, is_any);
+    } else if (!run->is_restore) {
+        (void)keep(dir, is_own_schedule);
+    }
     /* Without --force the target is empty, and has only a new cluster's defaults. */
     if (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && entry_is_dir(dir->target) &&
         keep(dir, is_safer)) {

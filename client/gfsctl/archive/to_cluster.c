@@ -104,12 +104,13 @@ static bool is_in_upload(const char *path)
     return upload != NULL && strchr(upload + strlen(UPLOAD), '/') != NULL;
 }
 
-/* After a failure nothing else is removed: the target may have the only good copy. */
+/* After a failure nothing else is removed: the target may have the only good copy. A rollback has
+ * kept that in a snapshot. */
 static bool remove_target(struct walk *walk, const struct place *place)
 {
     struct run *run = walk->run;
     const struct run_pair *pair = place->pair;
-    if (run->tally.counts[TALLY_FAILED] > 0 && !is_in_upload(pair->to)) {
+    if (run->tally.counts[TALLY_FAILED] > 0 && !is_in_upload(pair->to) && !run->is_rollback) {
         return false;
     }
     if (!marks_check_target(run, pair)) {
@@ -127,6 +128,11 @@ static bool remove_target(struct walk *walk, const struct place *place)
             (void)ctl_fail(run->ctl, "warning: protected files are not removed: %s", pair->to);
         }
         walk->has_warned_of_retention = true;
+        return false;
+    }
+    if (err == GFS_ERR_NOT_EMPTY) {
+        (void)ctl_fail(run->ctl, "%s: not removed, because it has snapshots", pair->to);
+        run_count(run, TALLY_FAILED, pair->to);
         return false;
     }
     run_count(run, data_check(run->target.ctl, err) ? TALLY_REMOVED : TALLY_FAILED, pair->to);
@@ -172,6 +178,10 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     permissions_keep(run, dir);
     policies_keep_safety(run, dir);
     buckets_warn_of_sharing(run, dir);
+    bool is_same = dir->target != NULL && entry_equal(dir->source->attrs, dir->target->attrs);
+    if (run->is_dry && run->is_rollback && !is_same) {
+        run_count(run, TALLY_COPIED, dir->to);
+    }
     if (run->is_dry) {
         visit_entries(walk, dir, attr.inode);
         return true;
@@ -183,7 +193,7 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
             return false;
         }
     }
-    bool is_same = dir->target != NULL && entry_equal(dir->source->attrs, dir->target->attrs);
+
     bool is_done =
         policies_copy(ctl, dir, true) && (is_same || set_dir_attrs(run, dir, attr.inode));
     uint64_t changes = changes_so_far(run);
@@ -201,7 +211,13 @@ static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
         run->keeps_unmarked |= !is_removed;
         return;
     }
-    marks_prepare(run, pair->source);
+    if (pair->source->is_unchanged && pair->target != NULL &&
+        pair->target->inode == pair->source->origin) {
+        return;
+    }
+    if (!run->is_rollback) {
+        marks_prepare(run, pair->source);
+    }
     if (pair->target != NULL && entry_is_dir(pair->source) != entry_is_dir(pair->target)) {
         if (!run_check_type(run, pair) || !remove_target(walk, &place)) {
             return;
@@ -250,16 +266,17 @@ static bool check_target(struct run *run)
     if (!tree_open_live(target)) {
         return false;
     }
-    if (strcmp(source->cluster, target->cluster) == 0 &&
+    if (!run->is_rollback && strcmp(source->cluster, target->cluster) == 0 &&
         (paths_inside(source->path, target->path) || paths_inside(target->path, source->path))) {
         return ctl_fail(run->ctl, "%s and %s overlap in the same cluster", source->path,
                         target->path) == CTL_OK;
     }
     if (target->top == NULL) {
+        policies_keep_safety(run, &(struct run_pair){.source = source->top});
         return true;
     }
     char *had_origin = entry_text(entry_xattr(target->top, RUN_ORIGIN_XATTR));
-    bool may_change = run_check_target(run, had_origin);
+    bool may_change = run->is_rollback || run_check_target(run, had_origin);
     run->updates_standby = !run->is_restore && strcmp(had_origin, run->origin) == 0;
     run->has_marks = run->updates_standby && entry_xattr(target->top, MARKS_XATTR).len > 0;
     free(had_origin);
@@ -272,9 +289,8 @@ static bool check_target(struct run *run)
     return may_change;
 }
 
-/* A finished restore loses its mark, so that repeating it by mistake overwrites nothing. A quota of
- * the root would also count the partial files, so it is off meanwhile. */
-static bool set_top(struct run *run, bool is_end)
+/* A finished restore loses its mark, so that repeating it by mistake overwrites nothing. */
+static void mark_top(struct run *run, bool is_end)
 {
     bool is_complete = is_end && run->tally.counts[TALLY_FAILED] == 0;
     Gfs__ArchiveEntry *wanted = run->source.top;
@@ -283,6 +299,15 @@ static bool set_top(struct run *run, bool is_end)
     entry_set_xattr(wanted, RUN_INCOMPLETE_XATTR, is_complete ? NULL : "1", 1);
     bool has_marks = run->has_marks || (is_complete && !run->is_restore && !run->keeps_unmarked);
     entry_set_xattr(wanted, MARKS_XATTR, has_marks ? "1" : NULL, 1);
+}
+
+/* A quota of the root would also count the partial files, so it is off meanwhile. An interrupted
+ * rollback could not set it again. */
+static bool set_top(struct run *run, bool is_end)
+{
+    if (!run->is_rollback) {
+        mark_top(run, is_end);
+    }
     if (!tree_open_live(&run->target)) {
         return false;
     }
@@ -290,7 +315,8 @@ static bool set_top(struct run *run, bool is_end)
     if (top.target == NULL) {
         return ctl_fail(run->ctl, "%s: was removed meanwhile", top.to) == CTL_OK;
     }
-    return policies_copy(run->target.ctl, &top, is_end || top.target->inode != TREE_ROOT_INODE) &&
+    return policies_copy(run->target.ctl, &top,
+                         is_end || run->is_rollback || top.target->inode != TREE_ROOT_INODE) &&
            set_dir_attrs(run, &top, top.target->inode);
 }
 
@@ -307,7 +333,7 @@ static bool begin(struct walk *walk)
 static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
 {
     struct run *run = walk->run;
-    bool has_failed = run->tally.counts[TALLY_FAILED] > 0;
+    bool has_failed = run->tally.counts[TALLY_FAILED] > 0 && !run->is_rollback;
     if (has_failed && run->deletes) {
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
@@ -320,7 +346,8 @@ bool to_cluster_run(struct run *run)
 {
     struct walk walk = {.run = run};
     Gfs__AccessKeysReply *keys = NULL;
-    bool is_done = check_target(run) && cipher_check_cluster(run) && keys_load(run, &keys) &&
+    bool is_done = check_target(run) &&
+                   (run->is_rollback || (cipher_check_cluster(run) && keys_load(run, &keys))) &&
                    (run->is_dry || begin(&walk)) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, run_job, run);
     if (is_done) {

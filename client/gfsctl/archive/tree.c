@@ -31,6 +31,11 @@ static bool is_served(const struct tree *tree, const char *path)
     return false;
 }
 
+static bool is_snapshot(const struct tree *tree)
+{
+    return tree->snapshot != 0 || tree->live_path != NULL;
+}
+
 static void add_served(struct tree *tree, const char *path)
 {
     if (!is_served(tree, path)) {
@@ -38,9 +43,21 @@ static void add_served(struct tree *tree, const char *path)
     }
 }
 
+/* A read-only snapshot has that directory under another path. */
+static void add_gateway_root(struct tree *tree, const char *root)
+{
+    const char *rest = tree->live_path != NULL ? paths_inside(root, tree->live_path) : NULL;
+    char *inside = rest != NULL ? ctl_join(tree->path, rest) : NULL;
+    if (inside != NULL) {
+        paths_squeeze(inside);
+    }
+    add_served(tree, inside != NULL ? inside : root);
+    free(inside);
+}
+
 static bool add_key_directory(void *tree, const struct gfs_s3_key *key)
 {
-    add_served(tree, key->directory);
+    add_gateway_root(tree, key->directory);
     return true;
 }
 
@@ -82,7 +99,7 @@ static bool complete_entry(const struct tree *tree, const char *dir, Gfs__Archiv
     entry_sort_xattrs(entry);
     bool lacks_target =
         S_ISLNK(attrs->mode) && entry->target.len == 0 && entry->size <= GFS_PATH_MAX_BYTES;
-    return tree->snapshot == 0 || !lacks_target || read_target(tree, dir, entry);
+    return !is_snapshot(tree) || !lacks_target || read_target(tree, dir, entry);
 }
 
 static Gfs__ArchiveListing *fetch_page(struct tree *tree, const char *path,
@@ -94,7 +111,7 @@ static Gfs__ArchiveListing *fetch_page(struct tree *tree, const char *path,
         return NULL;
     }
     bool is_done = page->cluster_id.len == GFS_UUID_BYTES &&
-                   (page->n_entries > 0 || !(page->more || msg->itself));
+                   (page->n_entries > 0 || page->after.len > 0 || !(page->more || msg->itself));
     if (is_done) {
         uuid_format(page->cluster_id.data, tree->cluster);
     }
@@ -137,7 +154,7 @@ static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
 {
     Gfs__ArchiveListing *all = entry_clone(&(Gfs__ArchiveListing)GFS__ARCHIVE_LISTING__INIT);
     Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
-    bool has_objects = tree->snapshot != 0 && holds_objects(tree, path, dir);
+    bool has_objects = is_snapshot(tree) && holds_objects(tree, path, dir);
     msg.inode = dir->inode;
     for (bool more = true; more;) {
         Gfs__ArchiveListing *page = fetch_page(tree, path, &msg);
@@ -148,7 +165,8 @@ static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
         }
         more = page->more;
         if (more) {
-            const ProtobufCBinaryData last = page->entries[page->n_entries - 1]->name;
+            const ProtobufCBinaryData last =
+                page->n_entries > 0 ? page->entries[page->n_entries - 1]->name : page->after;
             msg.after = entry_bytes(last.data, last.len);
         }
         for (size_t i = 0; i < page->n_entries; i++) {
@@ -214,6 +232,20 @@ bool tree_open_live(struct tree *tree)
         tree->top = NULL;
     }
     return true;
+}
+
+bool tree_open_read_only(struct tree *tree, const char *live_path)
+{
+    struct gfs *fs = tree->ctl->fs;
+    struct gfs_attr attr;
+    tree->live_path = live_path;
+    if (!data_check(tree->ctl, gfs_stat(fs, tree->path, &attr)) ||
+        !data_check(tree->ctl, gfs_s3_keys(fs, NULL, NULL, add_key_directory, tree))) {
+        return false;
+    }
+    add_gateway_root(tree, TREE_BUCKETS_DIR);
+    tree->top = tree_describe(tree, tree->path, attr.inode);
+    return tree->top != NULL;
 }
 
 /* ---- a local archive ---- */

@@ -21,8 +21,9 @@ struct tree {
 
     /* In a cluster. */
     char cluster[37];
-    uint64_t snapshot;
-    char **served; /* directories whose files a gateway may serve */
+    uint64_t snapshot;     /* an unnamed one */
+    const char *live_path; /* of a read-only snapshot's directory; otherwise NULL */
+    char **served;         /* directories whose files a gateway may serve */
     size_t served_count;
 
     /* Local. */
@@ -36,6 +37,8 @@ struct tree {
 };
 
 bool tree_open_snapshot(struct tree *tree);
+/* The path is that of a read-only snapshot of this directory. */
+bool tree_open_read_only(struct tree *tree, const char *live_path);
 /* A missing directory is no failure. May be repeated. */
 bool tree_open_live(struct tree *tree);
 /* The path is an archive, or a directory in one. unlock: sets `seal`. */

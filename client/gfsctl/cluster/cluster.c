@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "cluster.h"
 #include "codes.h"
 
@@ -28,6 +29,7 @@ struct df {
     struct gfs_host_counts hosts;
     struct gfs_cluster_status status;
     struct gfs_coding coding;
+    struct snapshots_space snapshots;
     struct gfs_master *masters; /* NULL: the master cannot tell */
     size_t master_count;
     size_t masters_up;
@@ -42,6 +44,9 @@ static enum gfs_err df_load(const struct ctl *ctl, struct df *ret_df)
         return err;
     }
     err = gfs_statfs_coding(ctl->fs, &ret_df->fs, &ret_df->coding, sizeof(ret_df->coding));
+    if (err == GFS_OK) {
+        err = snapshots_call_space(ctl->fs, NULL, &ret_df->snapshots);
+    }
     if (err != GFS_OK) {
         return err;
     }
@@ -91,6 +96,7 @@ static void df_json(const struct ctl *ctl, const struct df *df)
     out_add_u64(trash, "files", fs->trash_files);
     out_add_u64(trash, "directories", fs->trash_directories);
     out_add_u64(trash, "size", fs->trash_bytes);
+    out_add_snapshots(object, df->snapshots.count, df->snapshots.held_bytes);
     out_add(object, "coding", codes_json(&df->coding));
     rollback_show(ctl, object);
     out_json(object);
@@ -134,6 +140,10 @@ static void df_human(const struct ctl *ctl, const struct df *df)
     }
     printf("trash    %s in %s and %s\n", OUT_SIZE(fs->trash_bytes),
            OUT_COUNT(fs->trash_files, "file"), OUT_COUNT(fs->trash_directories, "directory"));
+    if (df->snapshots.count > 0) {
+        printf("held     %s by %s\n", OUT_SIZE(df->snapshots.held_bytes),
+               OUT_COUNT(df->snapshots.count, "snapshot"));
+    }
     df_servers_human(df);
     df_hosts_human(&df->hosts);
     df_masters_human(df);

@@ -95,6 +95,8 @@ static const char *ctl_hint_inode(enum gfs_err err)
         return "use gfsctl ln -s, or copy the file";
     case GFS_ERR_SYMLINK_LOOP:
         return "check the links with gfsctl readlink";
+    case GFS_ERR_IN_SNAPSHOT:
+        return "copy it out of the snapshot first, with gfsctl cp";
     case GFS_ERR_RETAINED:
         return "see gfsctl retention get, with -R for the files in a directory";
     case GFS_ERR_NO_ATTR:

@@ -245,6 +245,15 @@ void out_add_faults(cJSON *object, const char *key, const struct gfs_policy *pol
     }
 }
 
+void out_add_snapshots(cJSON *object, uint64_t count, uint64_t held_bytes)
+{
+    if (count > 0) {
+        cJSON *snapshots = out_add_object(object, "snapshots");
+        out_add_u64(snapshots, "count", count);
+        out_add_u64(snapshots, "size", held_bytes);
+    }
+}
+
 void out_add_owner(cJSON *object, const struct gfs_attr *attr)
 {
     char mode[8];

@@ -68,6 +68,8 @@ void out_add_lines(cJSON *object, const char *key, const char *const *lines, siz
 void out_add_gids(cJSON *object, const uint32_t *gids, size_t count);
 void out_add_replicas(cJSON *object, const struct gfs_replica *replicas, size_t count);
 void out_add_faults(cJSON *object, const char *key, const struct gfs_policy *policy);
+/* Nothing if there are none. */
+void out_add_snapshots(cJSON *object, uint64_t count, uint64_t held_bytes);
 /* mode ("0640"), uid, gid */
 void out_add_owner(cJSON *object, const struct gfs_attr *attr);
 /* With --at: adds changed_since for a file. */

@@ -7,6 +7,7 @@
 
 #include "client/gfsctl/tree/tree.h"
 #include "client/gfsctl/users/users.h"
+#include "client/lib/admin/admin.h"
 #include "files.h"
 #include "gfs_coding.h"
 
@@ -113,13 +114,27 @@ static void du_print_users(const struct ctl *ctl, const char *path, const struct
     }
 }
 
+/* Only for the operand, and only administrators learn it. */
+static struct snapshots_space du_snapshots(const struct ctl *ctl, const char *path)
+{
+    struct snapshots_space space = {0};
+    bool is_known = path == ctl->args[0] && snapshots_call_space(ctl->fs, path, &space) == GFS_OK;
+    return is_known ? space : (struct snapshots_space){0};
+}
+
 static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum *sum)
 {
     char size[OUT_SIZE_TEXT_BYTES];
+    bool is_brief = ctl_has(ctl, CTL_OPTION_HUMAN) || ctl_has(ctl, CTL_OPTION_SUM) ||
+                    ctl_has(ctl, CTL_OPTION_DEPTH);
+    const struct snapshots_space held = sum->directories > 0 && (ctl->json || !is_brief)
+                                            ? du_snapshots(ctl, path)
+                                            : (struct snapshots_space){0};
     if (ctl->json) {
         cJSON *object = out_object();
         out_add_text(object, "path", path);
         du_add_json(object, sum);
+        out_add_snapshots(object, held.count, held.held_bytes);
         out_json(object);
         return;
     }
@@ -137,6 +152,11 @@ static void du_tell(const struct ctl *ctl, const char *path, const struct du_sum
         printf("%s in %s and %s, %s with all replicas\t", size, OUT_COUNT(sum->files, "file"),
                OUT_COUNT(sum->directories, "directory"), OUT_SIZE(du_stored_bytes(sum)));
     out_name_line(ctl, path);
+    if (held.count > 0) {
+        printf("%s more held by %s\t", OUT_SIZE(held.held_bytes),
+               OUT_COUNT(held.count, "snapshot"));
+        out_name_line(ctl, path);
+    }
 }
 
 /* Adds up what is at `path`. Directories that are at most `levels` further down get a line of their

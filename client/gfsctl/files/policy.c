@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "common/base/base.h"
 #include "common/coding/coding.h"
 #include "files.h"
@@ -16,6 +17,7 @@ enum policy_type {
     POLICY_WORD,
     POLICY_CODE,
     POLICY_MODE,
+    POLICY_SCHEDULE,
 };
 
 struct policy_key {
@@ -93,6 +95,11 @@ static enum ctl_exit policy_number(const struct ctl *ctl, const struct policy_ke
                    ? CTL_OK
                    : ctl_usage(ctl, "%s: '%s' is not governance or compliance", key->name, text);
     }
+    if (key->type == POLICY_SCHEDULE) {
+        return schedule_parse(text, ret_value)
+                   ? CTL_OK
+                   : ctl_usage(ctl, "invalid schedule '%s'; " SCHEDULE_HINT, text);
+    }
     if (key->type == POLICY_POWER) {
         return number_chunk_size(ctl, key->name, text, ret_value);
     }
@@ -136,8 +143,7 @@ static enum ctl_exit policy_parse(struct ctl *ctl, const char *word,
 static bool policy_is_word(const struct gfs_policy_value *value)
 {
     const struct policy_key *key = policy_find(value->key, strlen(value->key));
-    return key &&
-           (key->type == POLICY_WORD || key->type == POLICY_CODE || key->type == POLICY_MODE);
+    return key && key->type != POLICY_COUNT && key->type != POLICY_POWER;
 }
 
 static void policy_add_value(cJSON *object, const char *member,
@@ -213,8 +219,10 @@ static enum ctl_exit policy_set(struct ctl *ctl)
     size_t count = (size_t)ctl->arg_count - 2;
     struct gfs_policy_change *changes = ctl_alloc(count * sizeof *changes);
     bool may_weaken = false; /* although the operator has named no number of copies or racks */
+    bool schedules = false;
     for (size_t i = 0; i < count; i++) {
         (void)policy_parse(ctl, ctl->args[i + 2], &changes[i]); /* checked before */
+        schedules |= strcmp(changes[i].key, "snapshots") == 0 && !changes[i].unset;
         may_weaken |= strcmp(changes[i].key, "code") == 0 || strcmp(changes[i].key, "label") == 0;
     }
     const struct survival was =
@@ -224,6 +232,10 @@ static enum ctl_exit policy_set(struct ctl *ctl)
     free(changes);
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
+    }
+    err = schedules ? snapshots_call_create(ctl->fs, ctl->args[1], NULL) : GFS_OK;
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, "the policy is set, and the master keeps trying");
     }
     const struct survival is = may_weaken ? policy_survival(ctl, ctl->args[1]) : was;
     if (is.text[0] != '\0' &&

@@ -79,6 +79,10 @@ static void print_data(const struct health_input *input)
     printf(LABEL "%s, %s; %" PRIu64 " degraded, %" PRIu64 " unavailable\n", "data",
            OUT_COUNT(fs->files, "file"), OUT_COUNT(fs->chunks, "chunk"), fs->under_replicated,
            fs->lost);
+    if (fs->status != NULL && fs->status->snapshots > 0) {
+        printf(LABEL "%u, holding %s\n", "snapshots", fs->status->snapshots,
+               OUT_SIZE(fs->status->snapshot_bytes));
+    }
 }
 
 static void print_repair(const Gfs__RepairReply *repair)

@@ -10,6 +10,7 @@
 #include "heartbeat.h"
 #include "newer_call.h"
 #include "reply.h"
+#include "snapshots.h"
 #include "status.h"
 #include "whatif.h"
 

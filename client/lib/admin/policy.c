@@ -85,6 +85,10 @@ static enum gfs_err policy_fill(const char *path, const struct gfs_policy_change
             return failure_set(GFS_ERR_INVAL,
                                "set policy of %s: retain_mode is governance or compliance", path);
         }
+        if (strcmp(changes[i].key, "snapshots") == 0 && !changes[i].unset &&
+            changes[i].word != NULL && !schedule_parse(changes[i].word, &items[i].value)) {
+            return failure_set(GFS_ERR_INVAL, "set policy of %s: snapshots: " SCHEDULE_HINT, path);
+        }
         list[i] = &items[i];
     }
     return GFS_OK;

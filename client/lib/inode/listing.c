@@ -71,7 +71,7 @@ static enum gfs_err page_take(void *arg, const ProtobufCMessage *msg)
     }
     self->count += reply->n_entries;
     self->more = reply->more;
-    if (self->msg.at_ms != 0) {
+    if (self->msg.at_ms != 0 || self->count == 0) {
         if (reply->after.len > 0) {
             memcpy(names, reply->after.data, reply->after.len);
         }
@@ -123,6 +123,10 @@ static enum gfs_err list_after(struct operation *op, enum gfs_err err)
     struct list_op *self = (struct list_op *)op;
     if (err == GFS_OK && self->msg.at_ms != 0) {
         err = fetch_past(self);
+    }
+    /* In a snapshot the master skips only so many newer names at a time. */
+    while (err == GFS_OK && self->count == 0 && self->more && self->msg.after.len > 0) {
+        err = operation_call(op, GFS_MSG_READDIR, &self->msg.base, page_take);
     }
     if (err != GFS_OK) {
         return err;

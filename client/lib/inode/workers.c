@@ -5,29 +5,12 @@
 #include <utlist.h>
 
 #include "common/base/base.h"
-#include "common/loop/loop.h"
 
 void workers_init(struct workers *workers, uint32_t thread_max)
 {
     workers->thread_max = thread_max;
     pthread_mutex_init(&workers->lock, NULL);
     pthread_cond_init(&workers->changed, NULL);
-}
-
-static bool has_job(void *arg)
-{
-    const struct workers *workers = arg;
-    return workers->job_count > 0;
-}
-
-/* Lock held. */
-static void poll_for_job(struct workers *workers)
-{
-    workers->polling_count++;
-    pthread_mutex_unlock(&workers->lock);
-    spin_until(has_job, workers);
-    pthread_mutex_lock(&workers->lock);
-    workers->polling_count--;
 }
 
 static void *work(void *arg)
@@ -47,9 +30,6 @@ static void *work(void *arg)
         job->run(job);
         pthread_mutex_lock(&workers->lock);
         workers->idle_count++;
-        if (workers->jobs == NULL && spin_is_on()) {
-            poll_for_job(workers);
-        }
     }
     pthread_mutex_unlock(&workers->lock);
     return NULL;
@@ -103,9 +83,7 @@ void workers_post(struct workers *workers, struct job *job)
     DL_APPEND(workers->jobs, job);
     workers->job_count++;
     add_thread_if_needed(workers);
-    if (workers->job_count > workers->polling_count) {
-        pthread_cond_signal(&workers->changed);
-    }
+    pthread_cond_signal(&workers->changed);
     pthread_mutex_unlock(&workers->lock);
 }
 

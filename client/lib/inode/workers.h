@@ -19,8 +19,7 @@ struct workers {
     uint32_t thread_max;
     pthread_cond_t changed;
     struct job *jobs;
-    _Atomic uint32_t job_count;
-    uint32_t polling_count; /* of the idle threads; they need no signal */
+    uint32_t job_count;
     uint32_t thread_count;
     uint32_t idle_count;
     bool is_stopping;

@@ -29,7 +29,8 @@ struct part_read {
     uint32_t missing;   /* data parts whose share is not in dest yet */
     uint32_t failed;    /* parts that this read gets nothing more from */
     uint32_t slow;      /* parts that are read only if the others are too few */
-    uint32_t suspected; /* the same, and after the slow ones */
+    uint32_t late;      /* the same, after the slow ones: this read has waited for them in vain */
+    uint32_t suspected; /* the same, and last of all */
     uint32_t sources;   /* of the decoding that is being prepared; 0: none */
     uint32_t refuted;   /* the sources of the last decoding that failed its check */
     uint64_t hedge_not_before_ms;
@@ -164,6 +165,7 @@ static void take_answers(struct part_read *read)
             continue;
         }
         read->slow &= ~(1U << part);
+        read->late &= ~(1U << part);
         read->suspected &= ~(1U << part);
         if ((read->missing >> part & 1) && state->cells.try->own != NULL) {
             const struct part_range have = fetch_range(&state->cells);
@@ -173,10 +175,12 @@ static void take_answers(struct part_read *read)
     }
 }
 
-static uint32_t choose_sources(const struct part_read *read, uint32_t slow)
+static uint32_t choose_sources(const struct part_read *read, uint32_t late)
 {
     uint32_t usable = ((1U << part_count(read)) - 1) & ~read->failed;
-    return part_plan_sources(&read->plan, usable, slow, read->suspected);
+    uint32_t sources =
+        part_plan_sources(&read->plan, usable & ~late & ~read->suspected, read->slow, 0);
+    return sources != 0 ? sources : part_plan_sources(&read->plan, usable, late, read->suspected);
 }
 
 /* False: a part has failed, so the choice must be made again. */
@@ -207,7 +211,7 @@ static bool ask_parts(struct part_read *read)
 static bool choose_and_ask(struct part_read *read)
 {
     do {
-        uint32_t sources = choose_sources(read, read->slow);
+        uint32_t sources = choose_sources(read, read->late);
         if (sources == 0 && (read->missing & read->failed) != 0) {
             return false;
         }
@@ -305,7 +309,7 @@ static void judge_parts(struct part_read *read)
         }
         const uint8_t *server = read->location->parts[part]->replicas[replica].server;
         read->suspected |= (uint32_t)suspect_has(&fs->suspects, server, now_ms) << part;
-        mean_us[part] = speed_mean_us(&fs->speed, server, now_ms);
+        mean_us[part] = speed_recent_mean_us(&fs->speed, server, now_ms);
     }
     hedge_on_read(&fs->hedge, read->plan.end - read->plan.from);
     pthread_mutex_unlock(&fs->lock);
@@ -317,8 +321,8 @@ static void judge_parts(struct part_read *read)
     }
 }
 
-/* Marks an awaited part as slow if it is late and another can take its place. Returns when to look
- * again; 0: now. fs->lock is held. */
+/* Marks an awaited part as late if it is overdue and another can take its place. Returns when to
+ * look again; 0: now. fs->lock is held. */
 static uint64_t hedge_part(struct part_read *read, uint32_t part, uint64_t now_ms)
 {
     struct gfs *fs = read->fs;
@@ -326,7 +330,7 @@ static uint64_t hedge_part(struct part_read *read, uint32_t part, uint64_t now_m
     const struct read_try *try = state->cells.is_verified ? state->table.
     try : state
         ->cells.try;
-    uint32_t others = choose_sources(read, read->slow | 1U << part);
+    uint32_t others = choose_sources(read, read->late | 1U << part);
     if (try == NULL || others == 0 || (others >> part & 1)) {
         return UINT64_MAX;
     }
@@ -343,13 +347,12 @@ static uint64_t hedge_part(struct part_read *read, uint32_t part, uint64_t now_m
     if (due_ms > now_ms) {
         return due_ms;
     }
-    speed_is_late(&fs->speed, try->location->replicas[try->replica].server, &try->speed, now_ms);
-    if (!hedge_take(&fs->hedge, bytes)) {
+    if (!read_try_take_hedge(try, bytes, now_ms)) {
         read->hedge_not_before_ms = now_ms + HEDGE_AGAIN_MS;
         return read->hedge_not_before_ms;
     }
     fs_count(&fs->hedges);
-    read->slow |= 1U << part;
+    read->late |= 1U << part;
     return 0;
 }
 
@@ -359,7 +362,7 @@ static uint64_t hedge(struct part_read *read, uint32_t awaited)
     uint64_t now_ms = loop_now_ms();
     pthread_mutex_lock(&read->fs->lock);
     for (uint32_t part = 0; part < part_count(read) && look_ms != 0; part++) {
-        if ((awaited & ~read->slow) >> part & 1) {
+        if ((awaited & ~read->late) >> part & 1) {
             uint64_t due_ms = hedge_part(read, part, now_ms);
             look_ms = MIN(look_ms, due_ms);
         }

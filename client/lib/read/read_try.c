@@ -212,6 +212,14 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
     return try;
 }
 
+bool read_try_take_hedge(const struct read_try *try, uint32_t bytes, uint64_t now_ms)
+{
+    struct gfs *fs = try->fs;
+    const uint8_t *server = try->location->replicas[try->replica].server;
+    speed_is_late(&fs->speed, server, &try->speed, now_ms);
+    return speed_is_silent(&fs->speed, server, now_ms) || hedge_take(&fs->hedge, bytes);
+}
+
 bool read_try_is_done(struct read_try *try)
 {
     struct read_group *group = try->group; /* ours until we give it up */

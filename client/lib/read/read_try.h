@@ -79,6 +79,8 @@ struct read_try *read_try_begin(struct gfs *fs, struct read_group *group,
                                 const struct read_ask *ask);
 /* Whether it has ended. The group's lock is not held. */
 bool read_try_is_done(struct read_try *try);
+/* It is late. True: that many bytes may be asked of another server. fs->lock is held. */
+bool read_try_take_hedge(const struct read_try *try, uint32_t bytes, uint64_t now_ms);
 /* The result of an ended try, after checking its CRCs. A failure is described in ret_detail, and
  * a bad replica is reported to the master. */
 enum gfs_err read_try_verify(struct read_try *try,

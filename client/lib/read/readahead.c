@@ -195,10 +195,13 @@ static enum gfs_err borrow_next(struct readahead *ahead, uint64_t offset, uint64
         ahead->sample_bytes = 0;
         ahead->sample_began_ms = loop_now_ms();
     }
-    enum gfs_err err =
-        ring_fill(ahead, window, read_plan_request_bytes(rate, fs->opts.request_bytes), end);
+    uint32_t request_bytes = read_plan_request_bytes(rate, fs->opts.request_bytes);
+    uint32_t times = read_plan_widening(ahead->reader->data_parts,
+                                        MIN(window, (end - offset) / request_bytes), request_bytes);
+    enum gfs_err err = ring_fill(ahead, window / times, request_bytes * times, end);
     if (err == GFS_OK) {
-        err = head_get(ahead, offset, end, ret_data, ret_len_bytes);
+        err = head_get(ahead, offset, MIN(end, offset + fs->opts.request_bytes), ret_data,
+                       ret_len_bytes);
     }
     if (err == GFS_OK) {
         ahead->expected = offset + *ret_len_bytes;

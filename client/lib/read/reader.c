@@ -9,7 +9,8 @@
 #include "client/lib/session/session.h"
 #include "common/loop/loop.h"
 
-#define READER_UNSETTLED_TRIES 5u    /* half a second or so */
+#define READER_UNSETTLED_TRIES 5u /* half a second or so */
+#define READER_SMALL_BYTES     (128U << 10)
 #define READER_UNSETTLED_MS    5000u /* after one vain wait, others skip it this long */
 
 /* The slot's location, from the cache or the master. A chunk the master does not list is a hole. */
@@ -183,9 +184,7 @@ static uint64_t slot_hedge(struct read_slot *slot)
     if (due_ms > now_ms)
         return due_ms;
     pthread_mutex_lock(&fs->lock);
-    speed_is_late(&fs->speed, slot->location->replicas[slot->first->replica].server,
-                  &slot->first->speed, now_ms);
-    bool may = hedge_take(&fs->hedge, slot->real_bytes);
+    bool may = read_try_take_hedge(slot->first, slot->real_bytes, now_ms);
     pthread_mutex_unlock(&fs->lock);
     if (may && (slot->second = slot_ask(slot, pick, NULL)) != NULL)
         fs_count(&fs->hedges);
@@ -215,8 +214,9 @@ static bool has_changed(void *arg)
 /* Waits, hedging late reads, until one of the begun slots has an answer; returns its index. */
 static size_t slots_wait_any(struct read_group *group, struct read_slot *slots, size_t count)
 {
+    struct loop *loop = slots[0].reader->fs->loop;
     for (;;) {
-        uint64_t look_ms = UINT64_MAX;
+        uint64_t look_ms = UINT64_MAX, bytes = 0;
         for (size_t i = 0; i < count; i++) {
             if (!slots[i].begun)
                 continue;
@@ -224,8 +224,14 @@ static size_t slots_wait_any(struct read_group *group, struct read_slot *slots, 
             if (slot_advance(&slots[i], &due_ms))
                 return i;
             look_ms = due_ms < look_ms ? due_ms : look_ms;
+            bytes += slots[i].real_bytes;
         }
-        spin_until(has_changed, group);
+        /* In a large read, this thread verifies one piece while the loop receives the next. */
+        if (bytes <= READER_SMALL_BYTES) {
+            loop_await(loop, has_changed, group, look_ms);
+        } else {
+            loop_hurry(loop);
+        }
         /* is_changed covers tries that ended since the scan; later ones wake us. */
         pthread_mutex_lock(&group->lock);
         if (!group->is_changed)

@@ -42,24 +42,29 @@ static struct speed_server *find_or_add(struct speed *speed, const uint8_t id[GF
     return oldest;
 }
 
-static void times_add(struct speed_times *times, uint32_t us, uint64_t now_ms)
-{
-    times->told_ms = now_ms;
-    if (times->mean_us == 0) {
-        times->mean_us = us;
-        times->most_us = 2 * us;
-        return;
-    }
-    times->mean_us += us / SPEED_MEAN_PART - times->mean_us / SPEED_MEAN_PART;
-    if (us > times->most_us)
-        times->most_us += times->most_us / SPEED_MOST_UP;
-    else
-        times->most_us -= times->most_us / SPEED_MOST_DOWN;
-}
-
 static bool times_hold(const struct speed_times *times, uint64_t now_ms)
 {
     return times->mean_us != 0 && now_ms < times->told_ms + SPEED_BELIEVED_MS;
+}
+
+static void times_add(struct speed_times *times, const struct speed_request *request, uint32_t us,
+                      uint64_t now_ms)
+{
+    if (!times_hold(times, now_ms)) {
+        times->mean_us = us;
+    }
+    times->told_ms = now_ms;
+    times->mean_us += us / SPEED_MEAN_PART - times->mean_us / SPEED_MEAN_PART;
+    if (request->may_connect) {
+        return;
+    }
+    if (times->most_us == 0) {
+        times->most_us = 2 * us;
+    } else if (us > times->most_us) {
+        times->most_us += times->most_us / SPEED_MOST_UP;
+    } else {
+        times->most_us -= times->most_us / SPEED_MOST_DOWN;
+    }
 }
 
 static uint32_t unit_us(const struct speed_request *request, uint64_t now_ms)
@@ -78,12 +83,15 @@ void speed_begin(struct speed *speed, const uint8_t server[GFS_UUID_BYTES], uint
 {
     struct speed_server *found = find_or_add(speed, server);
     uint32_t own_units = units_of(bytes);
-    *ret_request = (struct speed_request){now_ms, own_units, own_units};
+    *ret_request = (struct speed_request){now_ms, own_units, own_units, false};
     if (found == NULL)
         return;
-    found->requests++;
+    if (found->requests++ == 0) {
+        found->owing_ms = now_ms;
+    }
     found->units += own_units;
     ret_request->units = found->units;
+    ret_request->may_connect = !found->has_answered;
 }
 
 void speed_end(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
@@ -92,13 +100,14 @@ void speed_end(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
     struct speed_server *found = (struct speed_server *)find(speed, server);
     uint32_t us = unit_us(request, now_ms);
     if (answered)
-        times_add(&speed->all, us, now_ms);
+        times_add(&speed->all, request, us, now_ms);
     if (found == NULL || found->requests == 0)
         return;
     found->requests--;
     found->units -= request->own_units < found->units ? request->own_units : found->units;
+    found->has_answered |= answered;
     if (answered)
-        times_add(&found->times, us, now_ms);
+        times_add(&found->times, request, us, now_ms);
 }
 
 void speed_keep_report(struct speed *speed, const uint8_t server[GFS_UUID_BYTES], uint32_t bytes,
@@ -131,8 +140,16 @@ void speed_is_late(struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
         return;
     found->times.mean_us = us;
     found->times.told_ms = now_ms;
-    if (found->times.most_us < us)
+    if (!request->may_connect && found->times.most_us < us)
         found->times.most_us = us;
+}
+
+bool speed_is_silent(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
+                     uint64_t now_ms)
+{
+    const struct speed_server *found = find(speed, server);
+    return found != NULL && !found->has_answered && found->requests > 0 &&
+           now_ms >= found->owing_ms + SPEED_SILENT_MS && times_hold(&speed->all, now_ms);
 }
 
 uint32_t speed_mean_us(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
@@ -141,6 +158,18 @@ uint32_t speed_mean_us(const struct speed *speed, const uint8_t server[GFS_UUID_
     const struct speed_server *found = find(speed, server);
     bool known = found != NULL && times_hold(&found->times, now_ms);
     return known && found->times.mean_us > SPEED_FLOOR_US ? found->times.mean_us : SPEED_FLOOR_US;
+}
+
+uint32_t speed_recent_mean_us(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES],
+                              uint64_t now_ms)
+{
+    const struct speed_server *found = find(speed, server);
+    uint32_t mean_us = speed_mean_us(speed, server, now_ms);
+    uint64_t recent_ms = (uint64_t)mean_us * SPEED_RECENT_TIMES / 1000;
+    if (found == NULL || found->requests > 0) {
+        return mean_us; /* each further read of a server that hangs would use up a hedge */
+    }
+    return now_ms < found->times.told_ms + recent_ms ? mean_us : SPEED_FLOOR_US;
 }
 
 uint32_t speed_units(const struct speed *speed, const uint8_t server[GFS_UUID_BYTES])
@@ -154,7 +183,7 @@ uint64_t speed_most_us(const struct speed *speed, const uint8_t server[GFS_UUID_
 {
     const struct speed_server *found = find(speed, server);
     const struct speed_times *times = &speed->all;
-    if (found != NULL && times_hold(&found->times, now_ms))
+    if (found != NULL && found->times.most_us != 0 && times_hold(&found->times, now_ms))
         times = &found->times;
     else if (!times_hold(times, now_ms))
         return 0;

@@ -209,7 +209,7 @@ static enum gfs_err call_once(struct gfs *fs, struct call_wait *wait, uint32_t t
         .retry_age_s = retry_age_s(&wait->retry, loop_now_ms()),
     };
     rpc_client_call(fs->rpc, wait->addr, &args);
-    spin_until(is_answered, &wait->answered);
+    loop_await(fs->loop, is_answered, &wait->answered, UINT64_MAX);
     while (sem_wait(&wait->answered) != 0) {
         /* a signal */
     }
@@ -415,6 +415,7 @@ void call_master_async(struct gfs *fs, struct call_async *async)
     async->fs = fs;
     async->err = GFS_OK;
     async->has_timer = false;
+    loop_hurry(fs->loop);
     async->ticket =
         meter_add_call(fs->meter, call->context, TENANT_REQUESTS, request_cost(call->type));
     if (async->ticket.position == 0) {

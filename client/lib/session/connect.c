@@ -180,10 +180,12 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
     user_fill(identity.user);
     const struct rpc_events events = {.on_silent = leader_on_silent, .arg = &fs->leader};
     uint32_t patience_ms = fs->opts.server_timeout_ms;
+    const char *always_tls = getenv("GFS_ALWAYS_TLS");
     const struct rpc_limits limits = {
         .silence_ms = patience_ms < FS_SILENCE_MS ? patience_ms : FS_SILENCE_MS,
         .judges_masters = leader_is_list(&fs->leader),
         .calls = fs->stats,
+        .local_sockets = always_tls == NULL || always_tls[0] == '\0',
     };
     err = rpc_client_new(fs->loop, &identity, &limits, &events, &fs->rpc);
     fs->leader.rpc = fs->rpc;

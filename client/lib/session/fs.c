@@ -27,6 +27,11 @@ void fs_limit_read_waits(struct gfs *fs)
     fs->limits_read_waits = true;
 }
 
+void fs_share_loop(struct gfs *fs)
+{
+    loop_share(fs->loop);
+}
+
 void fs_set_read_cache(struct gfs *fs, struct read_cache *take_cache)
 {
     fs->read_cache = take_cache;

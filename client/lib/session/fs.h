@@ -82,6 +82,8 @@ struct gfs {
 /* With the defaults filled in. */
 const struct gfs_options *fs_options(const struct gfs *fs);
 struct meter *fs_meter(const struct gfs *fs);
+/* See loop_share. Callers then run callbacks, so this is not for the threads of other programs. */
+void fs_share_loop(struct gfs *fs);
 /* These two come before the first read. See the fields. */
 void fs_limit_read_waits(struct gfs *fs);
 void fs_set_read_cache(struct gfs *fs, struct read_cache *take_cache);

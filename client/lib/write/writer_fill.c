@@ -37,6 +37,7 @@ static enum gfs_err writer_submit(struct writer *writer, struct writer_mutation 
     struct write_stream *stream = &writer->window.stream;
     uint32_t run = stream->run;
     stream->run = mutation->core.length_bytes == writer->filling_max_bytes ? run + 1 : 0;
+    bool has_hurried = false;
     enum gfs_err err = GFS_OK;
     while (err == GFS_OK && writer->window.err == GFS_OK &&
            !write_window_has_room(&writer->window, chunk_index)) {
@@ -46,6 +47,11 @@ static enum gfs_err writer_submit(struct writer *writer, struct writer_mutation 
             write_window_commit_list(&writer->window, &probe, 1) > 0) {
             pthread_mutex_unlock(&writer->lock);
             err = writer_commit(writer, &(struct writer_commit_args){0});
+            pthread_mutex_lock(&writer->lock);
+        } else if (!has_hurried) {
+            has_hurried = true;
+            pthread_mutex_unlock(&writer->lock);
+            loop_hurry(writer->fs->loop);
             pthread_mutex_lock(&writer->lock);
         } else {
             err = await_change(writer);
@@ -184,6 +190,7 @@ static enum gfs_err filling_add(struct writer *writer, const uint8_t *data, size
     memcpy(buf->data + buf->len_bytes, data, taken_bytes);
     buf->len_bytes += taken_bytes;
     if (buf->len_bytes == writer->filling_max_bytes) {
+        loop_hurry(writer->fs->loop);
         err = writer_flush(writer);
     }
     if (err == GFS_OK || err == GFS_ERR_WOULD_BLOCK) {
@@ -218,9 +225,7 @@ void writer_keep_error(struct writer *writer, enum gfs_err err)
 static bool is_drained(void *arg)
 {
     struct writer *writer = arg;
-    if (pthread_mutex_trylock(&writer->lock) != 0) {
-        return false;
-    }
+    pthread_mutex_lock(&writer->lock);
     bool has_ended = writer->window.err != GFS_OK || writer->window.mutation_count == 0;
     pthread_mutex_unlock(&writer->lock);
     return has_ended;
@@ -235,9 +240,9 @@ enum gfs_err writer_drain_replicas(struct writer *writer)
     }
     pthread_mutex_lock(&writer->lock);
     writer->window.stream.run = 0;
-    if (spin_is_on()) {
+    if (writer->window.mutation_count > 0) {
         pthread_mutex_unlock(&writer->lock);
-        spin_until(is_drained, writer);
+        loop_await(writer->fs->loop, is_drained, writer, writer->wait_end_ms ?: UINT64_MAX);
         pthread_mutex_lock(&writer->lock);
     }
     while (err == GFS_OK && writer->window.err == GFS_OK && writer->window.mutation_count > 0) {

@@ -143,7 +143,9 @@ void node_note_listed(const struct node_task *task, const char *name)
 
 bool node_lacks_name(struct node_table *table, const struct node_task *task, const char *name)
 {
-    if (task->node->absence == NULL || strlen(name) > GFS_NAME_MAX_BYTES) {
+    /* No listing has the directory of snapshots. */
+    if (task->node->absence == NULL || strlen(name) > GFS_NAME_MAX_BYTES ||
+        strcmp(name, GFS_SNAPSHOTS_DIR) == 0) {
         return false;
     }
     struct node_absence *absence = use(table, task->node);

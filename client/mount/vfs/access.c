@@ -71,6 +71,9 @@ static enum gfs_err check(struct op *op)
     if (err != GFS_OK) {
         return err;
     }
+    if ((wanted & W_OK) != 0 && op->attr.inode >> GFS_SNAPSHOTS_SHIFT != 0) {
+        return GFS_ERR_IN_SNAPSHOT;
+    }
     if (identity->may_all) {
         bool allows = !(wanted & X_OK) || S_ISDIR(op->attr.mode) || (op->attr.mode & 0111) != 0;
         return allows ? GFS_OK : GFS_ERR_ACCESS;

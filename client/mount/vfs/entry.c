@@ -150,10 +150,11 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
 void vfs_start(struct vfs *vfs, struct vfs_op *req)
 {
     vfs_lock(vfs);
+    vfs->keeps_work = req->data == NULL && vfs->lent_count < vfs->options.lent_threads;
     struct op *op = begin(vfs, req);
     vfs_advance(vfs);
     if (!op->is_borrowed || op->has_ended) {
-        vfs_unlock(vfs);
+        vfs_unlock_and_work(vfs, !op->has_ended);
         return;
     }
     /* A write that need not wait is spared a copy and a change of threads. */
@@ -316,6 +317,7 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     pthread_mutex_init(&vfs->root_mutex, NULL);
     clock_cond_init(&vfs->changed);
     fs_limit_read_waits(fs);
+    fs_share_loop(fs);
     meter_exempt_calls(fs_meter(fs));
     if (!start_threads(vfs)) {
         destroy(vfs);

@@ -132,7 +132,9 @@ static bool may_search(const struct op *op)
     const struct node *dir = op->task.node;
     const uint32_t all = S_IXUSR | S_IXGRP | S_IXOTH;
     uint32_t uid = options->acts_for_callers ? op->req->uid : options->identity.uid;
-    uint32_t needed = uid == dir->attr.uid && uid != 0 ? S_IXUSR : all;
+    /* Root may be squashed, but then it does not own the directories that it makes. */
+    bool is_itself = uid != 0 || (dir->maker != 0 && dir->maker == op->req->thread);
+    uint32_t needed = uid == dir->attr.uid && is_itself ? S_IXUSR : all;
     return !options->identity.is_proven ||
            (node_has_current_attr(op->vfs->nodes, dir) && !dir->attr.has_xattrs &&
             (dir->attr.mode & needed) == needed);

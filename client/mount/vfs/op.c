@@ -205,8 +205,9 @@ struct gfs_call *op_call(const struct op *op, struct op_call *ret_storage)
     struct gfs_call *call = vfs_call_as(op->vfs, op->req->uid, op->req->gid, ret_storage);
     call->flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_OPEN_FILES;
     call->file = op->handle != NULL ? op->handle->file : NULL;
-    /* Without credentials only the owner of new files matters. */
-    if (options->acts_for_callers && options->identity.is_proven) {
+    /* Without credentials only the owner of new files matters. Root needs no groups, and
+     * loses them if it is squashed. */
+    if (options->acts_for_callers && options->identity.is_proven && op->req->uid != 0) {
         op_read_groups(op, ret_storage);
     }
     return call;
@@ -287,6 +288,10 @@ static void post(struct op *op, unsigned pool)
         size_invalidation_pool(op->vfs);
     }
     op->job.run = run_job;
+    if (op->vfs->keeps_work && op->vfs->kept == NULL && pool < NODE_QUEUES) {
+        op->vfs->kept = op;
+        return;
+    }
     workers_post(&op->vfs->pools[pool], &op->job);
 }
 
@@ -524,4 +529,22 @@ void vfs_unlock(struct vfs *vfs)
     {
         deliver(op);
     }
+}
+
+void vfs_unlock_and_work(struct vfs *vfs, bool is_awaited)
+{
+    struct op *op = vfs->kept;
+    vfs->kept = NULL;
+    vfs->keeps_work = false;
+    if (op != NULL && is_awaited) {
+        vfs->lent_count++;
+        vfs_unlock(vfs);
+        run_job(&op->job);
+        vfs->lent_count--;
+        return;
+    }
+    if (op != NULL) {
+        op_post(op);
+    }
+    vfs_unlock(vfs);
 }

@@ -243,6 +243,7 @@ struct vfs {
     pthread_t timer;
 
     atomic_uint unsent[OP_UNSENT_SLOTS]; /* ended operations until their `done`, by thread */
+    atomic_uint lent_count;              /* callers of vfs_start that do work */
 
     _Atomic uint64_t guarded_session; /* its changes need no further check */
     pthread_mutex_t root_mutex;       /* of the next; comes before all other locks */
@@ -259,6 +260,8 @@ struct vfs {
     uint64_t busy_count; /* operations, and handles that are not closed */
     uint32_t invalidation_count;
     struct op *ended; /* until their `done` */
+    bool keeps_work;  /* vfs_start has the lock, and its thread may do the first work that begins */
+    struct op *kept;  /* whose work that is */
     struct create_run create_run;
     struct op *held;         /* by vfs_retire */
     uint32_t changing_count; /* changes that have begun, without locks */
@@ -275,6 +278,8 @@ void vfs_advance(struct vfs *vfs);
 void vfs_unlock(struct vfs *vfs);
 /* The same, but it leaves `done` to another thread. */
 void vfs_unlock_quietly(struct vfs *vfs);
+/* vfs_unlock, and then the work of `kept`. It goes to a pool unless a request awaits it. */
+void vfs_unlock_and_work(struct vfs *vfs, bool is_awaited);
 
 /* `req` may be NULL. */
 struct op *op_begin(struct vfs *vfs, struct vfs_op *req, uint64_t inode);

@@ -145,6 +145,8 @@ struct vfs_options {
     uint64_t memory_bytes; /* of unsynced data */
     uint32_t names_max;
     uint32_t threads; /* at most, for each kind of work; up to 256 */
+    /* So many calls of vfs_start at once may wait, because they do their request's first work. */
+    uint32_t lent_threads;
 };
 
 struct vfs;

@@ -27,6 +27,7 @@ enum s3_err s3_err_from_gfs(enum gfs_err err, enum s3_err missing)
         return missing;
     case GFS_ERR_ACCESS:
     case GFS_ERR_PERM:
+    case GFS_ERR_IN_SNAPSHOT:
         return S3_ERR_ACCESS_DENIED;
     case GFS_ERR_RETAINED:
         return S3_ERR_OBJECT_LOCKED;

@@ -12,6 +12,7 @@
 
 #define DEPTH_MAX    2048U
 #define PAGE_ENTRIES 256U
+#define REPEATS_MAX  100U    /* of one directory, which snapshots keep although it is empty */
 #define PAGES_MAX    100000U /* ends the race with a client that keeps making directories */
 
 struct prune {
@@ -54,9 +55,11 @@ static enum gfs_err prune_tree(const struct prune *prune, uint64_t top)
 {
     uint64_t *dirs = request_alloc(prune->request, DEPTH_MAX * sizeof(*dirs));
     size_t depth = 0;
+    uint64_t emptied = 0;
+    unsigned repeats = 0;
     dirs[depth++] = top;
     for (unsigned pages = 0; depth > 0; pages++) {
-        if (pages == PAGES_MAX || depth == DEPTH_MAX) {
+        if (pages == PAGES_MAX || depth == DEPTH_MAX || repeats == REPEATS_MAX) {
             return GFS_ERR_NOT_EMPTY;
         }
         uint64_t child = 0;
@@ -66,9 +69,10 @@ static enum gfs_err prune_tree(const struct prune *prune, uint64_t top)
             return err;
         }
         if (child != 0) {
+            repeats += child == emptied;
             dirs[depth++] = child;
         } else if (!more) {
-            depth--;
+            emptied = dirs[--depth];
         }
     }
     return GFS_OK;
@@ -147,8 +151,9 @@ static enum s3_err delete_bucket(struct request *request)
     bucket_forget(request->bucket_name);
     /* NOT_DIR: an object has taken the name of a directory. */
     if (removed == GFS_ERR_NOT_EMPTY || removed == GFS_ERR_NOT_DIR) {
-        return request_fail(request, S3_ERR_BUCKET_NOT_EMPTY,
-                            "The bucket holds objects, versions, links or special files.");
+        return request_fail(
+            request, S3_ERR_BUCKET_NOT_EMPTY,
+            "The bucket holds objects, versions, links, special files or snapshots.");
     }
     if (removed == GFS_ERR_PRECONDITION) {
         return S3_ERR_NO_SUCH_BUCKET;

@@ -94,10 +94,9 @@ static enum gfs_err commit_overlay(struct service_job *job, struct inode *file)
 enum gfs_err job_commit(struct service_job *job, struct chunk *chunk)
 {
     struct namespace *ns = service_ns(job->service);
-    struct inode *file = NULL;
+    struct inode *file = ns_chunk_holder(ns, job->inode);
     bool needs_file = !job->is_for_writer || job->core.plan.kind == CONVERT_OVERLAY;
-    if (needs_file &&
-        (ns_inode(ns, job->inode, &file) != GFS_OK || ns_chunk_at(ns, file, job->index) != chunk)) {
+    if (needs_file && (file == NULL || ns_chunk_at(ns, file, job->index) != chunk)) {
         return GFS_ERR_CHANGED;
     }
     if (!job->is_for_writer && !planner_allows(job, file, chunk)) {

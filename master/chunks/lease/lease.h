@@ -225,5 +225,7 @@ void lease_set_epoch(struct lease_table *table, uint32_t epoch);
 /* From the next round on. */
 void lease_set_min_replicas(struct lease_table *table, uint32_t min_replicas);
 size_t lease_count(const struct lease_table *table);
+/* All for which lease_is_known; there are lease_count. */
+void lease_list(const struct lease_table *table, uint64_t *ret_handles);
 
 #endif

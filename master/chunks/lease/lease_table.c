@@ -381,6 +381,13 @@ bool lease_next_granted(const struct lease_table *table, const void **cursor,
     return true;
 }
 
+void lease_list(const struct lease_table *table, uint64_t *ret_handles)
+{
+    for (const struct lease *lease = table->by_handle; lease != NULL; lease = lease->hh.next) {
+        *ret_handles++ = lease->handle;
+    }
+}
+
 bool lease_is_known(const struct lease_table *table, uint64_t handle)
 {
     return lease_find(table, handle) != NULL;

@@ -196,7 +196,8 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_chunks = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC | REQUEST_NEEDS_LENGTH,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC | REQUEST_NEEDS_LENGTH |
+             REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
     .depends = depends,

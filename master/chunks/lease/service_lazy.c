@@ -322,7 +322,8 @@ static void restore(struct service *service, uint64_t handle, uint32_t version)
         return;
     }
     entry.inode = inode_id(ns_chunk_owner(service_ns(service), chunk));
-    chunk_doubt(chunk, true); /* so a snapshot begins with a round */
+    chunk_doubt(ns_chunkmap(service_ns(service)), chunk,
+                true); /* so a snapshot begins with a round */
     assert(lazy->count < LAZY_CHUNKS_MAX);
     lazy->chunks[lazy->count++] = entry;
     lazy->recovering++;

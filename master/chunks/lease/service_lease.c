@@ -263,7 +263,7 @@ static enum gfs_err set_locations(struct service *service, struct chunk *chunk,
     if (chunk->doubted) { /* the round has completed or discarded a write */
         service_stable_expect_change(service, chunk);
     }
-    chunk_doubt(chunk, !all_up);
+    chunk_doubt(map, chunk, !all_up);
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if (!lease_lists_slot(grant->members, grant->count, location.server) &&

@@ -40,7 +40,7 @@ void service_settle_want(struct service *service, uint64_t handle)
 {
     struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
     if (chunk != NULL) {
-        chunk_doubt(chunk, true);
+        chunk_doubt(ns_chunkmap(service_ns(service)), chunk, true);
     }
     struct service_settle *settle;
     HASH_FIND(hh, module_settle(service)->table, &handle, sizeof(handle), settle);

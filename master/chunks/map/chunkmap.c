@@ -348,8 +348,29 @@ bool chunk_find_location(const struct chunkmap *map, const struct chunk *chunk, 
     return true;
 }
 
-void chunk_doubt(struct chunk *chunk, bool doubted)
+static void prune_doubts(struct chunkmap *map)
 {
+    struct chunk_doubts *doubts = &map->doubts;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < doubts->count; i++) {
+        const struct chunk *chunk = chunkmap_find(map, doubts->handles[i]);
+        if (chunk != NULL && chunk->doubted) {
+            doubts->handles[count++] = chunk->handle;
+        }
+    }
+    doubts->count = count;
+    doubts->has_overflowed = count > CHUNK_DOUBTS_MAX / 2;
+}
+
+void chunk_doubt(struct chunkmap *map, struct chunk *chunk, bool doubted)
+{
+    struct chunk_doubts *doubts = &map->doubts;
+    if (doubts->count == CHUNK_DOUBTS_MAX && !doubts->has_overflowed) {
+        prune_doubts(map);
+    }
+    if (doubted && !chunk->doubted && !doubts->has_overflowed) {
+        doubts->handles[doubts->count++] = chunk->handle;
+    }
     chunk->doubted = doubted;
 }
 

@@ -88,6 +88,15 @@ struct chunk_released {
     uint32_t first, last;
 };
 
+#define CHUNK_DOUBTS_MAX 8192U
+
+/* The chunks with `doubted`, and some that no longer have it. */
+struct chunk_doubts {
+    uint32_t count;
+    bool has_overflowed; /* the list is incomplete */
+    uint64_t handles[CHUNK_DOUBTS_MAX];
+};
+
 struct chunkmap {
     struct slab chunks;
     struct slab overflows;
@@ -106,6 +115,7 @@ struct chunkmap {
     uint32_t *seen;
     uint32_t seen_count;
     struct tally tally; /* of locations */
+    struct chunk_doubts doubts;
 };
 
 void chunkmap_init(struct chunkmap *map, uint64_t seed);
@@ -196,7 +206,7 @@ uint32_t chunk_count_locations(const struct chunkmap *map, const struct chunk *c
                                enum chunk_location_state state);
 
 /* Sets or clears `doubted`. */
-void chunk_doubt(struct chunk *chunk, bool doubted);
+void chunk_doubt(struct chunkmap *map, struct chunk *chunk, bool doubted);
 
 /*
  * The chunk released longest ago, NULL when none is. Before a server is told to delete it, the

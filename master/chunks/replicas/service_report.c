@@ -60,7 +60,7 @@ static void believe(struct service *service, struct chunk *chunk, uint16_t slot,
     enum gfs_err err =
         ns_chunk_set_version(service_ns(service), chunk, version, 0, service_changes(service));
     if (err != GFS_OK) {
-        changes_clear(service_changes(service));
+        service_end_change(service);
         return;
     }
     service_save(service);

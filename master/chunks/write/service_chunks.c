@@ -61,7 +61,7 @@ static void ask_fresh(struct op *op, struct inode *inode)
         err = GFS_ERR_STARTING;
     }
     if (err != GFS_OK) {
-        changes_clear(service_changes(service));
+        service_end_change(service);
         char detail[SHORTAGE_TEXT_BYTES] = "";
         if (err == GFS_ERR_NO_SERVERS || err == GFS_ERR_STARTING) {
             describe_no_servers(service, inode, detail);

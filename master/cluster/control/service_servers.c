@@ -507,6 +507,7 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
         service_count_replicas(service);
         ns_counters(service_ns(service), &counters);
         service_fill_status(op, reply);
+        service_histories_fill(service, reply->status);
         reply->files = counters.files - counters.kept_files - counters.anonymous;
         reply->directories = counters.directories - counters.kept_directories;
         reply->trash_entries = counters.kept_entries;

@@ -382,7 +382,7 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
                                                   &finding->record, service_changes(service))
                            : ns_layout_adopt(ns, chunk, &finding->record, service_changes(service));
     if (err != GFS_OK) {
-        changes_clear(service_changes(service));
+        service_end_change(service);
         return err == GFS_ERR_INVAL;
     }
     service_format_raise(service, RECORD_FORMAT_CODING);

@@ -147,14 +147,15 @@ static enum gfs_err scan_inode(struct rebuild_writer *writer, const struct rebui
     uint64_t id = be64_get(fact->key + 1);
     uint32_t file_format = record->mode & ~NS_MODE_MASK;
     see_new_record(writer, record->orphan || (file_format != 0 && file_format != NS_MODE_LINK));
-    bool hidden =
-        record->anonymous || record->trash || (record->orphan && !record->orphan_in_trash);
+    bool hidden = record->saved_top || record->anonymous || record->trash ||
+                  (record->orphan && !record->orphan_in_trash);
     enum gfs_err err =
         rebuild_tree_add(writer->tree, id, record->type == INODE_DIR, hidden, fact->stamp, &inode);
     if (err == GFS_OK) {
         inode->length_bytes = record->length;
         inode->chunk_size_bytes = record->chunk_size;
         inode->goal = record->goal;
+        inode->saved = record->saved_top;
         inode->doubtful = is_doubtful(writer, fact);
         see_inode(writer, id);
         if (record->type == INODE_FILE && record->first_handle != 0) {

@@ -268,6 +268,20 @@ static void take_doubtful_names(struct rebuild_tree *tree)
     }
 }
 
+/* One level in each pass. A copy that has lost its place becomes an ordinary file. */
+static void mark_saved(struct rebuild_tree *tree)
+{
+    for (bool has_marked = true; has_marked;) {
+        has_marked = false;
+        for (struct node *node = tree->nodes; node != NULL; node = node->hh.next) {
+            const struct node *dir = find(tree, node->inode.parent);
+            if (dir != NULL && dir->inode.saved && !node->inode.saved) {
+                node->inode.saved = has_marked = true;
+            }
+        }
+    }
+}
+
 bool rebuild_tree_is_nameless(const struct rebuild_inode *inode)
 {
     return !inode->hidden && inode->entry == REBUILD_NO_NAME && inode->id != REBUILD_ROOT;
@@ -285,9 +299,10 @@ enum gfs_err rebuild_tree_resolve(struct rebuild_tree *tree)
     }
     take_doubtful_names(tree);
     break_circles(tree);
+    mark_saved(tree);
     for (const struct node *node = tree->nodes; node != NULL; node = node->hh.next) {
         tree->stat.nameless += rebuild_tree_is_nameless(&node->inode);
-        bool counts = !node->inode.hidden && !node->inode.held;
+        bool counts = !node->inode.hidden && !node->inode.held && !node->inode.saved;
         tree->stat.files += counts && !node->inode.is_dir;
         tree->stat.directories += counts && node->inode.is_dir;
     }

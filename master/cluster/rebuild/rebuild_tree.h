@@ -41,7 +41,8 @@ struct rebuild_inode {
     bool held;     /* in the trash: rebuild_tree_hold */
     bool doubtful; /* set by the caller: it may have been removed */
     bool made;     /* an unknown directory, created because it has entries */
-    /* the caller's, of files */
+    bool saved;    /* the top of the snapshots' tree; after rebuild_tree_resolve, all in it */
+                   /* the caller's, of files */
     uint64_t length_bytes;
     uint32_t chunk_size_bytes;
     uint32_t goal;

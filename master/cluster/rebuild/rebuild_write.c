@@ -28,6 +28,7 @@ static enum gfs_err write_inode(struct rebuild_writer *writer, const struct rebu
         record->anonymous = record->anonymous && inode->hidden;
         record->trash = record->trash && inode->hidden;
         record->orphan = record->orphan && inode->hidden;
+        record->saved = inode->saved;
         record->length = inode->length_bytes;
         err = rebuild_put_message(writer, fact->key, fact->key_bytes, &record->base);
     }

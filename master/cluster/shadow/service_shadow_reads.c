@@ -51,6 +51,7 @@ void shadow_read(struct shadow *shadow, struct rpc_request *take_request)
         return;
     }
     op_init(&op, shadow->ns, take_request);
+    uint32_t views = request_enter_snapshots(&request);
     enum gfs_err err = request_authorize(&request, buffer, &detail);
     if (err == GFS_OK) {
         err = request.historic ? GFS_ERR_INVAL : request_find_file(&request);
@@ -66,4 +67,5 @@ void shadow_read(struct shadow *shadow, struct rpc_request *take_request)
         rpc_reply(take_request, op.reply, NULL);
     }
     msg_arena_release(&op.arena);
+    ns_views_release(shadow->ns, views);
 }

@@ -11,6 +11,7 @@
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
+#include "master/fs/snapshots/snapshots.h"
 #include "master/objects/tenants/tenants.h"
 #include "status.h"
 

@@ -130,13 +130,13 @@ static void journal_post_wake(struct journal *journal)
 /* Under the lock, which it gives up meanwhile. */
 static void journal_await_work(struct journal *journal)
 {
-    while (!journal->is_wanted && !journal->stopping) {
-        pthread_cond_wait(&journal->work, &journal->lock);
-    }
     if (journal->gathers && !journal->stopping) {
         pthread_mutex_unlock(&journal->lock);
         clock_sleep_us(JOURNAL_GATHER_US);
         pthread_mutex_lock(&journal->lock);
+    }
+    while (!journal->is_wanted && !journal->stopping) {
+        pthread_cond_wait(&journal->work, &journal->lock);
     }
 }
 

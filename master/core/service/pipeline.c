@@ -242,7 +242,7 @@ static void change(struct op *take_op, struct request *request)
         fail(take_op, err);
     } else if (request->postponed) {
         assert(request->then != NULL);
-        changes_clear(&service->changes);
+        service_end_change(service);
         request->then(take_op, request);
     } else {
         record(take_op, request);
@@ -351,6 +351,7 @@ static void authorize(struct service *service, struct request *request)
     const char *detail = NULL;
     service->request_us = clock_now_us();
     service_clock_advance(service);
+    uint32_t views = request_enter_snapshots(request);
     enum gfs_err err = identify(service, request, &detail);
     if (err == GFS_OK) {
         err = request_authorize(request, buffer, &detail);
@@ -360,6 +361,7 @@ static void authorize(struct service *service, struct request *request)
     } else { /* the denial waits until the permissions behind it are durable */
         service_fail(service, request->rpc, err, detail);
     }
+    ns_views_release(service->parts.ns, views);
 }
 
 void pipeline_continue(struct service *service, struct rpc_request *take_request,

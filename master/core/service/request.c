@@ -148,6 +148,40 @@ void request_init(struct request *ret_request, struct namespace *ns, struct rpc_
     resolve(ret_request, ns);
 }
 
+static bool may_see(const struct namespace *ns, const void *user, const struct inode *view)
+{
+    return ns_may_see(ns, user, view);
+}
+
+/* `id` may be that of a live inode, or 0. */
+static bool open_view(struct request *request, uint64_t id)
+{
+    if (!request_has(request, REQUEST_READS_SNAPSHOTS) ||
+        request->change.write != REQUEST_NO_WRITE) {
+        request->snapshot_err = GFS_ERR_IN_SNAPSHOT;
+    } else if (ns_view_number(id) != 0 && request->snapshot_err == GFS_OK) {
+        request->snapshot_err = ns_view_open(request->ns, id, may_see, &request->user);
+    }
+    return request->snapshot_err == GFS_OK;
+}
+
+uint32_t request_enter_snapshots(struct request *request)
+{
+    uint32_t mark = ns_views_mark(request->ns);
+    if (ns_view_number(request->file.id) != 0 && ns_view_exists(request->ns, request->file.id)) {
+        (void)open_view(request, request->file.id);
+    }
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        struct request_path *path = &request->paths[i];
+        if (path->at.err != GFS_ERR_IN_SNAPSHOT) {
+            continue;
+        }
+        path->address.enters_snapshots = open_view(request, path->address.base);
+        ns_resolve_any(request->ns, &path->address, NULL, NULL, path->stored_path, &path->at);
+    }
+    return mark;
+}
+
 enum gfs_err request_find_file(struct request *request)
 {
     struct request_file *file = &request->file;

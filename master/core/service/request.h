@@ -134,9 +134,10 @@ struct request {
 
     /* How far it has come. */
     uint32_t next_guard;
-    uint64_t checked_top; /* the tree below this inode has just been checked; 0: none */
-    const void *saved;    /* by the guard that has taken and continued it; NULL: none has */
-    bool has_waited;      /* for a close lock */
+    uint64_t checked_top;      /* the tree below this inode has just been checked; 0: none */
+    const void *saved;         /* by the guard that has taken and continued it; NULL: none has */
+    bool has_waited;           /* for a close lock */
+    enum gfs_err snapshot_err; /* a target lies in a snapshot, and cannot be used there */
 
     /* What the context names; set by the hook `identify`. */
     bool is_open_to_read, is_open_to_write;
@@ -197,6 +198,7 @@ enum request_flag {
     REQUEST_WHILE_EMPTY = 1 << 16,   /* allowed on a master that seems to have lost its metadata */
     REQUEST_COPIES_METADATA = 1 << 17, /* a backup: see the guards of lineage and servers */
     REQUEST_WATCHES_CONN = 1 << 18,    /* modules learn when its connection closes */
+    REQUEST_READS_SNAPSHOTS = 1 << 19, /* its targets may be views, which last one turn */
     REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,
 };
 
@@ -240,6 +242,9 @@ void request_parse(struct request *ret_request, enum gfs_msg type, const void *m
 const Gfs__Caller *request_caller(const struct rpc_request *rpc);
 /* Parses the request, identifies its user and resolves its paths. */
 void request_init(struct request *ret_request, struct namespace *ns, struct rpc_request *rpc);
+/* Resolves the targets of a read that lie in read-only snapshots. Afterwards, in the same turn,
+ * pass the result to ns_views_release. */
+uint32_t request_enter_snapshots(struct request *request);
 /* Resolves the object keys among its paths again. */
 void request_resolve_keys(struct request *request);
 struct ns_address request_address(uint64_t base_inode, ProtobufCBinaryData text,

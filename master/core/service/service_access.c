@@ -134,12 +134,33 @@ static bool is_denied_as_removed(const struct request *request)
     return inode != NULL && ns_has_lost_names(request->ns, inode);
 }
 
+/* Only a user who can reach the snapshots learns that there are any. */
+static enum gfs_err refuse_snapshot(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
+                                    const char **ret_detail)
+{
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        if (ns_access(request->ns, &request->user, &request->paths[i].at, NS_ACCESS_STAT,
+                      &request->denial) != GFS_OK) {
+            request->denied_path = &request->paths[i];
+            *ret_detail = explain(request, GFS_ERR_ACCESS, buffer);
+            return GFS_ERR_ACCESS;
+        }
+    }
+    if (request->snapshot_err == GFS_ERR_IN_SNAPSHOT) {
+        *ret_detail = "their files can only be listed, read and copied";
+    }
+    return request->snapshot_err;
+}
+
 enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
                                const char **ret_detail)
 {
     if (request->refuses_caller) {
         *ret_detail = explain_caller(request, buffer);
         return GFS_ERR_ACCESS;
+    }
+    if (request->snapshot_err != GFS_OK) {
+        return refuse_snapshot(request, buffer, ret_detail);
     }
     if (request->user.ids == NULL || gfs_msg_right(request->rpc->type) != GFS_RIGHT_FILE) {
         return GFS_OK;

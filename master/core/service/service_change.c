@@ -118,3 +118,11 @@ void service_save(struct service *service)
 {
     service_save_as(service, &service->changes, SAVE_NOW, NULL);
 }
+
+void service_end_change(struct service *service)
+{
+    if (!changes_empty(&service->changes)) {
+        service_save(service);
+    }
+    changes_clear(&service->changes);
+}

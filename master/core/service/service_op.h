@@ -81,6 +81,9 @@ void service_save_as(struct service *service, struct changes *changes, enum serv
                      struct journal_wait *wait);
 /* The same for service_changes, now and without a wait. */
 void service_save(struct service *service);
+/* Saves them if there are any, and releases held room. Even a failed change may have left what
+ * snapshots have saved for it. */
+void service_end_change(struct service *service);
 /* Call before a file's data may change. ret_detail has RPC_DETAIL_MAX_BYTES, or is NULL. */
 enum gfs_err service_check_write(const struct service *service, const struct inode *file,
                                  char *ret_detail) GFS_MUST_CHECK;

@@ -80,7 +80,7 @@ enum gfs_err service_fetch_xattr(struct op *op, const struct request *request,
 }
 
 const struct request_type request_getxattr = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
 };

@@ -121,11 +121,26 @@ enum gfs_err service_setattr_authorize(const struct request *request, const stru
 
 /* ---- drafts -------------------------------------------------------------------------------- */
 
+/* Writers must ask again if they may have lost a permission, or if their next write has to clear
+ * setuid or setgid. */
+static bool concerns_writers(const struct namespace *ns, const struct inode *inode,
+                             const struct inode_attr *before)
+{
+    struct inode_attr after;
+    ns_attr(ns, inode, &after);
+    return after.uid != before->uid || after.gid != before->gid ||
+           (before->mode & ~after.mode) != 0 ||
+           (after.type == INODE_FILE && ns_setid_bits(after.mode) != 0);
+}
+
 enum gfs_err service_attrs_set(struct op *op, struct request *request, struct inode *inode,
                                const struct ns_draft *draft)
 {
     struct service *service = op->service;
-    bool sets_rights = ns_sets_rights(&draft->args);
+    struct inode_attr before;
+    ns_attr(request->ns, inode, &before);
+    bool has_capabilities = ns_draft_has_capabilities(draft);
+    bool sets_rights = ns_sets_rights(&draft->args) || has_capabilities;
     enum gfs_err err = sets_rights && service_rights_full(service) ? GFS_ERR_BUSY : GFS_OK;
     if (err == GFS_OK && draft->args.rare != NULL) {
         err = request_need_format(op, request, RECORD_FORMAT_LINKS);
@@ -136,7 +151,10 @@ enum gfs_err service_attrs_set(struct op *op, struct request *request, struct in
     }
     if (err == GFS_OK && sets_rights) {
         service_tree_changed(service, inode);
-        service_rights_changed(service, inode);
+        if (draft->args.acl_count > 0 || has_capabilities ||
+            concerns_writers(request->ns, inode, &before)) {
+            service_rights_changed(service, inode);
+        }
     }
     return err;
 }

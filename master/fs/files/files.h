@@ -14,6 +14,8 @@
 #include "record_layout.h"
 #include "recount.h"
 #include "reservations.h"
+#include "save.h"
+#include "saved_tree.h"
 #include "stripes.h"
 #include "trash.h"
 

@@ -6,6 +6,7 @@
 #include "gfs_msg.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 
 uint32_t ns_punch_count(const struct inode *file, uint32_t first, uint32_t count)
 {
@@ -21,7 +22,10 @@ enum gfs_err ns_punch(struct namespace *ns, struct inode *file, uint32_t first, 
         return GFS_ERR_BUSY;
     }
     count = ns_punch_count(file, first, count);
-    enum gfs_err err = changes_reserve(changes, ns_cut_room_bytes(count) + RECORD_INODE_MAX_BYTES);
+    enum gfs_err err = ns_save(ns, file, changes);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, ns_cut_room_bytes(count) + RECORD_INODE_MAX_BYTES);
+    }
     if (err != GFS_OK) {
         return err;
     }

@@ -1,6 +1,7 @@
 /* Updates the files that have names in a tree that was removed or restored. See link_table.h. */
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 
 #define SWEEP_STEPS        60000U /* in one slice; a step is one entry on the way to the root */
 #define SWEEP_TABLE_STEPS  8U     /* the cache misses of a table */
@@ -18,7 +19,12 @@ static uint32_t sweep_table(struct namespace *ns, struct link_table *table, int6
         (file->has_links && table->nlink == before.nlink && table->primary == before.primary)) {
         return steps;
     }
-    ns_stamp(ns, file, NS_STAMP_CTIME, now_ms);
+    if (changes_hold(changes, RECORD_INODE_MAX_BYTES) != GFS_OK) {
+        return steps;
+    }
+    bool is_saved = ns_save(ns, file, changes) == GFS_OK;
+    changes_unhold(changes, RECORD_INODE_MAX_BYTES);
+    ns_stamp(ns, file, NS_STAMP_CTIME | (is_saved ? 0 : NS_STAMP_UNSAVED), now_ms);
     record_put_inode(ns, file, changes);
     return steps + SWEEP_RECORD_STEPS;
 }

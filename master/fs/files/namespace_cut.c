@@ -15,6 +15,7 @@
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 #include "stripes.h"
 
 #define CUT_AT_ONCE 1024u
@@ -162,7 +163,10 @@ static enum gfs_err set_length(struct namespace *ns, struct inode *inode, uint64
     if (ns_cutting_forbids(inode, length_bytes)) {
         return GFS_ERR_BUSY;
     }
-    enum gfs_err err = quota_check_length(ns, inode, length_bytes);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = quota_check_length(ns, inode, length_bytes);
+    }
     if (err != GFS_OK) {
         return err;
     }

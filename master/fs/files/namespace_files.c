@@ -2,6 +2,7 @@
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 #include "stripes.h"
 
 struct chunk *ns_chunk_at(const struct namespace *ns, const struct inode *inode,
@@ -250,7 +251,10 @@ enum gfs_err ns_commit(struct namespace *ns, struct inode *inode, uint64_t lengt
 enum gfs_err ns_commit_times(struct namespace *ns, struct inode *inode, int64_t written_ns,
                              int64_t now_ms, struct changes *changes)
 {
-    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    }
     if (err == GFS_OK) {
         ns_stamp_write(ns, inode, written_ns, now_ms);
         record_put_inode(ns, inode, changes);
@@ -261,7 +265,10 @@ enum gfs_err ns_commit_times(struct namespace *ns, struct inode *inode, int64_t 
 enum gfs_err ns_touch(struct namespace *ns, struct inode *inode, bool is_written, int64_t now_ms,
                       struct changes *changes)
 {
-    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    }
     if (err == GFS_OK) {
         ns_stamp(ns, inode, is_written ? NS_STAMP_DATA : NS_STAMP_CTIME, now_ms);
         record_put_inode(ns, inode, changes);
@@ -273,7 +280,10 @@ enum gfs_err ns_commit_written(struct namespace *ns, struct inode *inode, uint64
                                const struct ns_commit_chunk *chunks, size_t chunk_count,
                                int64_t written_ns, int64_t now_ms, struct changes *changes)
 {
-    enum gfs_err err = ns_commit_check(ns, inode, length_bytes, chunks, chunk_count);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = ns_commit_check(ns, inode, length_bytes, chunks, chunk_count);
+    }
     uint64_t length = 0;
     if (err == GFS_OK) {
         length = length_after(inode, length_bytes, chunks, chunk_count);
@@ -288,7 +298,10 @@ enum gfs_err ns_commit_appended(struct namespace *ns, struct inode *inode, uint6
                                 const struct ns_commit_chunk *chunks, size_t chunk_count,
                                 int64_t now_ms, struct changes *changes)
 {
-    enum gfs_err err = ns_commit_check(ns, inode, length_bytes, chunks, chunk_count);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = ns_commit_check(ns, inode, length_bytes, chunks, chunk_count);
+    }
     uint64_t length = 0;
     if (err == GFS_OK) {
         length = length_after(inode, length_bytes, chunks, chunk_count);

@@ -4,6 +4,7 @@
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 
 enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct inode *to,
                          struct changes *changes)
@@ -15,9 +16,9 @@ enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct 
     struct policy *policy;
     enum gfs_err err = policy_make(ns, to, &policy);
     if (err == GFS_OK) {
-        /* Quotas and retention belong to the place, so they are not copied. */
+        /* Quotas, retention and snapshots belong to the place, so they are not copied. */
         policy->set = said->set & ~(1u << POLICY_QUOTA_BYTES | 1u << POLICY_QUOTA_FILES);
-        policy->set &= ~(1u << POLICY_RETAIN_S | 1u << POLICY_RETAIN_MODE);
+        policy->set &= ~(1u << POLICY_RETAIN_S | 1u << POLICY_RETAIN_MODE | 1u << POLICY_SNAPSHOTS);
         memcpy(policy->values, said->values, sizeof(policy->values));
         memcpy(policy->label, said->label, sizeof(policy->label));
         policy_count_said(ns, 0, policy->set);
@@ -60,7 +61,10 @@ enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
             return GFS_ERR_INVAL;
         }
     }
-    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
+    enum gfs_err err = ns_save(ns, dir, changes);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_POLICY_MAX_BYTES);
+    }
     struct policy *policy = NULL;
     if (err == GFS_OK) {
         err = policy_make(ns, dir, &policy);

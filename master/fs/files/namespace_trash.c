@@ -11,6 +11,7 @@
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 #include "orphans.h"
+#include "save.h"
 
 #define REAP_CHUNKS 8u   /* as much work as one inode */
 #define REAP_STEPS  256u /* likewise, of link_refresh */
@@ -71,7 +72,8 @@ uint32_t ns_release_dentry(struct namespace *ns, struct dentry *dentry, int64_t 
     link_remove(ns, dentry);
     uint32_t steps = link_refresh(ns, inode);
     if (inode_nlink(ns, inode) != nlink) {
-        ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms != CHUNK_AT_ONCE_MS ? now_ms : ns->stamp_ms);
+        ns_stamp(ns, inode, NS_STAMP_CTIME | NS_STAMP_UNSAVED,
+                 now_ms != CHUNK_AT_ONCE_MS ? now_ms : ns->stamp_ms);
     }
     record_put_inode(ns, inode, changes);
     return steps;
@@ -122,7 +124,7 @@ static struct dentry *ns_reap_leaf(const struct namespace *ns, struct dentry *de
 }
 
 /* Takes a leaf away, or the last chunks of a long file. *inout_leaf: its directory when it is gone,
- * NULL when it was the root of a removed tree. Returns the work done, in inodes; 0: no memory. */
+ * NULL when it was the root of a removed tree. Returns the work done, in inodes; 0: go on later. */
 static uint32_t ns_reap_step(struct namespace *ns, int64_t now_ms, struct changes *changes,
                              struct dentry **inout_leaf)
 {
@@ -134,10 +136,13 @@ static uint32_t ns_reap_step(struct namespace *ns, int64_t now_ms, struct change
     uint32_t cut = chunks > 0 ? leaf->count - chunks : 0;
     size_t room = ns_cut_room_bytes(chunks) + RECORD_NAME_MAX_BYTES + RECORD_INODE_MAX_BYTES +
                   RECORD_CHUNK_MAX_BYTES;
-    if (changes_reserve(changes, room) != GFS_OK) {
+    const struct inode *dir = inode_at(ns, dentry->parent);
+    uint32_t before = changes->count;
+    if ((dir != NULL && ns_save_name(ns, dir, dentry_name(ns, dentry), NULL, changes) != GFS_OK) ||
+        changes_reserve(changes, room) != GFS_OK) {
         return 0;
     }
-    uint32_t work = 1 + chunks / REAP_CHUNKS;
+    uint32_t work = 1 + (chunks + changes->count - before) / REAP_CHUNKS;
     if (chunks > 0) {
         ns_cut_tail(ns, leaf, cut, now_ms, changes);
     }

@@ -1,10 +1,12 @@
 #include "origins.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 
 #define ORIGINS_FIRST 256U
 
@@ -19,15 +21,28 @@ struct origins {
     struct origin list[];
 };
 
+static void take_policy(const Gfs__PolicyRecord *record, struct ns_original *original)
+{
+    for (size_t i = 0; i < record->n_keys && i < record->n_values; i++) {
+        enum policy_key key = POLICY_GOAL;
+        if (policy_find_key(record->keys[i], &key)) {
+            original->policy_set |= 1U << key;
+            original->policy_values[key] = record->values[i];
+        }
+    }
+    (void)snprintf(original->label, sizeof(original->label), "%s", record->label);
+}
+
 static void describe(const struct namespace *ns, const struct inode *inode,
                      struct ns_original *ret_original)
 {
     const Gfs__RetentionRecord *retention = rare_of(ns, inode)->retention;
     const struct policy *policy = inode->is_dir ? policy_at(ns, inode) : NULL;
+    const Gfs__SavedRecord *extra = rare_of(ns, inode)->saved;
     *ret_original = (struct ns_original){
         .inode = inode->id,
         .marks = {inode->mtime_sets, inode->implied, inode->retention_due},
-        .has_links = inode->has_links,
+        .has_links = inode->has_links || (extra != NULL && extra->names > 1),
         .has_retention = retention != NULL,
     };
     if (retention != NULL) {
@@ -37,6 +52,9 @@ static void describe(const struct namespace *ns, const struct inode *inode,
         ret_original->policy_set = policy->set;
         memcpy(ret_original->policy_values, policy->values, sizeof(policy->values));
         memcpy(ret_original->label, policy->label, sizeof(policy->label));
+    }
+    if (extra != NULL && extra->policy != NULL) {
+        take_policy(extra->policy, ret_original);
     }
     if (inode->is_dir && inode->goal != 0) {
         ret_original->policy_set |= 1U << POLICY_GOAL;
@@ -100,8 +118,12 @@ struct inode *ns_snapshot_inode(const struct namespace *ns, const struct ns_snap
 void ns_original(const struct namespace *ns, const struct ns_snapshot *snapshot,
                  const struct inode *inode, struct ns_original *ret_original)
 {
-    describe(ns, inode, ret_original);
+    const struct inode *source = inode->is_view ? view_source(ns, inode) : inode;
+    describe(ns, source, ret_original);
     if (snapshot == NULL) {
+        ret_original->inode = inode->id;
+        /* Another name of a file may have gone with its directory. */
+        ret_original->is_unchanged = inode->is_view && !source->saved && !ns_has_links(ns, source);
         return;
     }
     const struct origin *origin = find(snapshot->origins, inode->id);
@@ -115,7 +137,10 @@ void ns_original(const struct namespace *ns, const struct ns_snapshot *snapshot,
 enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_marks marks,
                           struct changes *changes)
 {
-    enum gfs_err err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_INODE_MAX_BYTES);
+    }
     if (err != GFS_OK) {
         return err;
     }

@@ -20,6 +20,7 @@ struct ns_original {
     uint64_t inode;
     struct ns_marks marks;
     bool has_links;
+    bool is_unchanged; /* a view, which equals the live inode with all below it */
     bool has_retention;
     Gfs__RetentionRecord retention;
     uint32_t policy_set; /* mask of 1 << enum policy_key */
@@ -35,7 +36,7 @@ void origins_free(struct origins *origins);
 /* An inode of an unnamed snapshot; NULL: it has none with this number. */
 struct inode *ns_snapshot_inode(const struct namespace *ns, const struct ns_snapshot *snapshot,
                                 uint64_t id);
-/* Of an inode of that snapshot, or with NULL of a live one. */
+/* Of an inode of that snapshot, or with NULL of a live one or a view. */
 void ns_original(const struct namespace *ns, const struct ns_snapshot *snapshot,
                  const struct inode *inode, struct ns_original *ret_original);
 enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_marks marks,

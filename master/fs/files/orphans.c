@@ -40,7 +40,7 @@ void ns_hold_all(struct namespace *ns, bool on)
 
 bool orphan_is_due(const struct namespace *ns, const struct inode *inode)
 {
-    return !inode->is_dir && (inode->held || ns->holds_all);
+    return !inode->is_dir && !inode->saved && (inode->held || ns->holds_all);
 }
 
 void orphan_mark(struct namespace *ns, struct inode *file, uint64_t quota_dir)

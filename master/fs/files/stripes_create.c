@@ -3,6 +3,7 @@
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "save.h"
 #include "stripes.h"
 
 enum gfs_err ns_chunk_create_coded(struct namespace *ns, struct inode *file, uint32_t chunk_index,
@@ -19,7 +20,10 @@ enum gfs_err ns_chunk_create_coded(struct namespace *ns, struct inode *file, uin
         ns_limit_check(ns, LIMIT_CHUNKS, count + 1) != GFS_OK) {
         return GFS_ERR_BUSY;
     }
-    enum gfs_err err = quota_check_length(ns, file, end);
+    enum gfs_err err = ns_save(ns, file, changes);
+    if (err == GFS_OK) {
+        err = quota_check_length(ns, file, end);
+    }
     if (err != GFS_OK) {
         return err;
     }

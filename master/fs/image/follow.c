@@ -463,7 +463,8 @@ static enum gfs_err finish_inode(struct follow *follow, const struct follow_key 
     const struct dentry *dentry = inode_dentry(ns, inode);
     bool is_orphan = stored != NULL && stored->orphan;
     int places = (dentry->parent != 0) + inode->anonymous + inode->trash +
-                 (dentry->kept || is_orphan) + (inode->id == NS_ROOT_INODE);
+                 (dentry->kept || is_orphan) +
+                 (inode->id == NS_ROOT_INODE || dentry->inode == ns->saved.top);
     if (places != 1 || (is_orphan && inode->has_links)) {
         return image_damage(&follow->image, &key->record, "an inode without a place");
     }

@@ -196,7 +196,7 @@ static enum gfs_err image_check(struct image *image)
         const struct inode *inode = inode_at(ns, ref);
         const struct dentry *dentry = inode_dentry(ns, inode);
         if (dentry->parent == 0 && !inode->anonymous && !inode->trash && !dentry->kept &&
-            !inode->orphan && ref != ns->root) {
+            !inode->orphan && ref != ns->root && ref != ns->saved.top) {
             return image_damage(image, NULL, "inode %llu has no entry",
                                 (unsigned long long)inode->id);
         }

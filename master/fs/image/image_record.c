@@ -116,7 +116,8 @@ static bool image_inode_sane(const struct image *image, uint64_t id, const Gfs__
     if (id == 0 || id >= image->ns->inode_ids.next ||
         (stored->goal == 0 && (stored->type != INODE_DIR || id == NS_ROOT_INODE)) ||
         stored->goal > GFS_GOAL_MAX || !attrs_record_is_sane(stored) ||
-        stored->anonymous + stored->trash + stored->orphan > 1 ||
+        stored->anonymous + stored->trash + stored->orphan > 1 || stored->saved_ref > NS_ID_MAX ||
+        (stored->saved_top && (!stored->saved || stored->type != INODE_DIR)) ||
         stored->since_ms > NS_TIME_MAX_MS || stored->forgotten_ms > NS_TIME_MAX_MS) {
         return false;
     }
@@ -171,7 +172,10 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     inode->tmpfile = stored->orphan && stored->tmpfile && !stored->orphan_in_trash;
     ns_set_owner(ns, inode, owner);
     attrs_from_record(inode, stored);
-    if (!inode->has_links) {
+    if (stored->saved) {
+        inode_set_saved(ns, inode, stored->saved_ref);
+        ns->saved.top = stored->saved_top ? inode_ref(ns, inode) : ns->saved.top;
+    } else if (!inode->has_links) {
         ns_set_since(ns, inode, (int64_t)stored->since_ms);
     }
     if (inode->is_dir) {
@@ -216,16 +220,6 @@ const Gfs__ChunkSegmentRecord *image_read_segment(struct image *image,
     *ret_file = file;
     *ret_segment = segment;
     return stored;
-}
-
-static bool image_name_sane(const struct path_name *name)
-{
-    if (name->len_bytes == 0 || name->len_bytes > GFS_NAME_MAX_BYTES ||
-        memchr(name->data, '/', name->len_bytes) != NULL ||
-        memchr(name->data, 0, name->len_bytes) != NULL) {
-        return false;
-    }
-    return name->len_bytes > 2 || memcmp(name->data, "..", name->len_bytes) != 0;
 }
 
 /* A load meets the names of a directory in order, unless they are encrypted. */
@@ -285,7 +279,7 @@ enum gfs_err image_name(struct image *image, const struct image_record *record)
         image->dir = inode_find(ns, parent);
         image->last = NULL;
     }
-    if (image->dir == NULL || !image->dir->is_dir || !image_name_sane(&name)) {
+    if (image->dir == NULL || !image->dir->is_dir || !path_name_is_valid(&name)) {
         return image_damage(image, record, "entry in no directory, or with a bad name");
     }
     struct inode *inode = inode_find(ns, stored->inode);
@@ -398,7 +392,7 @@ static bool image_past_sane(const struct image *image, uint64_t seq, const Gfs__
         return false;
     }
     if (!stored->holds) {
-        return stored->text.len <= GFS_NAME_MAX_BYTES && image_name_sane(&name);
+        return stored->text.len <= GFS_NAME_MAX_BYTES && path_name_is_valid(&name);
     }
     return path_init(&path, stored->text.data, stored->text.len) == GFS_OK && path.depth > 0 &&
            path.last.data + path.last.len_bytes == stored->text.data + stored->text.len;

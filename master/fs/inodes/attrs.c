@@ -5,6 +5,7 @@
 #include "inode.h"
 #include "rare.h"
 #include "retention_default.h"
+#include "saved_table.h"
 
 #define MODE_GROUP_EXECUTE 0010U
 /* Only a file's owner may set its mtime at will. */
@@ -78,6 +79,7 @@ static struct ns_time next_time(struct ns_time time)
 void ns_stamp(struct namespace *ns, struct inode *inode, unsigned times, int64_t now_ms)
 {
     assert((times & NS_STAMP_CTIME) != 0);
+    assert(!saved_is_in_use(ns) || (times & NS_STAMP_UNSAVED) != 0 || saved_may_change(ns, inode));
     now_ms = ns_clamp_time(now_ms);
     ns->stamp_count = now_ms == ns->stamp_ms ? (ns->stamp_count + 1) % NS_NS_PER_MS : 0;
     ns->stamp_ms = now_ms;

@@ -57,6 +57,7 @@ enum ns_stamp {
     NS_STAMP_CTIME = 1 << 0,
     NS_STAMP_MTIME = 1 << 1,
     NS_STAMP_ATIME = 1 << 2,
+    NS_STAMP_UNSAVED = 1 << 3, /* nothing else changes, so a snapshot may show the new ctime */
     NS_STAMP_DATA = NS_STAMP_CTIME | NS_STAMP_MTIME,
     NS_STAMP_ALL = NS_STAMP_DATA | NS_STAMP_ATIME,
 };

@@ -58,7 +58,7 @@ void attrs_from_record(struct inode *inode, const Gfs__InodeRecord *record)
     inode->atime_extra_ns = record->atime_extra_ns;
 }
 
-void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *from, int64_t now_ms)
+void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *from)
 {
     Gfs__InodeRecord record = GFS__INODE_RECORD__INIT;
     attrs_to_record(ns, from, &record);
@@ -68,5 +68,4 @@ void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *fr
     copy->goal_is_set = from->goal_is_set;
     copy->encrypted = from->encrypted;
     copy->chunk_shift = from->chunk_shift;
-    ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
 }

@@ -15,7 +15,7 @@ void attrs_to_record(const struct namespace *ns, const struct inode *inode,
 bool attrs_record_is_sane(const Gfs__InodeRecord *record);
 /* Sets mode and times. REQUIRES: attrs_record_is_sane. */
 void attrs_from_record(struct inode *inode, const Gfs__InodeRecord *record);
-/* Gives a new inode the attributes of another, except the rare ones. Its ctime is now. */
-void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *from, int64_t now_ms);
+/* Gives a new inode the attributes of another, except the rare ones. */
+void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *from);
 
 #endif

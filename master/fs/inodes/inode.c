@@ -32,8 +32,20 @@ void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t 
     index_prefetch_chains(&ns->by_id, hashes, count);
 }
 
+static struct inode *find_view(const struct namespace *ns, uint64_t id)
+{
+    struct inode *view = inode_at(ns, ns->saved.views);
+    while (view != NULL && inode_id(view) != id) {
+        view = inode_at(ns, inode_dentry(ns, view)->right);
+    }
+    return view;
+}
+
 struct inode *inode_find(const struct namespace *ns, uint64_t id)
 {
+    if (id > NS_ID_MAX) {
+        return find_view(ns, id);
+    }
     uint32_t ref = index_first(&ns->by_id, hash_id(ns, id));
     while (ref != 0 && inode_at(ns, ref)->id != id) {
         ref = index_next(&ns->by_id, ref);
@@ -43,13 +55,20 @@ struct inode *inode_find(const struct namespace *ns, uint64_t id)
 
 uint64_t inode_id(const struct inode *inode)
 {
-    return inode->id;
+    static_assert(NS_ID_MAX == (1ULL << GFS_SNAPSHOTS_SHIFT) - 1, "the upper bits are free");
+    return inode->is_view ? (uint64_t)inode->id_next << GFS_SNAPSHOTS_SHIFT | inode->id : inode->id;
+}
+
+struct inode *ns_chunk_holder(const struct namespace *ns, uint64_t inode_id)
+{
+    struct inode *inode = inode_find(ns, inode_id);
+    return inode != NULL && !inode->trash ? inode : NULL;
 }
 
 enum gfs_err ns_inode(const struct namespace *ns, uint64_t inode_id, struct inode **ret_inode)
 {
     struct inode *inode = inode_find(ns, inode_id);
-    if (inode == NULL || inode->trash) {
+    if (inode == NULL || inode->trash || inode->saved) {
         return GFS_ERR_STALE_HANDLE;
     }
     *ret_inode = inode;
@@ -200,9 +219,16 @@ struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir)
     return inode;
 }
 
+void inode_set_saved(struct namespace *ns, struct inode *inode, uint64_t ref)
+{
+    *(inode->is_dir ? &ns->directories : &ns->files) -= !inode->saved;
+    inode->saved = 1;
+    inode_dentry(ns, inode)->since_ms = ref;
+}
+
 void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_bytes)
 {
-    ns->length_bytes += length_bytes - file->length_bytes;
+    ns->length_bytes += file->saved ? 0 : length_bytes - file->length_bytes;
     const struct dir_use more = {.bytes = length_bytes - file->length_bytes};
     dentry_use_add(ns, inode_dentry(ns, file), &more);
     if (file->orphan) {
@@ -358,7 +384,7 @@ bool dentry_is_live(const struct namespace *ns, const struct dentry *dentry, uin
         dentry = dentry_above(ns, dentry);
     }
     const struct inode *top = dentry_inode(ns, dentry);
-    return !dentry->kept && !top->trash && !top->orphan;
+    return !dentry->kept && !top->trash && !top->orphan && !top->saved;
 }
 
 struct dentry *inode_live_dentry(const struct namespace *ns, const struct inode *inode,
@@ -486,6 +512,9 @@ bool ns_is_kept(const struct namespace *ns, const struct inode *inode)
     const struct dentry *top = inode_dentry(ns, inode);
     while (top->parent != 0) {
         top = dentry_above(ns, top);
+    }
+    if (inode->saved) {
+        return top->inode == ns->saved.top;
     }
     return top->kept && (!inode->has_links || inode_live_dentry(ns, inode, NULL) == NULL);
 }

@@ -17,6 +17,7 @@
  *   kept       0       -               -
  *   trash      0       at_once         list of trash
  *   orphan     0       -               list of orphans; it may be kept as well (orphans.h)
+ *   view       parent  name            its source, the view before it
  *
  * A file with several names has a table of dentries instead of one (link_table.h).
  * `trash` is what is being given back; what users call the trash is `kept`.
@@ -79,6 +80,8 @@ struct inode {
     uint64_t mtime_extra_ns : 20; /* within the millisecond */
     uint64_t ctime_extra_ns : 20;
     uint64_t atime_extra_ns : 20;
+    uint64_t saved : 1;   /* in the hidden tree of snapshots: saved_table.h */
+    uint64_t is_view : 1; /* master/fs/tree/views.h. id_next has the rest of its number */
 };
 
 _Static_assert(sizeof(struct inode) == 64, "an inode is one cache line");
@@ -233,6 +236,18 @@ struct ns_inode_list {
     uint64_t count;
 };
 
+struct ns_goals {
+    uint32_t due; /* inodes with goal_due */
+    uint32_t at;  /* of the search for them */
+    struct ns_walk walk;
+};
+
+struct ns_saved {
+    uint32_t top;       /* of the hidden tree; 0: there has never been a snapshot */
+    uint32_t views;     /* the latest */
+    uint32_t schedules; /* directories that set the policy */
+};
+
 struct namespace
 {
     struct ns_options options;
@@ -272,16 +287,13 @@ struct namespace
     struct ns_placement placements[NS_PLACEMENTS_MAX];
     uint32_t placements_known;
     struct ns_refusal refusal;
-    struct {
-        uint32_t due; /* inodes with goal_due */
-        uint32_t at;  /* of the search for them */
-        struct ns_walk walk;
-    } goals;
+    struct ns_goals goals;
     bool is_restoring;   /* see ns_set_restoring */
     bool ignores_quotas; /* while a deletion in a versioned bucket makes its names */
     struct ns_excess excess;
     struct ns_rare_table rare;
     struct ns_retentions retention;
+    struct ns_saved saved;
     int64_t stamp_ms;     /* of the last ns_stamp */
     uint32_t stamp_count; /* earlier ones within that millisecond */
     struct past_table past;
@@ -349,6 +361,12 @@ static inline struct inode *inode_parent(const struct namespace *ns, const struc
 {
     return inode_at(ns, inode_dentry(ns, inode)->parent);
 }
+static inline struct inode *view_source(const struct namespace *ns, const struct inode *view)
+{
+    return slab_at(&ns->inodes, inode_dentry(ns, view)->left);
+}
+/* Such inodes are not counted as files. REQUIRES: it is one already, or it is new. */
+void inode_set_saved(struct namespace *ns, struct inode *inode, uint64_t ref);
 struct inode *inode_find(const struct namespace *ns, uint64_t id);
 /* A hint that the id, known or not, is soon to be found or added. */
 void inode_prefetch(const struct namespace *ns, uint64_t id);

@@ -15,5 +15,6 @@
 #include "rare.h"
 #include "record.h"
 #include "retention_default.h"
+#include "saved_table.h"
 
 #endif

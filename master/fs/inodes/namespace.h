@@ -5,7 +5,7 @@
  *   path --(parent, name) index--> inode --chunks by index--> chunk (chunkmap.h)
  *
  * Every mutating function takes `changes`: on success it has appended the key puts and deletes that
- * mirror what it did to memory (record.h); on failure neither memory nor changes have changed.
+ * mirror what it did to memory (record.h); on failure it has at most saved records (save.h).
  * The caller hands the changes to journal_append, and replies when they are durable.
  * Call journal_full first: an operation that is done in memory must be journalled.
  *
@@ -165,8 +165,9 @@ struct ns_address {
     const void *path;
     size_t path_bytes; /* 0: the base itself */
     enum ns_follow follow;
-    bool needs_name;    /* the base itself is NOT_FOUND, as an empty path is in POSIX */
-    bool may_be_parent; /* the whole path may be ".." */
+    bool needs_name;       /* the base itself is NOT_FOUND, as an empty path is in POSIX */
+    bool may_be_parent;    /* the whole path may be ".." */
+    bool enters_snapshots; /* it makes views (master/fs/tree/views.h); else IN_SNAPSHOT */
 };
 
 /* A path and how far it leads. It borrows the path's bytes, and is valid until a name changes. */
@@ -570,7 +571,7 @@ bool ns_is_below(const struct namespace *ns, const struct inode *inode, uint64_t
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode);
 /* The same, whether it is held or not. An unpublished file never had a name. */
 bool ns_has_lost_names(const struct namespace *ns, const struct inode *inode);
-/* It, or a directory above it, is in the trash. */
+/* It, or a directory above it, is in the trash, or it is a copy that a snapshot has saved. */
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode);
 /* A counter, never 0, that changes whenever anything is removed, replaced or renamed. */
 uint64_t ns_removals(const struct namespace *ns);

@@ -11,6 +11,7 @@
 #include "rare.h"
 #include "record.h"
 #include "retention_default.h"
+#include "saved_table.h"
 #include "uptime.h"
 
 #define NS_COUNT_MAX           (1u << 31)
@@ -222,6 +223,29 @@ enum gfs_err ns_skip_inodes(struct namespace *ns, uint64_t next, struct changes 
     return err;
 }
 
+int64_t ns_uptime_ms(const struct namespace *ns)
+{
+    return ns->uptime_ms;
+}
+
+void ns_uptime_set(struct namespace *ns, int64_t uptime_ms)
+{
+    ns->uptime_ms = uptime_ms > 0 ? uptime_ms : 1;
+    ns->chunkmap.now_s = (uint32_t)((ns->uptime_ms + 999) / 1000);
+}
+
+enum gfs_err ns_uptime_save(const struct namespace *ns, struct changes *changes)
+{
+    if (past_first(&ns->past) == NULL && ns->retention.records == 0 && !saved_is_in_use(ns)) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    enum gfs_err err = changes_reserve(changes, RECORD_NAME_MAX_BYTES);
+    if (err == GFS_OK) {
+        record_put_history(ns, changes);
+    }
+    return err;
+}
+
 struct chunkmap *ns_chunkmap(struct namespace *ns)
 {
     return &ns->chunkmap;
@@ -309,8 +333,8 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
         assert(dir_use_at(ns, inode)->bytes == dir_more_at(ns, inode)->orphan_bytes);
         slab_free(&ns->uses, (uint32_t)inode->length_bytes);
         policy_drop(ns, inode);
-        ns->directories--;
-    } else {
+        ns->directories -= !inode->saved;
+    } else if (!inode->saved) {
         ns->length_bytes -= inode->length_bytes;
         ns->files--;
     }
@@ -362,11 +386,19 @@ const struct acl *ns_acl(const struct namespace *ns, const struct inode *inode)
     return ns->owners[inode->owner].acl;
 }
 
+/* Tools take 1 to mean that a directory's subdirectories are not counted. */
+static uint32_t view_nlink(const struct namespace *ns, const struct inode *view)
+{
+    const Gfs__SavedRecord *extra = rare_of(ns, view)->saved;
+    return extra != NULL && extra->names > 0 ? extra->names
+                                             : inode_dentry_count(ns, view_source(ns, view));
+}
+
 void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode_attr *ret_attr)
 {
     enum ns_file_format format = ns_file_format(inode);
     *ret_attr = (struct inode_attr){
-        .inode = inode->id,
+        .inode = inode_id(inode),
         .type = inode_type(inode),
         .anonymous = inode->anonymous,
         .encrypted = inode->encrypted,
@@ -389,7 +421,7 @@ void ns_attr(const struct namespace *ns, const struct inode *inode, struct inode
         .gid = ns->owners[inode->owner].gid,
         .chunk_count = inode_chunk_count(inode),
         .entry_count = inode->is_dir ? inode->count : 0,
-        .nlink = inode_nlink(ns, inode),
+        .nlink = inode->is_view ? view_nlink(ns, inode) : inode_nlink(ns, inode),
     };
 }
 

@@ -16,6 +16,7 @@ enum policy_type {
     POLICY_TYPE_WORD,
     POLICY_TYPE_CODE,
     POLICY_TYPE_MODE,
+    POLICY_TYPE_SCHEDULE,
 };
 
 struct policy_rule {
@@ -59,6 +60,7 @@ bool policy_allows(enum policy_key key, uint64_t value, const char *word)
     return value >= rule->min && value <= rule->max &&
            (rule->type != POLICY_TYPE_POWER || (value & (value - 1)) == 0) &&
            (rule->type != POLICY_TYPE_CODE || code_policy_is_valid(value)) &&
+           (rule->type != POLICY_TYPE_SCHEDULE || schedule_is_valid(value)) &&
            (rule->type != POLICY_TYPE_WORD || (word != NULL && label_is(value, word)));
 }
 
@@ -84,6 +86,8 @@ void policy_count_said(struct namespace *ns, uint32_t was_set, uint32_t is_set)
     ns->code_count -= was_set >> POLICY_CODE & 1;
     ns->retention.policies += is_set >> POLICY_RETAIN_S & 1;
     ns->retention.policies -= was_set >> POLICY_RETAIN_S & 1;
+    ns->saved.schedules += is_set >> POLICY_SNAPSHOTS & 1;
+    ns->saved.schedules -= was_set >> POLICY_SNAPSHOTS & 1;
 }
 
 enum gfs_err policy_make(struct namespace *ns, struct inode *dir, struct policy **ret_policy)

@@ -150,4 +150,16 @@ static inline struct path_name past_name(const struct past *past)
     return (struct path_name){past->text + past->text_bytes - past->name_bytes, past->name_bytes};
 }
 
+/* ---- read-only snapshots ---- */
+struct Gfs__SnapshotRecord;
+struct inode;
+struct namespace;
+
+bool ns_has_had_snapshots(const struct namespace *ns);
+/* Those of the directory, the newest first. Returns their number. */
+size_t ns_snapshots_of(const struct namespace *ns, uint64_t dir,
+                       const struct Gfs__SnapshotRecord *ret_records[GFS_SNAPSHOTS_MAX]);
+/* As ns_inode, but also a copy that a snapshot has saved. NULL: none. */
+struct inode *ns_chunk_holder(const struct namespace *ns, uint64_t inode_id);
+
 #endif

@@ -10,6 +10,13 @@ bool path_name_is_dots(const struct path_name *name)
            (name->len_bytes == 1 || (name->len_bytes == 2 && name->data[1] == '.'));
 }
 
+bool path_name_is_valid(const struct path_name *name)
+{
+    return name->len_bytes > 0 && name->len_bytes <= GFS_NAME_MAX_BYTES &&
+           memchr(name->data, '/', name->len_bytes) == NULL &&
+           memchr(name->data, 0, name->len_bytes) == NULL && !path_name_is_dots(name);
+}
+
 enum gfs_err path_init_relative(struct path *ret_path, const void *data, size_t len_bytes)
 {
     struct path path = {.data = data, .len_bytes = len_bytes};

@@ -37,6 +37,8 @@ enum gfs_err path_init_relative(struct path *ret_path, const void *data,
 void path_init_target(struct path *ret_path, const void *data, size_t len_bytes);
 /* True for "." and "..". */
 bool path_name_is_dots(const struct path_name *name);
+/* Whether a directory entry can have it. */
+bool path_name_is_valid(const struct path_name *name);
 /* The next component; false after the last. */
 static inline bool path_next(struct path *path, struct path_name *ret_name)
 {

@@ -30,7 +30,7 @@ static struct rare_item *item_at(const struct namespace *ns, uint32_t ref)
 /* REQUIRES: inode->has_rare. */
 static uint32_t find(const struct namespace *ns, const struct inode *inode)
 {
-    uint32_t wanted = inode_ref(ns, inode);
+    uint32_t wanted = inode_ref(ns, inode->is_view ? view_source(ns, inode) : inode);
     uint32_t ref = index_first(&ns->rare.by_inode, hash_ref(ns, wanted));
     while (ref != 0 && item_at(ns, ref)->inode != wanted) {
         ref = index_next(&ns->rare.by_inode, ref);
@@ -130,7 +130,7 @@ void rare_drop(struct namespace *ns, struct inode *inode)
     assert(ns->rare.xattr_bytes >= rare_xattr_bytes(item->record));
     ns->rare.stored_bytes -= item->stored_bytes;
     ns->rare.xattr_bytes -= rare_xattr_bytes(item->record);
-    if (item->record->retention != NULL) {
+    if (item->record->retention != NULL && !inode->saved) {
         ns->retention.records--;
         ns->retention.buckets -= inode->is_dir;
         rare_set_retained(ns, inode, false);
@@ -141,10 +141,11 @@ void rare_drop(struct namespace *ns, struct inode *inode)
     inode->has_rare = 0;
 }
 
+/* For two, since a snapshot may save a record between rare_prepare and rare_apply. */
 static enum gfs_err reserve(struct namespace *ns)
 {
-    enum gfs_err err = slab_reserve(&ns->rare.items, 1);
-    return err == GFS_OK ? index_reserve(&ns->rare.by_inode, 1) : err;
+    enum gfs_err err = slab_reserve(&ns->rare.items, 2);
+    return err == GFS_OK ? index_reserve(&ns->rare.by_inode, 2) : err;
 }
 
 /* After reserve. */
@@ -163,8 +164,12 @@ static void add(struct namespace *ns, struct inode *inode, Gfs__RareRecord *take
     ns->rare.stored_bytes += packed_bytes;
     ns->rare.xattr_bytes += rare_xattr_bytes(take_record);
     inode->has_rare = 1;
-    if (take_record->retention != NULL) {
+    if (take_record->retention != NULL && !inode->saved) {
         add_retention(ns, inode, take_record->retention);
+    }
+    /* As for a retention: the next scheduled one would come too late. */
+    if (take_record->snapshot != NULL) {
+        ns->uptime_ms = (int64_t)max_u64((uint64_t)ns->uptime_ms, take_record->snapshot->uptime_ms);
     }
 }
 
@@ -226,13 +231,17 @@ enum gfs_err rare_prepare(struct namespace *ns, const struct inode *inode,
                           const Gfs__RareRecord *record, struct changes *changes,
                           struct ns_rare_change *ret_change)
 {
+    enum gfs_err err = check_limits(ns, inode, record, gfs__rare_record__get_packed_size(record));
+    return err == GFS_OK ? rare_prepare_unlimited(ns, record, changes, ret_change) : err;
+}
+
+enum gfs_err rare_prepare_unlimited(struct namespace *ns, const Gfs__RareRecord *record,
+                                    struct changes *changes, struct ns_rare_change *ret_change)
+{
     struct ns_rare_change change = {.packed_bytes = gfs__rare_record__get_packed_size(record)};
-    enum gfs_err err = check_limits(ns, inode, record, change.packed_bytes);
-    if (err != GFS_OK) {
-        return err;
-    }
+    assert(change.packed_bytes <= RARE_MAX_BYTES);
     size_t room_bytes = rare_parts_room_bytes(change.packed_bytes);
-    err = changes_hold(changes, room_bytes);
+    enum gfs_err err = changes_hold(changes, room_bytes);
     change.held_bytes = err == GFS_OK ? room_bytes : 0;
     if (err == GFS_OK && change.packed_bytes > 0) {
         err = reserve(ns);

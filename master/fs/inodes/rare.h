@@ -22,6 +22,9 @@ const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *i
 enum gfs_err rare_prepare(struct namespace *ns, const struct inode *inode,
                           const Gfs__RareRecord *record, struct changes *changes,
                           struct ns_rare_change *ret_change) GFS_MUST_CHECK;
+enum gfs_err rare_prepare_unlimited(struct namespace *ns, const Gfs__RareRecord *record,
+                                    struct changes *changes,
+                                    struct ns_rare_change *ret_change) GFS_MUST_CHECK;
 void rare_apply(struct namespace *ns, struct inode *inode, struct ns_rare_change *change,
                 struct changes *changes);
 /* Accepts a zeroed change. */

@@ -110,11 +110,18 @@ static bool is_sane(const Gfs__RetentionRecord *record)
             record->years <= UINT16_MAX);
 }
 
+static bool has_valid_name(const Gfs__SnapshotRecord *record)
+{
+    return record == NULL ||
+           path_name_is_valid(&(struct path_name){record->name.data, (uint32_t)record->name.len});
+}
+
 enum gfs_err rare_unpack(struct ns_bytes packed, Gfs__RareRecord **ret_record)
 {
     Gfs__RareRecord *record = gfs__rare_record__unpack(NULL, packed.len_bytes, packed.data);
     if (record == NULL || record->target.len > NS_TARGET_MAX_BYTES ||
-        !xattr_list_is_valid(record->xattrs) || !is_sane(record->retention)) {
+        !xattr_list_is_valid(record->xattrs) || !is_sane(record->retention) ||
+        !has_valid_name(record->snapshot)) {
         gfs__rare_record__free_unpacked(record, NULL);
         return GFS_ERR_CORRUPT;
     }

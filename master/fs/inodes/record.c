@@ -9,6 +9,7 @@
 #include "pending_table.h"
 #include "policy_inner.h"
 #include "rare.h"
+#include "saved_table.h"
 #include "store.pb-c.h"
 
 void record_put_super(const struct namespace *ns, struct changes *changes)
@@ -124,7 +125,12 @@ void record_put_times(const struct namespace *ns, const struct inode *inode,
     record.goal_is_set = inode->goal_is_set;
     record.goal_due = inode->goal_due;
     record.retention_due = inode->retention_due;
-    record.since_ms = inode->orphan ? 0 : (uint64_t)ns_since(ns, inode);
+    record.since_ms = inode->orphan || inode->saved ? 0 : (uint64_t)ns_since(ns, inode);
+    if (inode->saved) {
+        record.saved = true;
+        record.saved_top = inode_ref(ns, inode) == ns->saved.top;
+        record.saved_ref = saved_ref(ns, inode);
+    }
     if (inode->is_dir) {
         record.forgotten_ms = (uint64_t)dir_more_at(ns, inode)->forgotten_ms;
     } else {
@@ -150,6 +156,23 @@ void record_delete_inode(const struct namespace *ns, const struct inode *inode,
     rare_delete_keys(ns, inode, changes);
 }
 
+void record_policy_init(struct record_policy *stored, const struct policy *policy)
+{
+    Gfs__PolicyRecord *record = &stored->record;
+    gfs__policy_record__init(record);
+    record->keys = stored->keys;
+    record->values = stored->values;
+    for (uint32_t i = 0; i < POLICY_KEYS; i++) {
+        if (policy->set & 1u << i) {
+            record->keys[record->n_keys++] = policy_number(i);
+            record->values[record->n_values++] = policy->values[i];
+        }
+    }
+    if (policy->set >> POLICY_LABEL & 1) {
+        record->label = (char *)policy->label;
+    }
+}
+
 void record_put_policy(const struct policy *policy, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
@@ -158,29 +181,15 @@ void record_put_policy(const struct policy *policy, struct changes *changes)
         changes_delete(changes, key, sizeof(key));
         return;
     }
-    uint32_t keys[POLICY_KEYS];
-    uint64_t values[POLICY_KEYS];
-    size_t count = 0;
-    for (uint32_t i = 0; i < POLICY_KEYS; i++) {
-        if (policy->set & 1u << i) {
-            keys[count] = policy_number(i);
-            values[count++] = policy->values[i];
-        }
-    }
-    Gfs__PolicyRecord record = GFS__POLICY_RECORD__INIT;
-    record.keys = keys;
-    record.n_keys = count;
-    record.values = values;
-    record.n_values = count;
-    if (policy->set >> POLICY_LABEL & 1) {
-        record.label = (char *)policy->label;
-    }
-    record_put(changes, key, sizeof(key), &record.base);
+    struct record_policy stored;
+    record_policy_init(&stored, policy);
+    record_put(changes, key, sizeof(key), &stored.record.base);
 }
 
 static size_t record_name_key(const struct namespace *ns, const struct dentry *dentry,
                               uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES])
 {
+    assert(!saved_is_in_use(ns) || saved_may_change_name(ns, dentry));
     struct path_name name = dentry_name(ns, dentry);
     record_set_key(key, RECORD_KIND_NAME, inode_at(ns, dentry->parent)->id);
     memcpy(key + RECORD_NAME_KEY_BYTES, name.data, name.len_bytes);

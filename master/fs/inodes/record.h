@@ -9,6 +9,7 @@
 #include "inode.h"
 #include "master/core/tables/tables.h"
 #include "policy.h"
+#include "store.pb-c.h"
 
 /* At most so many bytes of changes each, head and key included: for changes_reserve. */
 #define RECORD_SUPER_MAX_BYTES   (96u + 3u * 8u * NS_READERS_MAX)
@@ -43,6 +44,13 @@ void record_delete_name(const struct namespace *ns, const struct dentry *dentry,
 /* Deletes the key when nothing is set. */
 struct policy;
 void record_put_policy(const struct policy *policy, struct changes *changes);
+/* The record borrows the arrays, and the policy's label. */
+struct record_policy {
+    Gfs__PolicyRecord record;
+    uint32_t keys[POLICY_KEYS];
+    uint64_t values[POLICY_KEYS];
+};
+void record_policy_init(struct record_policy *stored, const struct policy *policy);
 /* What the file has in this segment now; deletes the key when that is nothing. */
 void record_put_segment(const struct namespace *ns, const struct inode *file, uint32_t segment,
                         struct changes *changes);

@@ -1,5 +1,4 @@
-/* ARCHIVE_LIST: a page of a directory with all attributes, of an unnamed snapshot or the live tree.
- */
+/* ARCHIVE_LIST: a page of a directory with all attributes, of a snapshot or the live tree. */
 #include <sys/param.h>
 
 #include "archive.pb-c.h"
@@ -12,9 +11,8 @@
 #include "master/fs/snapshots/snapshots.h"
 #include "master/objects/versions/versions_module.h"
 
-#define PAGE_ENTRIES 256U
-#define PAGE_BYTES   (GFS_MESSAGE_MAX_BYTES / 2)
-#define PAGE_CHUNKS  20000U /* whose replicas are counted */
+#define PAGE_BYTES  (GFS_MESSAGE_MAX_BYTES / 2)
+#define PAGE_CHUNKS 20000U /* whose replicas are counted */
 
 static void fill_xattrs(struct op *op, const struct inode *inode, Gfs__ArchiveAttrs *attrs)
 {
@@ -88,11 +86,11 @@ static bool is_below_encrypted(const struct op *op, const struct ns_snapshot *sn
                                const struct inode *inode)
 {
     struct inode *top = NULL;
-    if (snapshot == NULL || ns_file_format(inode) != NS_FORMAT_REGULAR) {
+    if ((snapshot == NULL && !ns_is_view(inode)) || ns_file_format(inode) != NS_FORMAT_REGULAR) {
         return false;
     }
     uint64_t label = ns_label(op->ns, inode);
-    if (label == 0 && ns_inode(op->ns, snapshot->walk.top, &top) == GFS_OK) {
+    if (label == 0 && snapshot != NULL && ns_inode(op->ns, snapshot->walk.top, &top) == GFS_OK) {
         label = ns_label(op->ns, top);
     }
     return label == LABEL_ENCRYPTED;
@@ -115,6 +113,7 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     entry->chunk_size = attr.chunk_size_bytes;
     entry->encrypted = attr.encrypted || is_below_encrypted(op, snapshot, inode);
     entry->has_links = original.has_links;
+    entry->is_unchanged = original.is_unchanged;
     entry->rdev = rare->rdev;
     if (rare->target.len > 0) {
         entry->target = op_copy(op, rare->target.data, rare->target.len);
@@ -164,8 +163,10 @@ static uint32_t fill_state(struct op *op, struct inode *file, Gfs__ArchiveEntry 
 }
 
 static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot,
-                               const struct ns_entry *entries, size_t count, bool more)
+                               const struct ns_view_page *page)
 {
+    const struct ns_entry *entries = page->entries;
+    size_t count = page->count;
     Gfs__ArchiveListing *reply = op_make_reply(op, &gfs__archive_listing__descriptor);
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
@@ -182,7 +183,8 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         entry->attrs = attrs;
         entry->name = op_copy(op, entries[i].name.data, entries[i].name.len_bytes);
         fill_entry(op, snapshot, entries[i].inode, entry);
-        if (snapshot == NULL && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
+        if (snapshot == NULL && !ns_is_view(entries[i].inode) &&
+            ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
             chunks += fill_state(op, entries[i].inode, entry);
         }
         if (entry->unreadable && service_is_starting(op->service)) {
@@ -191,7 +193,10 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         bytes += gfs__archive_entry__get_packed_size(entry);
         reply->entries[reply->n_entries++] = entry;
     }
-    reply->more = more || reply->n_entries < count;
+    reply->more = page->more || reply->n_entries < count;
+    if (count == 0) {
+        reply->after = op_copy(op, page->last.data, page->last.len_bytes);
+    }
     return op->err;
 }
 
@@ -211,19 +216,20 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (snapshot != NULL) {
         inode = ns_snapshot_inode(op->ns, snapshot, msg->inode != 0 ? msg->inode : snapshot->copy);
     } else {
-        err = ns_inode_live(op->ns, msg->inode, &inode);
+        err = ns_view_number(msg->inode) != 0 ? ns_view_open(request->ns, msg->inode, NULL, NULL)
+                                              : GFS_OK;
+        err = err == GFS_OK ? ns_inode_live(op->ns, msg->inode, &inode) : err;
     }
     if (err != GFS_OK || inode == NULL) {
         return GFS_ERR_STALE_HANDLE;
     }
-    struct ns_entry entries[PAGE_ENTRIES] = {{.name = {(const uint8_t *)"", 0}, .inode = inode}};
-    size_t count = 1;
-    bool more = false;
+    struct ns_view_page page = {.entries = {{.name = {(const uint8_t *)"", 0}, .inode = inode}},
+                                .count = 1};
     if (!msg->itself) {
-        err = ns_list(op->ns, inode, msg->after.data, msg->after.len, entries, PAGE_ENTRIES, &count,
-                      &more);
+        const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
+        err = ns_view_list(request->ns, inode, after, NS_VIEW_PAGE, &page);
     }
-    return err == GFS_OK ? reply_with(op, snapshot, entries, count, more) : err;
+    return err == GFS_OK ? reply_with(op, snapshot, &page) : err;
 }
 
 const struct request_type request_archive_list = {

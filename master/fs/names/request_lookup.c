@@ -118,7 +118,7 @@ static void depends(struct read_deps *deps)
 
 const struct request_type request_lookup = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC |
-             REQUEST_NEEDS_LENGTH,
+             REQUEST_NEEDS_LENGTH | REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
     .depends = depends,

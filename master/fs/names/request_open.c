@@ -33,7 +33,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_open = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_OPENS_FILE | REQUEST_NEEDS_LENGTH,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_OPENS_FILE | REQUEST_NEEDS_LENGTH |
+             REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
 };

@@ -121,30 +121,31 @@ static enum gfs_err list_present(struct op *op, const struct request *request,
                                  const struct inode *dir)
 {
     const Gfs__ReaddirRequest *msg = request->msg;
-    struct ns_entry entries[LIST_PAGE_MAX];
     bool is_limited = !request->historic && msg->limit > 0 && msg->limit < LIST_PAGE_MAX;
-    size_t count = 0;
-    bool more = false;
-    enum gfs_err err = msg->after.len > GFS_NAME_MAX_BYTES
-                           ? GFS_ERR_NAME_TOO_LONG
-                           : ns_list(op->ns, dir, msg->after.data, msg->after.len, entries,
-                                     is_limited ? msg->limit : LIST_PAGE_MAX, &count, &more);
+    const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
+    struct ns_view_page page;
+    enum gfs_err err =
+        msg->after.len > GFS_NAME_MAX_BYTES
+            ? GFS_ERR_NAME_TOO_LONG
+            : ns_view_list(request->ns, dir, after, is_limited ? msg->limit : LIST_PAGE_MAX, &page);
     if (err != GFS_OK) {
         return err;
     }
-    struct path_name last = count > 0 ? entries[count - 1].name : (struct path_name){0};
-    if (request->historic) {
-        count = ns_keep_at(op->ns, msg->at_ms, entries, count);
+    if (page.count == 0 && page.more && service_peer_format(op->request->conn) < RECORD_FORMAT_4) {
+        return op_refuse(op, GFS_ERR_UNSUPPORTED, "this client is too old to list that snapshot");
     }
-    Gfs__ReaddirReply *reply = make_listing(op, request, entries, count, more);
+    if (request->historic) {
+        page.count = ns_keep_at(op->ns, msg->at_ms, page.entries, page.count);
+    }
+    Gfs__ReaddirReply *reply = make_listing(op, request, page.entries, page.count, page.more);
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     reply->age_ms = request->age_ms;
-    if (request->historic) {
-        reply->after = op_copy(op, last.data, last.len_bytes);
+    if (request->historic || page.count == 0) {
+        reply->after = op_copy(op, page.last.data, page.last.len_bytes);
     } else if (msg->count_replicas && request->follower == NULL) {
-        count_replicas(op, entries, reply);
+        count_replicas(op, page.entries, reply);
     }
     return GFS_OK;
 }
@@ -200,7 +201,8 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_readdir = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC | REQUEST_LISTS_LENGTHS,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_PUBLIC | REQUEST_LISTS_LENGTHS |
+             REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
     .depends = depends,

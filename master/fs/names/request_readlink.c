@@ -39,7 +39,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_readlink = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
 };

@@ -42,6 +42,9 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
             char word[CODE_TEXT_BYTES];
             code_policy_format(value.value, word);
             said->word = op_copy_text(op, word);
+        } else if (key == POLICY_SNAPSHOTS) {
+            char word[SCHEDULE_TEXT_BYTES];
+            said->word = op_copy_text(op, schedule_format(value.value, word));
         } else if (key == POLICY_RETAIN_MODE) {
             said->word = (char *)retention_mode_name(value.value);
         }
@@ -103,7 +106,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         ns_attr(request->ns, at->inode, &attr);
         reply->goal_is_set = attr.goal_is_set && attr.type != INODE_DIR;
         ns_use(request->ns, at->inode, &reply->used_bytes, &reply->used_files);
-        request->then = msg->count ? service_policy_count : NULL;
+        request->then = msg->count && !ns_is_view(at->inode) ? service_policy_count : NULL;
     }
     return at->err;
 }
@@ -116,7 +119,7 @@ static void depends(struct read_deps *deps)
 }
 
 const struct request_type request_policy_get = {
-    .flags = REQUEST_STATUS,
+    .flags = REQUEST_STATUS | REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
     .depends = depends,

@@ -170,12 +170,32 @@ static enum gfs_err check_encryption(struct op *op, const struct inode *dir,
     return GFS_OK;
 }
 
+/* Snapshots count against no quota, and protect a directory from its owner's mistakes. */
+static enum gfs_err check_snapshots(struct op *op, const struct request *request,
+                                    const struct policy_change *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].key != POLICY_SNAPSHOTS) {
+            continue;
+        }
+        if (!request_is_privileged(request)) {
+            return op_refuse(op, GFS_ERR_ACCESS, "only administrators schedule snapshots");
+        }
+        return service_upgrade_check(op->service, RECORD_FORMAT_4, "read-only snapshots",
+                                     op->detail);
+    }
+    return GFS_OK;
+}
+
 static enum gfs_err check(struct op *op, struct request *request)
 {
     const Gfs__PolicySetRequest *msg = request->msg;
     const struct ns_resolved *at = &request->paths[0].at;
     struct policy_change list[POLICY_CHANGES_MAX];
     enum gfs_err err = at->err == GFS_OK ? read_changes(op, msg, list) : at->err;
+    if (err == GFS_OK) {
+        err = check_snapshots(op, request, list, msg->n_changes);
+    }
     if (err == GFS_OK && needs_format_3(list, msg->n_changes)) {
         err = request_need_format(op, request,
                                   RECORD_FORMAT_CODING); /* older masters cannot load these keys */

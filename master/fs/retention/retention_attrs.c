@@ -135,7 +135,7 @@ static enum gfs_err do_nothing(struct op *op, struct ns_walk *walk, struct ns_sn
 
 static void end_leases(struct op *take_op, const struct request *request)
 {
-    static const struct service_hold hold = {do_nothing, pipeline_resume};
+    static const struct service_hold hold = {.step = do_nothing, .done = pipeline_resume};
     take_op->inode = inode_id(request->paths[0].at.inode);
     service_hold_begin(take_op, request->paths[0].at.inode, 0, &hold);
 }

@@ -31,6 +31,11 @@ static bool awaits_replay(const struct service *service, const struct replay_ses
     return session != NULL && session->unknown && session->state <= SESSION_ENDING;
 }
 
+bool service_awaits_replays(const struct service *service)
+{
+    return sessions_in_grace(service_sessions(service)) && module_replay(service)->mark_count > 0;
+}
+
 static bool is_dirty(const struct replay_session *replay, const struct inode *dir)
 {
     return dir != NULL && replay_has_mark(replay, inode_id(dir));
@@ -282,7 +287,8 @@ static Gfs__Receipt *make_receipt(struct op *op, const struct request *request,
     change.number = plan->session->number + 1;
     change.type = request->rpc->type;
     change.request = pack(op, request->msg, REQUEST_MAX_BYTES);
-    change.inode = makes_inode(request) ? plan->draw.inode : 0;
+    /* What snapshots have saved first has used numbers too. */
+    change.inode = makes_inode(request) ? max_u64(plan->draw.inode, request->result.inode) : 0;
     change.now_ms = request->now_ms;
     change.stamp_ms = plan->draw.stamp_ms;
     change.stamp_count = plan->draw.stamp_count;

@@ -20,9 +20,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return GFS_ERR_NO_MEMORY;
     }
     /* Neither recalls leases: a snapshot gets its name at its end, and a replay must not wait. */
-    bool may_replay =
-        sessions_in_grace(service_sessions(service)) && module_replay(service)->mark_count > 0;
-    if (!service_is_copying(service) && !may_replay &&
+    if (!service_is_copying(service) && !service_awaits_replays(service) &&
         session_grant_lease(service_sessions(service), session)) {
         reply->duration_ms = SESSION_NAME_LEASE_MS;
     }

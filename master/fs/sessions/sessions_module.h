@@ -54,4 +54,8 @@ enum gfs_err service_open_file(struct op *op, const struct request *request, str
                                unsigned access, bool created,
                                ProtobufCBinaryData *ret_proof) GFS_MUST_CHECK;
 
+/* ---- early.c ---- */
+/* Whether a session may yet replay changes that an earlier leader has acknowledged. */
+bool service_awaits_replays(const struct service *service);
+
 #endif

@@ -172,7 +172,8 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
         return err;
     }
     struct inode *copy = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), from->is_dir);
-    attrs_copy(ns, copy, from, now_ms);
+    attrs_copy(ns, copy, from);
+    ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, copy, now_ms);
     copy->trash = into == NULL;
     if (!from->is_dir) {
@@ -485,6 +486,9 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
     enum gfs_err err = snapshot_check_target(ns, snapshot->walk.top, to);
     if (err == GFS_OK && !snapshot->ignores_quota) {
         err = quota_check_move(ns, copy, NULL, to->dir, NULL);
+    }
+    if (err == GFS_OK) {
+        err = ns_save_arrival(ns, to->dir, to->name, copy, changes);
     }
     err = err == GFS_OK ? entries_reserve(ns, to->name.len_bytes, 1) : err;
     if (err == GFS_OK) {

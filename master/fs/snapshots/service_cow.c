@@ -138,7 +138,7 @@ static void replace(struct service_cow *cow, struct inode *inode)
             : ns_chunk_replace(service_ns(service), inode, (uint32_t)cow->key.index, cow->to_handle,
                                service_wall_ms(), service_changes(service), &chunk);
     if (err != GFS_OK) {
-        changes_clear(service_changes(service));
+        service_end_change(service);
         end_cow(cow, err);
         return;
     }

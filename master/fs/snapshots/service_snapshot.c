@@ -102,7 +102,7 @@ static bool finish(struct service_snapshot *snapshot)
                                  service_changes(service));
     }
     if (err != GFS_OK) {
-        changes_clear(service_changes(service));
+        service_end_change(service);
         snapshot_fail(snapshot, err, snapshot_detail(err));
         return true;
     }
@@ -319,9 +319,11 @@ static struct service_snapshot *find_first_try(const struct service *service,
     const Gfs__SnapshotRequest *again = (const void *)retry->msg;
     struct service_snapshot *snapshot;
     DL_FOREACH (module_snapshots(service)->list, snapshot) {
+        if (snapshot->hold != NULL) {
+            continue;
+        }
         const Gfs__SnapshotRequest *msg = (const void *)snapshot->op->request->msg;
-        if (snapshot->hold == NULL && id.len > 0 && msg->op_id.len == id.len &&
-            snapshot->op->request->type == retry->type &&
+        if (id.len > 0 && msg->op_id.len == id.len && snapshot->op->request->type == retry->type &&
             msg->range_length == again->range_length &&
             memcmp(msg->op_id.data, id.data, id.len) == 0 &&
             service_retrier(snapshot->op->request) == service_retrier(retry)) {
@@ -420,6 +422,10 @@ void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t ea
                         const struct service_hold *hold)
 {
     struct service_snapshot *snapshot = add_snapshot(take_op->service, take_op, inode_id(top));
+    if (snapshot == NULL && hold->failed != NULL) {
+        hold->failed(take_op, GFS_ERR_BUSY, "too many snapshots are being made");
+        return;
+    }
     if (snapshot == NULL) {
         op_fail(take_op, GFS_ERR_BUSY, HOLD_PAUSE_MS, "too many snapshots are being made");
         return;

@@ -42,7 +42,11 @@ struct service_snapshot {
     bool look_unheard;     /* service_is_somebody_unheard when the scan began */
     bool looked;           /* the scan has reached the end */
     bool look_again;
-    uint64_t *todo; /* handles to settle; those before todo_next are begun or done */
+    uint64_t *leased;    /* handles that the scan takes instead of the tree; NULL: it walks */
+    size_t leased_count; /* that are left */
+    size_t found;        /* of them, those that this scan has settled */
+    bool is_preparing;   /* nothing is held during this scan, and another follows */
+    uint64_t *todo;      /* handles to settle; those before todo_next are begun or done */
     size_t todo_count, todo_cap, todo_next;
     bool no_memory;
     struct settled_chunk *settled;

@@ -3,6 +3,7 @@
 #include <utlist.h>
 
 #include "service_snapshot.h"
+#include "snapshots.h"
 
 #define SNAPSHOT_LOOP "a snapshot cannot be inside its source"
 
@@ -23,6 +24,7 @@ void snapshot_release(struct service_snapshot *take_snapshot)
     ns_walk_release(&take_snapshot->look);
     ns_walk_release(&take_snapshot->hold_walk);
     free(take_snapshot->todo);
+    free(take_snapshot->leased);
     free(take_snapshot);
 }
 
@@ -42,7 +44,9 @@ void snapshot_fail(struct service_snapshot *snapshot, enum gfs_err err, const ch
     if (snapshot->hold != NULL && err == GFS_ERR_STALE_HANDLE) {
         err = GFS_ERR_BUSY; /* its request may succeed without that file */
     }
-    if (snapshot->op != NULL) {
+    if (snapshot->op != NULL && snapshot->hold != NULL && snapshot->hold->failed != NULL) {
+        snapshot->hold->failed(snapshot_let_go(snapshot), err, detail);
+    } else if (snapshot->op != NULL) {
         op_fail(snapshot_let_go(snapshot), err, 0, detail);
     }
 }

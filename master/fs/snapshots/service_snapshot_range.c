@@ -64,7 +64,7 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
         err = ns_share(request.ns, &share, service_wall_ms(), service_changes(service));
     }
     if (err != GFS_OK) {
-        changes_clear(service_changes(service));
+        service_end_change(service);
         snapshot_fail(snapshot, err, why);
         return;
     }

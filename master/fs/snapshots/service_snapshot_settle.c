@@ -4,8 +4,10 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
+#include "history.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/lineage/lineage_module.h"
@@ -21,6 +23,10 @@
 #define SNAPSHOT_LOOK_CHUNKS 4096u /* of one slice */
 #define SNAPSHOT_ENTERS_MAX  1024u /* a file moved in with more chunks forces a new scan */
 
+#define SNAPSHOT_PREPARES_MAX 6u /* scans during which writers go on */
+#define SNAPSHOT_SMALL_INODES 1000u
+#define SNAPSHOT_SMALL_BYTES  (64ull << 30)
+
 /* A settle round's waiter: an op without a request. */
 struct settle {
     struct op op;
@@ -35,7 +41,7 @@ void service_snapshot_server_down(struct service *service, const struct registry
     while (lease_next_of(service_leases(service), server->slot, &cursor, &handle)) {
         struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
         if (chunk != NULL) {
-            chunk_doubt(chunk, true);
+            chunk_doubt(ns_chunkmap(service_ns(service)), chunk, true);
             module_servers(service)->doubted_ms = loop_now_ms();
         }
     }
@@ -132,6 +138,65 @@ static enum ns_visit look_visit(void *arg, struct inode *inode)
     return look_at_chunks(snapshot, inode, &snapshot->look_chunk) ? NS_VISIT_ON : NS_VISIT_STOP;
 }
 
+bool service_hold_may_walk(const struct service *service, const struct inode *top)
+{
+    uint64_t bytes = 0;
+    uint64_t inodes = 0;
+    ns_use(service_ns(service), top, &bytes, &inodes);
+    return inodes <= SNAPSHOT_SMALL_INODES && bytes <= SNAPSHOT_SMALL_BYTES;
+}
+
+/* Lists the chunks that have a lease or are in doubt, unless only a walk finds them all. In a large
+ * tree, a server that has not reported is no reason to settle each chunk that it may have. */
+static void list_leased(struct service_snapshot *snapshot)
+{
+    const struct service *service = snapshot->service;
+    const struct chunk_doubts *doubts = &ns_chunkmap(service_ns(service))->doubts;
+    struct inode *top = NULL;
+    free(snapshot->leased);
+    snapshot->leased = NULL;
+    /* Writers have gone on, and a lease that is being granted has not raised the version yet. */
+    for (struct settled_chunk *at = snapshot->settled; at != NULL && snapshot->is_preparing;
+         at = at->hh.next) {
+        at->version = 0;
+    }
+    snapshot->is_preparing = false;
+    if (service_is_young(service) || doubts->has_overflowed ||
+        ns_inode(service_ns(service), snapshot->root, &top) != GFS_OK ||
+        (snapshot->look_unheard && service_hold_may_walk(service, top))) {
+        return;
+    }
+    size_t count = lease_count(service_leases(service)) + doubts->count;
+    snapshot->leased = calloc(count + 1, sizeof(uint64_t));
+    if (snapshot->leased == NULL) {
+        return;
+    }
+    memcpy(snapshot->leased, doubts->handles, doubts->count * sizeof(uint64_t));
+    lease_list(service_leases(service), snapshot->leased + doubts->count);
+    snapshot->leased_count = count;
+    snapshot->is_preparing =
+        snapshot->looks <= SNAPSHOT_PREPARES_MAX &&
+        history_has_many_leases(snapshot->looks == 1 ? count : snapshot->found);
+    snapshot->look_again = snapshot->is_preparing;
+    snapshot->found = 0;
+}
+
+/* True: there are more. */
+static bool look_at_leased(struct service_snapshot *snapshot)
+{
+    struct namespace *ns = service_ns(snapshot->service);
+    for (uint32_t i = 0; i < SNAPSHOT_LOOK_SLICE && snapshot->leased_count > 0; i++) {
+        const struct chunk *chunk =
+            chunkmap_find(ns_chunkmap(ns), snapshot->leased[--snapshot->leased_count]);
+        if (chunk != NULL && ns_is_below(ns, ns_chunk_owner(ns, chunk), snapshot->root) &&
+            wants_settling(snapshot, chunk)) {
+            add_todo(snapshot, chunk->handle);
+            snapshot->found++;
+        }
+    }
+    return snapshot->leased_count > 0;
+}
+
 /* False: the snapshot has failed. */
 bool snapshot_begin_look(struct service_snapshot *snapshot)
 {
@@ -145,6 +210,9 @@ bool snapshot_begin_look(struct service_snapshot *snapshot)
     snapshot->looked = snapshot->look_again = false;
     snapshot->look_servers = module_servers(snapshot->service)->server_changes;
     snapshot->look_unheard = service_is_somebody_unheard(snapshot->service);
+    if (snapshot->hold != NULL && snapshot->hold->is_instant) {
+        list_leased(snapshot);
+    }
     return true;
 }
 
@@ -153,8 +221,13 @@ bool snapshot_look_slice(struct service_snapshot *snapshot)
 {
     bool more = true;
     snapshot->look_left = SNAPSHOT_LOOK_CHUNKS;
-    enum gfs_err err = ns_walk_run(service_ns(snapshot->service), &snapshot->look,
-                                   SNAPSHOT_LOOK_SLICE, look_visit, snapshot, &more);
+    enum gfs_err err = GFS_OK;
+    if (snapshot->leased != NULL) {
+        more = look_at_leased(snapshot);
+    } else {
+        err = ns_walk_run(service_ns(snapshot->service), &snapshot->look, SNAPSHOT_LOOK_SLICE,
+                          look_visit, snapshot, &more);
+    }
     if (snapshot->no_memory) {
         err = GFS_ERR_NO_MEMORY;
     }
@@ -171,7 +244,7 @@ void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inod
     const struct namespace *ns = service_ns(snapshot->service);
     if (snapshot->copying) {
         ns_snapshot_enters(ns, &snapshot->copy, inode);
-    } else if (ns_is_below(ns, inode, snapshot->root)) {
+    } else if (!snapshot->is_preparing && ns_is_below(ns, inode, snapshot->root)) {
         uint32_t index = 0;
         snapshot->look_left = SNAPSHOT_ENTERS_MAX;
         /* The directories that are made for a new file need no new scan. */

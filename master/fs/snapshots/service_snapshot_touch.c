@@ -8,7 +8,8 @@ bool service_snapshot_holds(const struct service *service, const struct inode *i
 {
     const struct service_snapshot *snapshot;
     DL_FOREACH (module_snapshots(service)->list, snapshot) {
-        if (!snapshot->copying && ns_is_below(service_ns(service), inode, snapshot->root)) {
+        if (!snapshot->copying && !snapshot->is_preparing &&
+            ns_is_below(service_ns(service), inode, snapshot->root)) {
             return true;
         }
     }
@@ -54,7 +55,8 @@ bool service_hold_covers(const struct service *service, const struct inode *inod
 {
     const struct service_snapshot *snapshot;
     DL_FOREACH (module_snapshots(service)->list, snapshot) {
-        if (snapshot->hold != NULL && (snapshot->has_stepped || !only_begun) &&
+        if (snapshot->hold != NULL && !snapshot->hold->is_instant &&
+            (snapshot->has_stepped || !only_begun) &&
             ns_is_below(service_ns(service), inode, snapshot->root)) {
             return true;
         }

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "gfs_inode.h"
+#include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 
@@ -106,7 +107,10 @@ enum gfs_err ns_share(struct namespace *ns, const struct ns_share *share, int64_
     struct inode *to = share->to;
     uint64_t end = share->offset + share->length_bytes;
     uint64_t length_bytes = end > to->length_bytes ? end : to->length_bytes;
-    enum gfs_err err = quota_check_length(ns, to, length_bytes);
+    enum gfs_err err = ns_save(ns, to, changes);
+    if (err == GFS_OK) {
+        err = quota_check_length(ns, to, length_bytes);
+    }
     if (err == GFS_OK) {
         err = reserve(ns, share, changes);
     }

@@ -30,10 +30,17 @@ struct service_hold {
     enum gfs_err (*step)(struct op *op, struct ns_walk *walk, struct ns_snapshot *copy,
                          bool *ret_more);
     void (*done)(struct op *take_op); /* in the turn of the last step */
+    /* Replaces op_fail, so the op needs no request. Both it and `detail` may be NULL. */
+    void (*failed)(struct op *take_op, enum gfs_err err, const char *detail);
+    /* It has one step, which changes nothing in the tree. The leases are found in their table. */
+    bool is_instant;
 };
 /* earlier_top: a tree that a hold of the same request has just left, and that stays held; or 0. */
 void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t earlier_top,
                         const struct service_hold *hold);
+/* Whether the tree is small enough to settle all its chunks. An instant hold needs that while the
+ * master is young. */
+bool service_hold_may_walk(const struct service *service, const struct inode *top);
 /* Whether such work includes the inode; with only_begun, work that has made a step. */
 bool service_hold_covers(const struct service *service, const struct inode *inode, bool only_begun);
 /* True if a snapshot is copying part of this tree. */
@@ -44,5 +51,15 @@ bool service_snapshot_overlaps(const struct service *service, uint64_t top_id);
 void service_snapshot_server_down(struct service *service, const struct registry_server *server);
 /* The unnamed snapshot of this session; NULL: it has none. */
 const struct ns_snapshot *service_snapshot_of(const struct service *service, uint64_t session);
+
+/* ---- service_histories.c: read-only snapshots ---- */
+struct service_histories_totals {
+    uint32_t count;
+    uint32_t failing_schedules;
+    uint64_t held_bytes;
+};
+struct service_histories_totals service_histories_totals(const struct service *service);
+/* status may be NULL. */
+void service_histories_fill(const struct service *service, Gfs__ClusterStatus *status);
 
 #endif

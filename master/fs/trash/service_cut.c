@@ -63,7 +63,7 @@ static void drop_anonymous(struct service *service)
         enum gfs_err err =
             ns_abandon(service_ns(service), inode, service_wall_ms(), service_changes(service));
         if (err != GFS_OK) {
-            changes_clear(service_changes(service));
+            service_end_change(service);
             return;
         }
         service_save(service);

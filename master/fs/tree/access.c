@@ -56,8 +56,8 @@ static bool list_may(const struct ns_owner *owner, const struct auth_ids *ids, u
 
 /* Checks this inode only. The user's first matching class decides, even if a later one allows
  * more. */
-static bool may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
-                unsigned rights)
+static bool mode_allows(const struct namespace *ns, const struct ns_user *user,
+                        const struct inode *inode, unsigned rights)
 {
     if (ns_is_privileged(user)) {
         return true;
@@ -69,6 +69,15 @@ static bool may(const struct namespace *ns, const struct ns_user *user, const st
     }
     unsigned shift = owns ? 6 : auth_has_gid(user->ids, owner->gid) ? 3 : 0;
     return (inode->mode >> shift & rights) == rights;
+}
+
+/* The top of a snapshot has the permissions of then and those of today. */
+static bool may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
+                unsigned rights)
+{
+    const struct inode *above = inode->is_view ? inode_parent(ns, inode) : NULL;
+    return mode_allows(ns, user, inode, rights) &&
+           (above == NULL || above->id != inode->id || mode_allows(ns, user, above, rights));
 }
 
 bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
@@ -206,7 +215,7 @@ static bool may_use_base(const struct namespace *ns, const struct ns_user *user,
                          const struct ns_resolved *at)
 {
     const struct inode *base = at->base;
-    if (base == NULL || base->id == NS_ROOT_INODE || at->base_is_open) {
+    if (base == NULL || inode_id(base) == NS_ROOT_INODE || at->base_is_open) {
         return true;
     }
     bool has_path = ns_is_below(ns, base, NS_ROOT_INODE);
@@ -364,7 +373,7 @@ bool ns_may_open(const struct namespace *ns, const struct ns_user *user, const s
                  bool to_read, bool to_write)
 {
     unsigned rights = (to_read ? MAY_READ : 0) | (to_write ? MAY_WRITE : 0);
-    return ns_access_file(ns, user, inode->id, to_write) == GFS_OK &&
+    return ns_access_file(ns, user, inode_id(inode), to_write) == GFS_OK &&
            (inode->anonymous || may(ns, user, inode, rights));
 }
 

@@ -253,10 +253,10 @@ struct inode *ns_key_shadowed_file(const struct namespace *ns, const struct ns_r
     return at->shadowed != NULL ? dentry_inode(ns, at->shadowed) : NULL;
 }
 
-/* A goal or a policy would be lost with the directory. */
-static bool is_prunable(const struct inode *dir)
+/* A goal, a policy or snapshots would be lost with the directory. */
+static bool is_prunable(const struct namespace *ns, const struct inode *dir)
 {
-    return dir->implied && dir->goal == 0 && !dir->has_policy;
+    return dir->implied && dir->goal == 0 && !dir->has_policy && !saved_has_snapshots(ns, dir->id);
 }
 
 enum gfs_err ns_key_prune(struct namespace *ns, const struct ns_user *user, struct inode *dir,
@@ -264,7 +264,7 @@ enum gfs_err ns_key_prune(struct namespace *ns, const struct ns_user *user, stru
                           struct changes *changes)
 {
     const struct inode *top = NULL;
-    for (uint32_t entries = 0; dir != stop && is_prunable(dir) && dir->count == entries;
+    for (uint32_t entries = 0; dir != stop && is_prunable(ns, dir) && dir->count == entries;
          entries = 1) {
         top = dir;
         dir = inode_parent(ns, dir);

@@ -1,6 +1,7 @@
 /* Goals, that is how many replicas are wanted, owners and permissions: of one inode or of all below
  * it, in slices. */
 #include "access.h"
+#include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 
@@ -91,6 +92,11 @@ static enum ns_visit goal_visit(void *arg, struct inode *inode)
     const struct ns_setattr_args *attr = &change->attr;
     if (!ns_owns(slice->ns, &(const struct ns_user){change->user}, inode)) {
         slice->err = GFS_ERR_ACCESS;
+        return NS_VISIT_STOP;
+    }
+    enum gfs_err err = ns_save(slice->ns, inode, slice->changes);
+    if (err != GFS_OK) {
+        slice->err = err == GFS_ERR_BUSY ? GFS_OK : err;
         return NS_VISIT_STOP;
     }
     if (change->at != inode->id) { /* else the last slice ended among its chunks */

@@ -1,6 +1,7 @@
 /* Further names of a file, and the exchange of two names. See links.h. */
 #include <assert.h>
 
+#include "master/fs/files/files.h"
 #include "master/fs/inodes/internal.h"
 
 /* ---- adding a name ------------------------------------------------------------------------- */
@@ -74,6 +75,13 @@ enum gfs_err ns_link(struct namespace *ns, struct inode *file, const struct ns_r
 {
     struct link *room = NULL;
     enum gfs_err err = check_link(ns, file, to);
+    /* The record of its only name is written again. */
+    if (err == GFS_OK && !file->has_links && !file->tmpfile) {
+        err = ns_save_name(ns, inode_parent(ns, file), entries_name(ns, file), NULL, changes);
+    }
+    if (err == GFS_OK) {
+        err = ns_save_arrival(ns, to->dir, to->name, file, changes);
+    }
     if (err == GFS_OK && file->tmpfile) {
         return name_tmpfile(ns, file, to, now_ms, changes);
     }
@@ -116,7 +124,13 @@ enum gfs_err ns_exchange(struct namespace *ns, const struct ns_resolved *a,
     }
     struct ns_memo a_memo = {0};
     struct ns_memo b_memo = {0};
-    err = check_exchange(ns, a, b);
+    err = ns_save_arrival(ns, a->dir, a->name, b->inode, changes);
+    if (err == GFS_OK) {
+        err = ns_save_arrival(ns, b->dir, b->name, a->inode, changes);
+    }
+    if (err == GFS_OK) {
+        err = check_exchange(ns, a, b);
+    }
     if (err == GFS_OK) {
         err = check_exchange(ns, b, a);
     }

@@ -82,6 +82,9 @@ enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const stru
     uint32_t mode = args->mode;
     uint16_t owner = 0;
     enum gfs_err err = ns_create_check(args, &size);
+    if (err == GFS_OK && parent != NULL) {
+        err = ns_save_arrival(ns, parent, *name, NULL, changes);
+    }
     if (err == GFS_OK) {
         err = ns_reserve_inodes(ns, 1);
     }
@@ -293,6 +296,9 @@ enum gfs_err ns_publish_instead(struct namespace *ns, struct inode *inode,
         err = quota_check_publish(ns, inode, parent, there, leaving);
     }
     if (err == GFS_OK) {
+        err = ns_save_arrival(ns, parent, at->name, inode, changes);
+    }
+    if (err == GFS_OK) {
         err = entries_reserve(ns, at->name.len_bytes, 1);
     }
     if (err == GFS_OK) {
@@ -389,7 +395,10 @@ static enum gfs_err ns_make_dirs(struct namespace *ns, struct ns_resolved *inout
         mode |= 055;
     }
     uint16_t owner = inout_at->dir->owner;
-    enum gfs_err err = ns_mkdir_reserve(ns, &rest, ns_resolved_missing(inout_at), changes);
+    enum gfs_err err = ns_save_arrival(ns, inout_at->dir, inout_at->name, NULL, changes);
+    if (err == GFS_OK) {
+        err = ns_mkdir_reserve(ns, &rest, ns_resolved_missing(inout_at), changes);
+    }
     if (err == GFS_OK && !args->implied) {
         err = ns_begin_rights(ns, inout_at->dir, true, args->uid, args->gid, args->mode_is_exact,
                               &mode, &owner);
@@ -463,7 +472,8 @@ static enum gfs_err ns_remove_check(const struct namespace *ns, const struct ino
     if (inode->is_dir && !directory && !recursive) {
         return GFS_ERR_IS_DIR;
     }
-    return inode->is_dir && inode->count > 0 && !recursive ? GFS_ERR_NOT_EMPTY : GFS_OK;
+    bool has_entries = ns_is_populated(inode) && !recursive;
+    return has_entries || ns_has_snapshots_below(ns, inode) ? GFS_ERR_NOT_EMPTY : GFS_OK;
 }
 
 enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool directory,
@@ -475,6 +485,9 @@ enum gfs_err ns_remove(struct namespace *ns, const struct ns_resolved *at, bool 
     enum gfs_err err = at->err;
     if (err == GFS_OK) {
         err = ns_remove_check(ns, inode, directory, recursive);
+    }
+    if (err == GFS_OK) {
+        err = ns_save_name(ns, at->dir, at->name, NULL, changes);
     }
     if (err == GFS_OK) {
         err = changes_reserve(changes, 2 * RECORD_INODE_MAX_BYTES + RECORD_NAME_MAX_BYTES +

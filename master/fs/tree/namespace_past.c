@@ -481,6 +481,14 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
     if (err == GFS_OK && missing > 0) {
         err = make_above(ns, args, to, inode, missing, now_ms, changes, &parent);
     }
+    if (err == GFS_OK && inode->id != past->inode) {
+        const struct dentry *inside = entry_inside(ns, past, *from);
+        err = ns_save_name(ns, inode_at(ns, inside->parent), dentry_name(ns, inside), parent,
+                           changes);
+    }
+    if (err == GFS_OK) {
+        err = ns_save_arrival(ns, parent, to->last, inode, changes);
+    }
     if (err == GFS_OK) {
         err = entries_reserve(ns, to->last.len_bytes, 1);
     }

@@ -1,4 +1,5 @@
 /* Moves a name, and perhaps leaves a whiteout. Nothing fails after the first change. Layer 5. */
+#include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 
@@ -69,6 +70,22 @@ static enum gfs_err ns_rename_check_paths(const struct namespace *ns,
     return ns_rename_check(from->inode, to->inode, no_replace);
 }
 
+static enum gfs_err prepare_move(struct namespace *ns, const struct ns_resolved *from,
+                                 const struct ns_resolved *to, struct changes *changes)
+{
+    if (to->inode != NULL && ns_has_snapshots_below(ns, to->inode)) {
+        return GFS_ERR_NOT_EMPTY;
+    }
+    enum gfs_err err = quota_check_move(ns, from->inode, from->dir, to->dir, to->inode);
+    if (err == GFS_OK) {
+        err = quota_check_links(ns, from->inode, from->dir, to->dir);
+    }
+    if (err == GFS_OK) {
+        err = ns_save_name(ns, from->dir, from->name, to->dir, changes);
+    }
+    return err == GFS_OK ? ns_save_arrival(ns, to->dir, to->name, from->inode, changes) : err;
+}
+
 /* Makes it as an anonymous file, and reserves what the rename and its name need. */
 static enum gfs_err make_whiteout(struct namespace *ns, const struct ns_resolved *from,
                                   const struct ns_resolved *to, const struct ns_create_args *args,
@@ -104,10 +121,7 @@ enum gfs_err ns_rename_whiteout(struct namespace *ns, const struct ns_resolved *
     if (err != GFS_OK || there == inode) {
         return err;
     }
-    err = quota_check_move(ns, inode, from->dir, to_dir, there);
-    if (err == GFS_OK) {
-        err = quota_check_links(ns, inode, from->dir, to_dir);
-    }
+    err = prepare_move(ns, from, to, changes);
     if (err == GFS_OK) {
         err = entries_reserve(ns, to->name.len_bytes, 1);
     }

@@ -117,6 +117,12 @@ static void add_step(void *arg, const struct inode *dir, struct path_name name, 
     steps->sequence = max_u64(steps->sequence, sequence_of_step(steps->pending, dir, name));
 }
 
+uint64_t ns_pending_snapshots(const struct namespace *ns)
+{
+    const struct inode *numbers = saved_section(ns, SAVED_NUMBERS);
+    return numbers != NULL ? ns_pending_entries(ns, numbers) : 0;
+}
+
 uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,
                          const struct inode **ret_inode)
 {
@@ -128,12 +134,17 @@ uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *ad
     uint8_t path[NS_KEY_PATH_MAX_BYTES];
     ns_resolve_any(ns, address, add_step, &steps, path, &at);
     *ret_inode = at.inode;
-    return steps.sequence;
+    return at.err == GFS_ERR_IN_SNAPSHOT ? max_u64(steps.sequence, ns_pending_snapshots(ns))
+                                         : steps.sequence;
 }
 
 uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct inode **ret_inode)
 {
     const struct pending *pending = ns->pending;
+    if (id > NS_ID_MAX) {
+        *ret_inode = NULL;
+        return ns_pending_snapshots(ns);
+    }
     const struct inode *inode = inode_find(ns, id);
     *ret_inode = inode;
     if (inode == NULL) {

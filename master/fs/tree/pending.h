@@ -45,6 +45,8 @@ uint64_t ns_pending_entries(const struct namespace *ns, const struct inode *dir)
 /* The inode's own permissions, goal and policies. */
 uint64_t ns_pending_policy(const struct namespace *ns, const struct inode *inode);
 uint64_t ns_pending_chunk(const struct namespace *ns, uint64_t handle);
+/* Which read-only snapshots exist. All that they show is in earlier entries. */
+uint64_t ns_pending_snapshots(const struct namespace *ns);
 /* The last change of anything in the namespace. */
 uint64_t ns_pending_any(const struct namespace *ns);
 

@@ -5,6 +5,7 @@
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "views.h"
 
 bool ns_names_parent(const struct ns_address *address)
 {
@@ -22,6 +23,9 @@ static enum gfs_err begin(const struct namespace *ns, struct ns_resolved *at)
     if (address->base == 0) {
         at->base = inode_at(ns, ns->root);
         return path_init(&at->path, address->path, address->path_bytes);
+    }
+    if (address->base > NS_ID_MAX && !address->enters_snapshots) {
+        return ns_view_exists(ns, address->base) ? GFS_ERR_IN_SNAPSHOT : GFS_ERR_STALE_HANDLE;
     }
     enum gfs_err err = ns_inode_live(ns, address->base, &at->base);
     if (err == GFS_OK && ns_names_parent(address)) {
@@ -108,7 +112,16 @@ static enum gfs_err take_step(const struct namespace *ns, ns_step_fn *step, void
     }
     at->dir = dir;
     at->entry = entries_find(ns, dir, &at->name);
-    return at->entry != NULL ? GFS_OK : GFS_ERR_NOT_FOUND;
+    if (at->entry != NULL) {
+        return GFS_OK;
+    }
+    if (!dir->is_view && !saved_is_entrance(ns, dir, at->name)) {
+        return GFS_ERR_NOT_FOUND;
+    }
+    /* Views are no part of the tree, which stays as it is. */
+    return at->address.enters_snapshots
+               ? ns_view_look_up((struct namespace *)ns, dir, at->name, &at->entry)
+               : GFS_ERR_IN_SNAPSHOT;
 }
 
 /* Only a name of the address's path, or the very last one of a target, may be created. */

@@ -93,7 +93,10 @@ enum gfs_err ns_setattr_prepare(struct namespace *ns, const struct inode *inode,
         .mode = new_mode(inode, args, to.gid),
         .owner = inode->owner,
     };
-    enum gfs_err err = changes_hold(changes, RECORD_INODE_MAX_BYTES);
+    enum gfs_err err = ns_save(ns, inode, changes);
+    if (err == GFS_OK) {
+        err = changes_hold(changes, RECORD_INODE_MAX_BYTES);
+    }
     if (err != GFS_OK) {
         return err;
     }

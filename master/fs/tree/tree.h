@@ -15,6 +15,7 @@
 #include "resolve.h"
 #include "setattr.h"
 #include "version_record.h"
+#include "views.h"
 #include "xattr.h"
 
 #endif

@@ -261,11 +261,14 @@ enum gfs_err ns_draft_xattr(struct ns_draft *draft, const struct ns_xattr_edit *
     return edit_list(draft, edit->name, edit->remove ? NULL : &edit->value);
 }
 
-enum gfs_err ns_draft_drop_privileges(struct ns_draft *draft)
+bool ns_draft_has_capabilities(const struct ns_draft *draft)
 {
     struct ns_bytes value;
+    return !draft->inode->is_dir && xattr_list_find(draft->rare.xattrs, CAPABILITY, &value);
+}
+
+enum gfs_err ns_draft_drop_privileges(struct ns_draft *draft)
+{
     draft->args.clears_setid = true;
-    bool has_capabilities =
-        !draft->inode->is_dir && xattr_list_find(draft->rare.xattrs, CAPABILITY, &value);
-    return has_capabilities ? edit_list(draft, CAPABILITY, NULL) : GFS_OK;
+    return ns_draft_has_capabilities(draft) ? edit_list(draft, CAPABILITY, NULL) : GFS_OK;
 }

@@ -57,6 +57,7 @@ struct ns_xattr_edit {
  * NO_MEMORY, and for a bad name or ACL RANGE, INVAL or UNSUPPORTED. */
 enum gfs_err ns_draft_xattr(struct ns_draft *draft,
                             const struct ns_xattr_edit *edit) GFS_MUST_CHECK;
+bool ns_draft_has_capabilities(const struct ns_draft *draft);
 /* Takes away what a program gains by being run: setuid, setgid and security.capability. NO_MEMORY.
  */
 enum gfs_err ns_draft_drop_privileges(struct ns_draft *draft) GFS_MUST_CHECK;

@@ -138,7 +138,7 @@ static void done(struct op *take_op)
 void version_keep_begin(struct op *take_op, const struct inode *top,
                         const struct version_keep *keep)
 {
-    static const struct service_hold hold = {step, done};
+    static const struct service_hold hold = {.step = step, .done = done};
     struct version_keep *state = take_op->state = op_alloc(take_op, 1, sizeof(*state));
     if (state == NULL) {
         op_finish(take_op);

@@ -1,0 +1,120 @@
+#include "snapshots.h"
+
+#include "newer_call.h"
+#include "reply.h"
+
+#define FEATURE "read-only snapshots"
+
+static enum gfs_err change(struct gfs *fs, enum gfs_msg type, const char *what, const char *path,
+                           const char *name)
+{
+    uint8_t id[FS_ID_BYTES];
+    Gfs__SnapshotsChangeRequest msg = GFS__SNAPSHOTS_CHANGE_REQUEST__INIT;
+    const struct call call = {.type = type, .msg = &msg.base, .what = what, .path = path};
+    msg.path = call_bytes(path);
+    msg.name = call_bytes(name != NULL ? name : "");
+    msg.if_due = name == NULL;
+    msg.op_id = fs_make_id(fs, id);
+    return newer_call(fs, &call, FEATURE);
+}
+
+enum gfs_err snapshots_call_create(struct gfs *fs, const char *path, const char *name)
+{
+    return change(fs, GFS_MSG_SNAPSHOTS_CREATE, "take a snapshot of", path, name);
+}
+
+enum gfs_err snapshots_call_remove(struct gfs *fs, const char *path, const char *name)
+{
+    return change(fs, GFS_MSG_SNAPSHOTS_REMOVE, "remove a snapshot of", path, name);
+}
+
+enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
+                                 void (*each)(void *arg, const Gfs__SnapshotsOfDir *dir), void *arg)
+{
+    Gfs__SnapshotsListRequest msg = GFS__SNAPSHOTS_LIST_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_SNAPSHOTS_LIST,
+                              .msg = &msg.base,
+                              .what = "list the snapshots of",
+                              .path = path};
+    msg.path = call_bytes(path);
+    msg.below = below;
+    do {
+        ProtobufCMessage *copy = NULL;
+        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &copy);
+        if (err != GFS_OK) {
+            return err;
+        }
+        const Gfs__SnapshotsListReply *reply = (const Gfs__SnapshotsListReply *)copy;
+        for (size_t i = 0; i < reply->n_dirs; i++) {
+            each(arg, reply->dirs[i]);
+        }
+        msg.after = reply->after;
+        protobuf_c_message_free_unpacked(copy, NULL);
+    } while (msg.after != 0);
+    return GFS_OK;
+}
+
+enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, const uint64_t dirs[2],
+                                 snapshots_difference_fn *each, void *arg)
+{
+    Gfs__SnapshotsDiffRequest msg = GFS__SNAPSHOTS_DIFF_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_SNAPSHOTS_DIFF,
+                              .msg = &msg.base,
+                              .what = "compare",
+                              .path = path};
+    msg.from_inode = dirs[0];
+    msg.to_inode = dirs[1];
+    ProtobufCMessage *copy = NULL;
+    for (bool more = true; more;) {
+        ProtobufCMessage *last = copy; /* has msg.after */
+        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &copy);
+        protobuf_c_message_free_unpacked(last, NULL);
+        if (err != GFS_OK) {
+            return err;
+        }
+        const Gfs__SnapshotsDiffReply *reply = (const Gfs__SnapshotsDiffReply *)copy;
+        for (size_t i = 0; more && i < reply->n_differences; i++) {
+            more = each(arg, reply->differences[i]);
+        }
+        msg.after = reply->after;
+        more = more && reply->after.len > 0;
+    }
+    protobuf_c_message_free_unpacked(copy, NULL);
+    return GFS_OK;
+}
+
+static enum gfs_err take_totals(void *space, const ProtobufCMessage *msg)
+{
+    const Gfs__ClusterStatus *status = ((const Gfs__StatfsReply *)msg)->status;
+    if (status != NULL) {
+        *(struct snapshots_space *)space =
+            (struct snapshots_space){status->snapshots, status->snapshot_bytes};
+    }
+    return GFS_OK;
+}
+
+static void add_dir(void *arg, const Gfs__SnapshotsOfDir *dir)
+{
+    struct snapshots_space *space = arg;
+    space->count += dir->n_snapshots;
+    for (size_t i = 0; i < dir->n_snapshots; i++) {
+        space->held_bytes += dir->snapshots[i]->held_bytes;
+    }
+}
+
+enum gfs_err snapshots_call_space(struct gfs *fs, const char *path,
+                                  struct snapshots_space *ret_space)
+{
+    struct snapshots_space space = {0};
+    const Gfs__StatfsRequest msg = GFS__STATFS_REQUEST__INIT;
+    enum gfs_err err =
+        reply_ask(fs, GFS_MSG_STATFS, &msg.base, "statfs", NULL, take_totals, &space);
+    if (err == GFS_OK && path != NULL && space.count > 0) {
+        space = (struct snapshots_space){0};
+        err = snapshots_call_list(fs, path, true, add_dir, &space);
+    }
+    if (err == GFS_OK) {
+        *ret_space = space;
+    }
+    return err;
+}

@@ -1,0 +1,138 @@
+/* SNAPSHOTS_LIST and SNAPSHOTS_DIFF. Layer 6. */
+#include "service_histories.h"
+#include "snapshots.pb-c.h"
+
+#define PAGE_DIRS      64U
+#define PAGE_SNAPSHOTS 1000U
+
+static void parse_list(struct request *request)
+{
+    const Gfs__SnapshotsListRequest *msg = request->msg;
+    request_add_path(request, msg->path, NS_ACCESS_READ, REQUEST_READS);
+}
+
+/* Returns the number of its snapshots. */
+static size_t add_dir(struct op *op, const struct request *request, const struct inode *dir,
+                      Gfs__SnapshotsListReply *reply)
+{
+    const Gfs__SnapshotRecord *records[GFS_SNAPSHOTS_MAX];
+    size_t count = ns_snapshots_of(op->ns, inode_id(dir), records);
+    Gfs__SnapshotInfo **infos = op_make_list(op, &gfs__snapshot_info__descriptor, count);
+    if (count == 0 || infos == NULL) {
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const Gfs__SnapshotRecord *record = records[count - 1 - i];
+        infos[i]->name = op_copy(op, record->name.data, record->name.len);
+        infos[i]->time_ms = record->time_ms;
+        infos[i]->is_scheduled = record->periods != 0;
+        if (request_is_privileged(request)) {
+            infos[i]->held_bytes = service_histories_held_bytes(op->service, record->number);
+        }
+    }
+    uint8_t path[GFS_PATH_MAX_BYTES];
+    size_t path_bytes = ns_path(op->ns, dir, path, sizeof(path));
+    Gfs__SnapshotsOfDir *entry = reply->dirs[reply->n_dirs++];
+    entry->path = op_copy(op, path, path_bytes <= sizeof(path) ? path_bytes : 0);
+    entry->snapshots = infos;
+    entry->n_snapshots = count;
+    return count;
+}
+
+static enum gfs_err apply_list(struct op *op, struct request *request)
+{
+    const Gfs__SnapshotsListRequest *msg = request->msg;
+    const struct ns_resolved *top = &request->paths[0].at;
+    if (msg->below && !request_is_privileged(request)) {
+        return op_refuse(op, GFS_ERR_ACCESS, "only administrators list those of a whole tree");
+    }
+    if (top->err != GFS_OK) {
+        return top->err;
+    }
+    Gfs__SnapshotsListReply *reply = op_make_reply(op, &gfs__snapshots_list_reply__descriptor);
+    if (reply == NULL ||
+        (reply->dirs = op_make_list(op, &gfs__snapshots_of_dir__descriptor, PAGE_DIRS)) == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    if (!msg->below) {
+        (void)add_dir(op, request, top->inode, reply);
+        return GFS_OK;
+    }
+    size_t count = 0;
+    reply->after = msg->after;
+    while (count < PAGE_SNAPSHOTS && reply->n_dirs < PAGE_DIRS &&
+           (reply->after = history_next_dir(op->ns, reply->after)) != 0) {
+        struct inode *dir = NULL;
+        if (ns_inode(op->ns, reply->after, &dir) == GFS_OK &&
+            ns_is_below(op->ns, dir, inode_id(top->inode))) {
+            count += add_dir(op, request, dir, reply);
+        }
+    }
+    return GFS_OK;
+}
+
+static void depends_on_all(struct read_deps *deps)
+{
+    read_require(deps, ns_pending_any(deps->ns));
+}
+
+static void depends_on_snapshots(struct read_deps *deps)
+{
+    read_require(deps, ns_pending_snapshots(deps->ns));
+}
+
+const struct request_type request_snapshots_list = {
+    .flags = REQUEST_READ_ONLY,
+    .parse = parse_list,
+    .apply = apply_list,
+    .depends = depends_on_snapshots,
+};
+
+static void parse_diff(struct request *request)
+{
+    const Gfs__SnapshotsDiffRequest *msg = request->msg;
+    const uint64_t dirs[] = {msg->from_inode, msg->to_inode};
+    for (size_t i = 0; i < 2; i++) {
+        request_add_path_at(request, dirs[i], (ProtobufCBinaryData){0}, GFS__FOLLOW__FOLLOW_NONE,
+                            NS_ACCESS_READ, REQUEST_READS);
+    }
+}
+
+static enum gfs_err apply_diff(struct op *op, struct request *request)
+{
+    const Gfs__SnapshotsDiffRequest *msg = request->msg;
+    const struct ns_resolved *from = &request->paths[0].at, *to = &request->paths[1].at;
+    const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
+    struct ns_view_page page;
+    enum gfs_err err = from->err != GFS_OK ? from->err : to->err;
+    if (err == GFS_OK) {
+        err = ns_view_compare(request->ns, (const struct inode *[]){from->inode, to->inode}, after,
+                              &page);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    Gfs__SnapshotsDiffReply *reply = op_make_reply(op, &gfs__snapshots_diff_reply__descriptor);
+    Gfs__SnapshotsDifference **list =
+        op_make_list(op, &gfs__snapshots_difference__descriptor, page.count / 2);
+    if (reply == NULL || list == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    for (size_t i = 0; i < page.count / 2; i++) {
+        const struct ns_entry *pair = &page.entries[2 * i];
+        list[i]->name = op_copy(op, pair->name.data, pair->name.len_bytes);
+        list[i]->from = pair[0].inode != NULL ? op_make_attr(op, pair[0].inode) : NULL;
+        list[i]->to = pair[1].inode != NULL ? op_make_attr(op, pair[1].inode) : NULL;
+    }
+    reply->differences = list;
+    reply->n_differences = page.count / 2;
+    reply->after = op_copy(op, page.last.data, page.more ? page.last.len_bytes : 0);
+    return GFS_OK;
+}
+
+const struct request_type request_snapshots_diff = {
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_READS_SNAPSHOTS,
+    .parse = parse_diff,
+    .apply = apply_diff,
+    .depends = depends_on_all,
+};

@@ -1,0 +1,65 @@
+/*
+ * views: the files of read-only snapshots, as temporary inodes. Part of tree.h. Layer 5.
+ *
+ * A view borrows the attributes and chunks of a saved or live inode. Its parents are views up to
+ * DIR/.snapshots, and then the live DIR, so permission checks and reads treat it like any inode.
+ * No directory lists it. It is valid until the namespace changes, and must be released in the same
+ * turn of the loop.
+ *
+ * Its number is that of the original, below the number of the snapshot. All functions may fail with
+ * NO_MEMORY.
+ */
+#ifndef MASTER_VIEWS_H
+#define MASTER_VIEWS_H
+
+#include "master/fs/inodes/inodes.h"
+
+#define NS_VIEW_ENTRANCE 0x7fffU /* stands for .snapshots itself; snapshots are below it */
+#define NS_VIEW_PAGE     256U
+
+static inline uint64_t ns_view_id(uint32_t number, uint64_t original)
+{
+    return (uint64_t)number << GFS_SNAPSHOTS_SHIFT | original;
+}
+
+static inline uint32_t ns_view_number(uint64_t id)
+{
+    return (uint32_t)(id >> GFS_SNAPSHOTS_SHIFT);
+}
+
+bool ns_is_view(const struct inode *inode);
+/* Whether the inode number belongs to a snapshot that exists. */
+bool ns_view_exists(const struct namespace *ns, uint64_t id);
+
+/* Releasing frees the views that were made since the mark. */
+uint32_t ns_views_mark(const struct namespace *ns);
+void ns_views_release(struct namespace *ns, uint32_t mark);
+
+typedef bool ns_view_prefer_fn(const struct namespace *ns, const void *arg,
+                               const struct inode *view);
+/* Afterwards ns_inode finds the number. A file with several names is put into the first directory
+ * that `prefers`, which may be NULL, accepts. STALE_HANDLE. */
+enum gfs_err ns_view_open(struct namespace *ns, uint64_t id, ns_view_prefer_fn *prefers,
+                          const void *arg) GFS_MUST_CHECK;
+/* `dir` is a view, or the name leads to its snapshots. NOT_FOUND. */
+enum gfs_err ns_view_look_up(struct namespace *ns, const struct inode *dir, struct path_name name,
+                             struct inode **ret_view) GFS_MUST_CHECK;
+
+/* Many names may be skipped, so a page with `more` can be empty. The next begins after `last`. */
+struct ns_view_page {
+    struct ns_entry entries[NS_VIEW_PAGE];
+    size_t count;
+    bool more;
+    struct path_name last;
+};
+
+/* As ns_list, for a live directory too. max is at most NS_VIEW_PAGE. */
+enum gfs_err ns_view_list(struct namespace *ns, const struct inode *dir, struct path_name after,
+                          size_t max, struct ns_view_page *ret_page) GFS_MUST_CHECK;
+/* The names at or below which a directory may differ between two moments, one of which may be the
+ * present. Each gives two entries, in which a missing inode is NULL. INVAL: they are not the same
+ * directory, or their snapshots belong to different ones. */
+enum gfs_err ns_view_compare(struct namespace *ns, const struct inode *const dirs[2],
+                             struct path_name after, struct ns_view_page *ret_page) GFS_MUST_CHECK;
+
+#endif
