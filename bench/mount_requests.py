@@ -23,6 +23,7 @@ from peers_machine import run
 from peers_mount import GIT, expect, make_archive
 
 Counts = dict[str, float]
+Counter = Callable[[int, Callable[[], object]], Counts]  # does work of so many units
 
 WARM_UP_ROWS = 20  # until the mount creates each journal with its first chunk
 SAMPLE = re.compile(r'^gfs_mount_(calls|operations)_total\{type="(\w+)".*\} (\S+)$', re.MULTILINE)
@@ -48,14 +49,20 @@ def drop_pages(files: list[pathlib.Path]) -> None:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def growth(sample: Callable[[], Counts]) -> Counter:
+    def count(units: int, work: Callable[[], object]) -> Counts:
+        before = sample()
+        work()
+        return {name: (after - before[name]) / units for name, after in sample().items()}
+    return count
+
+
 def measure(address: str, root: pathlib.Path, files: int) -> Iterator[tuple[str, Counts]]:
     """Yields each workload's name, and its requests by type for one unit."""
+    return workloads(growth(lambda: counters(address)), root, files)
 
-    def count(units: int, work: Callable[[], object]) -> Counts:
-        before = counters(address)
-        work()
-        return {name: (after - before[name]) / units for name, after in counters(address).items()}
 
+def workloads(count: Counter, root: pathlib.Path, files: int) -> Iterator[tuple[str, Counts]]:
     tree, database = root / "tree", root / "database"
     with tempfile.NamedTemporaryFile() as archive:
         make_archive(pathlib.Path(archive.name), files)

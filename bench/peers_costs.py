@@ -14,7 +14,7 @@ ROLES = {"master": ("master", "ceph-mon"), "servers": ("chunkserver", "ceph-osd"
 # Their number depends on time, and no call waits for them.
 TIMED = ("HEARTBEAT", "KEEPALIVE", "NAME_LEASE", "FRONTEND_HEARTBEAT", "TENANT_REPORT", "PING")
 METRICS_ADDRESS = re.compile(r"127\.0\.0\.\d+:(?:7480|7501)")  # of masters and chunkservers
-REQUESTS = re.compile(r'^gfs_requests_total\{type="(\w+)".*\} (\S+)$', re.MULTILINE)
+SAMPLE = r'\{type="(\w+)".*\} (\S+)$'
 STAT_USER_FIELD = 11  # counted from the end of the name; the system time follows
 
 
@@ -32,16 +32,15 @@ def cpu_ms() -> Figures:
     return found | {"cpu_ms": sum(found.values())}
 
 
-def packets() -> int:
-    lines = pathlib.Path("/proc/net/dev").read_text().splitlines()
-    return next(int(line.split()[2]) for line in lines if line.split()[0] == "lo:")
-
-
-def requests() -> float:
-    """That this project's masters and chunkservers have answered."""
+def metric(name: str) -> float:
+    """Its sum over this project's masters and chunkservers, and over the types of requests."""
     opener, total = urllib.request.build_opener(urllib.request.ProxyHandler({})), 0.0
     for address in METRICS_ADDRESS.findall(run("ss", "-ltn")):
         with opener.open(f"http://{address}/metrics") as reply:
-            samples = REQUESTS.findall(reply.read().decode())
-        total += sum(float(count) for name, count in samples if name not in TIMED)
+            samples = re.findall(f"^{name}{SAMPLE}", reply.read().decode(), re.MULTILINE)
+        total += sum(float(count) for kind, count in samples if kind not in TIMED)
     return total
+
+
+def requests() -> float:
+    return metric("gfs_requests_total")

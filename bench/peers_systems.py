@@ -65,7 +65,10 @@ class System(abc.ABC):
         return figures | {name: Rounds(values) for name, values in self.costs.items()}
 
     def used(self) -> Figures:
-        return peers_costs.cpu_ms() | {"packets": peers_costs.packets()}
+        return peers_costs.cpu_ms()
+
+    def sent_bytes(self) -> float:
+        return loopback_bytes()
 
     def count(self, step: str, units: float, work: Callable[[], float]) -> float:
         """Notes what the work costs for each unit, and returns its result."""
@@ -138,10 +141,10 @@ class System(abc.ABC):
             read()
 
         def one(_: int) -> float:
-            before, sent = disk_bytes(self.folder)[0], loopback_bytes()
+            before, sent = disk_bytes(self.folder)[0], self.sent_bytes()
             seconds = read()
-            if (share := (loopback_bytes() - sent) / size) < 1:
-                raise Failure(f"a client's cache served reads: {share:.0%} crossed the network")
+            if (share := (self.sent_bytes() - sent) / size) < 1:
+                raise Failure(f"a client's cache served reads: {share:.0%} came from servers")
             from_disk.append((disk_bytes(self.folder)[0] - before) / size)
             return seconds
         return {"read_mb_per_s": self.rates(step, size / 1e6, size / MIB, one),
@@ -222,6 +225,10 @@ class Ours(System):
     def used(self) -> Figures:
         return super().used() | ({"requests": peers_costs.requests()} if self.is_secure else {})
 
+    def sent_bytes(self) -> float:
+        """Unix sockets bypass the loopback interface."""
+        return peers_costs.metric("gfs_sent_bytes_total") if self.is_secure else loopback_bytes()
+
 
 class Gfs(Ours):
     """One backend of this build. Streams are written here, because `gfs-bench write` also runs raw
@@ -232,9 +239,10 @@ class Gfs(Ours):
         self.programs = programs
         self.backend = backend
 
-    def bench_once(self, *arguments: object) -> Any:
+    def bench_once(self, *arguments: object, always_tls: bool = False) -> Any:
         """One round on a new cluster."""
-        return json.loads(run(self.programs / "gfs-bench", *arguments, "--json", "--dir",
+        prefix = ["env", "GFS_ALWAYS_TLS=1"] if always_tls else []
+        return json.loads(run(*prefix, self.programs / "gfs-bench", *arguments, "--json", "--dir",
                               self.folder, "--rounds", 1, "--data-log", self.backend))
 
     def bench(self, step: str, *arguments: object) -> Iterator[Any]:
@@ -243,14 +251,16 @@ class Gfs(Ours):
             yield self.bench_once(*arguments)
 
     def measure_library_reads(self) -> Figures:
-        """Each round reads with credentials, and then without."""
+        """Each round reads with credentials, then as from another machine, then without."""
         self.turn("read", 0)
         arguments = ("read", "--size", self.plan.size)
-        pairs = [(report, self.bench_once(*arguments))
-                 for report in self.bench("read", *arguments, "--secure")]
-        return {"tls_read_mb_per_s": Rounds(secure["mb_per_s"] for secure, _ in pairs),
-                "read_mb_per_s": Rounds(clear["mb_per_s"] for _, clear in pairs),
-                "tcp_stream_mb_per_s": Rounds(clear["stream_mb_per_s"] for _, clear in pairs)}
+        local, tls, clear = zip(*(
+            (report, self.bench_once(*arguments, "--secure", always_tls=True),
+             self.bench_once(*arguments)) for report in self.bench("read", *arguments, "--secure")))
+        return {"local_read_mb_per_s": Rounds(one["mb_per_s"] for one in local),
+                "tls_read_mb_per_s": Rounds(one["mb_per_s"] for one in tls),
+                "read_mb_per_s": Rounds(one["mb_per_s"] for one in clear),
+                "tcp_stream_mb_per_s": Rounds(one["stream_mb_per_s"] for one in clear)}
 
     def write(self, name: str) -> float:
         import gfs  # loads libgfs, which `bench/peers --help` does without

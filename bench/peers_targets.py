@@ -72,6 +72,8 @@ def tls_targets(backend: str, ours: Figures, cipher: float | None) -> Iterator[T
     yield from (dataclasses.replace(target, has_met_alternative=is_met) for target in either)
     both = 1 / (1 / clear + 1 / cipher) if clear and cipher else None
     yield Target("tls", f"TLS read, {backend} / clear read plus cipher", ratio(tls, both), None)
+    yield Target("tls", f"local read, {backend} / without credentials",
+                 ratio(ours.get("local_read_mb_per_s"), clear), 0.7)
 
 
 def backend_targets(figures: dict[str, Figures], backend: str) -> Iterator[Target]:
