@@ -154,6 +154,13 @@ static void blocks_in_use_outlast_a_scan(void **state)
     }
 }
 
+static void a_miss_that_was_recorded_late_replaces_no_hit_of_its_scan(void **state)
+{
+    const struct eviction_block hit = {{1, 1}, 1000};
+    assert_false(eviction_may_replace(&hit, 1020, 1500));
+    assert_true(eviction_may_replace(&hit, 2000, 2500));
+}
+
 static void a_time_in_the_future_protects_nothing(void **state)
 {
     struct eviction_block sample[] = {{{1, 1}, 50}, {{2, 2}, 500}, {{3, 3}, 20}};
@@ -169,6 +176,7 @@ int main(void)
         cmocka_unit_test(a_repeated_scan_keeps_a_part_of_itself),
         cmocka_unit_test(new_data_replaces_old_data_in_one_pass),
         cmocka_unit_test(blocks_in_use_outlast_a_scan),
+        cmocka_unit_test(a_miss_that_was_recorded_late_replaces_no_hit_of_its_scan),
         cmocka_unit_test(a_time_in_the_future_protects_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

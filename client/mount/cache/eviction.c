@@ -45,5 +45,7 @@ uint64_t eviction_recall(uint64_t memo, struct block_id id)
 
 bool eviction_may_replace(const struct eviction_block *candidate, uint64_t seen_us, uint64_t now_us)
 {
-    return seen_us == EVICTION_NEVER_SEEN || rank_of(candidate, now_us) < seen_us;
+    uint64_t used_us = rank_of(candidate, now_us);
+    uint64_t margin_us = now_us > seen_us ? now_us - seen_us : 0;
+    return seen_us == EVICTION_NEVER_SEEN || used_us == 0 || used_us + margin_us < seen_us;
 }

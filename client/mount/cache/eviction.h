@@ -4,8 +4,9 @@
  * Candidates are the least recently used blocks of a sample. That alone gives no hits on a repeated
  * scan that is larger than the cache, because each block leaves just before it is needed. So the
  * cache remembers when it last saw a block that it does not hold. Such a block may only replace
- * one that has not been used since. A scan then keeps a fixed part of itself in the cache, and data
- * that was never seen replaces old data at once.
+ * one that has been unused for twice as long; the margin is for hits that overtake the misses
+ * before them. A scan then keeps a fixed part of itself in the cache, and data that was never seen
+ * replaces old data at once.
  */
 #ifndef CLIENT_CACHE_EVICTION_H
 #define CLIENT_CACHE_EVICTION_H
