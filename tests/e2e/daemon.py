@@ -53,6 +53,14 @@ def is_running(pid):
     return False
 
 
+def freeze(pid):
+    """Returns once every thread has stopped: until then they still answer."""
+    os.kill(pid, signal.SIGSTOP)
+    until = time.monotonic() + FREEZE_TIMEOUT_S
+    while is_running(pid) and time.monotonic() < until:
+        pause(0.001)
+
+
 def wait_logged(proc):
     """Waits until the thread that writes the log is idle: a reply can overtake its log line."""
     def is_writing(path):
@@ -168,11 +176,10 @@ class Daemon:
         return self.proc is not None and self.proc.poll() is None
 
     def signal(self, signo):
-        """After SIGSTOP, returns once every thread has stopped: until then they still answer."""
-        self.proc.send_signal(signo)
-        until = time.monotonic() + FREEZE_TIMEOUT_S
-        while signo == signal.SIGSTOP and is_running(self.pid) and time.monotonic() < until:
-            pause(0.001)
+        if signo == signal.SIGSTOP and self.is_alive():
+            freeze(self.pid)
+        else:
+            self.proc.send_signal(signo)
 
     def kill(self):
         """SIGKILL: the usual way to stop."""

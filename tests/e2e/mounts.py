@@ -32,11 +32,11 @@ class Mount:
 
     def __init__(self, master, path, args, prefix=()):
         self.path = path
-        self.log_path = path + ".log"
+        self._log_path = path + ".log"
         os.mkdir(path)
         argv = [*prefix, os.path.join(MOUNT_BIN, "gfs-mount"), "--master", master, "-f",
                 "-o", "connect_timeout=2m", *args, path]
-        with open(self.log_path, "wb") as log:
+        with open(self._log_path, "wb") as log:
             self.proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.was_killed = False
         self.may_crash = False
@@ -44,10 +44,14 @@ class Mount:
     def __truediv__(self, name):
         return os.path.join(self.path, name)
 
-    def log(self):
+    @property
+    def log_path(self):
         wait_logged(self.proc)
         for pid in self.daemon_pids():
             wait_logged(types.SimpleNamespace(pid=pid, poll=self.proc.poll))
+        return self._log_path
+
+    def log(self):
         return tail(self.log_path, 60)
 
     def wait_mounted(self):

@@ -10,6 +10,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import types
 
 import grpc
 import pytest
@@ -17,8 +18,9 @@ import pytest
 from authority import Authority, credentials
 from cluster import MIB, Cluster, random_bytes
 from csi import METHODS, READ_ONLY_MANY, READ_WRITE_ONCE, Client, capability, pairs, status
-from daemon import BIN, is_running
+from daemon import BIN, is_running, wait_logged
 from mounts import is_mounted
+from stacks import descendants
 from waiting import SLOW, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.fuse]
@@ -28,13 +30,19 @@ VOLUMES = "/kubernetes/volumes"
 class Driver(Client):
     def __init__(self, folder, role, *args):
         super().__init__(folder / f"{role}.sock")
-        self.log = folder / f"{role}.log"
+        self.log_path = folder / f"{role}.log"
         self.args = ["--role", role, "--endpoint", f"unix://{self.socket}",
                      "--mounter", folder / "mounter.sock", *args]
         self.start()
 
+    @property
+    def log(self):
+        for pid in [self.proc.pid, *descendants(self.proc.pid)]:
+            wait_logged(types.SimpleNamespace(pid=pid, poll=self.proc.poll))
+        return self.log_path
+
     def start(self, programs=BIN):
-        with open(self.log, "wb") as log:
+        with open(self.log_path, "wb") as log:
             self.proc = subprocess.Popen([f"{programs}/gfs-csi", *self.args], stderr=log)
         wait_until(lambda: b"csi_listening" in self.log.read_bytes(), "the driver listens")
 
@@ -271,7 +279,7 @@ def test_two_controllers_race_for_one_name_after_a_crash(site, controller, tmp_p
 
 def test_a_call_outlives_its_client_and_blocks_only_its_volume(site, controller):
     controller.create("v")
-    site.master.proc.send_signal(signal.SIGSTOP)
+    site.master.signal(signal.SIGSTOP)
     try:
         with grpc.insecure_channel(f"unix:{controller.socket}") as channel:
             calls = [
@@ -514,7 +522,7 @@ def test_many_pods_of_one_volume_start_and_end_at_once(node):
 def test_a_pod_ends_while_another_waits_for_the_master(site, node):
     old = node.publish("v", "old")
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        site.master.proc.send_signal(signal.SIGSTOP)
+        site.master.signal(signal.SIGSTOP)
         try:
             calls = concurrent.futures.as_completed(
                 [pool.submit(status, node.publish, "v", "new") for _ in range(2)])

@@ -10,6 +10,7 @@ import pytest
 
 import wire
 from authority import credentials
+from daemon import freeze
 from mounts import make_mount, read, write  # noqa: F401
 from session_wire import BASE_INODE, Session, fixed64, message
 from test_mount_faults import group, make_program  # noqa: F401
@@ -55,7 +56,7 @@ def lose_changes(cluster, mounted, program):
         name = f"d{number}"
         program.do(f"os.mkdir('mark{number}'); work('{name}'); before = show('{name}'); "
                    f"os.kill({cluster.master.pid}, signal.SIGSTOP)")
-        os.kill(daemon, signal.SIGSTOP)
+        freeze(daemon)
         cluster.master.kill()
         cluster.master.start()
         if not cluster.exists(f"/{name}/last"):

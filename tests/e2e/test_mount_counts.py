@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from daemon import ROOT
+from daemon import ROOT, freeze
 from mounts import read, write
 from waiting import wait_until
 
@@ -104,7 +104,7 @@ def test_a_stopped_mount_neither_blocks_a_change_nor_misses_it(cluster, counted)
     os.mkdir(counted / "dir")
     await_cached_miss(counted, counted / "dir/new")
     daemon = counted.daemon_pid()
-    os.kill(daemon, signal.SIGSTOP)
+    freeze(daemon)
     try:
         cluster.ok("mkdir", "/dir/new")
     finally:

@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from daemon import freeze
 from mounts import Mount, is_mounted, read, write
 from waiting import SLOW, wait_until
 
@@ -78,7 +79,7 @@ def test_a_change_that_was_waiting_is_not_repeated_in_the_next_session(cluster, 
     write(mount / "new", b"lost")
     with Shell(mount, "flock", "-o", "lock") as holder:
         daemon = mount.daemon_pid()
-        os.kill(daemon, signal.SIGSTOP)
+        freeze(daemon)
         try:
             holder.proc.stdin.write("mv new count\n")
             evict(cluster, mount)
