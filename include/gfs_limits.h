@@ -44,6 +44,11 @@
 #define GFS_SNAPSHOTS_TIME  "%Y.%m.%d-%H.%M.%S" /* in default names, as UTC */
 #define GFS_SNAPSHOTS_SHIFT 48U /* the lower bits of a file's inode number are its live one */
 
+/* Begins the names of the snapshots that replication takes. */
+#define GFS_PAIR_SNAPSHOT_PREFIX "replication-"
+/* Each side has its own racks, code, code_after_s and snapshots: a bit for each policy's number. */
+#define GFS_PAIR_OWN_POLICIES (1U << 5 | 1U << 8 | 1U << 9 | 1U << 13)
+
 #define GFS_GOAL_MAX     16u
 #define GFS_GOAL_DEFAULT 3u
 

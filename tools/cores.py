@@ -16,7 +16,7 @@ CORE_FOLDERS = {
     "master/chunks/coding", "master/chunks/compare", "master/chunks/heat", "master/chunks/lease",
     "master/chunks/map", "master/chunks/placement", "master/chunks/repair",
     "master/chunks/replicas", "master/cluster/ca", "master/cluster/raft", "master/cluster/servers",
-    "master/core/events", "master/core/limits", "master/core/tables",
+    "master/cluster/replication", "master/core/events", "master/core/limits", "master/core/tables",
     "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
     "master/fs/retention", "master/fs/sessions", "master/fs/snapshots", "master/fs/trash",
     "master/fs/tree", "master/objects/listing", "master/objects/versions",
@@ -24,7 +24,7 @@ CORE_FOLDERS = {
 SHELLS = [
     "master/*/service_*", "master/*/request_*", "master/*_module.h",
     "master/chunks/lease/chunk_viewer.*", "master/chunks/lease/leases.h",
-    "master/chunks/replicas/replicas.h",
+    "master/chunks/replicas/replicas.h", "master/cluster/replication/replication.h",
     "master/cluster/ca/ca_life.c", "master/cluster/ca/ca_*_requests.c", "master/cluster/ca/issuer*",
     "master/cluster/raft/raft_node*", "master/cluster/raft/raft_store.*",
     "master/cluster/servers/token_fill.*", "master/fs/image/image.c",

@@ -109,6 +109,47 @@ static void digest_answer(struct chunkserver *cs, struct rpc_request *request,
     cs_reply(cs, request, &reply.base, bytes ? &payload : NULL);
 }
 
+/* Whether the replica is good, and has the blocks. */
+static enum gfs_err check_whole(struct chunkserver *cs, uint64_t handle, uint32_t version,
+                                uint32_t blocks)
+{
+    struct store_chunk chunk;
+    enum gfs_err err = store_chunk_get(cs->store, handle, &chunk);
+    if (err == GFS_OK && (chunk.version < version || chunk.corrupt || chunk.incoming ||
+                          chunk.length_bytes >> GFS_BLOCK_SHIFT < blocks)) {
+        return GFS_ERR_STALE_VERSION;
+    }
+    return err;
+}
+
+static enum gfs_err check_both(struct chunkserver *cs, const Gfs__DigestRequest *msg)
+{
+    enum gfs_err err = check_whole(cs, msg->handle, msg->version, msg->count);
+    return err == GFS_OK ? check_whole(cs, msg->original, msg->original_version, msg->count) : err;
+}
+
+/* A chunk that is deleted meanwhile would look like holes, so they are checked twice. */
+static void answer_shared(struct chunkserver *cs, struct rpc_request *request)
+{
+    const Gfs__DigestRequest *msg = (const Gfs__DigestRequest *)request->msg;
+    uint8_t bits[(GFS_CHUNK_SIZE_MAX_BYTES >> GFS_BLOCK_SHIFT) / 8] = {0};
+    enum gfs_err err = msg->count <= 8 * sizeof bits ? check_both(cs, msg) : GFS_ERR_RANGE;
+    if (err == GFS_OK) {
+        err = store_shared_blocks(cs->store, (uint64_t[]){msg->handle, msg->original}, msg->count,
+                                  bits);
+    }
+    if (err == GFS_OK) {
+        err = check_both(cs, msg);
+    }
+    if (err != GFS_OK) {
+        cs_reply_error(cs, request, err, NULL);
+        return;
+    }
+    Gfs__DigestReply reply = GFS__DIGEST_REPLY__INIT;
+    reply.shared = (ProtobufCBinaryData){(msg->count + 7) / 8, bits};
+    cs_reply(cs, request, &reply.base, NULL);
+}
+
 static void digest_run(struct storepool_job *base)
 {
     struct digest_job *job = (struct digest_job *)base;
@@ -126,6 +167,10 @@ static void digest_run(struct storepool_job *base)
     enum gfs_err err = GFS_ERR_TIMEOUT;
 
     free(job);
+    if (msg->original != 0) {
+        answer_shared(cs, request);
+        return;
+    }
     if (loop_now_ms() < request->deadline_ms)
         err = store_digest_by(cs->store, &query, &digest);
     if (err == GFS_OK) {

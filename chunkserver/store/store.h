@@ -334,5 +334,9 @@ struct store_digest_query {
 /* store_digest with more options. */
 enum gfs_err store_digest_by(struct store *store, const struct store_digest_query *query,
                              struct store_digest *ret_digest) GFS_MUST_CHECK;
+/* Sets bit i if the index gives both chunks the same records for block i, as it does after a copy.
+ * No data is read. inout_bits: `count` bits, zeroed. */
+enum gfs_err store_shared_blocks(struct store *store, const uint64_t handles[2], uint32_t count,
+                                 uint8_t *inout_bits) GFS_MUST_CHECK;
 
 #endif

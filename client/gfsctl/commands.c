@@ -5,6 +5,7 @@
 #include "client/gfsctl/drill/drills.h"
 #include "client/gfsctl/files/files.h"
 #include "client/gfsctl/machine/machine.h"
+#include "client/gfsctl/replication/replication.h"
 #include "client/gfsctl/serve/serve.h"
 #include "client/gfsctl/snapshots/snapshots.h"
 #include "client/gfsctl/status/status_command.h"

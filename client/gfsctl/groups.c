@@ -27,7 +27,7 @@ static const struct {
     {"Administer the cluster",
      {"ok-to-stop", "drain", "undrain", "maintenance", "forget", "masters", "upgrade", "sessions",
       "options", "set", "unset"}},
-    {"Back up and recover metadata", {"backup", "rebuild", "rollback", "orphans"}},
+    {"Back up and recover", {"replication", "backup", "rebuild", "rollback", "orphans"}},
 };
 
 #define GROUP_COUNT (sizeof groups / sizeof *groups)

@@ -24,11 +24,12 @@ static const struct {
     const char *command;
     enum which_operands which;
 } exceptions[] = {
-    {"put", LAST_ONLY},          {"get", ALL_BUT_LAST},      {"mirror", WITH_SCHEME},
-    {"chmod", ALL_BUT_FIRST},    {"chown", ALL_BUT_FIRST},   {"setfacl", ALL_BUT_FIRST},
-    {"truncate", ALL_BUT_FIRST}, {"setgoal", ALL_BUT_FIRST}, {"trash", ALL_BUT_FIRST},
-    {"policy", SECOND_ONLY},     {"access", FIRST_ONLY},     {"scrub", UNLESS_SERVER},
-    {"why", UNLESS_SERVER},      {"retention", SECOND_ONLY}, {"snapshots", SECOND_ONLY},
+    {"put", LAST_ONLY},           {"get", ALL_BUT_LAST},      {"mirror", WITH_SCHEME},
+    {"chmod", ALL_BUT_FIRST},     {"chown", ALL_BUT_FIRST},   {"setfacl", ALL_BUT_FIRST},
+    {"truncate", ALL_BUT_FIRST},  {"setgoal", ALL_BUT_FIRST}, {"trash", ALL_BUT_FIRST},
+    {"policy", SECOND_ONLY},      {"access", FIRST_ONLY},     {"scrub", UNLESS_SERVER},
+    {"why", UNLESS_SERVER},       {"retention", SECOND_ONLY}, {"snapshots", SECOND_ONLY},
+    {"replication", SECOND_ONLY},
 };
 
 static enum which_operands which_of(const struct ctl_command *command)

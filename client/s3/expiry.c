@@ -298,7 +298,7 @@ static void scan_bucket(struct expiry *expiry, const char *name, const struct gf
         err = step(&scan, dir);
     }
     err = err != S3_OK && err != S3_ERR_NO_SUCH_BUCKET ? err : scan.err;
-    if (err != S3_OK || scan.removed > 0) {
+    if ((err != S3_OK && err != S3_ERR_STANDBY) || scan.removed > 0) {
         struct request *request = &scan.request;
         request_init(request, expiry->gateway);
         log_event(err != S3_OK ? LOG_WARN : LOG_INFO, "s3_expiry",

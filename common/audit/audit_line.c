@@ -37,7 +37,7 @@ static const struct {
     {"unset", "unset"},         {"recursive", "recursive"}, {"force", "force"},
     {"what", "change"},         {"exchange", "exchange"},   {"base_inode", "base"},
     {"from_base", "base"},      {"to_base", "to_base"},     {"access_key", "access_key"},
-    {"admin_key", "admin_key"},
+    {"admin_key", "admin_key"}, {"action", "change"},
 };
 
 static void add(struct members *members, struct member member)

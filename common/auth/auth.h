@@ -44,6 +44,9 @@
 #define AUTH_FREE_ID_FIRST 100000U
 #define AUTH_ID_NOBODY     65534u
 #define AUTH_GROUP_ADMIN   "admin"
+/* The other cluster of a pair is a user in this group. Its name is the group's, a dash, and the
+ * pair's id in hexadecimal. */
+#define AUTH_GROUP_PEER "gfs-peer"
 
 enum auth_role {
     AUTH_ROLE_USER,
@@ -94,6 +97,7 @@ bool auth_name_is_valid(const char *name); /* of a cluster, host, user or group 
 const char *auth_role_name(enum auth_role role);
 bool auth_role_parse(const char *name, enum auth_role *ret_role);
 bool auth_is_in_group(const struct auth_subject *subject, const char *group);
+uint64_t auth_pair_of(const struct auth_subject *subject); /* 0: none; NULL is fine */
 uint32_t auth_uid(const struct auth_ids *ids);
 bool auth_has_gid(const struct auth_ids *ids, uint32_t gid);
 uint32_t auth_first_gid(const struct auth_ids *ids);

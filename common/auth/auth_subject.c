@@ -331,3 +331,14 @@ X509_NAME *auth_authority_name(const struct auth_subject *subject)
     X509_NAME_free(name);
     return NULL;
 }
+
+uint64_t auth_pair_of(const struct auth_subject *subject)
+{
+    static const char PREFIX[] = AUTH_GROUP_PEER "-";
+    if (subject == NULL || subject->role != AUTH_ROLE_USER ||
+        memcmp(subject->name, PREFIX, strlen(PREFIX)) != 0 ||
+        !auth_is_in_group(subject, AUTH_GROUP_PEER)) {
+        return 0;
+    }
+    return strtoull(subject->name + strlen(PREFIX), NULL, 16);
+}

@@ -506,6 +506,21 @@ static void check_backups(const Gfs__StatusReply *status, struct health *health)
     }
 }
 
+static void check_pairs(const Gfs__StatusReply *status, struct health *health)
+{
+    for (size_t i = 0; i < status->n_pairs; i++) {
+        const Gfs__PairInfo *pair = status->pairs[i];
+        if (pair->state != NULL && pair->state->has_two_primaries) {
+            add(health, HEALTH_TWO_PRIMARIES, "%s", pair->path);
+        } else if (pair->state != NULL && pair->state->missing_names > 0) {
+            add(health, HEALTH_STANDBY_INCOMPLETE, "%s", pair->path);
+        } else if (pair->is_late && pair->is_joined) {
+            add(health, HEALTH_STANDBY_LATE, "%s%sby %s", pair->path, *pair->path ? " " : "",
+                HEALTH_SPAN((int64_t)pair->lag_s));
+        }
+    }
+}
+
 /* Older masters report these only as lines of text. */
 static void check_older_warnings(const char *lines, struct health *health)
 {
@@ -564,6 +579,7 @@ static void check_all(const struct health_input *input, struct health *health)
     }
     check_limits(input->status, health);
     check_backups(input->status, health);
+    check_pairs(input->status, health);
     set(health, HEALTH_UPGRADE_UNFINISHED, input->status->upgrade_unfinished, "");
     if (input->status->is_insecure) {
         add(health, HEALTH_INSECURE, "the master");

@@ -392,4 +392,14 @@ void rpc_client_drop(struct rpc_client *client, const char *addr);
 /* Ends every call with CONN. Not from its loop. */
 void rpc_client_free(struct rpc_client *client);
 
+/* The id of a client that updates a standby is this number and then its claim, both little-endian.
+ * So the master can refuse all its requests once the claim has ended. */
+#define RPC_STANDBY_WRITER UINT64_C(0x7962646e61747367)
+
+/* 0: it is an ordinary client. */
+static inline uint64_t rpc_standby_writer(const uint8_t peer_id[GFS_UUID_BYTES])
+{
+    return le64_get(peer_id) == RPC_STANDBY_WRITER ? le64_get(peer_id + sizeof(uint64_t)) : 0;
+}
+
 #endif

@@ -31,7 +31,8 @@ bool rpc_table_admits(const struct rpc_type *type, enum gfs_role role,
                       const struct auth_subject *who)
 {
     return !who || role != GFS_ROLE_CLIENT || !rpc_table_needs_admin(type) ||
-           who->role == AUTH_ROLE_MASTER || auth_is_in_group(who, AUTH_GROUP_ADMIN);
+           who->role == AUTH_ROLE_MASTER || auth_is_in_group(who, AUTH_GROUP_ADMIN) ||
+           (strchr(type->from, 'P') != NULL && auth_pair_of(who) != 0);
 }
 
 static bool has_role(const char *letters, enum gfs_role role)

@@ -13,6 +13,7 @@ tests:
       - {series: 'gfs_master_daemons{role="gateway",state="down"}', values: "0x150 2x150"}
       - {series: 'gfs_master_daemons{role="mount",state="down"}', values: "0x150 2x150"}
       - {series: 'gfs_master_health_findings{check="backup_old"}', values: "0x150 2x150"}
+      - {series: 'gfs_master_health_findings{check="standby_late"}', values: "0x150 2x150"}
       - {series: 'gfs_master_health', values: "0x150 2x150"}
     alert_rule_test:
       - {eval_time: 152m, alertname: GfsGatewayDown}
@@ -31,6 +32,14 @@ tests:
             exp_annotations:
               summary: "2 mounts are down"
               action: "`gfsctl status` names them; mount again, or `gfsctl status clear`"
+      - {eval_time: 152m, alertname: GfsStandbyLate}
+      - eval_time: 290m
+        alertname: GfsStandbyLate
+        exp_alerts:
+          - exp_labels: {severity: warning, check: standby_late}
+            exp_annotations:
+              summary: "a standby does not follow its primary"
+              action: "`gfsctl replication` shows the lag and its cause"
       - {eval_time: 152m, alertname: GfsBackupOld}
       - eval_time: 290m
         alertname: GfsBackupOld

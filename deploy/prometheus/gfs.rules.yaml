@@ -132,6 +132,13 @@ groups:
         annotations:
           summary: "{{ $value }} mounts are down"
           action: "`gfsctl status` names them; mount again, or `gfsctl status clear`"
+      - alert: GfsStandbyLate
+        expr: max without(instance) (gfs_master_health_findings{check=~"standby_.*|two_primaries"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a standby does not follow its primary"
+          action: "`gfsctl replication` shows the lag and its cause"
       - alert: GfsBackupOld
         expr: max without(instance) (gfs_master_health_findings{check="backup_old"}) > 0
         for: 15m

@@ -135,6 +135,7 @@ def test_what_the_previous_release_offered_needs_no_command(no_credentials, fold
             cluster.ok(*command)
         for command in FORMAT_4_COMMANDS:
             assert ADVICE in cluster.fails(*command).err
+        assert ADVICE in cluster.fails("replication", "token", "/docs/empty").err
         state = cluster.json("upgrade")
         assert (state["finished"], state["format"], state["obstacle"]) == (False, 3, "")
         assert cluster.json("upgrade", "finish")["format"] == FORMAT

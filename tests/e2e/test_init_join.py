@@ -195,3 +195,11 @@ def test_mistakes_get_one_line(add):
     ]:
         assert words in refused(machine, arguments), arguments
     assert not list(machine.folder.glob("*/machine.conf"))
+
+
+def test_a_gateway_starts_in_a_standby_that_has_no_buckets(add):
+    machine = add()
+    start(machine, "init d")
+    machine.run("gfsctl replication token /")
+    machine.stop()
+    assert start(machine, "init --s3 127.0.0.1 d")["s3"]

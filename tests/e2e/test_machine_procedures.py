@@ -373,6 +373,27 @@ def test_a_snapshot_is_taken_and_rolled_back_to(site):
     assert first.run("gfsctl ls /films; gfsctl cat /films/a") == "a\nfilm\n"
 
 
+def test_replication_outlasts_a_machine_and_its_standby_is_promoted(site):
+    primary, standby = site.add(), site.nodes[1]
+    primary.begin("gfsctl init --state state --masters 1 a b c").banner()
+    invite, _, show = blocks("reference/replication.md",
+                             "Replication to a second cluster")[0].splitlines()
+    schedule, start, promote = blocks(BACKUP, "Backup and disasters")[0].splitlines()
+    primary.run(f"gfsctl mkdir /films; {schedule}")
+    standby.run("gfsctl set replication_interval_ms 500")
+    primary.run(start.replace("TOKEN", standby.run(invite).strip()))
+    for name in "ab":
+        primary.run(f"echo {name} | gfsctl put - /films/{name}")
+        wait_until(lambda: not standby.attempt(f"gfsctl cat /films/{name}").returncode, name, 120)
+        if name == "a":
+            site.nodes[0].kill()
+    standby.run(blocks("reference/replication.md", "Using a standby")[0])
+    assert "/films: primary of" in primary.run(show)
+    primary.kill()
+    standby.run(promote)
+    assert standby.run("gfsctl mv /films/a /films/c; gfsctl cat /films/c /films/b") == "a\nb\n"
+
+
 def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     first, standby, new = site.nodes[0], site.add(), site.add()
     for node in (standby, new):
@@ -381,7 +402,7 @@ def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
         echo film | gfsctl put - /films/a; gfsctl chown -R ann:ann /films""")
     describe = "gfsctl ls -l /films; gfsctl cat /file /films/a; gfsctl s3 key ls | cut -c-30"
     before = first.run(describe)
-    daily = blocks(BACKUP, "Backup and disasters")[0]
+    daily = blocks(BACKUP, "Backup and disasters")[1]
     site.type(daily + blocks(BACKUP, "How an archive is made")[0])
     site.type(blocks(BACKUP, "Restoring a directory")[0])
     assert first.run("gfsctl cat /films.restored/a") == "film\n"
@@ -389,7 +410,7 @@ def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     standby.banner()
     shutil.copy(standby.folder / ".gfs/credential", first.folder / "standby.cred")
     mirror, fail_over = (re.sub(r"standby\d", standby.ip, block)
-                         for block in blocks(BACKUP, "A standby cluster"))
+                         for block in blocks("reference/archive.md", "Standby clusters"))
     site.type(mirror + mirror + fail_over)
     assert standby.run(describe) == before
     standby.run("echo since | gfsctl put - /since")
@@ -405,7 +426,7 @@ def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     new.run("gfsctl login $(gfsctl token create ann) --to ann.cred")
     assert new.run(describe) == before
     new.run("gfsctl --credential ann.cred chmod 600 /films/a")
-    backup = site.localize(daily.splitlines()[2])
+    backup = site.localize(daily.splitlines()[1])
     assert "--force" in refused(new, backup.removeprefix("gfsctl "))
     new.run(f"{backup} --force; {backup}")
 

@@ -1,6 +1,7 @@
 """Read-only snapshots together with recovery, codes, retention, versions and archives."""
 
 import os
+import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,7 +14,7 @@ from coding import chunks, part_servers, put_coded
 from masters import GroupCluster, in_use
 from test_backup import backup_file, ended_well
 from test_rebuild import lose_master, rebuild, wait_told
-from test_snapshots import fill, names, overwrite
+from test_snapshots import change_at_random, fill, names, overwrite, rsync
 
 
 @pytest.fixture
@@ -159,3 +160,25 @@ def test_busy_writers_among_many_leases_change_no_snapshot(make_cluster, make_mo
             is_over.set()
         list(writers)
     assert [read(snapshot) for snapshot in range(10)] == first
+
+
+@pytest.mark.fuse
+def test_an_incremental_archive_equals_its_source_after_random_changes(cluster, mount, folder):
+    rng, top, archive = random.Random(1), Path(mount.path), Path(folder, "archive")
+    command = ["mirror", "--archive", "--delete", "--incremental", "gfs:/d", archive]
+    fill(cluster, "first")
+    (top / "outside").mkdir()
+    for turn in range(int(os.environ.get("TURNS", "8"))):
+        for _ in range(25):
+            change_at_random(rng, top)
+        (top / "d/turn").write_text(str(turn))
+        cluster.ok(*command)
+        cluster.ok("mirror", "--archive", archive, "gfs:/restored")
+        assert rsync(top / "d", top / "restored") == ""
+        cluster.ok("rm", "-r", "/restored")
+        assert rsync(top / "d", archive, "-rlcni").count("\n") == \
+            1 + len(list(archive.glob(".gfs-archive/**/*")))
+        assert all(data.stat().st_nlink > 1 for data in archive.glob(".gfs-archive/data/*/*"))
+    assert cluster.json(*command, "--checksum")["unchanged"] > 0
+    cluster.ok(*command, "--dry-run")
+    assert cluster.json(*command)["unchanged"] == 0 and len(names(cluster)) == 1

@@ -103,7 +103,8 @@ static void the_table_has_every_type_with_its_messages(void **state)
                      strchr(roles, 'S') != NULL);                                     \
     assert_int_equal(rpc_table_allows(rpc_table_find(number), GFS_ROLE_MASTER),       \
                      strchr(roles, 'M') != NULL);                                     \
-    assert_true(strspn(roles, "ACSM") == strlen(roles) && roles[0]);                  \
+    assert_true(strchr(roles, 'P') == NULL || strchr(roles, 'A') != NULL);            \
+    assert_true(strspn(roles, "APCSM") == strlen(roles) && roles[0]);                 \
     assert_true(strspn(asked, "CSM") == strlen(asked) && asked[0]);                   \
     assert_int_equal(rpc_table_serves(rpc_table_find(number), GFS_ROLE_MASTER),       \
                      strchr(asked, 'M') != NULL);                                     \

@@ -82,6 +82,35 @@ static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const G
     return true;
 }
 
+static bool check_id(const struct ctl *ctl, const Gfs__CaStatus *had, const Gfs__CaName *name)
+{
+    for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
+        const Gfs__CaName *other = had->names[i];
+        if (*other->name == *name->name && other->id == name->id &&
+            strcmp(other->name, name->name) != 0 && !is_machine_admin(other)) {
+            (void)ctl_fail(ctl,
+                           "%s of the standby would get the files of %s, because both have the id "
+                           "%u; add --force to accept that",
+                           other->name + 1, name->name + 1, name->id);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool accounts_check_ids(const struct run *run)
+{
+    Gfs__CaStatus *wanted = NULL, *had = NULL;
+    bool is_safe = data_check(run->ctl, ca_list(run->source.ctl->fs, GFS_MSG_CA_NAMES, &wanted)) &&
+                   data_check(run->ctl, ca_list(run->target.ctl->fs, GFS_MSG_CA_NAMES, &had));
+    for (size_t i = 0; is_safe && i < wanted->n_names; i++) {
+        is_safe = check_id(run->ctl, had, wanted->names[i]);
+    }
+    entry_free(wanted);
+    entry_free(had);
+    return is_safe;
+}
+
 static bool store_names(const struct ctl *ctl, const Gfs__CaStatus *wanted,
                         const Gfs__CaStatus *had)
 {

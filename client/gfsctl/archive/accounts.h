@@ -12,4 +12,7 @@ bool accounts_load(struct run *run);
 /* Into the target's cluster, after its S3 keys. removes: also lifts the other rate limits. */
 bool accounts_store(const struct run *run, bool removes);
 
+/* Refuses clusters in which one id stands for two users or groups. */
+bool accounts_check_ids(const struct run *run);
+
 #endif

@@ -7,6 +7,7 @@
 #include "cipher.h"
 #include "client/lib/admin/admin.h"
 #include "keys.h"
+#include "staging.h"
 
 /* Whether the directory or one above it has the attribute. */
 static bool is_marked(const struct tree *tree, const char *name)
@@ -27,7 +28,11 @@ static bool is_marked(const struct tree *tree, const char *name)
 static bool open_source(struct run *run, bool is_local)
 {
     struct tree *source = &run->source;
-    if (!(is_local ? tree_open_local(source, cipher_open) : tree_open_snapshot(source))) {
+    if (ctl_has(run->ctl, CTL_OPTION_INCREMENTAL)) {
+        if (!incremental_begin(&run->incremental, source, run->target.path)) {
+            return false;
+        }
+    } else if (!(is_local ? tree_open_local(source, cipher_open) : tree_open_snapshot(source))) {
         return false;
     }
     run->origin = is_local ? ctl_format("archive:%s:%s", source->head->origin, source->inside)
@@ -96,6 +101,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
         strcmp(run.source.cluster, run.target.cluster) != 0) {
         (void)status_record_backup(ctl->fs, GFS__BACKUP_KIND__BACKUP_ARCHIVE, source.path);
     }
+    incremental_end(&run.incremental, &run.source, !run.is_dry && run.tally.jobs != NULL);
     tree_close(&run.source);
     tree_close(&run.target);
     entry_free(run.accounts);
@@ -121,4 +127,88 @@ enum ctl_exit archive_roll_back(const struct ctl *ctl, const char *snapshot, con
     tree_close(&run.source);
     tree_close(&run.target);
     return is_done && run.tally.counts[TALLY_FAILED] == 0 ? CTL_OK : CTL_FAILED;
+}
+
+/* ---- replication ---- */
+
+static struct run run_between(struct archive_operand source, struct archive_operand target)
+{
+    return (struct run){.ctl = target.ctl,
+                        .source = {.ctl = source.ctl, .path = source.path},
+                        .target = {.ctl = target.ctl, .path = target.path}};
+}
+
+bool archive_check_standby(struct archive_operand source, struct archive_operand target,
+                           bool allows_any_ids)
+{
+    const struct run run = run_between(source, target);
+    return cipher_check_cluster(&run) && (allows_any_ids || accounts_check_ids(&run));
+}
+
+/* They come first, so that a removed key does not wait for a long round. */
+static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
+{
+    bool has_new_keys = copied->keys == NULL || copied->keys_version != run->round->keys_version;
+    if (has_new_keys) {
+        archive_accounts_release(copied);
+        if (!keys_load(run, &copied->keys) || copied->keys == NULL) {
+            return false;
+        }
+    }
+    if (run->round->is_rollback) {
+        return true;
+    }
+    if ((has_new_keys && !keys_store(run, copied->keys, true)) || !accounts_load(run)) {
+        return false;
+    }
+    copied->keys_version = run->round->keys_version;
+    if (run->accounts == NULL) {
+        return true;
+    }
+    if (run->accounts->roster != NULL) {
+        run->accounts->roster->now_s = 0;
+    }
+    if ((copied->accounts == NULL || !entry_equal(copied->accounts, run->accounts)) &&
+        !accounts_store(run, true)) {
+        return false;
+    }
+    entry_free(copied->accounts);
+    copied->accounts = entry_clone(run->accounts);
+    return true;
+}
+
+bool archive_replicate(struct archive_operand source, struct archive_operand target,
+                       struct archive_round *round, struct archive_accounts *copied)
+{
+    struct run run = run_between(source, target);
+    run.round = round;
+    run.deletes = run.updates_standby = run.source.has_hashes = run.target.has_hashes = true;
+    bool is_done = replicate_accounts(&run, copied);
+    if (is_done && round->snapshot != 0) {
+        is_done = (round->allows_unencrypted || cipher_check_cluster(&run)) &&
+                  tree_open_view(&run.source, round->snapshot, copied->keys) &&
+                  to_standby_run(&run);
+    }
+    round->locked_names = run.locked_names;
+    round->missing_names = run.missing_names;
+    round->failed_names = run.tally.counts[TALLY_FAILED];
+    tree_close(&run.source);
+    tree_close(&run.target);
+    entry_free(run.accounts);
+    return is_done;
+}
+
+void archive_accounts_release(struct archive_accounts *copied)
+{
+    entry_free(copied->keys);
+    entry_free(copied->accounts);
+    *copied = (struct archive_accounts){0};
+}
+
+void archive_remove_partial_files(const struct ctl *ctl, const char *dir)
+{
+    struct run run = {.ctl = ctl, .target = {.ctl = ctl, .path = dir}};
+    struct staging staging = {.run = &run, .path = staging_path(dir)};
+    (void)staging_remove(&staging);
+    staging_close(&staging);
 }

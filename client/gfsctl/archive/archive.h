@@ -10,6 +10,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "reserved.h"
+#include "round.h"
 
 struct archive_operand {
     const struct ctl *ctl; /* with the connection to its cluster */
@@ -23,5 +24,15 @@ bool archive_contains(const char *path);
 enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target);
 /* Likewise: makes the directory equal to one of its read-only snapshots, given by its path. */
 enum ctl_exit archive_roll_back(const struct ctl *ctl, const char *snapshot, const char *dir);
+
+/* One round of replication, between clusters. Prints only its failures. */
+bool archive_replicate(struct archive_operand source, struct archive_operand target,
+                       struct archive_round *round, struct archive_accounts *copied);
+void archive_accounts_release(struct archive_accounts *copied);
+/* Refuses a target that lacks the source's encryption, or whose users have the ids of others. */
+bool archive_check_standby(struct archive_operand source, struct archive_operand target,
+                           bool allows_any_ids);
+/* Frees what unfinished rounds have left for this directory. */
+void archive_remove_partial_files(const struct ctl *ctl, const char *dir);
 
 #endif

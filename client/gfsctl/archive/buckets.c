@@ -246,3 +246,18 @@ void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir)
                        dir->to, dir->source->attrs->mode & ALLPERMS, dir->to);
     }
 }
+
+void buckets_keep_versioning(const struct run *run, const struct run_pair *dir)
+{
+    if (dir->target == NULL) {
+        return;
+    }
+    const ProtobufCBinaryData status = entry_xattr(dir->target, BUCKET_VERSIONING_XATTR);
+    bool has_object_lock = dir->target->attrs->retention != NULL;
+    const ProtobufCBinaryData enabled = {strlen("Enabled"), (uint8_t *)"Enabled"};
+    bool would_lose = entry_xattr(dir->source, BUCKET_VERSIONING_XATTR).len == 0 ||
+                      (!run->updates_standby && entry_compare_bytes(status, enabled) == 0);
+    if (status.len > 0 && (has_object_lock || (would_lose && !run->deletes))) {
+        entry_set_xattr(dir->source, BUCKET_VERSIONING_XATTR, status.data, status.len);
+    }
+}

@@ -64,7 +64,7 @@ static bool fetch(struct run *run, const struct run_pair *pair, const struct dat
     }
     is_done = is_done &&
               data_open_local(ret_data, run->ctl, run->target.seal, partial, O_RDWR | O_CREAT) &&
-              delta_copy(run, from, ret_data, pair->source->chunk_size) &&
+              delta_copy(run, from, ret_data, pair) &&
               (rename(partial, content) == 0 || data_give_up(run->ctl, content));
     if (is_done && run->target.seal == NULL) { /* only for people who look */
         const struct timespec mtime = {.tv_sec = pair->source->attrs->mtime_ms / 1000};
@@ -163,4 +163,20 @@ void contents_sweep(const struct tree *archive, struct contents_id *used, size_t
         sweep_dir(ctl_format("%s/" TREE_DATA_DIR "/%02x", archive->store, i), used, count);
     }
     sweep_dir(ctl_join(archive->store, PARTIAL_DIR), NULL, 0);
+}
+
+void contents_drop(const struct tree *archive, struct contents_id *used, size_t count,
+                   struct contents_id *dropped, size_t dropped_count)
+{
+    if (count > 0) {
+        qsort(used, count, sizeof *used, compare_ids);
+    }
+    for (size_t i = 0; i < dropped_count; i++) {
+        if (count == 0 || bsearch(&dropped[i], used, count, sizeof *used, compare_ids) == NULL) {
+            const Gfs__ArchiveEntry file = {.content_id = {ENTRY_ID_BYTES, dropped[i].bytes}};
+            char *path = tree_content_path(archive, &file);
+            (void)unlink(path);
+            free(path);
+        }
+    }
 }

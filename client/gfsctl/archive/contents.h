@@ -15,5 +15,8 @@ struct contents_id {
 enum tally_outcome contents_store(struct run *run, const struct run_pair *pair);
 /* Deletes all others, and the partial files. Sorts `used`. */
 void contents_sweep(const struct tree *archive, struct contents_id *used, size_t count);
+/* The same, but it looks only at those in `dropped`. */
+void contents_drop(const struct tree *archive, struct contents_id *used, size_t count,
+                   struct contents_id *dropped, size_t dropped_count);
 
 #endif

@@ -10,12 +10,20 @@
 #define DIGEST_BYTES  ((size_t)AUTH_SHA256_BYTES)
 #define SUMMARY_BYTES (ARCHIVE_LANES * DIGEST_BYTES)
 
+#define PAGE_CHUNKS 256U
+
+/* The source's and the target's file, each now and in the common snapshot. */
+enum version { SOURCE_NOW, SOURCE_THEN, TARGET_NOW, TARGET_THEN, VERSIONS };
+
 struct delta {
     struct run *run; /* NULL: it only compares, and stops at the first difference */
     const struct data *from;
     struct data *to;
     uint32_t chunk_bytes;
     char *buffer;
+    const struct baseline_node *base; /* NULL: there is no common snapshot */
+    Gfs__ChunksReply *pages[VERSIONS];
+    uint32_t page_end;
     /* Of the current chunk: where it starts, and where each file's data in it ends. */
     uint64_t start, from_end, to_end;
 };
@@ -134,6 +142,71 @@ static bool visit_changed_blocks(const struct delta *delta, uint32_t count)
     return is_done;
 }
 
+/* ---- what the common snapshot tells ---- */
+
+/* The current chunk of each version. False: one has none, or it is not known. */
+static bool find_chunks(struct delta *delta, const Gfs__ChunkInfo *ret_chunks[VERSIONS])
+{
+    uint32_t index = (uint32_t)(delta->start / delta->chunk_bytes);
+    if (delta->base == NULL || delta->start >= delta->base->size_bytes ||
+        delta->to_end == delta->start) {
+        return false;
+    }
+    const uint64_t inodes[] = {gfs_file_inode(delta->from->file),
+                               delta->base->inodes[BASELINE_SOURCE],
+                               gfs_file_inode(delta->to->file),
+                               delta->base->inodes[BASELINE_TARGET]};
+    bool is_new_page = index >= delta->page_end, has_all = true;
+    delta->page_end = is_new_page ? index + PAGE_CHUNKS : delta->page_end;
+    for (enum version version = 0; version < VERSIONS; version++) {
+        Gfs__ChunksReply **page = &delta->pages[version];
+        if (is_new_page) {
+            const struct data *data = version < TARGET_NOW ? delta->from : delta->to;
+            entry_free(*page);
+            *page = archive_call_chunks(data->ctl->fs, inodes[version], index, PAGE_CHUNKS);
+        }
+        size_t count = *page != NULL ? (*page)->n_chunks : 0, at = 0;
+        while (at < count && (*page)->chunks[at]->index != index) {
+            at++;
+        }
+        if (count > 0) { /* a page of coded chunks is shorter */
+            delta->page_end = MIN(delta->page_end, (*page)->chunks[count - 1]->index + 1);
+        }
+        ret_chunks[version] = at < count ? (*page)->chunks[at] : NULL;
+        has_all = has_all && at < count && ret_chunks[version]->handle != 0;
+    }
+    return has_all;
+}
+
+static bool is_same_chunk(const Gfs__ChunkInfo *now, const Gfs__ChunkInfo *then)
+{
+    return now->handle == then->handle && now->length == then->length;
+}
+
+/* Sends those of the first `count` blocks that have changed. chunks: NULL if they do not tell. */
+static bool visit_blocks(const struct delta *delta, const Gfs__ChunkInfo *const *chunks,
+                         uint32_t count)
+{
+    uint8_t bits[(GFS_CHUNK_SIZE_MAX_BYTES >> GFS_BLOCK_SHIFT) / 8];
+    if (chunks == NULL || count > 8 * sizeof bits ||
+        !archive_call_shared(delta->from->ctl->fs, chunks[SOURCE_NOW], chunks[SOURCE_THEN], count,
+                             bits)) {
+        return visit_changed_blocks(delta, count);
+    }
+    bool is_done = true;
+    for (size_t i = 0; is_done && i < count; i++) {
+        size_t first = i;
+        while (i < count && (bits[i / 8] >> i % 8 & 1) == 0) {
+            i++;
+        }
+        is_done =
+            visit_range(delta, delta->start + first * BLOCK_BYTES, delta->start + i * BLOCK_BYTES);
+    }
+    return is_done;
+}
+
+/* ---- files ---- */
+
 /* An extent in a cluster begins with a chunk. */
 static bool visit_chunk(struct delta *delta, struct gfs_extent extent)
 {
@@ -142,9 +215,16 @@ static bool visit_chunk(struct delta *delta, struct gfs_extent extent)
     delta->from_end = extent.offset + MIN(extent.len_bytes, delta->chunk_bytes);
     delta->to_end = extent.offset + (had.offset == extent.offset ? had.len_bytes : 0);
     uint32_t count = (uint32_t)((MIN(delta->from_end, delta->to_end) - delta->start) / BLOCK_BYTES);
+    const Gfs__ChunkInfo *chunks[VERSIONS];
+    bool has_old_chunk =
+        find_chunks(delta, chunks) && is_same_chunk(chunks[TARGET_NOW], chunks[TARGET_THEN]);
+    if (has_old_chunk && is_same_chunk(chunks[SOURCE_NOW], chunks[SOURCE_THEN]) &&
+        delta->from_end <= delta->to_end) {
+        return true;
+    }
     if (count < ARCHIVE_LANES) {
         count = 0;
-    } else if (!visit_changed_blocks(delta, count)) {
+    } else if (!visit_blocks(delta, has_old_chunk ? chunks : NULL, count)) {
         return false;
     }
     if (!visit_range(delta, delta->start + count * BLOCK_BYTES, delta->from_end)) {
@@ -173,12 +253,20 @@ static bool visit_file(struct delta *delta)
         at = next.offset + MIN(next.len_bytes, delta->chunk_bytes);
     }
     free(delta->buffer);
+    for (enum version version = 0; version < VERSIONS; version++) {
+        entry_free(delta->pages[version]);
+    }
     return is_done;
 }
 
-bool delta_copy(struct run *run, const struct data *from, struct data *to, uint32_t chunk_bytes)
+bool delta_copy(struct run *run, const struct data *from, struct data *to,
+                const struct run_pair *pair)
 {
-    struct delta delta = {.run = run, .from = from, .to = to, .chunk_bytes = chunk_bytes};
+    struct delta delta = {.run = run,
+                          .from = from,
+                          .to = to,
+                          .chunk_bytes = pair->source->chunk_size,
+                          .base = pair->base};
     if ((to->size_bytes > from->size_bytes && !data_resize(to, from->size_bytes)) ||
         !visit_file(&delta) || !tree_confirm(&run->source)) {
         return false;

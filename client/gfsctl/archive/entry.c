@@ -71,6 +71,15 @@ char *entry_id_name(const char *prefix, const char *text)
     return ctl_format("%s%s", prefix, digits);
 }
 
+bool entry_looks_same(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b)
+{
+    const Gfs__ArchiveAttrs *x = a->attrs, *y = b->attrs;
+    return ((x->mode ^ y->mode) & S_IFMT) == 0 &&
+           (!entry_is_file(a) ||
+            (a->size == b->size && x->mtime_ms == y->mtime_ms &&
+             x->mtime_extra_ns == y->mtime_extra_ns && x->mtime_sets == y->mtime_sets));
+}
+
 char *entry_text(ProtobufCBinaryData bytes)
 {
     return (char *)entry_bytes(bytes.data, bytes.len).data;

@@ -33,6 +33,9 @@ static inline bool entry_is_file(const Gfs__ArchiveEntry *entry)
     return entry != NULL && S_ISREG(entry->attrs->mode);
 }
 
+/* Whether they have one type, and if they are files, one size and time. */
+bool entry_looks_same(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b);
+
 /* On the heap. */
 char *entry_text(ProtobufCBinaryData bytes);
 char *entry_path(const char *dir, const Gfs__ArchiveEntry *entry);

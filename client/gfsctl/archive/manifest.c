@@ -224,6 +224,26 @@ bool manifest_create(struct manifest *manifest, const struct ctl *ctl, struct se
                                   : fail(manifest);
 }
 
+/* Shares the blocks where the file system can. */
+static bool copy_file(FILE *from, FILE *to, uint64_t size_bytes)
+{
+    bool is_done = fflush(to) == 0;
+    for (off_t at = 0; is_done && (uint64_t)at < size_bytes;) {
+        is_done = copy_file_range(fileno(from), &at, fileno(to), &(off_t){at},
+                                  size_bytes - (uint64_t)at, 0) > 0;
+    }
+    return is_done && fseeko(to, 0, SEEK_END) == 0;
+}
+
+/* Each file is copied from its own predecessor, so damage to one does not spread. */
+bool manifest_continue(struct manifest *manifest, const struct manifest *previous)
+{
+    manifest->size_bytes = previous->size_bytes;
+    return (copy_file(previous->file, manifest->file, previous->size_bytes) &&
+            copy_file(previous->copy, manifest->copy, previous->size_bytes)) ||
+           fail(manifest);
+}
+
 bool manifest_add(struct manifest *manifest, const void *msg, uint64_t *ret_offset)
 {
     const ProtobufCBinaryData packed = pack(manifest, manifest->size_bytes, msg);

@@ -35,6 +35,8 @@ Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__A
 /* Begins the next manifest, under a temporary name. */
 bool manifest_create(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
                      const char *dir);
+/* Then takes over all listings of the previous one, at their offsets. REQUIRES: it has a copy. */
+bool manifest_continue(struct manifest *manifest, const struct manifest *previous);
 bool manifest_add(struct manifest *manifest, const void *msg, uint64_t *ret_offset);
 /* Syncs the whole file system, and then replaces the previous manifest. It can then be listed. */
 bool manifest_commit(struct manifest *manifest, const Gfs__ArchiveHead *head);

@@ -81,6 +81,6 @@ static bool check(struct run *run, const char *path, const Gfs__ArchiveEntry *en
 
 bool marks_check_target(struct run *run, const struct run_pair *pair)
 {
-    return !run->updates_standby || ctl_has(run->ctl, CTL_OPTION_OVERWRITE) ||
+    return !run->updates_standby || run->round != NULL || ctl_has(run->ctl, CTL_OPTION_OVERWRITE) ||
            pair->target == NULL || check(run, pair->to, pair->target);
 }

@@ -30,11 +30,15 @@ static bool is_same_file(const struct run *run, const struct run_pair *pair)
         return source->rdev == target->rdev &&
                entry_compare_bytes(source->target, target->target) == 0;
     }
-    if (!staging_can_reuse(pair) || source->size != target->size ||
-        source->attrs->mtime_ms != target->attrs->mtime_ms ||
-        source->attrs->mtime_extra_ns != target->attrs->mtime_extra_ns ||
-        source->attrs->mtime_sets != target->attrs->mtime_sets) {
+    const Gfs__ArchiveRetention *lock = target->attrs->retention;
+    bool takes_new_time = pair->is_same && (lock == NULL || lock->in_grace);
+    if (!staging_can_reuse(pair) || !(takes_new_time || entry_looks_same(source, target))) {
         return false;
+    }
+    if (run->round != NULL) { /* the chunks tell, and a write need not change the time */
+        bool was_written = pair->base != NULL && pair->base->copy == target->inode &&
+                           target->attrs->retention == NULL;
+        return pair->is_same || (!was_written && has_same_bytes(run, pair));
     }
     bool is_same_object = entry_compare_bytes(entry_xattr(source, OBJECT_RECORD_XATTR),
                                               entry_xattr(target, OBJECT_RECORD_XATTR)) == 0;
@@ -73,10 +77,21 @@ enum gfs_err place_set_attrs(const struct place *place, uint64_t inode)
 static enum gfs_err release_stale_hold(const struct place *place)
 {
     const Gfs__ArchiveEntry *target = place->pair->target;
-    if (!place->run->updates_standby || !has_hold(target) || target->has_links) {
+    if (!place->run->updates_standby || place->run->round != NULL || !has_hold(target) ||
+        target->has_links) {
         return GFS_OK;
     }
     return set_with_hold(place, *target->attrs, false);
+}
+
+/* Replication goes on without that name. */
+static bool stays_locked(const struct place *place, enum gfs_err err)
+{
+    bool stays = err == GFS_ERR_RETAINED && place->run->round != NULL;
+    if (stays) {
+        run_keep_locked(place->run, place->pair);
+    }
+    return stays;
 }
 
 static bool update_attrs(const struct place *place)
@@ -93,7 +108,7 @@ static bool update_attrs(const struct place *place)
     if (err == GFS_OK && !entry_equal(source->attrs, target->attrs)) {
         err = place_set_attrs(place, target->inode);
     }
-    return data_check(ctl, err);
+    return stays_locked(place, err) || data_check(ctl, err);
 }
 
 /* A protected object can lose its key only by becoming an earlier version, as in the source. */
@@ -105,11 +120,22 @@ static enum gfs_err retire_version(struct gfs *fs, const Gfs__ArchiveEntry *targ
     return gfs_version_remove(fs, target->bucket, target->key, NULL, &version, &call);
 }
 
+/* Replication has usually linked it among the earlier versions already. */
+static bool may_be_retired(const struct place *place)
+{
+    return place->run->round != NULL && place->pair->target->has_links;
+}
+
 static enum gfs_err move_in(const struct place *place, uint64_t base, const char *path)
 {
     struct gfs *fs = place->run->target.ctl->fs;
     const struct run_pair *pair = place->pair;
     bool is_locked_object = pair->target != NULL && pair->target->bucket != 0;
+    if (is_locked_object && may_be_retired(place) &&
+        gfs_rename_at(fs, base, path, place->dir, ctl_basename(pair->to), 0, &ARCHIVE_RESTORE) ==
+            GFS_OK) {
+        return GFS_OK;
+    }
     enum gfs_err err =
         is_locked_object ? retire_version(fs, pair->target) : release_stale_hold(place);
     if (err != GFS_OK) {
@@ -128,6 +154,10 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
     }
     enum gfs_err err = move_in(place, 0, path);
     free(path);
+    if (stays_locked(place, err)) {
+        *ret_inode = 0;
+        return true;
+    }
     if (err == GFS_ERR_RETAINED) { /* its text names only the partial file */
         return ctl_fail(ctl, "%s: not replaced: %s", place->pair->to, gfs_last_error()) == CTL_OK;
     }
@@ -135,6 +165,24 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
         err = archive_call_set(ctl->fs, place->pair->to, *ret_inode, attrs);
     }
     return data_check(ctl, err);
+}
+
+static bool write_in_place(const struct place *place)
+{
+    struct run *run = place->run;
+    const struct ctl *ctl = run->target.ctl;
+    const struct run_pair *pair = place->pair;
+    struct data from = DATA_CLOSED, to = DATA_CLOSED;
+    struct gfs_file *file = NULL;
+    bool is_done =
+        tree_open_file(&run->source, pair->from, pair->source, &from) &&
+        gfs_open_at(ctl->fs, place->dir, ctl_basename(pair->to), GFS_OPEN_READ | GFS_OPEN_WRITE,
+                    NULL, &file, NULL, &ARCHIVE_RESTORE) == GFS_OK &&
+        data_take_file(&to, ctl, pair->to, file, pair->target->size) &&
+        delta_copy(run, &from, &to, pair);
+    data_close(&from);
+    data_close(&to);
+    return is_done && data_check(ctl, place_set_attrs(place, pair->target->inode));
 }
 
 enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
@@ -154,6 +202,10 @@ enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
     }
     if (!marks_check_target(run, place->pair)) {
         return TALLY_FAILED;
+    }
+    if (place->writes_in_place && write_in_place(place)) {
+        *ret_inode = target->inode;
+        return TALLY_COPIED;
     }
     return run->is_dry || replace(place, ret_inode) ? TALLY_COPIED : TALLY_FAILED;
 }
@@ -175,12 +227,17 @@ enum tally_outcome place_link(const struct place *place, uint64_t inode)
     const char *name = ctl_basename(path);
     bool is_done =
         data_check(ctl, gfs_link_at(ctl->fs, inode, "", place->dir, name, NULL, &ARCHIVE_RESTORE));
-    if (is_done && pair->target != NULL && !data_check(ctl, move_in(place, place->dir, name))) {
+    enum gfs_err err = is_done && pair->target != NULL ? move_in(place, place->dir, name) : GFS_OK;
+    bool stays = stays_locked(place, err);
+    if (stays || !data_check(ctl, err)) {
         is_done = false;
         (void)data_check(ctl, gfs_remove_at(ctl->fs, place->dir, name, GFS_REMOVE_NOW,
                                             &ARCHIVE_RESTORE));
     }
     free(path);
+    if (stays) {
+        return TALLY_UNCHANGED;
+    }
     return is_done ? TALLY_COPIED : TALLY_FAILED;
 }
 
@@ -192,7 +249,10 @@ enum gfs_err place_remove(const struct place *place)
         return GFS_OK;
     }
     if (pair->target->bucket != 0) {
-        return retire_version(fs, pair->target);
+        bool is_removed =
+            may_be_retired(place) &&
+            gfs_remove_at(fs, place->dir, ctl_basename(pair->to), 0, &ARCHIVE_RESTORE) == GFS_OK;
+        return is_removed ? GFS_OK : retire_version(fs, pair->target);
     }
     enum gfs_err err = release_stale_hold(place);
     if (err != GFS_OK) {

@@ -9,8 +9,9 @@ struct place {
     struct run *run;
     const struct staging *staging;
     const struct run_pair *pair;
-    uint64_t dir;   /* the inode of the target's directory */
-    bool is_shared; /* the target's inode stands for another file of the source */
+    uint64_t dir;         /* the inode of the target's directory */
+    bool is_shared;       /* the target's inode stands for another file of the source */
+    bool writes_in_place; /* it is tried first, so that readers of the target go on */
 };
 
 enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode);

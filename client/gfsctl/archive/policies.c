@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "gfs_limits.h"
+
 enum policy_number {
 #define POLICY(NAME, name, number, type, min, max, unit, help) NUMBER_##NAME = (number),
 #include "gfs_policy.tbl"
@@ -105,12 +107,18 @@ static bool is_own_schedule(enum policy_number number, const Gfs__PolicyChange *
     return number == NUMBER_SNAPSHOTS;
 }
 
+static bool is_own_of_standby(enum policy_number number, const Gfs__PolicyChange *wanted,
+                              const Gfs__PolicyChange *now)
+{
+    return (GFS_PAIR_OWN_POLICIES >> number & 1U) != 0;
+}
+
 void policies_keep_safety(const struct run *run, const struct run_pair *dir)
 {
     if (run->is_rollback && entry_is_dir(dir->target)) {
         (void)keep(dir, is_any);
     } else if (!run->is_restore) {
-        (void)keep(dir, is_own_schedule);
+        (void)keep(dir, run->round != NULL ? is_own_of_standby : is_own_schedule);
     }
     /* Without --force the target is empty, and has only a new cluster's defaults. */
     if (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && entry_is_dir(dir->target) &&

@@ -8,15 +8,18 @@ static Gfs__ArchiveEntry *entry_at(const Gfs__ArchiveListing *listing, size_t in
     return index < listing->n_entries ? listing->entries[index] : NULL;
 }
 
-void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir)
+void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir,
+                    const struct tree_names *names)
 {
-    *level = (struct run_level){.source = tree_list(&run->source, dir->from, dir->source)};
+    *level =
+        (struct run_level){.source = tree_list_names(&run->source, dir->from, dir->source, names)};
     if (level->source == NULL && run->source.store != NULL) { /* the rest may be intact */
         (void)ctl_fail(run->ctl, "%s: its entries are not restored", dir->from);
         run_count(run, TALLY_FAILED, dir->to);
         return;
     }
-    level->target = level->source != NULL ? tree_list(&run->target, dir->to, dir->target) : NULL;
+    level->target =
+        level->source != NULL ? tree_list_names(&run->target, dir->to, dir->target, names) : NULL;
     if (level->target == NULL) {
         ctl_give_up(run->ctl);
         return;
@@ -33,7 +36,7 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
             return;
         }
         const struct run_pair pair = {entry_path(dir->from, either), entry_path(dir->to, either),
-                                      source, target};
+                                      .source = source, .target = target};
         MEMORY_APPEND(level->pairs, level->count, pair);
         i += source != NULL;
         j += target != NULL;
@@ -53,8 +56,8 @@ void run_level_release(struct run_level *level)
 
 struct run_pair run_top(const struct run *run)
 {
-    return (struct run_pair){(char *)run->source.path, (char *)run->target.path, run->source.top,
-                             run->target.top};
+    return (struct run_pair){(char *)run->source.path, (char *)run->target.path,
+                             .source = run->source.top, .target = run->target.top};
 }
 
 bool run_check_target(struct run *run, const char *had_origin)
@@ -104,4 +107,20 @@ void run_count(struct run *run, enum tally_outcome outcome, const char *path)
     if (run->is_dry && (outcome == TALLY_COPIED || outcome == TALLY_REMOVED)) {
         tally_say(run->ctl, outcome == TALLY_COPIED ? "copy" : "remove", path);
     }
+}
+
+void run_keep_locked(struct run *run, const struct run_pair *pair)
+{
+    if (pair->source != NULL && run->missing_names++ == 0) {
+        COPY_TEXT(run->round->first_missing, pair->from);
+    }
+    if (run->locked_names++ == 0) {
+        (void)ctl_fail(run->ctl, "warning: %s stays as it is until its retention ends", pair->to);
+    }
+}
+
+uint64_t run_changes(const struct run *run)
+{
+    return run->tally.counts[TALLY_COPIED] + run->tally.counts[TALLY_REMOVED] +
+           run->new_directories;
 }

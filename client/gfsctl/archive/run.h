@@ -2,7 +2,9 @@
 #ifndef GFSCTL_ARCHIVE_RUN_H
 #define GFSCTL_ARCHIVE_RUN_H
 
-#include "tree.h"
+#include "baseline.h"
+#include "incremental.h"
+#include "round.h"
 
 /* On the top directory of a backup in a cluster: its origin, and that a run has not ended. */
 #define RUN_ORIGIN_XATTR     "trusted.gfs.backup"
@@ -19,6 +21,8 @@ struct run {
     bool updates_standby;           /* the target is already a backup of it, in a cluster */
     bool has_marks;                 /* and all its files were copied with marks */
     Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */
+    struct archive_round *round;    /* NULL: it is no replication */
+    struct incremental incremental;
     bool deletes, is_dry, compares_all;
 
     uint64_t new_directories, keys; /* the main thread's */
@@ -26,12 +30,16 @@ struct run {
     bool keeps_settings; /* likewise: those of a bucket, which differ from the backup's */
 
     struct tally tally;
+    atomic_uint_least64_t locked_names, missing_names;
 };
 
 /* One name in both trees. */
 struct run_pair {
     char *from, *to;
     Gfs__ArchiveEntry *source, *target; /* borrowed; NULL: that tree lacks it */
+    /* Only with a common snapshot. */
+    const struct baseline_node *base; /* of the source; may be NULL */
+    bool is_same;                     /* they are known to have the same bytes */
 };
 
 /* The names of a directory in both trees, in byte order. */
@@ -41,8 +49,9 @@ struct run_level {
     size_t count;
 };
 
-/* After a failure the run is given up, and the level is empty. */
-void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir);
+/* After a failure the run is given up, and the level is empty. names NULL: all. */
+void run_level_init(struct run_level *level, struct run *run, const struct run_pair *dir,
+                    const struct tree_names *names);
 void run_level_release(struct run_level *level);
 struct run_pair run_top(const struct run *run);
 
@@ -52,11 +61,17 @@ bool run_check_target(struct run *run, const char *had_origin);
 bool run_check_type(struct run *run, const struct run_pair *pair);
 void run_end_jobs(struct run *run);
 
-/* The two kinds of run. False: it did not reach its end, and has said why. */
+/* The kinds of run. False: it did not reach its end, and has said why. */
 bool to_cluster_run(struct run *run);
 bool to_local_run(struct run *run);
+bool to_standby_run(struct run *run);
 
 /* Any thread. A dry run prints the path. */
 void run_count(struct run *run, enum tally_outcome outcome, const char *path);
+
+/* Any thread. A retention keeps this name of a standby from following its source. */
+void run_keep_locked(struct run *run, const struct run_pair *pair);
+/* How many names it has changed so far. */
+uint64_t run_changes(const struct run *run);
 
 #endif

@@ -63,11 +63,19 @@ static bool exempt_from_retention(const struct staging *staging)
     return is_done;
 }
 
+char *staging_path(const char *target)
+{
+    return entry_id_name("/" TREE_STAGING_PREFIX, target);
+}
+
 bool staging_open(struct staging *staging, struct run *run)
 {
     const struct ctl *ctl = run->target.ctl;
     staging->run = run;
-    staging->path = entry_id_name("/" TREE_STAGING_PREFIX, run->target.path);
+    staging->path = staging_path(run->target.path);
+    if (run->round != NULL) { /* its claim keeps others out, and no default retention applies */
+        return make_private_dir(staging);
+    }
     for (unsigned i = 0; i < LOCK_TRIES; i++) {
         if (ctl_is_over(ctl) || !make_private_dir(staging)) {
             return false;
@@ -95,10 +103,27 @@ static enum gfs_err discard(struct gfs *fs, const char *path)
     return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
 }
 
+/* A directory with snapshots of its own stays until those are removed. */
 bool staging_remove(const struct staging *staging)
 {
     const struct ctl *ctl = staging->run->target.ctl;
-    return data_check(ctl, discard(ctl->fs, staging->path));
+    enum gfs_err err = discard(ctl->fs, staging->path);
+    if (err != GFS_ERR_NOT_EMPTY && err != GFS_ERR_RETAINED) {
+        return data_check(ctl, err);
+    }
+    struct tree tree = {.ctl = ctl, .path = staging->path};
+    Gfs__ArchiveListing *listing =
+        tree_open_live(&tree) ? tree_list(&tree, tree.path, tree.top) : NULL;
+    bool is_done = listing != NULL;
+    for (size_t i = 0; is_done && i < listing->n_entries; i++) {
+        char *path = entry_path(tree.path, listing->entries[i]);
+        err = discard(ctl->fs, path);
+        is_done = err == GFS_ERR_NOT_EMPTY || err == GFS_ERR_RETAINED || data_check(ctl, err);
+        free(path);
+    }
+    entry_free(listing);
+    tree_close(&tree);
+    return is_done;
 }
 
 void staging_close(struct staging *staging)
@@ -165,8 +190,8 @@ static bool make_file(struct run *run, const struct run_pair *pair, const char *
 {
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
     bool is_done = tree_open_file(&run->source, pair->from, pair->source, &from);
-    if (is_done && (!open_partial(run->target.ctl, pair, path, &to) ||
-                    !delta_copy(run, &from, &to, pair->source->chunk_size))) {
+    if (is_done &&
+        (!open_partial(run->target.ctl, pair, path, &to) || !delta_copy(run, &from, &to, pair))) {
         is_done = false;
         if (!ctl_is_over(run->ctl)) { /* the error has named the partial file */
             (void)ctl_fail(run->ctl, "%s: not copied", pair->from);

@@ -14,6 +14,8 @@ struct staging {
     struct gfs_file *lock;
 };
 
+/* For this target; on the heap. */
+char *staging_path(const char *target);
 /* Call staging_close after a failure too. */
 bool staging_open(struct staging *staging, struct run *run);
 /* Any thread. Makes a copy of the source, without its retention. Returns its path, on the heap, or

@@ -119,7 +119,7 @@ static bool remove_target(struct walk *walk, const struct place *place)
     }
     enum gfs_err err = place_remove(place);
     if (err == GFS_ERR_RETAINED && entry_is_dir(pair->target)) {
-        const struct run_pair alone = {pair->from, pair->to, NULL, pair->target};
+        const struct run_pair alone = {pair->from, pair->to, .target = pair->target};
         visit_entries(walk, &alone, pair->target->inode);
         err = place_remove(place);
     }
@@ -139,32 +139,11 @@ static bool remove_target(struct walk *walk, const struct place *place)
     return err == GFS_OK;
 }
 
-/* Without its versioning a bucket would lose versions, which only --delete may cause. */
-static void keep_versioning(const struct run *run, const struct run_pair *dir)
-{
-    const ProtobufCBinaryData status = entry_xattr(dir->target, BUCKET_VERSIONING_XATTR);
-    bool has_object_lock = dir->target->attrs->retention != NULL;
-    const ProtobufCBinaryData enabled = {strlen("Enabled"), (uint8_t *)"Enabled"};
-    bool would_lose = entry_xattr(dir->source, BUCKET_VERSIONING_XATTR).len == 0 ||
-                      (!run->updates_standby && entry_compare_bytes(status, enabled) == 0);
-    if (status.len > 0 && (has_object_lock || (would_lose && !run->deletes))) {
-        entry_set_xattr(dir->source, BUCKET_VERSIONING_XATTR, status.data, status.len);
-    }
-}
-
 static bool set_dir_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode)
 {
     const struct ctl *ctl = run->target.ctl;
-    if (dir->target != NULL) {
-        keep_versioning(run, dir);
-    }
+    buckets_keep_versioning(run, dir);
     return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
-}
-
-static uint64_t changes_so_far(const struct run *run)
-{
-    return run->tally.counts[TALLY_COPIED] + run->tally.counts[TALLY_REMOVED] +
-           run->new_directories;
 }
 
 /* The attributes are set first, in case the run is interrupted, and again for the time. */
@@ -196,10 +175,10 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
 
     bool is_done =
         policies_copy(ctl, dir, true) && (is_same || set_dir_attrs(run, dir, attr.inode));
-    uint64_t changes = changes_so_far(run);
+    uint64_t changes = run_changes(run);
     visit_entries(walk, dir, attr.inode);
-    return is_done && (changes == changes_so_far(run) || ctl_is_over(ctl) ||
-                       set_dir_attrs(run, dir, attr.inode));
+    return is_done &&
+           (changes == run_changes(run) || ctl_is_over(ctl) || set_dir_attrs(run, dir, attr.inode));
 }
 
 static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
@@ -246,7 +225,7 @@ static enum pass pass_of(const struct run_pair *pair)
 static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode)
 {
     struct run_level level;
-    run_level_init(&level, walk->run, dir);
+    run_level_init(&level, walk->run, dir, NULL);
     for (enum pass pass = PASS_COPY; pass < PASSES; pass++) {
         for (size_t i = 0; i < level.count && !ctl_is_over(walk->run->ctl); i++) {
             if (pass_of(&level.pairs[i]) == pass) {

@@ -23,8 +23,52 @@ struct backup {
     struct manifest manifest;
     struct contents_id *used;
     size_t used_count;
+    /* An incremental run visits only some directories, and `used` has only their files. */
+    uint64_t base; /* as from incremental_base */
+    struct contents_id *dropped;
+    size_t dropped_count;
+    bool may_share;                            /* a dropped file may have a name elsewhere */
     pthread_mutex_t link_locks[UINT8_MAX + 1]; /* by content id: only one name fetches a file */
 };
+
+/* ---- which contents are in use ---- */
+
+static void add_id(struct contents_id **list, size_t *count, const Gfs__ArchiveEntry *file)
+{
+    *list = memory_grow(*list, *count, sizeof **list);
+    memcpy(&(*list)[(*count)++], file->content_id.data, ENTRY_ID_BYTES);
+}
+
+/* Notes the files at and below an entry as used, or if it is of the previous manifest as dropped.
+ */
+static bool add_tree(struct backup *backup, const struct manifest *manifest,
+                     const Gfs__ArchiveEntry *entry)
+{
+    if (entry_is_file(entry) && manifest == &backup->manifest) {
+        add_id(&backup->used, &backup->used_count, entry);
+    } else if (entry_is_file(entry)) {
+        add_id(&backup->dropped, &backup->dropped_count, entry);
+        backup->may_share |= entry->has_links;
+    }
+    Gfs__ArchiveListing *listing = entry_is_dir(entry) ? manifest_list(manifest, entry) : NULL;
+    bool is_done = listing != NULL || !entry_is_dir(entry);
+    for (size_t i = 0; is_done && listing != NULL && i < listing->n_entries; i++) {
+        is_done = add_tree(backup, manifest, listing->entries[i]);
+    }
+    entry_free(listing);
+    return is_done;
+}
+
+static void sweep(struct backup *backup, const Gfs__ArchiveEntry *top)
+{
+    const struct tree *archive = &backup->run->target;
+    if (backup->base == 0) {
+        contents_sweep(archive, backup->used, backup->used_count);
+    } else if (!backup->may_share || add_tree(backup, &backup->manifest, top)) {
+        contents_drop(archive, backup->used, backup->used_count, backup->dropped,
+                      backup->dropped_count);
+    }
+}
 
 /* ---- the walk ---- */
 
@@ -61,6 +105,9 @@ static void visit(struct backup *backup, struct run_pair *pair)
         pair->source = NULL;
     }
     const Gfs__ArchiveEntry *source = pair->source;
+    if (backup->base != 0 && !(entry_is_dir(source) && entry_is_dir(pair->target))) {
+        (void)add_tree(backup, &run->target.manifest, pair->target);
+    }
     if (run->deletes && pair->target != NULL &&
         (source == NULL || entry_is_dir(source) != entry_is_dir(pair->target))) {
         run_count(run, TALLY_REMOVED, pair->to);
@@ -94,8 +141,7 @@ static void write_listing(struct backup *backup, const struct run_level *level,
         }
         listing.entries[listing.n_entries++] = entry;
         if (entry_is_file(entry)) {
-            backup->used = memory_grow(backup->used, backup->used_count, sizeof *backup->used);
-            memcpy(&backup->used[backup->used_count++], entry->content_id.data, ENTRY_ID_BYTES);
+            add_id(&backup->used, &backup->used_count, entry);
         }
     }
     if (!manifest_add(&backup->manifest, &listing, &dir->inode)) {
@@ -108,10 +154,21 @@ static void visit_dir(struct backup *backup, const struct run_pair *dir)
 {
     struct run *run = backup->run;
     struct run_level level;
-    run_level_init(&level, run, dir);
-    for (size_t i = 0; i < level.count && !ctl_is_over(run->ctl); i++) {
-        visit(backup, &level.pairs[i]);
+    struct tree_names changed = {0};
+    bool is_known = backup->base != 0 && dir->source != NULL && dir->target != NULL &&
+                    dir->source->origin == dir->target->origin;
+    if (is_known &&
+        !tree_add_changes(&run->source, tree_inode_beside(backup->base, dir->source->origin),
+                          dir->source->inode, &changed)) {
+        ctl_give_up(run->ctl);
     }
+    run_level_init(&level, run, dir, is_known ? &changed : NULL);
+    for (size_t i = 0; i < level.count && !ctl_is_over(run->ctl); i++) {
+        if (!is_known || tree_names_has(&changed, ctl_basename(level.pairs[i].to))) {
+            visit(backup, &level.pairs[i]);
+        }
+    }
+    tree_names_release(&changed);
     jobs_wait(run->tally.jobs);
     if (!run->is_dry && !ctl_is_over(run->ctl)) {
         write_listing(backup, &level, kept_entry(dir));
@@ -179,7 +236,19 @@ static bool add_keys(struct run *run, Gfs__ArchiveHead *head)
     return is_done;
 }
 
-static bool commit(struct backup *backup, const Gfs__ArchiveHead *head)
+static bool begin_manifest(struct backup *backup)
+{
+    struct run *run = backup->run;
+    const struct tree *target = &run->target;
+    if (run->incremental.name != NULL && !run->compares_all) {
+        backup->base = incremental_base(&run->incremental, &run->source, target);
+    }
+    return run->is_dry ||
+           (manifest_create(&backup->manifest, run->ctl, target->seal, target->store) &&
+            (backup->base == 0 || manifest_continue(&backup->manifest, &target->manifest)));
+}
+
+static bool commit(struct backup *backup, Gfs__ArchiveHead *head)
 {
     struct run *run = backup->run;
     if (run->tally.counts[TALLY_FAILED] > 0 && run->tally.counts[TALLY_REMOVED] > 0) {
@@ -187,13 +256,19 @@ static bool commit(struct backup *backup, const Gfs__ArchiveHead *head)
                                  "files; omit --delete to back up the others");
         return false;
     }
+    if (run->incremental.name != NULL && run->tally.counts[TALLY_FAILED] == 0) {
+        head->snapshot = run->incremental.name;
+        head->compact_bytes =
+            backup->base != 0 ? run->target.head->compact_bytes : backup->manifest.size_bytes;
+    }
     if (!tree_confirm(&run->source) || !manifest_commit(&backup->manifest, head)) {
         return false;
     }
     if (run->target.seal == NULL) {
-        view_update(&run->target, &backup->manifest, head->top);
+        view_update(&run->target, &backup->manifest, head->top,
+                    backup->base != 0 ? run->target.manifest.size_bytes : 0);
     }
-    contents_sweep(&run->target, backup->used, backup->used_count);
+    sweep(backup, head->top);
     return true;
 }
 
@@ -208,9 +283,7 @@ bool to_local_run(struct run *run)
     head.time_ms = (int64_t)time(NULL) * 1000;
     head.accounts = run->accounts;
     head.top = run->source.top;
-    bool is_done = open_target(run) && add_keys(run, &head) &&
-                   (run->is_dry || manifest_create(&backup.manifest, run->ctl, run->target.seal,
-                                                   run->target.store)) &&
+    bool is_done = open_target(run) && add_keys(run, &head) && begin_manifest(&backup) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, store_file, &backup);
     if (is_done) {
         const struct run_pair top = run_top(run);
@@ -220,6 +293,7 @@ bool to_local_run(struct run *run)
     }
     manifest_close(&backup.manifest);
     free(backup.used);
+    free(backup.dropped);
     free(head.keys.data);
     free(head.keys_salt.data);
     return is_done;

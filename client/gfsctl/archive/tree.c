@@ -7,12 +7,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/process/process.h"
 #include "common/seal/seal.h"
 #include "gfs_object.h"
 #include "reserved.h"
+
+#define PAGE_NAMES 256U
 
 static bool begins_with(ProtobufCBinaryData name, const char *prefix)
 {
@@ -102,27 +105,92 @@ static bool complete_entry(const struct tree *tree, const char *dir, Gfs__Archiv
     return !is_snapshot(tree) || !lacks_target || read_target(tree, dir, entry);
 }
 
-static Gfs__ArchiveListing *fetch_page(struct tree *tree, const char *path,
-                                       Gfs__ArchiveListRequest *msg)
+/* Another cluster must not lead a copy out of its directory. */
+static bool is_name(ProtobufCBinaryData name)
 {
-    Gfs__ArchiveListing *page = NULL;
-    msg->snapshot = tree->snapshot;
-    if (!data_check(tree->ctl, archive_call_list(tree->ctl->fs, path, msg, &page))) {
-        return NULL;
-    }
+    return name.len > 0 && memchr(name.data, '/', name.len) == NULL &&
+           memchr(name.data, '\0', name.len) == NULL &&
+           (name.len > 2 || memcmp(name.data, "..", name.len) != 0);
+}
+
+static Gfs__ArchiveListing *check_page(struct tree *tree, const char *path,
+                                       const Gfs__ArchiveListRequest *msg,
+                                       Gfs__ArchiveListing *page)
+{
     bool is_done = page->cluster_id.len == GFS_UUID_BYTES &&
-                   (page->n_entries > 0 || page->after.len > 0 || !(page->more || msg->itself));
+                   (page->n_entries > 0 || (!msg->itself && (page->after.len > 0 || !page->more)));
     if (is_done) {
         uuid_format(page->cluster_id.data, tree->cluster);
     }
     for (size_t i = 0; is_done && i < page->n_entries; i++) {
-        is_done = page->entries[i]->attrs != NULL && complete_entry(tree, path, page->entries[i]);
+        is_done = page->entries[i]->attrs != NULL &&
+                  (msg->itself || is_name(page->entries[i]->name)) &&
+                  complete_entry(tree, path, page->entries[i]);
     }
     if (!is_done) {
         (void)ctl_fail(tree->ctl, "%s: cannot be listed", path);
         entry_free(page);
     }
     return is_done ? page : NULL;
+}
+
+static Gfs__ArchiveListing *fetch_page(struct tree *tree, const char *path,
+                                       Gfs__ArchiveListRequest *msg)
+{
+    Gfs__ArchiveListing *page = NULL;
+    msg->snapshot = tree->snapshot;
+    msg->with_hashes = tree->has_hashes;
+    msg->is_backup = tree->is_backup;
+    return data_check(tree->ctl, archive_call_list(tree->ctl->fs, path, msg, &page))
+               ? check_page(tree, path, msg, page)
+               : NULL;
+}
+
+Gfs__ArchiveEntry *tree_find(struct tree *tree, uint64_t inode, char **ret_path)
+{
+    Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
+    Gfs__ArchiveListing *page = NULL;
+    msg.inode = inode;
+    msg.itself = msg.with_hashes = true;
+    enum gfs_err err = archive_call_list(tree->ctl->fs, tree->path, &msg, &page);
+    if (err == GFS_ERR_STALE_HANDLE) {
+        return NULL;
+    }
+    if (!data_check(tree->ctl, err) || check_page(tree, tree->path, &msg, page) == NULL) {
+        ctl_give_up(tree->ctl);
+        return NULL;
+    }
+    Gfs__ArchiveEntry *entry = page->entries[--page->n_entries];
+    *ret_path = ctl_escape(page->path, false);
+    entry_free(page);
+    return entry;
+}
+
+uint64_t tree_inode_beside(uint64_t other, uint64_t live)
+{
+    return other >> GFS_SNAPSHOTS_SHIFT << GFS_SNAPSHOTS_SHIFT | live;
+}
+
+bool tree_add_changes(struct tree *tree, uint64_t dir, uint64_t until_inode,
+                      struct tree_names *inout_names)
+{
+    Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
+    msg.inode = dir;
+    msg.changed = true;
+    msg.until_inode = until_inode;
+    for (bool more = true; more;) {
+        Gfs__ArchiveListing *page = NULL;
+        if (!data_check(tree->ctl, archive_call_list(tree->ctl->fs, tree->path, &msg, &page))) {
+            return false;
+        }
+        for (size_t i = 0; i < page->n_names; i++) {
+            msg.after = entry_bytes(page->names[i].data, page->names[i].len);
+            MEMORY_APPEND(inout_names->list, inout_names->count, msg.after);
+        }
+        more = page->more && page->n_names > 0;
+        entry_free(page);
+    }
+    return true;
 }
 
 Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t inode)
@@ -149,19 +217,21 @@ static bool is_staging(const Gfs__ArchiveEntry *entry)
     return at == entry->name.len;
 }
 
-static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
-                                         const Gfs__ArchiveEntry *dir)
+/* Appends the entries with these names, or without any all. */
+static bool list_cluster(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir,
+                         struct tree_names names, Gfs__ArchiveListing *all)
 {
-    Gfs__ArchiveListing *all = entry_clone(&(Gfs__ArchiveListing)GFS__ARCHIVE_LISTING__INIT);
     Gfs__ArchiveListRequest msg = GFS__ARCHIVE_LIST_REQUEST__INIT;
-    bool has_objects = is_snapshot(tree) && holds_objects(tree, path, dir);
+    bool has_objects = path != NULL && is_snapshot(tree) && holds_objects(tree, path, dir);
+    path = path != NULL ? path : tree->path;
+    msg.names = names.list;
+    msg.n_names = names.count;
     msg.inode = dir->inode;
     for (bool more = true; more;) {
         Gfs__ArchiveListing *page = fetch_page(tree, path, &msg);
         free(msg.after.data);
         if (page == NULL) {
-            entry_free(all);
-            return NULL;
+            return false;
         }
         more = page->more;
         if (more) {
@@ -182,7 +252,7 @@ static Gfs__ArchiveListing *list_cluster(struct tree *tree, const char *path,
         }
         entry_free(page);
     }
-    return all;
+    return true;
 }
 
 static bool is_directory(const struct tree *tree)
@@ -248,10 +318,27 @@ bool tree_open_read_only(struct tree *tree, const char *live_path)
     return tree->top != NULL;
 }
 
+bool tree_open_view(struct tree *tree, uint64_t top, const Gfs__AccessKeysReply *keys)
+{
+    tree->live_path = tree->path;
+    add_served(tree, TREE_BUCKETS_DIR);
+    if (keys == NULL &&
+        !data_check(tree->ctl, gfs_s3_keys(tree->ctl->fs, NULL, NULL, add_key_directory, tree))) {
+        return false;
+    }
+    for (size_t i = 0; keys != NULL && i < keys->n_keys; i++) {
+        char *root = ctl_join(tree->path, keys->keys[i]->directory);
+        paths_squeeze(root);
+        add_served(tree, root);
+        free(root);
+    }
+    tree->top = tree_describe(tree, tree->path, top);
+    return tree->top != NULL && is_directory(tree);
+}
+
 /* ---- a local archive ---- */
 
-/* As realpath, but the last names need not exist. NULL: errno. */
-static char *resolve(const char *path)
+char *tree_resolve(const char *path)
 {
     char *resolved = realpath(*path != '\0' ? path : ".", NULL);
     const char *name = ctl_basename(path);
@@ -260,7 +347,7 @@ static char *resolve(const char *path)
     }
     char *parent = ctl_format("%.*s", (int)(name - path), path);
     char *stripped = ctl_strip(parent);
-    char *above = resolve(stripped);
+    char *above = tree_resolve(stripped);
     resolved = above != NULL ? ctl_join(above, name) : NULL;
     free(above);
     free(stripped);
@@ -270,7 +357,7 @@ static char *resolve(const char *path)
 
 bool tree_find_store(struct tree *tree)
 {
-    char *path = resolve(tree->path);
+    char *path = tree_resolve(tree->path);
     for (const char *end = path != NULL ? strchr(path, '\0') : NULL;
          end != NULL && tree->store == NULL; end = memrchr(path, '/', (size_t)(end - path))) {
         char *store = ctl_format("%.*s/" ARCHIVE_DIR, (int)(end - path), path);
@@ -380,13 +467,30 @@ static bool open_content(const struct tree *tree, const char *path, const Gfs__A
 
 /* ---- both ---- */
 
+Gfs__ArchiveListing *tree_list_names(struct tree *tree, const char *path,
+                                     const Gfs__ArchiveEntry *dir, const struct tree_names *names)
+{
+    if (entry_is_dir(dir) && tree->store != NULL) {
+        return manifest_list(&tree->manifest, dir);
+    }
+    Gfs__ArchiveListing *all = entry_clone(&(Gfs__ArchiveListing)GFS__ARCHIVE_LISTING__INIT);
+    if (!entry_is_dir(dir)) {
+        return all;
+    }
+    bool is_done = names != NULL || list_cluster(tree, path, dir, (struct tree_names){0}, all);
+    for (size_t at = 0; is_done && names != NULL && at < names->count; at += PAGE_NAMES) {
+        const struct tree_names some = {names->list + at, MIN(names->count - at, PAGE_NAMES)};
+        is_done = list_cluster(tree, path, dir, some, all);
+    }
+    if (!is_done) {
+        entry_free(all);
+    }
+    return is_done ? all : NULL;
+}
+
 Gfs__ArchiveListing *tree_list(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)
 {
-    if (!entry_is_dir(dir)) {
-        return entry_clone(&(Gfs__ArchiveListing)GFS__ARCHIVE_LISTING__INIT);
-    }
-    return tree->store != NULL ? manifest_list(&tree->manifest, dir)
-                               : list_cluster(tree, path, dir);
+    return tree_list_names(tree, path, dir, NULL);
 }
 
 bool tree_has_entries(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir)

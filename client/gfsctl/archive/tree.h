@@ -6,6 +6,7 @@
 
 #include "data.h"
 #include "manifest.h"
+#include "tree_names.h"
 
 #define TREE_ROOT_INODE     1U
 #define TREE_STAGING_PREFIX ".gfs-partial-" /* in a cluster's root, before an id; not listed */
@@ -25,6 +26,8 @@ struct tree {
     const char *live_path; /* of a read-only snapshot's directory; otherwise NULL */
     char **served;         /* directories whose files a gateway may serve */
     size_t served_count;
+    bool has_hashes; /* its entries get chunks_hash */
+    bool is_backup;  /* as in ArchiveListRequest */
 
     /* Local. */
     char *store;  /* its ARCHIVE_DIR */
@@ -39,10 +42,17 @@ struct tree {
 bool tree_open_snapshot(struct tree *tree);
 /* The path is that of a read-only snapshot of this directory. */
 bool tree_open_read_only(struct tree *tree, const char *live_path);
+/* The path is that of the live directory, and `top` its number in a read-only snapshot. keys: those
+ * inside it, as from keys_load; NULL: it asks the cluster. */
+bool tree_open_view(struct tree *tree, uint64_t top, const Gfs__AccessKeysReply *keys);
+/* The number of the live inode in the read-only snapshot that has `other`. */
+uint64_t tree_inode_beside(uint64_t other, uint64_t live);
 /* A missing directory is no failure. May be repeated. */
 bool tree_open_live(struct tree *tree);
 /* The path is an archive, or a directory in one. unlock: sets `seal`. */
 bool tree_open_local(struct tree *tree, bool (*unlock)(struct tree *tree));
+/* As realpath, but the last names need not exist. NULL: errno. */
+char *tree_resolve(const char *path);
 /* Sets `store` and `inside` if the path is in an archive. Prints nothing. */
 bool tree_find_store(struct tree *tree);
 /* Two of its steps, for a tree whose `store` is set. operation: LOCK_SH or LOCK_EX. */
@@ -52,6 +62,15 @@ void tree_close(struct tree *tree);
 
 /* `path` is that of `dir`. Empty unless that is a directory; NULL: it failed. For one thread. */
 Gfs__ArchiveListing *tree_list(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir);
+/* In a cluster only these entries, unless `names` is NULL. Without a path, objects get no records.
+ */
+Gfs__ArchiveListing *tree_list_names(struct tree *tree, const char *path,
+                                     const Gfs__ArchiveEntry *dir, const struct tree_names *names);
+/* Appends the names that may have changed in a directory of a read-only snapshot. */
+bool tree_add_changes(struct tree *tree, uint64_t dir, uint64_t until_inode,
+                      struct tree_names *inout_names);
+/* An inode of a cluster, and a path of it on the heap. NULL: it is gone, or the run is given up. */
+Gfs__ArchiveEntry *tree_find(struct tree *tree, uint64_t inode, char **ret_path);
 /* REQUIRES: a cluster. */
 Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t inode);
 /* True also after a failure. */

@@ -12,6 +12,7 @@
 struct view {
     const struct tree *archive;
     const struct manifest *manifest;
+    uint64_t first_offset;
     bool has_warned;
 };
 
@@ -74,7 +75,7 @@ static void show_entry(struct view *view, int fd, const char *name, const Gfs__A
     }
     if (result != 0 && errno != EEXIST) {
         warn(view, name);
-    } else if (entry_is_dir(entry)) {
+    } else if (entry_is_dir(entry) && (result == 0 || entry->inode >= view->first_offset)) {
         show_dir(view, open_dir(fd, name), entry, false);
     }
     free(from);
@@ -113,8 +114,8 @@ static void show_dir(struct view *view, int take_fd, const Gfs__ArchiveEntry *di
 }
 
 void view_update(const struct tree *archive, const struct manifest *manifest,
-                 const Gfs__ArchiveEntry *top)
+                 const Gfs__ArchiveEntry *top, uint64_t first_offset)
 {
-    struct view view = {.archive = archive, .manifest = manifest};
+    struct view view = {.archive = archive, .manifest = manifest, .first_offset = first_offset};
     show_dir(&view, open(archive->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), top, true);
 }

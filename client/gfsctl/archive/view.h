@@ -9,8 +9,9 @@
 
 /* Whether a name in a directory of the archive is never one of the tree. */
 bool view_is_reserved(const char *name, bool is_top);
-/* Call it before unused contents are deleted: a file with one link is taken for somebody's own. */
+/* Call it before unused contents are deleted: a file with one link is taken for somebody's own.
+ * Listings before first_offset are shown already. */
 void view_update(const struct tree *archive, const struct manifest *manifest,
-                 const Gfs__ArchiveEntry *top);
+                 const Gfs__ArchiveEntry *top, uint64_t first_offset);
 
 #endif

@@ -4,8 +4,10 @@
 
 #include <stdint.h>
 
-/* Before there are threads. 0: no limit. */
+/* 0: no limit. */
 void bwlimit_set(uint64_t bytes_per_s);
+/* The same, unless the limit is lower already. */
+void bwlimit_lower(uint64_t bytes_per_s);
 /* Waits for the turn of so many bytes, or until the user interrupts. */
 void bwlimit_take(uint64_t bytes);
 

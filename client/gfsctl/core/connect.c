@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "client/lib/ca/ca.h"
+#include "client/lib/session/session.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "gfs_admin.h"
@@ -150,12 +151,17 @@ enum ctl_exit connect_try(struct ctl *ctl)
 
 enum gfs_err connect_quietly(const struct ctl *ctl, struct gfs **ret_fs)
 {
+    return connect_as_writer(ctl, 0, ret_fs);
+}
+
+enum gfs_err connect_as_writer(const struct ctl *ctl, uint64_t writer, struct gfs **ret_fs)
+{
     struct profile profile;
     if (profile_load(ctl->cluster, &profile) != CTL_OK) {
         return GFS_ERR_INVAL;
     }
     const struct gfs_options opts = connect_options(ctl, &profile);
-    enum gfs_err err = gfs_connect(choose_master(ctl, &profile), &opts, ret_fs);
+    enum gfs_err err = fs_connect_writer(choose_master(ctl, &profile), &opts, writer, ret_fs);
     profile_release(&profile);
     return err;
 }

@@ -26,6 +26,9 @@ enum connect_presence connect_find(const struct ctl *ctl, const char *path, bool
 void connect_warn_of_end(const struct ctl *ctl);
 /* Another connection to the same cluster; see gfs_last_error. */
 enum gfs_err connect_quietly(const struct ctl *ctl, struct gfs **ret_fs) GFS_MUST_CHECK;
+/* The same for the holder of this claim on a standby. */
+enum gfs_err connect_as_writer(const struct ctl *ctl, uint64_t writer,
+                               struct gfs **ret_fs) GFS_MUST_CHECK;
 /* Whether the credential came from the masters. */
 bool connect_is_enrolled(const struct ctl *ctl);
 

@@ -68,6 +68,13 @@ const struct ctl_command *ctl_command_find(const char *name);
 #define CTL_DOWN_MAX    256
 #define CTL_BUCKETS_MAX 256
 
+/* For work that is repeated, and reports why it fails. */
+struct ctl_failure {
+    char first[512];   /* the first line that is no warning or note */
+    char known[512];   /* is not printed again */
+    char subject[256]; /* if set, lines begin with the time and this */
+};
+
 struct ctl {
     const char *master;         /* NULL: as profile.h, $GFS_MASTER or libgfs say */
     const char *cluster;        /* NULL: not given */
@@ -122,8 +129,9 @@ struct ctl {
     enum ctl_when color, progress;
     bool out_is_terminal;
     bool shows_progress;
-    bool is_silent; /* prints no failures */
-    struct gfs *fs; /* connected before the command runs */
+    bool is_silent;              /* prints no failures */
+    struct ctl_failure *failure; /* may be NULL */
+    struct gfs *fs;              /* connected before the command runs */
     /* Set when the remaining work would fail for a reason already reported. Shared by all
      * copies. */
     atomic_bool *given_up;

@@ -4,19 +4,38 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
+#include "common/base/base.h"
 #include "interrupt.h"
 #include "out.h"
+
+/* Returns whether the line is new. */
+static bool note_failure(struct ctl_failure *failure, const char *text)
+{
+    flockfile(stderr);
+    if (failure->first[0] == '\0' && strstr(text, "warning: ") != text &&
+        strstr(text, "note: ") != text) {
+        COPY_TEXT(failure->first, text);
+    }
+    funlockfile(stderr);
+    return strncmp(failure->known, text, sizeof failure->known - 1) != 0;
+}
 
 /* Control bytes out of a path or a peer's text must not reach the terminal, nor break the line. */
 static void ctl_print_line(const struct ctl *ctl, const struct ctl_command *command,
                            const char *text, const char *hint)
 {
-    if (ctl->is_silent)
+    if (ctl->is_silent || (ctl->failure != NULL && !note_failure(ctl->failure, text)))
         return;
     char *clean = ctl_escape(text, true);
+    flockfile(stderr);
+    if (ctl->failure != NULL && ctl->failure->subject[0] != '\0') {
+        fprintf(stderr, "%s %s: ", OUT_TIME(time(NULL) * 1000), OUT_SAFE(ctl->failure->subject));
+    }
     fprintf(stderr, "gfsctl: %s%s%s%s%s\n", command ? command->name : "", command ? ": " : "",
             clean, hint ? "; " : "", hint ? OUT_SAFE(hint) : "");
+    funlockfile(stderr);
     free(clean);
 }
 
@@ -95,6 +114,8 @@ static const char *ctl_hint_inode(enum gfs_err err)
         return "use gfsctl ln -s, or copy the file";
     case GFS_ERR_SYMLINK_LOOP:
         return "check the links with gfsctl readlink";
+    case GFS_ERR_STANDBY:
+        return "write to its primary, or see gfsctl replication";
     case GFS_ERR_IN_SNAPSHOT:
         return "copy it out of the snapshot first, with gfsctl cp";
     case GFS_ERR_RETAINED:

@@ -100,7 +100,8 @@ static enum ctl_exit start(struct machine *machine)
         return CTL_FAILED;
     }
     if ((has_master && steps_retry(machine, steps_find_servers) != CTL_OK) ||
-        daemons_start_gateway(daemons, machine->admin) != CTL_OK) {
+        daemons_start_gateway(daemons, machine->admin) != CTL_OK ||
+        daemons_start_replication(daemons) != CTL_OK) {
         return CTL_FAILED;
     }
     return daemons_start_mount(daemons);

@@ -181,6 +181,12 @@ enum ctl_exit units_start(const struct ctl *ctl, const char *unit, const struct 
     return hand_over(ctl, credential, user) == CTL_OK ? install(ctl, &drop_in) : CTL_FAILED;
 }
 
+enum ctl_exit units_start_as_root(const struct ctl *ctl, const char *unit,
+                                  const struct child *child, const char *credential_dir)
+{
+    return install(ctl, &(struct drop_in){.unit = unit, .child = child, .paths = {credential_dir}});
+}
+
 enum ctl_exit units_start_mount(const struct ctl *ctl, const struct served_mount *mount,
                                 const char *credential)
 {

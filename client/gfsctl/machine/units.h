@@ -18,6 +18,8 @@ enum ctl_exit units_check_dir(const struct ctl *ctl, const char *path);
  * changes. Its account gets the child's data and the directory of its credential. */
 enum ctl_exit units_start(const struct ctl *ctl, const char *unit, const struct child *child,
                           const char *credential_dir);
+enum ctl_exit units_start_as_root(const struct ctl *ctl, const char *unit,
+                                  const struct child *child, const char *credential_dir);
 enum ctl_exit units_start_mount(const struct ctl *ctl, const struct served_mount *mount,
                                 const char *credential);
 /* Stops and disables it, if it runs. */

@@ -172,13 +172,14 @@ static enum ctl_exit add_key(struct gfs_s3_key *key, const struct ctl *ctl, stru
                                     OUT_SAFE(gfs_last_error()));
 }
 
-/* An existing directory stays as it is. */
+/* An existing directory stays as it is. A standby gets it from its primary. */
 static enum ctl_exit make_directory(const struct ctl *ctl, struct gfs *fs, const char *path,
                                     uint32_t mode)
 {
     enum gfs_err err = gfs_mkdir_at(fs, 0, path, mode, GFS_MKDIR_PARENTS, NULL, NULL);
-    return err == GFS_OK ? CTL_OK
-                         : ctl_fail(ctl, "cannot create a bucket: %s", OUT_SAFE(gfs_last_error()));
+    return err == GFS_OK || err == GFS_ERR_STANDBY
+               ? CTL_OK
+               : ctl_fail(ctl, "cannot create a bucket: %s", OUT_SAFE(gfs_last_error()));
 }
 
 /* A later start must also work while the cluster accepts no changes. */

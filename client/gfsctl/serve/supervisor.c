@@ -140,7 +140,8 @@ static void watch_child(const struct ctl *ctl, struct child *child, struct resta
         return;
     }
     /* A chunkserver, which has no page here, may move if a connection has taken its port. */
-    if (child->http[0] == '\0' && !child->is_gateway && !ports_is_free(child->addr)) {
+    if (child->addr[0] != '\0' && child->http[0] == '\0' && !child->is_gateway &&
+        !ports_is_free(child->addr)) {
         ports_replace(child->addr, 0, child->addr);
     }
     /* A master must not stay down for the sake of its page. */

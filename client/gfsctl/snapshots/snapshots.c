@@ -20,16 +20,20 @@ const char snapshots_help[] =
     "snapshot of the present, and then restores the files that differ; --dry-run lists them. "
     "create, remove and rollback are for administrators. See docs/reference/snapshots.md.";
 
-/* Takes a snapshot that is named after the time. Returns the name, on the heap; NULL: it failed. */
-static char *create_named(const struct ctl *ctl, const char *dir, const char *prefix)
+char *snapshots_dated_name(const char *prefix, unsigned number)
 {
     char text[OUT_TIME_TEXT_BYTES] = "";
     const time_t now_s = time(NULL);
     (void)strftime(text, sizeof text, GFS_SNAPSHOTS_TIME, gmtime_r(&now_s, &(struct tm){0}));
+    return number == 1 ? ctl_format("%s-%s", prefix, text)
+                       : ctl_format("%s-%s-%u", prefix, text, number);
+}
+
+char *snapshots_create_dated(const struct ctl *ctl, const char *dir, const char *prefix)
+{
     enum gfs_err err = GFS_ERR_EXISTS;
     for (unsigned i = 1; i <= NAME_TRIES && err == GFS_ERR_EXISTS; i++) {
-        char *name =
-            i == 1 ? ctl_format("%s-%s", prefix, text) : ctl_format("%s-%s-%u", prefix, text, i);
+        char *name = snapshots_dated_name(prefix, i);
         err = snapshots_call_create(ctl->fs, dir, name);
         if (err == GFS_OK) {
             return name;
@@ -69,8 +73,8 @@ static enum ctl_exit run_create(const struct ctl *ctl, const char *dir)
         ctl_report(ctl, snapshots_call_create(ctl->fs, dir, ctl->args[2])) != CTL_OK) {
         return CTL_FAILED;
     }
-    char *name =
-        ctl->arg_count > 2 ? ctl_escape(ctl->args[2], false) : create_named(ctl, dir, "manual");
+    char *name = ctl->arg_count > 2 ? ctl_escape(ctl->args[2], false)
+                                    : snapshots_create_dated(ctl, dir, "manual");
     if (name == NULL) {
         return CTL_FAILED;
     }
@@ -152,14 +156,31 @@ static enum ctl_exit run_remove(const struct ctl *ctl, const char *dir)
     return result;
 }
 
+static bool is_in_standby(const struct ctl *ctl, const char *dir)
+{
+    const Gfs__ReplicationListRequest msg = GFS__REPLICATION_LIST_REQUEST__INIT;
+    Gfs__ReplicationListReply *list = NULL;
+    bool is_inside = false;
+    enum gfs_err err = archive_call_pair(ctl->fs, GFS_MSG_REPLICATION_LIST, &msg.base, NULL, &list);
+    for (size_t i = 0; err == GFS_OK && i < list->n_pairs; i++) {
+        is_inside |=
+            !list->pairs[i]->state->is_primary && paths_inside(dir, list->pairs[i]->path) != NULL;
+    }
+    gfs__replication_list_reply__free_unpacked(list, NULL);
+    return is_inside;
+}
+
 static enum ctl_exit run_rollback(const struct ctl *ctl, const char *dir)
 {
     struct gfs_inode_attr top;
     if (!find_top(ctl, dir, ctl->args[2], &top)) {
         return CTL_FAILED;
     }
+    if (is_in_standby(ctl, dir)) {
+        return ctl_fail(ctl, "%s: a standby is read-only; promote it first", dir);
+    }
     if (!ctl_has(ctl, CTL_OPTION_DRY_RUN)) {
-        char *name = create_named(ctl, dir, "before-rollback");
+        char *name = snapshots_create_dated(ctl, dir, "before-rollback");
         if (name == NULL) {
             return CTL_FAILED;
         }

@@ -8,4 +8,9 @@ extern const char snapshots_help[];
 enum ctl_exit snapshots_check(struct ctl *ctl);
 enum ctl_exit snapshots_run(struct ctl *ctl);
 
+/* A name with the time, on the heap. number: from 1, for further ones in the same second. */
+char *snapshots_dated_name(const char *prefix, unsigned number);
+/* Takes a snapshot with such a name, and returns that. NULL: it failed, and has said why. */
+char *snapshots_create_dated(const struct ctl *ctl, const char *dir, const char *prefix);
+
 #endif

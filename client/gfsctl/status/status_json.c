@@ -1,5 +1,6 @@
 /* gfsctl status --json. Every key is always present; what is unknown is null. */
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/replication/replication.h"
 #include "status_print.h"
 
 static void add_time(cJSON *object, const char *key, int64_t time_s)
@@ -171,6 +172,9 @@ void status_print_json(const struct status *status, const struct health *health)
     out_add(object, "repair", IF_KNOWN(status->repair, repair_json(status->repair)));
     out_add(object, "limits", IF_KNOWN(input->status, limits_json(input->status)));
     out_add(object, "backups", IF_KNOWN(input->status, backups_json(input->status)));
+    out_add(object, "replication",
+            IF_KNOWN(input->status,
+                     replication_json(input->status->pairs, input->status->n_pairs)));
     out_add(object, "ca_rotating", IF_KNOWN(input->status, cJSON_CreateBool(status->is_rotating)));
     out_json(object);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/replication/replication.h"
 #include "status_print.h"
 
 #define LABEL     "%-13s"
@@ -185,6 +186,10 @@ void status_print_text(const struct status *status, const struct health *health)
             printf(LABEL "in progress; see gfsctl ca status\n", "CA rotation");
         }
         print_backups(reply);
+        for (size_t i = 0; i < reply->n_pairs; i++) {
+            printf(LABEL, "replication");
+            replication_print(reply->pairs[i]);
+        }
     }
     print_findings(health);
 }

@@ -137,6 +137,11 @@ enum ctl_exit mirror_check(struct ctl *ctl)
     if (ctl_has(ctl, CTL_OPTION_TARGET_CREDENTIAL) && !(is_from && is_to)) {
         return ctl_usage(ctl, "--target-credential needs two clusters; use --credential");
     }
+    if (ctl_has(ctl, CTL_OPTION_INCREMENTAL) &&
+        (!archives || is_to || !ctl_has(ctl, CTL_OPTION_DELETE))) {
+        return ctl_usage(ctl, "--incremental needs --archive, --delete and a local TARGET; for a "
+                              "second cluster, see gfsctl replication");
+    }
     const char *limit = ctl->values[CTL_OPTION_BWLIMIT];
     uint64_t rate = 0;
     enum ctl_exit result = limit ? number_size(ctl, "--bwlimit", limit, INT64_MAX, &rate) : CTL_OK;

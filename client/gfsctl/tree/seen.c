@@ -17,19 +17,37 @@ static int compare_nodes(const void *one, const void *other)
     return memcmp(a->words, b->words, a->key_bytes);
 }
 
-void *seen_record(void **seen, const void *key, size_t key_bytes, size_t record_bytes)
+static size_t words_of(size_t key_bytes)
 {
-    size_t key_words = howmany(key_bytes, sizeof(uint64_t));
-    struct node *node = ctl_alloc(sizeof *node + key_words * sizeof(uint64_t) + record_bytes);
+    return howmany(key_bytes, sizeof(uint64_t));
+}
+
+static struct node *node_new(const void *key, size_t key_bytes, size_t record_bytes)
+{
+    struct node *node =
+        ctl_alloc(sizeof *node + words_of(key_bytes) * sizeof(uint64_t) + record_bytes);
     node->key_bytes = key_bytes;
     memcpy(node->words, key, key_bytes);
-    memset(node->words + key_words, 0, record_bytes);
+    memset(node->words + words_of(key_bytes), 0, record_bytes);
+    return node;
+}
+
+void *seen_find(void *seen, const void *key, size_t key_bytes)
+{
+    struct node *node = node_new(key, key_bytes, 0), **found = tfind(node, &seen, compare_nodes);
+    free(node);
+    return found != NULL ? (*found)->words + words_of(key_bytes) : NULL;
+}
+
+void *seen_record(void **seen, const void *key, size_t key_bytes, size_t record_bytes)
+{
+    struct node *node = node_new(key, key_bytes, record_bytes);
     struct node **found = tsearch(node, seen, compare_nodes);
     memory_check(found != NULL);
     if (*found != node) {
         free(node);
     }
-    return (*found)->words + key_words;
+    return (*found)->words + words_of(key_bytes);
 }
 
 bool seen_before(void **seen, const void *key, size_t key_bytes)

@@ -15,6 +15,8 @@
 bool seen_before(void **seen, const void *key, size_t key_bytes);
 /* The caller's data about the key; zeros at first. */
 void *seen_record(void **seen, const void *key, size_t key_bytes, size_t record_bytes);
+/* The same without adding it. NULL: the key is new. */
+void *seen_find(void *seen, const void *key, size_t key_bytes);
 
 /* ---- tally: the workers of a command, their progress line, and the counts for its summary ---- */
 

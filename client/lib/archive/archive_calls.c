@@ -103,3 +103,21 @@ enum gfs_err archive_call_keys(struct gfs *fs, const char *after, Gfs__AccessKey
     const struct call call = {.type = GFS_MSG_ARCHIVE_KEYS, .msg = &msg.base, .what = "S3 keys"};
     return newer_call_copy(fs, &call, FEATURE, (ProtobufCMessage **)ret_page);
 }
+
+enum gfs_err archive_call_pair(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                               const char *path, void *ret_reply)
+{
+    const struct call call = {.type = type, .msg = msg, .what = "replication", .path = path};
+    return ret_reply != NULL ? newer_call_copy(fs, &call, call.what, ret_reply)
+                             : newer_call(fs, &call, call.what);
+}
+
+enum gfs_err archive_call_change_pair(struct gfs *fs, const char *path,
+                                      const Gfs__ReplicationChangeRequest *change)
+{
+    uint8_t id[FS_ID_BYTES];
+    Gfs__ReplicationChangeRequest msg = *change;
+    msg.path = call_bytes(path);
+    msg.op_id = fs_make_id(fs, id);
+    return archive_call_pair(fs, GFS_MSG_REPLICATION_CHANGE, &msg.base, path, NULL);
+}

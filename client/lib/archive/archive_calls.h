@@ -1,5 +1,5 @@
 /*
- * archive_calls: the requests behind gfsctl mirror --archive. They are for administrators, and
+ * archive_calls: the requests behind gfsctl mirror --archive and gfsctl replication.
  * libgfs does not export them. Public header of client/lib/archive. Layer 6.
  */
 #ifndef CLIENT_ARCHIVE_CALLS_H
@@ -9,6 +9,8 @@
 #include "archive.pb-c.h"
 #include "common/auth/auth.h"
 #include "gfs_inode.h"
+#include "gfs_msg.h"
+#include "replication.pb-c.h"
 
 /* For changes of names that assign no version ids, pass every quota and get no default retention.
  */
@@ -29,6 +31,15 @@ enum gfs_err archive_call_open(struct gfs *fs, const char *path, const Gfs__Arch
 enum gfs_err archive_call_keys(struct gfs *fs, const char *after,
                                Gfs__AccessKeysReply **ret_page) GFS_MUST_CHECK;
 
+/* Any of the requests REPLICATION_*. ret_reply is the address of a pointer to its reply, or NULL.
+ */
+enum gfs_err archive_call_pair(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                               const char *path, void *ret_reply) GFS_MUST_CHECK;
+
+/* Sets the path and the operation id. */
+enum gfs_err archive_call_change_pair(struct gfs *fs, const char *path,
+                                      const Gfs__ReplicationChangeRequest *change) GFS_MUST_CHECK;
+
 /* Every erasure code has a number of data parts that divides it. */
 #define ARCHIVE_LANES 8U
 
@@ -40,5 +51,12 @@ struct archive_blocks {
 /* Has the chunkservers hash the blocks. False: they could not, so the caller must read them. */
 bool archive_call_digests(struct gfs_file *file, struct archive_blocks blocks,
                           uint8_t *ret_digests);
+/* At most `limit` chunks of a file, from this index on. NULL: it failed. */
+Gfs__ChunksReply *archive_call_chunks(struct gfs *fs, uint64_t inode, uint32_t first,
+                                      uint32_t limit);
+/* Which of their first `count` blocks a chunk still shares with the one that it was copied from: a
+ * bit for each. False: no server knows. */
+bool archive_call_shared(struct gfs *fs, const Gfs__ChunkInfo *chunk,
+                         const Gfs__ChunkInfo *original, uint32_t count, uint8_t *ret_bits);
 
 #endif

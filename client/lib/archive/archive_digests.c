@@ -34,11 +34,12 @@ static enum gfs_err take_digests(void *arg, const ProtobufCMessage *msg)
     return GFS_OK;
 }
 
-static bool ask(struct gfs *fs, Gfs__Replica *const *replicas, size_t count, struct query *query)
+static bool ask(struct gfs *fs, Gfs__Replica *const *replicas, size_t count, struct query *query,
+                enum gfs_err (*take)(void *arg, const ProtobufCMessage *msg))
 {
     for (size_t i = 0; i < count; i++) {
         query->msg.token = replicas[i]->token;
-        if (integrity_call(fs, replicas[i], &query->msg.base, take_digests, query) == GFS_OK) {
+        if (integrity_call(fs, replicas[i], &query->msg.base, take, query) == GFS_OK) {
             return true;
         }
     }
@@ -66,31 +67,59 @@ static bool digest_chunk(struct gfs *fs, const Gfs__ChunkInfo *chunk, struct arc
         query.msg.count = (blocks.count - i + parts - 1) / parts;
         query.msg.lanes = blocks.is_summary ? ARCHIVE_LANES / parts : 0;
         query.msg.verify = query.msg.sha256 = true;
-        is_done = part != NULL ? ask(fs, part->replicas, part->n_replicas, &query)
-                               : ask(fs, chunk->replicas, chunk->n_replicas, &query);
+        is_done = part != NULL ? ask(fs, part->replicas, part->n_replicas, &query, take_digests)
+                               : ask(fs, chunk->replicas, chunk->n_replicas, &query, take_digests);
     }
     return is_done;
+}
+
+Gfs__ChunksReply *archive_call_chunks(struct gfs *fs, uint64_t inode, uint32_t first,
+                                      uint32_t limit)
+{
+    Gfs__ChunksRequest msg = GFS__CHUNKS_REQUEST__INIT;
+    msg.inode = inode;
+    msg.first = first;
+    msg.limit = limit;
+    const struct call call = {.type = GFS_MSG_CHUNKS, .msg = &msg.base, .what = "chunks"};
+    ProtobufCMessage *copy = NULL;
+    return newer_call_copy(fs, &call, "chunks", &copy) == GFS_OK ? (Gfs__ChunksReply *)copy : NULL;
 }
 
 /* Each chunk is located anew, because hashing a large file outlasts its tokens. */
 bool archive_call_digests(struct gfs_file *file, struct archive_blocks blocks, uint8_t *ret_digests)
 {
     assert(blocks.count >= ARCHIVE_LANES);
-    Gfs__ChunksRequest msg = GFS__CHUNKS_REQUEST__INIT;
-    msg.inode = file->inode;
-    msg.first = blocks.chunk;
-    msg.limit = 1;
-    const struct call call = {.type = GFS_MSG_CHUNKS,
-                              .msg = &msg.base,
-                              .what = "chunks of",
-                              .path = file->path};
-    ProtobufCMessage *copy = NULL;
-    if (newer_call_copy(file->fs, &call, "chunks", &copy) != GFS_OK) {
-        return false;
-    }
-    const Gfs__ChunksReply *reply = (const Gfs__ChunksReply *)copy;
-    bool is_done = reply->n_chunks > 0 && reply->chunks[0]->index == blocks.chunk &&
+    Gfs__ChunksReply *reply = archive_call_chunks(file->fs, file->inode, blocks.chunk, 1);
+    bool is_done = reply != NULL && reply->n_chunks > 0 &&
+                   reply->chunks[0]->index == blocks.chunk &&
                    digest_chunk(file->fs, reply->chunks[0], blocks, ret_digests);
-    protobuf_c_message_free_unpacked(copy, NULL);
+    gfs__chunks_reply__free_unpacked(reply, NULL);
     return is_done;
+}
+
+/* A replica that repair has made shares nothing, but another one may. */
+static enum gfs_err take_shared(void *arg, const ProtobufCMessage *msg)
+{
+    const struct query *query = arg;
+    const ProtobufCBinaryData bits = ((const Gfs__DigestReply *)msg)->shared;
+    for (size_t i = 0; bits.len == (query->msg.count + 7) / 8 && i < bits.len; i++) {
+        if (bits.data[i] != 0) {
+            memcpy(query->first, bits.data, bits.len);
+            return GFS_OK;
+        }
+    }
+    return GFS_ERR_UNSUPPORTED;
+}
+
+bool archive_call_shared(struct gfs *fs, const Gfs__ChunkInfo *chunk,
+                         const Gfs__ChunkInfo *original, uint32_t count, uint8_t *ret_bits)
+{
+    struct query query = {.msg = GFS__DIGEST_REQUEST__INIT, .first = ret_bits};
+    query.msg.handle = chunk->handle;
+    query.msg.version = chunk->version;
+    query.msg.original = original->handle;
+    query.msg.original_version = original->version;
+    query.msg.count = count;
+    return chunk->stripes == NULL && original->stripes == NULL &&
+           ask(fs, chunk->replicas, chunk->n_replicas, &query, take_shared);
 }

@@ -285,6 +285,12 @@ static enum gfs_err master_ping(struct gfs *fs)
 
 enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, struct gfs **ret_fs)
 {
+    return fs_connect_writer(master, opts, 0, ret_fs);
+}
+
+enum gfs_err fs_connect_writer(const char *master, const struct gfs_options *opts, uint64_t writer,
+                               struct gfs **ret_fs)
+{
     char usual[AUTH_PATH_BYTES];
     if (master == NULL || (master[0] == '\0' && getenv("GFS_MASTER") == NULL)) {
         gfs_default_masters(opts != NULL ? opts->credential : NULL, usual, sizeof(usual));
@@ -299,6 +305,10 @@ enum gfs_err gfs_connect(const char *master, const struct gfs_options *opts, str
     leader_init(&fs->leader);
     hedge_init(&fs->hedge);
     uuid_make(fs->client_id);
+    if (writer != 0) {
+        le64_put(fs->client_id, RPC_STANDBY_WRITER);
+        le64_put(fs->client_id + sizeof(uint64_t), writer);
+    }
     uuid_make(fs->secret_id);
     uint8_t producers[GFS_UUID_BYTES];
     uuid_make(producers);

@@ -94,6 +94,9 @@ uint64_t fs_reserve_ids(struct gfs *fs, uint64_t count);
 void fs_id(const struct gfs *fs, uint64_t number, uint8_t ret_id[FS_ID_BYTES]);
 /* Reserves one. The result points to ret_id, for the op_id of a request. */
 ProtobufCBinaryData fs_make_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]);
+/* gfs_connect for the holder of this claim on a standby; 0: for an ordinary client. */
+enum gfs_err fs_connect_writer(const char *master, const struct gfs_options *opts, uint64_t writer,
+                               struct gfs **ret_fs) GFS_MUST_CHECK;
 /* For data that is pushed. With credentials the ids are unpredictable: a chunkserver that guessed
  * one could push its own bytes to others under that id. */
 void fs_make_data_id(struct gfs *fs, uint8_t ret_id[FS_ID_BYTES]);

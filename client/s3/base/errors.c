@@ -29,6 +29,8 @@ enum s3_err s3_err_from_gfs(enum gfs_err err, enum s3_err missing)
     case GFS_ERR_PERM:
     case GFS_ERR_IN_SNAPSHOT:
         return S3_ERR_ACCESS_DENIED;
+    case GFS_ERR_STANDBY:
+        return S3_ERR_STANDBY;
     case GFS_ERR_RETAINED:
         return S3_ERR_OBJECT_LOCKED;
     case GFS_ERR_PRECONDITION:

@@ -4,6 +4,7 @@
 #include "common/health/health.h"
 #include "common/process/process.h"
 #include "master/chunks/placement/placing.h"
+#include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
 #include "status.h"
 
@@ -42,7 +43,9 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     reply->backup_max_age_s = options->backup_max_age_s;
     reply->upgrade_unfinished = !ns_upgrade_is_finished(request->ns);
     fill_limits(op, reply);
-    service_status_fill(op, msg->hide_paths || request->user.ids != NULL, reply);
+    bool hides_paths = msg->hide_paths || request->user.ids != NULL;
+    service_status_fill(op, hides_paths, reply);
+    reply->n_pairs = service_pairs_list(op, hides_paths, &reply->pairs);
     return GFS_OK;
 }
 

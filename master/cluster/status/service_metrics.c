@@ -8,6 +8,7 @@
 #include "master/chunks/repair/repair_module.h"
 #include "master/chunks/write/write.h"
 #include "master/cluster/lineage/lineage_module.h"
+#include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"

@@ -13,6 +13,14 @@
 
 typedef void service_fenced_fn(struct service *service, uint64_t session);
 
+/* Of the replicated directory that has an inode. */
+enum service_pairing {
+    SERVICE_UNPAIRED,
+    SERVICE_PRIMARY,
+    SERVICE_STANDBY,
+    SERVICE_STANDBY_CHANGING, /* its files are between two snapshots */
+};
+
 /* All members are optional. Hooks run on the metadata loop, in the order of the table. */
 struct master_module {
     size_t state_bytes; /* the core allocates it, zeroed, before any hook runs */
@@ -78,6 +86,7 @@ struct master_module {
     enum gfs_err (*before_name_change)(struct service *service, const struct ns_resolved *at);
     void (*name_added)(struct service *service, const struct ns_resolved *before);
     bool (*is_copying)(const struct service *service);
+    enum service_pairing (*pairing)(const struct service *service, const struct inode *inode);
 
     /* ---- sessions ---- */
     /* The last session that had the file open for writing has closed it. */

@@ -407,6 +407,17 @@ void pipeline_receive(struct service *service, struct rpc_request *take_request)
     pipeline_restart(service, take_request, false);
 }
 
+enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode)
+{
+    if (rpc_standby_writer(op->request->peer_id) == 0) {
+        return service_pairing(op->service, inode) >= SERVICE_STANDBY ? GFS_ERR_STANDBY : GFS_OK;
+    }
+    struct request request;
+    const char *why = NULL;
+    request_init(&request, op->service->parts.ns, op->request);
+    return identify(op->service, &request, &why);
+}
+
 void pipeline_resume(struct op *take_op)
 {
     struct request request;

@@ -32,6 +32,9 @@ void pipeline_proceed(struct service *service, struct request *request);
  * the check of its tree. The arguments become the request's fields of these names. */
 void pipeline_continue(struct service *service, struct rpc_request *take_request,
                        uint64_t checked_top, const void *saved);
+/* For a change of this inode that has waited: its directory may have become a standby, or its
+ * sender may have lost its claim on one. */
+enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode) GFS_MUST_CHECK;
 /* Runs a postponed request again, from deduplication on. */
 void pipeline_resume(struct op *take_op);
 /* Checks, applies and journals a change that an earlier leader has acknowledged, without a reply.

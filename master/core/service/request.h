@@ -141,9 +141,12 @@ struct request {
 
     /* What the context names; set by the hook `identify`. */
     bool is_open_to_read, is_open_to_write;
-    uint64_t session_id;               /* 0: none */
-    struct session *session;           /* NULL: none */
+    bool updates_standby;    /* it is replication's, and copies what the primary has allowed */
+    bool keeps_object;       /* the version at its last path has a second name as that version */
+    uint64_t session_id;     /* 0: none */
+    struct session *session; /* NULL: none */
     const struct open_file *open_file; /* NULL: none, or it is yet to be opened */
+    uint64_t peer_dir; /* it comes from the cluster with which this directory is paired; or 0 */
 
     /* Set by `parse`. */
     unsigned flags;    /* enum request_flag; at first those of the type */
@@ -199,6 +202,7 @@ enum request_flag {
     REQUEST_COPIES_METADATA = 1 << 17, /* a backup: see the guards of lineage and servers */
     REQUEST_WATCHES_CONN = 1 << 18,    /* modules learn when its connection closes */
     REQUEST_READS_SNAPSHOTS = 1 << 19, /* its targets may be views, which last one turn */
+    REQUEST_NOT_REPLICATED = 1 << 20,  /* it changes only what a standby sets for itself */
     REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,
 };
 
@@ -272,6 +276,8 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
                                const char **ret_detail) GFS_MUST_CHECK;
 /* Whether the request is an administrator's own. */
 bool request_is_privileged(const struct request *request);
+/* Whether it comes from another cluster, even one that is no longer paired. */
+bool request_is_from_peer(const struct request *request);
 /* Whether it is such a request, with Context.restores. */
 bool request_restores(const struct request *request);
 /* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */

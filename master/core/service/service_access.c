@@ -165,6 +165,9 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
     if (request->user.ids == NULL || gfs_msg_right(request->rpc->type) != GFS_RIGHT_FILE) {
         return GFS_OK;
     }
+    if (request_is_from_peer(request)) {
+        return GFS_ERR_ACCESS;
+    }
     enum gfs_err err = request->type->authorize != NULL ? request->type->authorize(request)
                                                         : request_authorize_targets(request);
     if (err == GFS_ERR_ACCESS && is_denied_as_removed(request)) {
@@ -181,7 +184,15 @@ bool request_is_privileged(const struct request *request)
     return request->user.ids == NULL && (request->context == NULL || !request->context->caller);
 }
 
+bool request_is_from_peer(const struct request *request)
+{
+    return request->rpc != NULL && auth_pair_of(rpc_conn_subject(request->rpc->conn)) != 0;
+}
+
 bool request_restores(const struct request *request)
 {
+    if (request->updates_standby) {
+        return true;
+    }
     return request->context != NULL && request->context->restores && request_is_privileged(request);
 }

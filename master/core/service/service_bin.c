@@ -28,7 +28,7 @@ const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *
     const struct rpc_request *request = op->request;
     uint32_t keep_s;
     bool is_said = find_keep_s(op->service, at, moves, &keep_s);
-    if (keep_s == 0) {
+    if (keep_s == 0 || rpc_standby_writer(request->peer_id) != 0) {
         store->bin = (struct ns_bin){.forgets = true};
         return &store->bin;
     }

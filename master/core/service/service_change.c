@@ -126,3 +126,12 @@ void service_end_change(struct service *service)
     }
     changes_clear(&service->changes);
 }
+
+enum service_pairing service_pairing(const struct service *service, const struct inode *inode)
+{
+    enum service_pairing pairing = SERVICE_UNPAIRED;
+    FOR_MODULES_WITH (pairing) {
+        pairing = module->pairing(service, inode);
+    }
+    return pairing;
+}

@@ -353,8 +353,8 @@ void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const ch
 {
     bool is_unknown = err == GFS_ERR_RETAINED &&
                       (rpc_conn_peer_features(op->request->conn) & GFS_FEATURE_RETENTION) == 0;
-    is_unknown |=
-        err == GFS_ERR_IN_SNAPSHOT && service_peer_format(op->request->conn) < RECORD_FORMAT_4;
+    is_unknown |= (err == GFS_ERR_IN_SNAPSHOT || err == GFS_ERR_STANDBY) &&
+                  service_peer_format(op->request->conn) < RECORD_FORMAT_4;
     op->err = is_unknown ? GFS_ERR_PERM : err;
     op->retry_ms = retry_ms;
     if (err == GFS_ERR_QUOTA && detail == NULL) {

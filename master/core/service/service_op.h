@@ -103,6 +103,7 @@ size_t service_added_inodes(const struct service *service, const struct ns_resol
                             struct inode *ret_inodes[2]);
 /* True while a snapshot, or other work that holds a tree, is under way. */
 bool service_is_copying(const struct service *service);
+enum service_pairing service_pairing(const struct service *service, const struct inode *inode);
 /* True while a module works on this chunk, or is creating this handle. Its replicas must stay. */
 bool service_uses_chunk(const struct service *service, uint64_t handle);
 

@@ -14,6 +14,9 @@ static void parse(struct request *request)
 static enum gfs_err take_user(struct op *op, struct auth_ids *ret_ids, struct ns_user *ret_user)
 {
     const Gfs__AccessRequest *msg = (const void *)op->request->msg;
+    if (auth_pair_of(rpc_conn_subject(op->request->conn)) != 0) {
+        return GFS_ERR_ACCESS;
+    }
     *ret_user = service_user(op->request);
     if (!msg->is_other) {
         return GFS_OK;

@@ -43,7 +43,9 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     bool keeps_mtime = attrs->mtime_ms == now.mtime_ms && attrs->mtime_sets == now.mtime_sets &&
                        attrs->mtime_extra_ns == now.mtime_extra_ns;
-    return keeps_mtime ? GFS_OK : service_check_write(op->service, at->inode, op->detail);
+    bool is_in_grace = request->updates_standby && ns_retention_in_grace(request->ns, at->inode);
+    return keeps_mtime || is_in_grace ? GFS_OK
+                                      : service_check_write(op->service, at->inode, op->detail);
 }
 
 static bool equals(struct ns_bytes a, ProtobufCBinaryData b)
@@ -135,6 +137,13 @@ static enum gfs_err draft_retention(struct op *op, struct request *request,
         return err;
     }
     draft->rare.retention->by_policy |= wanted->by_policy;
+    if (request->updates_standby) { /* the grace period begins once */
+        const Gfs__RetentionRecord *old = ns_rare(request->ns, draft->inode)->retention;
+        draft->rare.retention->has_grace = old != NULL ? old->has_grace : wanted->in_grace;
+        if (old != NULL && old->has_grace) {
+            draft->rare.retention->since_uptime_ms = old->since_uptime_ms;
+        }
+    }
     return retention_attrs_end_leases(op, request, draft);
 }
 

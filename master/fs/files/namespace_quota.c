@@ -122,7 +122,9 @@ enum gfs_err quota_check_links(const struct namespace *ns, const struct inode *i
 {
     bool is_bound = inode->is_dir ? ns_has_links(ns, inode) && !has_quota(ns, inode)
                                   : inode_nlink(ns, inode) > 1;
-    return is_bound && quota_root(ns, from) != quota_root(ns, to) ? GFS_ERR_CROSS_QUOTA : GFS_OK;
+    return is_bound && !ns->is_restoring && quota_root(ns, from) != quota_root(ns, to)
+               ? GFS_ERR_CROSS_QUOTA
+               : GFS_OK;
 }
 
 enum gfs_err quota_check_length(struct namespace *ns, const struct inode *file,
@@ -223,6 +225,11 @@ void ns_use(const struct namespace *ns, const struct inode *inode, uint64_t *ret
         inode->is_dir ? *dir_use_at(ns, inode) : (struct dir_use){.bytes = inode->length_bytes};
     *ret_bytes = use.bytes;
     *ret_inodes = use.inodes;
+}
+
+bool ns_has_files(const struct namespace *ns, const struct inode *dir)
+{
+    return dir_use_at(ns, dir)->inodes > dir_use_at(ns, dir)->directories;
 }
 
 bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_key key,

@@ -81,6 +81,8 @@ bool ns_says_code(const struct namespace *ns);
  * and directories. Of a file: its own length, and 0. */
 void ns_use(const struct namespace *ns, const struct inode *inode, uint64_t *ret_bytes,
             uint64_t *ret_inodes);
+/* Whether anything but directories is below a directory. */
+bool ns_has_files(const struct namespace *ns, const struct inode *dir);
 /* Could the directory, or the file, get so many bytes more? QUOTA. */
 enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode,
                             uint64_t bytes) GFS_MUST_CHECK;

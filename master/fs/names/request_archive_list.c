@@ -72,6 +72,14 @@ static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *sna
     struct safety_policy policy = {.goal = ns_goal_of(op->ns, inode)};
     struct policy_value code;
     struct inode *top = NULL;
+    const Gfs__ArchiveListRequest *msg = (const void *)op->request->msg;
+    bool is_standby = auth_pair_of(rpc_conn_subject(op->request->conn)) != 0; /* gets no code */
+    if ((is_standby || msg->is_backup) && ns_file_format(inode) == NS_FORMAT_REGULAR &&
+        ns_policy(op->ns, inode, POLICY_CODE, &code) &&
+        (is_standby || code.from == NULL || !ns_is_view(code.from))) {
+        policy.code = ns_placement(op->ns, inode).code;
+        return MAX(policy.goal, safety_plan(service_registry(op->service), &policy).copies);
+    }
     if (snapshot == NULL || !ns_says_code(op->ns) || ns_file_format(inode) != NS_FORMAT_REGULAR ||
         ns_policy(op->ns, inode, POLICY_CODE, &code) ||
         ns_inode(op->ns, snapshot->walk.top, &top) != GFS_OK) {
@@ -162,9 +170,31 @@ static uint32_t fill_state(struct op *op, struct inode *file, Gfs__ArchiveEntry 
     return count;
 }
 
+/* A chunk that a snapshot holds never changes, so equal hashes mean equal bytes. Returns the chunks
+ * looked at. */
+static uint32_t fill_hash(const struct op *op, const struct inode *file, Gfs__ArchiveEntry *entry)
+{
+    struct inode_attr attr;
+    ns_attr(op->ns, file, &attr);
+    if (attr.chunk_count > PAGE_CHUNKS) {
+        return 0;
+    }
+    uint64_t hash = attr.length_bytes;
+    for (uint32_t index = 0; index < attr.chunk_count; index++) {
+        const struct chunk *chunk = ns_chunk_at(op->ns, file, index);
+        hash = index_mix(hash + 1);
+        if (chunk != NULL) {
+            hash = index_mix(hash ^ chunk->handle) ^ chunk->length_bytes;
+        }
+    }
+    entry->chunks_hash = index_mix(hash) | 1;
+    return attr.chunk_count;
+}
+
 static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot,
                                const struct ns_view_page *page)
 {
+    const Gfs__ArchiveListRequest *msg = (const void *)op->request->msg;
     const struct ns_entry *entries = page->entries;
     size_t count = page->count;
     Gfs__ArchiveListing *reply = op_make_reply(op, &gfs__archive_listing__descriptor);
@@ -187,6 +217,12 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
             ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
             chunks += fill_state(op, entries[i].inode, entry);
         }
+        if (msg->with_hashes && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
+            chunks += fill_hash(op, entries[i].inode, entry);
+            if (attrs->retention != NULL) {
+                attrs->retention->in_grace = ns_retention_in_grace(op->ns, entries[i].inode);
+            }
+        }
         if (entry->unreadable && service_is_starting(op->service)) {
             return GFS_ERR_STARTING;
         }
@@ -194,10 +230,63 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         reply->entries[reply->n_entries++] = entry;
     }
     reply->more = page->more || reply->n_entries < count;
+    if (msg->itself && snapshot == NULL && !ns_is_view(entries->inode) &&
+        ns_is_below(op->ns, entries->inode, NS_ROOT_INODE)) {
+        char path[GFS_PATH_MAX_BYTES + 1] = "";
+        bool fits = ns_path(op->ns, entries->inode, path, GFS_PATH_MAX_BYTES) < sizeof(path);
+        reply->path = op_copy_text(op, fits ? path : "");
+    }
     if (count == 0) {
         reply->after = op_copy(op, page->last.data, page->last.len_bytes);
     }
     return op->err;
+}
+
+static enum gfs_err reply_with_changes(struct op *op, const struct request *request,
+                                       const struct inode *dir)
+{
+    const Gfs__ArchiveListRequest *msg = request->msg;
+    const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
+    struct ns_view_page page;
+    enum gfs_err err =
+        ns_view_changes(request->ns, dir, ns_view_number(msg->until_inode), after, &page);
+    Gfs__ArchiveListing *reply = op_make_reply(op, &gfs__archive_listing__descriptor);
+    ProtobufCBinaryData *names = op_alloc(op, NS_VIEW_PAGE, sizeof(*names));
+    if (err != GFS_OK || reply == NULL || names == NULL) {
+        return err != GFS_OK ? err : GFS_ERR_NO_MEMORY;
+    }
+    for (size_t i = 0; i < page.count; i++) {
+        reply->after = names[i] =
+            op_copy(op, page.entries[i].name.data, page.entries[i].name.len_bytes);
+    }
+    reply->names = names;
+    reply->n_names = page.count;
+    reply->more = page.more;
+    return op->err;
+}
+
+static enum gfs_err list(const struct request *request, const struct inode *dir,
+                         struct ns_view_page *ret_page)
+{
+    const Gfs__ArchiveListRequest *msg = request->msg;
+    const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
+    if (msg->n_names == 0) {
+        return ns_view_list(request->ns, dir, after, NS_VIEW_PAGE, ret_page);
+    }
+    enum gfs_err err = msg->n_names <= NS_VIEW_PAGE ? GFS_OK : GFS_ERR_RANGE;
+    ret_page->count = 0;
+    for (size_t i = 0; err == GFS_OK && i < msg->n_names; i++) {
+        const struct path_name name = {msg->names[i].data, (uint32_t)msg->names[i].len};
+        if (after.len_bytes == 0 || name.len_bytes == 0 || path_name_compare(&name, &after) > 0) {
+            err = ns_view_add_entry(request->ns, dir, name, ret_page);
+        }
+    }
+    return err;
+}
+
+static void parse(struct request *request)
+{
+    request->file.id = ((const Gfs__ArchiveListRequest *)request->msg)->inode;
 }
 
 static enum gfs_err apply(struct op *op, struct request *request)
@@ -216,23 +305,24 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (snapshot != NULL) {
         inode = ns_snapshot_inode(op->ns, snapshot, msg->inode != 0 ? msg->inode : snapshot->copy);
     } else {
-        err = ns_view_number(msg->inode) != 0 ? ns_view_open(request->ns, msg->inode, NULL, NULL)
-                                              : GFS_OK;
-        err = err == GFS_OK ? ns_inode_live(op->ns, msg->inode, &inode) : err;
+        err = ns_inode_live(op->ns, msg->inode, &inode);
     }
     if (err != GFS_OK || inode == NULL) {
         return GFS_ERR_STALE_HANDLE;
     }
+    if (msg->changed) {
+        return reply_with_changes(op, request, inode);
+    }
     struct ns_view_page page = {.entries = {{.name = {(const uint8_t *)"", 0}, .inode = inode}},
                                 .count = 1};
     if (!msg->itself) {
-        const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
-        err = ns_view_list(request->ns, inode, after, NS_VIEW_PAGE, &page);
+        err = list(request, inode, &page);
     }
     return err == GFS_OK ? reply_with(op, snapshot, &page) : err;
 }
 
 const struct request_type request_archive_list = {
-    .flags = REQUEST_STATUS | REQUEST_SHOWS_LENGTHS,
+    .flags = REQUEST_STATUS | REQUEST_SHOWS_LENGTHS | REQUEST_READS_SNAPSHOTS,
+    .parse = parse,
     .apply = apply,
 };

@@ -18,6 +18,11 @@ static void parse(struct request *request)
     const Gfs__PolicySetRequest *msg = request->msg;
     request_add_path(request, msg->path, NS_ACCESS_OWNER, REQUEST_CHANGES_INODE);
     request->op_id = msg->op_id;
+    bool is_own = true;
+    for (size_t i = 0; i < msg->n_changes; i++) {
+        is_own &= (GFS_PAIR_OWN_POLICIES >> MIN(msg->changes[i]->key, 31U) & 1U) != 0;
+    }
+    request->flags |= is_own ? REQUEST_NOT_REPLICATED : 0;
 }
 
 /* The key's value after the changes. False: no directory sets it. */

@@ -65,6 +65,14 @@ bool ns_retention_in_grace(const struct namespace *ns, const struct inode *file)
            ns->uptime_ms < (int64_t)record->since_uptime_ms + GRACE_MS;
 }
 
+bool ns_retention_binds_standby(const struct namespace *ns, const struct inode *file,
+                                int64_t now_ms)
+{
+    const Gfs__RetentionRecord *record = rare_of(ns, file)->retention;
+    return is_in_force(ns, record, now_ms) && record->mode == GFS_RETENTION_COMPLIANCE &&
+           !(ns_retention_in_grace(ns, file) && inode_nlink(ns, file) > 1);
+}
+
 bool ns_retention_is_used(const struct namespace *ns)
 {
     return ns->retention.records > 0;

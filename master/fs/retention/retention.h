@@ -33,6 +33,10 @@ void ns_retention_show(const struct namespace *ns, const struct inode *inode, in
 /* Whether the file may still be renamed, linked and given another mtime. Programs do that after
  * they have closed it, which is when it gets a default retention. */
 bool ns_retention_in_grace(const struct namespace *ns, const struct inode *file);
+/* Whether even replication must leave the names of this file. It passes what an administrator could
+ * release, and renames during the grace period by a link. */
+bool ns_retention_binds_standby(const struct namespace *ns, const struct inode *file,
+                                int64_t now_ms);
 /* False: no file has a retention or a legal hold, and no directory has object lock. */
 bool ns_retention_is_used(const struct namespace *ns);
 /* Whether the user may bypass the file's governance retention, and release its legal hold. */

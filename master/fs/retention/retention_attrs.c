@@ -144,7 +144,11 @@ enum gfs_err retention_attrs_end_leases(struct op *op, struct request *request,
                                         struct ns_draft *draft)
 {
     const struct inode *inode = draft->inode;
-    ns_draft_due(draft, request->now_ms);
+    if (request->updates_standby) { /* the date is the primary's */
+        draft->args.ends_retention_due = true;
+    } else {
+        ns_draft_due(draft, request->now_ms);
+    }
     if (op->inode != 0) { /* they have ended just now */
         return op->inode == inode_id(inode) ? GFS_OK : GFS_ERR_BUSY;
     }

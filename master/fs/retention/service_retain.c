@@ -40,7 +40,8 @@ static bool may_have_lease(const struct service *service, const struct inode *fi
 
 static bool may_be_written(const struct service *service, const struct inode *file)
 {
-    return sessions_in_grace(service_sessions(service)) ||
+    return service_pairing(service, file) >= SERVICE_STANDBY ||
+           sessions_in_grace(service_sessions(service)) ||
            sessions_has_writer(service_sessions(service), inode_id(file)) ||
            service_lazy_recovers(service, inode_id(file)) ||
            (ns_retention_may_have_writer(file) && may_have_lease(service, file));

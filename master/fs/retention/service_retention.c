@@ -9,7 +9,8 @@
 
 static bool asks_for_bypass(const struct request *request)
 {
-    return request->context != NULL && request->context->bypass_governance;
+    return request->updates_standby ||
+           (request->context != NULL && request->context->bypass_governance);
 }
 
 bool service_retention_is_bypassed(const struct request *request, const struct inode *file)
@@ -69,6 +70,9 @@ enum gfs_err service_retention_check(const struct request *request, const struct
     }
     if (ns_file_format(inode) == NS_FORMAT_DIR) {
         ns_retention_expire(request->ns, now_ms); /* its count may be out of date */
+    } else if (request->updates_standby &&
+               !ns_retention_binds_standby(request->ns, inode, now_ms)) {
+        return GFS_OK;
     }
     bool bypass = service_retention_is_bypassed(request, inode);
     if (ns_retention_check(request->ns, inode, now_ms, bypass) == GFS_OK) {
@@ -96,7 +100,8 @@ enum gfs_err service_retention_check_write(const struct namespace *ns, const str
 static bool is_checked(const struct request *request, uint32_t index)
 {
     const struct inode *inode = request->paths[index].at.inode;
-    if (inode == NULL || (request->change.adds_version && index == request->path_count - 1)) {
+    if (inode == NULL || ((request->change.adds_version || request->keeps_object) &&
+                          index == request->path_count - 1)) {
         return false;
     }
     bool is_rename = request->change.source == REQUEST_MOVED;

@@ -21,6 +21,12 @@ uint64_t history_next_dir(const struct namespace *ns, uint64_t after)
     return next != NULL ? saved_key_of(ns, next) : 0;
 }
 
+bool history_is_of_pair(struct path_name name)
+{
+    size_t bytes = strlen(GFS_PAIR_SNAPSHOT_PREFIX);
+    return name.len_bytes > bytes && memcmp(name.data, GFS_PAIR_SNAPSHOT_PREFIX, bytes) == 0;
+}
+
 /* ---- taking ---- */
 
 #define HELD_LEASES_MAX 256U

@@ -28,6 +28,8 @@ bool history_merge(struct namespace *ns, uint32_t max, int64_t now_ms, struct ch
 enum gfs_err history_discard(struct namespace *ns, struct inode *saved, int64_t now_ms,
                              struct changes *changes) GFS_MUST_CHECK;
 
+/* Whether the name is reserved for replication. */
+bool history_is_of_pair(struct path_name name);
 /* Too many to make writers wait for their end. The simulator replaces it. */
 bool history_has_many_leases(size_t count);
 uint32_t history_snapshot_count(const struct namespace *ns);

@@ -1,5 +1,5 @@
 /* SNAPSHOTS_CREATE and SNAPSHOTS_REMOVE. Layer 6. */
-#include "service_histories.h"
+#include "snapshots.h"
 #include "snapshots.pb-c.h"
 
 static void parse(struct request *request)
@@ -22,6 +22,12 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     if ((msg->name.len == 0) != (msg->if_due != 0)) {
         return op_refuse(op, GFS_ERR_INVAL, "the snapshot's name is missing");
+    }
+    bool may_be_used = request->type->start != NULL ||
+                       service_pairing(op->service, request->paths[0].at.inode) != SERVICE_UNPAIRED;
+    if (may_be_used && history_is_of_pair(name_of(msg))) {
+        return op_refuse(op, GFS_ERR_PERM,
+                         "replication takes and removes the snapshots of that name");
     }
     return request->paths[0].at.err;
 }

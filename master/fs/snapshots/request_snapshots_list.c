@@ -1,5 +1,5 @@
 /* SNAPSHOTS_LIST and SNAPSHOTS_DIFF. Layer 6. */
-#include "service_histories.h"
+#include "snapshots.h"
 #include "snapshots.pb-c.h"
 
 #define PAGE_DIRS      64U

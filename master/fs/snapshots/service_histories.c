@@ -1,6 +1,6 @@
 /* The module of read-only snapshots: takes and removes them, follows the directories' schedules,
  * and frees and measures them in the background. Layer 6. */
-#include "service_histories.h"
+#include "snapshots.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,6 +61,9 @@ static void announce(struct service *service, enum event_kind kind, const struct
             sessions_changed(service_sessions(service), &changes[i]);
         }
     }
+    if (history_is_of_pair(name)) {
+        return;
+    }
     service_event(service, kind, "path=\"%s\" name=\"%.*s\"",
                   path_of(service_ns(service), dir, (char[PATH_BYTES]){""}), (int)name.len_bytes,
                   (const char *)name.data);
@@ -95,6 +98,17 @@ enum gfs_err service_histories_check(struct op *op, const struct inode *dir, str
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
+    bool is_writer = op->request != NULL && rpc_standby_writer(op->request->peer_id) != 0;
+    if (service_pairing(service, dir) == SERVICE_STANDBY_CHANGING && !is_writer &&
+        !history_is_of_pair(name)) {
+        return op_refuse(op, GFS_ERR_STARTING, "the standby is between two states of its primary");
+    }
+    return service_histories_check_now(op, dir);
+}
+
+enum gfs_err service_histories_check_now(struct op *op, const struct inode *dir)
+{
+    struct service *service = op->service;
     if (service_is_outdated(service)) {
         return GFS_ERR_OUTDATED;
     }

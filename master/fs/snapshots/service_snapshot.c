@@ -88,6 +88,9 @@ static bool finish(struct service_snapshot *snapshot)
     request_init(&request, service_ns(service), snapshot->op->request);
     const struct ns_resolved *to = &request.paths[1].at;
     enum gfs_err err = ns_access(request.ns, &request.user, to, NS_ACCESS_REPLACE, &denial);
+    if (err == GFS_OK) {
+        err = pipeline_check_standby(snapshot->op, to->dir);
+    }
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, "the target's permissions have changed");
         return true;

@@ -52,6 +52,9 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
         err = GFS_ERR_BUSY;
     }
     if (err == GFS_OK) {
+        err = pipeline_check_standby(snapshot->op, share.to);
+    }
+    if (err == GFS_OK) {
         err = service_begin_write(snapshot->op, share.to);
     }
     if (err == GFS_OK) {

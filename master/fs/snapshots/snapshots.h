@@ -5,6 +5,7 @@
 #ifndef MASTER_FS_SNAPSHOTS_H
 #define MASTER_FS_SNAPSHOTS_H
 
+#include "history.h"
 #include "master/cluster/servers/servers.h"
 #include "master/core/service/core.h"
 #include "share.h"
@@ -53,6 +54,19 @@ void service_snapshot_server_down(struct service *service, const struct registry
 const struct ns_snapshot *service_snapshot_of(const struct service *service, uint64_t session);
 
 /* ---- service_histories.c: read-only snapshots ---- */
+/* In both, an empty name stands for the snapshot that the directory's policy asks for. The detail
+ * of an error goes into op->detail. Neither needs op->request. */
+enum gfs_err service_histories_check(struct op *op, const struct inode *dir,
+                                     struct path_name name) GFS_MUST_CHECK;
+/* The step of a hold. The caller journals service_changes, also on an error. */
+enum gfs_err service_histories_take(struct op *op, uint64_t dir,
+                                    struct path_name name) GFS_MUST_CHECK;
+/* Likewise. NOT_FOUND. */
+enum gfs_err service_histories_remove(struct service *service, const struct inode *dir,
+                                      struct path_name name) GFS_MUST_CHECK;
+uint64_t service_histories_held_bytes(const struct service *service, uint32_t number);
+/* The part of the check that does not depend on the name. */
+enum gfs_err service_histories_check_now(struct op *op, const struct inode *dir) GFS_MUST_CHECK;
 struct service_histories_totals {
     uint32_t count;
     uint32_t failing_schedules;

@@ -19,6 +19,24 @@ bool ns_view_exists(const struct namespace *ns, uint64_t id)
                                                   : saved_by_number(ns, ns_view_number(id)) != NULL;
 }
 
+uint64_t ns_view_by_name(const struct namespace *ns, uint64_t dir, struct path_name name)
+{
+    const struct inode *snapshot = saved_by_name(ns, dir, name);
+    return snapshot != NULL ? ns_view_id(rare_of(ns, snapshot)->snapshot->number, dir) : 0;
+}
+
+bool ns_view_is_outdated(struct namespace *ns, uint64_t id)
+{
+    struct view_moment moment;
+    return view_moment_init(&moment, ns, ns_view_number(id)) != GFS_OK ||
+           saved_inode(ns, &moment.span, id & NS_ID_MAX) != NULL;
+}
+
+uint64_t ns_next_inode(const struct namespace *ns)
+{
+    return ns->inode_ids.next;
+}
+
 /* ---- temporary inodes ---- */
 
 static enum gfs_err view_new(struct namespace *ns, const struct inode *source, uint64_t id,

@@ -31,6 +31,13 @@ bool ns_is_view(const struct inode *inode);
 /* Whether the inode number belongs to a snapshot that exists. */
 bool ns_view_exists(const struct namespace *ns, uint64_t id);
 
+/* The number of the directory in its snapshot of that name; 0: there is none. */
+uint64_t ns_view_by_name(const struct namespace *ns, uint64_t dir, struct path_name name);
+/* False: nothing at or below this directory of a snapshot has changed since. */
+bool ns_view_is_outdated(struct namespace *ns, uint64_t id);
+/* All inodes that are created from now on have at least this number. */
+uint64_t ns_next_inode(const struct namespace *ns);
+
 /* Releasing frees the views that were made since the mark. */
 uint32_t ns_views_mark(const struct namespace *ns);
 void ns_views_release(struct namespace *ns, uint32_t mark);
@@ -56,6 +63,13 @@ struct ns_view_page {
 /* As ns_list, for a live directory too. max is at most NS_VIEW_PAGE. */
 enum gfs_err ns_view_list(struct namespace *ns, const struct inode *dir, struct path_name after,
                           size_t max, struct ns_view_page *ret_page) GFS_MUST_CHECK;
+/* The names of a view at or below which something may have changed until a later snapshot, or with
+ * 0 until now. The entries have no inodes. INVAL: it is no later snapshot of the same directory. */
+enum gfs_err ns_view_changes(struct namespace *ns, const struct inode *dir, uint32_t until_number,
+                             struct path_name after, struct ns_view_page *ret_page) GFS_MUST_CHECK;
+/* Appends the entry of a view or a live directory, if there is one. */
+enum gfs_err ns_view_add_entry(struct namespace *ns, const struct inode *dir, struct path_name name,
+                               struct ns_view_page *inout_page) GFS_MUST_CHECK;
 /* The names at or below which a directory may differ between two moments, one of which may be the
  * present. Each gives two entries, in which a missing inode is NULL. INVAL: they are not the same
  * directory, or their snapshots belong to different ones. */

@@ -121,6 +121,52 @@ enum gfs_err ns_view_list(struct namespace *ns, const struct inode *dir, struct 
     return err;
 }
 
+enum gfs_err ns_view_add_entry(struct namespace *ns, const struct inode *dir, struct path_name name,
+                               struct ns_view_page *inout_page)
+{
+    struct view_moment moment;
+    assert(inout_page->count < NS_VIEW_PAGE);
+    if (!dir->is_dir || !path_name_is_valid(&name) ||
+        view_moment_init(&moment, ns, ns_view_number(inode_id(dir))) != GFS_OK) {
+        return GFS_ERR_INVAL;
+    }
+    struct ns_entry *entry = &inout_page->entries[inout_page->count];
+    enum gfs_err err = find_entry(&moment, dir, name, entry);
+    inout_page->count += entry->inode != NULL;
+    return err;
+}
+
+static void names_add_saved(struct names *names, uint64_t dir, const struct view_moment *older,
+                            const struct view_moment *newer, struct path_name after)
+{
+    for (uint32_t i = newer->span.count; i < older->span.count; i++) {
+        names_add(names, saved_child(names->ns, older->span.snapshots[i], dir), after);
+    }
+}
+
+enum gfs_err ns_view_changes(struct namespace *ns, const struct inode *dir, uint32_t until_number,
+                             struct path_name after, struct ns_view_page *ret_page)
+{
+    struct view_moment older, newer;
+    if (view_moment_init(&older, ns, ns_view_number(inode_id(dir))) != GFS_OK ||
+        view_moment_init(&newer, ns, until_number) != GFS_OK) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    if (older.number == 0 || newer.span.count > older.span.count ||
+        (newer.number != 0 && newer.top != older.top)) {
+        return GFS_ERR_INVAL;
+    }
+    struct names names = {.ns = ns};
+    names_add_saved(&names, dir->id, &older, &newer, after);
+    ret_page->last = (struct path_name){0};
+    for (ret_page->count = 0; names.count > 0 && ret_page->count < NS_VIEW_PAGE;) {
+        ret_page->last = names_take(&names);
+        ret_page->entries[ret_page->count++] = (struct ns_entry){.name = ret_page->last};
+    }
+    ret_page->more = names.count > 0;
+    return GFS_OK;
+}
+
 static const struct inode *source_of(const struct namespace *ns, const struct inode *inode)
 {
     return inode != NULL && inode->is_view ? view_source(ns, inode) : inode;
@@ -141,9 +187,7 @@ enum gfs_err ns_view_compare(struct namespace *ns, const struct inode *const dir
         return GFS_ERR_INVAL;
     }
     struct names names = {.ns = ns};
-    for (uint32_t i = newer->span.count; i < older->span.count; i++) {
-        names_add(&names, saved_child(ns, older->span.snapshots[i], dirs[0]->id), after);
-    }
+    names_add_saved(&names, dirs[0]->id, older, newer, after);
     enum gfs_err err = GFS_OK;
     ret_page->count = 0;
     ret_page->last = (struct path_name){0};

@@ -352,6 +352,12 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
     Gfs__AccessKeyRecord record;
     const struct access_key key = {msg->access_key, &record};
     enum gfs_err err = draft(op, msg, &ids, &record);
+    struct inode *dir = NULL;
+    if (err == GFS_OK && !request->updates_standby &&
+        ns_lookup(op->ns, record.directory, strlen(record.directory), &dir) == GFS_OK &&
+        service_pairing(op->service, dir) >= SERVICE_STANDBY) {
+        err = op_refuse(op, GFS_ERR_STANDBY, "it gets its keys from the primary");
+    }
     if (err == GFS_OK && has_secret(op, old, msg->secret_key)) {
         record.created_ms = old->record->created_ms;
         record.salt = old->record->salt;
@@ -510,9 +516,15 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     const Gfs__AccessKeysRequest *msg = request->msg;
     const struct service_access_keys *keys = module_keys(op->service);
     const struct access_key *admin = NULL;
-    enum gfs_err err = key_requests_authorize(op, msg->admin_key, &admin);
+    char top[GFS_PATH_MAX_BYTES + 1] = "/";
+    struct inode *paired = NULL;
+    enum gfs_err err = request->peer_dir != 0 ? ns_inode(op->ns, request->peer_dir, &paired)
+                                              : key_requests_authorize(op, msg->admin_key, &admin);
     if (err != GFS_OK) {
         return err;
+    }
+    if (paired != NULL && ns_path(op->ns, paired, top, GFS_PATH_MAX_BYTES) > GFS_PATH_MAX_BYTES) {
+        return GFS_ERR_ACCESS;
     }
     Gfs__AccessKeysReply *reply = op_make_reply(op, &gfs__access_keys_reply__descriptor);
     Gfs__AccessKey **infos =
@@ -524,7 +536,7 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     reply->keys = infos;
     for (; at < keys->count && reply->n_keys < PAGE_KEYS && bytes < PAGE_BYTES; at++) {
         const struct access_key *key = &keys->list[at];
-        if (!manages(op, admin, key)) {
+        if (!manages(op, admin, key) || !is_inside(key->record->directory, top)) {
             continue;
         }
         err = key_secret_open(op, key->record, NULL);
@@ -551,7 +563,9 @@ static enum gfs_err apply_archive(struct op *op, struct request *request)
     if (is_unproven(op)) {
         return op_refuse(op, GFS_ERR_ACCESS, "backing up access keys needs a credential");
     }
-    enum gfs_err err = request_is_privileged(request) ? apply_list(op, request) : GFS_ERR_ACCESS;
+    enum gfs_err err = request_is_privileged(request) || request->peer_dir != 0
+                           ? apply_list(op, request)
+                           : GFS_ERR_ACCESS;
     const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)op->reply;
     for (size_t i = 0; err == GFS_OK && op->err == GFS_OK && i < reply->n_keys; i++) {
         Gfs__AccessKey *info = reply->keys[i];

@@ -23,8 +23,8 @@ bool key_secret_is_whole(const Gfs__AccessKeyRecord *record)
            (record->encrypted_secret.len == 0 || record->encrypted_secret.len == ENCRYPTED_BYTES);
 }
 
-static enum gfs_err derive(struct op *op, const char *purpose, const uint8_t salt[SALT_BYTES],
-                           uint8_t ret_mac[AUTH_HMAC_BYTES])
+enum gfs_err key_secret_derive(struct op *op, const char *purpose, const uint8_t salt[SALT_BYTES],
+                               uint8_t ret_mac[AUTH_HMAC_BYTES])
 {
     struct auth *auth = service_options(op->service)->auth;
     uint8_t masters_key[AUTH_MASTERS_KEY_BYTES] = {0};
@@ -49,7 +49,7 @@ static enum gfs_err encrypt_secret(struct op *op, const char *secret,
 {
     uint8_t key[AUTH_HMAC_BYTES], padded[PADDED_BYTES] = {0}, encrypted[ENCRYPTED_BYTES];
     memcpy(padded, secret, strnlen(secret, sizeof(padded)));
-    enum gfs_err err = derive(op, FOR_IMPORT, inout_record->salt.data, key);
+    enum gfs_err err = key_secret_derive(op, FOR_IMPORT, inout_record->salt.data, key);
     if (err == GFS_OK && auth_encrypt(key, padded, sizeof(padded), encrypted)) {
         inout_record->encrypted_secret = op_copy(op, encrypted, sizeof(encrypted));
     }
@@ -63,7 +63,7 @@ enum gfs_err key_secret_make(struct op *op, const char *imported,
 {
     uint8_t salt[SALT_BYTES], mac[AUTH_HMAC_BYTES];
     uuid_make(salt);
-    enum gfs_err err = derive(op, FOR_SECRET, salt, mac);
+    enum gfs_err err = key_secret_derive(op, FOR_SECRET, salt, mac);
     if (err != GFS_OK) {
         return err;
     }
@@ -80,7 +80,7 @@ static enum gfs_err decrypt_secret(struct op *op, const Gfs__AccessKeyRecord *re
                                    char ret_secret[PADDED_BYTES + 1])
 {
     uint8_t key[AUTH_HMAC_BYTES];
-    enum gfs_err err = derive(op, FOR_IMPORT, record->salt.data, key);
+    enum gfs_err err = key_secret_derive(op, FOR_IMPORT, record->salt.data, key);
     if (err == GFS_OK &&
         !auth_decrypt(key, record->encrypted_secret.data, PADDED_BYTES, (uint8_t *)ret_secret)) {
         snprintf(op->detail, sizeof(op->detail), "the access key's secret cannot be decrypted");
@@ -95,7 +95,8 @@ static enum gfs_err reveal(struct op *op, const Gfs__AccessKeyRecord *record,
                            const uint8_t generated[GENERATED_BYTES],
                            struct key_secrets *ret_secrets)
 {
-    enum gfs_err err = derive(op, FOR_SESSIONS, record->salt.data, ret_secrets->session_key);
+    enum gfs_err err =
+        key_secret_derive(op, FOR_SESSIONS, record->salt.data, ret_secrets->session_key);
     if (err != GFS_OK) {
         return err;
     }
@@ -110,7 +111,7 @@ enum gfs_err key_secret_open(struct op *op, const Gfs__AccessKeyRecord *record,
                              struct key_secrets *ret_secrets)
 {
     uint8_t mac[AUTH_HMAC_BYTES];
-    enum gfs_err err = derive(op, FOR_SECRET, record->salt.data, mac);
+    enum gfs_err err = key_secret_derive(op, FOR_SECRET, record->salt.data, mac);
     if (err == GFS_OK && memcmp(mac + GENERATED_BYTES, record->check.data, CHECK_BYTES) != 0) {
         snprintf(op->detail, sizeof(op->detail),
                  "the access key was made before the cluster got its present credentials");

@@ -18,6 +18,10 @@ struct key_secrets {
     uint8_t session_key[GFS_S3_SESSION_KEY_BYTES];
 };
 
+/* The HMAC of a purpose and a salt. UNSUPPORTED: as below. */
+enum gfs_err key_secret_derive(struct op *op, const char *purpose,
+                               const uint8_t salt[GFS_UUID_BYTES],
+                               uint8_t ret_mac[AUTH_HMAC_BYTES]) GFS_MUST_CHECK;
 /* Whether its salt, check value and encrypted secret have the right lengths. */
 bool key_secret_is_whole(const Gfs__AccessKeyRecord *record);
 /* Sets those three, in the op's memory. imported: "" generates a secret. */

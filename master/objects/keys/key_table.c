@@ -145,6 +145,7 @@ enum gfs_err key_table_put(struct service *service, const struct access_key *key
     }
     if (err == GFS_OK) {
         memcpy(changes_put(service_changes(service), name, name_bytes, bytes), packed, bytes);
+        module_keys(service)->change_count++;
     }
     free(packed);
     return err;
@@ -176,6 +177,7 @@ static enum gfs_err remove_until(struct service *service, const char *name, bool
         if (strcmp(is_id ? key->id : key->record->name, name) == 0 &&
             key->record->created_ms <= until_ms) {
             changes_delete(service_changes(service), stored, record_key(key->id, stored));
+            keys->change_count++;
             keys->tag_policy_count -= uses_tags(key);
             release(key);
         } else {

@@ -16,6 +16,7 @@ struct service_access_keys {
     struct access_key *list;
     size_t count;
     size_t capacity;
+    uint64_t change_count;
     size_t tag_policy_count; /* keys whose policy depends on the tags of objects */
     /* Keeps the ids of a key from being given to a new user. The CA's module sets it. */
     enum gfs_err (*reserve_ids)(struct op *op, const Gfs__AccessKeyRecord *record);

@@ -6,6 +6,7 @@
 #define MASTER_SERVICE_KEYS_H
 
 #include "key_requests.h"
+#include "key_secret.h"
 #include "key_table.h"
 
 #endif

@@ -22,6 +22,9 @@ static void describe(struct op *op, const struct tenant_entry *entry, Gfs__Tenan
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__TenantsRequest *msg = request->msg;
+    if (request_is_from_peer(request) && request->peer_dir != NS_ROOT_INODE) {
+        return GFS_ERR_ACCESS;
+    }
     const struct tenant_list list = tenant_table_list(op->service, msg->limited);
     Gfs__TenantsReply *reply = op_make_reply(op, &gfs__tenants_reply__descriptor);
     Gfs__TenantLoad **loads =

@@ -401,7 +401,7 @@ static enum gfs_err guard_write(struct guard *guard)
 static enum gfs_err inspect(struct guard *guard)
 {
     if (request_restores(guard->request)) {
-        return guard_restore(guard);
+        return guard->request->updates_standby ? GFS_OK : guard_restore(guard);
     }
     if (hides_locked_version(guard->request)) {
         guard->why = "in .s3/versions it could take the place of a locked version";
@@ -533,7 +533,25 @@ static bool may_resume(struct service *service, const struct request *request)
     return !is_held(service, request) && inspect(&guard) == GFS_OK && guard.unkept == NULL;
 }
 
+/* On a standby, a locked version moves between its key and the earlier versions by a link. It may
+ * then lose one of those two names. */
+static enum gfs_err identify(struct service *service, struct request *request, const char **ret_why)
+{
+    struct ns_object object;
+    struct ns_version version, twin;
+    if (request->updates_standby && request->path_count > 0 &&
+        request->change.if_taken != REQUEST_EXCHANGES_IT &&
+        ns_version_at(request->ns, &request->paths[request->path_count - 1].at, &object,
+                      &version) &&
+        ns_version_find_archived(request->ns, &object, version.id, &twin) == GFS_OK) {
+        request->keeps_object = twin.file == version.file &&
+                                ns_version_current(request->ns, &object).file == version.file;
+    }
+    return GFS_OK;
+}
+
 const struct master_module versions_module = {
+    .identify = identify,
     .guard = guard_request,
     .may_resume = may_resume,
 };

@@ -1,0 +1,33 @@
+/* round: what one round of replication copies. Part of archive.h. */
+#ifndef GFSCTL_ARCHIVE_ROUND_H
+#define GFSCTL_ARCHIVE_ROUND_H
+
+#include "client/lib/archive/archive_calls.h"
+
+#define ARCHIVE_NAME_BYTES 256U
+
+struct archive_round {
+    /* Snapshots are given by the directory's inode number in them. */
+    uint64_t snapshot;    /* of the source; 0: no file has changed */
+    uint64_t common[2];   /* one that both have, the source's first; 0: there is none */
+    uint64_t first_inode; /* the target's files from this number on are copies from `snapshot` */
+    bool visits_all;      /* also the names that neither side has changed */
+    bool is_rollback;     /* the source is the target's own snapshot */
+    bool allows_unencrypted;
+    uint64_t keys_version;
+
+    /* Results. */
+    uint64_t locked_names;  /* that a retention keeps different */
+    uint64_t missing_names; /* of those: the source has them too */
+    char first_missing[ARCHIVE_NAME_BYTES];
+    uint64_t failed_names;
+};
+
+/* What the last rounds have copied, other than files. Zero it first. */
+struct archive_accounts {
+    uint64_t keys_version;
+    Gfs__AccessKeysReply *keys;
+    Gfs__ArchiveAccounts *accounts;
+};
+
+#endif

@@ -1,0 +1,278 @@
+#include "worker.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "client/gfsctl/snapshots/snapshots.h"
+#include "common/loop/loop.h"
+#include "common/process/process.h"
+#include "gfs_limits.h"
+
+#define VISIT_ALL_PAUSE 100U /* times as long as such a round has taken */
+#define VISIT_ALL_RETRY 10U
+
+uint64_t worker_random_id(void)
+{
+    uint8_t bytes[GFS_UUID_BYTES];
+    uuid_make(bytes);
+    return le64_get(bytes) | 1;
+}
+
+/* ---- the claim ---- */
+
+static enum gfs_err call(struct worker *worker, Gfs__PairStep step, Gfs__ReplicationStepRequest msg,
+                         Gfs__PairInfo **ret_info)
+{
+    msg.pair = worker->pair;
+    msg.writer = worker->writer;
+    msg.step = step;
+    enum gfs_err err =
+        archive_call_pair(worker->fs, GFS_MSG_REPLICATION_STEP, &msg.base, NULL, ret_info);
+    if (err == GFS_ERR_PERM) {
+        worker->is_over = true;
+        worker->given_up = true;
+    }
+    return err;
+}
+
+static const Gfs__ReplicationStepRequest EMPTY = GFS__REPLICATION_STEP_REQUEST__INIT;
+
+static bool take_step(struct worker *worker, Gfs__PairStep step, Gfs__ReplicationStepRequest msg)
+{
+    Gfs__PairInfo *info = NULL;
+    if (call(worker, step, msg, &info) != GFS_OK) {
+        (void)ctl_fail(&worker->ctl, "%s",
+                       worker->is_over ? "this process no longer works on the pair"
+                                       : gfs_last_error());
+        return false;
+    }
+    gfs__pair_info__free_unpacked(worker->info, NULL);
+    worker->info = info;
+    return true;
+}
+
+static void *renew(void *arg)
+{
+    struct worker *worker = arg;
+    for (struct timespec until; !worker->is_over;) {
+        clock_gettime(CLOCK_MONOTONIC, &until);
+        until.tv_sec++;
+        if (sem_clockwait(&worker->stop, CLOCK_MONOTONIC, &until) == 0) {
+            break;
+        }
+        (void)call(worker, GFS__PAIR_STEP__STEP_RENEW, EMPTY, NULL);
+    }
+    return NULL;
+}
+
+struct worker *worker_new(const struct ctl *ctl, uint64_t pair, Gfs__PairStep step)
+{
+    struct worker *worker = ctl_alloc(sizeof *worker);
+    *worker =
+        (struct worker){.fs = ctl->fs, .pair = pair, .writer = worker_random_id(), .ctl = *ctl};
+    if (call(worker, step, EMPTY, &worker->info) != GFS_OK) {
+        free(worker);
+        return NULL;
+    }
+    worker->ctl.fs = NULL;
+    worker->ctl.given_up = &worker->given_up;
+    worker->ctl.failure = &worker->failure;
+    worker->credential = ctl_escape(worker->info->credential, false);
+    (void)peer_init(&worker->peer, &worker->ctl, worker->credential);
+    memory_check(sem_init(&worker->stop, 0, 0) == 0 &&
+                 pthread_create(&worker->renewer, NULL, renew, worker) == 0);
+    return worker;
+}
+
+void worker_free(struct worker *worker)
+{
+    sem_post(&worker->stop);
+    pthread_join(worker->renewer, NULL);
+    peer_release(&worker->peer);
+    gfs_disconnect(worker->ctl.fs);
+    archive_accounts_release(&worker->accounts);
+    gfs__pair_info__free_unpacked(worker->info, NULL);
+    free(worker->credential);
+    free(worker);
+}
+
+/* ---- rounds ---- */
+
+static bool connect_writer(struct worker *worker)
+{
+    struct ctl *ctl = &worker->ctl;
+    return ctl->fs != NULL ||
+           ctl_report(ctl, connect_as_writer(ctl, worker->writer, &ctl->fs)) == CTL_OK;
+}
+
+/* Tells the master, and finds the target's side of the round. */
+static bool begin(struct worker *worker, Gfs__PairOffer *offer, struct archive_round *round)
+{
+    Gfs__ReplicationStepRequest msg = EMPTY;
+    msg.offer = offer;
+    if (!take_step(worker, GFS__PAIR_STEP__STEP_BEGIN, msg) || !connect_writer(worker)) {
+        return false;
+    }
+    round->first_inode = worker->info->state->first_inode;
+    if (offer->snapshot == 0 || offer->common == 0) {
+        return true;
+    }
+    struct gfs_attr attr = {0};
+    char *name =
+        ctl_format(GFS_SNAPSHOTS_DIR "/" GFS_PAIR_SNAPSHOT_PREFIX "%016" PRIx64, offer->common);
+    char *path = ctl_join(worker->info->path, name);
+    enum gfs_err err = gfs_stat(worker->ctl.fs, path, &attr);
+    free(path);
+    free(name);
+    round->common[1] = attr.inode;
+    return ctl_report(&worker->ctl, err) == CTL_OK;
+}
+
+static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply, bool visits_all)
+{
+    Gfs__PairOffer *offer = reply->offer;
+    struct archive_round round = {
+        .snapshot = reply->snapshot_inode,
+        .common = {reply->common_inode},
+        .visits_all = visits_all || reply->state->locked_names > 0,
+        .allows_unencrypted =
+            reply->state->allows_unencrypted || worker->info->state->allows_unencrypted,
+        .keys_version = reply->keys_version,
+    };
+    if ((offer->snapshot == 0) != (round.snapshot == 0) ||
+        (offer->common == 0) != (round.common[0] == 0)) {
+        (void)ctl_fail(&worker->ctl, "the primary lacks a snapshot that it has offered");
+        return false;
+    }
+    bool is_done =
+        begin(worker, offer, &round) &&
+        archive_replicate((struct archive_operand){.ctl = &worker->peer.ctl, .path = reply->path},
+                          (struct archive_operand){.ctl = &worker->ctl, .path = worker->info->path},
+                          &round, &worker->accounts);
+    /* A newer snapshot may be without the file that has lost its chunks. */
+    if (round.failed_names > 0 && !worker->given_up) {
+        worker->rejects = worker->failed;
+        worker->failed = offer->snapshot;
+    }
+    Gfs__ReplicationStepRequest msg = EMPTY;
+    msg.offer = offer;
+    msg.locked_names = round.locked_names;
+    msg.missing_names = round.missing_names;
+    if (!round.visits_all && offer->common != 0) { /* it has not seen the earlier ones */
+        msg.locked_names = MAX(msg.locked_names, worker->info->state->locked_names);
+        msg.missing_names = MAX(msg.missing_names, worker->info->state->missing_names);
+    }
+    if (round.missing_names > 0) {
+        COPY_TEXT(worker->first_missing, round.first_missing);
+    }
+    return is_done && (offer->snapshot == 0 || take_step(worker, GFS__PAIR_STEP__STEP_COMMIT, msg));
+}
+
+static bool catch_up(struct worker *worker)
+{
+    uint64_t began_us = clock_now_us();
+    Gfs__ReplicationPullRequest msg = GFS__REPLICATION_PULL_REQUEST__INIT;
+    msg.state = worker->info->state;
+    msg.wants_offer = true;
+    msg.rejects = worker->rejects;
+    msg.even_if_unchanged = (msg.state->locked_names > 0 || worker->info->has_lost_chunks) &&
+                            began_us >= worker->visit_all_us;
+    Gfs__ReplicationPullReply *reply = peer_call(&worker->peer, &msg);
+    if (reply == NULL) {
+        return false;
+    }
+    worker->peer_bytes_per_s = reply->bytes_per_s;
+    bwlimit_lower(reply->bytes_per_s);
+    bool is_done = apply(worker, reply, msg.even_if_unchanged);
+    if (msg.even_if_unchanged) {
+        worker->visit_all_us =
+            began_us + (is_done ? VISIT_ALL_PAUSE : VISIT_ALL_RETRY) * (clock_now_us() - began_us);
+    }
+    gfs__replication_pull_reply__free_unpacked(reply, NULL);
+    return is_done;
+}
+
+Gfs__ReplicationPullReply *worker_greet(struct worker *worker)
+{
+    Gfs__ReplicationPullRequest msg = GFS__REPLICATION_PULL_REQUEST__INIT;
+    msg.state = worker->info->state;
+    msg.error = worker->failure.first;
+    return peer_call(&worker->peer, &msg);
+}
+
+static void start_afresh(struct worker *worker)
+{
+    COPY_TEXT(worker->failure.known, worker->failure.first);
+    worker->failure.first[0] = '\0';
+    worker->given_up = false;
+}
+
+bool worker_round(struct worker *worker)
+{
+    start_afresh(worker);
+    if (!take_step(worker, GFS__PAIR_STEP__STEP_RENEW, EMPTY)) {
+        return false;
+    }
+    bool is_done = worker->info->state->is_primary || catch_up(worker);
+    if (worker->is_over || interrupt_pending()) {
+        return false;
+    }
+    if (is_done) {
+        worker->failure.first[0] = '\0';
+    }
+    if (is_done && !worker->info->state->is_primary && worker->info->state->missing_names > 0) {
+        (void)
+            ctl_fail(&worker->ctl,
+                     "locked files on the standby take %s, such as %s; rename those on the primary",
+                     OUT_COUNT(worker->info->state->missing_names, "name"), worker->first_missing);
+    }
+    Gfs__ReplicationPullReply *reply = is_done || worker->peer.ctl.fs ? worker_greet(worker) : NULL;
+    char *credential = peer_credential(&worker->peer);
+    Gfs__ReplicationStepRequest msg = EMPTY;
+    msg.error = worker->failure.first;
+    msg.peer = reply != NULL ? reply->state : NULL;
+    msg.credential = strcmp(credential, worker->credential) != 0 ? credential : msg.credential;
+    if (take_step(worker, GFS__PAIR_STEP__STEP_REPORT, msg)) {
+        free(worker->credential);
+        worker->credential = ctl_escape(credential, false);
+    }
+    if (*credential == '\0') { /* a new worker writes the file again */
+        worker->is_over = true;
+    }
+    free(credential);
+    gfs__replication_pull_reply__free_unpacked(reply, NULL);
+    return is_done;
+}
+
+bool worker_roll_back(struct worker *worker)
+{
+    const Gfs__PairState *state = worker->info->state;
+    struct archive_round round = {.is_rollback = true};
+    Gfs__PairOffer offer = GFS__PAIR_OFFER__INIT;
+    offer.snapshot = offer.common = state->own != 0 ? state->own : state->common;
+    start_afresh(worker);
+    if (state->applying == 0 || !state->is_complete || offer.snapshot == 0) {
+        return true;
+    }
+    if (state->applying != offer.snapshot) {
+        char *name = connect_writer(worker)
+                         ? snapshots_create_dated(&worker->ctl, worker->info->path, "unfinished")
+                         : NULL;
+        if (name == NULL) {
+            return false;
+        }
+        (void)ctl_fail(&worker->ctl,
+                       "note: rolling back an unfinished round; the snapshot %s keeps its files",
+                       name);
+        free(name);
+    }
+    if (!begin(worker, &offer, &round)) {
+        return false;
+    }
+    const struct archive_operand self = {.ctl = &worker->ctl, .path = worker->info->path};
+    round.snapshot = round.common[0] = round.common[1];
+    return archive_replicate(self, self, &round, &worker->accounts);
+}
