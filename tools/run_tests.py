@@ -44,6 +44,7 @@ IDLE_SHARE = 0.2
 IDLE_LOOK_S = 0.5
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"machine_procedures": 2,
+            "replication": 1, "replication_features": 1,
             "walk_through": 2, "ca_renewal": 2, "init_join": 1, "archive": 3, "health": 1, "tenants": 1,
             "server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,
@@ -66,6 +67,7 @@ SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "50"))
 SIM_PART = 50
 SIM_CODING = 16  # seeds with erasure coding
 SIM_SNAPSHOTS = 5
+SIM_PAIRS = 200
 SIM_RESTART = 10  # seeds in which the daemons of mounts restart
 SIM_TWICE = 10  # seeds that are run twice: the same seed gives the same run
 
@@ -282,6 +284,7 @@ def suite_sim(args):
     parts.append((f"the same run twice, seeds 1 to {SIM_TWICE}", 1, SIM_TWICE, "--twice"))
     parts.append((f"erasure coding, seeds 1 to {SIM_CODING}", 1, SIM_CODING, "--coding"))
     parts.append((f"snapshots, seeds 1 to {SIM_SNAPSHOTS}", 1, SIM_SNAPSHOTS, "--snapshots"))
+    parts.append((f"replication, seeds 1 to {SIM_PAIRS}", 1, SIM_PAIRS, "--replication"))
     parts.append((f"restarts of mounts, seeds 1 to {SIM_RESTART}", 1, SIM_RESTART,
                   "--faults", "mounts,restart", "--ops", "1", "--fault-ms", "1"))
     # Spread among the long end-to-end tests, which mostly wait.

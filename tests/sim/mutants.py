@@ -483,7 +483,7 @@ def run(tools, mutant, seeds):
         options = ["--faults", name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
     if name.startswith(("async:", "restart:")):
         options = ["--faults", "mounts," + name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
-    if name.startswith(("coding:", "snapshots:")):
+    if name.startswith(("coding:", "snapshots:", "replication:")):
         options = ["--" + name.split(":")[0]]
     os.makedirs(folder, exist_ok=True)
     program = tools.build(texts, folder)

@@ -117,6 +117,7 @@ struct sim_options {
     bool no_faults;
     bool coding;        /* sim_coding.h */
     bool snapshots;     /* work_snapshots.c */
+    bool replication;   /* sim_pairs.c */
     const char *faults; /* names of kinds, with commas; NULL: drawn */
     bool verbose;       /* trace on stdout */
 };
@@ -269,6 +270,9 @@ bool work_scene_is_over(void);
 void work_client_back(struct sim_node *node);
 /* The server with this id has lost its disk, and is down. */
 void work_lost(const uint8_t id[GFS_UUID_BYTES]);
+/* In place of a cluster. */
+void sim_pairs_run(void);
+
 /* Before anything runs; after every event; when all is quiet at the end. They call sim_fail. */
 void check_begin(void);
 void check_after_event(void);

@@ -150,6 +150,11 @@ static pid_t fork_seed(const struct main_options *options, struct sim_result *re
     setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = MAIN_SEED_S}, NULL);
     alarm(MAIN_SEED_WALL_S);
     sim_world_begin(&sim_options, result, keep_trace);
+    if (sim_options.replication) {
+        sim_pairs_run();
+        result->done = true;
+        _exit(0);
+    }
     sim_overload_init();
     sim_coding_init(&result->counts);
     sim_boot_init();
@@ -273,7 +278,7 @@ static void usage(void)
          "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group,\n"
          "              step,suspend,starve] [--faults overload] [--faults sessions]\n"
          "    [--faults mounts[,async][,restart]] [--faults versions] [--faults rates] [--coding]\n"
-         "    [--snapshots]");
+         "    [--snapshots] [--replication]");
 }
 
 static uint64_t number(const char *text)
@@ -333,6 +338,9 @@ static void set_option(struct main_options *options, int option, const char *tex
     case 'c':
         options->sim.coding = true;
         break;
+    case 'P':
+        options->sim.replication = true;
+        break;
     case 'Z':
         options->sim.snapshots = true;
         break;
@@ -348,15 +356,25 @@ static void set_option(struct main_options *options, int option, const char *tex
 static void parse(int argc, char **argv, struct main_options *ret_options)
 {
     static const struct option known[] = {
-        {"seed", required_argument, NULL, 's'},    {"seeds", required_argument, NULL, 'k'},
-        {"jobs", required_argument, NULL, 'j'},    {"verbose", no_argument, NULL, 'v'},
-        {"first", no_argument, NULL, '1'},         {"twice", no_argument, NULL, '2'},
-        {"masters", required_argument, NULL, 'M'}, {"servers", required_argument, NULL, 'S'},
-        {"clients", required_argument, NULL, 'C'}, {"racks", required_argument, NULL, 'R'},
-        {"ops", required_argument, NULL, 'o'},     {"fault-ms", required_argument, NULL, 'f'},
-        {"no-faults", no_argument, NULL, 'n'},     {"faults", required_argument, NULL, 'F'},
-        {"coding", no_argument, NULL, 'c'},        {"snapshots", no_argument, NULL, 'Z'},
-        {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},
+        {"seeds", required_argument, NULL, 'k'},
+        {"jobs", required_argument, NULL, 'j'},
+        {"verbose", no_argument, NULL, 'v'},
+        {"first", no_argument, NULL, '1'},
+        {"twice", no_argument, NULL, '2'},
+        {"masters", required_argument, NULL, 'M'},
+        {"servers", required_argument, NULL, 'S'},
+        {"clients", required_argument, NULL, 'C'},
+        {"racks", required_argument, NULL, 'R'},
+        {"ops", required_argument, NULL, 'o'},
+        {"fault-ms", required_argument, NULL, 'f'},
+        {"no-faults", no_argument, NULL, 'n'},
+        {"faults", required_argument, NULL, 'F'},
+        {"coding", no_argument, NULL, 'c'},
+        {"snapshots", no_argument, NULL, 'Z'},
+        {"replication", no_argument, NULL, 'P'},
+        {"help", no_argument, NULL, 'h'},
+        {NULL, 0, NULL, 0},
     };
     int option;
 

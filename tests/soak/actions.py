@@ -95,6 +95,36 @@ def snapshot(cluster, current, source):
     current.copies.append((f"/.snapshots/{current.number}", (begin, time.monotonic())))
 
 
+def replicate(cluster, current, source):
+    """A second site follows during the faults, and takes over at a random moment."""
+    site = cluster.second_site = cluster.second_site or cluster.start_standby("second")
+
+    def there(*args):
+        return site.run(site.bin / "gfsctl", "--credential", site.credential("admin"), *args)
+
+    def pair(*args):
+        cluster.ctl("replication", "stop", "/")
+        there("replication", "stop", "/")
+        token = cluster.insist("replication", "token", "--force", "/", run=there).strip()
+        return cluster.ctl(*args, token)
+
+    def has_mark():
+        return any(site.folder.glob(f"mnt/.snapshots/replication-*/mark{current.number}"))
+
+    cluster.insist("set", "replication_interval_ms", 1000, run=there)
+    cluster.insist("replication", "start", "--force", "/", run=pair)
+    pause(source.uniform(5, 20))
+    begin = time.monotonic()
+    cluster.insist("touch", f"/mark{current.number}")
+    cluster.wait_for(has_mark, "the second site has caught up")
+    pause(source.uniform(0, 3))
+    cluster.insist("replication", "promote", "--force", "/", run=there)
+    current.promoted = site.folder / "mnt", (begin, time.monotonic())
+    cluster.insist("replication", "stop", "/", done_if="not the top")
+    cluster.insist("replication", "stop", "/", run=there)
+    cluster.insist("rm", "-f", f"/mark{current.number}")
+
+
 def mirror_into_private_bucket(cluster, current, source):
     """Neither that nor a new mode shares it, so it must stay private in S3."""
     folder = cluster.folder / "public"
@@ -340,7 +370,7 @@ def archive(cluster, rounds, source):
 
 def copy_to_standby(cluster, rounds, source):
     if not cluster.standby:
-        cluster.start_standby()
+        cluster.standby = cluster.start_standby("standby")
     standby = cluster.standby
     begin = time.monotonic()
     cluster.insist("mirror", "--archive", "--delete", "--target-credential",
@@ -449,6 +479,7 @@ CHORES = [
     Action(mirror_into_private_bucket),
     Action(copy_on_a_server),
     Action(revoke_user),
+    Action(replicate, feature="replication"),
 ]
 DURING = [
     NOTHING,

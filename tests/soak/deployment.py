@@ -60,7 +60,7 @@ class Cluster:
         self.passphrase = self.write_secret("backup.pass", secrets.token_hex(16))
         self.keys = {name: [name.upper() + "KEY", secrets.token_hex(20)] for name in KEYS}
         self.admin = self.net.add_host("admin")
-        self.standby = None
+        self.standby = self.second_site = None
 
     def say(self, text):
         self.timeline.append(f"{time.monotonic() - self.began:7.1f} {text}")
@@ -214,15 +214,16 @@ class Cluster:
             self.insist("retention", "set", "-R", "--bypass-governance", path, "mode=none")
         self.insist("rm", "-r", "-f", *paths)
 
-    def start_standby(self):
-        self.standby = Machine(self, "standby", "default")
-        self.others.append(self.standby)
-        self.standby.bin = self.today
-        self.standby.data_disks += [self.standby.add_disk(f"disk{number + 1}")
-                                    for number in range(len(self.standby.data_disks), 4)]
-        self.standby.configure()
-        self.standby.start("init", "--masters", 1, "--listen", self.standby.host.ip,
-                           "--mount", self.standby.folder / "mnt")
+    def start_standby(self, name):
+        standby = Machine(self, name, "default")
+        self.others.append(standby)
+        standby.bin = self.today
+        standby.data_disks += [standby.add_disk(f"disk{number + 1}")
+                               for number in range(len(standby.data_disks), 4)]
+        standby.configure()
+        standby.start("init", "--masters", 1, "--listen", standby.host.ip,
+                      "--mount", standby.folder / "mnt")
+        return standby
 
     def close(self):
         for machine in self.clients + self.servers + self.others:

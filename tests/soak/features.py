@@ -4,7 +4,7 @@ import random
 
 # name: probability
 OPTIONAL = {"coding": 0.7, "racks": 0.5, "encryption": 0.4, "async": 0.6, "cache": 0.5,
-            "standby": 0.3, "upgrade": 0.2, "no_sync": 0, "group": 0.75}
+            "standby": 0.3, "upgrade": 0.2, "no_sync": 0, "group": 0.75, "replication": 0.4}
 REPAIR_GRACE_S = 10
 
 

@@ -74,7 +74,8 @@ class Machine:
                               ("chunkserver", features.server_options(self.rack, backend))):
             lines = [f"{name} = {value}\n" for name, value in {**options, **shared}.items()]
             (self.state / f"{role}.conf").write_text("".join(lines))
-        logs = {self.state / f"{role}.log": role for role in ("master", "s3", "mount")}
+        logs = {self.state / f"{role}.log": role
+                for role in ("master", "s3", "mount", "replication")}
         logs.update({Path(disk.path, "chunkserver.log"): Path(disk.path).name
                      for disk in self.data_disks})
         for link, name in logs.items():

@@ -36,6 +36,7 @@ class Round:
         self.cut_at = None  # of the whole site's power
         self.has_library_clients = False
         self.copies = []  # in the cluster: their paths, and when they were made
+        self.promoted = None  # likewise, a mount of the second site
 
     def prepare(self):
         cluster, top = self.cluster, self.dir
@@ -133,6 +134,8 @@ class Round:
         self.observe(self.cluster.clients[0], mount=str(root), made=made)
 
     def check_copies(self):
+        if self.promoted:
+            self.observe_copy(*self.promoted)
         while self.copies:
             path, made = self.copies.pop()
             self.observe_copy(f"{self.cluster.clients[0].mount}{path}", made)
