@@ -82,9 +82,9 @@ static enum gfs_err fill_file(struct namespace *ns, uint64_t file,
     ns_resolve(ns, path, strlen(path), &at);
     if (err == GFS_OK)
         err = ns_create(ns, &at, &args, FILL_TIME_MS, changes, &inode, &created);
-    if (err == GFS_OK)
+    if (err == GFS_OK && !options->empty)
         err = ns_chunk_create(ns, inode, 0, changes, &chunk);
-    if (err == GFS_OK)
+    if (err == GFS_OK && !options->empty)
         err = ns_commit(ns, inode, GROW_FILE_BYTES, &commit, 1, FILL_TIME_MS, changes);
     if (err == GFS_OK && options->xattr_bytes > 0) {
         err = fill_xattr(ns, inode, options->xattr_bytes, changes);
