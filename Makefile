@@ -416,6 +416,7 @@ QUICK_TESTS = admin backup clone coding_convert daemons face files json kept_dat
 ASAN_SKIPS = full_links chain_speed options growth install finish_upgrade \
              $(patsubst tests/e2e/test_%.py,%,$(shell grep -lE '^(from test_python )?import gfs|^from gfs' tests/e2e/test_*.py))
 # Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
+# test-faults leaves them out.
 ASAN_ONLY ?=
 # The mount's data and concurrency, for ThreadSanitizer: make test-tsan-mount.
 MOUNT_TESTS = mount_crowd mount_data mount_races mount_stuck mount_turns
@@ -450,7 +451,7 @@ test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(QUICK_CTL) $(SLOW_UNITS:%=$(BUILD)/tests/test_%)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(SLOW_UNITS:%=--only-unit %) \
-	    $(addprefix --skip ,$(QUICK_TESTS) $(APART) $(LOAD_TESTS))
+	    $(addprefix --skip ,$(QUICK_TESTS) $(APART) $(LOAD_TESTS) $(filter-out $(ASAN_SKIPS),$(ASAN_ONLY)))
 test-load: $(BUILD)/.deps-python $(BUILD)/.deps-export
 	@INSECURE=1 $(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)" APART=
 .PHONY: test-long
