@@ -113,6 +113,7 @@ def write_times(fs: gfs.Client, path: str) -> list[float]:
     ends = time.monotonic() + 10
     times: list[float] = []
     with fs.open(path, "r+b", buffering=0) as file:
+        assert isinstance(file, gfs.file.RawFile)
         while (began := time.monotonic()) < ends:
             file.seek(len(times) * 7919 % 4096 * 4096)
             file.write(os.urandom(4096))
