@@ -157,6 +157,37 @@ def test_a_backup_from_before_conversions_is_restored(make_cluster, request, is_
         wait_told(cluster)
 
 
+@pytest.mark.parametrize("is_in_backup", [False, True])
+def test_a_restore_finds_chunks_that_were_copied_for_snapshots(make_cluster, is_in_backup):
+    cluster = make_cluster(master_options=FAST, server_options=SERVER_FAST)
+    cluster.ok("mkdir", "/d")
+    files = {"/d/small": DATA[:1000], "/d/large": DATA}
+    for path, data in files.items():
+        cluster.put_bytes(data, path, "--chunk-size", "1M")
+    if is_in_backup:
+        cluster.ok("snapshots", "create", "/d", "old")
+    name = backup_file(cluster)
+    for offset in (10, 500):
+        cluster.ok("snapshots", "create", "/d", "new")
+        for path, data in files.items():
+            files[path] = overwrite(cluster, path, overwrite(cluster, path, data, offset),
+                                    len(data))
+        cluster.ok("snapshots", "remove", "/d", "new")
+    if is_in_backup:
+        cluster.ok("snapshots", "remove", "/d", "old")
+    wait_collected(cluster, files)
+    wait_told(cluster)
+    lose_master(cluster)
+    ended_well("--data", cluster.master.data, "--restore", name)
+    cluster.master.start()
+    cluster.wait_servers_up(len(cluster.servers))
+    wait_until(lambda: "later_layouts_found chunks=3" in cluster.master.log(2000), "found", 5)
+    if is_in_backup:  # it must not show the later bytes
+        assert cluster.ctl("--timeout", 1, "cat", "/d/.snapshots/old/small").code == 1
+        cluster.ok("snapshots", "remove", "/d", "old")
+    check_after_giving_up(cluster, files)
+
+
 def test_a_restore_after_writes_gives_no_wrong_bytes(make_cluster):
     cluster = make_coded(make_cluster, master_options=FAST, server_options=SERVER_FAST)
     data = DATA[:500_000]

@@ -1,8 +1,9 @@
 /*
- * After a restore or an accepted rollback: finds the chunks that were converted since. Layer 6.
+ * After a restore or an accepted rollback: finds the chunks that were replaced since. Layer 6.
  *
- * A conversion deletes what the backup knows, and nothing in a part names its chunk. Only the
- * metadata copies on chunkservers do. So this master reads them before it overwrites them:
+ * A conversion deletes what the backup knows, and so does the removal of a snapshot after a copy on
+ * write. Only the metadata copies on chunkservers say what took its place. So this master reads
+ * them before it overwrites them:
  *
  *   a server is up --FACTS, page by page--> findings --all are read--> ns_layout_adopt
  *                                       --durable--> servers report again, and the export goes on
@@ -89,17 +90,19 @@ static enum gfs_err note_chunk(struct service_adopt *adopt, uint64_t handle,
 {
     const struct namespace *ns = service_ns(adopt->service);
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(adopt->service)), handle);
-    if (record->codings == 0 ||
-        (chunk != NULL ? !ns_chunk_is_outdated(ns, chunk, record) : record->family == 0)) {
+    if (chunk != NULL ? record->codings == 0 || !ns_chunk_is_outdated(ns, chunk, record)
+                      : record->family == 0) {
         return GFS_OK;
     }
     struct finding *finding = finding_of(adopt, handle);
     if (finding == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
+    bool is_newer =
+        record->version > finding->record.version ||
+        (record->version == finding->record.version && record->length > finding->record.length);
     if (finding->record.version == 0 || ns_layout_is_later(record, &finding->record) ||
-        (record->version > finding->record.version &&
-         !ns_layout_is_later(&finding->record, record))) {
+        (is_newer && !ns_layout_is_later(&finding->record, record))) {
         finding->record = *record;
         finding->record.keepers = NULL;
         finding->record.n_keepers = 0;
@@ -372,8 +375,11 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         return true;
     }
     /* The parts prove that the format was raised, even if this metadata is from before that. */
+    bool was_coded = finding->record.codings > 0;
     if (lease_is_moving(service_leases(service), chunk->handle) ||
-        service_upgrade_reserve(service, RECORD_FORMAT_CODING, detail) != GFS_OK) {
+        (file != NULL && service_before_change(service, file) != GFS_OK) ||
+        (was_coded && service_upgrade_reserve(service, RECORD_FORMAT_CODING, detail) != GFS_OK)) {
+        service_end_change(service);
         return false;
     }
     drop_leases(service, chunk);
@@ -385,7 +391,9 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
         service_end_change(service);
         return err == GFS_ERR_INVAL;
     }
-    service_format_raise(service, RECORD_FORMAT_CODING);
+    if (was_coded) {
+        service_format_raise(service, RECORD_FORMAT_CODING);
+    }
     chunk = chunkmap_find(ns_chunkmap(ns), finding->handle);
     chunk_clear_locations(ns_chunkmap(ns), chunk);
     uint64_t inode = 0;

@@ -2,6 +2,7 @@
 
 #include "master/fs/inodes/internal.h"
 #include "record_layout.h"
+#include "save.h"
 
 /* Each encoding of replicas counts in `codings`. Until the next one, new parts have higher handles,
  * segments are only filled and coded_bytes only shrinks, and decoding comes last. */
@@ -138,7 +139,10 @@ enum gfs_err ns_layout_adopt_copy(struct namespace *ns, struct inode *file, uint
         !fits(ns, old, later)) {
         return GFS_ERR_INVAL;
     }
-    enum gfs_err err = reserve(ns, changes);
+    enum gfs_err err = ns_save(ns, file, changes); /* its snapshots must not show later writes */
+    if (err == GFS_OK) {
+        err = reserve(ns, changes);
+    }
     if (err == GFS_OK) {
         err = inode_chunks_reserve(ns, file, index);
     }
