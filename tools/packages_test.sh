@@ -311,7 +311,7 @@ run_checks() {
     check "a second build gives the same bytes" second_build_is_equal || true
     check "a minimal Debian 12" build_machine || return 0
     check "docs/guide/cluster.md, on three machines" on_three_machines test_walk_through.py || true
-    check "docs/reference/install.md, likewise" on_three_machines packaged_units.py || true
+    check "docs/reference/install.md and replication, likewise" on_three_machines packaged_units.py || true
     check "systemd starts there" boot || return 0
     check "the version before is installed" installed || return 0
     check "its units are valid" units_are_valid || true

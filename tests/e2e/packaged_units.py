@@ -1,4 +1,4 @@
-"""docs/reference/install.md on three machines with systemd. tools/packages_test.sh runs this."""
+"""docs/reference/install.md and replication under systemd. tools/packages_test.sh runs this."""
 
 import re
 import signal
@@ -105,3 +105,34 @@ def test_the_units_are_set_up_by_hand_and_adopt_join(folder):
         for node in nodes:
             node.switch_on()
         wait_until_healthy(nodes[2], 4)
+
+
+def test_the_unit_of_replication_outlasts_its_credentials_and_a_boot(folder):
+    def arrives(source, target, name):
+        source.run(f"echo {name} | gfsctl put - /films/{name}")
+        wait_until(lambda: not target.attempt(f"gfsctl cat /films/{name}").returncode, name, 60)
+
+    def peer_expiry():
+        return [line for line in primary.run("gfsctl --json ca ls").split("{") if "peer" in line]
+
+    signal.alarm(900 * SLOW)
+    with machines_on(Switch(), folder, SystemdMachine) as add:
+        primary, standby = add(), add()
+        for node in primary, standby:
+            node.run("""apt install --yes --no-install-recommends ./gfs-{master,chunkserver,tools}_*
+                gfsctl init --install --masters 1 /srv/a /srv/b /srv/c
+                gfsctl set credential_lifetime_s 10""")
+        token = standby.run("gfsctl replication token /films").strip()
+        primary.run(f"gfsctl mkdir /films; gfsctl replication start /films {token}")
+        for name in "abc":
+            arrives(primary, standby, name)
+            before = peer_expiry()
+            wait_until(lambda: peer_expiry() != before, "the service renews its credential")
+        standby.kill()
+        standby.switch_on()
+        arrives(primary, standby, "d")
+        primary.run("gfsctl replication demote /films")
+        standby.run("gfsctl replication promote /films")
+        arrives(standby, primary, "e")
+        for node in primary, standby:
+            assert node.run("systemctl show -P NRestarts gfs-replication") == "0\n"
