@@ -226,7 +226,7 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
                                const char *inline_value)
 {
     const struct args_option *text = &args_options[option];
-    ctl->options |= CTL_BIT(option);
+    ctl->options[option] = true;
     if (!text->value)
         return inline_value ? ctl_usage(ctl, "--%s takes no value", text->name) : CTL_OK;
     if (option == CTL_OPTION_SHADOW)
@@ -267,7 +267,7 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
 /* --shadow may stand before its command, as the other options of the connection do. */
 static bool args_allowed(const struct ctl *ctl, enum ctl_option option)
 {
-    return ctl->command ? ctl->command->options >> option & 1 : option == CTL_OPTION_SHADOW;
+    return ctl->command ? ctl->command->options[option] : option == CTL_OPTION_SHADOW;
 }
 
 /* CTL_OPTION_COUNT: the command has none of that name. */
@@ -387,7 +387,7 @@ static enum ctl_exit args_letters(struct ctl *ctl, struct args_cursor *cursor, c
         else if (args_options[i].value)
             return args_take(ctl, cursor, i, letter[1] ? letter + 1 : NULL);
         else
-            ctl->options |= CTL_BIT(i);
+            ctl->options[i] = true;
     }
     return CTL_OK;
 }

@@ -15,8 +15,6 @@
 #include "help.h"
 #include "shell.h"
 
-#define COMMANDS_HAS(option) CTL_BIT(CTL_OPTION_##option)
-
 const struct ctl_command ctl_commands[] = {
 // clang-format off
 #include "commands_transfer.tbl"
@@ -27,20 +25,34 @@ const struct ctl_command ctl_commands[] = {
 #include "commands_serve.tbl"
 #include "commands_drill.tbl"
     // clang-format on
-    {"chmod", "[-R] MODE PATH...", "change permissions",
+    {"chmod",
+     "[-R] MODE PATH...",
+     "change permissions",
      "MODE is octal or symbolic, as in chmod(1). Permissions are enforced only in clusters that "
      "require credentials; see gfsctl help security.",
      "gfsctl chmod 640 /etc/app.conf\n"
      "gfsctl chmod -R u=rwX,go=rX /films",
-     COMMANDS_HAS(RECURSIVE), 2, -1, owner_check_mode, owner_chmod},
-    {"chown", "[-R] OWNER[:GROUP]|:GROUP PATH...", "change the owner or group",
+     {CTL_WITH(RECURSIVE)},
+     2,
+     -1,
+     owner_check_mode,
+     owner_chmod},
+    {"chown",
+     "[-R] OWNER[:GROUP]|:GROUP PATH...",
+     "change the owner or group",
      "A new file belongs to the user who created it. The cluster stores numeric ids; names are "
      "looked up in the CA's names file (gfsctl help security), then on this machine. In a "
      "cluster that requires credentials, only the group admin may change a file's owner.",
      "gfsctl chown ann:staff /films/movie.mkv\n"
      "gfsctl chown -R 1000 /home/ann",
-     COMMANDS_HAS(RECURSIVE), 2, -1, owner_check, owner_chown},
-    {"shell", "", "run commands interactively, with history and completion",
+     {CTL_WITH(RECURSIVE)},
+     2,
+     -1,
+     owner_check,
+     owner_chown},
+    {"shell",
+     "",
+     "run commands interactively, with history and completion",
      "Type gfsctl commands without the word gfsctl; quoting works as in sh, but each command "
      "takes one line. A line that ends with a backslash is refused, and ends a script. "
      "cd [PATH|-] changes "
@@ -50,15 +62,27 @@ const struct ctl_command ctl_commands[] = {
      "a terminal, the exit status is that of the last command.",
      "gfsctl shell\n"
      "gfsctl --cluster home shell <commands",
-     0, 0, 0, NULL, shell_run},
-    {"complete", "-- WORD...", "print completions, for the scripts of bash, zsh and fish",
+     {0},
+     0,
+     0,
+     NULL,
+     shell_run},
+    {"complete",
+     "-- WORD...",
+     "print completions, for the scripts of bash, zsh and fish",
      "WORD... is the command line after gfsctl, without quoting. The last word, which may be "
      "empty, is the one to complete. Prints one candidate per line, followed by a tab and a "
      "description. The line :files means that local files are candidates too.",
      "gfsctl complete -- ls --re\n"
      "gfsctl complete -- ls /films/",
-     CTL_LOCAL, 1, -1, NULL, complete_run},
-    {"status", "[--details] | clear [ID]", "show whether the cluster is healthy, and what to do",
+     {CTL_WITH(LOCAL)},
+     1,
+     -1,
+     NULL,
+     complete_run},
+    {"status",
+     "[--details] | clear [ID]",
+     "show whether the cluster is healthy, and what to do",
      "Shows masters, chunkservers, gateways, mounts, writable space, degraded data, repair, "
      "limits, "
      "credentials and the last backup. Each problem comes with the next command. The exit status "
@@ -69,8 +93,20 @@ const struct ctl_command ctl_commands[] = {
      "gfsctl status\n"
      "gfsctl status --details\n"
      "gfsctl status clear",
-     COMMANDS_HAS(DETAILS) | CTL_LOCAL, 0, 2, NULL, status_run},
-    {"version", "", "print the version of gfsctl", NULL, "gfsctl version", CTL_LOCAL, 0, 0, NULL,
+     {CTL_WITH(DETAILS), CTL_WITH(LOCAL)},
+     0,
+     2,
+     NULL,
+     status_run},
+    {"version",
+     "",
+     "print the version of gfsctl",
+     NULL,
+     "gfsctl version",
+     {CTL_WITH(LOCAL)},
+     0,
+     0,
+     NULL,
      help_version},
 };
 

@@ -56,7 +56,7 @@ static void offer_options(const struct complete *complete)
 {
     const struct ctl_command *command = complete->ctl->command;
     for (int i = 0; i < CTL_OPTION_COUNT && command; i++)
-        if (command->options >> i & 1)
+        if (command->options[i])
             offer_option(complete, &args_options[i]);
     for (size_t i = 0; i < ARGS_GLOBAL_SHOWN; i++)
         offer_option(complete, &args_globals[i]);
@@ -181,7 +181,7 @@ static const struct args_option *option_before(struct ctl *ctl, const char *word
     for (int i = 0; i < CTL_OPTION_COUNT && ctl->command; i++) {
         const struct args_option *option = &args_options[i];
         bool is_letter = word[0] == '-' && word[1] == option->letter && word[1] && !word[2];
-        if ((ctl->command->options >> i & 1) &&
+        if (ctl->command->options[i] &&
             (is_letter || (!strncmp(word, "--", 2) && !strcmp(word + 2, option->name))))
             found = option;
     }

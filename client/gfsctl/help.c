@@ -126,7 +126,7 @@ void help_command(const struct ctl_command *command)
     help_summary(command);
     puts("\nOptions:");
     for (int i = 0; i < CTL_OPTION_COUNT; i++)
-        if (command->options >> i & 1)
+        if (command->options[i])
             help_option(&args_options[i]);
     help_global_options();
     puts("\nExamples:");
@@ -141,12 +141,12 @@ static void help_markdown_command(const char *title, const struct ctl_command *c
     help_summary(command);
     puts("");
     for (int o = 0; o < CTL_OPTION_COUNT; o++) {
-        if (command->options >> o & 1) {
+        if (command->options[o]) {
             help_option_name(&args_options[o], "", name, sizeof name);
             printf("- `%s`: %s\n", name, args_options[o].help);
         }
     }
-    puts(command->options & ~CTL_FLAGS ? "\n```sh" : "```sh");
+    puts(ctl_options_overlap(command->options, command->options) ? "\n```sh" : "```sh");
     help_lines(command->examples, "");
     puts("```\n");
 }

@@ -23,7 +23,7 @@ static enum ctl_exit main_run(struct ctl *ctl)
     enum ctl_exit result = ctl->command->check ? ctl->command->check(ctl) : CTL_OK;
     if (result != CTL_OK)
         return result;
-    if (ctl->command->options & CTL_LOCAL)
+    if (ctl->command->options[CTL_OPTION_LOCAL])
         return ctl->command->run(ctl);
     result = connect_open(ctl);
     if (result != CTL_OK)

@@ -9,7 +9,7 @@
 /* Each operand is held back until the next one or the end, to know whether there are several. */
 struct operands {
     const struct ctl *ctl;
-    const char *target; /* by CTL_INTO */
+    const char *target; /* by INTO */
     char *held;
     void *placed; /* tsearch tree of the sources that went into the target, by last component */
     bool are_several;
@@ -69,18 +69,19 @@ static enum ctl_exit add(void *arg, const char *path, const struct gfs_attr *att
 
 enum ctl_exit operands_run(struct ctl *ctl)
 {
-    unsigned __int128 how = ctl->command->options;
-    bool has_target = (how & CTL_INTO) && ctl->arg_count > 1;
+    const bool *how = ctl->command->options;
+    bool has_target = how[CTL_OPTION_INTO] && ctl->arg_count > 1;
     int count = has_target ? ctl->arg_count - 1 : ctl->arg_count;
     const char *target = has_target ? ctl->args[count] : "."; /* get PATH */
-    if (!(how & (CTL_EACH | CTL_INTO)) || count == 0)
+    if (!(how[CTL_OPTION_EACH] || how[CTL_OPTION_INTO]) || count == 0)
         return ctl->command->run(ctl);
     struct operands operands = {.ctl = ctl,
-                                .target = how & CTL_INTO ? target : NULL,
+                                .target = how[CTL_OPTION_INTO] ? target : NULL,
                                 .are_several = count > 1};
     for (int i = 0; i < count && !ctl_is_over(ctl); i++) {
         /* No globbing with --follow: the first match would never finish. */
-        if (!(how & CTL_GLOB) || !glob_is_pattern(ctl->args[i]) || ctl_has(ctl, CTL_OPTION_FOLLOW))
+        if (!how[CTL_OPTION_GLOB] || !glob_is_pattern(ctl->args[i]) ||
+            ctl_has(ctl, CTL_OPTION_FOLLOW))
             add(&operands, ctl->args[i], NULL);
         else if (glob_each(ctl, ctl->args[i], add, &operands) != CTL_OK)
             operands.result = CTL_FAILED;

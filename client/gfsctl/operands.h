@@ -4,8 +4,8 @@
 
 #include "client/gfsctl/core/core.h"
 
-/* Runs the command. CTL_EACH: once per operand. CTL_INTO: once per operand but the last, which is
- * the target (a directory, if there are several). CTL_GLOB: once per matching path. A failure does
+/* Runs the command. EACH: once per operand. INTO: once per operand but the last, which is
+ * the target (a directory, if there are several). GLOB: once per matching path. A failure does
  * not stop the remaining runs. */
 enum ctl_exit operands_run(struct ctl *ctl);
 

@@ -187,7 +187,7 @@ enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths
     }
     translate_mounted(ctl, paths);
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
-        bool is_target = (ctl->command->options & CTL_INTO) && i > 0 && i == ctl->arg_count - 1;
+        bool is_target = ctl->command->options[CTL_OPTION_INTO] && i > 0 && i == ctl->arg_count - 1;
         if (is_link_target(ctl, i)) {
             continue;
         }

@@ -21,22 +21,34 @@ enum ctl_exit {
     CTL_USAGE = 2,
 };
 
-/* A command lists its own options as a mask. */
 enum ctl_option {
 #define CTL_OPTION(id, ...) CTL_OPTION_##id,
 #include "command_options.tbl"
 #undef CTL_OPTION
-    CTL_OPTION_COUNT
+    CTL_OPTION_COUNT,
+    /* Flags of a command. LOCAL: it needs no cluster, or connects itself, so ctl->fs is NULL. See
+     * operands.h for the others. */
+    CTL_OPTION_LOCAL,
+    CTL_OPTION_GLOB,
+    CTL_OPTION_EACH,
+    CTL_OPTION_INTO,
+    CTL_OPTION_SLOTS
 };
-#define CTL_BIT(number) ((unsigned __int128)1 << (number))
-/* Flags in a command's mask. CTL_LOCAL: it needs no cluster, or connects itself, so ctl->fs is
- * NULL. See operands.h for the others. */
-#define CTL_GLOB  CTL_BIT(124)
-#define CTL_LOCAL CTL_BIT(125)
-#define CTL_EACH  CTL_BIT(126)
-#define CTL_INTO  CTL_BIT(127)
-#define CTL_FLAGS (CTL_GLOB | CTL_LOCAL | CTL_EACH | CTL_INTO)
-_Static_assert(CTL_BIT(CTL_OPTION_COUNT) <= CTL_GLOB, "the options overlap the flags");
+/* A set of options is an array of bool, and this initializes one member. */
+#define CTL_WITH(id) [CTL_OPTION_##id] = true
+#define CTL_HAS_ANY(ctl, ...) \
+    ctl_options_overlap((ctl)->options, (bool[CTL_OPTION_SLOTS]){__VA_ARGS__})
+
+/* Flags do not count. */
+static inline bool ctl_options_overlap(const bool *one, const bool *other)
+{
+    for (int i = 0; i < CTL_OPTION_COUNT; i++) {
+        if (one[i] && other[i]) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* --color, --progress */
 enum ctl_when {
@@ -54,7 +66,7 @@ struct ctl_command {
     const char *summary;
     const char *text; /* paragraphs for --help, or NULL */
     const char *examples;
-    unsigned __int128 options; /* mask of 1 << enum ctl_option */
+    bool options[CTL_OPTION_SLOTS];
     int args_min;
     int args_max;                            /* -1: any number */
     enum ctl_exit (*check)(struct ctl *ctl); /* operands, before connecting; NULL: nothing to do */
@@ -93,9 +105,9 @@ struct ctl {
     const struct topic *topic; /* of help; NULL: none */
     const char **args;         /* operands; borrowed from argv */
     int arg_count;
-    unsigned number;           /* operands.h: operand number, from 1; 0: there is only one */
-    unsigned __int128 options; /* mask of those given */
-    uint32_t goal;             /* of --goal and setgoal; 0: not given */
+    unsigned number;                /* operands.h: operand number, from 1; 0: there is only one */
+    bool options[CTL_OPTION_SLOTS]; /* those given */
+    uint32_t goal;                  /* of --goal and setgoal; 0: not given */
     uint32_t chunk_size_bytes;
     uint64_t last;                  /* of tail -n, head -n */
     uint64_t bytes;                 /* of -c */
@@ -140,7 +152,7 @@ struct ctl {
 
 static inline bool ctl_has(const struct ctl *ctl, enum ctl_option option)
 {
-    return ctl->options >> option & 1;
+    return ctl->options[option];
 }
 
 /* Whether the file was written to after the time given with --at. */

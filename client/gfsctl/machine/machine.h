@@ -8,10 +8,9 @@
 #include "client/gfsctl/core/core.h"
 
 #define MACHINE_OPTIONS                                                                        \
-    (CTL_BIT(CTL_OPTION_INSTALL) | CTL_BIT(CTL_OPTION_ADDRESS) | CTL_BIT(CTL_OPTION_METRICS) | \
-     CTL_BIT(CTL_OPTION_STATE) | CTL_BIT(CTL_OPTION_MOUNT) | CTL_BIT(CTL_OPTION_S3) |          \
-     CTL_BIT(CTL_OPTION_MOUNT_OPTIONS) | CTL_BIT(CTL_OPTION_MACHINE_NAME) |                    \
-     CTL_BIT(CTL_OPTION_BIN) | CTL_LOCAL)
+    CTL_WITH(INSTALL), CTL_WITH(ADDRESS), CTL_WITH(METRICS), CTL_WITH(STATE), CTL_WITH(MOUNT), \
+        CTL_WITH(S3), CTL_WITH(MOUNT_OPTIONS), CTL_WITH(MACHINE_NAME), CTL_WITH(BIN),          \
+        CTL_WITH(LOCAL)
 
 enum ctl_exit machine_init(struct ctl *ctl);
 enum ctl_exit machine_join(struct ctl *ctl);

@@ -376,8 +376,8 @@ enum ctl_exit s3_keys_check(struct ctl *ctl)
 {
     const char *action = ctl->args[1];
     if (strcmp(ctl->args[0], "share") == 0) {
-        bool has_more = ctl->arg_count > 2 || (ctl->options & S3_KEYS_ADD_OPTIONS) != 0 ||
-                        ctl->access_key != NULL;
+        bool has_more =
+            ctl->arg_count > 2 || CTL_HAS_ANY(ctl, S3_KEYS_ADD_OPTIONS) || ctl->access_key != NULL;
         return has_more || action[0] != '/'
                    ? ctl_usage(ctl, "share takes only a bucket's directory, as in /buckets/photos")
                    : CTL_OK;
@@ -393,8 +393,7 @@ enum ctl_exit s3_keys_check(struct ctl *ctl)
                          : adds ? "needs the name of a user"
                                 : "needs either an access key or the name of a user");
     }
-    if (!adds &&
-        ((ctl->options & S3_KEYS_ADD_OPTIONS) != 0 || (lists && ctl->access_key != NULL))) {
+    if (!adds && (CTL_HAS_ANY(ctl, S3_KEYS_ADD_OPTIONS) || (lists && ctl->access_key != NULL))) {
         return ctl_usage(ctl, "key %s has %s", action,
                          lists ? "no options" : "only the option --access-key");
     }

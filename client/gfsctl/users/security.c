@@ -49,9 +49,8 @@ static enum ctl_exit check_names(const struct ctl *ctl, const char **names, int 
     return CTL_OK;
 }
 
-#define DELEGATION_OPTIONS                                               \
-    (CTL_BIT(CTL_OPTION_CALLER_UIDS) | CTL_BIT(CTL_OPTION_CALLER_GIDS) | \
-     CTL_BIT(CTL_OPTION_DIRECTORY) | CTL_BIT(CTL_OPTION_KEEP_ROOT))
+#define DELEGATION_OPTIONS \
+    CTL_WITH(CALLER_UIDS), CTL_WITH(CALLER_GIDS), CTL_WITH(DIRECTORY), CTL_WITH(KEEP_ROOT)
 
 static enum ctl_exit take_ranges(const struct ctl *ctl, const char *option, const char *text,
                                  struct auth_ranges *ret_ranges)
@@ -65,7 +64,7 @@ static enum ctl_exit take_ranges(const struct ctl *ctl, const char *option, cons
 enum ctl_exit security_take_delegation(const struct ctl *ctl, struct auth_subject *subject)
 {
     struct auth_delegation *delegation = &subject->delegation;
-    if ((ctl->options & DELEGATION_OPTIONS) == 0) {
+    if (!CTL_HAS_ANY(ctl, DELEGATION_OPTIONS)) {
         return CTL_OK;
     }
     if (subject->role != AUTH_ROLE_GATEWAY || !ctl->caller_uids || !ctl->directory) {
@@ -79,7 +78,7 @@ enum ctl_exit security_take_delegation(const struct ctl *ctl, struct auth_subjec
                          OUT_SAFE(ctl->directory), AUTH_DIRECTORY_BYTES - 1);
     }
     snprintf(delegation->directory, sizeof delegation->directory, "%s", ctl->directory);
-    delegation->keeps_root = (ctl->options & CTL_BIT(CTL_OPTION_KEEP_ROOT)) != 0;
+    delegation->keeps_root = ctl_has(ctl, CTL_OPTION_KEEP_ROOT);
     enum ctl_exit result = take_ranges(ctl, "--caller-uids", ctl->caller_uids, &delegation->uids);
     const char *gids = ctl->caller_gids ? ctl->caller_gids : ctl->caller_uids;
     return result == CTL_OK ? take_ranges(ctl, "--caller-gids", gids, &delegation->gids) : result;
@@ -285,7 +284,7 @@ enum ctl_exit security_run(struct ctl *ctl)
             (words == 2 && strcmp(verb->words[1], ctl->args[1]) != 0))
             return ctl_usage(ctl, "usage: gfsctl security %s%s%s %s", verb->words[0],
                              words == 2 ? " " : "", words == 2 ? verb->words[1] : "", verb->needs);
-        if (verb->run != run_issue && (ctl->options & DELEGATION_OPTIONS) != 0) {
+        if (verb->run != run_issue && CTL_HAS_ANY(ctl, DELEGATION_OPTIONS)) {
             return ctl_usage(ctl,
                              "only issue --role gateway makes credentials that act for others");
         }

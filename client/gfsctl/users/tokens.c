@@ -315,7 +315,9 @@ enum ctl_exit tokens_check(struct ctl *ctl)
     if (!is_known) {
         return ctl_usage(ctl, "use token create, token ls or token revoke ID");
     }
-    return ctl->options == 0 ? CTL_OK : ctl_usage(ctl, "only token create takes options");
+    return !ctl_options_overlap(ctl->options, ctl->command->options)
+               ? CTL_OK
+               : ctl_usage(ctl, "only token create takes options");
 }
 
 enum ctl_exit tokens_run(struct ctl *ctl)

@@ -13,11 +13,10 @@
 #include "tokens.h"
 
 /* The options that only s3 key add has. */
-#define S3_KEYS_ADD_OPTIONS                                                                    \
-    (CTL_BIT(CTL_OPTION_UID) | CTL_BIT(CTL_OPTION_GIDS) | CTL_BIT(CTL_OPTION_DIRECTORY) |      \
-     CTL_BIT(CTL_OPTION_BUCKET) | CTL_BIT(CTL_OPTION_PREFIX) | CTL_BIT(CTL_OPTION_READ_ONLY) | \
-     CTL_BIT(CTL_OPTION_WRITE_ONLY) | CTL_BIT(CTL_OPTION_POLICY) | CTL_BIT(CTL_OPTION_ADMIN) | \
-     CTL_BIT(CTL_OPTION_SECRET_FILE))
+#define S3_KEYS_ADD_OPTIONS                                                                 \
+    CTL_WITH(UID), CTL_WITH(GIDS), CTL_WITH(DIRECTORY), CTL_WITH(BUCKET), CTL_WITH(PREFIX), \
+        CTL_WITH(READ_ONLY), CTL_WITH(WRITE_ONLY), CTL_WITH(POLICY), CTL_WITH(ADMIN),       \
+        CTL_WITH(SECRET_FILE)
 
 enum ctl_exit whoami_run(struct ctl *ctl);
 enum ctl_exit whoami_access(struct ctl *ctl);
