@@ -1,6 +1,7 @@
 """Replication together with objects, locks, codes, recovery, and machines that fail."""
 
 import datetime
+import json
 import os
 import random
 import sqlite3
@@ -14,7 +15,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from cluster import MIB, random_bytes
-from pairs import WAIT_S, Pair, assert_equal, two_sides
+from pairs import WAIT_S, Pair, Side, assert_equal, two_sides
 from test_replication import pair  # noqa: F401
 from test_snapshots import overwrite
 from waiting import pause, wait_until
@@ -283,3 +284,39 @@ def test_a_promoted_standby_shows_one_moment_after_any_kill(pair, seed):
         pair.b.ok("replication", "demote", pair.top)
     pair.check()
     assert versions(s3[pair.a]) == versions(s3[pair.b])
+
+
+def test_promote_refuses_to_drop_the_last_changes_of_a_demoted_primary():
+    with two_sides() as (a, b):
+        pair = Pair((a, b)).start()
+        b.kill_services()
+        a.put_bytes(b"synced", pair / "f")
+        a.ok("replication", "demote", pair.top)
+        wait_until(lambda: "both sides" in a.pair(pair.top)["error"], "it has called", WAIT_S)
+        a.masters[0].kill()
+        refusal = b.ctl("replication", "promote", pair.top)
+        assert refusal.code == 1 and "have not arrived" in refusal.err
+        a.masters[0].start()
+        a.wait_servers_up(1)
+        b.ok("replication", "promote", pair.top)
+        assert b.get_bytes(pair / "f") == b"synced"
+
+
+def test_fsck_names_the_snapshot_or_the_trash_that_has_a_lost_chunk(tmp_path):
+    side = Side(str(tmp_path))
+    try:
+        side.start().ok("upgrade", "finish")
+        side.ok("mkdir", "/d")
+        side.ok("policy", "set", "/", "trash_s=1d")
+        for path in "/d/f", "/g":
+            side.put_bytes(b"data", path)
+        side.ok("snapshots", "create", "/d", "old")
+        side.ok("rm", "/d/f", "/g")
+        side.servers[0].kill()
+        wait_until(lambda: "2 chunks without" in side.ctl("status").text, "they are lost", WAIT_S)
+        found = json.loads(side.fails("--json", "fsck").text)
+        assert found["files"] == 0
+        assert sorted(sorted(chunk["paths"]) for chunk in found["lost"]) == [
+            ["(trash)"], ["(trash)", "/d/.snapshots/old"]]
+    finally:
+        side.kill_all()

@@ -268,7 +268,12 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
     peer->timeout_ms = worker->ctl.timeout_ms != 0 ? usual_ms : PROBE_MS;
     for (unsigned round = 0; round < CATCH_UP_ROUNDS; round++) {
         Gfs__ReplicationPullReply *reply = worker_greet(worker);
-        if (reply == NULL) {
+        if (reply == NULL) { /* its calls may still arrive here */
+            if (round > 0 || !worker_refresh(worker) || worker->info->is_peer_demoted) {
+                break;
+            }
+            (void)ctl_fail(&worker->ctl, "warning: changes that have not arrived stay on the other "
+                                         "side, where demote keeps them in a snapshot");
             return true;
         }
         const Gfs__PairState other = *reply->state, *own = worker->info->state;
@@ -337,6 +342,10 @@ enum ctl_exit roles_promote(const struct ctl *ctl, const char *dir, const Gfs__P
     if (result == CTL_OK) {
         result =
             say_role(ctl, dir, "primary", has_all || state->own != 0 ? "is now the primary" : text);
+    }
+    if (result == CTL_OK && worker->info->has_lost_chunks) {
+        (void)ctl_fail(ctl, "warning: this cluster has lost chunks; gfsctl fsck %s names the files",
+                       dir);
     }
     free(text);
     worker_free(worker);

@@ -54,6 +54,11 @@ static bool take_step(struct worker *worker, Gfs__PairStep step, Gfs__Replicatio
     return true;
 }
 
+bool worker_refresh(struct worker *worker)
+{
+    return take_step(worker, GFS__PAIR_STEP__STEP_RENEW, EMPTY);
+}
+
 static void *renew(void *arg)
 {
     struct worker *worker = arg;
@@ -213,7 +218,7 @@ static void start_afresh(struct worker *worker)
 bool worker_round(struct worker *worker)
 {
     start_afresh(worker);
-    if (!take_step(worker, GFS__PAIR_STEP__STEP_RENEW, EMPTY)) {
+    if (!worker_refresh(worker)) {
         return false;
     }
     bool is_done = worker->info->state->is_primary || catch_up(worker);

@@ -41,6 +41,8 @@ bool worker_round(struct worker *worker);
 /* Undoes an unfinished round, and keeps its files in a snapshot. */
 bool worker_roll_back(struct worker *worker);
 void worker_free(struct worker *worker);
+/* Reads `info` again. False: it has printed why not. */
+bool worker_refresh(struct worker *worker);
 
 /* Never 0. */
 uint64_t worker_random_id(void);

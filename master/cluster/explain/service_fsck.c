@@ -4,9 +4,13 @@
  * so a caller that goes away leaves no state here.
  */
 
+#include <stdio.h>
+#include <string.h>
+
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/repair/repair_module.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/fs/snapshots/snapshots.h"
 #include "service_explain.h"
 
 #define FSCK_SLICE         5000u
@@ -26,6 +30,20 @@ struct fsck {
     uint32_t coded; /* chunks judged */
 };
 
+/* What stands for the path of a file that only a snapshot or the trash has. */
+static ProtobufCBinaryData holder_of(struct op *op, const struct inode *file)
+{
+    char text[GFS_PATH_MAX_BYTES] = "(trash)";
+    struct path_name name;
+    const struct inode *dir = history_holder(op->ns, file, &name);
+    if (dir != NULL) {
+        const ProtobufCBinaryData path = explain_path(op, dir);
+        (void)snprintf(text, sizeof(text), "%.*s/" GFS_SNAPSHOTS_DIR "/%.*s", (int)path.len,
+                       path.len > 1 ? (const char *)path.data : "", (int)name.len_bytes, name.data);
+    }
+    return op_copy(op, text, strlen(text));
+}
+
 static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
                        const struct chunk *chunk)
 {
@@ -43,7 +61,8 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     explain_health(&fsck->view, chunk,
                    safety_plan_cached(&fsck->plans, fsck->view.registry, &policy)->promised,
                    &health);
-    if (health.found == 0) {
+    bool is_kept = health.found != 0 && ns_is_kept(fsck->op->ns, file);
+    if (health.found == 0 || (is_kept && (health.found & GFS_FOUND_LOST) == 0)) {
         return true;
     }
     if (fsck->reply->n_found == FSCK_FOUND_MAX || fsck->bytes > FSCK_REPLY_BYTES) {
@@ -53,6 +72,7 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     if (checked == NULL) {
         return false;
     }
+    checked->path = is_kept ? holder_of(fsck->op, file) : checked->path;
     fsck->reply->found[fsck->reply->n_found++] = checked;
     fsck->bytes += checked->path.len + (checked->n_replicas + 1) * FSCK_REPLICA_BYTES;
     return true;
@@ -63,6 +83,9 @@ static bool fsck_files(struct fsck *fsck, const Gfs__CheckPlace *from)
 {
     struct op *op = fsck->op;
     struct ns_check place = {.inode = from->inode, .chunk = from->chunk};
+    place.with_trash = inode_id(fsck->top) == NS_ROOT_INODE &&
+                       service_user(op->request).ids == NULL &&
+                       service_replica_counts(op->service)->lost > 0;
     fsck->reply->found = op_alloc(op, FSCK_FOUND_MAX, sizeof(Gfs__CheckedChunk *));
     if (fsck->reply->found == NULL) {
         return false;

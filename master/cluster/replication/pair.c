@@ -37,7 +37,8 @@ const char *pair_check_offer(const Gfs__PairState *pair, const Gfs__PairState *p
         return "a primary takes no changes";
     }
     if (!pair->is_primary && (!is_demoted || is_peer_demoted)) {
-        return "both sides are standbys; run gfsctl replication promote on one";
+        return "both sides are standbys; run gfsctl replication promote on the one that was to "
+               "take over";
     }
     if (peer->own == 0 && peer->number > pair->number) {
         return "the standby is newer than its primary, which was restored; run gfsctl replication "

@@ -179,6 +179,7 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
     const char *role = draft->state.is_primary ? "primary" : "standby";
     if (pair != NULL) {
         pair->error[0] = pair->peer_error[0] = '\0';
+        pair->peer_own = 0;
     }
     if (opwindow_reserve(service_changes(op->service)) == GFS_OK) {
         op_record_done(op, msg->op_id, &(struct opwindow_result){.kind = op->request->type});
@@ -326,6 +327,7 @@ static enum gfs_err answer_pull(struct op *op, const struct pair_draft *draft)
     if (!msg->wants_offer) {
         COPY_TEXT(pair->peer_error, msg->error);
     }
+    pair->peer_own = msg->state != NULL && msg->state->is_complete ? msg->state->own : 0;
     reply->state = service_pairs_state(op, pair);
     reply->path = service_pairs_path(op, draft->dir);
     reply->offer = &state->offer;

@@ -262,6 +262,8 @@ void service_pairs_describe(struct op *op, const struct pair *pair, bool hides_p
     ret_info->is_joined = pair->record->credential.len > 0;
     ret_info->is_served = service_pairs_is_served(op->service, pair);
     ret_info->has_lost_chunks = service_replica_counts(op->service)->lost > 0;
+    ret_info->is_peer_demoted =
+        pair->peer_own != 0 && pair->peer_own != pair->record->state->common;
     if (!hides_paths) {
         bool shows_own = pair->error[0] != '\0' || !pair->record->state->is_primary;
         ret_info->path = service_pairs_path(op, pair->record->dir);

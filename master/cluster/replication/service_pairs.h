@@ -13,6 +13,7 @@ struct pair {
     uint64_t claimed_ms;         /* when its writer was last heard, by loop_now_ms */
     char error[PAIR_TEXT_BYTES]; /* of this cluster's last round */
     char peer_error[PAIR_TEXT_BYTES];
+    uint64_t peer_own; /* the last state of a demoted peer, as of its last call */
 };
 
 struct service_pairs {

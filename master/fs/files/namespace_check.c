@@ -62,9 +62,17 @@ bool ns_check_run(const struct namespace *ns, struct ns_check *place, const stru
             return true;
         }
         left--;
-        if (!inode->is_dir &&
-            (is_within(ns, inode, top, &left) || (place->with_trash && ns_is_kept(ns, inode))) &&
-            !check_file(ns, place, inode, &left, visit, arg)) {
+        bool is_live = !inode->is_dir && is_within(ns, inode, top, &left);
+        if (!is_live && (inode->is_dir || !place->with_trash || !ns_is_kept(ns, inode))) {
+            continue;
+        }
+        const struct ns_check before = *place;
+        bool is_finished = check_file(ns, place, inode, &left, visit, arg);
+        if (!is_live) {
+            place->files = before.files;
+            place->chunks = before.chunks;
+        }
+        if (!is_finished) {
             return true;
         }
     }

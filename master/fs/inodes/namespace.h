@@ -371,7 +371,7 @@ struct ns_check {
     uint32_t inode;         /* slab reference */
     uint32_t chunk;         /* of it, the next */
     uint64_t files, chunks; /* seen so far */
-    bool with_trash;        /* set by the caller */
+    bool with_trash;        /* set by the caller; those files and saved ones are not counted */
 };
 /* False: no more in this slice; the next one begins with this chunk. */
 typedef bool ns_check_fn(void *arg, const struct inode *file, uint32_t index,

@@ -224,3 +224,15 @@ bool history_merge(struct namespace *ns, uint32_t max, int64_t now_ms, struct ch
     }
     return count_of(removed) > 0;
 }
+
+const struct inode *history_holder(const struct namespace *ns, const struct inode *file,
+                                   struct path_name *ret_name)
+{
+    const struct inode *snapshot = file->saved ? inode_parent(ns, file) : NULL;
+    const Gfs__SnapshotRecord *record = snapshot != NULL ? rare_of(ns, snapshot)->snapshot : NULL;
+    if (record == NULL) {
+        return NULL;
+    }
+    *ret_name = (struct path_name){record->name.data, (uint32_t)record->name.len};
+    return inode_find(ns, saved_key_of(ns, inode_parent(ns, snapshot)));
+}

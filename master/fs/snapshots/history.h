@@ -70,4 +70,10 @@ uint32_t history_due(const struct namespace *ns, const struct inode *dir);
 /* A scheduled snapshot that no period keeps any more; NULL: none. */
 const Gfs__SnapshotRecord *history_expired(const struct namespace *ns, const struct inode *dir);
 
+/* ---- history.c, for fsck ---- */
+
+/* The directory and the name of the newest snapshot with this saved file. NULL: there is none. */
+const struct inode *history_holder(const struct namespace *ns, const struct inode *file,
+                                   struct path_name *ret_name);
+
 #endif
