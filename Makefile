@@ -34,10 +34,12 @@ UNITDIR ?= $(PREFIX)/lib/systemd/system
 ZSH_DIR ?= $(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 
 PKGS    := libevent_core libevent_pthreads libssl libcrypto libprotobuf-c libisal libcjson libsystemd
+# Only where they are used: loading libjose starts libcrypto (see master/main.c).
+JOSE_LIBS := -Wl,--push-state,--as-needed -ljose -ljansson -Wl,--pop-state
 # Asked once, when first needed: by then tools/deps.sh has run.
 PKG_CFLAGS = $(eval PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS)))$(PKG_CFLAGS)
 PKG_LIBS   = $(eval PKG_LIBS := $(shell pkg-config --libs $(PKGS)) -lleveldb -lpthread \
-             -lm)$(PKG_LIBS)
+             -lm $(JOSE_LIBS))$(PKG_LIBS)
 # LEVELDB=static: daemons take LevelDB's archive where there is one, and give it a faster checksum
 # (common/kv/kv_crc.c) and faster writes (kv_io.c). Sanitizers know only the shared library as code
 # that is not theirs.
@@ -390,6 +392,8 @@ $(BUILD)/replay/%: $(BUILD)/obj/tests/fuzz/%.o $(BUILD)/obj/tests/fuzz/replay_ma
 $(filter $(addprefix $(BUILD)/,tests/test_s3_% fuzz/fuzz_s3_% replay/fuzz_s3_%),\
     $(UNIT_BIN) $(FUZZ_BIN) $(REPLAY_BIN)): $(S3_A) $(LIBGFS_A)
 
+$(BUILD)/fuzz/fuzz_id_token $(BUILD)/replay/fuzz_id_token: $(MASTER_A)
+
 .PHONY: unit fuzzers replayers tests
 unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
@@ -399,9 +403,10 @@ tests: all unit replayers $(QUICK_CTL)
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
 # Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
-DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet
+DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet \
+             s3_console_teams manual_teams
 APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade \
-        manual_frontends
+        manual_frontends providers minio
 # Saturated links, floods of handshakes and the manual's examples, a minute or more each:
 # make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_hand
@@ -476,6 +481,11 @@ test-threads: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
 	@$(submake) all
 	@GFS_ALWAYS_TLS= BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e $(DATA_TESTS:%=--only %)
+.PHONY: test-peers
+test-peers: $(BUILD)/.deps-build $(BUILD)/.deps-python $(BUILD)/.deps-providers
+	@$(submake) all
+	@npm install --silent --no-save --prefix $(BUILD)/providers oidc-provider@8
+	@BUILD=$(BUILD) $(RUN_TESTS) --name test-peers e2e --only providers --only minio
 # The newest fsspec, pyarrow, zarr, xarray and dask, from an environment that has them.
 CURRENT_PYTHON ?= python3
 test-python-current: $(BUILD)/.deps-build
@@ -647,7 +657,7 @@ install: all
 	$(call pc,$(LIBDIR),$(PREFIX)/include/gfs) >$(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/gfs.pc
 	install -m 644 include/gfs.h include/gfs_admin.h include/gfs_inode.h include/gfs_object.h \
-	    include/gfs_coding.h include/gfs_upgrade.h include/gfs_tenant.h \
+	    include/gfs_coding.h include/gfs_upgrade.h include/gfs_tenant.h include/gfs_watch.h \
 	    include/gfs_err.h include/gfs_err.tbl $(DESTDIR)$(PREFIX)/include/gfs
 	install -D -m 644 deploy/gfsctl.bash \
 	    $(DESTDIR)$(PREFIX)/share/bash-completion/completions/gfsctl
@@ -707,6 +717,7 @@ help:
 	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers, S3 clients; installs them"
 	@echo "make test-python-current  the same with current releases of them: CURRENT_PYTHON=ENV/bin/python"
+	@echo "make test-peers    sign-in with two real providers, and events beside MinIO's (npm, minio and mc on PATH)"
 	@echo "make test-upgrade  builds the earlier releases; rolling upgrades from each, under load, in every order"
 	@echo "make test-kubernetes  the Helm chart and the CSI driver with a real kubelet (root; Kubernetes and helm on PATH)"
 	@echo "make test-mixed    a group of masters built with libraft 0.15 and with 0.22; downloads the other one"

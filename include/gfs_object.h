@@ -161,6 +161,10 @@ struct gfs_s3_key {
     bool is_imported;
     bool has_session_key; /* from gfs_s3_key_get, unless the master is older */
     uint8_t session_key[GFS_S3_SESSION_KEY_BYTES];
+
+    /* Since 0.5.0, and set by the caller. */
+    int64_t expires_ms; /* 0: never */
+    char label[65];     /* what the key is for */
 };
 
 /* Erases a key that a call has returned, and frees its policy. */

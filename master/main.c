@@ -440,6 +440,10 @@ static void release_options(struct program *program)
     reload_release(&program->reload);
 }
 
+/* The constructor of libjose uses libcrypto, whose allocator cannot be replaced afterwards. */
+__attribute__((section(".preinit_array"),
+               used)) static void (*const shelter_first)(void) = auth_shelter_keys;
+
 int main(int argc, char **argv)
 {
     group_restore_process(argv);

@@ -19,7 +19,8 @@ CORE_FOLDERS = {
     "master/cluster/replication", "master/core/events", "master/core/limits", "master/core/tables",
     "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
     "master/fs/retention", "master/fs/sessions", "master/fs/snapshots", "master/fs/trash",
-    "master/fs/tree", "master/objects/listing", "master/objects/versions",
+    "master/fs/tree", "master/objects/listing", "master/objects/versions", "master/objects/watch",
+    "master/objects/accounts", "master/cluster/signin",
 }
 SHELLS = [
     "master/*/service_*", "master/*/request_*", "master/*_module.h",

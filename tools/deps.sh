@@ -44,7 +44,7 @@ fi
 
 # bench/peers and the tests start their own daemons. A machine that has a policy for services keeps it.
 policy=/usr/sbin/policy-rc.d
-if echo " $* " | grep -qE " (peers|python|kubernetes|export) " && [ ! -e $policy ] && [ ! -L $policy ]; then
+if echo " $* " | grep -qE " (peers|providers|python|kubernetes|export) " && [ ! -e $policy ] && [ ! -L $policy ]; then
     trap '$as_root rm -f $policy' EXIT
     trap 'exit 1' HUP INT TERM
     printf '#!/bin/sh\nexit 101\n' | $as_root install -m 755 /dev/stdin $policy

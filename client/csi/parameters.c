@@ -9,7 +9,16 @@
 
 #define RESERVED_PREFIX "csi.storage.k8s.io/"
 
-enum key_type { KEY_COUNT, KEY_POWER, KEY_WORD, KEY_CODE, KEY_MODE, KEY_SCHEDULE, KEY_OCTAL };
+enum key_type {
+    KEY_COUNT,
+    KEY_POWER,
+    KEY_WORD,
+    KEY_CODE,
+    KEY_MODE,
+    KEY_SCHEDULE,
+    KEY_SWITCH,
+    KEY_OCTAL
+};
 
 static const struct key {
     const char *name;
@@ -36,6 +45,8 @@ static bool parse_value(const struct key *key, const char *text, uint64_t *ret_v
         return code_policy_parse(text, ret_value);
     case KEY_MODE:
         return retention_mode_parse(text, ret_value);
+    case KEY_SWITCH:
+        return value_parse_switch(text, ret_value);
     case KEY_OCTAL:
         *ret_value = strtoull(text, NULL, 8);
         return text[0] != '\0' && text[strspn(text, "01234567")] == '\0';

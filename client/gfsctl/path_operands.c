@@ -29,7 +29,7 @@ static const struct {
     {"truncate", ALL_BUT_FIRST},  {"setgoal", ALL_BUT_FIRST}, {"trash", ALL_BUT_FIRST},
     {"policy", SECOND_ONLY},      {"access", FIRST_ONLY},     {"scrub", UNLESS_SERVER},
     {"why", UNLESS_SERVER},       {"retention", SECOND_ONLY}, {"snapshots", SECOND_ONLY},
-    {"replication", SECOND_ONLY},
+    {"replication", SECOND_ONLY}, {"readers", FIRST_ONLY},
 };
 
 static enum which_operands which_of(const struct ctl_command *command)

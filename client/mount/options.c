@@ -17,7 +17,7 @@
 #include "common/mounts/mounts.h"
 #include "common/process/process.h"
 #include "common/when/when.h"
-#include "gfs_admin.h"
+#include "gfs.h"
 
 #define TIMEOUT_MAX_MS     (7U * 24 * 3600 * 1000)
 #define CONNECT_TIMEOUT_MS 10000U

@@ -158,6 +158,9 @@ void dispatch_begin(struct dispatch *dispatch, const char *uri)
     } else if (err == S3_OK) {
         err = route_find(request, &dispatch->route);
     }
+    if (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0) {
+        request_set_origin(request, route_name(dispatch->route));
+    }
     err = err == S3_OK ? admit(request) : err;
     err = err == S3_OK ? payload_begin(request) : err;
     if (err == S3_OK && request->operation->begin != NULL) {

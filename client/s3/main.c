@@ -13,12 +13,14 @@
 #include "client/lib/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
 #include "client/s3/console/s3_console.h"
+#include "client/s3/notify/s3_notify.h"
 #include "common/audit/audit.h"
 #include "common/confine/confine.h"
 #include "connections.h"
 #include "expiry.h"
 #include "listener.h"
 #include "monitor.h"
+#include "readers.h"
 #include "server.h"
 #include "setup_check.h"
 
@@ -37,6 +39,7 @@ struct program {
     struct loop *loop;
     struct server *server;
     struct expiry *expiry;
+    struct delivery *delivery;
     struct http *http;
     struct heartbeat *heartbeat;
     uint64_t stop_by_ms; /* 0: it is not stopping */
@@ -201,8 +204,9 @@ static bool start(struct program *program)
                   strerror(errno));
     }
     program->expiry = expiry_start(gateway);
-    if (program->expiry == NULL) {
-        log_plain("gfs-s3: cannot start the thread for lifecycle rules");
+    program->delivery = delivery_start(gateway);
+    if (program->expiry == NULL || program->delivery == NULL) {
+        log_plain("gfs-s3: cannot start the threads for lifecycle rules and webhooks");
         return false;
     }
     program->server = server_start(gateway);
@@ -235,6 +239,7 @@ static void *disconnect(void *arg)
 {
     struct program *program = arg;
     heartbeat_stop(program->heartbeat);
+    delivery_stop(program->delivery);
     expiry_stop(program->expiry);
     server_free(program->server);
     gfs_disconnect(program->gateway.fs);
@@ -274,6 +279,9 @@ static void release(struct program *program, int status)
 int main(int argc, char **argv)
 {
     static struct program program;
+    if (argc == READERS_ARGC && strcmp(argv[1], "readers") == 0) {
+        return readers_main(argv);
+    }
     daemon_log();
     const struct options *options = &program.gateway.options;
     enum config_result parsed =

@@ -37,7 +37,6 @@ struct server {
     char addr[ADDR_TEXT_MAX_BYTES];
     struct certificate *certificate; /* NULL: plain HTTP */
     struct connections connections;
-    atomic_bool is_draining;
 };
 
 /* A request and its response, on one connection. */
@@ -217,16 +216,23 @@ static ssize_t read_block(void *arg, uint64_t offset, char *buf, size_t max_byte
     struct exchange *exchange = arg;
     struct request *request = &exchange->dispatch.request;
     const struct response *response = &request->response;
-    size_t len_bytes = throttle_block_bytes(request, MIN(max_bytes, response->len_bytes - offset));
+    size_t len_bytes =
+        response->feed != NULL
+            ? max_bytes
+            : throttle_block_bytes(request, MIN(max_bytes, response->len_bytes - offset));
     connection_set_timeout(exchange->connection, 0);
-    enum s3_err err = response->source(response->source_arg, offset, (uint8_t *)buf, len_bytes);
+    enum s3_err err =
+        response->feed != NULL
+            ? response->feed(response->source_arg, (uint8_t *)buf, &len_bytes)
+            : response->source(response->source_arg, offset, (uint8_t *)buf, len_bytes);
     connection_set_timeout(exchange->connection, IDLE_S);
     if (err != S3_OK) {
         exchange->dispatch.err = err;
         return MHD_CONTENT_READER_END_WITH_ERROR;
     }
     request->gateway->counters.sent_bytes += len_bytes;
-    return (ssize_t)len_bytes;
+    return len_bytes == 0 && response->feed != NULL ? MHD_CONTENT_READER_END_OF_STREAM
+                                                    : (ssize_t)len_bytes;
 }
 
 static bool must_close(const struct request *request)
@@ -262,13 +268,14 @@ static enum MHD_Result respond(struct server *server, struct exchange *exchange,
     if (end_white_space(exchange)) {
         return MHD_NO;
     }
-    if (server->is_draining || !exchange->connection->is_admitted || must_close(request)) {
+    if (server->gateway->is_draining || !exchange->connection->is_admitted || must_close(request)) {
         response_header(request, MHD_HTTP_HEADER_CONNECTION, "close");
     }
     struct MHD_Response *reply =
-        response->source != NULL
-            ? MHD_create_response_from_callback(response->len_bytes, RESPONSE_BLOCK_BYTES,
-                                                read_block, exchange, NULL)
+        response->source != NULL || response->feed != NULL
+            ? MHD_create_response_from_callback(response->feed != NULL ? MHD_SIZE_UNKNOWN
+                                                                       : response->len_bytes,
+                                                RESPONSE_BLOCK_BYTES, read_block, exchange, NULL)
             : MHD_create_response_from_buffer(response->len_bytes, response->text,
                                               MHD_RESPMEM_PERSISTENT);
     if (reply == NULL || response->is_broken || !add_headers(reply, &response->headers)) {
@@ -490,7 +497,7 @@ void server_reload(struct server *server)
 
 void server_drain(struct server *server)
 {
-    server->is_draining = true;
+    server->gateway->is_draining = true;
     listener_close(server->listener);
 }
 

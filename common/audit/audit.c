@@ -30,7 +30,8 @@ static bool is_wanted(const struct rpc_audit_one *one, enum audit_mode mode)
     if (mode == AUDIT_OFF)
         return false;
     return is_denial(one->err) || (mode == AUDIT_ALL && one->err != GFS_ERR_NOT_LEADER &&
-                                   audit_is_change(one->request->type, one->request->msg));
+                                   (one->request->signs_in != NULL ||
+                                    audit_is_change(one->request->type, one->request->msg)));
 }
 
 static struct audit *audit_of(struct rpc_audit *requests)

@@ -221,7 +221,13 @@ void audit_line_of(const struct rpc_audit_one *one, bool hides_paths, struct aud
         add_number(&members, "paths_hidden", FLAG, 1);
     audit_value_of(request, value);
     add_string(&members, "value", value);
+    add_string(&members, "name", request->signs_in != NULL ? request->signs_in : "");
     add_string(&members, "result", gfs_err_name(one->err));
+    /* Other details may have paths. */
+    if (one->detail != NULL &&
+        (request->type == GFS_MSG_SIGN_IN || request->type == GFS_MSG_OIDC_LOGIN)) {
+        add_string(&members, "why", one->detail);
+    }
     add_number(&members, "ms", NUMBER, (clock_now_us() - one->began_us) / 1000);
     make_line(&members, ret_line);
 }

@@ -146,6 +146,11 @@ static enum gfs_err check_own(const char *path, const struct auth_pem *pem,
              auth_role_name(loaded->subject.role), loaded->subject.name);
     find_end(pem, loaded);
     if (pem->renewal != NULL && loaded->schedule.until_s <= (int64_t)time(NULL) + 1) {
+        if (pem->renewal->version == 0) {
+            snprintf(ret_detail, AUTH_DETAIL_BYTES,
+                     "%.200s: the sign-in has expired; run gfsctl login --oidc", path);
+            return GFS_ERR_CREDENTIAL;
+        }
         return GFS_OK; /* peers refuse it until it has renewed itself */
     }
     return auth_check(SSL_CTX_get_cert_store(loaded->context), pem->cert, X509_PURPOSE_SSL_CLIENT,
@@ -478,8 +483,10 @@ int64_t auth_warning_s(struct auth *auth)
 
 bool auth_renews_on_schedule(struct auth *auth)
 {
-    return auth != NULL && auth_schedule(auth).version != 0 &&
-           auth_until_s(auth) - (int64_t)time(NULL) >= auth_warning_s(auth);
+    if (auth != NULL && auth_schedule(auth).version == 0) {
+        return auth_schedule(auth).lifetime_s > 0; /* its user signs in again every day */
+    }
+    return auth != NULL && auth_until_s(auth) - (int64_t)time(NULL) >= auth_warning_s(auth);
 }
 
 struct auth_hints *auth_hints(struct auth *auth)

@@ -74,6 +74,15 @@ void auth_shelter_keys(void)
         landmark = OPENSSL_secure_malloc(1);
 }
 
+/* If a library has started libcrypto, its cleanup would come only after a check for leaks, which
+ * cannot see the pointers in the secure heap. */
+__attribute__((constructor)) static void clean_up_in_time(void)
+{
+    if (landmark != NULL) {
+        (void)atexit(OPENSSL_cleanup);
+    }
+}
+
 void auth_shelter_allocations(bool is_on)
 {
     shelters = is_on;

@@ -245,3 +245,13 @@ void value_format_duration(uint64_t ns, char ret_text[VALUE_TEXT_BYTES])
     snprintf(ret_text, VALUE_TEXT_BYTES, "%" PRIu64 "%s", ns / time_units[i].ns,
              ns == 0 ? "s" : time_units[i].names[0]);
 }
+
+bool value_parse_switch(const char *text, uint64_t *ret_value)
+{
+    bool is_on = false;
+    if (!value_parse_bool(text, &is_on)) {
+        return false;
+    }
+    *ret_value = is_on;
+    return true;
+}

@@ -33,6 +33,7 @@ bool value_parse_rate(const char *text, uint64_t *ret_bytes_per_s);
 bool value_parse_duration(const char *text, uint64_t bare_ns, uint64_t *ret_ns);
 /* true, yes, on, 1 and their opposites, in any letter case. */
 bool value_parse_bool(const char *text, bool *ret_value);
+bool value_parse_switch(const char *text, uint64_t *ret_value); /* the same, as 1 or 0 */
 /* Removes the blanks around the items of a comma-separated list, in place. */
 void value_trim_list(char *text);
 

@@ -7,6 +7,7 @@
 #ifndef COMMON_ENROLMENT_H
 #define COMMON_ENROLMENT_H
 
+#include "ca.pb-c.h"
 #include "common/auth/auth.h"
 
 /* ---- tokens ---- */
@@ -48,6 +49,11 @@ struct enrolment {
  * ACCESS: the token is refused. EXISTS: a name is taken. */
 enum gfs_err enrolment_run(const struct enrolment *enrolment,
                            char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
+/* Writes one credential that does not renew itself. Without a token, the file that it replaces
+ * names the cluster. With ret_providers and an empty id_token, it only asks for those. */
+enum gfs_err enrolment_sign_in(const struct enrolment *enrolment, const char *id_token,
+                               Gfs__CaGrant **ret_providers,
+                               char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* A client's credential: `option`, or else the first of those that are looked for. "": none. */
 void enrolment_find_credential(const char *option, char ret_path[AUTH_PATH_BYTES]);
 /* The masters that a self-renewing credential knows. False: the file is not one. */

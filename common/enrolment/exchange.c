@@ -24,8 +24,10 @@ static enum gfs_err check_chain(const struct exchange *exchange, struct master_c
                                 size_t *ret_first)
 {
     const Gfs__CaChain *chain = (const Gfs__CaChain *)call->reply;
+    const struct auth_file *known =
+        exchange->existing[0] != NULL ? exchange->existing[0] : exchange->files[0];
     if (exchange->pin != NULL ? !auth_chain_find(chain, exchange->pin, ret_first)
-                              : !auth_file_find(exchange->files[0], chain, ret_first)) {
+                              : !auth_file_find(known, chain, ret_first)) {
         snprintf(call->detail, sizeof(call->detail),
                  "the %s is for another cluster: %.63s has a different CA",
                  exchange->pin != NULL ? "token" : "credential", call->addr);
@@ -71,7 +73,8 @@ static enum gfs_err ask(const struct exchange *exchange, struct master_link *lin
         return master_link_failure(link, ret_detail);
     }
     Gfs__CaGrant *grant = (Gfs__CaGrant *)call->reply;
-    bool is_current = grant->n_certificates == 0 && exchange->type == GFS_MSG_CA_RENEW;
+    bool is_current =
+        grant->n_certificates == 0 && (exchange->type == GFS_MSG_CA_RENEW || exchange->only_asks);
     if (!is_current && (grant->n_certificates != exchange->count || grant->renewal == NULL)) {
         return fail(GFS_ERR_PROTO, "", ret_detail);
     }

@@ -17,7 +17,7 @@
 struct exchange {
     struct master_link *link;               /* with a valid credential; NULL: as a guest */
     const char *masters[MASTER_LINK_LISTS]; /* each may be NULL or "" */
-    const uint8_t *pin;                     /* NULL: the authorities of files[0] */
+    const uint8_t *pin;                     /* NULL: those of existing[0], or else of files[0] */
     /* Each must be of the same cluster, since it will be replaced; may be NULL. */
     struct auth_file *existing[AUTH_ENROL_MAX];
     struct auth_file *files[AUTH_ENROL_MAX];
@@ -25,6 +25,7 @@ struct exchange {
     size_t count;
     enum gfs_msg type;
     const ProtobufCMessage *msg;
+    bool only_asks;           /* it expects no certificate */
     bool redirects;           /* of a renewal: masters[0] replaces the list in the file */
     uint32_t timeout_ms;      /* 0: one attempt */
     const atomic_bool *stops; /* may be NULL */

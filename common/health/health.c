@@ -10,10 +10,7 @@
 
 #define NO_RACK          "default" /* of a chunkserver that was given none */
 #define NAMED_MAX        3U        /* in the detail of one finding */
-#define MINUTE_S         INT64_C(60)
-#define HOUR_S           (60 * MINUTE_S)
-#define DAY_S            (24 * HOUR_S)
-#define EXPIRING_S       (30 * DAY_S)
+#define WEBHOOK_LATE_S   300U
 #define MACHINES_MAX     16U /* that are found to be down; further ones show as their daemons */
 #define DISK_AMPLE_BYTES (UINT64_C(10) << 30)
 
@@ -26,80 +23,6 @@ static const struct check {
 #include "checks.tbl"
 #undef CHECK
 };
-
-const char *health_level_name(enum health_level level)
-{
-    static const char *const NAMES[] = {"hint", "warning", "critical"};
-    return NAMES[level];
-}
-
-const char *health_verdict(const struct health *health)
-{
-    return health->level == HEALTH_HINT ? "healthy" : health_level_name(health->level);
-}
-
-const char *health_backup_name(const Gfs__BackupInfo *backup)
-{
-    return backup->kind == GFS__BACKUP_KIND__BACKUP_ARCHIVE ? "archive" : "metadata";
-}
-
-const char *health_span(char buffer[HEALTH_SPAN_BYTES], int64_t span_s)
-{
-    static const struct {
-        int64_t s;
-        const char *name;
-    } UNITS[] = {{DAY_S, "days"}, {HOUR_S, "h"}, {MINUTE_S, "min"}, {1, "s"}};
-    size_t i = 0;
-    while (UNITS[i].s > 1 && span_s < 2 * UNITS[i].s) {
-        i++;
-    }
-    snprintf(buffer, HEALTH_SPAN_BYTES, "%" PRId64 " %s", span_s > 0 ? span_s / UNITS[i].s : 0,
-             UNITS[i].name);
-    return buffer;
-}
-
-void health_place(const Gfs__Frontend *frontend, char ret_place[HEALTH_PLACE_BYTES])
-{
-    const char *name = frontend->name, *ip = frontend->ip;
-    if (strstr(name, "0.0.0.0:") == name || strstr(name, "[::]:") == name) {
-        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s on %s", ip, strrchr(name, ':'),
-                 frontend->host);
-    } else if (strncmp(name, ip, strlen(ip)) == 0 && name[strlen(ip)] == ':') {
-        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s on %s", name, frontend->host);
-    } else {
-        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s%s (%s)", name, name[0] != '\0' ? " on " : "",
-                 frontend->host, ip);
-    }
-}
-
-bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s)
-{
-    return until_s > 0 && !renews && until_s - EXPIRING_S < now_s;
-}
-
-const char *health_server_state(const Gfs__ServerInfo *server)
-{
-    if (server->state[0] != '\0') {
-        return server->state;
-    }
-    if (!server->up) {
-        return "down";
-    }
-    return server->read_only ? "full" : "up";
-}
-
-uint64_t health_writable_bytes(const struct health_input *input)
-{
-    const Gfs__StatfsReply *fs = input->statfs;
-    if (fs->status == NULL) {
-        return fs->capacity_bytes > fs->used_bytes ? fs->capacity_bytes - fs->used_bytes : 0;
-    }
-    if (fs->status->write_blocker[0] != '\0') {
-        return 0;
-    }
-    bool knows_replicas = input->status != NULL && input->status->replicas > 0;
-    return fs->status->writable_bytes / (knows_replicas ? input->status->replicas : 1);
-}
 
 /* ---- findings ------------------------------------------------------------------------------ */
 
@@ -521,6 +444,22 @@ static void check_pairs(const Gfs__StatusReply *status, struct health *health)
     }
 }
 
+static void check_webhooks(const Gfs__StatusReply *status, struct health *health)
+{
+    for (size_t i = 0; i < status->n_webhooks; i++) {
+        const Gfs__Webhook *webhook = status->webhooks[i];
+        if (webhook->lost > 0) {
+            add(health, HEALTH_WEBHOOK_LOST, "%s", webhook->name);
+            advise(health, HEALTH_WEBHOOK_LOST,
+                   "bring its receiver up to date, then gfsctl webhook clear ", webhook->name);
+        }
+        if (webhook->lag_s > WEBHOOK_LATE_S) {
+            add(health, HEALTH_WEBHOOK_LATE, "%s by %s", webhook->name,
+                HEALTH_SPAN((int64_t)webhook->lag_s));
+        }
+    }
+}
+
 /* Older masters report these only as lines of text. */
 static void check_older_warnings(const char *lines, struct health *health)
 {
@@ -580,6 +519,7 @@ static void check_all(const struct health_input *input, struct health *health)
     check_limits(input->status, health);
     check_backups(input->status, health);
     check_pairs(input->status, health);
+    check_webhooks(input->status, health);
     set(health, HEALTH_UPGRADE_UNFINISHED, input->status->upgrade_unfinished, "");
     if (input->status->is_insecure) {
         add(health, HEALTH_INSECURE, "the master");

@@ -83,6 +83,13 @@ size_t iam_mark_bytes(const char *json, size_t len_bytes);
 /* Whether a condition or a variable names the key. */
 bool iam_policy_uses(const struct iam_policy *policy, enum iam_key key);
 
+/* A list of identity policies that have names. */
+struct iam_grant {
+    struct iam_grant *next;
+    struct iam_policy *policy;
+    char name[];
+};
+
 /* ---- evaluating ---- */
 
 struct iam_request {

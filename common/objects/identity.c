@@ -50,7 +50,10 @@ uint64_t object_serial(uint64_t seed)
 struct object_identity object_identify(const Gfs__S3ObjectRecord *record,
                                        const struct object_file *file)
 {
-    struct object_identity identity = {0};
+    const Gfs__S3Encryption *sealed = record != NULL ? record->encryption : NULL;
+    struct object_identity identity = {
+        .size_bytes = sealed != NULL && sealed->stored_size == file->size_bytes ? sealed->size
+                                                                                : file->size_bytes};
     if (matches(record, file)) {
         identity.is_being_replaced = record->is_being_replaced;
         identity.is_recorded = !record->is_being_replaced;

@@ -26,7 +26,8 @@ struct object_file {
 struct object_identity {
     struct version_id id;
     char etag[OBJECT_ETAG_BYTES];
-    bool is_recorded; /* the record describes these bytes */
+    uint64_t size_bytes; /* less than the file's with SSE-C */
+    bool is_recorded;    /* the record describes these bytes */
     /* The file is being overwritten, and until the commit it stands for its copy in the archive.
      * With neither flag, the id and the ETag are derived. */
     bool is_being_replaced;

@@ -6,10 +6,13 @@
 #ifndef COMMON_OBJECTS_H
 #define COMMON_OBJECTS_H
 
+#include "accounts.h"
 #include "compound_key.h"
 #include "identity.h"
+#include "notification.h"
 #include "restrictions.h"
 #include "sharing.h"
+#include "stored_path.h"
 #include "version_id.h"
 
 #define BUCKET_VERSIONING_XATTR "system.s3.versioning"
@@ -25,6 +28,7 @@
 #define BUCKET_BLOCK_XATTR      "system.s3.public-access-block"
 #define BUCKET_ENCRYPTION_XATTR "system.s3.encryption"
 #define BUCKET_LIFECYCLE_XATTR  "system.s3.lifecycle"
+#define BUCKET_PUBLISHER_XATTR  "system.s3.publisher"
 /* What a snapshot has instead: the rules, and the path of the original. */
 #define BUCKET_PAUSED_RULES_XATTR "system.s3.paused-lifecycle"
 #define BUCKET_PAUSED_PATH_XATTR  "system.s3.paused-path"

@@ -64,7 +64,9 @@ static const char *remedy(struct auth *auth, enum auth_part part)
 
 void credential_log_expiry(int64_t until_s)
 {
-    log_expiry(until_s, "credential", "gfsctl security renew, or gfsctl ca renew FILE");
+    log_expiry(
+        until_s, "credential",
+        "gfsctl security renew, or gfsctl ca renew FILE; after a sign-in, gfsctl login --oidc");
 }
 
 static void warn_of_end(struct auth *auth)

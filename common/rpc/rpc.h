@@ -106,7 +106,9 @@ struct rpc_request {
     struct rpc_request *next; /* the dispatcher's, for queues */
     /* The dispatcher's, until the reply: whole paths for the audit, in place of the message's. */
     ProtobufCBinaryData path, to_path;
-    struct auth_ids caller; /* the dispatcher's: for whom a credential with a delegation acts */
+    const char *signs_in; /* likewise: the user who has signed in; NULL: none */
+    /* The dispatcher's: for whom a credential with a delegation acts, or a user's present ids. */
+    struct auth_ids caller;
 };
 
 /* The time since the request arrived. */
@@ -274,7 +276,8 @@ struct rpc_audit_one {
     const struct rpc_request *request;
     const char *name; /* of the message type */
     enum gfs_err err;
-    uint64_t began_us; /* on clock_now_us's clock */
+    uint64_t began_us;  /* on clock_now_us's clock */
+    const char *detail; /* of an error; may be NULL */
 };
 struct rpc_audit {
     void (*answered)(struct rpc_audit *audit, const struct rpc_audit_one *one);

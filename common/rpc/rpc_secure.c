@@ -133,7 +133,8 @@ bool rpc_secure_guest_may(struct rpc_conn *conn)
         return false;
     }
     return head->type == GFS_MSG_PING || head->type == GFS_MSG_CA_CHAIN ||
-           head->type == GFS_MSG_CA_ENROL || head->type == GFS_MSG_CA_RENEW;
+           head->type == GFS_MSG_CA_ENROL || head->type == GFS_MSG_CA_RENEW ||
+           head->type == GFS_MSG_OIDC_LOGIN;
 }
 
 enum gfs_err rpc_secure_refusal(const struct rpc_conn *conn, enum gfs_err err)

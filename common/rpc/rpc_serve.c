@@ -289,15 +289,16 @@ static void rpc_serve_count(const struct rpc_served *served, bool refused)
     rpc_stats_note(served->stats, served->type, &one);
 }
 
-static void rpc_serve_audit(const struct rpc_served *served, enum gfs_err err)
+static void rpc_serve_audit(const struct rpc_served *served, enum gfs_err err, const char *detail)
 {
-    const struct rpc_audit_one one = {&served->request, served->type->name, err, served->began_us};
+    const struct rpc_audit_one one = {&served->request, served->type->name, err, served->began_us,
+                                      detail};
 
     served->audit->answered(served->audit, &one);
 }
 
 /* Hands the built reply to the connection; what the request held is freed now. */
-static void rpc_serve_push(struct rpc_served *served)
+static void rpc_serve_push(struct rpc_served *served, const char *detail)
 {
     bool refused = served->out.header.flags & FRAME_FLAG_ERROR;
 
@@ -306,7 +307,7 @@ static void rpc_serve_push(struct rpc_served *served)
     if (served->slow)
         rpc_slow_note(served, refused ? served->refuse : GFS_OK);
     if (served->audit)
-        rpc_serve_audit(served, refused ? served->refuse : GFS_OK);
+        rpc_serve_audit(served, refused ? served->refuse : GFS_OK, detail);
     msg_arena_release(&served->arena);
     buf_unref(served->request.payload);
     served->request.msg = NULL;
@@ -349,7 +350,7 @@ void rpc_reply(struct rpc_request *take_request, const ProtobufCMessage *reply,
     assert(reply->descriptor == served->type->reply);
     err = rpc_serve_build(served, FRAME_FLAG_REPLY, reply, payload);
     if (!err) {
-        rpc_serve_push(served);
+        rpc_serve_push(served, NULL);
         return;
     }
     if (payload && payload->release)
@@ -375,7 +376,7 @@ static void rpc_serve_refuse(struct rpc_served *served, Gfs__ErrorReply *reply, 
         err = rpc_serve_build(served, FRAME_FLAG_REPLY | FRAME_FLAG_ERROR, &reply->base, NULL);
         assert(err == GFS_OK);
     }
-    rpc_serve_push(served);
+    rpc_serve_push(served, detail);
 }
 
 void rpc_reply_error(struct rpc_request *take_request, enum gfs_err err, uint32_t retry_after_ms,

@@ -14,6 +14,7 @@ tests:
       - {series: 'gfs_master_daemons{role="mount",state="down"}', values: "0x150 2x150"}
       - {series: 'gfs_master_health_findings{check="backup_old"}', values: "0x150 2x150"}
       - {series: 'gfs_master_health_findings{check="standby_late"}', values: "0x150 2x150"}
+      - {series: 'gfs_master_health_findings{check="webhook_late"}', values: "0x150 2x150"}
       - {series: 'gfs_master_health', values: "0x150 2x150"}
     alert_rule_test:
       - {eval_time: 152m, alertname: GfsGatewayDown}
@@ -40,6 +41,14 @@ tests:
             exp_annotations:
               summary: "a standby does not follow its primary"
               action: "`gfsctl replication` shows the lag and its cause"
+      - {eval_time: 152m, alertname: GfsWebhookLate}
+      - eval_time: 290m
+        alertname: GfsWebhookLate
+        exp_alerts:
+          - exp_labels: {severity: warning, check: webhook_late}
+            exp_annotations:
+              summary: "a webhook does not get its events"
+              action: "`gfsctl webhook ls` shows the backlog and its cause"
       - {eval_time: 152m, alertname: GfsBackupOld}
       - eval_time: 290m
         alertname: GfsBackupOld

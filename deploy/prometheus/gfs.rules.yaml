@@ -139,6 +139,13 @@ groups:
         annotations:
           summary: "a standby does not follow its primary"
           action: "`gfsctl replication` shows the lag and its cause"
+      - alert: GfsWebhookLate
+        expr: max without(instance) (gfs_master_health_findings{check=~"webhook_.*"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a webhook does not get its events"
+          action: "`gfsctl webhook ls` shows the backlog and its cause"
       - alert: GfsBackupOld
         expr: max without(instance) (gfs_master_health_findings{check="backup_old"}) > 0
         for: 15m

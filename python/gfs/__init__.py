@@ -11,6 +11,7 @@ docs/reference/python.md has the details. pandas and other users of fsspec can o
 """
 
 from ._version import VERSION as __version__
+from .admin_values import Change, ChangeKind
 from .client import Client, connect
 from .errors import (BadRecordError, ExistsError, GfsError, IsDirError, NotDirError, NotFoundError,
                      RefusedError, SessionExpiredError, TimedOutError, UnreachableError, WouldBlockError)
@@ -23,4 +24,4 @@ __all__ = ["AclEntry", "AclKind", "Attr", "BadRecordError", "Chunk", "Client", "
            "FileType", "GfsError", "IsDirError", "NotDirError", "NotFoundError", "OpenFlags", "RawFile",
            "Record", "RefusedError", "Replica", "ReplicaState", "RequestStats", "Scrub", "Server", "ServerDuty",
            "SessionExpiredError", "Statfs", "Stats", "TimedOutError", "UnreachableError", "WouldBlockError",
-           "__version__", "connect", "flock", "locked", "lockf"]
+           "Change", "ChangeKind", "__version__", "connect", "flock", "locked", "lockf"]

@@ -12,6 +12,7 @@ from ._checks import Structure, in_range, without_nul
 from ._library import lib
 from ._struct import take, take_array
 from .values import Statfs
+from .watch import Watch
 
 
 class _CPolicyChange(Structure):
@@ -122,6 +123,10 @@ class Admin:
             return take_array(cast(pointer, POINTER(values.Layout.C)), count.value, values.Layout)
         finally:
             lib.gfs_free(pointer)
+
+    def watch(self, path: str, cursor: int | str = "now", follow: bool = True) -> Watch:
+        """The events below a directory after a cursor, "oldest" or "now". Any user may ask."""
+        return Watch(self._handle, path, int({"now": 0, "oldest": 1}.get(cursor, cursor)), follow)
 
     # ---- policies -----------------------------------------------------------------------------------
     def policy(self, path: str) -> values.Policy:

@@ -212,6 +212,33 @@ class Event:
     text: Text
 
 
+class ChangeKind(enum.IntEnum):
+    CREATED = 0
+    MODIFIED = 1
+    ATTRIBUTES = 2
+    REMOVED = 3
+    MOVED_FROM = 4
+    MOVED_TO = 5
+    DELETE_MARKER = 6
+    VERSION_REMOVED = 7
+    DISABLED = 8
+
+
+@structure("gfs_change")
+class Change:
+    """An event about a file. `format` is for stat.S_ISDIR and the like."""
+    cursor: U64
+    time_ms: Ms
+    kind: Annotated[ChangeKind, c_int]
+    format: U32
+    inode: U64
+    size_bytes: U64
+    path: Text
+    version: Text
+    user: Text
+    is_incomplete: Bool
+
+
 @structure("gfs_trash_entry")
 class TrashEntry:
     """What was removed or replaced."""

@@ -75,7 +75,8 @@ class Gateway(Daemon):
             headers = self.sign(key, method, target, headers)
             connection.request(method, target, body, headers)
             response = connection.getresponse()
-            return response.status, response.headers, response.read()
+            is_endless = response.headers["content-type"] == "text/event-stream"
+            return response.status, response.headers, b"" if is_endless else response.read()
         finally:
             connection.close()
 

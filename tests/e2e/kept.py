@@ -25,7 +25,7 @@ from released import FIRST, FORMAT_2, FORMAT_3
 SOURCES = ["include/gfs.h", "include/gfs_admin.h", "include/gfs_err.h", "include/gfs_err.tbl",
            "include/gfs_inode.h", "include/gfs_object.h", "include/gfs_coding.h",
            "include/gfs_upgrade.h",
-           "include/gfs_tenant.h",
+           "include/gfs_tenant.h", "include/gfs_watch.h",
            "tests/e2e/programs/objects.c", "tests/e2e/programs/api.c", "client/examples/copy.c",
            "python/gfs"]
 # A group's masters know each other by their addresses, so these have to be free.

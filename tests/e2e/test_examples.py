@@ -21,13 +21,14 @@ from waiting import SLOW, wait_until
 # test_mount_async.py and test_mount_cache.py run those that need a mount.
 # test_init_join.py runs those that need a CA, and test_walk_through.py sets up machines.
 # test_machine_procedures.py recovers them, and lets them leave.
+# test_manual_teams.py runs those about teams.
 ELSEWHERE = re.compile(r"make |gfs-mapreduce |gfsctl (--json )?drill (?!list)"
                        r"|gfs-mount -o |gfsctl warmup /mnt/|gfsctl (init|join|login|token|ca) "
-                       r"|gfsctl (recover|leave)\b")
+                       r"|gfsctl (recover|leave|user|group|oidc|readers)\b")
 # For a master that has lost its metadata; a healthy one must say that it has not.
 REFUSED = {"gfsctl rebuild go": "not being rebuilt", "gfsctl rollback accept": "nothing to accept"}
 REFUSED["gfsctl sessions evict 5f3a9c0e12b47d68"] = "there is no session"
-ENDLESS = re.compile(r"gfsctl (--json )?(top$|(tail|events) -f)")
+ENDLESS = re.compile(r"gfsctl (--json )?(top$|watch /|(tail|events) -f)")
 # Programs that the examples pipe into or from, and that a test must not depend on.
 HELPERS = """producer() { seq 3; }; file() { wc -c; }; ssh() { sh -c "$2"; }
 """
@@ -126,6 +127,8 @@ class Reader:
             lost.kill()
             self.cluster.servers.remove(lost)
             self.cluster.wait_servers_up(len(self.cluster.servers))
+        elif command.startswith("gfsctl watch"):
+            self.cluster.ok("policy", "set", "/films", "events=on")
         elif command.startswith("gfsctl s3 share"):
             self.cluster.ok("mkdir", "-p", command.split()[-1])
         elif command.startswith("gfsctl ratelimit set key"):
@@ -146,6 +149,9 @@ class Reader:
         with subprocess.Popen(shlex.split(first), env=self.env, cwd=self.home,
                               stdout=subprocess.PIPE) as proc:
             try:
+                if " watch " in first:
+                    wait_until(lambda: self.cluster.ok("touch", "/films/new") and
+                               select.select([proc.stdout], [], [], 0)[0], "an event")
                 assert select.select([proc.stdout], [], [], 30 * SLOW)[0], command
                 line = proc.stdout.readline()
                 assert line and proc.poll() is None, command

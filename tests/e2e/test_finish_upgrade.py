@@ -31,7 +31,10 @@ ADVICE = "run gfsctl upgrade finish"
 NEW_COMMANDS = [("policy", "set", "--force", "/docs/empty", "code=2+1"),
                 ("policy", "set", "/docs/empty", "retain_s=60"),
                 ("s3", "key", "add", "bob", "--read-only")]
-FORMAT_4_COMMANDS = [("policy", "set", "/docs", "snapshots=1h"), ("snapshots", "create", "/")]
+FORMAT_4_COMMANDS = [("policy", "set", "/docs", "snapshots=1h"), ("snapshots", "create", "/"),
+                     ("policy", "set", "/docs", "events=on"),
+                     ("webhook", "add", "hook", "http://hook.invalid"),
+                     ("s3", "key", "add", "app", "--uid", "2000", "--expires", "1d")]
 
 
 def output(*argv, **options):

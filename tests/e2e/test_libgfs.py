@@ -78,7 +78,7 @@ def test_the_shared_library_exports_gfs_names_only():
     names = {name for name in names if not re.fullmatch(r"GFS_\d+", name)}  # the version nodes
     assert names and all(re.match("gfs_[a-z]", name) for name in names), sorted(names)
     for part in ("gfs.h", "gfs_admin.h", "gfs_inode.h", "gfs_object.h", "gfs_coding.h",
-                 "gfs_upgrade.h", "gfs_tenant.h"):
+                 "gfs_upgrade.h", "gfs_tenant.h", "gfs_watch.h"):
         with open(os.path.join(ROOT, "include", part)) as header:
             declared = set(re.findall(r"^GFS_API [^;(]*?\b(gfs_\w+)\(", header.read(), re.M))
         assert declared and declared <= names, declared - names

@@ -37,13 +37,13 @@ ENUMS = {
     "GFS_SERVER": values.ServerDuty, "GFS_ORIGIN": admin_values.Origin,
     "GFS_OPTION": admin_values.OptionSource, "GFS_EVENT": admin_values.EventLevel,
     "GFS_FOUND": admin_values.Found, "GFS_MISCOUNT": admin_values.MiscountKind,
-    "GFS_LOCK": _inode_structs.LockType,
+    "GFS_LOCK": _inode_structs.LockType, "GFS_CHANGE": admin_values.ChangeKind,
 }
 
 
 def header_text():
     text = ""
-    for name in ("gfs_err.h", "gfs.h", "gfs_admin.h", "gfs_inode.h", "gfs_coding.h"):
+    for name in ("gfs_err.h", "gfs.h", "gfs_admin.h", "gfs_inode.h", "gfs_coding.h", "gfs_watch.h"):
         with open(os.path.join(ROOT, "include", name)) as header:
             text += header.read()
     return re.sub(r"/\*.*?\*/", "", text, flags=re.S)
@@ -72,7 +72,7 @@ def test_structs_and_enums(folder):
     source, program = os.path.join(folder, "abi.c"), os.path.join(folder, "abi")
     with open(source, "w") as out:
         out.write("#include <stddef.h>\n#include <stdio.h>\n#include <gfs_inode.h>\n"
-                  "#include <gfs_coding.h>\nint main(void)\n{\n")
+                  "#include <gfs_coding.h>\n#include <gfs_watch.h>\nint main(void)\n{\n")
         out.writelines(f'    printf("%zu\\n", (size_t){what});\n' for what, _ in checks)
         out.write("}\n")
     subprocess.run(["gcc", "-I", os.path.join(ROOT, "include"), "-o", program, source], check=True)

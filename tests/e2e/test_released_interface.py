@@ -33,7 +33,7 @@ class Header:
         self.include = include
         self.source = "".join(f'#include "{include}/{name}"\n'  # they include all the others
                               for name in ("gfs.h", "gfs_object.h", "gfs_coding.h", "gfs_upgrade.h",
-                                           "gfs_tenant.h")
+                                           "gfs_tenant.h", "gfs_watch.h")
                               if os.path.exists(os.path.join(include, name)))
         text = " ".join(run("gcc", "-E", "-P", "-xc", "-", input=self.source).split())
         self.structs = dict(re.findall(r"struct (gfs_\w+) \{(.*?)\};", text))

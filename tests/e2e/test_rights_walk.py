@@ -80,6 +80,7 @@ class Home:
         bob.ok("MKDIR", b"/bob/closed", 0, 0o700)
         bob.ok("MKDIR", b"/bob/unlisted", 0, 0o711)
         self.unlisted = cluster.json("stat", "/bob/unlisted")["inode"]
+        cluster.ok("policy", "set", "/bob/unlisted", "events=on")
         cluster.ok("snapshots", "create", "/bob/unlisted", "s")
         self.saved = cluster.json("stat", "/bob/unlisted/.snapshots/s")["inode"]
         self.files = {name: bob.create(b"/bob/" + name.encode()) for name in (
@@ -116,6 +117,7 @@ class Home:
                  (b"/bob", b"/bob/coded", b"/bob/box", b"/all")],
                 [self.bob.ask("CHUNKS", message(inode)) for inode in self.unnamed],
                 ask("TRASH", message(b"/")),
+                b"events" in ask("POLICY_GET", message(b"/bob/box")),
                 self.cluster.ok("events").text.count("replica_bad"))
 
     def reads(self, who):
@@ -125,6 +127,7 @@ class Home:
                 ("READDIR", message(b"/bob/unlisted")),
                 ("READDIR", message(b"/bob/unlisted") + now),
                 ("LIST_OBJECTS", message(self.unlisted)),
+                ("WATCH", message(b"/bob/unlisted")),
                 ("SNAPSHOTS_LIST", message(b"/bob/unlisted")),
                 ("SNAPSHOTS_DIFF", message(self.saved, self.unlisted)),
                 ("VERSION_LOOKUP", message(self.box, b"closed/k")),
@@ -153,6 +156,7 @@ class Home:
                 ("MKNOD", message(0, b"/bob/fifo", 0o010000, 0o644)),
                 ("SETXATTR", message(0, b"/bob/open", message(b"user.a", b"1"))),
                 ("REMOVE", message(b"/bob/remove")),
+                ("WATCH_ENABLE", message(self.box)),
                 ("VERSION_REMOVE", message(self.box, b"k")),
                 ("RENAME", message(b"/bob/rename", b"/all/renamed")),
                 ("RENAME", message(b"/all/loose", b"/bob/renamed")),

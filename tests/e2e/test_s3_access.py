@@ -283,7 +283,8 @@ def a_version_id_does_not_evade_a_deny_without_versioning(at, bucket):
 @scenario
 def an_upload_needs_a_grant_for_all_that_it_sets(at, bucket):
     bucket += "-2"
-    at.ann.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    at.ann.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True,
+                         ObjectOwnership="ObjectWriter")
     put_policy(at, bucket, statement("Allow", "*", "s3:PutObject"),
                statement("Allow", BOB, "s3:PutObject*", "/free"))
     assert error_of(at.anybody.put_object, Bucket=bucket, Key="k", ACL="public-read") == DENIED
@@ -415,6 +416,8 @@ def an_object_has_its_own_acl(at, bucket):
     assert read(at.eve, bucket, "parts") == b"part"
     assert error_of(at.anybody.get_object, Bucket=bucket, Key="parts") == DENIED
     at.ann.put_object_acl(Bucket=bucket, Key="k", GrantWriteACP=f"id={UIDS['bob']}")
+    assert error_of(at.bob.put_object_acl, Bucket=bucket, Key="k", ACL="public-read") == DENIED
+    at.site.cluster.ok("setfattr", "-x", "system.s3.publisher", f"/buckets/{bucket}")  # as in 0.4.0
     at.bob.put_object_acl(Bucket=bucket, Key="k", ACL="public-read")
     assert read(at.anybody, bucket, "k") == b"new"
     at.ann.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={
@@ -435,6 +438,7 @@ def ownership_controls_name_the_owner(at, bucket):
         return client.get_object_acl(Bucket=bucket, Key=key)["Owner"]["DisplayName"]
 
     put_policy(at, bucket, statement("Allow", BOB, ["s3:PutObject", "s3:PutObjectAcl"]))
+    control("ObjectWriter")
     at.bob.put_object(Bucket=bucket, Key="k", ACL="public-read")
     assert owner(at.bob, "k") == "bob" and read(at.eve, bucket, "k") == b""
     assert error_of(at.ann.get_object_acl, Bucket=bucket, Key="k") == DENIED

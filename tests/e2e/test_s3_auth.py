@@ -37,6 +37,7 @@ ROWS = [row for row in ALL_ROWS if row.method != "OPTIONS" and row.name != "Post
 
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 BODIES = {
+    "PutBucketNotificationConfiguration": "<NotificationConfiguration/>",
     "CompleteMultipartUpload": "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"
                                "<ETag>{etag}</ETag></Part></CompleteMultipartUpload>",
     "DeleteObjects": "<Delete><Object><Key>key</Key></Object></Delete>",
@@ -266,7 +267,7 @@ class Target:
         bucket = self.bucket + ("-new" if row.name == "CreateBucket" else "")
         path = {"SERVICE": "/", "BUCKET": f"/{bucket}", "OBJECT": f"/{bucket}/key"}[row.target]
         values = {"uploadId": self.upload, "partNumber": "1", "list-type": "2", "trashId": "key",
-                  "x-amz-copy-source": f"{bucket}/key"}
+                  "x-amz-copy-source": f"{bucket}/key", "events": "s3:ObjectRemoved:Delete"}
         words = sorted(row.selector.split())
         query = "&".join(f"{word}={urllib.parse.quote(values.get(word, ''), safe='')}"
                          for word in words if not word.startswith("x-amz-"))

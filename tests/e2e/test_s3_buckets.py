@@ -212,7 +212,7 @@ def test_versioning_and_tags(s3, bucket):
 
 
 def test_unsupported_features_read_as_unconfigured(site, bucket):
-    for name, status in dict(accelerate=200, logging=200, notification=200, requestPayment=200,
+    for name, status in dict(accelerate=200, logging=200, requestPayment=200,
                              replication=404, website=404).items():
         assert site.gateway.send(site.key, "GET", f"/{bucket}?{name}")[0] == status, name
         assert site.gateway.send(site.key, "PUT", f"/{bucket}?{name}")[0] == 501, name

@@ -3,11 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/admin/admin.h"
 #include "client/lib/ca/ca.h"
 #include "common/process/process.h"
 #include "gfs_tenant.h"
 
-#define NAMES_AT_ONCE 1000U
+#define NAMES_AT_ONCE    1000U
+#define ACCOUNTS_AT_ONCE 100U
 
 static void add_limit(void *arg, const struct gfs_tenant_load *load)
 {
@@ -36,12 +38,18 @@ static Gfs__ArchiveAccounts *fetch(const struct ctl *ctl)
     return accounts;
 }
 
-bool accounts_load(struct run *run)
+static bool fetch_teams(const struct ctl *ctl, Gfs__ArchiveAccounts *accounts)
+{
+    enum gfs_err err = account_list(ctl->fs, 0, &accounts->teams);
+    return err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
+}
+
+bool accounts_load(struct run *run, bool with_teams)
 {
     const struct tree *source = &run->source;
     if (source->head == NULL && strcmp(source->path, "/") == 0) {
         run->accounts = fetch(source->ctl);
-        return run->accounts != NULL;
+        return run->accounts != NULL && (!with_teams || fetch_teams(source->ctl, run->accounts));
     }
     if (source->head != NULL && source->head->accounts != NULL && *source->inside == '\0') {
         run->accounts = entry_clone(source->head->accounts);
@@ -57,14 +65,24 @@ static bool is_machine_admin(const Gfs__CaName *name)
     return *name->name != '\0' && strncmp(name->name + 1, "admin@", strlen("admin@")) == 0;
 }
 
+static int compare_name(const void *name, const void *element)
+{
+    return strcmp(name, (*(Gfs__CaName *const *)element)->name);
+}
+
+static bool has_name(const Gfs__CaStatus *had, const Gfs__CaName *name)
+{
+    Gfs__CaName **found = had->n_names > 0 ? bsearch(name->name, had->names, had->n_names,
+                                                     sizeof(void *), compare_name)
+                                           : NULL;
+    return found != NULL && (*found)->id == name->id;
+}
+
 /* Credentials of the target carry its ids, so those never change. */
 static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const Gfs__CaName *name)
 {
-    for (size_t i = 0; i < had->n_names; i++) {
-        const Gfs__CaName *other = had->names[i];
-        if (strcmp(other->name, name->name) == 0 && other->id == name->id) {
-            return false;
-        }
+    if (has_name(had, name)) {
+        return false;
     }
     for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
         const Gfs__CaName *other = had->names[i];
@@ -140,6 +158,34 @@ static bool store_names(const struct ctl *ctl, const Gfs__CaStatus *wanted,
     return true;
 }
 
+/* ---- groups, named policies, providers and people ---- */
+
+static bool store_teams(const struct ctl *ctl, const Gfs__Accounts *all)
+{
+    Gfs__Accounts msg = GFS__ACCOUNTS__INIT, *refused = NULL;
+    for (size_t at = 0; all != NULL && at < all->n_accounts;) {
+        msg.accounts = all->accounts + at;
+        msg.n_accounts = 0;
+        for (size_t bytes = 0; at < all->n_accounts && msg.n_accounts < ACCOUNTS_AT_ONCE &&
+                               bytes < GFS_MESSAGE_MAX_BYTES / 2;
+             msg.n_accounts++) {
+            bytes += gfs__account__get_packed_size(all->accounts[at++]);
+        }
+        if (!data_check(ctl, newer_ask(ctl->fs, GFS_MSG_ACCOUNTS_IMPORT, &msg.base, ACCOUNT_FEATURE,
+                                       &refused))) {
+            return false;
+        }
+        for (size_t i = 0; i < refused->n_accounts; i++) {
+            const char *id = refused->accounts[i]->id;
+            (void)ctl_fail(
+                ctl, "warning: the account %s is not copied: it conflicts with one of the target",
+                id + (*id != '\0'));
+        }
+        entry_free(refused);
+    }
+    return true;
+}
+
 /* ---- rate limits ---- */
 
 static bool has_limit(const Gfs__ArchiveAccounts *accounts, const Gfs__ArchiveRateLimit *limit)
@@ -176,8 +222,9 @@ bool accounts_store(const struct run *run, bool removes)
         return true;
     }
     Gfs__ArchiveAccounts *had = fetch(ctl);
-    bool is_done =
-        had != NULL && (wanted->roster == NULL || store_names(ctl, wanted->roster, had->roster));
+    bool is_done = had != NULL &&
+                   (wanted->roster == NULL || store_names(ctl, wanted->roster, had->roster)) &&
+                   (had->roster == NULL || store_teams(ctl, wanted->teams));
     for (size_t i = 0; is_done && removes && i < had->n_limits; i++) {
         is_done = has_limit(wanted, had->limits[i]) || set_limit(ctl, had->limits[i], false);
     }

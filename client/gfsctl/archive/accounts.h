@@ -8,7 +8,7 @@
 #include "run.h"
 
 /* Sets run->accounts, if the source is a whole cluster or an archive of one. */
-bool accounts_load(struct run *run);
+bool accounts_load(struct run *run, bool with_teams);
 /* Into the target's cluster, after its S3 keys. removes: also lifts the other rate limits. */
 bool accounts_store(const struct run *run, bool removes);
 

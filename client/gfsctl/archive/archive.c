@@ -90,7 +90,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     gfs_set_session_name(source.ctl->fs, "gfsctl mirror --archive");
     gfs_set_session_name(target.ctl->fs, "gfsctl mirror --archive");
     bool is_done = keys_read_passphrase(&run) && open_source(&run, source.is_local) &&
-                   accounts_load(&run) &&
+                   accounts_load(&run, true) &&
                    (target.is_local ? to_local_run(&run) : to_cluster_run(&run));
     if (is_done) {
         (ctl->json ? print_json : print_text)(&run);
@@ -158,11 +158,12 @@ static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
     if (run->round->is_rollback) {
         return true;
     }
-    if ((has_new_keys && !keys_store(run, copied->keys, true)) || !accounts_load(run)) {
+    if (!accounts_load(run, has_new_keys) ||
+        (has_new_keys && !keys_store(run, copied->keys, true))) {
         return false;
     }
-    copied->keys_version = run->round->keys_version;
     if (run->accounts == NULL) {
+        copied->keys_version = run->round->keys_version;
         return true;
     }
     if (run->accounts->roster != NULL) {
@@ -174,6 +175,7 @@ static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
     }
     entry_free(copied->accounts);
     copied->accounts = entry_clone(run->accounts);
+    copied->keys_version = run->round->keys_version;
     return true;
 }
 

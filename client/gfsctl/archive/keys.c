@@ -227,10 +227,12 @@ static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces,
                              .uid = from->uid,
                              .is_admin = from->admin,
                              .access = from->access,
+                             .expires_ms = from->expires_ms,
                              .policy = from->policy};
     for (size_t i = 0; i < MIN(from->n_gids, GFS_ACCESS_KEY_GIDS_MAX); i++) {
         key.gids[key.gid_count++] = from->gids[i];
     }
+    COPY_TEXT(key.label, from->label);
     const char *top = strcmp(target->path, "/") == 0 && *from->directory ? "" : target->path;
     if ((size_t)snprintf(key.directory, sizeof key.directory, "%s%s", top, from->directory) >=
             sizeof key.directory ||
@@ -262,6 +264,13 @@ static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces,
     return true;
 }
 
+/* It would work although its user is disabled, or without the user's Deny. */
+static bool lacks_account(const struct run *run, const Gfs__AccessKey *key)
+{
+    return key->is_restricted && (run->accounts == NULL || strcmp(run->target.path, "/") != 0 ||
+                                  !has_credentials(&run->target, false));
+}
+
 bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
 {
     const struct ctl *ctl = run->target.ctl;
@@ -276,6 +285,11 @@ bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
         const Gfs__AccessKey *old = find(had, keys->keys[i]->access_key);
         if (old != NULL && entry_equal(old, keys->keys[i])) {
             run->keys++;
+        } else if (lacks_account(run, keys->keys[i])) {
+            (void)ctl_fail(ctl,
+                           "warning: the S3 key %s is not copied: its user %s is restricted, and "
+                           "accounts come only with /",
+                           keys->keys[i]->access_key, keys->keys[i]->name);
         } else {
             is_done = store(run, keys->keys[i], old != NULL, issued);
         }
@@ -283,7 +297,8 @@ bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
     entry_free(issued);
     for (size_t i = 0; is_done && removes && i < had->n_keys; i++) {
         const char *id = had->keys[i]->access_key;
-        if (find(keys, id) == NULL) {
+        const Gfs__AccessKey *wanted = find(keys, id);
+        if (wanted == NULL || lacks_account(run, wanted)) {
             (void)ctl_fail(ctl, "removing the S3 key %s, which the source does not have", id);
             is_done = data_check(ctl, gfs_s3_key_remove(ctl->fs, NULL, id));
         }

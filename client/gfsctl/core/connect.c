@@ -7,9 +7,10 @@
 
 #include "client/lib/ca/ca.h"
 #include "client/lib/session/session.h"
+#include "common/enrolment/enrolment.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
-#include "gfs_admin.h"
+#include "gfs.h"
 #include "out.h"
 #include "profile.h"
 
@@ -166,6 +167,21 @@ enum gfs_err connect_as_writer(const struct ctl *ctl, uint64_t writer, struct gf
     return err;
 }
 
+enum ctl_exit connect_describe(const struct ctl *ctl, char *ret_masters, char *ret_credential)
+{
+    struct profile profile;
+    if (profile_load(ctl->cluster, &profile) != CTL_OK) {
+        return CTL_USAGE;
+    }
+    enrolment_find_credential(connect_options(ctl, &profile).credential, ret_credential);
+    gfs_default_masters(ret_credential, ret_masters, AUTH_PATH_BYTES);
+    if (choose_master(ctl, &profile) != NULL) {
+        (void)snprintf(ret_masters, AUTH_PATH_BYTES, "%s", choose_master(ctl, &profile));
+    }
+    profile_release(&profile);
+    return CTL_OK;
+}
+
 bool connect_is_enrolled(const struct ctl *ctl)
 {
     struct profile profile;
@@ -181,7 +197,8 @@ void connect_warn_of_end(const struct ctl *ctl)
 {
     int64_t end_s = gfs_credential_end_ms(ctl->fs) / 1000;
     int64_t left_days = (end_s - (int64_t)time(NULL)) / CONNECT_DAY_S;
-    if (end_s == 0 || end_s - (int64_t)time(NULL) >= ca_warning_s(ctl->fs))
+    if (end_s == 0 || ca_renews_on_schedule(ctl->fs) ||
+        end_s - (int64_t)time(NULL) >= ca_warning_s(ctl->fs))
         return;
     fflush(stdout);
     fprintf(stderr, "gfsctl: warning: your credential expires in %s; run gfsctl %s\n",

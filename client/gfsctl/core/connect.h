@@ -29,6 +29,8 @@ enum gfs_err connect_quietly(const struct ctl *ctl, struct gfs **ret_fs) GFS_MUS
 /* The same for the holder of this claim on a standby. */
 enum gfs_err connect_as_writer(const struct ctl *ctl, uint64_t writer,
                                struct gfs **ret_fs) GFS_MUST_CHECK;
+/* For another program. Each result has AUTH_PATH_BYTES. */
+enum ctl_exit connect_describe(const struct ctl *ctl, char *ret_masters, char *ret_credential);
 /* Whether the credential came from the masters. */
 bool connect_is_enrolled(const struct ctl *ctl);
 

@@ -5,6 +5,7 @@
 #ifndef GFSCTL_CORE_ROOM_H
 #define GFSCTL_CORE_ROOM_H
 
+#include "actions.h"
 #include "bwlimit.h"
 #include "connect.h"
 #include "content.h"

@@ -18,6 +18,7 @@ enum policy_type {
     POLICY_CODE,
     POLICY_MODE,
     POLICY_SCHEDULE,
+    POLICY_SWITCH,
 };
 
 struct policy_key {
@@ -94,6 +95,11 @@ static enum ctl_exit policy_number(const struct ctl *ctl, const struct policy_ke
         return retention_mode_parse(text, ret_value)
                    ? CTL_OK
                    : ctl_usage(ctl, "%s: '%s' is not governance or compliance", key->name, text);
+    }
+    if (key->type == POLICY_SWITCH) {
+        return value_parse_switch(text, ret_value)
+                   ? CTL_OK
+                   : ctl_usage(ctl, "%s: '%s' is not on or off", key->name, text);
     }
     if (key->type == POLICY_SCHEDULE) {
         return schedule_parse(text, ret_value)

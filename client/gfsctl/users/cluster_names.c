@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/admin/admin.h"
 #include "client/lib/ca/ca.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
@@ -13,10 +14,9 @@ enum ctl_exit ca_report(const struct ctl *ctl, enum gfs_err err)
     if (err == GFS_OK) {
         return CTL_OK;
     }
-    const char *text = strstr(gfs_last_error(), gfs_err_text(err));
-    const char *detail = text != NULL ? text + strlen(gfs_err_text(err)) : "";
-    if (gfs_err_class(err) == GFS_ERR_CLASS_FINAL && strncmp(detail, ": ", 2) == 0) {
-        return ctl_fail(ctl, "%s", detail + 2); /* the usual texts and hints are about files */
+    if (gfs_err_class(err) == GFS_ERR_CLASS_FINAL && newer_detail(err) != gfs_last_error()) {
+        return ctl_fail(ctl, "%s",
+                        newer_detail(err)); /* the usual texts and hints are about files */
     }
     return ctl_fail_gfs(ctl, err, NULL);
 }

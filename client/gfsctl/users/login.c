@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "device_flow.h"
 #include "security.h"
 #include "users.h"
 
@@ -138,7 +139,8 @@ static bool links_to_machine(const char *path, const struct auth_subject *subjec
 static enum ctl_exit fetch(const struct ctl *ctl, const struct join_token *token,
                            struct enrolment_file *file)
 {
-    const struct enrolment enrolment = {token, file, 1, timeout_of(ctl)};
+    const struct enrolment enrolment = {ctl->arg_count > 0 ? token : NULL, file, 1,
+                                        timeout_of(ctl)};
     char detail[AUTH_DETAIL_BYTES] = "the new credential cannot be read";
     struct auth_subject old = {0};
     bool has_old = token->role == AUTH_ROLE_USER && read_subject(file->path, &old);
@@ -148,9 +150,15 @@ static enum ctl_exit fetch(const struct ctl *ctl, const struct join_token *token
                         "FILE, or remove the link",
                         file->path);
     }
+    char *id_token = NULL;
+    if (ctl_has(ctl, CTL_OPTION_OIDC) && (id_token = device_flow_token(ctl, &enrolment)) == NULL) {
+        return CTL_FAILED;
+    }
     char *kept = has_old ? keep(file->path, old.name) : NULL;
-    bool is_done =
-        enrolment_run(&enrolment, detail) == GFS_OK && read_subject(file->path, &file->subject);
+    enum gfs_err err = id_token != NULL ? enrolment_sign_in(&enrolment, id_token, NULL, detail)
+                                        : enrolment_run(&enrolment, detail);
+    free(id_token);
+    bool is_done = err == GFS_OK && read_subject(file->path, &file->subject);
     if (kept != NULL && is_done && strcmp(old.name, file->subject.name) != 0) {
         fprintf(stderr, "gfsctl: the previous credential is now %s\n", OUT_SAFE(kept));
     } else if (kept != NULL) {
@@ -166,9 +174,15 @@ static enum ctl_exit fetch(const struct ctl *ctl, const struct join_token *token
 
 enum ctl_exit login_run(struct ctl *ctl)
 {
-    struct join_token token = {0};
+    struct join_token token = {.role = AUTH_ROLE_USER};
     struct enrolment_file file = {0};
-    enum ctl_exit result = tokens_read(ctl, ctl->args[0], &token);
+    enum ctl_exit result = ctl->arg_count > 0 ? tokens_read(ctl, ctl->args[0], &token) : CTL_OK;
+    bool is_public =
+        memcmp(token.secret, (uint8_t[sizeof(token.secret)]){0}, sizeof(token.secret)) == 0;
+    if (result == CTL_OK && !ctl_has(ctl, CTL_OPTION_OIDC) &&
+        (is_public || CTL_HAS_ANY(ctl, CTL_WITH(PROVIDER), CTL_WITH(ID_TOKEN)))) {
+        return ctl_usage(ctl, "give a token of gfsctl token create, or add --oidc");
+    }
     if (result == CTL_OK) {
         result = take_subject(ctl, token.role, &file.subject);
     }

@@ -95,3 +95,22 @@ enum ctl_exit s3_key_read_policy(const struct ctl *ctl, const char *path, char *
     *ret_policy = text;
     return CTL_OK;
 }
+
+char *s3_key_read_option(const struct ctl *ctl, enum ctl_option option, const char *name)
+{
+    const char *path = ctl->values[option];
+    char *text = ctl_alloc(FILE_MAX_BYTES + 1);
+    text[0] = '\0';
+    const char *why = path != NULL ? read_text(path, text) : NULL;
+    size_t first = strspn(text, " \t\r\n"), end = strlen(text);
+    while (end > first && strchr(" \t\r\n", text[end - 1]) != NULL) {
+        end--;
+    }
+    if (why != NULL || (path != NULL && end == first)) {
+        free(text);
+        (void)ctl_fail(ctl, "%s: %s", name, why != NULL ? why : "the file is empty");
+        return NULL;
+    }
+    text[end] = '\0';
+    return memmove(text, text + first, end - first + 1);
+}

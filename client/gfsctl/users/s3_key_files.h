@@ -10,4 +10,8 @@ enum ctl_exit s3_key_read_secret(const struct ctl *ctl, const char *path,
 /* A valid identity policy, without white space. Free it. */
 enum ctl_exit s3_key_read_policy(const struct ctl *ctl, const char *path, char **ret_policy);
 
+/* The text of the file that an option names, without white space around it; "" if the option is not
+ * given. Free it. NULL: it failed. */
+char *s3_key_read_option(const struct ctl *ctl, enum ctl_option option, const char *name);
+
 #endif

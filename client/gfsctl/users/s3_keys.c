@@ -10,6 +10,7 @@
 #include "common/base/base.h"
 #include "common/iam/iam.h"
 #include "common/objects/objects.h"
+#include "common/when/when.h"
 #include "gfs_object.h"
 #include "roster.h"
 #include "s3_key_files.h"
@@ -25,6 +26,8 @@ const char s3_keys_help[] =
     "--write-only and --policy narrow what the user's permissions allow.\n\n"
     "key ls lists the keys. key rm removes one access key, or all keys of a user; gateways refuse "
     "them within 3 seconds. Only administrators may manage keys.\n\n"
+    "policy add NAME FILE stores an IAM policy that grants access, for gfsctl user attach and "
+    "gfsctl group attach. The policies readonly, writeonly and readwrite are built in.\n\n"
     "share DIR gives S3 requests the access that the owner, mode and ACL of a bucket's directory "
     "give now. Later changes of these can take access in S3 away, but give none until share is "
     "run again. The directory's owner or an administrator may run it.";
@@ -41,6 +44,12 @@ static cJSON *json_of(const struct gfs_s3_key *key)
     out_add_gids(object, key->gids, key->gid_count);
     out_add_text(object, "directory", key->directory);
     out_add_seconds(object, "created", key->created_ms);
+    if (key->label[0] != '\0') {
+        out_add_text(object, "name", key->label);
+    }
+    if (key->expires_ms != 0) {
+        out_add_seconds(object, "expires", key->expires_ms);
+    }
     cJSON_AddBoolToObject(object, "usable", key->is_usable);
     cJSON_AddBoolToObject(object, "imported", key->is_imported);
     cJSON_AddBoolToObject(object, "admin", key->is_admin);
@@ -106,6 +115,23 @@ static uint32_t access_of(const struct ctl *ctl)
                                                  : GFS_S3_READ_WRITE;
 }
 
+static enum ctl_exit take_name_and_end(const struct ctl *ctl, struct gfs_s3_key *inout_key)
+{
+    const char *end = ctl->values[CTL_OPTION_EXPIRES];
+    int64_t now_ms = clock_wall_ms();
+    uint64_t span_ns = 0;
+    if (!COPY_TEXT(inout_key->label, or_empty(ctl->values[CTL_OPTION_KEY_NAME]))) {
+        return ctl_usage(ctl, "--name has at most %zu bytes", sizeof(inout_key->label) - 1);
+    }
+    if (end != NULL && !when_parse(end, now_ms, &inout_key->expires_ms) &&
+        value_parse_duration(end, 0, &span_ns)) {
+        inout_key->expires_ms = now_ms + (int64_t)(span_ns / 1000000);
+    }
+    return end == NULL || inout_key->expires_ms > now_ms
+               ? CTL_OK
+               : ctl_usage(ctl, "--expires: give a date in the future, or a duration such as 90d");
+}
+
 /* Release the key in any case. */
 static enum ctl_exit draft_key(const struct ctl *ctl, const char *name, struct gfs_s3_key *ret_key)
 {
@@ -127,7 +153,7 @@ static enum ctl_exit draft_key(const struct ctl *ctl, const char *name, struct g
     if (result == CTL_OK && ctl->secret_file != NULL) {
         result = s3_key_read_secret(ctl, ctl->secret_file, ret_key->secret_key);
     }
-    return result;
+    return result == CTL_OK ? take_name_and_end(ctl, ret_key) : result;
 }
 
 /* A scope only narrows, which surprises those who expect it to grant. */
@@ -228,6 +254,13 @@ static bool print_key(void *arg, const struct gfs_s3_key *key)
     printf("%-20s %-16s %-10u %-16s %-16s %-19s ", OUT_SAFE(key->access_key), OUT_SAFE(key->user),
            key->uid, gids, OUT_SAFE(key->directory), OUT_TIME(key->created_ms));
     print_scope(key);
+    if (key->label[0] != '\0') {
+        printf(" \"%s\"", OUT_SAFE(key->label));
+    }
+    if (key->expires_ms != 0) {
+        printf(" (%s %s)", key->expires_ms > clock_wall_ms() ? "expires" : "expired",
+               OUT_TIME(key->expires_ms));
+    }
     puts(key->is_usable ? "" : " (unusable: made before the cluster's present credentials)");
     return true;
 }
@@ -384,7 +417,8 @@ enum ctl_exit s3_keys_check(struct ctl *ctl)
     }
     bool adds = strcmp(action, "add") == 0, lists = strcmp(action, "ls") == 0;
     if (strcmp(ctl->args[0], "key") != 0 || (!adds && !lists && strcmp(action, "rm") != 0)) {
-        return ctl_usage(ctl, "unknown action '%s %s'; use key add, key ls, key rm or share",
+        return ctl_usage(ctl,
+                         "unknown action '%s %s'; use key add, key ls, key rm, policy or share",
                          ctl->args[0], action);
     }
     if (ctl->arg_count != (lists || (!adds && ctl->access_key != NULL) ? 2 : 3)) {

@@ -9,7 +9,7 @@
 #include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "enrol.h"
-#include "gfs_admin.h"
+#include "gfs.h"
 #include "security.h"
 
 #define VALID_S 86400U
@@ -114,6 +114,21 @@ enum ctl_exit tokens_create(const struct ctl *ctl, const struct tokens_wanted *w
     if (result == CTL_OK) {
         result = send_token(ctl, wanted, &subject, &token);
     }
+    join_token_format(&token, ret_text);
+    return result;
+}
+
+enum ctl_exit tokens_public(const struct ctl *ctl, char ret_text[JOIN_TOKEN_TEXT_BYTES])
+{
+    const Gfs__CaListRequest request = GFS__CA_LIST_REQUEST__INIT;
+    struct join_token token = {.role = AUTH_ROLE_USER};
+    Gfs__CaStatus *status = NULL;
+    enum gfs_err err = ca_call(ctl->fs, GFS_MSG_CA_NAMES, &request.base, &status);
+    if (err == GFS_OK && status->fingerprint.len == sizeof(token.pin)) {
+        memcpy(token.pin, status->fingerprint.data, sizeof(token.pin));
+    }
+    gfs__ca_status__free_unpacked(status, NULL);
+    enum ctl_exit result = err == GFS_OK ? find_masters(ctl, token.masters) : ca_report(ctl, err);
     join_token_format(&token, ret_text);
     return result;
 }

@@ -7,7 +7,9 @@
 
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
+#include "cluster_names.h"
 #include "owner.h"
+#include "s3_key_files.h"
 #include "security.h"
 #include "tenants.h"
 #include "tokens.h"
@@ -16,7 +18,7 @@
 #define S3_KEYS_ADD_OPTIONS                                                                 \
     CTL_WITH(UID), CTL_WITH(GIDS), CTL_WITH(DIRECTORY), CTL_WITH(BUCKET), CTL_WITH(PREFIX), \
         CTL_WITH(READ_ONLY), CTL_WITH(WRITE_ONLY), CTL_WITH(POLICY), CTL_WITH(ADMIN),       \
-        CTL_WITH(SECRET_FILE)
+        CTL_WITH(SECRET_FILE), CTL_WITH(KEY_NAME), CTL_WITH(EXPIRES)
 
 enum ctl_exit whoami_run(struct ctl *ctl);
 enum ctl_exit whoami_access(struct ctl *ctl);

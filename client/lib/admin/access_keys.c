@@ -1,11 +1,13 @@
 /* Calls of gfs_object.h: the access keys of the S3 gateway. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "access_key.pb-c.h"
+#include "account_calls.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
+#include "gateways.h"
 #include "gfs_object.h"
 #include "newer_call.h"
 
@@ -39,6 +41,8 @@ static enum gfs_err take_key(void *arg, const ProtobufCMessage *msg)
     key->gid_count = (uint32_t)from->n_gids;
     memcpy(key->gids, from->gids, from->n_gids * sizeof(*from->gids));
     key->is_admin = from->admin;
+    key->expires_ms = from->expires_ms;
+    COPY_TEXT(key->label, from->label);
     key->access = from->access;
     key->created_ms = from->created_ms;
     key->is_usable = from->usable;
@@ -127,7 +131,12 @@ enum gfs_err gfs_s3_key_add(struct gfs *fs, const char *admin_key, const struct 
     msg.prefix = (char *)key->prefix;
     msg.access = key->access;
     msg.policy = or_empty(key->policy);
-    return send_add(fs, msg, ret_key);
+    if (key->struct_size >= offsetof(struct gfs_s3_key, label) + sizeof(key->label)) {
+        msg.label = (char *)key->label;
+        msg.expires_ms = key->expires_ms;
+    }
+    enum gfs_err err = gateways_check_rule(fs, msg.expires_ms != 0 ? "the expiry of a key" : NULL);
+    return err == GFS_OK ? send_add(fs, msg, ret_key) : err;
 }
 
 static enum gfs_err get_key(struct gfs *fs, const char *access_key, bool knows_scopes,
@@ -145,6 +154,31 @@ static enum gfs_err get_key(struct gfs *fs, const char *access_key, bool knows_s
 enum gfs_err gfs_s3_key_get(struct gfs *fs, const char *access_key, struct gfs_s3_key *ret_key)
 {
     return get_key(fs, access_key, true, ret_key);
+}
+
+enum gfs_err account_get_key(struct gfs *fs, const char *access_key, struct gfs_s3_key *ret_key,
+                             Gfs__AccessKey **ret_reply)
+{
+    Gfs__AccessKeyGetRequest msg = GFS__ACCESS_KEY_GET_REQUEST__INIT;
+    Gfs__AccessKey *reply = NULL;
+    assert(SIZED_IS_VALID(ret_key));
+    msg.access_key = (char *)access_key;
+    msg.knows_scopes = msg.knows_grants = true;
+    const struct call call = {.type = GFS_MSG_ACCESS_KEY_GET,
+                              .msg = &msg.base,
+                              .what = "access key"};
+    enum gfs_err err = newer_call_copy(fs, &call, FEATURE, (ProtobufCMessage **)&reply);
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = take_key(ret_key, &reply->base);
+    explicit_bzero(reply->secret_key, strlen(reply->secret_key));
+    if (err != GFS_OK) {
+        gfs__access_key__free_unpacked(reply, NULL);
+        return failure_set(err, "access key: cannot read the master's reply");
+    }
+    *ret_reply = reply;
+    return GFS_OK;
 }
 
 enum gfs_err gfs_s3_key_remove(struct gfs *fs, const char *admin_key, const char *access_key)

@@ -5,6 +5,7 @@
 #ifndef CLIENT_ADMIN_H
 #define CLIENT_ADMIN_H
 
+#include "account_calls.h"
 #include "blocked.h"
 #include "gateways.h"
 #include "heartbeat.h"
@@ -12,6 +13,7 @@
 #include "reply.h"
 #include "snapshots.h"
 #include "status.h"
+#include "watch.h"
 #include "whatif.h"
 
 struct gfs_backup;

@@ -1,5 +1,7 @@
 #include "newer_call.h"
 
+#include <string.h>
+
 #include "common/pack/pack.h"
 
 enum gfs_err newer_call(struct gfs *fs, const struct call *call, const char *feature)
@@ -27,4 +29,19 @@ enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char
     copying.take = take_copy;
     copying.arg = (void *)ret_reply;
     return newer_call(fs, &copying, feature);
+}
+
+enum gfs_err newer_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                       const char *feature, void *ret_reply)
+{
+    const struct call call = {.type = type, .msg = msg, .what = feature};
+    return ret_reply != NULL ? newer_call_copy(fs, &call, feature, ret_reply)
+                             : newer_call(fs, &call, feature);
+}
+
+const char *newer_detail(enum gfs_err err)
+{
+    const char *text = strstr(gfs_last_error(), gfs_err_text(err));
+    const char *detail = text != NULL ? text + strlen(gfs_err_text(err)) : "";
+    return strncmp(detail, ": ", 2) == 0 ? detail + 2 : gfs_last_error();
 }

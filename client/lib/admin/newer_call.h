@@ -12,4 +12,10 @@ enum gfs_err newer_call(struct gfs *fs, const struct call *call,
 enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char *feature,
                              ProtobufCMessage **ret_reply) GFS_MUST_CHECK;
 
+/* Either of the two. ret_reply is the address of a pointer to the reply's type, or NULL. */
+enum gfs_err newer_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                       const char *feature, void *ret_reply) GFS_MUST_CHECK;
+/* Of the last error: only the master's explanation, if it gave one. */
+const char *newer_detail(enum gfs_err err);
+
 #endif

@@ -89,6 +89,10 @@ static enum gfs_err policy_fill(const char *path, const struct gfs_policy_change
             changes[i].word != NULL && !schedule_parse(changes[i].word, &items[i].value)) {
             return failure_set(GFS_ERR_INVAL, "set policy of %s: snapshots: " SCHEDULE_HINT, path);
         }
+        if (strcmp(changes[i].key, "events") == 0 && !changes[i].unset && changes[i].word != NULL &&
+            !value_parse_switch(changes[i].word, &items[i].value)) {
+            return failure_set(GFS_ERR_INVAL, "set policy of %s: events is on or off", path);
+        }
         list[i] = &items[i];
     }
     return GFS_OK;

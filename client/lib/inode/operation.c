@@ -266,15 +266,15 @@ static void init_context(struct operation *op)
         msg.gid = given.gid;
         msg.groups = (uint32_t *)given.groups;
         msg.n_groups = given.group_count;
+        msg.origin = given.origin != NULL ? (char *)given.origin : msg.origin;
         caller = &msg;
     }
     op->options.caller = NULL;
     if (context_init(&op->context, caller) != GFS_OK) {
         operation_refuse(op, GFS_ERR_NO_MEMORY, "");
     }
-    if (operation_has_keys(op) || op->options.fetch != NULL) {
-        op->context.features = GFS_FEATURE_OBJECTS;
-    }
+    bool has_objects = operation_has_keys(op) || op->options.fetch != NULL;
+    op->context.features = has_objects ? GFS_FEATURE_OBJECTS : op->context.features;
     op->context.msg.after_invalidations = (op->options.flags & GFS_CALL_AFTER_INVALIDATIONS) != 0;
     op->context.msg.bypass_governance = (op->options.flags & GFS_CALL_BYPASS_GOVERNANCE) != 0;
     op->context.msg.restores = (op->options.flags & INODE_CALL_RESTORES) != 0;

@@ -14,7 +14,7 @@
 #include "common/enrolment/enrolment.h"
 #include "common/process/process.h"
 #include "failure.h"
-#include "gfs_admin.h"
+#include "gfs.h"
 #include "rpc.pb-c.h"
 
 #define FS_SILENCE_MS         800 /* of a chunkserver that does not even answer a ping */

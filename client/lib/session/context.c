@@ -54,6 +54,12 @@ enum gfs_err context_init(struct context *context, const Gfs__Caller *caller)
         memcpy(context->caller.groups, caller->groups, bytes);
         context->caller.n_groups = caller->n_groups;
     }
+    if (caller->origin != NULL && caller->origin[0] != '\0') {
+        context->caller.origin = strdup(caller->origin);
+        if (context->caller.origin == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+    }
     context->caller.uid = caller->uid;
     context->caller.gid = caller->gid;
     context->msg.caller = &context->caller;
@@ -63,6 +69,9 @@ enum gfs_err context_init(struct context *context, const Gfs__Caller *caller)
 void context_release(struct context *context)
 {
     free(context->caller.groups);
+    if (context->caller.origin != protobuf_c_empty_string) {
+        free(context->caller.origin);
+    }
 }
 
 Gfs__Context *context_msg(const struct context *context)

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/lib/admin/admin.h"
 #include "common/auth/auth.h"
 #include "common/loop/loop.h"
 #include "common/mounts/mounts.h"
@@ -10,23 +11,39 @@
 #include "sigv2.h"
 #include "sigv4.h"
 
+static bool is_person(const char *access_key)
+{
+    return text_has_prefix(access_key, ACCOUNT_KEY_PREFIX);
+}
+
 static enum gfs_err ask_master(struct request *request, const char *access_key,
                                struct known_key **ret_key)
 {
     struct gateway *gateway = request->gateway;
     struct gfs_s3_key stored = {.struct_size = sizeof(stored)};
     char message[IAM_MESSAGE_BYTES];
-    enum gfs_err err = gfs_s3_key_get(gateway->fs, access_key, &stored);
+    Gfs__AccessKey *reply = NULL;
+    struct known_key *key = NULL;
+    enum gfs_err err = account_get_key(gateway->fs, access_key, &stored, &reply);
     if (err != GFS_OK) {
         request->cause = request_printf(request, "%s", gfs_last_error());
         return err;
     }
+    request_take_message(request, &reply->base);
     if (gateway->has_credential && !mounts_is_within(gateway->options.root, stored.directory)) {
         request->cause = "the access key is for another directory";
         gfs_s3_key_release(&stored);
         return GFS_ERR_ACCESS;
     }
-    err = known_key_new(&stored, ret_key, message);
+    err = known_key_new(&stored, &key, message);
+    for (size_t i = 0; err == GFS_OK && i < reply->n_grants; i++) {
+        err = known_key_grant(key, reply->grants[i], message);
+    }
+    if (err == GFS_OK) {
+        *ret_key = key;
+    } else {
+        known_key_free(key);
+    }
     if (err == GFS_ERR_INVAL) {
         request->cause = request_printf(request, "the policy of %s: %s", access_key, message);
     }
@@ -47,6 +64,11 @@ static enum s3_err fetch_key(struct request *request, const char *access_key,
         return request_fail(request, S3_ERR_ACCESS_DENIED,
                             "This gateway cannot parse the key's policy.");
     }
+    if (err == GFS_ERR_NOT_FOUND &&
+        (strstr(request->cause, "the user") != NULL || strstr(request->cause, "expired") != NULL)) {
+        return request_fail(request, S3_ERR_INVALID_ACCESS_KEY_ID, "The key is refused: %s.",
+                            newer_detail(err));
+    }
     return err == GFS_ERR_ACCESS
                ? request_fail(request, S3_ERR_ACCESS_DENIED,
                               "The key is for another directory than this gateway's (see gfsctl s3 "
@@ -63,7 +85,7 @@ static void release_key(void *arg)
 static enum s3_err find_key(struct request *request, const char *access_key,
                             struct known_key **ret_key)
 {
-    if (auth_check_access_key(access_key) != NULL) {
+    if (!is_person(access_key) && auth_check_access_key(access_key) != NULL) {
         return S3_ERR_INVALID_ACCESS_KEY_ID;
     }
     uint64_t wait_ms = 0;
@@ -155,11 +177,35 @@ static enum s3_err verify_session(struct request *request,
     return S3_OK;
 }
 
+void auth_act_for_key(struct request *request, const struct known_key *known)
+{
+    const struct gfs_s3_key *key = &known->stored;
+    struct principal *principal = &request->principal;
+    principal->access_key = key->access_key;
+    principal->user = key->user;
+    principal->caller = (struct gfs_caller){.struct_size = sizeof(struct gfs_caller),
+                                            .uid = key->uid,
+                                            .gid = key->gids[0],
+                                            .groups = key->gids + 1,
+                                            .group_count = key->gid_count - 1};
+    principal->policies[0] =
+        strcmp(request->method, "HEAD") == 0 ? known->head_policy : known->policy;
+    principal->key = key;
+    principal->grants = known->grants;
+    /* A person has no other credentials than temporary ones. */
+    principal->is_admin =
+        key->is_admin && (!principal->is_temporary ||
+                          (is_person(key->access_key) && principal->policies[1] == NULL));
+}
+
 /* A long-term key ignores a token, which may be left over in the client's environment. */
 static enum s3_err authenticate(struct request *request, const struct authorization *authorization)
 {
     bool is_temporary = auth_is_temporary_key(authorization->access_key);
     struct session session = {0};
+    if (is_person(authorization->access_key)) {
+        return S3_ERR_INVALID_ACCESS_KEY_ID;
+    }
     if (is_temporary && authorization->token == NULL) {
         return request_fail(request, S3_ERR_INVALID_ACCESS_KEY_ID,
                             "Temporary credentials need their session token.");
@@ -180,19 +226,39 @@ static enum s3_err authenticate(struct request *request, const struct authorizat
     if (err != S3_OK) {
         return err;
     }
-    bool is_head = strcmp(request->method, "HEAD") == 0;
-    request->principal = (struct principal){
-        .access_key = key->access_key,
-        .user = key->user,
-        .caller = {.struct_size = sizeof(struct gfs_caller),
-                   .uid = key->uid,
-                   .gid = key->gids[0],
-                   .groups = key->gids + 1,
-                   .group_count = key->gid_count - 1},
-        .policies = {is_head ? known->head_policy : known->policy, session_policy},
-        .key = key,
-        .is_temporary = is_temporary,
-    };
+    request->principal = (struct principal){.policies[1] = session_policy,
+                                            .is_temporary = is_temporary,
+                                            .expires_s = session.expires_s};
+    auth_act_for_key(request, known);
+    return S3_OK;
+}
+
+enum s3_err auth_person(struct request *request, const char *access_key)
+{
+    struct known_key *known = NULL;
+    enum s3_err err = fetch_key(request, access_key, &known);
+    if (known != NULL) {
+        request_defer(request, release_key, known);
+        auth_act_for_key(request, known);
+    }
+    return err;
+}
+
+enum s3_err auth_refresh(struct request *request)
+{
+    const struct principal *principal = &request->principal;
+    struct known_key *known = NULL;
+    if (principal->key == NULL) {
+        return S3_OK;
+    }
+    if (principal->is_temporary && clock_wall_ms() / 1000 >= principal->expires_s) {
+        return S3_ERR_EXPIRED_TOKEN;
+    }
+    enum s3_err err = find_key(request, principal->access_key, &known);
+    if (err != S3_OK || strcmp(known->stored.secret_key, principal->key->secret_key) != 0) {
+        return err != S3_OK ? err : S3_ERR_INVALID_ACCESS_KEY_ID;
+    }
+    auth_act_for_key(request, known);
     return S3_OK;
 }
 
@@ -240,7 +306,9 @@ enum s3_err auth_form(struct request *request, const struct fields *form)
 {
     struct authorization authorization;
     enum s3_err err = authorization_parse_form(request, form, &authorization);
-    return err != S3_OK || authorization.version == AUTHORIZATION_NONE
-               ? err
-               : authenticate(request, &authorization);
+    if (err == S3_OK && authorization.version != AUTHORIZATION_NONE) {
+        err = authenticate(request, &authorization);
+    }
+    request_set_origin(request, "PostObject");
+    return err;
 }

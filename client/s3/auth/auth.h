@@ -14,4 +14,11 @@ enum s3_err auth_form(struct request *request, const struct fields *form) GFS_MU
  * of version 4 in the header, over this body. */
 enum s3_err auth_action(struct request *request, const struct checksum *body_sha256) GFS_MUST_CHECK;
 
+/* For a request without an end: fails if its key is no longer valid, and updates the principal. */
+enum s3_err auth_refresh(struct request *request) GFS_MUST_CHECK;
+
+/* Both set request->principal without a signature; the first after the master's SIGN_IN. */
+enum s3_err auth_person(struct request *request, const char *access_key) GFS_MUST_CHECK;
+void auth_act_for_key(struct request *request, const struct known_key *known);
+
 #endif

@@ -65,6 +65,7 @@ static void write_scope(FILE *out, const struct gfs_s3_key *key, bool is_head)
           out);
     allow(out, key, SEE_BUCKET, ON_BUCKET, "");
     allow(out, key, LIST, is_head ? ON_BUCKET : ON_PREFIX, "");
+    allow(out, key, "\"s3:ListenBucketNotification\"", ON_BUCKET, ""); /* it needs a listing too */
     if (key->access != GFS_S3_WRITE_ONLY || is_head) {
         allow(out, key, READ, ON_OBJECTS, "");
     }
@@ -112,6 +113,10 @@ static enum gfs_err parse_scope(const struct gfs_s3_key *key, bool is_head,
 
 static void destroy(struct known_key *key)
 {
+    for (struct iam_grant *grant; (grant = key->grants) != NULL; free(grant)) {
+        key->grants = grant->next;
+        iam_policy_free(grant->policy);
+    }
     iam_policy_free(key->policy);
     iam_policy_free(key->head_policy);
     gfs_s3_key_release(&key->stored);
@@ -141,6 +146,20 @@ enum gfs_err known_key_new(struct gfs_s3_key *take_stored, struct known_key **re
     }
     *ret_key = key;
     return GFS_OK;
+}
+
+enum gfs_err known_key_grant(struct known_key *key, const Gfs__Account *policy,
+                             char ret_message[IAM_MESSAGE_BYTES])
+{
+    struct iam_grant *grant = calloc(1, sizeof(*grant) + strlen(policy->id) + 1);
+    if (grant == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    memcpy(grant->name, policy->id + 1, strlen(policy->id));
+    grant->next = key->grants;
+    key->grants = grant;
+    return iam_parse_identity(policy->document, strlen(policy->document), &grant->policy,
+                              ret_message);
 }
 
 struct known_key *known_key_share(struct known_key *key)

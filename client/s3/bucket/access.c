@@ -26,6 +26,7 @@ static const struct rule {
     [IAM_LIST_BUCKET_MULTIPART_UPLOADS] = {0, S_IROTH, ACL_CAN_READ, 0},
     [IAM_LIST_BUCKET_VERSIONS] = {0, S_IROTH, ACL_CAN_READ, 0},
     [IAM_LIST_MULTIPART_UPLOAD_PARTS] = {0, S_IROTH, ACL_CAN_WRITE, 0},
+    [IAM_LISTEN_BUCKET_NOTIFICATION] = {0, S_IROTH, 0, 0},
     [IAM_LIST_TRASH] = {0, S_IROTH, 0, 0},
     [IAM_PUT_BUCKET_ACL] = {0, 0, ACL_CAN_WRITE_ACP, 0},
     [IAM_PUT_OBJECT] = {0, S_IWOTH, ACL_CAN_WRITE, 0},
@@ -46,6 +47,7 @@ struct decision {
     bool is_for_any_key;
     bool lacks_tags; /* a policy asks for the tags of an object that has not been looked up */
     struct iam_request iam;
+    const char *granted_by; /* a named policy */
 };
 
 bool access_depends_on_object(enum iam_action action)
@@ -85,6 +87,52 @@ static bool identity_allows(struct decision *self)
         }
     }
     return true;
+}
+
+/* Returns the name of one that denies it, or NULL. */
+static const char *check_grants(struct decision *self)
+{
+    for (const struct iam_grant *grant = self->request->principal.grants; grant != NULL;
+         grant = grant->next) {
+        enum iam_effect effect = evaluate(self, grant->policy);
+        if (effect == IAM_DENY) {
+            return grant->name;
+        }
+        self->granted_by = effect == IAM_ALLOW ? grant->name : self->granted_by;
+    }
+    return NULL;
+}
+
+bool access_is_invited(struct request *request, const char *bucket, const struct iam_policy *policy)
+{
+    static const enum iam_action ACTIONS[] = {IAM_LIST_BUCKET, IAM_GET_BUCKET_LOCATION};
+    const struct access_query query = {.action = IAM_LIST_BUCKET};
+    struct access_context context = {.request = request, .query = &query};
+    struct decision self = {.request = request,
+                            .query = &query,
+                            .iam = {.resource =
+                                        request_printf(request, IAM_ARN_PREFIX "%s", bucket),
+                                    .user = request->principal.user,
+                                    .uid = request->principal.caller.uid,
+                                    .value = access_query_value,
+                                    .arg = &context,
+                                    .waived_keys = IAM_KEY_BIT(IAM_KEY_PREFIX) |
+                                                   IAM_KEY_BIT(IAM_KEY_DELIMITER) |
+                                                   IAM_KEY_BIT(IAM_KEY_MAX_KEYS)}};
+    for (size_t i = 0; i < sizeof(ACTIONS) / sizeof(*ACTIONS); i++) {
+        const struct iam_request anonymous = {.action = ACTIONS[i],
+                                              .resource = self.iam.resource,
+                                              .waived_keys = self.iam.waived_keys};
+        self.iam.action = ACTIONS[i];
+        self.granted_by = NULL;
+        enum iam_effect effect = policy != NULL ? evaluate(&self, policy) : IAM_NO_MATCH;
+        if (check_grants(&self) == NULL && effect != IAM_DENY &&
+            (self.granted_by != NULL ||
+             (effect == IAM_ALLOW && iam_evaluate(policy, &anonymous) != IAM_ALLOW))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static enum iam_effect bucket_policy_effect(struct decision *self)
@@ -237,11 +285,11 @@ static struct access_verdict decide_in_bucket(struct decision *self)
     const struct access_query *query = self->query;
     const struct bucket_access *access = &self->bucket->access;
     /* A quota binds the bucket's owner, so the owner's policy has no say in it. */
-    const struct principal *principal = &self->request->principal;
-    bool is_admin = principal->key != NULL && principal->key->is_admin && !principal->is_temporary;
-    if (is_admin &&
+    if (self->request->principal.is_admin &&
         (query->action == IAM_GET_BUCKET_QUOTA || query->action == IAM_PUT_BUCKET_QUOTA)) {
-        return (struct access_verdict){ACCESS_AS_OWNER, ACCESS_AS_OWNER, ACCESS_AS_OWNER, false};
+        return (struct access_verdict){.roles = ACCESS_AS_OWNER,
+                                       .possible_roles = ACCESS_AS_OWNER,
+                                       .first = ACCESS_AS_OWNER};
     }
     if (query->action == IAM_PUT_BUCKET_QUOTA) {
         return forbid(self->request, "Only an admin key has ", iam_action_name(query->action));
@@ -254,7 +302,7 @@ static struct access_verdict decide_in_bucket(struct decision *self)
                           : "The bucket's policy is invalid, so only its owner has ",
                       iam_action_name(self->iam.action));
     }
-    uint32_t roles = 0;
+    uint32_t roles = self->granted_by != NULL ? ACCESS_AS_OWNER : 0;
     uint32_t possible_roles = 0;
     if (effect == IAM_ALLOW) {
         roles |= roles_by_policy(self);
@@ -266,6 +314,10 @@ static struct access_verdict decide_in_bucket(struct decision *self)
             possible_roles |= ACCESS_AS_OWNER | (reads_as_caller(self) ? ACCESS_AS_CALLER : 0U);
         }
     }
+    const char *reason = self->is_owner        ? "the bucket's owner"
+                         : effect == IAM_ALLOW ? "the bucket's policy"
+                         : roles != 0          ? "an S3 ACL"
+                                               : "file permissions";
     bool is_about_acl = query->action == IAM_GET_OBJECT_ACL || query->action == IAM_PUT_OBJECT_ACL;
     if (files_may_allow(self)) {
         if (!is_about_acl || may_reach_object_acl(self)) {
@@ -283,13 +335,18 @@ static struct access_verdict decide_in_bucket(struct decision *self)
         (roles & ACCESS_AS_OWNER) != 0 && !(has_access && (roles & ACCESS_AS_CALLER));
     return (struct access_verdict){.roles = self->lacks_tags ? 0 : roles,
                                    .possible_roles = roles | possible_roles,
+                                   .policy = self->granted_by,
+                                   .reason = reason,
                                    .first = prefers_owner ? ACCESS_AS_OWNER : ACCESS_AS_CALLER};
 }
 
 static void explain_unshared(const struct decision *self)
 {
     const struct bucket *bucket = self->bucket;
-    if (self->uid != NULL && !is_shared(self) && !bucket->sharing.is_found) {
+    if (self->request->principal.grants != NULL) {
+        forbid(self->request, "Access denied. No policy of the user allows ",
+               iam_action_name(self->iam.action));
+    } else if (self->uid != NULL && !is_shared(self) && !bucket->sharing.is_found) {
         forbid(self->request,
                "Access denied. File permissions give access in S3 only as far as the bucket is "
                "shared; see ",
@@ -335,7 +392,7 @@ struct access_verdict access_decide(struct request *request, const struct access
                 .arg = &context},
     };
     if (principal->policies[0] != NULL || principal->policies[1] != NULL ||
-        (bucket != NULL && bucket->access.policy != NULL)) {
+        principal->grants != NULL || (bucket != NULL && bucket->access.policy != NULL)) {
         self.iam.resource = resource_of(request, query);
         self.iam.waived_keys = access_query_waived(request);
     }
@@ -343,9 +400,16 @@ struct access_verdict access_decide(struct request *request, const struct access
         return forbid(request, "The policy of the access key does not allow ",
                       iam_action_name(self.iam.action));
     }
+    const char *denier = check_grants(&self);
+    if (denier != NULL) {
+        return forbid(request, request_printf(request, "The policy %s denies ", denier),
+                      iam_action_name(self.iam.action));
+    }
     if (bucket == NULL) {
         uint32_t roles = self.uid != NULL ? ACCESS_AS_CALLER : 0;
-        return (struct access_verdict){roles, roles, ACCESS_AS_CALLER, false};
+        return (struct access_verdict){.roles = roles,
+                                       .possible_roles = roles,
+                                       .first = ACCESS_AS_CALLER};
     }
     if (!has_expected_owner(request, query)) {
         return forbid(request, "The bucket has another owner", "");
@@ -365,7 +429,8 @@ void access_assume(struct request *request, const struct bucket *bucket, enum ac
         struct gfs_caller *owner = request_alloc(request, sizeof(*owner));
         *owner = (struct gfs_caller){.struct_size = sizeof(*owner),
                                      .uid = bucket->uid,
-                                     .gid = bucket->sharing.gid};
+                                     .gid = bucket->sharing.gid,
+                                     .origin = request->principal.caller.origin};
         request->call.caller = owner;
     }
 }

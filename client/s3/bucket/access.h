@@ -17,11 +17,17 @@ struct access_verdict {
     uint32_t possible_roles; /* those, and the ones that the object's tags or ACL may add */
     enum access_role first;  /* the one to try first */
     bool is_forbidden;       /* by a Deny or an identity policy, and not for lack of a grant */
+    const char *policy;      /* the named policy that allows it; NULL: none */
+    const char *reason;      /* what else does */
 };
 
 /* An action on objects without a key asks whether it might be allowed for any key. If it is
  * forbidden, the request gets a message for ACCESS_DENIED. */
 struct access_verdict access_decide(struct request *request, const struct access_query *query);
+/* Whether a named policy, or this policy of the bucket, lets the principal in particular find or
+ * list it. The policy may be NULL. */
+bool access_is_invited(struct request *request, const char *bucket,
+                       const struct iam_policy *policy);
 /* Sets the caller of request->call. */
 void access_assume(struct request *request, const struct bucket *bucket, enum access_role role);
 /* Both: ACCESS_DENIED, or the request's further calls have a role that allows the action. */

@@ -68,6 +68,12 @@ static bool copies_tags(const struct request *request)
 uint64_t access_query_waived(const struct request *request)
 {
     const uint64_t conditions = IAM_KEY_BIT(IAM_KEY_IF_MATCH) | IAM_KEY_BIT(IAM_KEY_IF_NONE_MATCH);
+    if (request->is_hypothetical) {
+        return IAM_KEY_BIT(IAM_KEY_SOURCE_IP) | IAM_KEY_BIT(IAM_KEY_REFERER) |
+               IAM_KEY_BIT(IAM_KEY_USER_AGENT) | IAM_KEY_BIT(IAM_KEY_DELIMITER) |
+               IAM_KEY_BIT(IAM_KEY_MAX_KEYS) | IAM_KEY_BIT(IAM_KEY_AUTH_TYPE) |
+               IAM_KEY_BIT(IAM_KEY_SIGNATURE_VERSION);
+    }
     if (sets_lock(request) || request->action == IAM_PUT_OBJECT_TAGGING) {
         return request->has_whole_body ? 0 : CREATION_KEYS; /* it is checked again then */
     }
@@ -209,7 +215,8 @@ static const char *listing_value(const struct access_context *context, const cha
 {
     enum iam_action action = context->query->action;
     bool is_listing = action == IAM_LIST_BUCKET || action == IAM_LIST_BUCKET_VERSIONS ||
-                      action == IAM_LIST_BUCKET_MULTIPART_UPLOADS || action == IAM_LIST_TRASH;
+                      action == IAM_LIST_BUCKET_MULTIPART_UPLOADS || action == IAM_LIST_TRASH ||
+                      action == IAM_LISTEN_BUCKET_NOTIFICATION;
     if (context->query->prefix != NULL) {
         return strcmp(parameter, "prefix") == 0 ? context->query->prefix : NULL;
     }

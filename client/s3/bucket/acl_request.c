@@ -172,7 +172,15 @@ bool acl_request_is_private(const struct xml_element *document)
 
 enum s3_err acl_request_check_block(struct request *request, const struct s3_acl *acl)
 {
-    return (request->bucket->access.block & BUCKET_BLOCK_ACLS) != 0 && acl_is_public(acl)
+    const struct bucket_access *access = &request->bucket->access;
+    if (access->only_owner_publishes && access->ownership == BUCKET_OWNERSHIP_UNSET &&
+        request->action != IAM_PUT_BUCKET_ACL && acl_is_public(acl) &&
+        !acl_is_public(&access->acl) && !bucket_is_owner(request, request->bucket)) {
+        return request_fail(request, S3_ERR_ACCESS_DENIED,
+                            "Only the bucket's owner may make objects public, until it sets the "
+                            "object ownership to ObjectWriter.");
+    }
+    return (access->block & BUCKET_BLOCK_ACLS) != 0 && acl_is_public(acl)
                ? request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicAcls set.")
                : S3_OK;
 }

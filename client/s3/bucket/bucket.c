@@ -10,7 +10,6 @@
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/objects/objects.h"
-#include "users.h"
 
 #define CACHE_SLOTS    1024U
 #define NAME_MAX_BYTES 255U
@@ -22,6 +21,8 @@ static const char *const XATTRS[] = {
     [BUCKET_TAGGING] = "system.s3.tagging",
     [BUCKET_PUBLIC_BLOCK] = BUCKET_BLOCK_XATTR,
     [BUCKET_TRANSITION_SIZE] = "system.s3.transition-size",
+    [BUCKET_NOTIFICATION] = BUCKET_NOTIFICATION_XATTR,
+    [BUCKET_PUBLISHER] = BUCKET_PUBLISHER_XATTR,
     [BUCKET_ACL] = BUCKET_ACL_XATTR,
     [BUCKET_POLICY] = BUCKET_POLICY_XATTR,
     [BUCKET_OWNERSHIP] = BUCKET_OWNERSHIP_XATTR,
@@ -77,7 +78,7 @@ enum s3_err bucket_parse_xml(struct request *request, const char *text,
     return err == S3_OK ? xml_parser_finish(parser, ret_root) : err;
 }
 
-static enum s3_err get_value(struct request *request, const struct bucket *bucket,
+enum s3_err bucket_get_value(struct request *request, const struct bucket *bucket,
                              enum bucket_document which, const char **ret_text,
                              size_t *ret_len_bytes)
 {
@@ -100,7 +101,7 @@ enum s3_err bucket_get_text(struct request *request, const struct bucket *bucket
                             enum bucket_document which, const char **ret_text)
 {
     size_t len_bytes = 0;
-    return get_value(request, bucket, which, ret_text, &len_bytes);
+    return bucket_get_value(request, bucket, which, ret_text, &len_bytes);
 }
 
 enum s3_err bucket_get_document(struct request *request, const struct bucket *bucket,
@@ -127,13 +128,19 @@ enum s3_err bucket_get_document(struct request *request, const struct bucket *bu
 enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket,
                             enum bucket_document which, const char *text)
 {
+    /* Its NUL marks a policy as not legacy, in a way that older gateways can read. */
+    return bucket_put_value(request, bucket, which, text,
+                            text != NULL ? strlen(text) + (which == BUCKET_POLICY) : 0);
+}
+
+enum s3_err bucket_put_value(struct request *request, const struct bucket *bucket,
+                             enum bucket_document which, const char *text, size_t len_bytes)
+{
     enum s3_err refusal = bucket_check_owner(request, bucket);
     if (refusal != S3_OK) {
         return refusal;
     }
     struct gfs *fs = request->gateway->fs;
-    /* Its NUL marks a policy as not legacy, in a way that older gateways can read. */
-    size_t len_bytes = text != NULL ? strlen(text) + (which == BUCKET_POLICY) : 0;
     enum gfs_err err =
         text == NULL ? gfs_removexattr_at(fs, bucket->inode, "", XATTRS[which], &request->call)
                      : gfs_setxattr_at(fs, bucket->inode, "", XATTRS[which], text, len_bytes, 0,
@@ -267,6 +274,7 @@ static enum s3_err load_setting(struct request *request, enum bucket_document wh
                                 struct bucket *bucket)
 {
     bucket->encrypts_by_default |= which == BUCKET_ENCRYPTION;
+    bucket->access.only_owner_publishes |= which == BUCKET_PUBLISHER;
     bucket->has_cors |= which == BUCKET_CORS;
     bucket->has_lifecycle |= which == BUCKET_LIFECYCLE;
     if (which == BUCKET_PUBLIC_BLOCK) {
@@ -278,7 +286,7 @@ static enum s3_err load_setting(struct request *request, enum bucket_document wh
     const char *text = NULL;
     size_t len_bytes = 0;
     enum s3_err err =
-        which >= BUCKET_ACL ? get_value(request, bucket, which, &text, &len_bytes) : S3_OK;
+        which >= BUCKET_ACL ? bucket_get_value(request, bucket, which, &text, &len_bytes) : S3_OK;
     if (text == NULL) {
         return err;
     }
@@ -521,80 +529,4 @@ enum s3_err bucket_refresh(struct request *request)
     }
     request->bucket = now;
     return S3_OK;
-}
-
-/* ---- owners and modes ---------------------------------------------------------------------- */
-
-bool bucket_is_member(const struct request *request, uint32_t gid)
-{
-    const struct gfs_caller *caller = &request->principal.caller;
-    bool is_member = caller->gid == gid;
-    for (size_t i = 0; i < caller->group_count; i++) {
-        is_member |= caller->groups[i] == gid;
-    }
-    return is_member;
-}
-
-/* A directory that gives others anything, as those of gfsctl do by default, is open to all keys. */
-uint32_t bucket_rights(const struct request *request, uint32_t mode, uint32_t uid, uint32_t gid)
-{
-    if (request->principal.caller.uid == uid || (mode & S_IRWXO) != 0) {
-        return S_IRWXO;
-    }
-    return bucket_is_member(request, gid) ? (mode & S_IRWXG) >> 3 : 0;
-}
-
-bool bucket_is_owner(const struct request *request, const struct bucket *bucket)
-{
-    bool is_open = !request->gateway->has_credential && bucket->sharing.other != 0;
-    return request->principal.access_key != NULL &&
-           (request->principal.caller.uid == bucket->uid || is_open);
-}
-
-/* As a POSIX ACL is checked: the user's entry, else those of the user's groups, else the others. */
-uint32_t bucket_shared_rights(const struct request *request, const struct bucket *bucket)
-{
-    const struct sharing *sharing = &bucket->sharing;
-    if (bucket_is_owner(request, bucket) || (!bucket->has_sharing && bucket->has_posix_acl)) {
-        return S_IRWXO;
-    }
-    uint32_t rights = 0;
-    bool is_named = false;
-    for (size_t i = 0; i < sharing->count; i++) {
-        uint64_t entry = sharing->entries[i];
-        if (acl_kind(entry) == ACL_USER && acl_id(entry) == request->principal.caller.uid) {
-            rights = acl_rights(entry);
-            is_named = true;
-            break;
-        }
-        if (acl_kind(entry) != ACL_USER && bucket_is_member(request, acl_id(entry))) {
-            rights |= acl_rights(entry);
-            is_named = true;
-        }
-    }
-    rights = is_named ? rights : sharing->other;
-    return sharing->is_found && rights != 0 ? S_IRWXO : rights;
-}
-
-enum s3_err bucket_check_owner(struct request *request, const struct bucket *bucket)
-{
-    const struct gfs_caller *caller = request->call.caller;
-    bool is_granted = caller != &request->principal.caller && caller->uid == bucket->uid;
-    return is_granted || bucket_is_owner(request, bucket)
-               ? S3_OK
-               : request_fail(request, S3_ERR_ACCESS_DENIED,
-                              "Only the bucket's owner may do that.");
-}
-
-void bucket_write_user(struct request *request, FILE *out, uint32_t uid)
-{
-    xml_number(out, "ID", uid);
-    xml_text(out, "DisplayName", users_name(request, uid));
-}
-
-void bucket_write_owner(struct request *request, FILE *out, const char *element, uint32_t uid)
-{
-    xml_open(out, element);
-    bucket_write_user(request, out, uid);
-    xml_close(out, element);
 }

@@ -42,6 +42,7 @@ struct bucket_access {
     uint32_t legacy_policy_mode; /* as acl.legacy_mode */
     uint32_t block;              /* enum bucket_block */
     enum bucket_ownership ownership;
+    bool only_owner_publishes;
 };
 
 struct bucket_lock {
@@ -117,6 +118,8 @@ enum bucket_document {
     BUCKET_PUBLIC_BLOCK,
     /* These are not XML. */
     BUCKET_TRANSITION_SIZE,
+    BUCKET_NOTIFICATION,
+    BUCKET_PUBLISHER,
     BUCKET_ACL,
     BUCKET_POLICY,
     BUCKET_OWNERSHIP,
@@ -142,6 +145,14 @@ enum s3_err bucket_get_text(struct request *request, const struct bucket *bucket
                             enum bucket_document which, const char **ret_text) GFS_MUST_CHECK;
 enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket,
                             enum bucket_document which, const char *text) GFS_MUST_CHECK;
+
+/* The same for bytes. */
+enum s3_err bucket_get_value(struct request *request, const struct bucket *bucket,
+                             enum bucket_document which, const char **ret_text,
+                             size_t *ret_len_bytes) GFS_MUST_CHECK;
+enum s3_err bucket_put_value(struct request *request, const struct bucket *bucket,
+                             enum bucket_document which, const char *text,
+                             size_t len_bytes) GFS_MUST_CHECK;
 
 /* The name of one enum bucket_block in XML, and the settings that such a document turns on. */
 const char *bucket_block_name(enum bucket_block setting);

@@ -255,8 +255,6 @@ static enum s3_err respond_empty(struct request *request, const char *root)
 BUCKET_CONFIG_CALL(get_bucket_accelerate_configuration,
                    respond_empty(request, "AccelerateConfiguration"));
 BUCKET_CONFIG_CALL(get_bucket_logging, respond_empty(request, "BucketLoggingStatus"));
-BUCKET_CONFIG_CALL(get_bucket_notification_configuration,
-                   respond_empty(request, "NotificationConfiguration"));
 BUCKET_CONFIG_CALL(get_bucket_replication, S3_ERR_NO_REPLICATION_CONFIGURATION);
 BUCKET_CONFIG_CALL(get_bucket_website, S3_ERR_NO_SUCH_WEBSITE_CONFIGURATION);
 

@@ -6,6 +6,7 @@
 #include "acl_request.h"
 #include "bucket_config.h"
 #include "bucket_lock.h"
+#include "client/lib/admin/admin.h"
 #include "client/s3/base/s3_base.h"
 #include "client/s3/request/s3_request.h"
 #include "common/base/base.h"
@@ -181,6 +182,9 @@ static enum s3_err configure(struct request *request, const struct settings *set
     const struct xml_element *tags = xml_child(request->xml, "Tags");
     const char *ownership = bucket_ownership_name(settings->ownership);
     enum s3_err err = bucket_reload(request); /* which records that it is private */
+    if (err == S3_OK && gateways_check_rule(request->gateway->fs, "") != GFS_ERR_UNSUPPORTED) {
+        err = bucket_put_text(request, request->bucket, BUCKET_PUBLISHER, "owner");
+    }
     if (err == S3_OK && ownership != NULL) {
         err = bucket_put_text(request, request->bucket, BUCKET_OWNERSHIP, ownership);
     }

@@ -1,8 +1,9 @@
-/* ListBuckets: the directories below the root that the principal owns or may list. */
+/* ListBuckets: the directories below the root that the principal owns, may list or is invited to.
+ */
 #include <string.h>
 #include <sys/stat.h>
 
-#include "bucket.h"
+#include "access.h"
 #include "client/s3/base/s3_base.h"
 #include "client/s3/request/s3_request.h"
 #include "gfs_object.h"
@@ -63,6 +64,29 @@ static bool may_list(struct page *page, const char *name, const struct gfs_inode
     return err == GFS_OK;
 }
 
+static bool is_invited(struct page *page, const char *name, const struct gfs_inode_attr *dir)
+{
+    struct request *request = page->request;
+    struct iam_policy *policy = NULL;
+    size_t len_bytes = 0;
+    char *text = NULL, message[IAM_MESSAGE_BYTES];
+    enum gfs_err err = dir->has_xattrs
+                           ? gfs_getxattr_at(request->gateway->fs, dir->inode, "",
+                                             BUCKET_POLICY_XATTR, &text, &len_bytes, &request->call)
+                           : GFS_ERR_NO_ATTR;
+    if (err == GFS_OK) {
+        err = iam_parse_stored(text, strlen(text), name, &policy, message);
+    } else if (gfs_err_class(err) != GFS_ERR_CLASS_FINAL) {
+        page->err = request_gfs(request, err, S3_OK);
+        page->is_done = page->err != S3_OK;
+    }
+    bool is_listed =
+        (err == GFS_OK || err == GFS_ERR_NO_ATTR) && access_is_invited(request, name, policy);
+    iam_policy_free(policy);
+    gfs_free(text);
+    return is_listed;
+}
+
 static void add_entry(struct page *page, const char *name, const struct gfs_inode_attr *attr)
 {
     snprintf(page->position, sizeof(page->position), "%s", name);
@@ -72,7 +96,9 @@ static void add_entry(struct page *page, const char *name, const struct gfs_inod
     if (scope[0] != '\0' && strcmp(scope, name) != 0) {
         return;
     }
-    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) || !may_list(page, name, attr)) {
+    if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) ||
+        !(page->request->principal.is_admin || may_list(page, name, attr) ||
+          (!page->is_done && is_invited(page, name, attr)))) {
         return;
     }
     if (page->room == 0) {

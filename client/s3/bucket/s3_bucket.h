@@ -8,6 +8,7 @@
 #include "access.h"
 #include "acl_request.h"
 #include "bucket.h"
+#include "bucket_config.h"
 #include "bucket_lock.h"
 #include "cors.h"
 #include "file_acl.h"

@@ -84,8 +84,10 @@ static bool shares_origin(const struct request *request)
 
 bool console_route(struct request *request)
 {
+    bool is_from_provider =
+        request_query(request, "state") != NULL && strcmp(request->raw_path, CONSOLE_PATH) == 0;
     /* A directory that was given the console's name by other means is a bucket for these. */
-    if (!shares_origin(request) || request->query.count > 0 ||
+    if (!shares_origin(request) || (request->query.count > 0 && !is_from_provider) ||
         request_header(request, "authorization") != NULL) {
         return false;
     }

@@ -6,41 +6,31 @@
 #include "client/s3/auth/s3_auth.h"
 #include "common/auth/auth.h"
 
-static enum s3_err fail_master(struct request *request, enum gfs_err err)
-{
-    enum s3_err result = err == GFS_ERR_INVAL         ? S3_ERR_VALIDATION_ERROR
-                         : err == GFS_ERR_TOO_LARGE   ? S3_ERR_LIMIT_EXCEEDED
-                         : err == GFS_ERR_UNSUPPORTED ? S3_ERR_NOT_IMPLEMENTED
-                                                      : s3_err_from_gfs(err, S3_ERR_NO_SUCH_ENTITY);
-    return result == S3_OK || result == S3_ERR_NO_SUCH_ENTITY
-               ? result
-               : request_fail(request, result, "%s", gfs_last_error());
-}
-
 static void write_key(FILE *out, const char *element, const struct gfs_s3_key *key)
 {
     xml_open(out, element);
     xml_text(out, "UserName", key->user);
     xml_text(out, "AccessKeyId", key->access_key);
     xml_text(out, "SecretAccessKey", key->secret_key[0] != '\0' ? key->secret_key : NULL);
-    xml_text(out, "Status", key->is_usable ? "Active" : "Inactive");
+    xml_text(out, "Status",
+             key->is_usable && (key->expires_ms == 0 || key->expires_ms > clock_wall_ms())
+                 ? "Active"
+                 : "Inactive");
     xml_date(out, "CreateDate", key->created_ms);
+    xml_text(out, "Name", key->label[0] != '\0' ? key->label : NULL);
+    if (key->expires_ms != 0) {
+        xml_date(out, "Expiration", key->expires_ms);
+    }
     xml_number(out, "Uid", key->uid);
     xml_bool(out, "Admin", key->is_admin);
     action_write_scope(out, key);
     xml_close(out, element);
 }
 
-static const char *get_or(const struct fields *parameters, const char *name, const char *otherwise)
-{
-    const char *value = fields_get(parameters, name);
-    return value != NULL ? value : otherwise;
-}
-
 static enum s3_err read_user(struct request *request, const struct fields *parameters,
                              struct gfs_s3_key *inout_key)
 {
-    const char *user = get_or(parameters, "UserName", request->principal.user);
+    const char *user = action_text(parameters, "UserName", request->principal.user);
     const char *uid = fields_get(parameters, "Uid"), *gids = fields_get(parameters, "Gids");
     struct auth_ids ids = {0};
     if (!auth_name_is_valid(user)) {
@@ -63,10 +53,10 @@ static enum s3_err read_user(struct request *request, const struct fields *param
 static enum s3_err read_scope(struct request *request, const struct fields *parameters,
                               struct gfs_s3_key *inout_key)
 {
-    const char *admin = get_or(parameters, "Admin", "false");
-    const char *access = get_or(parameters, "Access", auth_access_name(GFS_S3_READ_WRITE));
-    const char *bucket = get_or(parameters, "Bucket", ""),
-               *prefix = get_or(parameters, "Prefix", "");
+    const char *admin = action_text(parameters, "Admin", "false");
+    const char *access = action_text(parameters, "Access", auth_access_name(GFS_S3_READ_WRITE));
+    const char *bucket = action_text(parameters, "Bucket", ""),
+               *prefix = action_text(parameters, "Prefix", "");
     inout_key->is_admin = strcmp(admin, "true") == 0;
     if (!inout_key->is_admin && strcmp(admin, "false") != 0) {
         return request_fail(request, S3_ERR_VALIDATION_ERROR, "Admin is true or false.");
@@ -90,12 +80,29 @@ static enum s3_err read_scope(struct request *request, const struct fields *para
     return S3_OK;
 }
 
+static enum s3_err read_name_and_end(struct request *request, const struct fields *parameters,
+                                     struct gfs_s3_key *inout_key)
+{
+    const char *end = fields_get(parameters, "Expiration");
+    int64_t end_s = 0;
+    if (!COPY_TEXT(inout_key->label, action_text(parameters, "Name", "")) ||
+        (end != NULL && (!text_parse_iso_date(end, &end_s) || end_s <= clock_wall_ms() / 1000))) {
+        return request_fail(request, S3_ERR_VALIDATION_ERROR,
+                            "Name has at most 64 bytes, and Expiration is a time in the future.");
+    }
+    inout_key->expires_ms = end_s * 1000;
+    return S3_OK;
+}
+
 static enum s3_err create_key(struct request *request, const struct fields *parameters, FILE *out)
 {
     struct gfs_s3_key draft = {.struct_size = sizeof(draft)}, key = draft;
     enum s3_err err = read_user(request, parameters, &draft);
     if (err == S3_OK) {
         err = read_scope(request, parameters, &draft);
+    }
+    if (err == S3_OK) {
+        err = read_name_and_end(request, parameters, &draft);
     }
     if (err == S3_OK) {
         const char *rule = iam_identity_newer_rule(draft.policy);
@@ -105,8 +112,8 @@ static enum s3_err create_key(struct request *request, const struct fields *para
     if (err != S3_OK) {
         return err;
     }
-    err = fail_master(request, gfs_s3_key_add(request->gateway->fs, request->principal.access_key,
-                                              &draft, 0, &key));
+    err = action_result(request, gfs_s3_key_add(request->gateway->fs, request->principal.access_key,
+                                                &draft, 0, &key));
     if (err == S3_OK) {
         write_key(out, "AccessKey", &key);
     }
@@ -119,7 +126,7 @@ const struct action action_create_access_key = {
     .xml_namespace = ACTION_IAM_NAMESPACE,
     .caller = ACTION_ADMIN_KEY,
     .parameters = (const char *const[]){"UserName", "Uid", "Gids", "Admin", "Bucket", "Prefix",
-                                        "Access", "PolicyDocument", NULL},
+                                        "Access", "PolicyDocument", "Name", "Expiration", NULL},
     .run = create_key,
 };
 
@@ -130,7 +137,7 @@ static enum s3_err delete_key(struct request *request, const struct fields *para
         return request_fail(request, S3_ERR_VALIDATION_ERROR,
                             "AccessKeyId must name another key than the one that signs.");
     }
-    enum s3_err err = fail_master(request, gfs_s3_key_remove(request->gateway->fs, admin, id));
+    enum s3_err err = action_result(request, gfs_s3_key_remove(request->gateway->fs, admin, id));
     if (err == S3_OK) {
         key_cache_drop(request->gateway->keys, id);
     }
@@ -176,8 +183,8 @@ static enum s3_err list_keys(struct request *request, const struct fields *param
         return err;
     }
     xml_open(out, "AccessKeyMetadata");
-    err = fail_master(request, gfs_s3_keys(request->gateway->fs, request->principal.access_key,
-                                           fields_get(parameters, "Marker"), add_to_page, &page));
+    err = action_result(request, gfs_s3_keys(request->gateway->fs, request->principal.access_key,
+                                             fields_get(parameters, "Marker"), add_to_page, &page));
     xml_close(out, "AccessKeyMetadata");
     xml_bool(out, "IsTruncated", page.is_truncated);
     xml_text(out, "Marker", page.is_truncated ? page.last : NULL);

@@ -50,3 +50,30 @@ void action_write_scope(FILE *out, const struct gfs_s3_key *key)
     xml_text(out, "Prefix", key->prefix[0] != '\0' ? key->prefix : NULL);
     xml_text(out, "PolicyDocument", key->policy);
 }
+
+enum s3_err action_result(struct request *request, enum gfs_err err)
+{
+    enum s3_err result = err == GFS_ERR_INVAL         ? S3_ERR_VALIDATION_ERROR
+                         : err == GFS_ERR_TOO_LARGE   ? S3_ERR_LIMIT_EXCEEDED
+                         : err == GFS_ERR_UNSUPPORTED ? S3_ERR_NOT_IMPLEMENTED
+                                                      : s3_err_from_gfs(err, S3_ERR_NO_SUCH_ENTITY);
+    return result == S3_OK || result == S3_ERR_NO_SUCH_ENTITY
+               ? result
+               : request_fail(request, result, "%s", newer_detail(err));
+}
+
+const char *action_text(const struct fields *parameters, const char *name, const char *otherwise)
+{
+    const char *value = fields_get(parameters, name);
+    return value != NULL ? value : otherwise;
+}
+
+enum gfs_err action_ask(struct request *request, enum gfs_msg type, const ProtobufCMessage *msg,
+                        void *ret_reply)
+{
+    enum gfs_err err = newer_ask(request->gateway->fs, type, msg, ACCOUNT_FEATURE, ret_reply);
+    if (err == GFS_OK) {
+        request_take_message(request, *(void **)ret_reply);
+    }
+    return err;
+}

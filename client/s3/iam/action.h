@@ -2,13 +2,14 @@
 #ifndef S3_ACTION_H
 #define S3_ACTION_H
 
+#include "client/lib/admin/admin.h"
 #include "client/s3/request/s3_request.h"
 #include "gfs_object.h"
 
 #define ACTION_STS_NAMESPACE "https://sts.amazonaws.com/doc/2011-06-15/"
 #define ACTION_IAM_NAMESPACE "https://iam.amazonaws.com/doc/2010-05-08/"
 
-enum action_caller { ACTION_ANY_KEY, ACTION_LONG_TERM_KEY, ACTION_ADMIN_KEY };
+enum action_caller { ACTION_ANY_KEY, ACTION_ANYBODY, ACTION_LONG_TERM_KEY, ACTION_ADMIN_KEY };
 
 struct action {
     const char *name;
@@ -22,6 +23,15 @@ struct action {
 extern const struct action action_assume_role, action_get_session_token, action_get_caller_identity;
 extern const struct action action_create_access_key, action_delete_access_key,
     action_list_access_keys;
+extern const struct action action_web_identity, action_list_providers, action_exchange_code,
+    action_list_accounts, action_change_account;
+
+/* Of a call to the master. */
+enum s3_err action_result(struct request *request, enum gfs_err err) GFS_MUST_CHECK;
+/* As newer_ask. The reply lives as long as the request. */
+enum gfs_err action_ask(struct request *request, enum gfs_msg type, const ProtobufCMessage *msg,
+                        void *ret_reply) GFS_MUST_CHECK;
+const char *action_text(const struct fields *parameters, const char *name, const char *otherwise);
 
 /* *inout_value stays if the parameter is absent. */
 enum s3_err action_number(struct request *request, const struct fields *parameters,

@@ -13,6 +13,8 @@
 static const struct action *const ACTIONS[] = {
     &action_assume_role,       &action_get_session_token, &action_get_caller_identity,
     &action_create_access_key, &action_delete_access_key, &action_list_access_keys,
+    &action_web_identity,      &action_list_providers,    &action_exchange_code,
+    &action_list_accounts,     &action_change_account,
 };
 
 struct body {
@@ -70,11 +72,14 @@ static const struct action *find_action(const char *name)
 static enum s3_err check_caller(struct request *request, const struct action *action)
 {
     const struct principal *principal = &request->principal;
+    if (action->caller == ACTION_ADMIN_KEY && principal->is_admin) {
+        return S3_OK;
+    }
     if (action->caller != ACTION_ANY_KEY && principal->is_temporary) {
         return request_fail(request, S3_ERR_ACCESS_DENIED, "Temporary credentials cannot call %s.",
                             action->name);
     }
-    if (action->caller == ACTION_ADMIN_KEY && !principal->key->is_admin) {
+    if (action->caller == ACTION_ADMIN_KEY) {
         return request_fail(request, S3_ERR_ACCESS_DENIED,
                             "%s needs a key that was made with gfsctl s3 key add --admin.",
                             action->name);
@@ -132,7 +137,9 @@ static enum s3_err finish(struct request *request)
                             name);
     }
     request->action_name = action->name;
-    err = auth_action(request, payload_checksum(request->payload, CHECKSUM_SHA256));
+    if (action->caller != ACTION_ANYBODY) {
+        err = auth_action(request, payload_checksum(request->payload, CHECKSUM_SHA256));
+    }
     if (err == S3_OK) {
         err = throttle_admit(request);
     }

@@ -1,5 +1,4 @@
-/* AssumeRole, GetSessionToken and GetCallerIdentity. There are no roles: callers stay themselves.
- */
+/* The actions of STS. There are no roles: callers stay themselves. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -11,7 +10,7 @@
 #define DURATION_MIN_S 900U
 
 static enum s3_err issue(struct request *request, const struct fields *parameters,
-                         uint64_t duration_s, uint64_t max_s, FILE *out)
+                         uint64_t duration_s, uint64_t max_s, int64_t until_s, FILE *out)
 {
     const struct gfs_s3_key *parent = request->principal.key;
     char *policy = NULL;
@@ -33,7 +32,8 @@ static enum s3_err issue(struct request *request, const struct fields *parameter
     hex_encode(random, sizeof(random), nonce);
     const struct session session = {
         .parent = parent->access_key,
-        .expires_s = clock_wall_ms() / 1000 + (int64_t)duration_s,
+        .expires_s =
+            (int64_t)min_u64((uint64_t)clock_wall_ms() / 1000 + duration_s, (uint64_t)until_s),
         .nonce = nonce,
         .policy = policy,
     };
@@ -58,7 +58,7 @@ static const char *caller_arn(struct request *request)
                           request->principal.caller.uid, request->principal.user);
 }
 
-static enum s3_err assume_role(struct request *request, const struct fields *parameters, FILE *out)
+static void write_user(struct request *request, FILE *out)
 {
     xml_open(out, "AssumedRoleUser");
     xml_text(out, "Arn", caller_arn(request));
@@ -66,7 +66,12 @@ static enum s3_err assume_role(struct request *request, const struct fields *par
              request_printf(request, "%" PRIu32 ":%s", request->principal.caller.uid,
                             request->principal.user));
     xml_close(out, "AssumedRoleUser");
-    return issue(request, parameters, HOUR_S, 12 * HOUR_S, out);
+}
+
+static enum s3_err assume_role(struct request *request, const struct fields *parameters, FILE *out)
+{
+    write_user(request, out);
+    return issue(request, parameters, HOUR_S, 12 * HOUR_S, INT64_MAX, out);
 }
 
 const struct action action_assume_role = {
@@ -78,10 +83,44 @@ const struct action action_assume_role = {
     .run = assume_role,
 };
 
+/* A longer duration, as MinIO's clients ask for, ends with the sign-in. */
+static enum s3_err web_identity(struct request *request, const struct fields *parameters, FILE *out)
+{
+    Gfs__SignInRequest msg = GFS__SIGN_IN_REQUEST__INIT;
+    Gfs__SignInReply *reply = NULL;
+    msg.id_token = (char *)fields_get(parameters, "WebIdentityToken");
+    if (msg.id_token == NULL) {
+        return request_fail(request, S3_ERR_VALIDATION_ERROR, "WebIdentityToken is missing.");
+    }
+    enum gfs_err asked = action_ask(request, GFS_MSG_SIGN_IN, &msg.base, &reply);
+    if (asked != GFS_OK) {
+        return asked == GFS_ERR_ACCESS
+                   ? request_fail(request, S3_ERR_INVALID_IDENTITY_TOKEN, "%s", newer_detail(asked))
+                   : action_result(request, asked);
+    }
+    enum s3_err err = auth_person(request, reply->access_key);
+    if (err != S3_OK) {
+        return err;
+    }
+    xml_text(out, "SubjectFromWebIdentityToken", reply->subject);
+    write_user(request, out);
+    return issue(request, parameters, HOUR_S, HOUR_S * 24 * 365, reply->until_s, out);
+}
+
+const struct action action_web_identity = {
+    .name = "AssumeRoleWithWebIdentity",
+    .xml_namespace = ACTION_STS_NAMESPACE,
+    .caller = ACTION_ANYBODY,
+    .parameters =
+        (const char *const[]){"WebIdentityToken", "WebIdentityAccessToken", "DurationSeconds",
+                              "Policy", "RoleArn", "RoleSessionName", NULL},
+    .run = web_identity,
+};
+
 static enum s3_err get_session_token(struct request *request, const struct fields *parameters,
                                      FILE *out)
 {
-    return issue(request, parameters, 12 * HOUR_S, 36 * HOUR_S, out);
+    return issue(request, parameters, 12 * HOUR_S, 36 * HOUR_S, INT64_MAX, out);
 }
 
 const struct action action_get_session_token = {
@@ -100,7 +139,7 @@ static enum s3_err get_caller_identity(struct request *request, const struct fie
     xml_number(out, "Account", principal->caller.uid);
     xml_text(out, "Arn", caller_arn(request));
     xml_text(out, "UserName", principal->user);
-    xml_bool(out, "Admin", principal->key->is_admin && !principal->is_temporary);
+    xml_bool(out, "Admin", principal->is_admin);
     action_write_scope(out, principal->key);
     return S3_OK;
 }

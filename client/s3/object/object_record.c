@@ -209,23 +209,15 @@ static void take_encryption(const Gfs__S3ObjectRecord *msg, struct sse *sse)
         msg->encryption->part_count <= OBJECT_PARTS_MAX ? msg->encryption->part_count : 0;
 }
 
-/* SSE-C makes a file longer than its object. */
-static uint64_t object_bytes(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr *attr)
-{
-    return msg != NULL && msg->encryption != NULL &&
-                   msg->encryption->stored_size == attr->size_bytes
-               ? msg->encryption->size
-               : attr->size_bytes;
-}
-
 static bool describes(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr *attr)
 {
     const struct object_file file = file_of(attr);
     return msg != NULL && object_is_recorded(msg, &file);
 }
 
-static void identify(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr *attr,
-                     char ret_etag[OBJECT_ETAG_BYTES], struct version_id *ret_id)
+/* Returns the size of the object. */
+static uint64_t identify(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr *attr,
+                         char ret_etag[OBJECT_ETAG_BYTES], struct version_id *ret_id)
 {
     const struct object_file file = file_of(attr);
     const struct object_identity identity = object_identify(msg, &file);
@@ -233,6 +225,7 @@ static void identify(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr
     if (ret_id != NULL) {
         *ret_id = identity.id;
     }
+    return identity.size_bytes;
 }
 
 struct object_identity object_record_identity(const struct gfs_inode_attr *attr, const void *record,
@@ -254,8 +247,7 @@ uint64_t object_record_identify(const struct gfs_inode_attr *attr, const void *r
     struct arena arena = {0};
     const Gfs__S3ObjectRecord *msg =
         unpack(&arena, &gfs__s3_object_record__descriptor, record, len_bytes);
-    identify(msg, attr, ret_etag, ret_id);
-    uint64_t size_bytes = object_bytes(msg, attr);
+    uint64_t size_bytes = identify(msg, attr, ret_etag, ret_id);
     arena_release(&arena);
     return size_bytes;
 }

@@ -11,8 +11,8 @@
 
 #include "client/s3/bucket/s3_bucket.h"
 #include "common/base/base.h"
+#include "common/objects/objects.h"
 #include "gfs_limits.h"
-#include "stored_path.h"
 
 #define ENTRIES_MAX 1000U
 

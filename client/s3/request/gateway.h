@@ -28,6 +28,7 @@ struct counters {
     _Atomic uint64_t multipart_copied_bytes;
     _Atomic uint64_t expired;
     _Atomic uint64_t expiry_scans;
+    _Atomic uint64_t listeners;
 };
 
 struct gateway {
@@ -41,6 +42,7 @@ struct gateway {
     _Atomic uint64_t next_request_id;
     _Atomic uint64_t xml_bytes; /* of the bodies of all running requests */
     struct counters counters;
+    _Atomic bool is_draining; /* running requests may finish */
     _Atomic bool is_stopping;
     _Atomic bool has_master; /* it has answered in the last seconds */
     pthread_mutex_t limited_lock;

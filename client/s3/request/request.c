@@ -35,6 +35,16 @@ void request_init(struct request *request, struct gateway *gateway)
              (unsigned long long)atomic_fetch_add(&gateway->next_request_id, 1));
 }
 
+static void free_message(void *message)
+{
+    protobuf_c_message_free_unpacked(message, NULL);
+}
+
+void request_take_message(struct request *request, ProtobufCMessage *take_message)
+{
+    request_defer(request, free_message, take_message);
+}
+
 void request_rewind(struct request *request, const struct cleanup *mark)
 {
     while (request->cleanups != mark) {
@@ -362,4 +372,12 @@ void response_stream(struct request *request, uint64_t len_bytes, response_sourc
     request->response.source = source;
     request->response.source_arg = arg;
     request->response.len_bytes = len_bytes;
+}
+
+void request_set_origin(struct request *request, const char *operation)
+{
+    const char *user = request->principal.user;
+    request->principal.caller.origin =
+        request_printf(request, "%s %s %s %s", operation, request->id, request->client_address,
+                       user != NULL ? user : IAM_ANONYMOUS);
 }

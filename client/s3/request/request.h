@@ -5,6 +5,7 @@
 #ifndef S3_REQUEST_H
 #define S3_REQUEST_H
 
+#include <protobuf-c/protobuf-c.h>
 #include <stdio.h>
 
 #include "client/s3/base/s3_base.h"
@@ -38,8 +39,11 @@ struct principal {
     struct gfs_caller caller;
     /* Of the key and of its session; NULL: none. Each must allow an action, and none grants one. */
     const struct iam_policy *policies[PRINCIPAL_POLICIES_MAX];
+    const struct iam_grant *grants; /* the user's named policies */
+    bool is_admin;
     const struct gfs_s3_key *key; /* NULL: none. Like access_key, of a session its parent */
     bool is_temporary;
+    int64_t expires_s; /* if it is temporary */
 };
 
 /* What became of one of several keys in a request. */
@@ -65,6 +69,8 @@ struct response {
     FILE *xml;
     const char *xml_root;
     response_source_fn *source;
+    /* Instead, for a body of unknown length. It blocks, and gives 0 bytes at the end. */
+    enum s3_err (*feed)(void *arg, uint8_t *buf, size_t *inout_bytes);
     void *source_arg;
 };
 
@@ -83,6 +89,7 @@ struct request {
     /* From origin_read, which believes trusted proxies. */
     const char *client_address; /* for ip_parse; "unknown" if a proxy gave none; "": no client */
     bool is_forwarded;          /* that address is from X-Forwarded-For */
+    bool is_hypothetical;       /* for gfsctl readers: it may come from anywhere */
     bool is_secure;             /* the client uses HTTPS */
     const char *forwarded_host; /* NULL: there is none; see route_parse */
 
@@ -143,6 +150,7 @@ char *request_printf(struct request *request, const char *fmt, ...)
 void request_defer(struct request *request, void (*release)(void *arg), void *arg);
 /* Takes a reference, which is freed when the request ends. Accepts NULL. */
 void request_take_policy(struct request *request, struct iam_policy *policy);
+void request_take_message(struct request *request, ProtobufCMessage *take_message);
 
 /* ---- input ---- */
 
@@ -170,6 +178,8 @@ const char *request_url_encode(struct request *request, const char *text, const 
 const char *request_key_for_url(struct request *request, const char *keep);
 /* Of request->key, addressed as this request is. */
 const char *request_object_url(struct request *request);
+/* Names the request and its principal in the events that it causes. */
+void request_set_origin(struct request *request, const char *operation);
 /* Whether it is for STS or IAM. */
 bool request_is_action(const struct request *request);
 

@@ -225,7 +225,10 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     if (service_options(op->service)->auth != NULL) {
         auth_get_subject(service_options(op->service)->auth, &leader);
     }
-    if (!is_token && key_table_count_of_user(op->service, msg->name) > 0) {
+    const Gfs__Account *user =
+        accounts_by_name(module_accounts(op->service), ACCOUNT_USER, msg->name);
+    if (!is_token && (key_table_count_of_user(op->service, msg->name) > 0 ||
+                      (user != NULL && user->claims != NULL))) {
         struct auth_issued issued;
         auth_make_serial(issued.serial);
         err = ca_add_key_user(&call.step, msg->name, issued.serial);
@@ -237,6 +240,7 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
                    : ca_revoke(&call.step, msg->name, leader.name);
     if (err == GFS_OK && !is_token && is_user(call.step.ca, msg->name)) {
         err = key_table_revoke(op->service, msg->name, INT64_MAX);
+        err = err == GFS_OK ? service_accounts_disable_person(op->service, msg->name) : err;
     }
     if (err == GFS_OK) {
         service_event(op->service, is_token ? EVENT_TOKEN_REVOKED : EVENT_CREDENTIAL_REVOKED,

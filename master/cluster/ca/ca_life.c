@@ -9,7 +9,7 @@
 #define ROTATE_BEFORE_S (365 * INT64_C(86400))
 #define EXPIRY_CHECK_MS 60000U
 
-static struct ca_step step_of(struct service *service, char *ret_detail)
+struct ca_step service_ca_step(struct service *service, char *ret_detail)
 {
     return (struct ca_step){
         .ca = &module_ca(service)->issuer.ca,
@@ -48,7 +48,7 @@ static enum gfs_err reserve_id(const struct ca_step *step, uint32_t id)
 static enum gfs_err reserve_ids(struct op *op, const Gfs__AccessKeyRecord *record)
 {
     char detail[AUTH_DETAIL_BYTES];
-    const struct ca_step step = step_of(op->service, detail);
+    const struct ca_step step = service_ca_step(op->service, detail);
     enum gfs_err err = reserve_id(&step, record->uid);
     for (size_t i = 0; err == GFS_OK && i < record->n_gids; i++) {
         err = reserve_id(&step, record->gids[i]);
@@ -78,7 +78,7 @@ static void service_ca_free(struct service *service)
 enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call)
 {
     *ret_call = (struct issuer_call){.issuer = &module_ca(op->service)->issuer,
-                                     .step = step_of(op->service, op->detail),
+                                     .step = service_ca_step(op->service, op->detail),
                                      .request = op->request,
                                      .allocator = &op->arena.allocator};
     if (rpc_conn_subject(op->request->conn) == NULL) {
@@ -148,7 +148,7 @@ static enum gfs_err note_adopted(struct service *service, enum ca_kind kind, con
 enum gfs_err service_ca_adopt(struct service *service, const struct change *record)
 {
     char detail[AUTH_DETAIL_BYTES];
-    const struct ca_step step = step_of(service, detail);
+    const struct ca_step step = service_ca_step(service, detail);
     struct ca later = {0};
     enum gfs_err err = GFS_OK;
     assert(changes_empty(step.changes));
@@ -190,7 +190,7 @@ static void service_ca_tick(struct service *service)
         journal_full(service_journal(service))) {
         return;
     }
-    const struct ca_step step = step_of(service, detail);
+    const struct ca_step step = service_ca_step(service, detail);
     Gfs__CaPhase phase = ca_state(step.ca)->phase;
     bool has_advanced = service_ca_configure(service, &step) == GFS_OK &&
                         ca_advance(&step) == GFS_OK && ca_state(step.ca)->phase != phase;

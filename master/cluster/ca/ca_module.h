@@ -9,6 +9,9 @@
 #include "issuer.h"
 #include "master/core/service/core.h"
 
+struct ca_step service_ca_step(struct service *service, char *ret_detail);
+/* Fails for a peer without a credential, and unless the cluster has a CA. */
+enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
 /* After a restore: takes over what is new in a record of the CA from the metadata copies. */
 enum gfs_err service_ca_adopt(struct service *service, const struct change *record) GFS_MUST_CHECK;
 

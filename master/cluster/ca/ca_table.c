@@ -19,7 +19,7 @@ static const struct {
     [CA_TOKENS] = {&gfs__ca_token__descriptor, "tokens", 1000},
     /* Two full revocation lists must fit into a message. */
     [CA_CREDENTIALS] = {&gfs__ca_credential__descriptor, "credentials", 10000},
-    [CA_NAMES] = {&gfs__ca_name__descriptor, "names of users and groups", 20000},
+    [CA_NAMES] = {&gfs__ca_name__descriptor, "names of users and groups", 80000},
 };
 
 enum gfs_err ca_refuse(const struct ca_step *step, enum gfs_err err, const char *format, ...)

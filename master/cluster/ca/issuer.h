@@ -46,6 +46,12 @@ enum gfs_err issuer_create_token(struct issuer_call *call) GFS_MUST_CHECK;
 /* CA_RENEW without the records: a certificate that has not expired is called up to date. */
 enum gfs_err issuer_put_off_renewal(struct issuer_call *call) GFS_MUST_CHECK;
 
+/* For a sign-in: the second replies with a certificate that cannot be renewed. */
+enum gfs_err issuer_check_proof(const struct issuer_call *call,
+                                const Gfs__CaProof *proof) GFS_MUST_CHECK;
+enum gfs_err issuer_grant_once(struct issuer_call *call, struct auth_issued issued,
+                               const Gfs__CaProof *proof) GFS_MUST_CHECK;
+
 /* Both reply with a copy: the records may change while the reply waits for the journal. */
 enum gfs_err issuer_reply(struct issuer_call *call, const ProtobufCMessage *reply) GFS_MUST_CHECK;
 /* It adds the state of the CA. */

@@ -139,6 +139,35 @@ static enum gfs_err reply_with_grant(struct issuer_call *call,
     return err;
 }
 
+/* ---- OIDC_LOGIN ---- */
+
+enum gfs_err issuer_check_proof(const struct issuer_call *call, const Gfs__CaProof *proof)
+{
+    return examine(call, proof, (uint8_t[AUTH_SHA256_BYTES]){0}, NULL);
+}
+
+enum gfs_err issuer_grant_once(struct issuer_call *call, struct auth_issued issued,
+                               const Gfs__CaProof *proof)
+{
+    Gfs__CaRenewal renewal = GFS__CA_RENEWAL__INIT;
+    Gfs__CaGrant grant = GFS__CA_GRANT__INIT;
+    auth_make_serial(issued.serial);
+    issued.from_s = call->step.now_s - AUTH_BACKDATE_S;
+    ProtobufCBinaryData authorities[2],
+        certificate = auth_ca_sign(call->issuer->auth, ca_signer(call->step.ca), &issued, proof);
+    renewal.masters = ca_state(call->step.ca)->masters;
+    renewal.lifetime_s = (uint64_t)(issued.until_s - call->step.now_s);
+    grant.renewal = &renewal;
+    grant.authorities = authorities;
+    grant.certificates = &certificate;
+    grant.n_certificates = 1;
+    enum gfs_err err = certificate.len > 0 && add_trust(call->issuer, &grant)
+                           ? issuer_reply(call, &grant.base)
+                           : refuse(call, GFS_ERR_CREDENTIAL, CANNOT_SIGN);
+    free(certificate.data);
+    return err;
+}
+
 /* ---- CA_ENROL ---- */
 
 /* A credential that was issued by hand keeps its subject and serial number. */

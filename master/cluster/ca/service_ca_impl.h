@@ -13,8 +13,6 @@ struct service_ca {
 
 /* Fails for a peer without a credential. */
 enum gfs_err service_ca_begin_import(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
-/* Also fails unless the cluster has a CA. */
-enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
 /* Brings the lifetime and the masters' addresses up to date. */
 enum gfs_err service_ca_configure(struct service *service,
                                   const struct ca_step *step) GFS_MUST_CHECK;

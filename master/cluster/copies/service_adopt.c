@@ -26,6 +26,7 @@
 #include "master/cluster/format/format_module.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/cluster/signin/signin_module.h"
 #include "rebuild.pb-c.h"
 #include "telling.h"
 
@@ -196,10 +197,13 @@ static enum gfs_err note_sealed(struct service_adopt *adopt, const Gfs__Fact *fa
     if (err != GFS_OK) {
         return err == GFS_ERR_CORRUPT ? GFS_OK : err;
     }
-    if (!opened.gone && opened.key.len > 0 && opened.key.data[0] == RECORD_KIND_CA) {
-        const struct change record = {true, opened.key.data, opened.key.len, opened.value.data,
-                                      opened.value.len};
+    const struct change record = {true, opened.key.data, opened.key.len, opened.value.data,
+                                  opened.value.len};
+    int kind = !opened.gone && opened.key.len > 0 ? opened.key.data[0] : 0;
+    if (kind == RECORD_KIND_CA) {
         err = service_ca_adopt(adopt->service, &record);
+    } else if (kind == RECORD_KIND_ACCOUNT) {
+        err = service_signin_adopt(adopt->service, &record);
     } else {
         err = note_fact(adopt, &opened);
     }

@@ -334,7 +334,8 @@ static enum gfs_err answer_pull(struct op *op, const struct pair_draft *draft)
     reply->snapshot_inode = service_pairs_view(op->ns, draft->dir, state->offer.snapshot);
     reply->common_inode = service_pairs_view(op->ns, draft->dir, state->offer.common);
     reply->keys_version = ((uint64_t)service_parts(op->service)->epoch << 32) +
-                          module_keys(op->service)->change_count;
+                          module_keys(op->service)->change_count +
+                          module_accounts(op->service)->change_count;
     reply->bytes_per_s = service_options(op->service)->replication_bytes_per_s;
     return GFS_OK;
 }

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "master/fs/image/images.h"
 #include "service_shadow.h"
 
 /* True: the request has been refused. Otherwise sets request->age_ms. */
@@ -45,6 +46,10 @@ void shadow_read(struct shadow *shadow, struct rpc_request *take_request)
     assert((request.type->flags & REQUEST_READ_ONLY) != 0 && request.type->apply != NULL);
     if (shadow_looks_empty(shadow)) {
         service_refuse(take_request, GFS_ERR_BEHIND, FOREIGN_EMPTY_TEXT);
+        return;
+    }
+    if (request.user.ids != NULL && ns_may_have_account(shadow->ns, auth_uid(request.user.ids))) {
+        service_refuse(take_request, GFS_ERR_BEHIND, "only the leader knows the user's groups");
         return;
     }
     if (is_too_old(shadow, &request)) {

@@ -6,6 +6,7 @@
 #include "master/chunks/placement/placing.h"
 #include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/objects/watch/watch_module.h"
 #include "status.h"
 
 static void fill_limits(struct op *op, Gfs__StatusReply *reply)
@@ -46,6 +47,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     bool hides_paths = msg->hide_paths || request->user.ids != NULL;
     service_status_fill(op, hides_paths, reply);
     reply->n_pairs = service_pairs_list(op, hides_paths, &reply->pairs);
+    reply->n_webhooks = service_webhooks_list(op, &reply->webhooks);
     return GFS_OK;
 }
 

@@ -144,6 +144,7 @@ void service_metrics(struct service *service, FILE *out)
         journal_stalled(service_journal(service), &stall) ? (stall.for_ms + 1000) / 1000 : 0;
     service_repair_view(service, &view);
     repair_status(service_repair_core(service), &view, &repair);
+#include "master/objects/watch/watch_module.h"
 #include "service_metrics.tbl"
     service_tenants_metrics(service, out);
 }

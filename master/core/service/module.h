@@ -74,7 +74,9 @@ struct master_module {
     /* A connection that has carried a request with REQUEST_WATCHES_CONN. */
     void (*closed)(struct service *service, struct rpc_conn *conn);
 
-    /* ---- the journal: as struct journal_observer ---- */
+    /* ---- the journal ---- */
+    void (*saving)(struct service *service, struct changes *changes); /* may add to the entry */
+    /* As in struct journal_observer. */
     void (*appended)(struct service *service, const struct changes *changes, uint64_t sequence,
                      bool is_early);
     void (*durable)(struct service *service);

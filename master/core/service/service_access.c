@@ -16,7 +16,9 @@ struct ns_user service_user(const struct rpc_request *request)
     }
     bool may_all = who == NULL || who->role == AUTH_ROLE_MASTER ||
                    request->peer_role != GFS_ROLE_CLIENT || auth_is_in_group(who, AUTH_GROUP_ADMIN);
-    return (struct ns_user){may_all ? NULL : &who->ids};
+    return (struct ns_user){may_all                   ? NULL
+                            : request->caller.has_uid ? &request->caller
+                                                      : &who->ids};
 }
 
 void request_new_owner(const struct request *request, uint32_t *inout_uid, uint32_t *inout_gid)

@@ -98,6 +98,9 @@ void service_save_as(struct service *service, struct changes *changes, enum serv
 {
     struct journal *journal = service->parts.journal;
     service->is_saving_early = how == SAVE_EARLY;
+    FOR_MODULES_WITH (saving) {
+        module->saving(service, changes);
+    }
     switch (how) {
     case SAVE_NOW:
         journal_append(journal, changes, wait);

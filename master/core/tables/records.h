@@ -9,6 +9,8 @@
 #define RECORD_ANY_BYTES UINT16_MAX
 
 /* Kinds with the same first byte have the same flags. */
+#define RECORD_ACCOUNT_HEAD_BYTES 5U /* the kind, and the uid if it is a user */
+
 enum record_flag {
     RECORD_OF_TREE = 1 << 0,    /* loaded with the namespace, also by followers */
     RECORD_NOT_COPIED = 1 << 1, /* to chunkservers, so a rebuild loses it */

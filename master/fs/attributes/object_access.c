@@ -52,7 +52,9 @@ static enum gfs_err impose(struct op *op, struct ns_draft *draft, const char *na
 /* Whether a policy may depend on the tags of the objects in this directory. */
 static bool tags_decide(const struct op *op, const struct inode *dir)
 {
-    if (module_keys(op->service)->tag_policy_count > 0 &&
+    if (module_keys(op->service)->tag_policy_count +
+                module_accounts(op->service)->tag_policy_count >
+            0 &&
         bucket_with(op->ns, dir, SHARING_XATTR) != NULL) {
         return true;
     }

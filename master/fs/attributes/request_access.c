@@ -3,6 +3,7 @@
 
 #include "access.pb-c.h"
 #include "master/core/service/core.h"
+#include "master/objects/accounts/accounts_module.h"
 
 static void parse(struct request *request)
 {
@@ -63,8 +64,12 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (reply == NULL || rights == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
+    if (user.ids == &ids) {
+        (void)service_accounts_admit(op->service, &ids); /* for the present groups */
+    }
     for (size_t i = 0; i < count; i++) {
         rights[i]->name = (char *)modes[i].name;
+
         if (ns_access(request->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
             rights[i]->is_allowed = true;
         } else if ((rights[i]->why = op_alloc(op, 1, SERVICE_ACCESS_BYTES)) != NULL) {

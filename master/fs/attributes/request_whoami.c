@@ -3,6 +3,7 @@
 
 #include "access.pb-c.h"
 #include "master/core/service/core.h"
+#include "master/objects/accounts/accounts_module.h"
 
 static void fill_gids(struct op *op, const struct auth_ids *ids, Gfs__WhoamiReply *reply)
 {
@@ -25,9 +26,12 @@ static enum gfs_err apply(struct op *op, struct request *request)
     reply->is_proven = who != NULL;
     reply->may_all = request->user.ids == NULL;
     if (who != NULL) {
-        reply->groups = (char *)who->groups;
+        const struct auth_ids *ids =
+            request->user.ids != NULL && !auth_delegates(who) ? request->user.ids : &who->ids;
+        reply->groups =
+            ids != &who->ids ? service_accounts_group_names(op, who, ids) : (char *)who->groups;
         reply->is_squashed = who->is_squashed;
-        fill_gids(op, &who->ids, reply);
+        fill_gids(op, ids, reply);
     }
     return GFS_OK;
 }

@@ -49,6 +49,15 @@ static void policy_set_one(const struct namespace *ns, struct inode *dir, struct
     }
 }
 
+static bool ends_events(const struct namespace *ns, const struct inode *dir,
+                        const struct policy_change *change)
+{
+    struct policy_value above;
+    return change->key == POLICY_EVENTS &&
+           (change->unset ? !ns_policy_above(ns, dir, POLICY_EVENTS, &above) || above.value == 0
+                          : change->value == 0);
+}
+
 enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
                            const struct policy_change *list, size_t count, int64_t now_ms,
                            struct changes *changes)
@@ -74,6 +83,9 @@ enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
     }
     uint32_t was_set = policy->set;
     for (size_t i = 0; i < count; i++) {
+        if (ends_events(ns, dir, &list[i])) {
+            NS_OBSERVE(ns, NS_EVENTS_ENDING, inode_dentry(ns, dir), changes);
+        }
         policy_set_one(ns, dir, policy, &list[i]);
     }
     policy_count_said(ns, was_set, policy->set);

@@ -367,6 +367,9 @@ static enum gfs_err put_key(struct follow *follow, const struct follow_key *key)
         return image_op(&follow->image, &key->record);
     case RECORD_KIND_PAST:
         return put_past(follow, key);
+    case RECORD_KIND_ACCOUNT:
+        ns_note_account(follow->ns, key->record.key, key->record.key_bytes);
+        return GFS_OK;
     default:
         return record_kind_lacks(kind, RECORD_OF_TREE)
                    ? GFS_OK /* its owner reads it */
@@ -527,4 +530,18 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
     }
     free(follow.keys);
     return image_finish(&follow.image, err);
+}
+
+#define ACCOUNT_WORD(ns, uid) \
+    (ns)->account_uids[(uid) / 64 % (sizeof((ns)->account_uids) / sizeof(uint64_t))]
+
+void ns_note_account(struct namespace *ns, const uint8_t *key, size_t key_bytes)
+{
+    uint32_t uid = key_bytes > RECORD_ACCOUNT_HEAD_BYTES ? le32_get(key + 1) : 0;
+    ACCOUNT_WORD(ns, uid) |= UINT64_C(1) << uid % 64;
+}
+
+bool ns_may_have_account(const struct namespace *ns, uint32_t uid)
+{
+    return (ACCOUNT_WORD(ns, uid) >> uid % 64 & 1) != 0;
 }

@@ -1,6 +1,7 @@
 #include "image.h"
 
 #include "common/kv/kv.h"
+#include "follow.h"
 #include "image_chunk.h"
 #include "image_record.h"
 #include "master/fs/inodes/internal.h"
@@ -146,6 +147,9 @@ static enum gfs_err image_record_load(struct image *image, const struct image_re
         return image_segment(image, record);
     case RECORD_KIND_PAST:
         return image_past(image, record);
+    case RECORD_KIND_ACCOUNT:
+        ns_note_account(image->ns, record->key, record->key_bytes);
+        return GFS_OK;
     default:
         return record_kind_lacks(kind, RECORD_OF_TREE)
                    ? GFS_OK /* its owner reads it */

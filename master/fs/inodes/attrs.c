@@ -93,6 +93,9 @@ void ns_stamp(struct namespace *ns, struct inode *inode, unsigned times, int64_t
     }
     inode->ctime_ms = ctime.ms;
     inode->ctime_extra_ns = ctime.extra_ns;
+    if (times == NS_STAMP_DATA && !inode->is_dir) {
+        NS_OBSERVE(ns, NS_DATA_CHANGED, inode_dentry(ns, inode), NULL);
+    }
     if ((times & NS_STAMP_MTIME) != 0) {
         inode->mtime_ms = now.ms;
         inode->mtime_extra_ns = now.extra_ns;
@@ -131,4 +134,5 @@ void ns_stamp_write(struct namespace *ns, struct inode *inode, int64_t written_n
     ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
     inode->mtime_ms = written.ms;
     inode->mtime_extra_ns = written.extra_ns;
+    NS_OBSERVE(ns, NS_DATA_CHANGED, inode_dentry(ns, inode), NULL);
 }

@@ -279,10 +279,12 @@ struct namespace
     uint64_t table_bytes;  /* of chunk tables' segment arrays */
     uint32_t stored_epoch; /* see struct chunk_table */
     struct ns_reservations reservations;
-    struct policy *policies; /* by inode */
-    uint32_t quota_count;    /* of them with a quota */
-    uint32_t label_count;    /* of them with a label */
-    uint32_t code_count;     /* of them with a code */
+    struct policy *policies;            /* by inode */
+    uint32_t quota_count;               /* of them with a quota */
+    uint32_t label_count, events_count; /* likewise */
+    ns_observer_fn *observer;
+    void *observer_arg;
+    uint32_t code_count; /* of them with a code */
     /* Those that anonymous files were made with, since the start. */
     struct ns_placement placements[NS_PLACEMENTS_MAX];
     uint32_t placements_known;
@@ -294,8 +296,9 @@ struct namespace
     struct ns_rare_table rare;
     struct ns_retentions retention;
     struct ns_saved saved;
-    int64_t stamp_ms;     /* of the last ns_stamp */
-    uint32_t stamp_count; /* earlier ones within that millisecond */
+    uint64_t account_uids[64]; /* see ns_may_have_account */
+    int64_t stamp_ms;          /* of the last ns_stamp */
+    uint32_t stamp_count;      /* earlier ones within that millisecond */
     struct past_table past;
     int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
     int64_t uptime_ms;  /* see uptime.h */

@@ -17,6 +17,7 @@ enum policy_type {
     POLICY_TYPE_CODE,
     POLICY_TYPE_MODE,
     POLICY_TYPE_SCHEDULE,
+    POLICY_TYPE_SWITCH,
 };
 
 struct policy_rule {
@@ -84,6 +85,8 @@ void policy_count_said(struct namespace *ns, uint32_t was_set, uint32_t is_set)
     ns->label_count -= was_set >> POLICY_LABEL & 1;
     ns->code_count += is_set >> POLICY_CODE & 1;
     ns->code_count -= was_set >> POLICY_CODE & 1;
+    ns->events_count += is_set >> POLICY_EVENTS & 1;
+    ns->events_count -= was_set >> POLICY_EVENTS & 1;
     ns->retention.policies += is_set >> POLICY_RETAIN_S & 1;
     ns->retention.policies -= was_set >> POLICY_RETAIN_S & 1;
     ns->saved.schedules += is_set >> POLICY_SNAPSHOTS & 1;
@@ -346,4 +349,15 @@ bool ns_says_label(const struct namespace *ns)
 bool ns_says_code(const struct namespace *ns)
 {
     return ns->code_count > 0;
+}
+
+bool ns_says_events(const struct namespace *ns)
+{
+    return ns->events_count > 0;
+}
+
+void ns_set_observer(struct namespace *ns, ns_observer_fn *observer, void *arg)
+{
+    ns->observer = observer;
+    ns->observer_arg = arg;
 }

@@ -108,4 +108,30 @@ bool ns_retention_has_default(const struct namespace *ns, const struct inode *di
 /* A counter that changes whenever a file becomes protected. */
 uint64_t ns_retention_changes(const struct namespace *ns);
 
+/* ---- the policy `events`: while a directory has it, an observer hears of each change ---- */
+
+enum ns_activity {
+    NS_NAME_ADDED,
+    NS_NAME_LEAVING,
+    NS_DATA_CHANGED,
+    NS_PERMISSIONS_CHANGED,
+    NS_ATTRIBUTES_CHANGED, /* also by the master's own bookkeeping */
+    NS_EVENTS_ENDING,      /* for this directory */
+};
+
+/* The tree is in the middle of the change. The entry may be any name of the inode, and need not be
+ * reachable. changes: those that will have the change; NULL: the next ones that are journaled. */
+typedef void ns_observer_fn(void *arg, enum ns_activity activity, const struct dentry *dentry,
+                            const struct changes *changes);
+
+/* NULL: none. */
+void ns_set_observer(struct namespace *ns, ns_observer_fn *observer, void *arg);
+/* Whether any directory sets `events`, be it to off. */
+bool ns_says_events(const struct namespace *ns);
+
+#define NS_OBSERVE(ns, activity, dentry, changes)                        \
+    ((ns)->events_count > 0 && (ns)->observer != NULL                    \
+         ? (ns)->observer((ns)->observer_arg, activity, dentry, changes) \
+         : (void)0)
+
 #endif

@@ -199,6 +199,13 @@ static size_t record_name_key(const struct namespace *ns, const struct dentry *d
 void record_put_name(const struct namespace *ns, const struct dentry *dentry,
                      struct changes *changes)
 {
+    NS_OBSERVE(ns, NS_NAME_ADDED, dentry, changes);
+    record_update_name(ns, dentry, changes);
+}
+
+void record_update_name(const struct namespace *ns, const struct dentry *dentry,
+                        struct changes *changes)
+{
     uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES];
     size_t key_bytes = record_name_key(ns, dentry, key);
     Gfs__EntryRecord record = GFS__ENTRY_RECORD__INIT;
@@ -214,6 +221,7 @@ void record_delete_name(const struct namespace *ns, const struct dentry *dentry,
     uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES];
     size_t key_bytes = record_name_key(ns, dentry, key);
     changes_delete(changes, key, key_bytes);
+    NS_OBSERVE(ns, NS_NAME_LEAVING, dentry, changes);
 }
 
 void record_put_segment(const struct namespace *ns, const struct inode *file, uint32_t segment,

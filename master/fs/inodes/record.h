@@ -41,6 +41,9 @@ void record_put_name(const struct namespace *ns, const struct dentry *dentry,
                      struct changes *changes);
 void record_delete_name(const struct namespace *ns, const struct dentry *dentry,
                         struct changes *changes);
+/* record_put_name for a name that is not new. */
+void record_update_name(const struct namespace *ns, const struct dentry *dentry,
+                        struct changes *changes);
 /* Deletes the key when nothing is set. */
 struct policy;
 void record_put_policy(const struct policy *policy, struct changes *changes);

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/coding/coding.h"
+#include "common/objects/objects.h"
 #include "master/chunks/coding/coding_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/format/format_module.h"
@@ -192,6 +193,24 @@ static enum gfs_err check_snapshots(struct op *op, const struct request *request
     return GFS_OK;
 }
 
+static enum gfs_err check_events(struct op *op, const struct request *request,
+                                 const struct policy_change *change)
+{
+    static const struct ns_bytes name = {(const uint8_t *)BUCKET_NOTIFICATION_XATTR,
+                                         sizeof(BUCKET_NOTIFICATION_XATTR) - 1};
+    const Gfs__PolicySetRequest *msg = request->msg;
+    struct ns_bytes rules;
+    if ((change->unset || change->value == 0) && !msg->force && !request_restores(request) &&
+        xattr_list_find(ns_rare(op->ns, request->paths[0].at.inode)->xattrs, name, &rules) &&
+        rules.len_bytes > 0) {
+        return op_refuse(op, GFS_ERR_INVAL,
+                         "the bucket's notifications would stop; remove its rules, or add --force");
+    }
+    return change->unset
+               ? GFS_OK
+               : service_upgrade_check(op->service, RECORD_FORMAT_4, "events", op->detail);
+}
+
 static enum gfs_err check(struct op *op, struct request *request)
 {
     const Gfs__PolicySetRequest *msg = request->msg;
@@ -200,6 +219,9 @@ static enum gfs_err check(struct op *op, struct request *request)
     enum gfs_err err = at->err == GFS_OK ? read_changes(op, msg, list) : at->err;
     if (err == GFS_OK) {
         err = check_snapshots(op, request, list, msg->n_changes);
+    }
+    for (size_t i = 0; err == GFS_OK && i < msg->n_changes; i++) {
+        err = list[i].key == POLICY_EVENTS ? check_events(op, request, &list[i]) : GFS_OK;
     }
     if (err == GFS_OK && needs_format_3(list, msg->n_changes)) {
         err = request_need_format(op, request,

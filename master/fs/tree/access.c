@@ -54,21 +54,26 @@ static bool list_may(const struct ns_owner *owner, const struct auth_ids *ids, u
     return !is_in_group && (mode & rights) == rights;
 }
 
-/* Checks this inode only. The user's first matching class decides, even if a later one allows
- * more. */
-static bool mode_allows(const struct namespace *ns, const struct ns_user *user,
-                        const struct inode *inode, unsigned rights)
+/* The user's first matching class decides, even if a later one allows more. */
+bool ns_permissions_allow(const struct ns_owner *owner, uint32_t mode, const struct ns_user *user,
+                          unsigned rights)
 {
     if (ns_is_privileged(user)) {
         return true;
     }
-    const struct ns_owner *owner = &ns->owners[inode->owner];
-    bool owns = ns_owns(ns, user, inode);
+    bool owns = owner->uid == auth_uid(user->ids);
     if (!owns && owner->acl != NULL && (acl_kind(owner->acl->entries[0]) & ACL_DEFAULT) == 0) {
-        return list_may(owner, user->ids, inode->mode, rights);
+        return list_may(owner, user->ids, mode, rights);
     }
     unsigned shift = owns ? 6 : auth_has_gid(user->ids, owner->gid) ? 3 : 0;
-    return (inode->mode >> shift & rights) == rights;
+    return (mode >> shift & rights) == rights;
+}
+
+/* Checks this inode only. */
+static bool mode_allows(const struct namespace *ns, const struct ns_user *user,
+                        const struct inode *inode, unsigned rights)
+{
+    return ns_permissions_allow(&ns->owners[inode->owner], inode->mode, user, rights);
 }
 
 /* The top of a snapshot has the permissions of then and those of today. */

@@ -55,6 +55,10 @@ enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *us
 /* By the inode's own mode and ACL, without the exception for its owner. */
 bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
             unsigned rights);
+/* The same for permissions that an inode once had. */
+struct ns_owner;
+bool ns_permissions_allow(const struct ns_owner *owner, uint32_t mode, const struct ns_user *user,
+                          unsigned rights);
 /* Whether the user may do what Linux reserves for root: chown, device nodes, trusted.*. */
 bool ns_is_privileged(const struct ns_user *user);
 /* The mode of a new file of this group: only a member may make it run as the group. */

@@ -26,7 +26,7 @@ struct dentry *ns_add_link(struct namespace *ns, struct inode *file, struct link
     assert(!file->orphan && (!was_alone || inode_parent(ns, file) != NULL));
     struct dentry *dentry = link_add(ns, file, link_next_order(ns, file), take_room);
     if (was_alone) {
-        record_put_name(ns, inode_dentry(ns, file), changes); /* now with its order */
+        record_update_name(ns, inode_dentry(ns, file), changes); /* now with its order */
     }
     return dentry;
 }

@@ -137,6 +137,8 @@ void ns_setattr_apply(struct namespace *ns, struct inode *inode, struct ns_attr_
     if (change->args->rare != NULL) {
         rare_apply(ns, inode, &change->rare, changes);
     }
+    NS_OBSERVE(ns, ns_sets_rights(change->args) ? NS_PERMISSIONS_CHANGED : NS_ATTRIBUTES_CHANGED,
+               inode_dentry(ns, inode), changes);
 }
 
 void ns_setattr_cancel(struct namespace *ns, struct ns_attr_change *change, struct changes *changes)

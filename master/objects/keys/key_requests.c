@@ -11,13 +11,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "access_key.pb-c.h"
+#include "key_accounts.h"
 #include "key_secret.h"
 #include "master/cluster/format/format_module.h"
 
 #define DEFAULT_DIRECTORY "/buckets"
-#define PAGE_KEYS         256U
-#define PAGE_BYTES        (GFS_MESSAGE_MAX_BYTES / 2)
 
 static bool has_scope(const Gfs__AccessKeyRecord *record)
 {
@@ -47,7 +45,7 @@ static const struct auth_subject *sender(const struct op *op)
 }
 
 /* While a cluster switches to credentials, it serves peers without one as administrators. */
-static bool is_unproven(const struct op *op)
+bool key_requests_is_unproven(const struct op *op)
 {
     return service_options(op->service)->auth != NULL && sender(op) == NULL;
 }
@@ -74,10 +72,14 @@ static enum gfs_err refuse_credential(struct op *op, const char *why)
     return op_refuse(op, GFS_ERR_ACCESS, "the credential of %s %s", sender(op)->name, why);
 }
 
+bool key_requests_is_gateway(const struct op *op)
+{
+    return !key_requests_is_unproven(op) && (sender(op) == NULL || auth_delegates(sender(op)));
+}
+
 static enum gfs_err check_gateway(struct op *op)
 {
-    const struct auth_subject *who = sender(op);
-    if (is_unproven(op) || (who != NULL && !auth_delegates(who))) {
+    if (!key_requests_is_gateway(op)) {
         return op_refuse(op, GFS_ERR_ACCESS,
                          "access keys are only for a gateway credential with --caller-uids");
     }
@@ -91,7 +93,7 @@ static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
     if (err != GFS_OK) {
         return err;
     }
-    const struct access_key *key = key_table_find(op->service, id);
+    const struct access_key *key = key_accounts_find(op, id);
     if (key == NULL) {
         return op_refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
     }
@@ -100,7 +102,8 @@ static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
         return refuse_credential(op, why);
     }
     *ret_key = key;
-    return GFS_OK;
+    why = key_accounts_refusal(op->service, key->record);
+    return why != NULL ? op_refuse(op, GFS_ERR_NOT_FOUND, "%s", why) : GFS_OK;
 }
 
 enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
@@ -125,23 +128,23 @@ enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
     return GFS_OK;
 }
 
-static bool is_inside(const char *path, const char *directory)
+bool key_requests_is_inside(const char *path, const char *directory)
 {
     size_t len = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
     return strncmp(path, directory, len) == 0 && (path[len] == '/' || path[len] == '\0');
 }
 
-static bool manages(const struct op *op, const struct access_key *admin,
-                    const struct access_key *key)
+bool key_requests_manages(const struct op *op, const struct access_key *admin,
+                          const struct access_key *key)
 {
     return admin == NULL || sender(op) == NULL ||
            (key_requests_check_reach(sender(op), key->record) == NULL &&
-            is_inside(key->record->directory, admin->record->directory));
+            key_requests_is_inside(key->record->directory, admin->record->directory));
 }
 
 /* ---- replies ---- */
 
-static void describe(struct op *op, const struct access_key *key, Gfs__AccessKey *ret_info)
+void key_requests_describe(struct op *op, const struct access_key *key, Gfs__AccessKey *ret_info)
 {
     const Gfs__AccessKeyRecord *record = key->record;
     ret_info->usable = true;
@@ -158,6 +161,8 @@ static void describe(struct op *op, const struct access_key *key, Gfs__AccessKey
     ret_info->prefix = op_copy_text(op, record->prefix);
     ret_info->access = record->access;
     ret_info->policy = op_copy_text(op, record->policy);
+    ret_info->label = op_copy_text(op, record->label);
+    ret_info->expires_ms = record->expires_ms;
 }
 
 /* Only a gateway gets an imported secret or the session key. */
@@ -168,13 +173,14 @@ static enum gfs_err reply_with_key(struct op *op, const struct access_key *key, 
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    describe(op, key, reply);
+    key_requests_describe(op, key, reply);
     enum gfs_err err = key_secret_open(op, key->record, &secrets);
     if (err == GFS_OK && (is_for_gateway || !reply->imported)) {
         reply->secret_key = op_copy_text(op, secrets.secret_key);
     }
     if (err == GFS_OK && is_for_gateway) {
         reply->session_key = op_copy(op, secrets.session_key, sizeof(secrets.session_key));
+        err = key_accounts_describe(op, key->record, reply);
     }
     explicit_bzero(&secrets, sizeof(secrets));
     return err;
@@ -192,7 +198,7 @@ static void parse_add(struct request *request)
 static enum gfs_err authorize_add(struct op *op, const Gfs__AccessKeyAddRequest *msg,
                                   const struct access_key **ret_admin)
 {
-    if (is_unproven(op)) {
+    if (key_requests_is_unproven(op)) {
         return op_refuse(op, GFS_ERR_ACCESS, "adding an access key needs a credential");
     }
     if (msg->admin_key[0] != '\0' && (msg->replace || msg->secret_key[0] != '\0')) {
@@ -209,7 +215,7 @@ static enum gfs_err replay_add(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    return key != NULL && manages(op, admin, key)
+    return key != NULL && key_requests_manages(op, admin, key)
                ? reply_with_key(op, key, false)
                : op_refuse(op, GFS_ERR_NOT_FOUND, "there is no such access key");
 }
@@ -264,10 +270,17 @@ static enum gfs_err find_ids(struct op *op, const struct access_key *admin, cons
     const Gfs__AccessKeyRecord *newest = NULL;
     for (size_t i = 0; i < keys->count; i++) {
         const Gfs__AccessKeyRecord *record = keys->list[i].record;
-        if (strcmp(record->name, user) == 0 && manages(op, admin, &keys->list[i]) &&
+        if (strcmp(record->name, user) == 0 && key_requests_manages(op, admin, &keys->list[i]) &&
             (newest == NULL || record->created_ms > newest->created_ms)) {
             newest = record;
         }
+    }
+    const Gfs__Account *account =
+        accounts_by_name(module_accounts(op->service), ACCOUNT_USER, user);
+    if (newest == NULL && account != NULL) {
+        *ret_ids =
+            (struct auth_ids){.uid = account->number, .gid_count = 1, .gids = {account->gid}};
+        return GFS_OK;
     }
     if (newest == NULL && sender(op) != NULL) {
         return op_refuse(op, GFS_ERR_INVAL, "the user has no key yet, so the new one needs a uid");
@@ -300,7 +313,7 @@ static enum gfs_err check_delegated(struct op *op, const Gfs__AccessKeyRecord *r
 static enum gfs_err draft(struct op *op, const Gfs__AccessKeyAddRequest *msg,
                           struct auth_ids *ret_ids, Gfs__AccessKeyRecord *ret_record)
 {
-    const struct access_key *admin = key_table_find(op->service, msg->admin_key);
+    const struct access_key *admin = key_accounts_find(op, msg->admin_key);
     gfs__access_key_record__init(ret_record);
     ret_record->name = msg->name;
     ret_record->uid = msg->uid;
@@ -313,6 +326,8 @@ static enum gfs_err draft(struct op *op, const Gfs__AccessKeyAddRequest *msg,
     ret_record->prefix = msg->prefix;
     ret_record->access = msg->access;
     ret_record->policy = msg->policy;
+    ret_record->label = msg->label;
+    ret_record->expires_ms = msg->expires_ms;
     if (admin != NULL) {
         ret_record->directory = admin->record->directory;
     }
@@ -365,6 +380,10 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
         record.encrypted_secret = old->record->encrypted_secret;
     } else if (err == GFS_OK) {
         err = key_secret_make(op, msg->secret_key, &record);
+    }
+    if (err == GFS_OK && (record.expires_ms != 0 || record.label[0] != '\0')) {
+        err = service_upgrade_check(op->service, RECORD_FORMAT_4, "names and expiry dates of keys",
+                                    op->detail);
     }
     if (err == GFS_OK && is_newer_kind(&key)) {
         err = request_need_format(op, request, RECORD_FORMAT_CODING);
@@ -454,7 +473,7 @@ static enum gfs_err apply_delete(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    if (key == NULL || !manages(op, admin, key)) {
+    if (key == NULL || !key_requests_manages(op, admin, key)) {
         return GFS_ERR_NOT_FOUND;
     }
     err = module_keys(op->service)->reserve_ids(op, key->record);
@@ -480,7 +499,10 @@ static enum gfs_err apply_user(struct op *op, struct request *request)
             return GFS_OK;
         }
     }
-    return err == GFS_OK ? GFS_ERR_NOT_FOUND : err;
+    return err == GFS_OK &&
+                   accounts_by_name(module_accounts(op->service), ACCOUNT_USER, msg->name) == NULL
+               ? GFS_ERR_NOT_FOUND
+               : err;
 }
 
 const struct request_type request_access_key_user = {.flags = REQUEST_READ_ONLY,
@@ -504,80 +526,10 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
         return op_refuse(op, GFS_ERR_NOT_FOUND,
                          "the access key is imported or has a scope, so it needs a newer gateway");
     }
+    if (!msg->knows_grants && key_accounts_restrict(op->service, key->record)) {
+        return op_refuse(op, GFS_ERR_NOT_FOUND, "the user's account needs a newer gateway");
+    }
     return reply_with_key(op, key, true);
 }
 
 const struct request_type request_access_key_get = {.flags = REQUEST_READ_ONLY, .apply = apply_get};
-
-/* ---- ACCESS_KEYS, ACCESS_KEY_LIST ---- */
-
-static enum gfs_err apply_list(struct op *op, struct request *request)
-{
-    const Gfs__AccessKeysRequest *msg = request->msg;
-    const struct service_access_keys *keys = module_keys(op->service);
-    const struct access_key *admin = NULL;
-    char top[GFS_PATH_MAX_BYTES + 1] = "/";
-    struct inode *paired = NULL;
-    enum gfs_err err = request->peer_dir != 0 ? ns_inode(op->ns, request->peer_dir, &paired)
-                                              : key_requests_authorize(op, msg->admin_key, &admin);
-    if (err != GFS_OK) {
-        return err;
-    }
-    if (paired != NULL && ns_path(op->ns, paired, top, GFS_PATH_MAX_BYTES) > GFS_PATH_MAX_BYTES) {
-        return GFS_ERR_ACCESS;
-    }
-    Gfs__AccessKeysReply *reply = op_make_reply(op, &gfs__access_keys_reply__descriptor);
-    Gfs__AccessKey **infos =
-        (Gfs__AccessKey **)op_make_list(op, &gfs__access_key__descriptor, PAGE_KEYS);
-    if (reply == NULL || infos == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    size_t at = key_table_after(op->service, msg->after), bytes = 0;
-    reply->keys = infos;
-    for (; at < keys->count && reply->n_keys < PAGE_KEYS && bytes < PAGE_BYTES; at++) {
-        const struct access_key *key = &keys->list[at];
-        if (!manages(op, admin, key) || !is_inside(key->record->directory, top)) {
-            continue;
-        }
-        err = key_secret_open(op, key->record, NULL);
-        if (err == GFS_ERR_NO_MEMORY) {
-            return err;
-        }
-        Gfs__AccessKey *info = infos[reply->n_keys++];
-        describe(op, key, info);
-        info->usable = err == GFS_OK;
-        bytes += gfs__access_key_record__get_packed_size(key->record);
-    }
-    op->detail[0] = '\0';
-    reply->more = at < keys->count;
-    return GFS_OK;
-}
-
-const struct request_type request_access_keys = {.flags = REQUEST_STATUS, .apply = apply_list};
-const struct request_type request_access_key_list = {.flags = REQUEST_STATUS, .apply = apply_list};
-
-/* ---- ARCHIVE_KEYS ---- */
-
-static enum gfs_err apply_archive(struct op *op, struct request *request)
-{
-    if (is_unproven(op)) {
-        return op_refuse(op, GFS_ERR_ACCESS, "backing up access keys needs a credential");
-    }
-    enum gfs_err err = request_is_privileged(request) || request->peer_dir != 0
-                           ? apply_list(op, request)
-                           : GFS_ERR_ACCESS;
-    const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)op->reply;
-    for (size_t i = 0; err == GFS_OK && op->err == GFS_OK && i < reply->n_keys; i++) {
-        Gfs__AccessKey *info = reply->keys[i];
-        struct key_secrets secrets = {0};
-        if (info->usable) {
-            const struct access_key *key = key_table_find(op->service, info->access_key);
-            err = key_secret_open(op, key->record, &secrets);
-            info->secret_key = op_copy_text(op, secrets.secret_key);
-        }
-        explicit_bzero(&secrets, sizeof(secrets));
-    }
-    return err;
-}
-
-const struct request_type request_archive_keys = {.flags = REQUEST_STATUS, .apply = apply_archive};

@@ -62,7 +62,11 @@ enum gfs_err key_secret_make(struct op *op, const char *imported,
                              Gfs__AccessKeyRecord *inout_record)
 {
     uint8_t salt[SALT_BYTES], mac[AUTH_HMAC_BYTES];
-    uuid_make(salt);
+    if (inout_record->salt.len == sizeof(salt)) {
+        memcpy(salt, inout_record->salt.data, sizeof(salt));
+    } else {
+        uuid_make(salt);
+    }
     enum gfs_err err = key_secret_derive(op, FOR_SECRET, salt, mac);
     if (err != GFS_OK) {
         return err;

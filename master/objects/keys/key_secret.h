@@ -24,7 +24,7 @@ enum gfs_err key_secret_derive(struct op *op, const char *purpose,
                                uint8_t ret_mac[AUTH_HMAC_BYTES]) GFS_MUST_CHECK;
 /* Whether its salt, check value and encrypted secret have the right lengths. */
 bool key_secret_is_whole(const Gfs__AccessKeyRecord *record);
-/* Sets those three, in the op's memory. imported: "" generates a secret. */
+/* Sets those three, in the op's memory; a salt stays. imported: "" generates a secret. */
 enum gfs_err key_secret_make(struct op *op, const char *imported,
                              Gfs__AccessKeyRecord *inout_record) GFS_MUST_CHECK;
 /* NOT_FOUND: the masters' key has changed. UNSUPPORTED: this master has none. Both set op->detail.

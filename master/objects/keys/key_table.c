@@ -44,6 +44,9 @@ const char *key_table_check(const Gfs__AccessKeyRecord *record)
         record->n_gids > AUTH_GIDS_MAX) {
         return "a user needs 1 to 32 groups, and a name of 1 to 64 letters, digits or . _ - @ :";
     }
+    if (strlen(record->label) >= AUTH_NAME_BYTES) {
+        return "a key's name has at most 64 bytes";
+    }
     if (!auth_directory_is_valid(record->directory)) {
         return "a directory is an absolute path of at most 255 bytes, without . or .. or a final /";
     }

@@ -5,6 +5,7 @@
 #ifndef MASTER_SERVICE_KEYS_H
 #define MASTER_SERVICE_KEYS_H
 
+#include "key_accounts.h"
 #include "key_requests.h"
 #include "key_secret.h"
 #include "key_table.h"

@@ -1,6 +1,7 @@
 /*
- * versions: the versions of objects in buckets that keep them. Part of versions_module.h. Layer 5,
- * pure. docs/internals/versions.md has the rules.
+ * versions: the versions of objects in buckets that keep them. Part of versions_module.h. Public
+ * header of the core of master/objects/versions. Layer 5, pure. docs/internals/versions.md has the
+ * rules.
  *
  *   bucket/KEY                        the current version, a plain file
  *   bucket/.s3/versions/KEY+ID        the archive: older versions, and delete markers

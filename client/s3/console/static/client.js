@@ -13,6 +13,7 @@ import * as xml from './xml.js';
  * @property {Fields} [query]
  * @property {Fields} [headers] With names in lower case.
  * @property {string | Blob} [body]
+ * @property {boolean} [isUnsigned]
  * @property {AbortSignal} [signal]
  * @property {(sentBytes: number) => void} [onProgress]
  */
@@ -102,7 +103,8 @@ function exchange(method, request) {
   const { body = '', signal, onProgress } = request;
   const target = targetOf(method, request);
   const payloadHash = typeof body === 'string' ? hex(sha256(body)) : UNSIGNED_PAYLOAD;
-  const headers = signHeaders(currentSigner(), target, request.headers || {}, payloadHash);
+  const headers = request.isUnsigned ? request.headers || {}
+    : signHeaders(currentSigner(), target, request.headers || {}, payloadHash);
   const http = new XMLHttpRequest();
   http.open(method, urlOf(target.path, target.query));
   Object.entries(headers).forEach(([name, value]) => http.setRequestHeader(name, value));

@@ -21,15 +21,22 @@ import * as xml from './xml.js';
  */
 function entriesOf(root) {
   const folders = xml.children(root, 'CommonPrefixes');
-  return [...folders, ...xml.children(root, 'Contents', 'Version', 'DeleteMarker')].map((item) => ({
-    key: xml.decoded(item, item.localName === 'CommonPrefixes' ? 'Prefix' : 'Key'),
-    isFolder: item.localName === 'CommonPrefixes',
-    isMarker: item.localName === 'DeleteMarker',
-    isLatest: xml.text(item, 'IsLatest') !== 'false',
-    version: xml.text(item, 'VersionId'),
-    size: Number(xml.text(item, 'Size')),
-    modified: xml.text(item, 'LastModified'),
-  }));
+  return [...folders, ...xml.children(root, 'Contents', 'Version', 'DeleteMarker')].map((item) => {
+    /** @type {Fields} One pass is quicker than a search for each. */
+    const fields = {};
+    for (let child = item.firstElementChild; child; child = child.nextElementSibling) {
+      fields[child.localName] = child.textContent || '';
+    }
+    return {
+      key: decodeURIComponent((fields.Key || fields.Prefix).replace(/\+/g, ' ')),
+      isFolder: item.localName === 'CommonPrefixes',
+      isMarker: item.localName === 'DeleteMarker',
+      isLatest: fields.IsLatest !== 'false',
+      version: fields.VersionId || '',
+      size: Number(fields.Size || 0),
+      modified: fields.LastModified || '',
+    };
+  });
 }
 
 /** @param {string} bucket @param {Fields} query @returns {Promise<Page>} */

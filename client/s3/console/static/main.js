@@ -6,7 +6,8 @@ import { folderPage } from './page_folder.js';
 import { keysPage } from './page_keys.js';
 import { objectPage } from './page_object.js';
 import { settingsPage } from './page_settings.js';
-import { signInPage } from './page_sign_in.js';
+import { resumeSignIn, signInPage } from './page_sign_in.js';
+import { TEAM_PAGES, teamPage } from './page_teams.js';
 import { trashPage } from './page_trash.js';
 import { bucketHeading, here, tab } from './place.js';
 import * as session from './session.js';
@@ -19,6 +20,9 @@ let isSignedIn = false;
 /** @param {ReturnType<typeof here>} place @param {AbortSignal} left */
 function pageAt(place, left) {
   const { view, bucket, prefix, key } = place;
+  if (!bucket && Object.keys(TEAM_PAGES).includes(view)) {
+    return teamPage(view);
+  }
   if (!bucket) {
     return view === 'keys' ? keysPage() : bucketsPage();
   }
@@ -42,7 +46,9 @@ function show(reason = '') {
   leaving = new AbortController();
   document.querySelectorAll('dialog').forEach((dialog) => dialog.close());
   fill(byId('menu'), ...(signer ? [
-    tab({}, 'Buckets', place.view !== 'keys'),
+    tab({}, 'Buckets', place.bucket !== '' || place.view === ''),
+    ...Object.entries(TEAM_PAGES).map(
+      ([view, { title }]) => isAdmin && tab({ view }, title, place.view === view)),
     isAdmin && tab({ view: 'keys' }, 'Access keys', place.view === 'keys'),
     h('span', { class: 'who', title: signer.accessKey }, name(user)),
     button('Sign out', signOut, { kind: 'quiet' }),
@@ -78,4 +84,4 @@ addEventListener('drop', (event) => event.preventDefault());
 
 fetch('.', { method: 'HEAD' })
   .then((response) => session.setClock(response.headers.get('date')))
-  .finally(() => show());
+  .finally(() => resumeSignIn().then(show));

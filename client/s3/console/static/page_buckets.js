@@ -58,11 +58,21 @@ async function listBuckets() {
 
 /** @param {Element[]} buckets @param {HTMLInputElement} filter */
 function bucketTable(buckets, filter) {
-  const list = table([['Name'], ['Created', 'time']]);
+  const list = table([['Name'], ['Size', 'number'], ['Created', 'time']]);
+  /* Only the rows in sight cost a request. A key may be denied the size. */
+  const sizes = new IntersectionObserver((seen) => seen.filter((one) => one.isIntersecting).forEach(
+    ({ target }) => {
+      sizes.unobserve(target);
+      ask('GET', { bucket: target.getAttribute('data-bucket') || '', query: { quota: '' } }).then(
+        (root) => target.append(format.size(Number(xml.text(root, 'UsedBytes')))), () => {});
+    }));
   const rows = buckets.map((item) => {
     const bucket = xml.text(item, 'Name');
     const created = format.date(xml.text(item, 'CreationDate'));
-    return { bucket, element: list.add(link({ bucket }, icon('bucket'), name(bucket)), created) };
+    const size = h('div', { 'data-bucket': bucket });
+    sizes.observe(size);
+    const element = list.add(link({ bucket }, icon('bucket'), name(bucket)), size, created);
+    return { bucket, element };
   });
   filter.oninput = () =>
     rows.forEach(({ bucket, element }) => (element.hidden = !bucket.includes(filter.value)));

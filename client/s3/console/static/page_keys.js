@@ -35,6 +35,7 @@ function showSecret(key) {
 async function createKey(reload) {
   const [user, uid, gids, bucket, prefix] = [textInput({ required: true }),
     h('input', { type: 'number', min: 0 }), textInput(), textInput(), textInput()];
+  const [label, end] = [textInput({ maxlength: 64 }), h('input', { type: 'date' })];
   const kind = select(KINDS, 'read-write');
   const policy = h('textarea', { rows: 8, spellcheck: 'false', required: true });
   const scope = row(field('Only this bucket', bucket), field('Only this prefix', prefix));
@@ -46,6 +47,7 @@ async function createKey(reload) {
   kind.onchange = update;
   update();
   const content = [field('User', user), field('Access', kind), scope, policyField,
+    row(field('What it is for', label), field('Expires', end)),
     h('details', {}, h('summary', {}, 'Numeric ids, for the first key of a user'),
       row(field('Uid', uid), field('Gids, with commas', gids)))];
   /** @type {Element[]} */
@@ -53,6 +55,8 @@ async function createKey(reload) {
   await formDialog({ title: 'Create an access key', verb: 'Create' }, content, async () => {
     created.push(await callIam('CreateAccessKey', {
       UserName: user.value,
+      Name: label.value,
+      Expiration: end.value && new Date(`${end.value}T00:00`).toISOString(),
       Uid: uid.value,
       Gids: gids.value.replace(/ /g, ''),
       ...(kind.value === 'admin' ? { Admin: 'true' } : {}),
@@ -106,17 +110,18 @@ export const keysPage = () => [
   h('h1', { tabindex: -1 }, 'Access keys'),
   panel('', async (reload) => {
     const list = table([['User'], ['Access key'], ['Access'], ['Created', 'time'],
-      ['Actions', 'actions']]);
+      ['Expires', 'time'], ['Actions', 'actions']]);
     for (const key of await listKeys()) {
       const id = xml.text(key, 'AccessKeyId');
       list.add(name(xml.text(key, 'UserName')),
-        [h('code', {}, name(id)),
+        [h('code', {}, name(id)), xml.text(key, 'Name') && ' ', name(xml.text(key, 'Name')),
           xml.text(key, 'Status') !== 'Active' && h('span', { class: 'badge' }, 'unusable')],
         describeAccess(key), format.date(xml.text(key, 'CreateDate')),
+        xml.text(key, 'Expiration') && format.date(xml.text(key, 'Expiration')),
         iconButton('trash', `Delete the key ${id}`, () => deleteKey(key, reload)));
     }
     return [
-      h('div', { class: 'toolbar' }, note('A key has at most the file permissions of its user.'),
+      h('div', { class: 'toolbar' }, note('A key has at most the permissions of its user.'),
         button('Create key', () => createKey(reload), { icon: 'plus', kind: 'primary' })),
       list.element,
     ];

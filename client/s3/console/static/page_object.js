@@ -11,6 +11,7 @@ import { deleteEntries } from './remove.js';
 import { download, share } from './share.js';
 import { encode } from './sigv4.js';
 import { table } from './table.js';
+import { tagsPanel } from './tags.js';
 import * as xml from './xml.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
@@ -97,6 +98,7 @@ async function current(bucket, key) {
       ...metadata.map((header) => /** @type {[string, Node]} */ ([header, name(value(header))])),
     ])),
     preview(bucket, key, value('content-type'), size),
+    tagsPanel(bucket, key),
     await lockPanel(bucket, key, response),
   ];
 }

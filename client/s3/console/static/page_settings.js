@@ -10,6 +10,7 @@ import { lifecyclePanel } from './settings_lifecycle.js';
 import { policyPanel } from './settings_policy.js';
 import { quotaPanel } from './settings_quota.js';
 import { versioningPanel } from './settings_versioning.js';
+import { tagsPanel } from './tags.js';
 
 /** @param {string} bucket */
 function deleteBucket(bucket) {
@@ -37,6 +38,7 @@ function deleteBucket(bucket) {
 /** @param {string} bucket */
 export const settingsPage = (bucket) => [
   quotaPanel(bucket),
+  tagsPanel(bucket),
   h('div', { class: 'pair' }, versioningPanel(bucket), bucketLockPanel(bucket)),
   lifecyclePanel(bucket),
   policyPanel(bucket),

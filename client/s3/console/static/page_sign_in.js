@@ -1,8 +1,9 @@
 // The form that takes an access key and its secret.
 import { S3Error, isError } from './client.js';
-import { field, h, note, textInput } from './dom.js';
-import { form, submit } from './feedback.js';
+import { field, fill, h, note, textInput } from './dom.js';
+import { button, form, submit } from './feedback.js';
 import { callIam } from './iam.js';
+import { leaveFor, listProviders, returnFromProvider } from './oidc.js';
 import * as session from './session.js';
 import * as xml from './xml.js';
 
@@ -16,6 +17,19 @@ async function askIdentity() {
   const [user, admin, bucket, prefix] =
     ['UserName', 'Admin', 'Bucket', 'Prefix'].map((name) => xml.text(root, name));
   return { user, isAdmin: admin === 'true', bucket, prefix };
+}
+
+/** Completes a sign-in with a provider, if one is under way. Resolves to why it has failed. */
+export async function resumeSignIn() {
+  try {
+    if (await returnFromProvider()) {
+      session.keep(await askIdentity());
+    }
+    return '';
+  } catch (error) {
+    session.end();
+    return /** @type {Error} */ (error).message;
+  }
 }
 
 /** @param {string} reason @param {() => void} onSignedIn */
@@ -33,10 +47,15 @@ export function signInPage(reason, onSignedIn) {
     }
     onSignedIn();
   };
+  const providers = h('div');
+  listProviders().then((list) => fill(providers, ...list.map((provider) => button(
+    `Sign in with ${xml.text(provider, 'Name')}`, () => leaveFor(provider), { kind: 'primary' })),
+  list.length > 0 && h('h2', {}, 'Or with an access key')));
   const isLocal = /^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
   return [h('section', { class: 'card sign-in' },
     h('h1', {}, 'Sign in'),
     reason && h('p', { class: 'error', role: 'alert' }, reason),
+    providers,
     form(signIn,
       field('Access key', accessKey),
       field('Secret key', secret),

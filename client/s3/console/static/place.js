@@ -5,7 +5,7 @@ import { folderOf, nameOf } from './format.js';
 
 /**
  * @typedef {object} Place
- * @property {string} [view] 'trash', 'settings' or 'keys'
+ * @property {string} [view] 'trash', 'settings', 'keys', 'user', 'group' or 'policy'
  * @property {string} [bucket]
  * @property {string} [prefix]
  * @property {string} [key]

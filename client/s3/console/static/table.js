@@ -20,11 +20,11 @@ export function table(columns) {
 
 /** @template Item */
 export class Selection {
-  /** @param {HTMLButtonElement} action It is enabled while something is selected. */
-  constructor(action) {
+  /** @param {...HTMLButtonElement} actions They are enabled while something is selected. */
+  constructor(...actions) {
     /** @type {Map<HTMLInputElement, Item>} */
     this.boxes = new Map();
-    this.action = action;
+    this.actions = actions;
     this.all = h('input', { type: 'checkbox', 'aria-label': 'Select all' });
     this.all.onchange = () => {
       this.boxes.forEach((_, box) => (box.checked = this.all.checked));
@@ -52,7 +52,7 @@ export class Selection {
 
   update() {
     const count = this.items().length;
-    this.action.disabled = count === 0;
+    this.actions.forEach((action) => (action.disabled = count === 0));
     this.all.checked = count > 0 && count === this.boxes.size;
     this.all.indeterminate = count > 0 && count < this.boxes.size;
   }

@@ -11,7 +11,7 @@ static bool is_name(const char *name, size_t len, const char *wanted)
     return len == strlen(wanted) && strncmp(name, wanted, len) == 0;
 }
 
-bool stored_path_key(const char *path, char ret_key[REQUEST_KEY_MAX_BYTES + 1])
+bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 1])
 {
     size_t key_len = 0;
     for (const char *name = path;;) {
@@ -27,7 +27,7 @@ bool stored_path_key(const char *path, char ret_key[REQUEST_KEY_MAX_BYTES + 1])
         }
         size_t skipped = is_escaped ? PREFIX_BYTES : 0;
         size_t taken = len - skipped + (!is_last && !is_piece); /* with the slash */
-        if (key_len + taken > REQUEST_KEY_MAX_BYTES) {
+        if (key_len + taken > STORED_PATH_KEY_MAX_BYTES) {
             return false;
         }
         memcpy(ret_key + key_len, name + skipped, taken);

@@ -1,0 +1,42 @@
+/* gfsctl readers runs gfs-s3, so that the answer comes from the code that decides requests.
+ * Layer 7. */
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "client/gfsctl/serve/serve.h"
+#include "teams.h"
+
+enum ctl_exit readers_run(struct ctl *ctl)
+{
+    char bin[CHILD_PATH_BYTES], masters[AUTH_PATH_BYTES], credential[AUTH_PATH_BYTES];
+    if (child_find_bin(ctl, bin) != CTL_OK || child_check_program(ctl, bin, "gfs-s3") != CTL_OK ||
+        connect_describe(ctl, masters, credential) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    char *program = ctl_join(bin, "gfs-s3"), *path = ctl_strip(ctl->args[0]);
+    char *root =
+        ctl_strip(ctl->values[CTL_OPTION_ROOT] != NULL ? ctl->values[CTL_OPTION_ROOT] : "/buckets");
+    const char *argv[] = {program,
+                          "readers",
+                          masters,
+                          credential,
+                          root,
+                          path,
+                          ctl->arg_count > 1 ? ctl->args[1] : "",
+                          ctl->json ? "json" : "text",
+                          NULL};
+    pid_t pid = 0;
+    int status = 1, error = posix_spawn(&pid, program, NULL, NULL, (char **)argv, environ);
+    if (error != 0) {
+        (void)ctl_fail(ctl, "%s: %s", program, strerror(error));
+    } else {
+        waitpid(pid, &status, 0);
+    }
+    free(root);
+    free(path);
+    free(program);
+    return status == 0 ? CTL_OK : CTL_FAILED;
+}

@@ -1,0 +1,98 @@
+/* gfsctl webhook: the URLs to which buckets may send notifications. Layer 7. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/gfsctl/users/users.h"
+#include "client/lib/admin/admin.h"
+#include "common/health/health.h"
+#include "common/process/process.h"
+#include "watch.h"
+
+static enum ctl_exit change(const struct ctl *ctl, Gfs__WebhookAction action,
+                            Gfs__Webhook *settings)
+{
+    uint8_t id[GFS_UUID_BYTES];
+    Gfs__WebhookChangeRequest msg = GFS__WEBHOOK_CHANGE_REQUEST__INIT;
+    uuid_make(id);
+    msg.op_id = (ProtobufCBinaryData){sizeof(id), id};
+    msg.action = action;
+    msg.name = (char *)ctl->args[1];
+    msg.webhook = settings;
+    return ca_report(ctl, newer_ask(ctl->fs, GFS_MSG_WEBHOOK_CHANGE, &msg.base, "webhooks", NULL));
+}
+
+static enum ctl_exit add(const struct ctl *ctl, int action)
+{
+    Gfs__Webhook settings = GFS__WEBHOOK__INIT;
+    char *token = s3_key_read_option(ctl, CTL_OPTION_TOKEN_FILE, "--token-file");
+    settings.ca = s3_key_read_option(ctl, CTL_OPTION_CA_FILE, "--ca-file");
+    settings.url = (char *)ctl->args[2];
+    settings.directory =
+        ctl_strip(ctl->values[CTL_OPTION_ROOT] != NULL ? ctl->values[CTL_OPTION_ROOT] : "/buckets");
+    settings.token = (ProtobufCBinaryData){token != NULL ? strlen(token) : 0, (uint8_t *)token};
+    enum ctl_exit result =
+        token != NULL && settings.ca != NULL ? change(ctl, action, &settings) : CTL_FAILED;
+    if (result == CTL_OK) {
+        printf(ctl->json ? "{\"arn\":\"arn:gfs:sqs::%s:webhook\"}\n" : "arn:gfs:sqs::%s:webhook\n",
+               ctl->args[1]);
+    }
+    free(token);
+    free(settings.ca);
+    free(settings.directory);
+    return result;
+}
+
+static enum ctl_exit act(const struct ctl *ctl, int action)
+{
+    return change(ctl, action, NULL);
+}
+
+static void print_webhook(struct rows *rows, const Gfs__Webhook *webhook)
+{
+    const char *state = webhook->is_served ? webhook->error : "no gateway serves its directory";
+    if (!rows->ctl->json) {
+        if (rows->count++ == 0) {
+            printf("%-16s %10s %8s %8s %-10s %s\n", "NAME", "DELIVERED", "BACKLOG", "LOST", "LAG",
+                   "URL");
+        }
+        printf("%-16s %10" PRIu64 " %8" PRIu64 " %8" PRIu64 " %-10s %s%s%s\n",
+               OUT_SAFE(webhook->name), webhook->delivered, webhook->backlog, webhook->lost,
+               HEALTH_SPAN((int64_t)webhook->lag_s), OUT_SAFE(webhook->url), *state ? "; " : "",
+               OUT_SAFE(state));
+        return;
+    }
+    cJSON *object = out_object();
+    out_add_text(object, "name", webhook->name);
+    out_add_text(object, "url", webhook->url);
+    out_add_text(object, "directory", webhook->directory);
+    out_add_u64(object, "delivered", webhook->delivered);
+    out_add_u64(object, "backlog", webhook->backlog);
+    out_add_u64(object, "lost", webhook->lost);
+    out_add_u64(object, "lag_s", webhook->lag_s);
+    out_add_text(object, "error", state);
+    out_list_add(&rows->list, object);
+}
+
+static enum ctl_exit list(const struct ctl *ctl, int unused)
+{
+    const Gfs__WebhooksRequest msg = GFS__WEBHOOKS_REQUEST__INIT;
+    Gfs__WebhooksReply *reply = NULL;
+    struct rows rows = {.ctl = ctl};
+    enum gfs_err err = newer_ask(ctl->fs, GFS_MSG_WEBHOOKS, &msg.base, "webhooks", &reply);
+    for (size_t i = 0; err == GFS_OK && i < reply->n_webhooks; i++) {
+        print_webhook(&rows, reply->webhooks[i]);
+    }
+    gfs__webhooks_reply__free_unpacked(reply, NULL);
+    return rows_end(&rows, err, "no webhooks");
+}
+
+static const struct ctl_action ACTIONS[] = {
+    {"ls", "", 0, 0, false, 0, list},
+    {"add", "NAME URL", 2, 2, true, GFS__WEBHOOK_ACTION__WEBHOOK_ADD, add},
+    {"rm", "NAME", 1, 1, false, GFS__WEBHOOK_ACTION__WEBHOOK_REMOVE, act},
+    {"skip", "NAME", 1, 1, false, GFS__WEBHOOK_ACTION__WEBHOOK_SKIP, act},
+    {"clear", "NAME", 1, 1, false, GFS__WEBHOOK_ACTION__WEBHOOK_CLEAR, act},
+    {0},
+};
+
+CTL_ACTIONS_DEFINE(webhook, ACTIONS)

@@ -1,0 +1,168 @@
+/* The console's own actions: for signing in, and for users, groups and named policies. Layer 7. */
+#include <string.h>
+
+#include "action.h"
+#include "client/lib/admin/admin.h"
+#include "common/fetch/fetch.h"
+
+#define EXCHANGES_MAX 16U /* at once, since anybody can cause them */
+
+/* ---- signing in ---- */
+
+static enum s3_err fetch_providers(struct request *request, Gfs__SignInReply **ret_reply)
+{
+    const Gfs__SignInRequest msg = GFS__SIGN_IN_REQUEST__INIT;
+    return action_result(request, action_ask(request, GFS_MSG_SIGN_IN, &msg.base, ret_reply));
+}
+
+static enum s3_err list_providers(struct request *request, const struct fields *parameters,
+                                  FILE *out)
+{
+    Gfs__SignInReply *reply = NULL;
+    enum s3_err err = fetch_providers(request, &reply);
+    for (size_t i = 0; reply != NULL && i < reply->n_providers; i++) {
+        const Gfs__OidcProvider *provider = reply->providers[i]->provider;
+        if (provider->discovery->authorization_url[0] != '\0') {
+            xml_open(out, "member");
+            xml_text(out, "Name", reply->providers[i]->id + 1);
+            xml_text(out, "Issuer", reply->providers[i]->alias);
+            xml_text(out, "ClientId", provider->client_ids[0]);
+            xml_text(out, "Scopes", provider->scopes);
+            xml_text(out, "Url", provider->discovery->authorization_url);
+            xml_close(out, "member");
+        }
+    }
+    return err;
+}
+
+const struct action action_list_providers = {
+    .name = "ListSignInProviders",
+    .xml_namespace = ACTION_STS_NAMESPACE,
+    .caller = ACTION_ANYBODY,
+    .parameters = (const char *const[]){NULL},
+    .run = list_providers,
+};
+
+static enum s3_err exchange(struct request *request, const Gfs__OidcProvider *provider,
+                            const struct fields *parameters, FILE *out)
+{
+    const struct fetch_request question = {
+        .url = provider->discovery->token_url,
+        .ca = provider->ca,
+        .cancels = &request->gateway->is_stopping,
+        .form =
+            (const char *[]){"grant_type", "authorization_code", "client_id",
+                             provider->client_ids[0], "code", action_text(parameters, "Code", ""),
+                             "code_verifier", action_text(parameters, "CodeVerifier", ""),
+                             "redirect_uri", action_text(parameters, "RedirectUri", ""), NULL}};
+    char error[FETCH_ERROR_BYTES] = "it has sent no ID token";
+    cJSON *tokens = oidc_ask(&question, error);
+    bool has_token = *oidc_text(tokens, "id_token") != '\0';
+    xml_text(out, "IdToken", oidc_text(tokens, "id_token"));
+    cJSON_Delete(tokens);
+    return has_token
+               ? S3_OK
+               : request_fail(request, S3_ERR_IDP_COMMUNICATION_ERROR, "The provider: %s", error);
+}
+
+/* The page may call no other origin, and many providers would not let it. */
+static enum s3_err exchange_code(struct request *request, const struct fields *parameters,
+                                 FILE *out)
+{
+    static atomic_uint running;
+    Gfs__SignInReply *reply = NULL;
+    enum s3_err err = fetch_providers(request, &reply);
+    for (size_t i = 0; reply != NULL && i < reply->n_providers; i++) {
+        if (strcmp(reply->providers[i]->id + 1, action_text(parameters, "Provider", "")) == 0) {
+            err = running++ < EXCHANGES_MAX
+                      ? exchange(request, reply->providers[i]->provider, parameters, out)
+                      : S3_ERR_SLOW_DOWN;
+            running--;
+            return err;
+        }
+    }
+    return err != S3_OK
+               ? err
+               : request_fail(request, S3_ERR_VALIDATION_ERROR, "There is no such provider.");
+}
+
+const struct action action_exchange_code = {
+    .name = "ExchangeSignInCode",
+    .xml_namespace = ACTION_STS_NAMESPACE,
+    .caller = ACTION_ANYBODY,
+    .parameters = (const char *const[]){"Provider", "Code", "CodeVerifier", "RedirectUri", NULL},
+    .run = exchange_code,
+};
+
+/* ---- administration ---- */
+
+static void write_each(FILE *out, const char *element, char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        xml_text(out, element, names[i]);
+    }
+}
+
+static enum s3_err list_accounts(struct request *request, const struct fields *parameters,
+                                 FILE *out)
+{
+    const char *kind = action_text(parameters, "Kind", "user");
+    if (strcmp(kind, "user") != 0 && strcmp(kind, "group") != 0 && strcmp(kind, "policy") != 0) {
+        return request_fail(request, S3_ERR_VALIDATION_ERROR, "Kind is user, group or policy.");
+    }
+    Gfs__AccountsRequest msg = GFS__ACCOUNTS_REQUEST__INIT;
+    Gfs__Accounts *page = NULL;
+    msg.after = request_printf(request, "%c%s", kind[0], action_text(parameters, "Marker", ""));
+    msg.admin_key = (char *)request->principal.access_key;
+    enum gfs_err err = action_ask(request, GFS_MSG_ACCOUNTS, &msg.base, &page);
+    if (err != GFS_OK) {
+        return action_result(request, err);
+    }
+    for (size_t i = 0; i < page->n_accounts; i++) {
+        const Gfs__Account *one = page->accounts[i];
+        xml_open(out, "member");
+        xml_text(out, "Name", one->id + 1);
+        xml_number(out, "Id", one->number);
+        xml_text(out, "Identity",
+                 one->claims != NULL
+                     ? request_printf(request, "%.*s", (int)strcspn(one->alias, " "), one->alias)
+                     : one->alias);
+        xml_bool(out, "Disabled", one->is_disabled);
+        xml_text(out, "PolicyDocument", one->document);
+        write_each(out, "Group", one->groups, one->n_groups);
+        write_each(out, "AttachedPolicy", one->policies, one->n_policies);
+        write_each(out, "Policy", one->all_policies, one->n_all_policies);
+        xml_close(out, "member");
+    }
+    xml_text(out, "Marker", page->next[0] != '\0' ? page->next + 1 : NULL);
+    return S3_OK;
+}
+
+const struct action action_list_accounts = {
+    .name = "ListAccounts",
+    .xml_namespace = ACTION_IAM_NAMESPACE,
+    .caller = ACTION_ADMIN_KEY,
+    .parameters = (const char *const[]){"Kind", "Marker", NULL},
+    .run = list_accounts,
+};
+
+static enum s3_err change_account(struct request *request, const struct fields *parameters,
+                                  FILE *out)
+{
+    Gfs__AccountChangeRequest msg = GFS__ACCOUNT_CHANGE_REQUEST__INIT;
+    msg.action = (char *)action_text(parameters, "Change", "");
+    msg.name = (char *)action_text(parameters, "Name", "");
+    msg.value = (char *)action_text(parameters, "Value", "");
+    msg.admin_key = (char *)request->principal.access_key;
+    enum s3_err err = action_policy(request, parameters, "PolicyDocument", GFS_S3_POLICY_MAX_BYTES,
+                                    &msg.document);
+    return err == S3_OK ? action_result(request, account_change(request->gateway->fs, msg)) : err;
+}
+
+const struct action action_change_account = {
+    .name = "ChangeAccount",
+    .xml_namespace = ACTION_IAM_NAMESPACE,
+    .caller = ACTION_ADMIN_KEY,
+    .parameters = (const char *const[]){"Change", "Name", "Value", "PolicyDocument", NULL},
+    .run = change_account,
+};

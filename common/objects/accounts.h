@@ -1,0 +1,22 @@
+/* accounts: what masters and clients both know about accounts.proto. Part of objects.h. Layer 2. */
+#ifndef COMMON_OBJECTS_ACCOUNTS_H
+#define COMMON_OBJECTS_ACCOUNTS_H
+
+#include "accounts.pb-c.h"
+
+enum account_kind {
+    ACCOUNT_GROUP = 'g',
+    ACCOUNT_PROVIDER = 'o',
+    ACCOUNT_POLICY = 'p',
+    ACCOUNT_USER = 'u',
+};
+
+#define ACCOUNT_ID_BYTES        66U
+#define ACCOUNT_PROVIDERS_MAX   16U
+#define ACCOUNT_GRANTS_MAX      64U /* policies that apply to one user */
+#define ACCOUNT_SESSION_MAX_S   (12U * 3600)
+#define ACCOUNT_TOKEN_MAX_BYTES (12U << 10)
+/* Begins the access key that stands for a person. No other key has a comma. */
+#define ACCOUNT_KEY_PREFIX "oidc,"
+
+#endif

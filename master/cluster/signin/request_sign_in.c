@@ -1,0 +1,83 @@
+/* SIGN_IN for gateways, and OIDC_LOGIN for gfsctl. Without a token, both list the providers.
+ * Layer 6. */
+#include "service_signin.h"
+
+/* Only what a client needs to get a token. */
+static size_t list_providers(struct op *op, Gfs__Account ***ret_list)
+{
+    const struct accounts *accounts = module_accounts(op->service);
+    const Gfs__Account *one = accounts_after(accounts, ACCOUNT_ID(ACCOUNT_PROVIDER, ""));
+    size_t count = 0;
+    *ret_list = op_alloc(op, ACCOUNT_PROVIDERS_MAX, sizeof(void *));
+    for (; *ret_list != NULL && one != NULL && count < ACCOUNT_PROVIDERS_MAX;
+         one = accounts_after(accounts, one->id)) {
+        Gfs__Account account = *one;
+        Gfs__OidcProvider provider = GFS__OIDC_PROVIDER__INIT;
+        Gfs__OidcDiscovery discovery = *one->provider->discovery;
+        discovery.keys = (char *)"";
+        provider.discovery = &discovery;
+        provider.client_ids = one->provider->client_ids;
+        provider.n_client_ids = 1;
+        provider.scopes = one->provider->scopes;
+        provider.ca = one->provider->ca;
+        account.provider = &provider;
+        (*ret_list)[count++] = service_signin_copy(op, &account);
+    }
+    return count;
+}
+
+static enum gfs_err apply_sign_in(struct op *op, struct request *request)
+{
+    const Gfs__SignInRequest *msg = request->msg;
+    const Gfs__Account *person = NULL;
+    Gfs__SignInReply *reply = op_make_reply(op, &gfs__sign_in_reply__descriptor);
+    if (reply == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    if (msg->id_token[0] == '\0') {
+        reply->n_providers = list_providers(op, &reply->providers);
+        return GFS_OK;
+    }
+    enum gfs_err err = service_signin_person(op, msg->id_token, &person, &reply->until_s);
+    const struct access_key *key = err == GFS_OK ? key_accounts_of_person(op, person) : NULL;
+    if (key != NULL) {
+        reply->access_key = key->id;
+        reply->subject = op_copy_text(op, person->alias + strcspn(person->alias, " ") + 1);
+    }
+    return err;
+}
+
+const struct request_type request_sign_in = {.apply = apply_sign_in};
+
+/* The certificate has only the primary group, and the CA keeps no record by which it could renew.
+ */
+static enum gfs_err apply_login(struct op *op, struct request *request)
+{
+    const Gfs__OidcLoginRequest *msg = request->msg;
+    const Gfs__Account *person = NULL;
+    struct auth_issued issued = {.subject.role = AUTH_ROLE_USER};
+    struct issuer_call call;
+    enum gfs_err err = service_ca_begin(op, &call);
+    err = err == GFS_OK ? issuer_check_proof(&call, msg->proof) : err;
+    if (err == GFS_OK && msg->id_token[0] == '\0') {
+        Gfs__CaGrant *reply = op_make_reply(op, &gfs__ca_grant__descriptor);
+        if (reply != NULL) {
+            reply->n_providers = list_providers(op, &reply->providers);
+        }
+        return op->err;
+    }
+    err = err == GFS_OK ? service_signin_person(op, msg->id_token, &person, &issued.until_s) : err;
+    if (err != GFS_OK) {
+        return err;
+    }
+    COPY_TEXT(issued.subject.name, person->id + 1);
+    issued.subject.ids = (struct auth_ids){.has_uid = true,
+                                           .uid = person->number,
+                                           .gid_count = 1,
+                                           .gids = {person->gid}};
+    err = issuer_grant_once(&call, issued, msg->proof);
+    op->reply = call.reply;
+    return err;
+}
+
+const struct request_type request_oidc_login = {.apply = apply_login};

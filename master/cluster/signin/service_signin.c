@@ -1,0 +1,258 @@
+/* The leader fetches each provider's keys on a thread, and stores them with the provider. */
+#include "service_signin.h"
+
+#include <pthread.h>
+
+#include "common/fetch/fetch.h"
+#include "common/pack/pack.h"
+#include "common/process/process.h"
+#include "master/cluster/format/format_module.h"
+
+#define REFRESH_MS   600000U
+#define RETRY_MS     60000U
+#define PAUSE_MS     5000U /* between fetches that tokens cause */
+#define TOKENS_PER_S 500U
+
+struct key_fetch {
+    Gfs__Account *provider; /* a copy; NULL: the slot is free */
+    bool is_running;
+    uint64_t ended_ms;
+    char problem[FETCH_ERROR_BYTES];
+    pthread_t thread;
+    atomic_bool cancels, is_done;
+    /* The thread's, until it is done. */
+    Gfs__OidcDiscovery *found;
+    char error[FETCH_ERROR_BYTES];
+};
+
+struct service_signin {
+    struct key_fetch fetches[ACCOUNT_PROVIDERS_MAX];
+    struct per_second tokens;
+};
+
+/* ---- the providers' keys ---- */
+
+static void *run_fetch(void *arg)
+{
+    struct key_fetch *fetch = arg;
+    fetch->found = oidc_discover(fetch->provider->alias, fetch->provider->provider->ca,
+                                 &fetch->cancels, fetch->error);
+    fetch->is_done = true;
+    return NULL;
+}
+
+static void start_fetch(struct key_fetch *fetch)
+{
+    fetch->is_done = false;
+    fetch->is_running = thread_start_masked(run_fetch, fetch, &fetch->thread) == 0;
+}
+
+/* With a NULL id, a free slot. */
+static struct key_fetch *find_fetch(const struct service *service, const char *id)
+{
+    struct key_fetch *fetches = module_signin(service)->fetches;
+    for (struct key_fetch *fetch = fetches; fetch < fetches + ACCOUNT_PROVIDERS_MAX; fetch++) {
+        if (fetch->provider == NULL ? id == NULL
+                                    : id != NULL && strcmp(fetch->provider->id, id) == 0) {
+            return fetch;
+        }
+    }
+    return NULL;
+}
+
+static void free_slot(struct key_fetch *fetch)
+{
+    if (fetch->is_running) {
+        pthread_join(fetch->thread, NULL);
+    }
+    gfs__oidc_discovery__free_unpacked(fetch->found, NULL);
+    gfs__account__free_unpacked(fetch->provider, NULL);
+    memset(fetch, 0, sizeof(*fetch));
+}
+
+static bool is_same(const Gfs__OidcDiscovery *a, const Gfs__OidcDiscovery *b)
+{
+    return strcmp(a->keys, b->keys) == 0 && strcmp(a->token_url, b->token_url) == 0 &&
+           strcmp(a->device_url, b->device_url) == 0 &&
+           strcmp(a->authorization_url, b->authorization_url) == 0;
+}
+
+/* After a failure the stored keys stay in use. */
+static void finish_fetch(struct service *service, struct key_fetch *fetch, Gfs__Account account)
+{
+    pthread_join(fetch->thread, NULL);
+    fetch->is_running = false;
+    fetch->ended_ms = loop_now_ms();
+    const char *why = fetch->found != NULL ? id_token_check_keys(fetch->found->keys) : fetch->error;
+    if (why != NULL && fetch->problem[0] == '\0') {
+        service_event(service, EVENT_PROVIDER_FAILED, "name=%s", account.id + 1);
+    }
+    (void)snprintf(fetch->problem, sizeof(fetch->problem), "%s", why != NULL ? why : "");
+    Gfs__OidcProvider provider = *account.provider;
+    if (fetch->found != NULL && why == NULL && !is_same(provider.discovery, fetch->found)) {
+        provider.discovery = fetch->found;
+        account.provider = &provider;
+        if (accounts_put(module_accounts(service), &account, service_changes(service)) == GFS_OK) {
+            service_save(service);
+        }
+    }
+    gfs__oidc_discovery__free_unpacked(fetch->found, NULL);
+    fetch->found = NULL;
+}
+
+static void follow(struct service *service, struct key_fetch *fetch)
+{
+    const Gfs__Account *present = accounts_stored(module_accounts(service), fetch->provider->id);
+    fetch->cancels = present->changed_ms != fetch->provider->changed_ms;
+    if (fetch->is_running && !fetch->is_done) {
+        return;
+    }
+    if (fetch->cancels) {
+        free_slot(fetch);
+    } else if (fetch->is_running) {
+        finish_fetch(service, fetch, *present);
+    } else if (loop_now_ms() >=
+               fetch->ended_ms + (fetch->problem[0] != '\0' ? RETRY_MS : REFRESH_MS)) {
+        start_fetch(fetch);
+    }
+}
+
+static void maintain(struct service *service)
+{
+    const struct accounts *accounts = module_accounts(service);
+    struct key_fetch *fetches = module_signin(service)->fetches, *fetch;
+    for (fetch = fetches; fetch < fetches + ACCOUNT_PROVIDERS_MAX; fetch++) {
+        if (fetch->provider != NULL && !journal_full(service_journal(service))) {
+            follow(service, fetch);
+        }
+    }
+    for (const Gfs__Account *one = accounts_after(accounts, ACCOUNT_ID(ACCOUNT_PROVIDER, ""));
+         one != NULL; one = accounts_after(accounts, one->id)) {
+        if (!one->provider->has_fixed_keys && find_fetch(service, one->id) == NULL &&
+            (fetch = find_fetch(service, NULL)) != NULL &&
+            (fetch->provider = (void *)pack_copy(&one->base)) != NULL) {
+            start_fetch(fetch);
+        }
+    }
+}
+
+/* False: the keys are fresh. */
+static bool refresh_keys(struct service *service, const Gfs__Account *provider)
+{
+    struct key_fetch *fetch = find_fetch(service, provider->id);
+    if (fetch != NULL && !fetch->is_running && loop_now_ms() >= fetch->ended_ms + PAUSE_MS) {
+        start_fetch(fetch);
+    }
+    return fetch != NULL ? fetch->is_running : !provider->provider->has_fixed_keys;
+}
+
+const char *service_signin_problem(const struct service *service, const Gfs__Account *provider)
+{
+    const struct key_fetch *fetch = find_fetch(service, provider->id);
+    return fetch != NULL ? fetch->problem : "";
+}
+
+static void stop(struct service *service)
+{
+    for (size_t i = 0; i < ACCOUNT_PROVIDERS_MAX; i++) {
+        module_signin(service)->fetches[i].cancels = true;
+    }
+}
+
+static void release(struct service *service)
+{
+    for (size_t i = 0; i < ACCOUNT_PROVIDERS_MAX; i++) {
+        free_slot(&module_signin(service)->fetches[i]);
+    }
+}
+
+const struct master_module signin_module = {
+    .state_bytes = sizeof(struct service_signin),
+    .maintain = maintain,
+    .stop = stop,
+    .release = release,
+};
+
+/* ---- decisions ---- */
+
+static const Gfs__AccessKeyRecord *key_at(const void *arg, size_t index)
+{
+    const struct service_access_keys *keys = arg;
+    return index < keys->count ? keys->list[index].record : NULL;
+}
+
+static struct signin_step step_of(struct service *service, char *ret_detail)
+{
+    struct signin_step step = {.accounts = module_accounts(service),
+                               .ca = service_ca_step(service, ret_detail),
+                               .now_ms = service_wall_ms(),
+                               .key_at = key_at,
+                               .arg = module_keys(service)};
+    uuid_make(step.random);
+    return step;
+}
+
+enum gfs_err service_signin_begin(struct op *op, struct signin_step *ret_step)
+{
+    *ret_step = step_of(op->service, op->detail);
+    return rpc_conn_subject(op->request->conn) != NULL && ca_state(ret_step->ca.ca) != NULL
+               ? GFS_OK
+               : op_refuse(op, GFS_ERR_UNSUPPORTED,
+                           "users, groups and sign-in need a cluster whose masters hold the CA, as "
+                           "after gfsctl init");
+}
+
+enum gfs_err service_signin_person(struct op *op, const char *text, const Gfs__Account **ret_person,
+                                   int64_t *ret_until_s)
+{
+    struct signin_step step;
+    struct id_token token;
+    enum gfs_err err = service_signin_begin(op, &step);
+    if (err != GFS_OK || !per_second_take(&module_signin(op->service)->tokens, loop_now_ms() / 1000,
+                                          TOKENS_PER_S, &(uint32_t){0})) {
+        return err != GFS_OK ? err : GFS_ERR_BUSY;
+    }
+    const char *why = id_token_verify(step.accounts, text, step.ca.now_s, &token);
+    if (why == NULL) {
+        *ret_until_s = token.issued_s + token.provider->provider->session_s;
+        err = signin_person(&step, &token, ret_person);
+    } else if (token.may_have_new_key && refresh_keys(op->service, token.provider)) {
+        err = op_refuse(op, GFS_ERR_BUSY, "the provider's keys are being fetched");
+    } else {
+        err = op_refuse(op, GFS_ERR_ACCESS, "the token is refused: %s", why);
+    }
+    id_token_release(&token);
+    if (err == GFS_OK) {
+        op->request->signs_in = op_copy_text(op, (*ret_person)->id + 1);
+    }
+    return err;
+}
+
+enum gfs_err service_signin_adopt(struct service *service, const struct change *record)
+{
+    char detail[RPC_DETAIL_MAX_BYTES];
+    const struct signin_step step = step_of(service, detail);
+    Gfs__Account *later = gfs__account__unpack(NULL, record->value_bytes, record->value);
+    bool is_possible =
+        later != NULL && ca_state(step.ca.ca) != NULL &&
+        service_upgrade_check(service, RECORD_FORMAT_4, "accounts", detail) == GFS_OK;
+    enum gfs_err err = is_possible ? signin_merge(&step, later) : GFS_OK;
+    gfs__account__free_unpacked(later, NULL);
+    if (!changes_empty(step.ca.changes)) {
+        service_save_as(service, step.ca.changes, SAVE_NOW, NULL);
+    }
+    return err == GFS_ERR_NO_MEMORY ? err : GFS_OK;
+}
+
+Gfs__Account *service_signin_copy(struct op *op, const Gfs__Account *account)
+{
+    Gfs__Account shown = *account;
+    shown.salt.len = 0;
+    uint8_t *packed = op_alloc(op, 1, gfs__account__get_packed_size(&shown));
+    Gfs__Account *copy =
+        packed != NULL
+            ? gfs__account__unpack(&op->arena.allocator, gfs__account__pack(&shown, packed), packed)
+            : NULL;
+    op->err = copy != NULL ? op->err : GFS_ERR_NO_MEMORY;
+    return copy;
+}

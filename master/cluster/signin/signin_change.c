@@ -1,0 +1,354 @@
+/* The commands of administrators. Each may be repeated. Layer 5. */
+#include <string.h>
+
+#include "common/iam/iam.h"
+#include "gfs_object.h"
+#include "signin.h"
+
+#define ALIAS_MAX_BYTES    512U
+#define PROVIDER_MAX_BYTES (160U << 10)
+#define INVALID(...)       signin_refuse(edit->step, GFS_ERR_INVAL, __VA_ARGS__)
+
+struct edit {
+    const struct signin_step *step;
+    const Gfs__AccountChangeRequest *msg;
+    bool is_on; /* of two opposite actions, the one that adds */
+    bool exists;
+    Gfs__Account account;
+    struct auth_ids ids; /* of a user's credentials */
+    char id[ACCOUNT_ID_BYTES + 1];
+};
+
+/* A user or group may exist without a record. */
+static enum gfs_err open_account(struct edit *edit, enum account_kind kind, const char *name,
+                                 bool creates)
+{
+    const struct signin_step *step = edit->step;
+    const char *noun = kind == ACCOUNT_USER     ? "user"
+                       : kind == ACCOUNT_GROUP  ? "group"
+                       : kind == ACCOUNT_POLICY ? "policy"
+                                                : "provider";
+    bool has_number = kind == ACCOUNT_USER || kind == ACCOUNT_GROUP;
+    if (!auth_name_is_valid(name)) {
+        return INVALID("the name of a %s has up to 64 letters, digits and . _ - @ :", noun);
+    }
+    account_id(edit->id, kind, name);
+    if (has_number ? signin_is_reserved(name) : account_is_built_in(edit->id)) {
+        return INVALID("the %s %s is reserved, and cannot be changed", noun, name);
+    }
+    const Gfs__CaName *group =
+        kind == ACCOUNT_GROUP ? ca_find(step->ca.ca, CA_NAMES, edit->id) : NULL;
+    edit->ids = (struct auth_ids){.has_uid = group != NULL, .uid = group != NULL ? group->id : 0};
+    bool is_named =
+        group != NULL || (kind == ACCOUNT_USER && signin_find_user(step, name, &edit->ids));
+    const Gfs__Account *stored =
+        is_named ? accounts_by_number(step->accounts, kind, edit->ids.uid) : NULL;
+    stored = stored != NULL ? stored : accounts_stored(step->accounts, edit->id);
+    edit->exists = stored != NULL ? !stored->is_removed : is_named;
+    edit->account = stored != NULL ? *stored : (Gfs__Account)GFS__ACCOUNT__INIT;
+    edit->account.id = stored != NULL ? stored->id : edit->id;
+    edit->account.is_removed = false;
+    if (has_number && edit->account.claims == NULL) {
+        edit->account.number = is_named ? edit->ids.uid : signin_free_number(step, edit->id);
+        edit->account.gid = edit->ids.gid_count > 0 ? edit->ids.gids[0] : edit->account.number;
+    }
+    return edit->exists || creates ? GFS_OK : INVALID("there is no %s %s", noun, name);
+}
+
+static enum gfs_err save(struct edit *edit)
+{
+    int64_t now_ms = edit->step->now_ms;
+    edit->account.changed_ms =
+        now_ms > edit->account.changed_ms ? now_ms : edit->account.changed_ms + 1;
+    return signin_put(edit->step, &edit->account);
+}
+
+static enum gfs_err set_alias(struct edit *edit, const char *alias)
+{
+    const Gfs__Account *other =
+        accounts_by_alias(edit->step->accounts, (enum account_kind)edit->id[0], alias);
+    if (strlen(alias) > ALIAS_MAX_BYTES) {
+        return INVALID("an issuer or claim has at most %u bytes", ALIAS_MAX_BYTES);
+    }
+    if (other != NULL && strcmp(other->id, edit->account.id) != 0) {
+        return INVALID("%s stands for %s already", other->id + 1, alias);
+    }
+    edit->account.alias = (char *)alias;
+    return save(edit);
+}
+
+static enum gfs_err remove_account(struct edit *edit)
+{
+    Gfs__Account rest = GFS__ACCOUNT__INIT;
+    rest.id = edit->account.id;
+    rest.number = edit->account.number;
+    rest.changed_ms = edit->account.changed_ms;
+    rest.is_removed = true;
+    edit->account = rest;
+    return save(edit);
+}
+
+/* ---- users ---- */
+
+/* Such a credential is never refused here, so that nobody can lock all administrators out. */
+static bool has_admin_credential(const struct ca *ca, uint32_t uid)
+{
+    const struct ca_table *table = &ca->tables[CA_CREDENTIALS];
+    for (size_t i = 0; i < table->count; i++) {
+        const Gfs__CaCredential *one = table->list[i];
+        struct auth_subject who;
+        if (one->revoked_s == 0 && one->subject->has_uid && one->subject->uid == uid &&
+            COPY_TEXT(who.groups, one->subject->groups) &&
+            auth_is_in_group(&who, AUTH_GROUP_ADMIN)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A person whose provider is gone becomes a local user. */
+static enum gfs_err add_user(struct edit *edit)
+{
+    if (accounts_provider_of(edit->step->accounts, &edit->account) != NULL) {
+        return INVALID("%s exists, and signs in with a provider", edit->msg->name);
+    }
+    edit->account.claims = NULL;
+    edit->account.alias = (char *)"";
+    return save(edit);
+}
+
+static enum gfs_err enable_user(struct edit *edit)
+{
+    Gfs__Account *user = &edit->account;
+    if (!edit->is_on && has_admin_credential(edit->step->ca.ca, user->number)) {
+        return INVALID("%s has an administrator's credential; run gfsctl ca revoke", user->id + 1);
+    }
+    if (user->is_disabled && user->claims != NULL) { /* earlier S3 sessions stay ended */
+        user->salt.data = (uint8_t *)edit->step->random;
+    }
+    user->is_disabled = !edit->is_on;
+    return save(edit);
+}
+
+/* ---- groups ---- */
+
+static enum gfs_err add_group(struct edit *edit)
+{
+    const char *usual = edit->account.alias[0] != '\0' ? edit->account.alias : edit->msg->name;
+    return set_alias(edit, edit->msg->value[0] != '\0' ? edit->msg->value : usual);
+}
+
+/* Returns the new count. The result needs room for one more. */
+static size_t set_member(const uint32_t *gids, size_t count, uint32_t gid, bool is_member,
+                         uint32_t *ret_gids)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        ret_gids[kept] = gids[i];
+        kept += gids[i] != gid;
+    }
+    ret_gids[kept] = gid;
+    return kept + is_member;
+}
+
+static enum gfs_err join_group(struct edit *edit)
+{
+    struct edit member = {.step = edit->step};
+    Gfs__Account *user = &member.account;
+    uint32_t gid = edit->account.number, joined[AUTH_GIDS_MAX + 1], left[ACCOUNT_LEFT_MAX + 1];
+    enum gfs_err err = open_account(&member, ACCOUNT_USER, edit->msg->value, false);
+    if (err != GFS_OK) {
+        return err;
+    }
+    /* Any earlier credential of a local user may name the group. */
+    bool is_claimed =
+        user->claims != NULL && account_has_gid(user->claims->gids, user->claims->n_gids, gid);
+    bool may_have_it = user->claims == NULL || is_claimed ||
+                       account_has_gid(member.ids.gids, member.ids.gid_count, gid);
+    bool only_returns = is_claimed && account_has_gid(user->left, user->n_left, gid);
+    user->n_joined =
+        set_member(user->joined, user->n_joined, gid, edit->is_on && !only_returns, joined);
+    user->n_left = set_member(user->left, user->n_left, gid, !edit->is_on && may_have_it, left);
+    user->joined = joined;
+    user->left = left;
+    if (!account_is_whole(user) ||
+        (edit->is_on && !accounts_set_groups(edit->step->accounts, user, &member.ids))) {
+        return INVALID("a user is in at most %u groups, and can have left %u", AUTH_GIDS_MAX,
+                       ACCOUNT_LEFT_MAX);
+    }
+    err = accounts_stored(edit->step->accounts, edit->account.id) == NULL ? save(edit) : GFS_OK;
+    return err == GFS_OK ? save(&member) : err;
+}
+
+/* Those who are members by their tokens leave with it. */
+static enum gfs_err remove_group(struct edit *edit)
+{
+    const struct ca_table *names = &edit->step->ca.ca->tables[CA_NAMES];
+    const Gfs__Account none = GFS__ACCOUNT__INIT;
+    uint32_t gid = edit->account.number;
+    for (size_t i = 0; i < names->count; i++) {
+        const Gfs__CaName *name = names->list[i];
+        const Gfs__Account *user = accounts_stored(edit->step->accounts, name->name);
+        user = user != NULL ? user : &none;
+        if (account_has_gid(user->joined, user->n_joined, gid) ||
+            (account_has_gid(name->gids, name->n_gids, gid) &&
+             !account_has_gid(user->left, user->n_left, gid))) {
+            return INVALID("the group still has members, such as %s", name->name + 1);
+        }
+    }
+    return remove_account(edit);
+}
+
+/* ---- policies ---- */
+
+static enum gfs_err add_policy(struct edit *edit)
+{
+    char message[IAM_MESSAGE_BYTES], text[GFS_S3_POLICY_MAX_BYTES + 1];
+    if (!COPY_TEXT(text, edit->msg->document)) {
+        return INVALID("a policy has at most %u bytes", GFS_S3_POLICY_MAX_BYTES);
+    }
+    enum gfs_err err = iam_compact_identity(text, message);
+    if (err != GFS_OK) {
+        return err == GFS_ERR_INVAL ? INVALID("%s", message) : err;
+    }
+    struct edit added = *edit;
+    added.account.document = text;
+    return save(&added);
+}
+
+static enum gfs_err remove_policy(struct edit *edit)
+{
+    const struct accounts *accounts = edit->step->accounts;
+    for (size_t i = 0; i < accounts->count; i++) {
+        const Gfs__Account *holder = accounts->sorted[ACCOUNTS_BY_ID][i];
+        bool is_signed_in =
+            holder->claims != NULL &&
+            holder->claims->issued_s > edit->step->ca.now_s - (int64_t)ACCOUNT_SESSION_MAX_S;
+        for (size_t j = 0; is_signed_in && j < holder->claims->n_policies; j++) {
+            if (strcmp(holder->claims->policies[j], edit->msg->name) == 0) {
+                return INVALID("the token of %s still names the policy", holder->id + 1);
+            }
+        }
+        for (size_t j = 0; j < holder->n_policies; j++) {
+            if (strcmp(holder->policies[j], edit->msg->name) == 0) {
+                return INVALID("the policy is still attached to the %s %s",
+                               holder->id[0] == ACCOUNT_USER ? "user" : "group", holder->id + 1);
+            }
+        }
+    }
+    return remove_account(edit);
+}
+
+static enum gfs_err attach_policy(struct edit *edit)
+{
+    char *names[ACCOUNT_POLICIES_MAX + 1], *name = edit->msg->value;
+    struct edit holder = *edit;
+    size_t count = 0;
+    for (size_t i = 0; i < edit->account.n_policies; i++) {
+        names[count] = edit->account.policies[i];
+        count += strcmp(names[count], name) != 0;
+    }
+    if (edit->is_on && accounts_by_name(edit->step->accounts, ACCOUNT_POLICY, name) == NULL) {
+        return INVALID("there is no policy %.64s", name);
+    }
+    if (!edit->is_on && count == edit->account.n_policies) {
+        return INVALID("the policy %.64s is not attached to %s itself", name, edit->msg->name);
+    }
+    names[count] = name;
+    holder.account.policies = names;
+    holder.account.n_policies = count + edit->is_on;
+    return account_is_whole(&holder.account)
+               ? save(&holder)
+               : INVALID("a user or group has at most %u policies", ACCOUNT_POLICIES_MAX);
+}
+
+/* ---- providers ---- */
+
+static bool admits_the_same(const Gfs__OidcProvider *a, const Gfs__OidcProvider *b)
+{
+    return a != NULL && a->session_s >= b->session_s &&
+           strcmp(a->client_ids[0], b->client_ids[0]) == 0 &&
+           strcmp(a->admin_group, b->admin_group) == 0 &&
+           strcmp(a->required_group, b->required_group) == 0 &&
+           strcmp(a->groups_claim, b->groups_claim) == 0 &&
+           strcmp(a->policy_claim, b->policy_claim) == 0;
+}
+
+/* Above that of any other, since the issuer may come back under another name. */
+static uint32_t next_generation(const struct accounts *accounts)
+{
+    uint32_t next = 0;
+    for (const Gfs__Account *one =
+             accounts_stored_after(accounts, ACCOUNT_ID(ACCOUNT_PROVIDER, ""));
+         one != NULL && one->id[0] == ACCOUNT_PROVIDER;
+         one = accounts_stored_after(accounts, one->id)) {
+        next = one->number >= next ? one->number + 1 : next;
+    }
+    return next;
+}
+
+static enum gfs_err add_provider(struct edit *edit)
+{
+    const Gfs__OidcProvider *before = edit->account.provider;
+    const Gfs__OidcProvider *provider = edit->account.provider = edit->msg->provider;
+    const char *issuer = edit->msg->value;
+    if (!account_is_whole(&edit->account) || *issuer == '\0' || strchr(issuer, ' ') != NULL ||
+        gfs__oidc_provider__get_packed_size(provider) > PROVIDER_MAX_BYTES) {
+        return INVALID("a provider needs an issuer without spaces, a client id, and keys");
+    }
+    if (provider->session_s == 0 || provider->session_s > ACCOUNT_SESSION_MAX_S) {
+        return INVALID("a sign-in lasts at most 12 hours");
+    }
+    if (!auth_directory_is_valid(provider->directory)) {
+        return INVALID("a directory is an absolute path of at most 255 bytes, without . or ..");
+    }
+    if (edit->exists && strcmp(edit->account.alias, issuer) != 0) {
+        return INVALID(
+            "%s has another issuer, and its people would lose their files; remove it first",
+            edit->msg->name);
+    }
+    if (!admits_the_same(before, provider)) {
+        edit->account.number = next_generation(edit->step->accounts);
+    }
+    const char *why = id_token_check_keys(provider->discovery->keys);
+    return why != NULL ? INVALID("%s", why) : set_alias(edit, issuer);
+}
+
+static const struct {
+    const char *name;
+    enum account_kind kind;
+    bool creates, is_on;
+    enum gfs_err (*apply)(struct edit *edit);
+} ACTIONS[] = {
+    {"user-add", ACCOUNT_USER, true, true, add_user},
+    {"user-enable", ACCOUNT_USER, false, true, enable_user},
+    {"user-disable", ACCOUNT_USER, false, false, enable_user},
+    {"user-attach", ACCOUNT_USER, false, true, attach_policy},
+    {"user-detach", ACCOUNT_USER, false, false, attach_policy},
+    {"group-add", ACCOUNT_GROUP, true, true, add_group},
+    {"group-rm", ACCOUNT_GROUP, false, false, remove_group},
+    {"group-join", ACCOUNT_GROUP, false, true, join_group},
+    {"group-leave", ACCOUNT_GROUP, false, false, join_group},
+    {"group-attach", ACCOUNT_GROUP, false, true, attach_policy},
+    {"group-detach", ACCOUNT_GROUP, false, false, attach_policy},
+    {"policy-add", ACCOUNT_POLICY, true, true, add_policy},
+    {"policy-rm", ACCOUNT_POLICY, false, false, remove_policy},
+    {"oidc-add", ACCOUNT_PROVIDER, true, true, add_provider},
+    {"oidc-rm", ACCOUNT_PROVIDER, false, false, remove_account},
+};
+
+enum gfs_err signin_change(const struct signin_step *step, const Gfs__AccountChangeRequest *msg)
+{
+    for (size_t i = 0; i < sizeof(ACTIONS) / sizeof(*ACTIONS); i++) {
+        if (strcmp(ACTIONS[i].name, msg->action) != 0) {
+            continue;
+        }
+        if (ACTIONS[i].kind == ACCOUNT_PROVIDER && msg->admin_key[0] != '\0') {
+            return signin_refuse(step, GFS_ERR_ACCESS, "a gateway cannot change providers");
+        }
+        struct edit edit = {.step = step, .msg = msg, .is_on = ACTIONS[i].is_on};
+        enum gfs_err err = open_account(&edit, ACTIONS[i].kind, msg->name, ACTIONS[i].creates);
+        return err == GFS_OK ? ACTIONS[i].apply(&edit) : err;
+    }
+    return signin_refuse(step, GFS_ERR_INVAL, "there is no such change");
+}

@@ -1,0 +1,460 @@
+#include "recorder.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "master/fs/inodes/internal.h"
+#include "master/objects/versions/versions.h"
+
+#define NAMES_MAX    256U     /* of a file, that get an event when it changes */
+#define PENDING_MAX  1000000U /* further files get an event for each commit */
+#define EXPIRE_SLICE 1000U
+#define QUIET_MS     500
+#define WRITING_MS   10000 /* a writer without a session may never pause */
+#define RECORD_BYTES (CHANGES_HEAD_BYTES + RECORD_NAME_KEY_BYTES + 8U)
+#define KIND(name)   GFS__CHANGE_KIND__CHANGE_##name
+
+struct change_note {
+    enum { NOTE_LEFT, NOTE_ADDED, NOTE_WRITTEN, NOTE_CLOSED, NOTE_ATTRIBUTES, NOTE_OTHER } what;
+    const struct changes *changes;
+    Gfs__ChangeEvent event;
+    bool has_entries;
+    char version[VERSION_ID_TEXT_BYTES];
+    struct change_actor actor;
+    struct change_place *place; /* NULL: it is about all names of the inode */
+    struct change_note *prev, *next;
+};
+
+/* One journal entry. */
+struct flush {
+    struct recorder *recorder;
+    const struct change_batch *batch;
+    struct change_note *names; /* that have left or were added */
+};
+
+static void free_notes(struct change_note *take_list)
+{
+    for (struct change_note *note = take_list, *next; note != NULL; note = next) {
+        next = note->next;
+        free(note->place);
+        free(note);
+    }
+}
+
+void recorder_release(struct recorder *recorder)
+{
+    free_notes(recorder->notes);
+    HASH_FREE_ALL(recorder->pending);
+}
+
+/* ---- files that are being written ---- */
+
+static struct change_pending *find_pending(const struct recorder *recorder, uint64_t inode)
+{
+    struct change_pending *pending = NULL;
+    HASH_FIND(hh, recorder->pending, &inode, sizeof(inode), pending);
+    return pending;
+}
+
+static struct change_pending *add_pending(struct recorder *recorder, uint64_t inode, bool is_new)
+{
+    struct change_pending *pending = need_memory(sizeof(*pending));
+    *pending = (struct change_pending){.inode = inode, .is_new = is_new};
+    HASH_ADD(hh, recorder->pending, inode, sizeof(inode), pending);
+    return pending;
+}
+
+enum gfs_err recorder_load(struct recorder *recorder, const struct change *record)
+{
+    Gfs__ChangePending *stored =
+        gfs__change_pending__unpack(NULL, record->value_bytes, record->value);
+    if (stored == NULL) {
+        return GFS_ERR_CORRUPT;
+    }
+    add_pending(recorder, be64_get(record->key + 1), stored->is_new);
+    gfs__change_pending__free_unpacked(stored, NULL);
+    return GFS_OK;
+}
+
+/* False: its event cannot wait. */
+static bool postpone(const struct flush *flush, const struct change_note *note, bool is_new)
+{
+    struct change_pending *pending = find_pending(flush->recorder, note->event.inode);
+    if (pending == NULL) {
+        uint8_t key[RECORD_NAME_KEY_BYTES];
+        Gfs__ChangePending stored = GFS__CHANGE_PENDING__INIT;
+        if (HASH_COUNT(flush->recorder->pending) >= PENDING_MAX ||
+            changes_reserve(flush->batch->changes, RECORD_BYTES) != GFS_OK) {
+            return false;
+        }
+        stored.is_new = is_new;
+        record_set_key(key, RECORD_KIND_CHANGE_PENDING, note->event.inode);
+        record_put(flush->batch->changes, key, sizeof(key), &stored.base);
+        pending = add_pending(flush->recorder, note->event.inode, is_new);
+        pending->since_ms = flush->batch->now_ms;
+    }
+    pending->written_ms = flush->batch->now_ms;
+    if (note->actor.user[0] != '\0') {
+        pending->actor = note->actor;
+    }
+    return true;
+}
+
+/* Without memory the record stays, and the next leader repeats the event. */
+static void drop_pending(const struct flush *flush, struct change_pending *take_pending)
+{
+    uint8_t key[RECORD_NAME_KEY_BYTES];
+    record_set_key(key, RECORD_KIND_CHANGE_PENDING, take_pending->inode);
+    if (changes_reserve(flush->batch->changes, RECORD_BYTES) == GFS_OK) {
+        changes_delete(flush->batch->changes, key, sizeof(key));
+    }
+    HASH_DEL(flush->recorder->pending, take_pending);
+    free(take_pending);
+}
+
+/* ---- notes ---- */
+
+static Gfs__ChangeEvent event_of(const struct inode *inode, Gfs__ChangeKind kind)
+{
+    Gfs__ChangeEvent event = GFS__CHANGE_EVENT__INIT;
+    event.kind = kind;
+    event.inode = inode->id;
+    event.format = ns_file_format(inode);
+    event.size = inode->is_dir ? 0 : inode->length_bytes;
+    return event;
+}
+
+static struct change_note *add_note(struct recorder *recorder, struct change_note draft,
+                                    const struct dentry *name)
+{
+    const struct namespace *ns = recorder->ns;
+    struct change_note *note = need_memory(sizeof(*note));
+    *note = draft;
+    if (name != NULL) {
+        note->place = need_memory(sizeof(*note->place));
+        change_place_init(note->place, ns, name);
+        note->event.is_versioned = !(note->actor.restores && note->what == NOTE_LEFT) &&
+                                   ns_versioned_bucket(ns, ns_dentry_dir(ns, name)) != NULL;
+    }
+    DL_APPEND(recorder->notes, note);
+    return note;
+}
+
+/* Iterates over the inode's watched names. *inout_at starts at 0. */
+static const struct dentry *next_name(const struct namespace *ns, const struct inode *inode,
+                                      uint32_t *inout_at)
+{
+    while (inode != NULL && *inout_at < min_u64(inode_dentry_count(ns, inode), NAMES_MAX)) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, (*inout_at)++);
+        if (change_is_watched(ns, dentry)) {
+            return dentry;
+        }
+    }
+    return NULL;
+}
+
+void recorder_note(struct recorder *recorder, enum ns_activity activity,
+                   const struct dentry *dentry, const struct changes *changes,
+                   const struct change_actor *actor)
+{
+    static const struct {
+        int what;
+        Gfs__ChangeKind kind;
+        bool is_of_name;
+    } ROWS[] = {
+        [NS_NAME_ADDED] = {NOTE_ADDED, KIND(CREATED), true},
+        [NS_NAME_LEAVING] = {NOTE_LEFT, KIND(REMOVED), true},
+        [NS_DATA_CHANGED] = {NOTE_WRITTEN, KIND(MODIFIED), false},
+        [NS_PERMISSIONS_CHANGED] = {NOTE_ATTRIBUTES, KIND(ATTRIBUTES), false},
+        [NS_ATTRIBUTES_CHANGED] = {NOTE_ATTRIBUTES, KIND(ATTRIBUTES), false},
+        [NS_EVENTS_ENDING] = {NOTE_OTHER, KIND(DISABLED), true},
+    };
+    const struct inode *inode = dentry_inode(recorder->ns, dentry);
+    bool is_of_name = ROWS[activity].is_of_name;
+    if ((activity == NS_ATTRIBUTES_CHANGED && !actor->sets_attributes) ||
+        (is_of_name ? !change_is_watched(recorder->ns, dentry)
+                    : next_name(recorder->ns, inode, &(uint32_t){0}) == NULL)) {
+        return;
+    }
+    struct change_note note = {.what = ROWS[activity].what,
+                               .changes = changes,
+                               .event = event_of(inode, ROWS[activity].kind),
+                               .has_entries = ns_is_populated(inode),
+                               .actor = *actor};
+    note.event.is_side_effect = actor->changes_versions;
+    add_note(recorder, note, is_of_name ? dentry : NULL);
+}
+
+void recorder_note_version(struct recorder *recorder, const struct ns_resolved *at,
+                           struct version_id id, bool is_removed, const struct changes *changes,
+                           const struct change_actor *actor)
+{
+    const struct namespace *ns = recorder->ns;
+    if (at->dir == NULL || !change_is_watched(ns, inode_dentry(ns, at->dir))) {
+        return;
+    }
+    const struct change_note draft = {.what = NOTE_OTHER,
+                                      .changes = changes,
+                                      .event = GFS__CHANGE_EVENT__INIT,
+                                      .actor = *actor};
+    struct change_note *note = add_note(recorder, draft, inode_dentry(ns, at->dir));
+    struct path rest = at->path;
+    struct path_name name;
+    rest.at = (size_t)(at->name.data - rest.data);
+    for (const struct inode *dir = at->dir; path_next(&rest, &name); dir = NULL) {
+        change_place_enter(note->place, ns, dir, name);
+    }
+    version_id_format(id, note->version);
+    note->event.kind = is_removed ? KIND(VERSION_REMOVED) : KIND(DELETE_MARKER);
+    note->event.format = NS_FORMAT_REGULAR;
+    note->event.version = note->version;
+    note->event.is_versioned = true;
+}
+
+void recorder_complete(struct recorder *recorder, const struct inode *file)
+{
+    if (find_pending(recorder, file->id) != NULL) {
+        add_note(recorder,
+                 (struct change_note){.what = NOTE_CLOSED, .event = event_of(file, KIND(MODIFIED))},
+                 NULL);
+    }
+}
+
+/* ---- events ---- */
+
+static bool is_departure(const Gfs__ChangeEvent *event)
+{
+    return event->kind == KIND(REMOVED) || event->kind == KIND(MOVED_FROM);
+}
+
+/* has_version: false if the file is yet to get its id as a version. */
+static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct change_place *place,
+                 const struct change_actor *actor, bool has_version)
+{
+    const struct recorder *recorder = flush->recorder;
+    const struct inode *file = event.format == NS_FORMAT_REGULAR && !is_departure(&event)
+                                   ? inode_find(recorder->ns, event.inode)
+                                   : NULL;
+    struct object_identity identity;
+    char version[VERSION_ID_TEXT_BYTES];
+    if (file != NULL) {
+        identity = ns_identify(recorder->ns, file);
+        event.etag = identity.etag;
+        event.size = identity.size_bytes;
+        version_id_format(identity.id, version);
+        event.version = event.is_versioned && has_version ? version : event.version;
+    }
+    event.user = (char *)actor->user;
+    event.address = (char *)actor->address;
+    event.operation = (char *)actor->operation;
+    event.request_id = (char *)actor->request_id;
+    change_place_fill(place, &event);
+    recorder->emit(recorder->arg, flush->batch, &event);
+}
+
+static void emit_for_names(const struct flush *flush, uint64_t id, Gfs__ChangeKind kind,
+                           const struct change_actor *actor)
+{
+    const struct namespace *ns = flush->recorder->ns;
+    const struct inode *inode = inode_find(ns, id);
+    struct change_place place;
+    uint32_t at = 0;
+    for (const struct dentry *name; (name = next_name(ns, inode, &at)) != NULL;) {
+        Gfs__ChangeEvent event = event_of(inode, kind);
+        event.is_versioned = ns_versioned_bucket(ns, ns_dentry_dir(ns, name)) != NULL;
+        change_place_init(&place, ns, name);
+        emit(flush, event, &place, actor, true);
+    }
+}
+
+static void complete(const struct flush *flush, struct change_pending *take_pending)
+{
+    emit_for_names(flush, take_pending->inode,
+                   take_pending->is_new ? KIND(CREATED) : KIND(MODIFIED), &take_pending->actor);
+    drop_pending(flush, take_pending);
+}
+
+/* A new file that is still open is announced under the names that it has when it is closed. It may
+ * have replaced a known file meanwhile, so no name leaves without an event. */
+static void emit_for_name(const struct flush *flush, const struct change_note *note,
+                          Gfs__ChangeEvent event)
+{
+    const struct recorder *recorder = flush->recorder;
+    struct change_pending *pending = find_pending(recorder, event.inode);
+    if (pending != NULL && pending->is_new) {
+        if (!is_departure(&event)) {
+            return;
+        }
+        const struct inode *file = inode_find(recorder->ns, event.inode);
+        if (event.kind == KIND(REMOVED) || !recorder->has_writer(recorder->arg, event.inode)) {
+            Gfs__ChangeEvent created = event;
+            created.kind = KIND(CREATED);
+            emit(flush, created, note->place, &pending->actor, true);
+            if (file == NULL || !file->has_links) {
+                drop_pending(flush, pending);
+            }
+        }
+        event.kind = find_pending(recorder, event.inode) != NULL ? KIND(REMOVED) : event.kind;
+    }
+    emit(flush, event, note->place, &note->actor, note->actor.publishes);
+}
+
+/* Directories come before their contents, and leave after them. */
+static void emit_for_tree(const struct flush *flush, const struct change_note *note,
+                          const struct inode *dir, Gfs__ChangeEvent event)
+{
+    const struct namespace *ns = flush->recorder->ns;
+    const struct change_position here = note->place->at;
+    struct ns_entry entry = {0};
+    size_t count = 0;
+    bool more = dir != NULL && !here.is_cut;
+    if (!is_departure(&event)) {
+        emit_for_name(flush, note, event);
+    }
+    while (more &&
+           ns_list(ns, dir, entry.name.data, entry.name.len_bytes, &entry, 1, &count, &more) ==
+               GFS_OK &&
+           count > 0) {
+        Gfs__ChangeEvent inside = event_of(entry.inode, event.kind);
+        inside.is_versioned = event.is_versioned;
+        inside.is_side_effect = event.is_side_effect;
+        if (!entry.inode->is_dir || change_is_watched_inside(ns, entry.inode)) {
+            change_place_enter(note->place, ns, dir, entry.name);
+            emit_for_tree(flush, note, entry.inode->is_dir ? entry.inode : NULL, inside);
+            note->place->at = here;
+        }
+    }
+    if (is_departure(&event)) {
+        emit_for_name(flush, note, event);
+    }
+}
+
+/* ---- one journal entry ---- */
+
+static const struct change_note *find_name(const struct flush *flush, unsigned what, uint64_t inode)
+{
+    const struct change_note *note = flush->names;
+    while (note != NULL && (note->what != what || note->event.inode != inode)) {
+        note = note->next;
+    }
+    return note;
+}
+
+static bool is_same_path(const struct change_place *one, const struct change_place *other)
+{
+    return one->at.path_bytes == other->at.path_bytes &&
+           memcmp(one->path, other->path, one->at.path_bytes) == 0;
+}
+
+/* By a file, which then has the only event. */
+static bool is_replaced(const struct change_note *left)
+{
+    for (const struct change_note *note = left->next; note != NULL; note = note->next) {
+        if (note->what == NOTE_ADDED && note->event.format == left->event.format &&
+            is_same_path(note->place, left->place)) {
+            return !left->has_entries;
+        }
+    }
+    return false;
+}
+
+/* A file gets an escaped name when a key needs its plain one for a directory. */
+static bool has_same_key(const struct change_note *one, const struct change_note *other)
+{
+    char key[STORED_PATH_KEY_MAX_BYTES + 1], other_key[STORED_PATH_KEY_MAX_BYTES + 1];
+    return one->event.format == NS_FORMAT_REGULAR && stored_path_key(one->place->path + 1, key) &&
+           stored_path_key(other->place->path + 1, other_key) && strcmp(key, other_key) == 0;
+}
+
+static void flush_name(const struct flush *flush, const struct change_note *note)
+{
+    const struct namespace *ns = flush->recorder->ns;
+    Gfs__ChangeEvent event = note->event;
+    bool is_added = note->what == NOTE_ADDED;
+    const struct change_note *other =
+        find_name(flush, is_added ? NOTE_LEFT : NOTE_ADDED, event.inode);
+    if (other != NULL ? is_same_path(note->place, other->place) /* a failed change was undone */
+                      : !is_added && is_replaced(note)) {
+        return;
+    }
+    if (other != NULL) {
+        event.kind = is_added ? KIND(MOVED_TO) : KIND(MOVED_FROM);
+        event.is_side_effect |= has_same_key(note, other);
+    } else if (is_added && note->actor.creates_file && event.format == NS_FORMAT_REGULAR) {
+        const struct inode *file = inode_find(ns, event.inode);
+        event.format =
+            file != NULL ? ns_file_format(file) : event.format; /* a special file gets it last */
+        if (event.format == NS_FORMAT_REGULAR && postpone(flush, note, true)) {
+            return;
+        }
+    }
+    const struct inode *tree = note->has_entries ? inode_find(ns, event.inode) : NULL;
+    uint64_t bytes = 0, inodes = 0;
+    if (tree != NULL) {
+        ns_use(ns, tree, &bytes, &inodes);
+    }
+    event.is_incomplete = inodes > RECORDER_TREE_MAX;
+    emit_for_tree(flush, note, event.is_incomplete ? NULL : tree, event);
+}
+
+static void flush_other(const struct flush *flush, const struct change_note *note)
+{
+    struct change_pending *pending = find_pending(flush->recorder, note->event.inode);
+    bool is_repeated = note->next != NULL && note->next->what == note->what &&
+                       note->next->event.inode == note->event.inode;
+    if (note->what == NOTE_OTHER) {
+        emit(flush, note->event, note->place, &note->actor, false);
+    } else if (is_repeated || find_name(flush, NOTE_ADDED, note->event.inode) != NULL) {
+        return;
+    } else if (note->what == NOTE_WRITTEN ? !postpone(flush, note, false)
+                                          : pending == NULL || !pending->is_new) {
+        emit_for_names(flush, note->event.inode, note->event.kind, &note->actor);
+    }
+}
+
+void recorder_flush(struct recorder *recorder, const struct change_batch *batch)
+{
+    struct flush flush = {recorder, batch, NULL};
+    struct change_note *others = NULL, *note = NULL, *next = NULL;
+    DL_FOREACH_SAFE (recorder->notes, note, next) {
+        if (note->changes == NULL || note->changes == batch->changes) {
+            struct change_note **list = note->what <= NOTE_ADDED ? &flush.names : &others;
+            DL_DELETE(recorder->notes, note);
+            DL_APPEND(*list, note);
+        }
+    }
+    for (unsigned what = NOTE_LEFT; what <= NOTE_ADDED; what++) {
+        DL_FOREACH (flush.names, note) {
+            if (note->what == what) {
+                flush_name(&flush, note);
+            }
+        }
+    }
+    DL_FOREACH (others, note) {
+        struct change_pending *pending = find_pending(recorder, note->event.inode);
+        if (note->what != NOTE_CLOSED) {
+            flush_other(&flush, note);
+        } else if (pending != NULL) {
+            complete(&flush, pending);
+        }
+    }
+    free_notes(flush.names);
+    free_notes(others);
+}
+
+void recorder_expire(struct recorder *recorder, const struct change_batch *batch)
+{
+    const struct flush flush = {recorder, batch, NULL};
+    struct change_pending *next = find_pending(recorder, recorder->next_pending);
+    next = next != NULL ? next : recorder->pending;
+    for (uint32_t count = 0; next != NULL && count < EXPIRE_SLICE; count++) {
+        struct change_pending *pending = next;
+        next = pending->hh.next;
+        if ((batch->now_ms - pending->written_ms >= QUIET_MS ||
+             batch->now_ms - pending->since_ms >= WRITING_MS) &&
+            !recorder->has_writer(recorder->arg, pending->inode)) {
+            complete(&flush, pending);
+        }
+    }
+    recorder->next_pending = next != NULL ? next->inode : 0;
+}

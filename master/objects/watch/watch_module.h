@@ -1,0 +1,15 @@
+/*
+ * watch: events about files, for readers and for webhooks (docs/internals/watch.md). Public header
+ * of master/objects/watch. Layer 6.
+ */
+#ifndef MASTER_WATCH_MODULE_H
+#define MASTER_WATCH_MODULE_H
+
+#include "master/core/service/core.h"
+#include "watch.pb-c.h"
+
+/* In the op's memory, and without their settings. */
+size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list);
+uint64_t service_webhooks_backlog(const struct service *service);
+
+#endif

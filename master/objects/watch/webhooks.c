@@ -1,0 +1,268 @@
+#include "webhooks.h"
+
+#include "common/pack/pack.h"
+#include "store.pb-c.h"
+
+#define KEY_BYTES 2U
+
+void webhooks_release(struct webhooks *webhooks)
+{
+    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
+         webhook++) {
+        gfs__webhook__free_unpacked(webhook->record, NULL);
+    }
+}
+
+enum gfs_err webhooks_load(struct webhooks *webhooks, const struct change *record)
+{
+    Gfs__Webhook *stored = gfs__webhook__unpack(NULL, record->value_bytes, record->value);
+    if (stored == NULL || stored->slot >= WEBHOOKS_MAX || stored->slot != record->key[1]) {
+        gfs__webhook__free_unpacked(stored, NULL);
+        return GFS_ERR_CORRUPT;
+    }
+    webhooks->slots[stored->slot].record = stored;
+    return GFS_OK;
+}
+
+void webhooks_start(struct webhooks *webhooks, struct change_log *log, int64_t now_ms)
+{
+    for (size_t i = log->first; i < log->end; i++) {
+        struct change_entry *entry = log->entries[i];
+        for (uint32_t slot = 0; slot < WEBHOOKS_MAX && entry->targets >> slot != 0; slot++) {
+            const Gfs__Webhook *record = webhooks->slots[slot].record;
+            if (record == NULL || entry->number <= record->cursor) {
+                change_log_acknowledge(log, entry, slot);
+            }
+        }
+    }
+    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
+         webhook++) {
+        bool is_held = webhook->record != NULL && webhook->record->holder != 0;
+        webhook->claimed_until_ms = is_held ? now_ms + WEBHOOK_CLAIM_MS : 0;
+    }
+}
+
+struct webhook *webhooks_find(struct webhooks *webhooks, const char *name)
+{
+    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
+         webhook++) {
+        if (webhook->record == NULL ? name == NULL
+                                    : name != NULL && strcmp(webhook->record->name, name) == 0) {
+            return webhook;
+        }
+    }
+    return NULL;
+}
+
+enum gfs_err webhook_save(const struct webhook *webhook, struct changes *changes)
+{
+    const uint8_t key[KEY_BYTES] = {RECORD_KIND_WEBHOOK, (uint8_t)webhook->record->slot};
+    enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + KEY_BYTES +
+                                                    gfs__webhook__get_packed_size(webhook->record));
+    if (err == GFS_OK) {
+        record_put(changes, key, KEY_BYTES, &webhook->record->base);
+    }
+    return err;
+}
+
+enum gfs_err webhooks_add(struct webhooks *webhooks, const struct change_log *log,
+                          const Gfs__Webhook *wanted, struct changes *changes)
+{
+    struct webhook *webhook = webhooks_find(webhooks, wanted->name);
+    Gfs__Webhook record = GFS__WEBHOOK__INIT;
+    if (webhook != NULL) {
+        record = *webhook->record;
+    } else if ((webhook = webhooks_find(webhooks, NULL)) != NULL) {
+        record.name = wanted->name;
+        record.directory = wanted->directory;
+        record.slot = (uint32_t)(webhook - webhooks->slots);
+        record.cursor = log->last;
+    } else {
+        return GFS_ERR_TOO_LARGE;
+    }
+    record.url = wanted->url;
+    record.ca = wanted->ca;
+    record.token = wanted->token;
+    const struct webhook added = {.record = (Gfs__Webhook *)pack_copy(&record.base),
+                                  .claimed_until_ms = webhook->claimed_until_ms};
+    enum gfs_err err = added.record != NULL ? webhook_save(&added, changes) : GFS_ERR_NO_MEMORY;
+    gfs__webhook__free_unpacked(err == GFS_OK ? webhook->record : added.record, NULL);
+    if (err == GFS_OK) {
+        *webhook = added;
+    }
+    return err;
+}
+
+enum gfs_err webhook_remove(struct webhook *webhook, struct change_log *log,
+                            struct changes *changes)
+{
+    const uint8_t key[KEY_BYTES] = {RECORD_KIND_WEBHOOK, (uint8_t)webhook->record->slot};
+    enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + KEY_BYTES);
+    if (err != GFS_OK) {
+        return err;
+    }
+    for (size_t i = log->end; i-- > log->first && log->backlog[key[1]] > 0;) {
+        change_log_acknowledge(log, log->entries[i], key[1]);
+    }
+    changes_delete(changes, key, KEY_BYTES);
+    gfs__webhook__free_unpacked(webhook->record, NULL);
+    *webhook = (struct webhook){0};
+    return GFS_OK;
+}
+
+/* ---- rules ---- */
+
+size_t webhook_bucket_bytes(const struct webhook *webhook, const char *path)
+{
+    const char *directory = webhook->record->directory;
+    size_t len = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+    return strncmp(path, directory, len) == 0 && path[len] == '/'
+               ? len + 1 + strcspn(path + len + 1, "/")
+               : 0;
+}
+
+struct matches {
+    size_t count;
+    Gfs__ChangeTarget targets[WEBHOOKS_MAX], *list[WEBHOOKS_MAX];
+    char ids[WEBHOOKS_MAX][NOTIFICATION_ID_MAX_BYTES + 1];
+};
+
+/* NULL: it has none, or its owner could not list the name. */
+static Gfs__NotificationRules *rules_for(const struct namespace *ns, const Gfs__ChangeEvent *event,
+                                         size_t bucket_bytes, uint32_t *ret_owner)
+{
+    static const struct ns_bytes name = {(const uint8_t *)BUCKET_NOTIFICATION_XATTR,
+                                         sizeof(BUCKET_NOTIFICATION_XATTR) - 1};
+    struct inode *bucket = NULL;
+    struct ns_bytes value;
+    struct inode_attr attr;
+    if (ns_lookup(ns, event->path, bucket_bytes, &bucket) != GFS_OK ||
+        !xattr_list_find(ns_rare(ns, bucket)->xattrs, name, &value) ||
+        value.len_bytes > NOTIFICATION_RULES_MAX_BYTES) {
+        return NULL;
+    }
+    ns_attr(ns, bucket, &attr);
+    const struct auth_ids owner = {.has_uid = true,
+                                   .uid = attr.uid,
+                                   .gid_count = 1,
+                                   .gids = {attr.gid}};
+    Gfs__ChangeEvent inside = *event; /* the owner may reach the bucket through another group */
+    for (; inside.n_restrictions > 0 && inside.restrictions[0]->path_bytes < bucket_bytes;
+         inside.n_restrictions--) {
+        inside.restrictions++;
+    }
+    *ret_owner = attr.uid;
+    return change_was_visible(&inside, &(struct ns_user){&owner}, bucket_bytes)
+               ? gfs__notification_rules__unpack(NULL, value.len_bytes, value.data)
+               : NULL;
+}
+
+static const Gfs__NotificationRule *find_rule(const Gfs__NotificationRules *rules,
+                                              const char *webhook,
+                                              const struct notification *notification)
+{
+    for (size_t i = 0; rules != NULL && i < rules->n_rules && i < NOTIFICATION_RULES_MAX; i++) {
+        if (strcmp(rules->rules[i]->webhook, webhook) == 0 &&
+            notification_matches(rules->rules[i], notification)) {
+            return rules->rules[i];
+        }
+    }
+    return NULL;
+}
+
+void webhooks_append(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
+                     const struct change_batch *batch, Gfs__ChangeEvent event)
+{
+    struct matches found;
+    struct notification notification;
+    Gfs__NotificationRules *rules = NULL;
+    size_t loaded_bytes = 0;
+    uint32_t owner = 0;
+    found.count = 0;
+    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
+         webhook++) {
+        size_t bucket_bytes =
+            webhook->record != NULL ? webhook_bucket_bytes(webhook, event.path) : 0;
+        if (bucket_bytes == 0) {
+            continue;
+        }
+        if (bucket_bytes != loaded_bytes) {
+            gfs__notification_rules__free_unpacked(rules, NULL);
+            rules = notification_of(&event, bucket_bytes, &notification)
+                        ? rules_for(ns, &event, bucket_bytes, &owner)
+                        : NULL;
+            loaded_bytes = bucket_bytes;
+        }
+        const Gfs__NotificationRule *rule = find_rule(rules, webhook->record->name, &notification);
+        if (rule != NULL) {
+            Gfs__ChangeTarget *target = found.list[found.count] = &found.targets[found.count];
+            gfs__change_target__init(target);
+            COPY_TEXT(found.ids[found.count], rule->id);
+            target->rule = found.ids[found.count++];
+            target->slot = webhook->record->slot;
+            target->is_minio = notification_is_minio(rule);
+            target->owner = owner;
+        }
+    }
+    gfs__notification_rules__free_unpacked(rules, NULL);
+    event.targets = found.list;
+    event.n_targets = found.count;
+    change_log_append(log, batch, event);
+}
+
+/* ---- delivery ---- */
+
+struct change_entry *webhook_next(struct webhook *webhook, const struct change_log *log,
+                                  uint64_t last)
+{
+    Gfs__Webhook *record = webhook->record;
+    record->cursor = max_u64(record->cursor, log->backlog[record->slot] > 0 ? log->floor : last);
+    for (; record->cursor < last; record->cursor++) {
+        struct change_entry *entry = change_log_at(log, record->cursor + 1);
+        if ((entry->targets >> record->slot & 1) != 0) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+static struct webhook *find_claim(struct webhooks *webhooks, const Gfs__WebhookPullRequest *msg,
+                                  int64_t now_ms)
+{
+    struct webhook *unserved = NULL;
+    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
+         webhook++) {
+        if (webhook->record == NULL || strcmp(webhook->record->directory, msg->directory) != 0) {
+            continue;
+        }
+        if (webhook->record->holder == msg->holder) {
+            return webhook;
+        }
+        unserved = msg->claims && webhook->claimed_until_ms <= now_ms ? webhook : unserved;
+    }
+    return unserved;
+}
+
+enum gfs_err webhooks_pull(struct webhooks *webhooks, struct change_log *log,
+                           const struct change_batch *batch, const Gfs__WebhookPullRequest *msg,
+                           struct webhook **ret_webhook)
+{
+    struct webhook *webhook = msg->holder != 0 ? find_claim(webhooks, msg, batch->now_ms) : NULL;
+    *ret_webhook = msg->releases ? NULL : webhook;
+    if (webhook == NULL) {
+        return GFS_OK;
+    }
+    Gfs__Webhook *record = webhook->record;
+    const Gfs__Webhook before = *record;
+    /* A cursor beyond the log is from before a restore. */
+    for (struct change_entry *entry;
+         msg->cursor <= log->last && (entry = webhook_next(webhook, log, msg->cursor)) != NULL;) {
+        record->delivered += change_log_acknowledge(log, entry, record->slot);
+    }
+    record->holder = msg->releases ? 0 : msg->holder;
+    webhook->claimed_until_ms = msg->releases ? 0 : batch->now_ms + WEBHOOK_CLAIM_MS;
+    COPY_TEXT(webhook->error, msg->error);
+    return record->holder != before.holder || record->delivered != before.delivered
+               ? webhook_save(webhook, batch->changes)
+               : GFS_OK;
+}
