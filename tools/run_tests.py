@@ -67,6 +67,7 @@ SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "50"))
 SIM_PART = 50
 SIM_CODING = 16  # seeds with erasure coding
 SIM_SNAPSHOTS = 5
+SIM_EVENTS = 3
 SIM_PAIRS = 200
 SIM_RESTART = 10  # seeds in which the daemons of mounts restart
 SIM_TWICE = 10  # seeds that are run twice: the same seed gives the same run
@@ -284,6 +285,7 @@ def suite_sim(args):
     parts.append((f"the same run twice, seeds 1 to {SIM_TWICE}", 1, SIM_TWICE, "--twice"))
     parts.append((f"erasure coding, seeds 1 to {SIM_CODING}", 1, SIM_CODING, "--coding"))
     parts.append((f"snapshots, seeds 1 to {SIM_SNAPSHOTS}", 1, SIM_SNAPSHOTS, "--snapshots"))
+    parts.append((f"events, seeds 1 to {SIM_EVENTS}", 1, SIM_EVENTS, "--events"))
     parts.append((f"replication, seeds 1 to {SIM_PAIRS}", 1, SIM_PAIRS, "--replication"))
     parts.append((f"restarts of mounts, seeds 1 to {SIM_RESTART}", 1, SIM_RESTART,
                   "--faults", "mounts,restart", "--ops", "1", "--fault-ms", "1"))

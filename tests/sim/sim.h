@@ -116,6 +116,7 @@ struct sim_options {
     uint64_t fault_us;                         /* how long faults go on; 0: drawn */
     bool no_faults;
     bool coding;        /* sim_coding.h */
+    bool events;        /* work_events.c */
     bool snapshots;     /* work_snapshots.c */
     bool replication;   /* sim_pairs.c */
     const char *faults; /* names of kinds, with commas; NULL: drawn */

@@ -278,7 +278,7 @@ static void usage(void)
          "    [--faults kill,power,cut,partition,slow,pause,break,loss,wall,disk,wipe,group,\n"
          "              step,suspend,starve] [--faults overload] [--faults sessions]\n"
          "    [--faults mounts[,async][,restart]] [--faults versions] [--faults rates] [--coding]\n"
-         "    [--snapshots] [--replication]");
+         "    [--snapshots] [--replication] [--events]");
 }
 
 static uint64_t number(const char *text)
@@ -341,6 +341,9 @@ static void set_option(struct main_options *options, int option, const char *tex
     case 'P':
         options->sim.replication = true;
         break;
+    case 'E':
+        options->sim.events = true;
+        break;
     case 'Z':
         options->sim.snapshots = true;
         break;
@@ -356,25 +359,16 @@ static void set_option(struct main_options *options, int option, const char *tex
 static void parse(int argc, char **argv, struct main_options *ret_options)
 {
     static const struct option known[] = {
-        {"seed", required_argument, NULL, 's'},
-        {"seeds", required_argument, NULL, 'k'},
-        {"jobs", required_argument, NULL, 'j'},
-        {"verbose", no_argument, NULL, 'v'},
-        {"first", no_argument, NULL, '1'},
-        {"twice", no_argument, NULL, '2'},
-        {"masters", required_argument, NULL, 'M'},
-        {"servers", required_argument, NULL, 'S'},
-        {"clients", required_argument, NULL, 'C'},
-        {"racks", required_argument, NULL, 'R'},
-        {"ops", required_argument, NULL, 'o'},
-        {"fault-ms", required_argument, NULL, 'f'},
-        {"no-faults", no_argument, NULL, 'n'},
-        {"faults", required_argument, NULL, 'F'},
-        {"coding", no_argument, NULL, 'c'},
-        {"snapshots", no_argument, NULL, 'Z'},
-        {"replication", no_argument, NULL, 'P'},
-        {"help", no_argument, NULL, 'h'},
-        {NULL, 0, NULL, 0},
+        {"seed", required_argument, NULL, 's'},    {"seeds", required_argument, NULL, 'k'},
+        {"jobs", required_argument, NULL, 'j'},    {"verbose", no_argument, NULL, 'v'},
+        {"first", no_argument, NULL, '1'},         {"twice", no_argument, NULL, '2'},
+        {"masters", required_argument, NULL, 'M'}, {"servers", required_argument, NULL, 'S'},
+        {"clients", required_argument, NULL, 'C'}, {"racks", required_argument, NULL, 'R'},
+        {"ops", required_argument, NULL, 'o'},     {"fault-ms", required_argument, NULL, 'f'},
+        {"no-faults", no_argument, NULL, 'n'},     {"faults", required_argument, NULL, 'F'},
+        {"coding", no_argument, NULL, 'c'},        {"events", no_argument, NULL, 'E'},
+        {"snapshots", no_argument, NULL, 'Z'},     {"replication", no_argument, NULL, 'P'},
+        {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0},
     };
     int option;
 

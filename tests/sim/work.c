@@ -179,7 +179,7 @@ static void run_one(struct worker *worker)
         [WORK_DUTY] = work_duty_run,           [WORK_MASTERS] = work_masters_run,
         [WORK_THEFT] = work_theft_run,         [WORK_FRESH] = work_fresh_run,
         [WORK_CODING] = work_coding_run,       [WORK_CA] = work_ca_run,
-        [WORK_SNAPSHOTS] = work_snapshots_run,
+        [WORK_SNAPSHOTS] = work_snapshots_run, [WORK_EVENTS] = work_events_run,
     };
 
     runs[worker->kind](worker);
@@ -313,6 +313,9 @@ void work_begin(void)
         begin_operator(WORK_MASTERS);
     if (sim->options.coding) {
         begin_operator(WORK_CODING);
+    }
+    if (sim->options.events) {
+        begin_operator(WORK_EVENTS);
     }
     if (sim->options.snapshots) {
         begin_operator(WORK_SNAPSHOTS);

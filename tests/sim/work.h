@@ -54,6 +54,7 @@ enum work_kind {
     WORK_CODING,    /* one, in runs with coding */
     WORK_CA,        /* one, in some runs with credentials */
     WORK_SNAPSHOTS, /* one, in runs with snapshots */
+    WORK_EVENTS,    /* likewise */
     WORK_KINDS,
 };
 
@@ -158,6 +159,9 @@ struct work_copy {
 };
 /* Adds what a copy of WORK_SHARED shows to the history. */
 void work_copy_read_tree(struct worker *worker, const struct work_copy *tree);
+/* work_events.c */
+void work_events_run(struct worker *worker);
+
 /* work_snapshots.c */
 void work_snapshots_run(struct worker *worker);
 /* Plays a scene; with --snapshots, some are taken meanwhile. */
