@@ -13,6 +13,7 @@ from pathlib import Path
 
 import checks
 import faults
+import teams
 from deployment import TOKEN
 from interfaces import S3
 from machine import send
@@ -479,6 +480,8 @@ CHORES = [
     Action(mirror_into_private_bucket),
     Action(copy_on_a_server),
     Action(revoke_user),
+    Action(teams.follow_events),
+    Action(teams.change_teams),
     Action(replicate, feature="replication"),
 ]
 DURING = [
