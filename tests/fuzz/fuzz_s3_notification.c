@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes)
     request_init(&request, &gateway);
     if (bucket_parse_xml(&request, arena_copy(&request.arena, (const char *)data, len_bytes),
                          &root) == S3_OK &&
-        rules_parse(&request, root, &rules) == S3_OK) {
+        root != NULL && rules_parse(&request, root, &rules) == S3_OK) {
         assert(rules.n_rules <= NOTIFICATION_RULES_MAX);
         for (size_t i = 0; i < rules.n_rules; i++) {
             const Gfs__NotificationRule *rule = rules.rules[i];
