@@ -481,9 +481,9 @@ def test_the_commands_that_status_advises_run(add):
     node.run("""mkdir DIR; cp -p a/credentials/admin/credential FILE
         gfsctl security init ca name; gfsctl security issue ca --role master one""")
     token = node.run("gfsctl token create ann").strip()
-    node.run("gfsctl s3 key add ann")
+    node.run("gfsctl s3 key add ann; gfsctl webhook add hook http://hook.invalid")
     operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca",
-                "s3 key rm": "ann"}
+                "s3 key rm": "ann", "webhook clear": "hook"}
     advised -= {"join", "join --install TOKEN", "masters add", "forget"}
     assert len(advised) >= 28
     for command in sorted(advised, reverse=True):  # the archive needs an empty DIR
