@@ -39,7 +39,8 @@ def test_a_repeated_parameter_is_signed_in_either_order(site, bucket, monkeypatc
     if not is_sorted:
         monkeypatch.setattr("botocore.auth.SigV4Auth._canonical_query_string_url",
                             lambda _, parts: parts.query)
-    assert site.gateway.send(site.key, "GET", f"/{bucket}?events=b&events=a&ping=10")[0] == 501
+    query = "events=s3%3AObjectRemoved%3ADelete&events=s3%3AObjectCreated%3APut&ping=10"
+    assert site.gateway.send(site.key, "GET", f"/{bucket}?{query}")[0] == 200
 
 
 def test_a_key_may_have_the_read_only_policy_of_aws(site, bucket):
