@@ -27,6 +27,9 @@ bool grow_disk_read(const struct grow_options *options, cJSON *report);
 /* grow_load.c */
 bool grow_load(const char *name, const struct grow_options *options, cJSON *report);
 
+/* play_mounts.c: runs until SIGTERM, and prints a line of JSON every second. */
+bool play_mounts(const struct grow_options *options);
+
 /* grow_model.c */
 bool grow_model(const struct grow_options *options, cJSON *report);
 

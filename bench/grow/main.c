@@ -17,7 +17,7 @@ static const struct config_option main_options[] = {
 static const struct config_program main_program = {
     .name = "gfs-grow",
     .summary = "gfs-grow COMMAND [--OPTION VALUE ...], for bench/growth: names, chunks, model,\n"
-               "disk-fill, disk-read, and the loads read, write, stat, create, fetch",
+               "disk-fill, disk-read, mounts, and the loads read, write, stat, create, fetch",
     .examples = "  gfs-grow names --data master --files 1000000\n",
     .options = main_options,
     .option_count = sizeof main_options / sizeof *main_options,
@@ -34,6 +34,9 @@ static bool main_run(const char *command, const struct grow_options *options, cJ
     }
     if (!strcmp(command, "disk-read")) {
         return grow_disk_read(options, report);
+    }
+    if (!strcmp(command, "mounts")) {
+        return play_mounts(options);
     }
     if (!strcmp(command, "model"))
         return grow_model(options, report);
