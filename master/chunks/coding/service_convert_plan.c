@@ -82,6 +82,7 @@ static enum convert_wait place(const struct service *service, struct placement_w
                                uint64_t *random_state, struct convert_plan *plan)
 {
     const struct registry *registry = service_registry(service);
+    want->topology = service_topology(service);
     plan->least = want->least;
     plan->target_count = (uint32_t)placement_choose(registry, want, random_state, plan->targets);
     if (plan->target_count < want->least && want->reserve_percent == RESERVE_FREEING_PERCENT) {

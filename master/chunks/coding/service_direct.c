@@ -210,7 +210,7 @@ struct code service_direct_code(const struct service *service, const struct inod
     }
     struct safety_policy policy = service_safety_policy(service, inode);
     policy.goal = goal != 0 ? MIN(goal, LAYOUT_SERVERS_MAX) : policy.goal;
-    return safety_plan(service_registry(service), &policy).code;
+    return service_plan(service, &policy).code;
 }
 
 /* A new master does not know for which directory an anonymous file was made, and takes the client's
@@ -227,7 +227,7 @@ static struct safety_plan plan_for(const struct service *service, const struct r
         return (struct safety_plan){0};
     }
     policy.code = policy.code == CODE_NUMBER_NONE ? msg->code : policy.code;
-    return safety_plan(service_registry(service), &policy);
+    return service_plan(service, &policy);
 }
 
 static bool place(struct service *service, const struct request *request,
@@ -246,6 +246,7 @@ static bool place(struct service *service, const struct request *request,
                                   .code = code,
                                   .safety = plan->safety,
                                   .builds = true,
+                                  .topology = service_topology(service),
                                   .reserve_percent = 100,
                                   .bytes = code_part_bytes(code, attr.chunk_size_bytes, code.data)};
     for (size_t i = 0; i < MIN(msg->n_failed, CODE_PARTS_MAX); i++) {

@@ -337,6 +337,7 @@ static void do_place(struct service *service, const struct lease_effect *effect)
         .racks = policy.racks,
         .exclude = &effect->slot,
         .exclude_count = 1,
+        .topology = service_topology(service),
     };
     registry_doubt(service_registry(service), effect->slot);
     uint16_t slots[LAYOUT_SERVERS_MAX];
@@ -404,6 +405,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
         .racks = ns_placement(service_ns(service), inode).racks,
         .exclude = exclude,
         .exclude_count = exclude_count,
+        .topology = service_topology(service),
     };
     struct fresh *fresh = calloc(1, sizeof(*fresh));
     if (fresh == NULL) {

@@ -70,30 +70,41 @@ static bool eligible(const struct registry_server *server, const struct placemen
            !contains(want->exclude, want->exclude_count, server->slot);
 }
 
+static bool takes_full_servers(const struct placement_want *want)
+{
+    return want->reserve_percent == PLACEMENT_ANY_SPACE ||
+           (want->reserve_percent > 0 && want->reserve_percent < 100);
+}
+
 /* Draws one more server; false when none is left. */
 static bool choose_one(const struct registry *registry, const struct placement_want *want,
                        const struct placement_from *from, uint64_t *random_state,
                        const uint16_t *chosen, size_t count, uint16_t *ret_slot)
 {
-    const struct spread_policy policy = {want->label, want->racks};
     struct spread spread = {0};
     for (size_t i = 0; i < count; i++) {
         spread_add(&spread, registry->servers[chosen[i]]);
     }
     uint32_t least_cost = UINT32_MAX;
     uint64_t least_busy = UINT64_MAX, total = 0;
-    for (size_t i = 0; i < registry->count; i++) {
-        const struct registry_server *server = registry->servers[i];
+    struct topology_search search = {.topology = takes_full_servers(want) ? NULL : want->topology,
+                                     .registry = registry,
+                                     .others = &spread,
+                                     .code = want->code,
+                                     .policy = {want->label, want->racks}};
+    const struct registry_server *server;
+    topology_search_begin(&search, *random_state);
+    while ((server = topology_search_next(&search)) != NULL) {
         if (!eligible(server, want, from, chosen, count)) {
             continue;
         }
-        uint32_t cost = want->code.data != 0 ? part_cost(&spread, want->code, policy, server)
-                                             : spread_cost(&spread, policy, server);
+        uint32_t cost = topology_search_cost(&search, server);
         uint64_t busy = busy_of(server);
         if (want->code.data != 0 &&
             spread_rack_uses(&spread, server) >= part_rack_limit(want->code, want->safety.racks)) {
             continue;
         }
+        topology_search_accept(&search, cost);
         if ((cost & from->refused) != 0 || cost > least_cost ||
             (cost == least_cost && busy > least_busy)) {
             continue;
@@ -133,8 +144,8 @@ static size_t choose(const struct registry *registry, const struct placement_wan
     struct placement_from allowed = *from;
     size_t count = 0;
     if (want->code.data != 0) {
-        bool has_racks =
-            part_placement_has_racks(registry, want->code, spread_strict_label(want->label));
+        bool has_racks = topology_has_racks(want->topology, registry, want->code,
+                                            spread_strict_label(want->label));
         allowed.refused = PART_BARRED | (has_racks ? PART_RACK_LIMIT : 0);
     }
     while (count < want->copies && choose_one(registry, want, &allowed, random_state, ret_slots,

@@ -20,6 +20,7 @@
 #include "master/cluster/servers/servers.h"
 #include "master/core/tables/tables.h"
 #include "safety.h"
+#include "topology.h"
 
 struct placement_want {
     uint32_t copies; /* at most LAYOUT_SERVERS_MAX */
@@ -37,6 +38,7 @@ struct placement_want {
      * Below 100, full servers are taken too. */
     uint32_t reserve_percent;
     uint64_t bytes;
+    struct topology *topology; /* NULL: all servers are compared, not a sample */
 };
 #define PLACEMENT_ANY_SPACE UINT32_MAX /* as reserve_percent: space is ignored */
 /* By want->reserve_percent and want->bytes. */

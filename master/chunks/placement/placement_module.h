@@ -47,11 +47,16 @@ struct claim {
     struct safety current, last;
 };
 
-/* The census of chunks/coding fills it. */
+/* The census of chunks/coding fills the claims. */
 struct service_claims {
     struct claim claims[CONVERT_CLAIMS];
     uint8_t census_number;
+    struct topology *topology; /* use service_topology */
 };
+/* NULL in a small cluster. */
+struct topology *service_topology(const struct service *service);
+/* safety_plan, cached in a large cluster. */
+struct safety_plan service_plan(const struct service *service, const struct safety_policy *policy);
 /* The label of the chunk's owner, and the most racks that any of its files needs. */
 struct spread_policy service_spread_policy(const struct service *service,
                                            const struct chunk *chunk);

@@ -11,5 +11,6 @@
 #include "shortage.h"
 #include "space.h"
 #include "spread.h"
+#include "topology.h"
 
 #endif

@@ -49,17 +49,27 @@ static uint64_t count_labelled(const struct service *service, uint64_t label)
 static uint64_t count_racks(const struct service *service)
 {
     uint64_t racks = 0;
+    uint64_t seen[(UINT16_MAX + 1) / 64] = {0};
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         const struct registry_server *server = service_registry(service)->servers[i];
-        size_t before = 0;
-        while (before < i &&
-               (!counts(service_registry(service)->servers[before]) ||
-                service_registry(service)->servers[before]->rack_id != server->rack_id)) {
-            before++;
+        uint64_t bit = 1ULL << (server->rack_id % 64);
+        if (counts(server) && (seen[server->rack_id / 64] & bit) == 0) {
+            seen[server->rack_id / 64] |= bit;
+            racks++;
         }
-        racks += counts(server) && before == i;
     }
     return racks;
+}
+
+struct topology *service_topology(const struct service *service)
+{
+    return topology_refresh(&module_placement(service)->topology, service_registry(service),
+                            loop_now_ms());
+}
+
+struct safety_plan service_plan(const struct service *service, const struct safety_policy *policy)
+{
+    return topology_plan(service_topology(service), service_registry(service), policy);
 }
 
 struct safety_policy service_safety_policy(const struct service *service, const struct inode *inode)
@@ -75,14 +85,13 @@ struct safety_policy service_safety_policy(const struct service *service, const 
 struct safety_plan service_safety_plan(const struct service *service, const struct inode *inode)
 {
     const struct safety_policy policy = service_safety_policy(service, inode);
-    return safety_plan(service_registry(service), &policy);
+    return service_plan(service, &policy);
 }
 
 uint32_t service_copies(const struct service *service, const struct inode *inode)
 {
     const struct safety_policy policy = service_safety_policy(service, inode);
-    return policy.code == CODE_NUMBER_NONE ? policy.goal
-                                           : safety_plan(service_registry(service), &policy).copies;
+    return policy.code == CODE_NUMBER_NONE ? policy.goal : service_plan(service, &policy).copies;
 }
 
 void service_raise_goal(struct service *service, const struct inode *file, struct chunk *chunk)
@@ -155,7 +164,7 @@ bool service_code_unmet(const struct service *service, const struct safety_polic
                              text_bytes)) {
         return true;
     }
-    const struct safety_plan plan = safety_plan(service_registry(service), policy);
+    const struct safety_plan plan = service_plan(service, policy);
     if (plan.refusal != SAFETY_ACCEPTED) {
         safety_describe_refusal(policy, &plan, ret_text, text_bytes);
     }
@@ -234,4 +243,12 @@ struct spread_policy service_spread_policy(const struct service *service, const 
     return policy;
 }
 
-const struct master_module placement_module = {.state_bytes = sizeof(struct service_claims)};
+static void release(struct service *service)
+{
+    topology_free(module_placement(service)->topology);
+}
+
+const struct master_module placement_module = {
+    .state_bytes = sizeof(struct service_claims),
+    .release = release,
+};

@@ -208,7 +208,7 @@ struct space service_space(const struct service *service, char ret_blocker[SERVI
     const struct master_options *options = service_options(service);
     const struct placement_want want = {.least =
                                             (uint32_t)MIN(options->min_replicas, options->goal)};
-    struct space space = space_count(service_registry(service), NULL);
+    struct space space = topology_space(service_topology(service), service_registry(service));
     ret_blocker[0] = '\0';
     if (service_is_outdated(service) || service_looks_empty(service)) {
         space.writable_bytes = 0;

@@ -20,7 +20,8 @@ static int by_file_system(const void *a, const void *b)
 
 struct space space_count(const struct registry *registry, const bool *assumed_down)
 {
-    const struct registry_server *servers[REGISTRY_SERVERS_MAX];
+    const struct registry_server **servers = (const struct registry_server **)need_memory(
+        (registry->count + 1) * sizeof(struct registry_server *));
     size_t count = 0;
     for (size_t i = 0; i < registry->count; i++) {
         if (registry->servers[i]->up && (assumed_down == NULL || !assumed_down[i])) {
@@ -54,5 +55,6 @@ struct space space_count(const struct registry *registry, const bool *assumed_do
         }
     }
     space.capacity_bytes += space.used_bytes;
+    free((void *)servers);
     return space;
 }

@@ -3,6 +3,7 @@
 
 #include "archive.pb-c.h"
 #include "master/chunks/coding/coding_module.h"
+#include "master/chunks/placement/placement_module.h"
 #include "master/chunks/repair/repair.h"
 #include "master/chunks/repair/repair_module.h"
 #include "master/cluster/servers/servers_module.h"
@@ -78,7 +79,7 @@ static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *sna
         ns_policy(op->ns, inode, POLICY_CODE, &code) &&
         (is_standby || code.from == NULL || !ns_is_view(code.from))) {
         policy.code = ns_placement(op->ns, inode).code;
-        return MAX(policy.goal, safety_plan(service_registry(op->service), &policy).copies);
+        return MAX(policy.goal, service_plan(op->service, &policy).copies);
     }
     if (snapshot == NULL || !ns_says_code(op->ns) || ns_file_format(inode) != NS_FORMAT_REGULAR ||
         ns_policy(op->ns, inode, POLICY_CODE, &code) ||
@@ -86,7 +87,7 @@ static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *sna
         return policy.goal;
     }
     policy.code = ns_placement(op->ns, top).code;
-    return safety_plan(service_registry(op->service), &policy).copies;
+    return service_plan(op->service, &policy).copies;
 }
 
 /* A file that is older than the label has no mark. The label may be above the archived tree. */

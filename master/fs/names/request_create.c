@@ -236,7 +236,7 @@ static bool may_use_spare(const struct service *service, const struct request *r
     }
     struct safety_policy policy = service_safety_policy(service, dir);
     policy.goal = goal_of(request) != 0 ? MIN(goal_of(request), GFS_GOAL_MAX) : policy.goal;
-    return safety_plan(service_registry(service), &policy).copies == policy.goal;
+    return service_plan(service, &policy).copies == policy.goal;
 }
 
 static enum gfs_err check_tmpfile(struct op *op, const struct request *request)
