@@ -180,8 +180,10 @@ static void check_master(struct namespace *ns)
 static void check_copies(const struct service *service)
 {
     const struct repair *repair = service_repair_core(service);
-    uint32_t from[REGISTRY_SERVERS_MAX] = {0}, to[REGISTRY_SERVERS_MAX] = {0};
+    static uint32_t from[REGISTRY_SERVERS_MAX], to[REGISTRY_SERVERS_MAX];
 
+    memset(from, 0, service_registry(service)->count * sizeof(from[0]));
+    memset(to, 0, service_registry(service)->count * sizeof(to[0]));
     for (uint32_t i = 0; i < repair->copy_count; i++) {
         const struct repair_copy *copy = &repair->copies[i];
 

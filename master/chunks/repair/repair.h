@@ -49,7 +49,7 @@
 #include "master/chunks/placement/placing.h"
 #include "master/cluster/servers/servers.h"
 
-#define REPAIR_COPIES_MAX 256u
+#define REPAIR_COPIES_MAX 131072u
 #define REPAIR_RATE_MAX   (1ull << 40)
 #define REPAIR_RATE_AUTO \
     UINT64_MAX /* as much as each chunkserver reports that its clients tolerate */
@@ -78,6 +78,7 @@ struct repair_limits {
     uint64_t cluster_rate;    /* likewise */
     uint32_t copies_server;   /* at once that read of a server, and that write to it */
     uint32_t copies_max;      /* at once */
+    uint32_t rounds_max;      /* joins and trims at once; 0: no limit */
     uint32_t balance_percent; /* servers may be fuller than others by so much of their capacity */
     uint64_t last_from_ms;    /* no repair before this: servers are still reporting */
     uint64_t others_from_ms;  /* the same for chunks with more than one copy */
@@ -108,6 +109,7 @@ struct repair_view {
     const struct registry *registry;
     struct repair_limits limits;
     uint64_t now_ms;
+    struct topology *topology;   /* NULL: the cluster is small */
     const bool *assumed_down;    /* by slot; NULL: none */
     const struct heat *heat;     /* NULL: nothing is hot */
     const struct voters *voters; /* NULL: no replicas are known to differ */
@@ -117,10 +119,14 @@ struct repair_view {
     struct repair_pool pools[REPAIR_POOLS_MAX];
     uint32_t pool_count;
     bool has_old_servers; /* some that are up report no rate */
+    /* Rises when a server fails or is drained, and again when it is no longer waited for. */
+    uint32_t losses;
 };
 void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
                       const struct registry *registry, const struct repair_limits *limits,
                       uint64_t now_ms);
+/* The value of copies_max at which the other limits bind first. */
+uint32_t repair_auto_copies(const struct repair_view *view);
 /* Makes the view treat these servers, by slot, as down. For predictions only. */
 void repair_view_assume_down(struct repair_view *view, const bool *down);
 
@@ -213,6 +219,9 @@ bool repair_look(struct repair *repair, const struct repair_view *view, const st
 void repair_round_over(struct repair *repair, const struct repair_view *view);
 /* The last round found nothing to copy, move or wait for. */
 bool repair_is_idle(const struct repair *repair);
+/* Call before each slice of the walk, with its size. True from a loss until the walk has seen every
+ * chunk once, or the servers are back. */
+bool repair_walk_is_urgent(struct repair *repair, const struct repair_view *view, uint32_t chunks);
 /* A client waits for the chunk. */
 void repair_hurry(struct repair *repair, uint64_t handle);
 
@@ -299,7 +308,6 @@ struct repair_copy {
     uint16_t sources[CODE_DATA_MAX];
     uint8_t source_count;
     bool rebuilds;
-    uint64_t first_part; /* of a part: of its chunk */
     uint8_t cls;
     uint8_t state;
     bool calling; /* a slice or round is under way */
@@ -315,6 +323,8 @@ struct repair_copy {
     uint64_t began_ms;
     enum repair_limit waited_for; /* last; NONE: never */
     uint64_t waited_until_ms;
+    uint64_t turn; /* of its last effect: among those that are due, the lowest goes first */
+    uint32_t heap_at, hash_next; /* repair_copies.c */
 };
 struct repair_totals {
     uint64_t copies_done, copies_failed, copies_dropped, trims_done, bytes_copied;

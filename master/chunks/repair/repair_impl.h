@@ -37,6 +37,8 @@ void repair_queue_release(struct repair_queue *queue);
 void repair_queue_set(struct repair_queue *queue, uint64_t handle, enum repair_class cls);
 bool repair_queue_has(const struct repair_queue *queue, uint64_t handle);
 void repair_queue_front(struct repair_queue *queue, uint64_t handle);
+/* To the end of its list, if it is queued. */
+void repair_queue_back(struct repair_queue *queue, uint64_t handle);
 /* Nothing can be done for it now; it is ready again after REPAIR_PARK_S. */
 void repair_queue_park(struct repair_queue *queue, uint64_t handle, uint64_t now_ms);
 void repair_queue_unpark(struct repair_queue *queue, uint64_t now_ms);
@@ -141,6 +143,10 @@ uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view
 const struct repair_pool *repair_pool_of(const struct repair_view *view, uint64_t label);
 /* With its label, whether any server has it or not. */
 struct spread_policy repair_policy_of(const struct repair_view *view, const struct chunk *chunk);
+/* Begins a search for the server of one more replica of the chunk. It borrows `health`. */
+struct topology_search repair_search(const struct repair_view *view, const struct chunk *chunk,
+                                     const struct repair_health *health,
+                                     struct spread_policy policy);
 uint64_t repair_free_bytes(const struct registry_server *server);
 bool repair_has_room(const struct registry_server *server, const struct chunk *chunk);
 static inline bool repair_is_up(const struct repair_view *view,
@@ -153,7 +159,17 @@ bool repair_server_works(const struct registry_server *server);
 /* May it come back with what it has? */
 bool repair_is_awaited(const struct repair_view *view, const struct registry_server *server);
 
-/* ---- repair_look.c --------------------------------------------------------------------------- */
+/* ---- running copies (repair_copies.c) -------------------------------------------------------- */
+
+struct repair_due {
+    uint64_t at_ms;
+    uint32_t copy; /* its index */
+};
+/* The copy is due at once. False: memory is out. Adding and removing move other copies. */
+bool repair_copies_add(struct repair *repair, const struct repair_copy *copy);
+void repair_copies_remove(struct repair *repair, struct repair_copy *copy);
+/* When to look at the copy again. UINT64_MAX: an event comes first. */
+void repair_copies_schedule(struct repair *repair, const struct repair_copy *copy, uint64_t at_ms);
 struct repair_copy *repair_find_copy(const struct repair *repair, uint64_t handle);
 
 /* ---- repair_parts.c -------------------------------------------------------------------------- */
@@ -176,10 +192,17 @@ struct repair {
     struct repair_slot *slots; /* REGISTRY_SERVERS_MAX */
     struct repair_bucket cluster;
     struct repair_meter bytes, copies_ended;
-    struct repair_copy copies[REPAIR_COPIES_MAX];
-    uint32_t copy_count;
-    uint32_t copy_next; /* whose turn it is to get a slice */
-    uint32_t trims;     /* of copy_count */
+    struct repair_copy *copies;
+    struct repair_due *heap; /* the copy that is due first is at 0 */
+    uint32_t *chains;        /* by the hash of a handle: a copy's index + 1 */
+    uint32_t copy_count, copy_cap;
+    uint32_t running[REPAIR_CLASSES]; /* of copy_count; those of SURPLUS are the trims */
+    uint32_t rounds;                  /* joins and trims that are calling */
+    uint64_t turn;
+    uint64_t start_ms;              /* a large cluster starts no copies before this */
+    uint64_t work;                  /* of the present repair_turn, in servers visited */
+    uint32_t losses, losses_before; /* the view's: last seen, and before the walk became urgent */
+    uint64_t urgent_chunks;         /* left to walk */
     /* Where some servers are light, the walk looks for chunks that could move to these two. */
     bool uneven;
     uint16_t lightest;

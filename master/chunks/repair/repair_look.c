@@ -6,16 +6,6 @@
 
 #define HEAVY_MAX 64U /* chunks to be moved that are known at once */
 
-struct repair_copy *repair_find_copy(const struct repair *repair, uint64_t handle)
-{
-    for (uint32_t i = 0; i < repair->copy_count; i++) {
-        if (repair->copies[i].handle == handle) {
-            return (struct repair_copy *)&repair->copies[i];
-        }
-    }
-    return NULL;
-}
-
 const struct repair_copy *repair_copy_of(const struct repair *repair, uint64_t handle)
 {
     return repair_find_copy(repair, handle);
@@ -23,7 +13,7 @@ const struct repair_copy *repair_copy_of(const struct repair *repair, uint64_t h
 
 bool repair_is_copying(const struct repair *repair)
 {
-    return repair->copy_count > repair->trims;
+    return repair->copy_count > repair->running[REPAIR_SURPLUS];
 }
 
 static void count_chunk(struct repair *repair, const struct repair_view *view,
@@ -97,7 +87,7 @@ bool repair_look(struct repair *repair, const struct repair_view *view, const st
     }
     /* In the queue, chunks without a target would hold up those that have one. */
     bool no_target = count_blocked(repair, view, chunk, &verdict);
-    if (repair->copy_count == 0 || repair_find_copy(repair, chunk->handle) == NULL) {
+    if (repair_find_copy(repair, chunk->handle) == NULL) {
         repair_queue_set(&repair->queue, chunk->handle, no_target ? REPAIR_WHOLE : verdict.cls);
     }
     return verdict.leftovers;
@@ -135,7 +125,7 @@ void repair_round_over(struct repair *repair, const struct repair_view *view)
 {
     repair->counted = repair->counting;
     memset(&repair->counting, 0, sizeof(repair->counting));
-    for (uint32_t i = 0; i < REGISTRY_SERVERS_MAX; i++) {
+    for (uint32_t i = 0; i < view->registry->count; i++) {
         repair->slots[i].live_bytes = repair->slots[i].counting_bytes;
         repair->slots[i].counting_bytes = 0;
         repair->slots[i].surplus_bytes = repair->slots[i].counting_surplus_bytes;
@@ -151,6 +141,23 @@ bool repair_is_idle(const struct repair *repair)
         work += repair->counted.chunks[cls];
     }
     return work == 0;
+}
+
+bool repair_walk_is_urgent(struct repair *repair, const struct repair_view *view, uint32_t chunks)
+{
+    /* After a start, the walk queues nothing until the servers have reported. */
+    uint32_t losses = view->now_ms >= view->limits.last_from_ms ? view->losses : 0;
+    if (repair->urgent_chunks == 0) {
+        repair->losses_before = repair->losses;
+    }
+    if (losses <= repair->losses_before) {
+        repair->urgent_chunks = 0;
+    } else if (losses > repair->losses) {
+        repair->urgent_chunks = view->map->chunks.used_count;
+    }
+    repair->losses = losses;
+    repair->urgent_chunks -= min_u64(repair->urgent_chunks, chunks);
+    return repair->urgent_chunks > 0;
 }
 
 void repair_hurry(struct repair *repair, uint64_t handle)

@@ -103,10 +103,20 @@ enum repair_misplaced repair_part_misplaced(const struct repair_view *view,
 enum shortage repair_part_shortage(const struct repair_view *view, const struct chunk *part,
                                    const struct repair_health *health)
 {
-    uint64_t label = repair_policy_of(view, part).label;
+    uint64_t label = spread_strict_label(repair_policy_of(view, part).label);
     enum shortage shortage = SHORTAGE_PARTS;
-    for (size_t i = 0; i < view->registry->count; i++) {
-        const struct registry_server *server = view->registry->servers[i];
+    if (view->topology != NULL) { /* it offers no full servers, and none without the label */
+        const struct repair_pool *pool = repair_pool_of(view, label);
+        if (pool->writable < pool->in_service) {
+            shortage = SHORTAGE_SPACE;
+        } else if (pool->in_service < repair_pool_of(view, 0)->in_service) {
+            shortage = SHORTAGE_ENCRYPTION;
+        }
+    }
+    struct topology_search search =
+        repair_search(view, part, health, (struct spread_policy){.label = label});
+    const struct registry_server *server;
+    while ((server = topology_search_next(&search)) != NULL) {
         if (!repair_is_up(view, server) || server->duty != REGISTRY_IN_SERVICE ||
             registry_is_failing(server) || !server->knows_coding ||
             part_is_barred(&health->parts.servers, health->parts.code, server)) {

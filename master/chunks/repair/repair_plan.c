@@ -142,11 +142,26 @@ static enum repair_plan choose_target(const struct repair_slot *slots,
     subject_init(&subject, view, chunk);
     struct rank best = {0};
     const struct registry_server *chosen = NULL;
-    for (size_t i = 0; i < view->registry->count; i++) {
-        const struct registry_server *server = view->registry->servers[i];
+    struct topology_search search =
+        repair_search(view, chunk, &subject.verdict.health, subject.policy);
+    /* A sample would miss the servers that have some of the chunk already. */
+    uint32_t holders = view->topology != NULL ? chunk->location_count : 0;
+    for (uint32_t i = 0;; i++) {
+        const struct registry_server *server =
+            i < holders ? registry_get(view->registry, chunk_location(view->map, chunk, i).server)
+                        : topology_search_next(&search);
         struct rank rank;
-        if (rank_target(&slots[i], view, &subject, server, &rank) &&
-            (chosen == NULL || is_below(&rank, &best)) && helps(&subject, server)) {
+        if (server == NULL) {
+            break;
+        }
+        if (!rank_target(&slots[server->slot], view, &subject, server, &rank) ||
+            !helps(&subject, server)) {
+            continue;
+        }
+        if (rank.bad == 0) {
+            topology_search_accept(&search, rank.spread_cost);
+        }
+        if (chosen == NULL || is_below(&rank, &best)) {
             chosen = server;
             best = rank;
         }
@@ -196,15 +211,24 @@ static enum repair_plan choose_source(const struct repair_slot *slots,
     return gives_enough(&slots[chosen->slot], view) ? REPAIR_PLAN_BUSY : REPAIR_PLAN_OK;
 }
 
+/* A small cluster looks for a target even if the sources are busy: a chunk that has none is parked,
+ * and so does not hold up the queue. */
+static enum repair_plan add_target(const struct repair_slot *slots, const struct repair_view *view,
+                                   const struct chunk *chunk, enum repair_plan sources,
+                                   uint16_t *ret_target)
+{
+    if (sources == REPAIR_PLAN_NONE || (sources == REPAIR_PLAN_BUSY && view->topology != NULL)) {
+        return sources;
+    }
+    enum repair_plan target = choose_target(slots, view, chunk, ret_target);
+    return target == REPAIR_PLAN_OK ? sources : target;
+}
+
 enum repair_plan repair_plan(const struct repair_slot *slots, const struct repair_view *view,
                              const struct chunk *chunk, uint16_t *ret_source, uint16_t *ret_target)
 {
-    enum repair_plan target = choose_target(slots, view, chunk, ret_target);
     enum repair_plan source = choose_source(slots, view, chunk, ret_source);
-    if (target == REPAIR_PLAN_NONE || source == REPAIR_PLAN_NONE) {
-        return REPAIR_PLAN_NONE;
-    }
-    return target == REPAIR_PLAN_OK ? source : target;
+    return add_target(slots, view, chunk, source, ret_target);
 }
 
 /* A server that has the part in this state and answers; NULL: none. */
@@ -227,7 +251,7 @@ enum repair_plan repair_plan_rebuild(const struct repair_slot *slots,
                                      struct repair_copy *copy)
 {
     const struct stripe_set *set = chunk_stripe_set(view->map, part);
-    enum repair_plan plan = choose_target(slots, view, part, &copy->target);
+    enum repair_plan plan = REPAIR_PLAN_OK;
     uint32_t count = code_parts(set->code);
     uint32_t needed = set->code.data;
     /* In the order in which the target reads them: good ones first. */
@@ -240,12 +264,13 @@ enum repair_plan repair_plan_rebuild(const struct repair_slot *slots,
         needed -= server != NULL || (i < count && sibling->length_bytes == 0);
         if (server != NULL) {
             copy->sources[copy->source_count++] = server->slot;
-            bool is_busy = plan == REPAIR_PLAN_OK && gives_enough(&slots[server->slot], view);
-            plan = is_busy ? REPAIR_PLAN_BUSY : plan;
+            plan = gives_enough(&slots[server->slot], view) ? REPAIR_PLAN_BUSY : plan;
         }
     }
     copy->source = copy->sources[0];
-    return needed == 0 && copy->source_count > 0 ? plan : REPAIR_PLAN_NONE;
+    return needed == 0 && copy->source_count > 0
+               ? add_target(slots, view, part, plan, &copy->target)
+               : REPAIR_PLAN_NONE;
 }
 
 /* ---- balance ------------------------------------------------------------------------------- */
@@ -317,8 +342,11 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
     subject_init(&subject, view, chunk);
     bool found = false;
     uint64_t most = margin(view);
-    for (size_t i = 0; i < view->registry->count; i++) {
-        const struct registry_server *to = view->registry->servers[i];
+    /* It accepts none, so that it sees all servers: the emptiest may be the only light one. */
+    struct topology_search search =
+        repair_search(view, chunk, &subject.verdict.health, subject.policy);
+    const struct registry_server *to;
+    while ((to = topology_search_next(&search)) != NULL) {
         const struct registry_server *from = find_relieved(slots, view, &subject, to, &most);
         if (from != NULL) {
             found = true;

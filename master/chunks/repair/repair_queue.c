@@ -174,6 +174,15 @@ void repair_queue_front(struct repair_queue *queue, uint64_t handle)
     }
 }
 
+void repair_queue_back(struct repair_queue *queue, uint64_t handle)
+{
+    uint32_t ref = find(queue, handle);
+    if (ref != 0) {
+        list_remove(queue, ref);
+        list_append(queue, ref);
+    }
+}
+
 void repair_queue_park(struct repair_queue *queue, uint64_t handle, uint64_t now_ms)
 {
     uint32_t ref = find(queue, handle);

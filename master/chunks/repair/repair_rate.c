@@ -7,6 +7,10 @@
 /* For estimates: what a hard disk writes while it also reads as much. */
 #define ASSUMED_SERVER_RATE (64ull << 20)
 
+#define AUTO_COPIES_MIN 224u
+#define COPY_MIN_RATE \
+    (4u << 20) /* more copies would only share the cluster's rate, and end later */
+
 #define SLICE_MIN_BYTES (256u << 10)
 /* Chunkservers store so much with a bulk commit. Smaller slices are written twice, the second time
  * in flushes of a whole write buffer, which stall clients for far longer. */
@@ -83,6 +87,17 @@ static struct repair_rate cluster_rate(const struct repair_view *view, enum repa
         return (struct repair_rate){FIXED_CLUSTER_RATE, REPAIR_LIMIT_BALANCING};
     }
     return (struct repair_rate){0, REPAIR_LIMIT_NONE};
+}
+
+uint32_t repair_auto_copies(const struct repair_view *view)
+{
+    /* As many may be joining on a server as are copying to it. */
+    uint64_t copies = 2 * view->registry->up_count * view->limits.copies_server;
+    uint64_t rate = cluster_rate(view, REPAIR_FEW).bytes;
+    if (rate != 0) {
+        copies = min_u64(copies, rate / COPY_MIN_RATE);
+    }
+    return (uint32_t)min_u64(max_u64(copies, AUTO_COPIES_MIN), REPAIR_COPIES_MAX);
 }
 
 static uint64_t lower_rate(uint64_t one, uint64_t other)

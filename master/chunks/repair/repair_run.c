@@ -1,16 +1,25 @@
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "repair_impl.h"
 
 #define LOOK_AHEAD    32u /* queued chunks looked at for one that can go on */
-#define TRIMS_MAX     8u  /* rounds at once: they move no data */
+#define TRIMS_MAX     8u  /* rounds at once; a large cluster has one for each server */
 #define AVOID_MS      5000u
 #define JOINS_MAX     8u
 #define JOINS_STRICT  4u
 #define JOIN_AGAIN_MS 500u
 #define METER_UNIT    1000u /* copies are counted in thousandths, rates of them are below one */
 #define IDLE_MS       1000u /* to look again when nothing is due */
+#define FEW_COPIES    256u  /* so many are all checked in each turn; more, only when they are due */
+
+/* For large clusters. Work is counted in servers visited. */
+#define LOOK_FURTHER   128u /* LOOK_AHEAD, not counting those that start */
+#define START_EVERY_MS 10u
+#define START_WORK_MAX 10000u /* of one turn */
+#define WORK_A_MS      500u   /* so much delays the next turn by a millisecond */
+#define WORK_OF_CHUNK  8u
 
 enum gfs_err repair_new(struct repair **ret_repair)
 {
@@ -35,6 +44,9 @@ void repair_free(struct repair *repair)
     }
     repair_queue_release(&repair->queue);
     free(repair->slots);
+    free(repair->copies);
+    free(repair->heap);
+    free(repair->chains);
     free(repair);
 }
 
@@ -68,9 +80,7 @@ static void begin_join(struct repair *repair, struct repair_copy *copy)
 static void end_copy(struct repair *repair, struct repair_copy *copy, enum repair_class cls)
 {
     uint64_t handle = copy->handle;
-    if (copy->state == REPAIR_TRIMMING) {
-        repair->trims--;
-    } else {
+    if (copy->state != REPAIR_TRIMMING) {
         bool joins = copy->state == REPAIR_JOINING;
         count_reads(repair, copy, joins ? 0 : -1);
         repair->slots[copy->target].writes -= !joins;
@@ -78,7 +88,7 @@ static void end_copy(struct repair *repair, struct repair_copy *copy, enum repai
         repair->slots[copy->target].in_bytes -= copy->length_bytes;
         repair->slots[copy->relieved].out_bytes -= copy->relieves ? copy->length_bytes : 0;
     }
-    *copy = repair->copies[--repair->copy_count];
+    repair_copies_remove(repair, copy);
     repair_queue_set(&repair->queue, handle, cls);
 }
 
@@ -126,6 +136,8 @@ static bool still_wanted(struct repair *repair, const struct repair_view *view,
     bool has_source = copy->rebuilds || repair_server_works(registry_get(registry, copy->source));
     if (wants_copy(cls) && has_source &&
         registry_takes_chunks(registry_get(registry, copy->target))) {
+        repair->running[copy->cls]--;
+        repair->running[cls]++;
         copy->cls = (uint8_t)cls;
         return true;
     }
@@ -136,18 +148,13 @@ static bool still_wanted(struct repair *repair, const struct repair_view *view,
 
 /* ---- starting ------------------------------------------------------------------------------ */
 
-static uint64_t first_part_of(const struct repair_view *view, const struct chunk *chunk)
-{
-    return chunk_is_part(chunk) ? chunk_stripe_set(view->map, chunk)->first_part : 0;
-}
-
 /* Its siblings' places must stay as they are while a part is placed. */
 static bool has_busy_sibling(const struct repair *repair, const struct repair_view *view,
                              const struct chunk *chunk)
 {
-    uint64_t first_part = first_part_of(view, chunk);
-    for (uint32_t i = 0; first_part != 0 && i < repair->copy_count; i++) {
-        if (repair->copies[i].first_part == first_part) {
+    const struct stripe_set *set = chunk_is_part(chunk) ? chunk_stripe_set(view->map, chunk) : NULL;
+    for (uint32_t i = 0; set != NULL && i < code_parts(set->code); i++) {
+        if (repair_find_copy(repair, set->first_part + i) != NULL) {
             return true;
         }
     }
@@ -179,7 +186,6 @@ static bool start_copy(struct repair *repair, const struct repair_view *view,
         .handle = chunk->handle,
         .rebuilds =
             chunk_is_part(chunk) && health->staying.count + health->draining + health->failing == 0,
-        .first_part = first_part_of(view, chunk),
         .relieves = cls == REPAIR_BALANCE,
         .cls = (uint8_t)cls,
         .state = REPAIR_COPYING,
@@ -201,7 +207,9 @@ static bool start_copy(struct repair *repair, const struct repair_view *view,
     case REPAIR_PLAN_OK:
         break;
     }
-    repair->copies[repair->copy_count++] = copy;
+    if (!repair_copies_add(repair, &copy)) {
+        return false;
+    }
     occupy(repair, &copy);
     repair_queue_set(&repair->queue, chunk->handle, REPAIR_WHOLE);
     return true;
@@ -210,103 +218,117 @@ static bool start_copy(struct repair *repair, const struct repair_view *view,
 static bool start_trim(struct repair *repair, const struct repair_view *view,
                        const struct chunk *chunk)
 {
-    if (repair->trims >= TRIMS_MAX) {
-        return false;
-    }
-    repair->copies[repair->copy_count++] = (struct repair_copy){
+    const struct repair_copy trim = {
         .handle = chunk->handle,
         .target = repair_victim(repair->slots, view, chunk),
-        .first_part = first_part_of(view, chunk),
         .cls = REPAIR_SURPLUS,
         .state = REPAIR_TRIMMING,
         .began_ms = view->now_ms,
     };
-    repair->trims++;
+    if (!repair_copies_add(repair, &trim)) {
+        return false;
+    }
     repair_queue_set(&repair->queue, chunk->handle, REPAIR_WHOLE);
     return true;
 }
 
-/* Starts what can be started of a class. */
+static bool is_full(const struct repair *repair, const struct repair_view *view, bool of_copies)
+{
+    uint32_t trims = repair->running[REPAIR_SURPLUS];
+    if (of_copies) {
+        return repair->copy_count - trims >= min_u64(view->limits.copies_max, REPAIR_COPIES_MAX);
+    }
+    return trims >= (view->topology != NULL ? view->registry->up_count : TRIMS_MAX);
+}
+
+enum start { START_DONE, START_WAITS, START_FULL };
+
+/* DONE: it was started, or is no longer of this class. */
+static enum start start_chunk(struct repair *repair, const struct repair_view *view,
+                              enum repair_class cls, uint64_t handle)
+{
+    const struct chunk *chunk = chunkmap_find(view->map, handle);
+    struct repair_verdict verdict = {.cls = REPAIR_WHOLE};
+    if (chunk != NULL) {
+        repair_judge(view, chunk, &verdict);
+    }
+    if (cls == REPAIR_BALANCE && verdict.cls == REPAIR_WHOLE && verdict.wanted > 0) {
+        verdict.cls = REPAIR_BALANCE; /* whether it still is, the plan finds */
+    }
+    if (verdict.cls != cls) {
+        repair_queue_set(&repair->queue, handle, verdict.cls);
+        return START_DONE;
+    }
+    if (has_busy_sibling(repair, view, chunk)) {
+        return START_WAITS;
+    }
+    bool copies = wants_copy(cls);
+    if (is_full(repair, view, copies)) {
+        return START_FULL;
+    }
+    bool started =
+        copies ? start_copy(repair, view, chunk, &verdict) : start_trim(repair, view, chunk);
+    return started ? START_DONE : START_WAITS;
+}
+
+/* Starts what can be started of a class. In a large cluster a few chunks with busy servers would
+ * keep all other servers idle, so they go to the back. The first ones keep their places, because
+ * clients may wait for them. */
 static void start_class(struct repair *repair, const struct repair_view *view,
                         enum repair_class cls)
 {
+    bool is_large = view->topology != NULL;
     uint32_t ref = repair_queue_first(&repair->queue, cls);
-    for (uint32_t i = 0; i < LOOK_AHEAD && ref != 0; i++) {
+    uint32_t left = min_u64(repair->queue.ready[cls].count, is_large ? UINT32_MAX : LOOK_AHEAD);
+    for (uint32_t waiting = 0; left > 0 && waiting < LOOK_FURTHER && repair->work < START_WORK_MAX;
+         left--) {
         uint64_t handle = repair_queue_handle(&repair->queue, ref);
+        uint64_t visits = topology_visits(view->topology);
         ref = repair_queue_next(&repair->queue, ref);
-        const struct chunk *chunk = chunkmap_find(view->map, handle);
-        struct repair_verdict verdict = {.cls = REPAIR_WHOLE};
-        if (chunk != NULL) {
-            repair_judge(view, chunk, &verdict);
-        }
-        if (cls == REPAIR_BALANCE && verdict.cls == REPAIR_WHOLE && verdict.wanted > 0) {
-            verdict.cls = REPAIR_BALANCE; /* whether it still is, the plan finds */
-        }
-        if (verdict.cls != cls) {
-            repair_queue_set(&repair->queue, handle, verdict.cls);
-            continue;
-        }
-        if (has_busy_sibling(repair, view, chunk)) {
-            continue;
-        }
-        bool copies = wants_copy(cls);
-        uint32_t most = view->limits.copies_max < REPAIR_COPIES_MAX - TRIMS_MAX
-                            ? view->limits.copies_max
-                            : REPAIR_COPIES_MAX - TRIMS_MAX;
-        if (copies && repair->copy_count - repair->trims >= most) {
+        enum start start = start_chunk(repair, view, cls, handle);
+        if (start == START_FULL) {
             return;
         }
-        if (copies) {
-            (void)start_copy(repair, view, chunk, &verdict);
-        } else if (!start_trim(repair, view, chunk)) {
-            return;
+        repair->work += WORK_OF_CHUNK + topology_visits(view->topology) - visits;
+        if (start == START_WAITS && (++waiting > LOOK_AHEAD || repair->work >= START_WORK_MAX)) {
+            repair_queue_back(&repair->queue, handle);
         }
     }
-}
-
-static bool has_copies_of(const struct repair *repair, enum repair_class cls)
-{
-    for (uint32_t i = 0; i < repair->copy_count; i++) {
-        if (repair->copies[i].cls == cls && repair->copies[i].state != REPAIR_TRIMMING) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Chunks with one good copy come alone: until they are safe nothing else is copied. */
 static bool only_last(const struct repair *repair)
 {
-    return repair->queue.ready[REPAIR_LAST].count > 0 || has_copies_of(repair, REPAIR_LAST);
+    return repair->queue.ready[REPAIR_LAST].count > 0 || repair->running[REPAIR_LAST] > 0;
 }
 
 bool repair_is_urgent(const struct repair *repair)
 {
     for (int cls = REPAIR_LAST; cls <= REPAIR_LOW; cls++) {
-        if (repair->queue.ready[cls].count > 0 || has_copies_of(repair, (enum repair_class)cls)) {
+        if (repair->queue.ready[cls].count > 0 || repair->running[cls] > 0) {
             return true;
         }
     }
     return false;
 }
 
-/* Copies of other chunks make room; what their targets have so far stays, and they go on there. */
-static void make_room(struct repair *repair)
+/* False: it has ended. Copies of other chunks make room for last replicas; what their targets have
+ * so far stays, and they go on there. */
+static bool goes_on(struct repair *repair, const struct repair_view *view, struct repair_copy *copy)
 {
-    for (uint32_t i = repair->copy_count; i-- > 0;) {
-        struct repair_copy *copy = &repair->copies[i];
-        if (!copy->calling && copy->state == REPAIR_COPYING && copy->cls != REPAIR_LAST) {
-            end_copy(repair, copy, (enum repair_class)copy->cls);
-        }
+    if (copy->state != REPAIR_TRIMMING && !still_wanted(repair, view, copy)) {
+        return false;
     }
+    if (copy->state == REPAIR_COPYING && copy->cls != REPAIR_LAST && only_last(repair)) {
+        end_copy(repair, copy, (enum repair_class)copy->cls);
+        return false;
+    }
+    return true;
 }
 
 static void start_all(struct repair *repair, const struct repair_view *view)
 {
-    repair_queue_unpark(&repair->queue, view->now_ms);
-    if (only_last(repair)) {
-        make_room(repair);
-    }
+    repair->work = 0;
     start_class(repair, view, REPAIR_LAST);
     start_class(repair, view, REPAIR_SURPLUS);
     for (int cls = REPAIR_LAST + 1; cls < REPAIR_SURPLUS && !only_last(repair); cls++) {
@@ -322,17 +344,26 @@ static void charge(struct repair *repair, const struct repair_copy *copy, int64_
     repair_charge(repair, &transfer, bytes, bytes);
 }
 
-/* When the copy may have its next slice; UINT64_MAX: an event comes first. */
+/* Thousands of copies that wait for one limit must not all be checked whenever it admits one. */
+static uint64_t jitter_ms(const struct repair *repair, const struct repair_view *view,
+                          const struct repair_copy *copy)
+{
+    return repair->copy_count > FEW_COPIES
+               ? index_mix(copy->handle + view->now_ms) % (repair->copy_count / 4)
+               : 0;
+}
+
+/* When the copy may have its next slice or round. */
 static uint64_t copy_due(struct repair *repair, const struct repair_view *view,
                          struct repair_copy *copy)
 {
-    if (copy->state != REPAIR_COPYING) {
-        return copy->again_ms; /* rounds move hardly any data */
+    if (copy->state != REPAIR_COPYING) { /* rounds move hardly any data */
+        bool waits = view->limits.rounds_max != 0 && repair->rounds >= view->limits.rounds_max;
+        return waits ? view->now_ms + 1 + jitter_ms(repair, view, copy) : copy->again_ms;
     }
-    if (copy->cls != REPAIR_LAST && only_last(repair)) {
-        return UINT64_MAX;
-    }
-    return repair_slice_due(repair, view, copy);
+    uint64_t due_ms = repair_slice_due(repair, view, copy);
+    bool shares = due_ms > view->now_ms && copy->waited_for == REPAIR_LIMIT_CLUSTER_RATE;
+    return shares ? due_ms + jitter_ms(repair, view, copy) : due_ms;
 }
 
 static void make_effect(struct repair *repair, const struct repair_view *view,
@@ -355,6 +386,9 @@ static void make_effect(struct repair *repair, const struct repair_view *view,
         .strict = copy->strict,
     };
     copy->calling = true;
+    copy->turn = repair->turn++;
+    repair->rounds += copy->state != REPAIR_COPYING;
+    repair_copies_schedule(repair, copy, UINT64_MAX);
     if (copy->state == REPAIR_COPYING) {
         copy->asked_bytes = repair_slice_bytes(view, copy);
         ret_effect->max_bytes = copy->asked_bytes;
@@ -362,43 +396,60 @@ static void make_effect(struct repair *repair, const struct repair_view *view,
     }
 }
 
-/* Lets go of copies that nobody wants any more. */
-static void drop_unwanted(struct repair *repair, const struct repair_view *view)
-{
-    for (uint32_t i = repair->copy_count; i-- > 0;) {
-        struct repair_copy *copy = &repair->copies[i];
-        if (!copy->calling && copy->state != REPAIR_TRIMMING) {
-            (void)still_wanted(repair, view, copy);
-        }
-    }
-}
-
 void repair_turn(struct repair *repair, const struct repair_view *view)
 {
-    drop_unwanted(repair, view);
+    if (view->now_ms < repair->start_ms) {
+        return;
+    }
+    repair_queue_unpark(&repair->queue, view->now_ms);
+    for (uint32_t i = repair->copy_count <= FEW_COPIES ? repair->copy_count : 0; i-- > 0;) {
+        struct repair_copy *copy = &repair->copies[i];
+        if (!copy->calling && goes_on(repair, view, copy)) {
+            repair_copies_schedule(repair, copy, view->now_ms); /* its rates may have changed */
+        }
+    }
     start_all(repair, view);
+    if (view->topology != NULL) {
+        repair->start_ms = view->now_ms + START_EVERY_MS + repair->work / WORK_A_MS;
+    }
 }
 
 bool repair_next(struct repair *repair, const struct repair_view *view,
                  struct repair_effect *ret_effect, uint64_t *ret_due_ms)
 {
     uint64_t due_ms = view->now_ms + IDLE_MS;
-    for (uint32_t i = 0; i < repair->copy_count; i++) {
-        uint32_t at = (repair->copy_next + i) % repair->copy_count;
-        struct repair_copy *copy = &repair->copies[at];
-        uint64_t at_ms = copy->calling ? UINT64_MAX : copy_due(repair, view, copy);
+    for (uint32_t i = 0;
+         i < FEW_COPIES && repair->copy_count > 0 && repair->heap[0].at_ms <= view->now_ms; i++) {
+        struct repair_copy *copy = &repair->copies[repair->heap[0].copy];
+        assert(!copy->calling);
+        if (!goes_on(repair, view, copy)) {
+            due_ms = view->now_ms; /* another can take its place */
+            continue;
+        }
+        uint64_t at_ms = copy_due(repair, view, copy);
         if (at_ms <= view->now_ms) {
-            repair->copy_next = at + 1;
             make_effect(repair, view, copy, ret_effect);
             return true;
         }
-        due_ms = at_ms < due_ms ? at_ms : due_ms;
+        repair_copies_schedule(repair, copy, min_u64(at_ms, view->now_ms + IDLE_MS));
     }
-    *ret_due_ms = due_ms;
+    if (view->topology != NULL && repair->queue.by_handle.count > 0) {
+        due_ms = min_u64(due_ms, repair->start_ms);
+    }
+    *ret_due_ms = repair->copy_count > 0 ? min_u64(due_ms, repair->heap[0].at_ms) : due_ms;
     return false;
 }
 
 /* ---- events -------------------------------------------------------------------------------- */
+
+static void end_call(struct repair *repair, const struct repair_view *view,
+                     struct repair_copy *copy)
+{
+    assert(copy->state == REPAIR_COPYING || repair->rounds > 0);
+    repair->rounds -= copy->state != REPAIR_COPYING;
+    copy->calling = false;
+    repair_copies_schedule(repair, copy, view->now_ms);
+}
 
 /* Errors blamed on the target. Those about the chunk or the source would hit any target. */
 static bool is_targets_fault(enum gfs_err err)
@@ -414,7 +465,7 @@ void repair_sliced(struct repair *repair, const struct repair_view *view, uint64
     if (copy == NULL || !copy->calling || copy->state != REPAIR_COPYING) {
         return;
     }
-    copy->calling = false;
+    end_call(repair, view, copy);
     charge(repair, copy, (int64_t)slice->bytes - copy->asked_bytes);
     copy->bytes += slice->bytes;
     repair->totals.bytes_copied += slice->bytes;
@@ -443,7 +494,7 @@ void repair_joined(struct repair *repair, const struct repair_view *view, uint64
     if (copy == NULL || !copy->calling || copy->state != REPAIR_JOINING) {
         return;
     }
-    copy->calling = false;
+    end_call(repair, view, copy);
     if (err == GFS_OK) {
         repair->totals.copies_done++;
         repair_meter_add(&repair->copies_ended, METER_UNIT, view->now_ms);
@@ -465,6 +516,7 @@ void repair_trimmed(struct repair *repair, const struct repair_view *view, uint6
     if (copy == NULL || !copy->calling || copy->state != REPAIR_TRIMMING) {
         return;
     }
+    end_call(repair, view, copy);
     repair->totals.trims_done += err == GFS_OK;
     end_copy(repair, copy, class_now(view, handle));
     if (err != GFS_OK) {

@@ -6,7 +6,7 @@ static enum repair_limit limited_by(const struct repair *repair, const struct re
 {
     uint32_t counts[REPAIR_LIMITS] = {0};
     enum repair_limit most = REPAIR_LIMIT_NONE;
-    bool is_full = repair->copy_count - repair->trims >= view->limits.copies_max;
+    bool is_full = repair->copy_count - repair->running[REPAIR_SURPLUS] >= view->limits.copies_max;
     for (uint32_t i = 0; i < repair->copy_count; i++) {
         const struct repair_copy *copy = &repair->copies[i];
         if (copy->state == REPAIR_TRIMMING) {

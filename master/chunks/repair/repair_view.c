@@ -105,6 +105,14 @@ static void add_server(struct repair_view *view, const struct registry_server *s
     }
 }
 
+static uint32_t losses_of(const struct repair_view *view, const struct registry_server *server)
+{
+    if (server->up) {
+        return server->duty == REGISTRY_DRAINING || registry_is_failing(server);
+    }
+    return repair_is_awaited(view, server) ? server->duty != REGISTRY_MAINTENANCE : 2;
+}
+
 void repair_view_assume_down(struct repair_view *view, const bool *down)
 {
     view->assumed_down = down;
@@ -112,8 +120,10 @@ void repair_view_assume_down(struct repair_view *view, const bool *down)
     view->pools[1] = (struct repair_pool){.label = LABEL_ENCRYPTED};
     view->pool_count = 2;
     view->has_old_servers = false;
+    view->losses = 0;
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *server = view->registry->servers[i];
+        view->losses += losses_of(view, server);
         view->has_old_servers |= repair_is_up(view, server) && server->load.repair_rate == 0;
         if (repair_is_up(view, server) && server->duty == REGISTRY_IN_SERVICE &&
             !registry_is_failing(server)) {
@@ -141,4 +151,20 @@ struct spread_policy repair_policy_of(const struct repair_view *view, const stru
         return (struct spread_policy){.label = chunk->encrypted ? LABEL_ENCRYPTED : 0};
     }
     return view->label_of(view->label_arg, chunk);
+}
+
+struct topology_search repair_search(const struct repair_view *view, const struct chunk *chunk,
+                                     const struct repair_health *health,
+                                     struct spread_policy policy)
+{
+    struct topology_search search = {.topology = view->topology,
+                                     .registry = view->registry,
+                                     .others = &health->staying,
+                                     .policy = policy};
+    if (chunk_is_part(chunk)) {
+        search.others = &health->parts.servers;
+        search.code = health->parts.code;
+    }
+    topology_search_begin(&search, index_mix(chunk->handle) + view->now_ms);
+    return search;
 }

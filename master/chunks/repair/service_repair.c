@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/process/process.h"
-#include "master/chunks/heat/heat_module.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/replicas/replicas.h"
@@ -16,15 +15,15 @@
 #include "repair_impl.h"
 #include "repair_module.h"
 #include "service_build.h"
+#include "service_view.h"
 
 #define WALK_SLICE       2000u
 #define WALK_GO_ON_MS    10u
+#define WALK_URGENT_MS   1u
+#define WALK_VISITS_MAX  20000u /* servers that a slice tries for missing parts */
 #define WALK_AGAIN_MS    100u
-#define EFFECTS_A_TURN   16u
+#define EFFECTS_A_TURN   64u
 #define SLICE_TIMEOUT_MS 20000u
-#define START_WAIT_MS    5000u /* wait for servers after the master starts */
-
-_Static_assert(REPAIR_RATE_AUTO == CONFIG_AUTO, "the rate options are passed on as they are");
 
 struct service_repair {
     struct service *service;
@@ -33,80 +32,12 @@ struct service_repair {
     struct loop_timer walk;
     uint32_t walk_at;
     struct walk_pause pause;
+    struct service_view view;
 };
-
-/* ---- what the core is shown ---------------------------------------------------------------- */
-
-/* False if a server that is up has not finished its full report. */
-static bool all_reported(const struct service *service)
-{
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
-        const struct registry_server *server = service_registry(service)->servers[i];
-        if (server->up && !server->reported) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static struct spread_policy label_of(const void *arg, const struct chunk *chunk)
-{
-    return service_spread_policy(arg, chunk);
-}
-
-/* Until when to wait for servers not heard from since this master started: they may return with
- * replicas that it does not know of. */
-static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_ms,
-                                 uint64_t started_ms)
-{
-    uint64_t until_ms = started_ms;
-    /* Without records any server may still come, until the operator gives one up. */
-    if (module_servers(service)->known_at_start == 0 &&
-        service_registry(service)->forgotten_count == 0) {
-        return started_ms + grace_ms;
-    }
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
-        const struct registry_server *server = service_registry(service)->servers[i];
-        if (server->forgotten || server->known) {
-            continue;
-        }
-        if (server->up || server->duty == REGISTRY_MAINTENANCE) {
-            return started_ms + grace_ms;
-        }
-        until_ms = max_u64(until_ms, server->down_since_ms + grace_ms);
-    }
-    return until_ms;
-}
 
 void service_repair_view(const struct service *service, struct repair_view *ret_view)
 {
-    const struct master_options *options = service_options(service);
-    uint64_t now_ms = loop_now_ms();
-    uint64_t grace_ms = options->repair_grace_s * 1000;
-    uint64_t started_ms = module_servers(service)->started_ms + options->startup_wait_ms;
-    struct repair_limits limits = {
-        .grace_ms = grace_ms,
-        .source_rate = options->repair_source_rate,
-        .target_rate = options->repair_target_rate,
-        .cluster_rate = options->repair_cluster_rate,
-        .copies_server = (uint32_t)options->repair_copies_server,
-        .copies_max = (uint32_t)options->repair_copies,
-        .balance_percent = (uint32_t)options->balance_margin,
-        .last_from_ms = started_ms + min_u64(grace_ms, START_WAIT_MS),
-    };
-    limits.others_from_ms =
-        max_u64(limits.last_from_ms, unknown_until_ms(service, grace_ms, started_ms));
-    if (now_ms < limits.others_from_ms && !all_reported(service)) {
-        limits.last_from_ms = limits.others_from_ms;
-    }
-    repair_view_init(ret_view, ns_chunkmap(service_ns(service)), service_registry(service), &limits,
-                     now_ms);
-    ret_view->heat = service_heat(service);
-    ret_view->voters = module_voters(service);
-    if (ns_says_label(service_ns(service))) {
-        ret_view->label_of = label_of;
-        ret_view->label_arg = service;
-    }
+    service_view_get(service, &module_repair(service)->view, ret_view);
 }
 
 /* ---- copying ------------------------------------------------------------------------------- */
@@ -494,13 +425,15 @@ static void on_walk(struct loop_timer *timer)
     struct service_repair *self = container_of(timer, struct service_repair, walk);
     struct service *service = self->service;
     struct repair_view view;
-    uint64_t next_ms = WALK_GO_ON_MS;
     if (service_walk_is_paused(service, self->pause)) {
         loop_timer_arm(&self->walk, WALK_AGAIN_MS);
         return;
     }
     service_repair_view(service, &view);
-    for (uint32_t i = 0; i < WALK_SLICE; i++) {
+    uint64_t next_ms =
+        repair_walk_is_urgent(self->core, &view, WALK_SLICE) ? WALK_URGENT_MS : WALK_GO_ON_MS;
+    uint64_t visits_max = topology_visits(view.topology) + WALK_VISITS_MAX;
+    for (uint32_t i = 0; i < WALK_SLICE && topology_visits(view.topology) < visits_max; i++) {
         struct chunk *chunk = chunkmap_walk(view.map, &self->walk_at);
         if (chunk == NULL) {
             self->walk_at = 0;

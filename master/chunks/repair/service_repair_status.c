@@ -6,6 +6,8 @@
 #include "repair.pb-c.h"
 #include "repair_module.h"
 
+#define LISTED_COPIES_MAX 256U
+
 static char *copy_addr(struct op *op, uint16_t slot)
 {
     const struct registry_server *server = registry_get(service_registry(op->service), slot);
@@ -51,15 +53,16 @@ static void fill_copy(struct op *op, const struct repair_copy *copy, uint64_t no
 
 static void fill_copies(struct op *op, const struct repair_status *status, Gfs__RepairReply *reply)
 {
-    Gfs__RepairCopy **infos = op_make_list(op, &gfs__repair_copy__descriptor, status->copy_count);
+    uint32_t count = (uint32_t)min_u64(status->copy_count, LISTED_COPIES_MAX);
+    Gfs__RepairCopy **infos = op_make_list(op, &gfs__repair_copy__descriptor, count);
     if (infos == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < status->copy_count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         fill_copy(op, &status->copies[i], loop_now_ms(), infos[i]);
     }
     reply->copies = infos;
-    reply->n_copies = status->copy_count;
+    reply->n_copies = count;
 }
 
 static void fill_classes(struct op *op, const struct repair_status *status, Gfs__RepairReply *reply)
