@@ -20,6 +20,14 @@ enum lease_state {
 
 enum lease_reply { ANSWER_PENDING, ANSWER_YES, ANSWER_NO, ANSWER_BUSY, ANSWER_UNCLEAR };
 
+#define LEASE_SERVER_LISTS 1024u
+
+struct lease_link {
+    struct lease *lease;
+    struct lease_link *prev, *next;
+    uint16_t slot;
+};
+
 struct lease {
     uint64_t handle;
     uint32_t version; /* of the round, or granted */
@@ -54,6 +62,9 @@ struct lease {
     struct lease_waiter *cut_waiter; /* of a cut or a settling */
     uint64_t expires_ms;
     struct lease *prev, *next; /* granted ones, in order of expiry */
+    /* A granted lease is in the list of each member. In a round the members change, so all other
+     * leases share one list. */
+    struct lease_link *member_links, ungranted_link;
     UT_hash_handle hh;
 };
 
@@ -61,6 +72,7 @@ struct lease_table {
     struct lease_options options;
     struct lease *by_handle;
     struct lease *granted;
+    struct lease_link *ungranted, *by_server[LEASE_SERVER_LISTS];
     size_t granted_count;
     uint32_t waiter_count;
     bool epoch_wanted;
@@ -77,6 +89,7 @@ struct lease *lease_find(const struct lease_table *table, uint64_t handle);
 struct lease *lease_find_or_add(struct lease_table *table, uint64_t handle);
 /* Nobody may wait for it. */
 void lease_forget(struct lease_table *table, struct lease *lease);
+void lease_enter_granted(struct lease_table *table, struct lease *lease);
 void lease_leave_granted(struct lease_table *table, struct lease *lease);
 bool lease_moving(const struct lease *lease);
 void lease_add_waiter(struct lease_table *table, struct lease *lease, struct lease_waiter *waiter);

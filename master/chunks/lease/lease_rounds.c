@@ -1,6 +1,5 @@
 #include <assert.h>
 #include <string.h>
-#include <utlist.h>
 
 #include "lease_impl.h"
 
@@ -259,12 +258,10 @@ void lease_raised(struct lease_table *table, uint64_t handle, uint32_t version, 
 
 static void grant_done(struct lease_table *table, struct lease *lease, uint64_t now_ms)
 {
-    lease->state = LEASE_GRANTED;
     lease->last = false;
     lease->rounds = 0;
     lease->expires_ms = now_ms + table->options.lease_ms;
-    DL_APPEND(table->granted, lease);
-    table->granted_count++;
+    lease_enter_granted(table, lease);
     lease_answer_all(table, lease, GFS_OK);
 }
 

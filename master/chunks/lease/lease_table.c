@@ -22,6 +22,9 @@ void lease_table_free(struct lease_table *table)
     if (table == NULL) {
         return;
     }
+    for (struct lease *lease = table->granted; lease != NULL; lease = lease->next) {
+        free(lease->member_links);
+    }
     HASH_FREE_ALL(table->by_handle);
     free(table->effects);
     free(table);
@@ -98,14 +101,38 @@ struct lease *lease_find_or_add(struct lease_table *table, uint64_t handle)
     lease = calloc(1, sizeof(*lease));
     if (lease != NULL) {
         lease->handle = handle;
+        lease->ungranted_link.lease = lease;
+        DL_APPEND(table->ungranted, &lease->ungranted_link);
         HASH_ADD(hh, table->by_handle, handle, sizeof(handle), lease);
     }
     return lease;
 }
 
+void lease_enter_granted(struct lease_table *table, struct lease *lease)
+{
+    assert(lease->state != LEASE_GRANTED && lease->count > 0);
+    lease->state = LEASE_GRANTED;
+    DL_APPEND(table->granted, lease);
+    table->granted_count++;
+    DL_DELETE(table->ungranted, &lease->ungranted_link);
+    lease->member_links = need_memory(lease->count * sizeof(*lease->member_links));
+    for (uint8_t i = 0; i < lease->count; i++) {
+        struct lease_link *link = &lease->member_links[i];
+        *link = (struct lease_link){.lease = lease, .slot = lease->members[i]};
+        DL_APPEND(table->by_server[link->slot % LEASE_SERVER_LISTS], link);
+    }
+}
+
 void lease_leave_granted(struct lease_table *table, struct lease *lease)
 {
     if (lease->state == LEASE_GRANTED) {
+        for (uint8_t i = 0; i < lease->count; i++) {
+            struct lease_link *link = &lease->member_links[i];
+            assert(link->slot == lease->members[i]);
+            DL_DELETE(table->by_server[link->slot % LEASE_SERVER_LISTS], link);
+        }
+        free(lease->member_links);
+        DL_APPEND(table->ungranted, &lease->ungranted_link);
         DL_DELETE(table->granted, lease);
         table->granted_count--;
         lease->state = LEASE_IDLE;
@@ -116,6 +143,7 @@ void lease_forget(struct lease_table *table, struct lease *lease)
 {
     assert(lease->waiters == NULL && lease->cut_waiter == NULL);
     lease_leave_granted(table, lease);
+    DL_DELETE(table->ungranted, &lease->ungranted_link);
     HASH_DEL(table->by_handle, lease);
     free(lease);
 }
@@ -231,8 +259,12 @@ bool lease_is_unfrozen(const struct lease_table *table, uint64_t handle, uint32_
 
 void lease_server_down(struct lease_table *table, uint16_t slot)
 {
-    struct lease *lease, *tmp;
-    DL_FOREACH_SAFE (table->granted, lease, tmp) {
+    const struct lease_link *link = table->by_server[slot % LEASE_SERVER_LISTS];
+    while (link != NULL) {
+        struct lease *lease = link->lease;
+        while (link != NULL && link->lease == lease) { /* its members may share a list */
+            link = link->next;
+        }
         if (lease->members[0] == slot) {
             lease_forget(table, lease);
         }
@@ -311,16 +343,23 @@ bool lease_has_member(const struct lease_table *table, uint64_t handle, uint16_t
 bool lease_next_of(const struct lease_table *table, uint16_t slot, const void **cursor,
                    uint64_t *ret_handle)
 {
-    const struct lease *lease =
-        *cursor == NULL ? table->by_handle : ((const struct lease *)*cursor)->hh.next;
-    while (lease != NULL && !has_member(lease, slot)) {
-        lease = lease->hh.next;
+    const struct lease_link *last = *cursor;
+    const struct lease_link *link =
+        last != NULL ? last->next : table->by_server[slot % LEASE_SERVER_LISTS];
+    if (last == NULL || last->lease->state == LEASE_GRANTED) {
+        while (link != NULL && link->slot != slot) {
+            link = link->next;
+        }
+        link = link != NULL ? link : table->ungranted;
     }
-    if (lease == NULL) {
+    while (link != NULL && !has_member(link->lease, slot)) {
+        link = link->next;
+    }
+    if (link == NULL) {
         return false;
     }
-    *cursor = lease;
-    *ret_handle = lease->handle;
+    *cursor = link;
+    *ret_handle = link->lease->handle;
     return true;
 }
 
@@ -353,12 +392,10 @@ bool lease_find_granted(const struct lease_table *table, uint64_t handle, uint64
 
 bool lease_moves_with(const struct lease_table *table, uint16_t slot, size_t most)
 {
-    const struct lease *lease = table->by_handle;
-    for (size_t i = 0; lease != NULL && i < most; i++, lease = lease->hh.next) {
-        for (uint8_t j = 0; lease_moving(lease) && j < lease->count; j++) {
-            if (lease->members[j] == slot) {
-                return true;
-            }
+    const struct lease_link *link = table->ungranted;
+    for (size_t i = 0; link != NULL && i < most; i++, link = link->next) {
+        if (has_member(link->lease, slot)) {
+            return true;
         }
     }
     return false;
