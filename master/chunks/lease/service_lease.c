@@ -294,7 +294,7 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     }
     service_lazy_note_round(service, grant->handle, grant->version, grant->agreed_bytes);
     struct version_wait *version =
-        service_keepers_reserve(service) ? malloc(sizeof(*version)) : NULL;
+        service_keepers_reserve(service, chunk) ? malloc(sizeof(*version)) : NULL;
     if (version == NULL) {
         return GFS_ERR_NO_MEMORY;
     }

@@ -76,6 +76,9 @@ void chunkmap_prefetch_all(const struct chunkmap *map, const uint64_t *handles, 
         hashes[i] = chunkmap_hash(map, handles[i]);
     }
     index_prefetch_chains(&map->by_handle, hashes, count);
+    for (size_t i = 0; i < count && map->keepers.used_count > 0; i++) {
+        keepers_prefetch(&map->keepers, chunkmap_find_ref(map, handles[i]));
+    }
 }
 
 struct chunk *chunkmap_find(const struct chunkmap *map, uint64_t handle)
@@ -172,7 +175,7 @@ static void chunkmap_free(struct chunkmap *map, struct chunk *chunk, uint32_t re
     if (chunk->extended) {
         extensions_remove(&map->extensions, chunk->handle);
     }
-    keepers_set(&map->keepers, chunk->handle, NULL, 0);
+    keepers_set_at(&map->keepers, ref, NULL, 0);
     index_remove(&map->by_handle, chunkmap_hash(map, chunk->handle), ref);
     slab_free(&map->chunks, ref);
 }
@@ -215,6 +218,35 @@ uint64_t chunkmap_memory_bytes(const struct chunkmap *map)
            index_memory_bytes(&map->by_handle) + extensions_memory_bytes(&map->extensions) +
            slab_memory_bytes(&map->stripe_sets) + tally_memory_bytes(&map->tally) +
            keepers_memory_bytes(&map->keepers);
+}
+
+/* ---- keepers --------------------------------------------------------------------------------- */
+
+enum gfs_err chunk_reserve_keepers(struct chunkmap *map, const struct chunk *chunk)
+{
+    return keepers_reserve(&map->keepers, chunkmap_ref(map, chunk));
+}
+
+void chunk_set_keepers(struct chunkmap *map, const struct chunk *chunk, const uint32_t *hosts,
+                       size_t count)
+{
+    if (count > 0 || map->keepers.used_count > 0) {
+        keepers_set_at(&map->keepers, chunkmap_ref(map, chunk), hosts, count);
+    }
+}
+
+size_t chunk_keepers(const struct chunkmap *map, const struct chunk *chunk,
+                     uint32_t ret_hosts[LAYOUT_SERVERS_MAX])
+{
+    return map->keepers.used_count > 0
+               ? keepers_get_at(&map->keepers, chunkmap_ref(map, chunk), ret_hosts)
+               : 0;
+}
+
+bool chunkmap_excludes(const struct chunkmap *map, uint64_t handle, uint32_t host)
+{
+    return map->keepers.used_count > 0 &&
+           keepers_exclude_at(&map->keepers, chunkmap_find_ref(map, handle), host);
 }
 
 /* ---- locations ----------------------------------------------------------------------------- */

@@ -124,7 +124,7 @@ void chunkmap_release(struct chunkmap *map);
 struct chunk *chunkmap_find(const struct chunkmap *map, uint64_t handle);
 /* A hint that the handle, known or not, is soon to be found or added. */
 void chunkmap_prefetch(const struct chunkmap *map, uint64_t handle);
-/* The same for up to INDEX_PREFETCH_MAX known ones, with the chunks themselves. */
+/* The same for up to INDEX_PREFETCH_MAX known ones, with the chunks and their keepers. */
 void chunkmap_prefetch_all(const struct chunkmap *map, const uint64_t *handles, size_t count);
 static inline bool chunk_released(const struct chunk *chunk)
 {
@@ -205,6 +205,11 @@ bool chunk_find_location(const struct chunkmap *map, const struct chunk *chunk, 
 uint32_t chunk_count_locations(const struct chunkmap *map, const struct chunk *chunk,
                                enum chunk_location_state state);
 
+/* As in keepers.h. An unknown handle excludes nobody. */
+size_t chunk_keepers(const struct chunkmap *map, const struct chunk *chunk,
+                     uint32_t ret_hosts[LAYOUT_SERVERS_MAX]);
+bool chunkmap_excludes(const struct chunkmap *map, uint64_t handle, uint32_t host);
+
 /* Sets or clears `doubted`. */
 void chunk_doubt(struct chunkmap *map, struct chunk *chunk, bool doubted);
 
@@ -222,6 +227,10 @@ uint64_t chunkmap_memory_bytes(const struct chunkmap *map);
 /* Make sure that the next chunkmap_add, or the next chunkmap_set_family, succeeds. */
 enum gfs_err chunkmap_reserve(struct chunkmap *map) GFS_MUST_CHECK;
 enum gfs_err chunkmap_reserve_family(struct chunkmap *map) GFS_MUST_CHECK;
+/* As in keepers.h. */
+enum gfs_err chunk_reserve_keepers(struct chunkmap *map, const struct chunk *chunk) GFS_MUST_CHECK;
+void chunk_set_keepers(struct chunkmap *map, const struct chunk *chunk, const uint32_t *hosts,
+                       size_t count);
 /* The handle must be new. The chunk has no references yet. */
 struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle);
 /* Once per chunk; family must differ from the chunk's handle. */

@@ -2,10 +2,10 @@
 
 #include "master/cluster/servers/servers_module.h"
 
-bool service_keepers_reserve(struct service *service)
+bool service_keepers_reserve(struct service *service, const struct chunk *chunk)
 {
     return service_parts(service)->mint == NULL ||
-           ns_chunk_reserve_keepers(service_ns(service), service_changes(service)) == GFS_OK;
+           ns_chunk_reserve_keepers(service_ns(service), chunk, service_changes(service)) == GFS_OK;
 }
 
 void service_keepers_set(struct service *service, struct chunk *chunk, const uint16_t *slots,
@@ -28,7 +28,7 @@ void service_keepers_begin(struct service *service, struct chunk *chunk)
 {
     uint16_t slots[LAYOUT_SERVERS_MAX];
     size_t count = 0;
-    if (service_parts(service)->mint == NULL || !service_keepers_reserve(service)) {
+    if (service_parts(service)->mint == NULL || !service_keepers_reserve(service, chunk)) {
         return;
     }
     for (uint32_t i = 0; i < chunk->location_count && count < LAYOUT_SERVERS_MAX; i++) {
@@ -44,8 +44,7 @@ void service_keepers_adopt(struct service *service, struct chunk *chunk)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint32_t hosts[LAYOUT_SERVERS_MAX];
-    if (service_parts(service)->mint == NULL ||
-        keepers_get(&map->keepers, chunk->handle, hosts) > 0 ||
+    if (service_parts(service)->mint == NULL || chunk_keepers(map, chunk, hosts) > 0 ||
         chunk_count_locations(map, chunk, CHUNK_LOCATION_OK) < chunk_copies(chunk) ||
         ns_origin(service_ns(service))->keeps_unknown || journal_full(service_journal(service))) {
         return;

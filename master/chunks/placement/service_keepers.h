@@ -8,7 +8,7 @@
 #include "master/core/service/core.h"
 
 /* Reserves room for service_keepers_set. False: out of memory. */
-bool service_keepers_reserve(struct service *service);
+bool service_keepers_reserve(struct service *service, const struct chunk *chunk);
 /* Records these servers as the holders of the chunk's new version. */
 void service_keepers_set(struct service *service, struct chunk *chunk, const uint16_t *slots,
                          size_t count);

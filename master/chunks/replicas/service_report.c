@@ -207,8 +207,8 @@ static enum report_verdict distrust(const struct service *service, uint16_t slot
     bool counts = verdict == REPORT_OK || verdict == REPORT_CORRUPT || verdict == REPORT_BELIEVE;
     if (service_parts(service)->mint == NULL || !counts ||
         ns_origin(service_ns(service))->keeps_unknown ||
-        !keepers_exclude(&ns_chunkmap(service_ns(service))->keepers, handle,
-                         registry_get(service_registry(service), slot)->keeper)) {
+        !chunkmap_excludes(ns_chunkmap(service_ns(service)), handle,
+                           registry_get(service_registry(service), slot)->keeper)) {
         return verdict;
     }
     return lease_is_moving(service_leases(service), handle) ? REPORT_EARLY : REPORT_STALE;

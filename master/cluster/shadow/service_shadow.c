@@ -64,8 +64,7 @@ static bool note_replica(struct shadow *shadow, uint16_t slot, const Gfs__ChunkS
     if (chunk == NULL) {
         return state->handle <= map->highest;
     }
-    if (keepers_exclude(&map->keepers, state->handle,
-                        registry_get(&shadow->registry, slot)->keeper)) {
+    if (chunkmap_excludes(map, state->handle, registry_get(&shadow->registry, slot)->keeper)) {
         (void)chunk_remove_location(map, chunk, slot);
         return state->incoming || state->version <= chunk->version;
     }

@@ -101,7 +101,7 @@ static void take_layout(struct namespace *ns, struct chunk *chunk, const Gfs__Ch
     chunk->encrypted |= later->encrypted != 0;
     if (later->version > chunk->version) {
         chunk->version = later->version;
-        keepers_set(&map->keepers, chunk->handle, NULL, 0);
+        chunk_set_keepers(map, chunk, NULL, 0);
     }
     chunkmap_set_codings(map, chunk, (uint16_t)later->codings);
     if (layout.first_part != chunk_layout(map, chunk).first_part) {

@@ -130,8 +130,7 @@ static enum gfs_err version_take(struct namespace *ns, struct chunk *chunk, uint
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES);
     if (err == GFS_OK) {
         chunk->version = version;
-        keepers_set(&ns->chunkmap.keepers, chunk->handle, NULL,
-                    0); /* those of the version before */
+        chunk_set_keepers(&ns->chunkmap, chunk, NULL, 0); /* those of the version before */
     }
     return err;
 }
@@ -159,16 +158,17 @@ enum gfs_err ns_chunk_set_version_uncut(struct namespace *ns, struct chunk *chun
     return err;
 }
 
-enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, struct changes *changes)
+enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, const struct chunk *chunk,
+                                      struct changes *changes)
 {
     enum gfs_err err = changes_reserve(changes, 2 * RECORD_CHUNK_MAX_BYTES);
-    return err == GFS_OK ? keepers_reserve(&ns->chunkmap.keepers) : err;
+    return err == GFS_OK ? chunk_reserve_keepers(&ns->chunkmap, chunk) : err;
 }
 
 void ns_chunk_set_keepers(struct namespace *ns, struct chunk *chunk, const uint32_t *hosts,
                           size_t count, struct changes *changes)
 {
-    keepers_set(&ns->chunkmap.keepers, chunk->handle, hosts, count);
+    chunk_set_keepers(&ns->chunkmap, chunk, hosts, count);
     record_put_chunk(ns, chunk, changes);
 }
 

@@ -98,7 +98,7 @@ enum gfs_err ns_chunk_encode(struct namespace *ns, struct chunk *chunk,
     }
     if (chunk_has_replicas(map, chunk)) {
         chunkmap_set_codings(map, chunk, (uint16_t)(chunk_codings(map, chunk) + 1));
-        keepers_set(&map->keepers, chunk->handle, NULL, 0);
+        chunk_set_keepers(map, chunk, NULL, 0);
         chunk_doubt(&ns->chunkmap, chunk, false);
     }
     stripes_release(ns, chunk, CHUNK_AT_ONCE_MS, changes);

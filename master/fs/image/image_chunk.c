@@ -80,16 +80,16 @@ static enum gfs_err fill_layout(struct image *image, struct chunk *chunk,
 enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
                               const Gfs__ChunkRecord *stored)
 {
-    struct keepers *keepers = &image->ns->chunkmap.keepers;
+    struct chunkmap *map = &image->ns->chunkmap;
     if (chunk_is_part(chunk) != (stored->is_part != 0)) {
         return image_damage(image, NULL, "%016llx is both a chunk and a part",
                             (unsigned long long)chunk->handle);
     }
-    enum gfs_err err = stored->n_keepers > 0 ? keepers_reserve(keepers) : GFS_OK;
+    enum gfs_err err = stored->n_keepers > 0 ? chunk_reserve_keepers(map, chunk) : GFS_OK;
     if (err != GFS_OK) {
         return err;
     }
-    keepers_set(keepers, chunk->handle, stored->keepers, stored->n_keepers);
+    chunk_set_keepers(map, chunk, stored->keepers, stored->n_keepers);
     chunk->version = stored->version;
     chunk->encrypted = stored->encrypted;
     if (stored->is_part) {

@@ -456,7 +456,8 @@ enum gfs_err ns_chunk_set_version(struct namespace *ns, struct chunk *chunk, uin
 enum gfs_err ns_chunk_set_version_uncut(struct namespace *ns, struct chunk *chunk, uint32_t version,
                                         struct changes *changes) GFS_MUST_CHECK;
 /* Makes sure that one ns_chunk_set_keepers succeeds, also after a ns_chunk_set_version. */
-enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
+enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, const struct chunk *chunk,
+                                      struct changes *changes) GFS_MUST_CHECK;
 /* See master/chunks/map/keepers.h. */
 void ns_chunk_set_keepers(struct namespace *ns, struct chunk *chunk, const uint32_t *hosts,
                           size_t count, struct changes *changes);

@@ -38,7 +38,7 @@ static uint64_t memory_in_use(const struct namespace *ns)
     bytes += items_bytes(&ns->past.slab, 2) + ns->past.text_bytes;
     bytes += map->live_count * NS_CHUNK_BYTES + items_bytes(&map->overflows, 0) +
              items_bytes(&map->extensions.items, 1) + items_bytes(&map->stripe_sets, 0) +
-             items_bytes(&map->keepers.items, 1);
+             keepers_used_bytes(&map->keepers);
     return bytes;
 }
 

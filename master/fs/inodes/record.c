@@ -78,7 +78,7 @@ void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
     }
     uint32_t keepers[GFS_GOAL_MAX];
     record.keepers = keepers;
-    record.n_keepers = keepers_get(&ns->chunkmap.keepers, chunk->handle, keepers);
+    record.n_keepers = chunk_keepers(&ns->chunkmap, chunk, keepers);
     if (chunk->references > 0 && chunk->owner != 0 && !record.is_part) {
         record.writer = inode_at(ns, chunk->owner)->id;
     }
