@@ -17,7 +17,7 @@ CORE_FOLDERS = {
     "master/chunks/map", "master/chunks/placement", "master/chunks/repair",
     "master/chunks/replicas", "master/cluster/ca", "master/cluster/raft", "master/cluster/servers",
     "master/cluster/replication", "master/core/events", "master/core/limits", "master/core/tables",
-    "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
+    "master/fs/dedup", "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
     "master/fs/retention", "master/fs/sessions", "master/fs/snapshots", "master/fs/trash",
     "master/fs/tree", "master/objects/listing", "master/objects/versions", "master/objects/watch",
     "master/objects/accounts", "master/cluster/signin",

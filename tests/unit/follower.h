@@ -154,16 +154,17 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
                  (const char *)name.data, inode->count);
     follower_say(text, " stored=%" PRIu64, ns_stored_bytes(ns, inode));
     follower_say(text, " of_owner=%u", ns->owners[inode->owner].inode_count);
-    const Gfs__RareRecord *rare = ns_rare(ns, inode);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    const Gfs__RareRecord rare = ns_rare_whole(ns, inode, buffer);
     follower_say(text, " change=%" PRIu64 " atime=%" PRId64 " ns=%u/%u rare=%" PRIu64 "/%x/%x",
                  ns_change(ns, inode), (int64_t)inode->atime_ms, (unsigned)inode->atime_extra_ns,
-                 (unsigned)inode->mtime_extra_ns, rare->rdev,
-                 rare->target.len > 0 ? crc32c(0, rare->target.data, rare->target.len) : 0,
-                 rare->xattrs.len > 0 ? crc32c(0, rare->xattrs.data, rare->xattrs.len) : 0);
+                 (unsigned)inode->mtime_extra_ns, rare.rdev,
+                 rare.target.len > 0 ? crc32c(0, rare.target.data, rare.target.len) : 0,
+                 rare.xattrs.len > 0 ? crc32c(0, rare.xattrs.data, rare.xattrs.len) : 0);
     follower_say(text, " due=%u retained=%" PRIu64 " retention=%" PRIu64 "/%u",
                  inode->retention_due, inode_use(ns, inode).retained,
-                 rare->retention != NULL ? rare->retention->end_uptime_ms : 0,
-                 rare->retention != NULL && rare->retention->legal_hold);
+                 rare.retention != NULL ? rare.retention->end_uptime_ms : 0,
+                 rare.retention != NULL && rare.retention->legal_hold);
     follower_say(text, " goal_is_set=%u goal_due=%u", (unsigned)inode->goal_is_set,
                  (unsigned)inode->goal_due);
     follower_say(text, " forgotten=%" PRId64,

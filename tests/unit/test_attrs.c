@@ -67,7 +67,7 @@ static enum gfs_err set_xattr(const char *path, const char *name, int value_byte
 
 static void expect_xattr(const char *path, const char *name, size_t value_bytes)
 {
-    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
     struct ns_bytes value;
     OK(ns_xattr_get(fx.ns, MAY_ALL, find(path), text(name), buffer, &value));
     assert_int_equal(value.len_bytes, value_bytes);
@@ -266,7 +266,8 @@ static void large_values_grow_shrink_and_go_with_their_file(void **state)
     while (ns_reap(fx.ns, 100, fx.now_ms, &fx.changes)) {
     }
     assert_int_equal(count_rare_keys(), 0);
-    assert_int_equal(fx.ns->rare.items.used_count + fx.ns->rare.xattr_bytes, 0);
+    assert_int_equal(fx.ns->rare.items.used_count + ns_limit_use(fx.ns, LIMIT_XATTR_MEMORY).used,
+                     0);
 }
 
 static void the_memory_for_attributes_is_limited(void **state)

@@ -43,7 +43,7 @@ static struct inode *find(const char *path)
 
 static enum gfs_err set_xattr(const char *path)
 {
-    static const uint8_t value[XATTR_BYTES - RARE_OVERHEAD_BYTES - 10];
+    static const uint8_t value[XATTR_BYTES - RARE_ITEM_BYTES - DEDUP_OVERHEAD_BYTES - 10];
     const struct ns_xattr_edit edit = {
         {(const uint8_t *)"user.a", 6}, {value, sizeof(value)}, false, false, false};
     struct ns_draft draft;

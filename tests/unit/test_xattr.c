@@ -64,7 +64,7 @@ static enum gfs_err set(const struct auth_ids *who, struct inode *inode, const c
 static enum gfs_err get(const struct auth_ids *who, const struct inode *inode, const char *name,
                         struct ns_bytes expected)
 {
-    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
     struct ns_bytes value;
     enum gfs_err err =
         ns_xattr_get(fx.ns, &(struct ns_user){.ids = who}, inode, text(name), buffer, &value);

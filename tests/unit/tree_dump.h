@@ -16,7 +16,8 @@ static inline void tree_dump_inode(struct namespace *ns, const struct inode *ino
 {
     struct inode_attr attr;
     struct ns_original original;
-    const Gfs__RareRecord *rare = ns_rare(ns, inode);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    const Gfs__RareRecord rare = ns_rare_whole(ns, inode, buffer);
     ns_attr(ns, inode, &attr);
     ns_original(ns, NULL, inode, &original);
     (void)fprintf(out,
@@ -24,7 +25,7 @@ static inline void tree_dump_inode(struct namespace *ns, const struct inode *ino
                   ".%u change=%" PRIu64 " xattrs=%x policy=%x",
                   original.inode, attr.format | attr.mode, attr.uid, attr.length_bytes,
                   attr.mtime_ms, attr.mtime_extra_ns, attr.change,
-                  rare->xattrs.len > 0 ? crc32c(0, rare->xattrs.data, rare->xattrs.len) : 0,
+                  rare.xattrs.len > 0 ? crc32c(0, rare.xattrs.data, rare.xattrs.len) : 0,
                   original.policy_set);
     for (uint32_t i = 0; i < attr.chunk_count; i++) {
         const struct chunk *chunk = ns_chunk_at(ns, inode, i);

@@ -152,7 +152,7 @@ static void record(struct op *op, struct request *request)
 static enum gfs_err check_base_xattr(struct op *op, const struct request *request,
                                      const struct inode *base, const Gfs__Xattr *wanted)
 {
-    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
     const struct ns_bytes name = {wanted->name.data, wanted->name.len};
     struct ns_bytes value = {0};
     enum gfs_err err = base != NULL

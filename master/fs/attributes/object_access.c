@@ -67,7 +67,9 @@ static bool tags_decide(const struct op *op, const struct inode *dir)
 static enum gfs_err inherit_tags(struct op *op, struct ns_draft *draft, const struct inode *old,
                                  const struct inode *dir)
 {
-    const ProtobufCBinaryData former = value_of(ns_rare(op->ns, old), OBJECT_RECORD_XATTR);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    const Gfs__RareRecord rare = ns_rare_whole(op->ns, old, buffer);
+    const ProtobufCBinaryData former = value_of(&rare, OBJECT_RECORD_XATTR);
     const ProtobufCBinaryData own = value_of(&draft->rare, OBJECT_RECORD_XATTR);
     if (!object_has_tags(former) || object_has_tags(own) || !tags_decide(op, dir)) {
         return GFS_OK;

@@ -93,7 +93,7 @@ static enum gfs_err draft_xattrs(struct op *op, const Gfs__ArchiveAttrs *attrs,
     for (size_t i = 0; err == GFS_OK && i < attrs->n_xattrs; i++) {
         const struct ns_xattr_edit edit = {.name = service_bytes(attrs->xattrs[i]->name),
                                            .value = service_bytes(attrs->xattrs[i]->value)};
-        uint8_t buffer[ACL_XATTR_MAX_BYTES];
+        uint8_t buffer[NS_RARE_BUFFER_BYTES];
         struct ns_bytes old;
         if (ns_xattr_get(op->ns, &root, draft->inode, edit.name, buffer, &old) != GFS_OK ||
             !equals(old, attrs->xattrs[i]->value)) {

@@ -37,7 +37,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__GetxattrRequest *msg = request->msg;
     struct ns_bytes names[NS_XATTR_NAMES_MAX];
-    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
     struct ns_bytes value = {0};
     size_t count = 1;
     struct inode *inode = NULL;
@@ -60,7 +60,7 @@ enum gfs_err service_fetch_xattr(struct op *op, const struct request *request,
                                  const struct inode *inode, ProtobufCBinaryData name,
                                  Gfs__Xattr **ret_xattr)
 {
-    uint8_t buffer[ACL_XATTR_MAX_BYTES];
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
     struct ns_bytes value = {0};
     enum gfs_err err =
         ns_xattr_get(request->ns, &request->user, inode, service_bytes(name), buffer, &value);

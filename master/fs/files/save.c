@@ -113,7 +113,8 @@ static enum gfs_err copy_inode(struct saver *saver, const struct inode *inode, u
                                struct inode **ret_copy)
 {
     struct namespace *ns = saver->ns;
-    Gfs__RareRecord rare = *rare_of(ns, inode);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    Gfs__RareRecord rare = rare_whole(ns, inode, buffer);
     Gfs__SavedRecord extra = GFS__SAVED_RECORD__INIT;
     uint64_t parents[NS_SAVED_PARENTS_MAX];
     struct record_policy policy;

@@ -40,6 +40,12 @@ const Gfs__RareRecord *ns_rare(const struct namespace *ns, const struct inode *i
     return rare_of(ns, inode);
 }
 
+Gfs__RareRecord ns_rare_whole(const struct namespace *ns, const struct inode *inode,
+                              uint8_t buffer[NS_RARE_BUFFER_BYTES])
+{
+    return rare_whole(ns, inode, buffer);
+}
+
 struct ns_bytes ns_link_target(const struct namespace *ns, const struct inode *inode)
 {
     const Gfs__RareRecord *rare = rare_of(ns, inode);

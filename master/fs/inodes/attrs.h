@@ -6,16 +6,18 @@
  * within the millisecond, so a later change always has a later time. An inode's ctime grows with
  * every change, even while the clock is behind it, and so also serves as its change counter.
  *
- * The rare attributes of an inode are one RareRecord (store.proto), in memory as on disk. It is
- * replaced as a whole, so records, followers and snapshots need not know its fields.
+ * The rare attributes of an inode are one RareRecord (store.proto). It is replaced as a whole, so
+ * records, followers and snapshots need not know its fields.
  */
 #ifndef MASTER_ATTRS_H
 #define MASTER_ATTRS_H
 
+#include "master/fs/dedup/dedup.h"
 #include "namespace.h"
 #include "store.pb-c.h"
 
-#define NS_NS_PER_MS 1000000U
+#define NS_NS_PER_MS         1000000U
+#define NS_RARE_BUFFER_BYTES DEDUP_LIST_MAX_BYTES
 
 /* The S_IFMT bits of Linux. */
 enum ns_file_format {
@@ -34,8 +36,12 @@ enum ns_file_format ns_file_format(const struct inode *inode);
 uint32_t ns_setid_bits(uint32_t mode);
 /* Never 0. It grows with every change of the inode's data, attributes or entries. */
 uint64_t ns_change(const struct namespace *ns, const struct inode *inode);
-/* Never NULL. Valid until the inode's attributes are set, or it is freed. */
+/* Never NULL. Valid until the inode's attributes are set, or it is freed. Parts of the value of
+ * OBJECT_RECORD_XATTR may be zeroed: to read that, or to copy the record, use ns_rare_whole. */
 const Gfs__RareRecord *ns_rare(const struct namespace *ns, const struct inode *inode);
+/* Valid as long as ns_rare and the buffer. */
+Gfs__RareRecord ns_rare_whole(const struct namespace *ns, const struct inode *inode,
+                              uint8_t buffer[NS_RARE_BUFFER_BYTES]);
 /* Empty if it is no symbolic link, or one that was made as a file with the target as its contents.
  * Valid as long as ns_rare. */
 struct ns_bytes ns_link_target(const struct namespace *ns, const struct inode *inode);

@@ -26,6 +26,7 @@
 #define MASTER_INODE_H
 
 #include "master/core/tables/tables.h"
+#include "master/fs/dedup/dedup.h"
 #include "namespace.h"
 #include "ns_limits.h"
 #include "past.h"
@@ -181,15 +182,16 @@ struct ns_owner {
     uint32_t inode_count; /* that have it; root's entry is not counted, and stays */
 };
 
-/* What an entry costs beside its packed bytes: the item, the unpacked struct, malloc's headers. */
-#define RARE_OVERHEAD_BYTES 160U
+#define RARE_ITEM_BYTES      20U                                  /* with its bucket of the index */
+#define RARE_RETENTION_BYTES (sizeof(Gfs__RetentionRecord) + 16U) /* with malloc's header */
 
 /* See rare.h. */
 struct ns_rare_table {
     struct slab items;
     struct index by_inode;
+    struct dedup dedup;
     uint64_t stored_bytes; /* of all records, packed */
-    uint64_t xattr_bytes;  /* what counts towards options.xattr_max_bytes */
+    uint64_t xattr_items;  /* items that have extended attributes */
 };
 
 /* See retention.h. */

@@ -274,7 +274,7 @@ void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
         .kept_directories = ns->past.totals.directories,
         .kept_bytes = ns->past.totals.bytes,
         .memory_bytes = memory,
-        .xattr_bytes = ns->rare.xattr_bytes,
+        .xattr_bytes = ns_limit_use(ns, LIMIT_XATTR_MEMORY).used,
         .xattr_max_bytes = ns->options.xattr_max_bytes,
     };
 }

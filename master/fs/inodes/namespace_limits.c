@@ -34,7 +34,8 @@ static uint64_t memory_in_use(const struct namespace *ns)
         bytes += items_bytes(&ns->names[i], 0);
     }
     bytes += items_bytes(&ns->links.tables, 0) + ns->links.bytes;
-    bytes += ns->rare.stored_bytes + (uint64_t)ns->rare.items.used_count * RARE_OVERHEAD_BYTES;
+    bytes += items_bytes(&ns->rare.items, 1) + ns->rare.dedup.used.bytes +
+             ns->retention.records * RARE_RETENTION_BYTES;
     bytes += items_bytes(&ns->past.slab, 2) + ns->past.text_bytes;
     bytes += map->live_count * NS_CHUNK_BYTES + items_bytes(&map->overflows, 0) +
              items_bytes(&map->extensions.items, 1) + items_bytes(&map->stripe_sets, 0) +
@@ -48,7 +49,9 @@ struct limit_use ns_limit_use(const struct namespace *ns, enum limit limit)
     case LIMIT_METADATA_MEMORY:
         return (struct limit_use){memory_in_use(ns), ns->options.memory_max_bytes};
     case LIMIT_XATTR_MEMORY:
-        return (struct limit_use){ns->rare.xattr_bytes, ns->options.xattr_max_bytes};
+        return (struct limit_use){ns->rare.dedup.used.xattr_bytes +
+                                      ns->rare.xattr_items * RARE_ITEM_BYTES,
+                                  ns->options.xattr_max_bytes};
     case LIMIT_INODES:
         return (struct limit_use){ns->dentries.used_count, ns->options.inodes_max};
     case LIMIT_CHUNKS:

@@ -3,14 +3,16 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define RETENTION_BYTES (sizeof(Gfs__RetentionRecord) + 16U) /* unpacked, with malloc's header */
+#include "common/objects/objects.h"
+#include "xattr_list.h"
 
 struct rare_item {
     uint32_t inode; /* slab reference */
     uint32_t next;  /* the index's */
-    Gfs__RareRecord *record;
-    size_t stored_bytes; /* packed, as in its keys */
+    struct dedup_ref record;
 };
+
+static_assert(sizeof(struct rare_item) + sizeof(uint32_t) == RARE_ITEM_BYTES, "as it is counted");
 
 static uint64_t hash_ref(const struct namespace *ns, uint32_t inode)
 {
@@ -39,23 +41,46 @@ static uint32_t find(const struct namespace *ns, const struct inode *inode)
     return ref;
 }
 
+/* REQUIRES: inode->has_rare. */
+static struct dedup_ref record_of(const struct namespace *ns, const struct inode *inode)
+{
+    return item_at(ns, find(ns, inode))->record;
+}
+
 static size_t stored_bytes(const struct namespace *ns, const struct inode *inode)
 {
-    return inode->has_rare ? item_at(ns, find(ns, inode))->stored_bytes : 0;
+    return inode->has_rare ? dedup_packed_bytes(&ns->rare.dedup, record_of(ns, inode)) : 0;
 }
 
-uint64_t rare_inode_bytes(const struct namespace *ns, const struct inode *inode)
+static ProtobufCBinaryData object_of(const Gfs__RareRecord *record)
 {
-    return inode->has_rare ? stored_bytes(ns, inode) + RARE_OVERHEAD_BYTES : 0;
+    const struct ns_bytes name = {(const uint8_t *)OBJECT_RECORD_XATTR,
+                                  sizeof(OBJECT_RECORD_XATTR) - 1};
+    struct ns_bytes value = {0};
+    (void)xattr_list_find(record->xattrs, name, &value);
+    return (ProtobufCBinaryData){value.len_bytes, (uint8_t *)value.data};
 }
 
-uint64_t rare_xattr_bytes(const Gfs__RareRecord *record)
+/* Adds what the record takes outside struct dedup. */
+static struct dedup_cost full_cost(const Gfs__RareRecord *record, struct dedup_cost cost)
 {
-    return record->xattrs.len > 0 ? record->xattrs.len + RARE_OVERHEAD_BYTES : 0;
+    cost.bytes += RARE_ITEM_BYTES + (record->retention != NULL ? RARE_RETENTION_BYTES : 0);
+    cost.xattr_bytes += record->xattrs.len > 0 ? RARE_ITEM_BYTES : 0;
+    return cost;
+}
+
+struct dedup_cost rare_cost(const struct namespace *ns, const struct inode *inode)
+{
+    if (!inode->has_rare) {
+        return (struct dedup_cost){0};
+    }
+    const struct dedup_ref ref = record_of(ns, inode);
+    return full_cost(dedup_peek(&ns->rare.dedup, ref), dedup_cost_of(&ns->rare.dedup, ref));
 }
 
 void rare_init(struct namespace *ns)
 {
+    dedup_init(&ns->rare.dedup, ns->options.seed);
     slab_init(&ns->rare.items, sizeof(struct rare_item));
     index_init(&ns->rare.by_inode, &ns->rare.items, offsetof(struct rare_item, next), hash_item,
                ns);
@@ -63,24 +88,29 @@ void rare_init(struct namespace *ns)
 
 void rare_release(struct namespace *ns)
 {
-    for (uint32_t ref = slab_next_used(&ns->rare.items, 1); ref != 0;
-         ref = slab_next_used(&ns->rare.items, ref + 1)) {
-        gfs__rare_record__free_unpacked(item_at(ns, ref)->record, NULL);
-    }
+    dedup_release(&ns->rare.dedup);
     index_release(&ns->rare.by_inode);
     slab_release(&ns->rare.items);
 }
 
 uint64_t rare_memory_bytes(const struct namespace *ns)
 {
-    return ns->rare.stored_bytes + (uint64_t)ns->rare.items.used_count * RARE_OVERHEAD_BYTES +
-           ns->retention.records * RETENTION_BYTES;
+    uint64_t items = (uint64_t)ns->rare.items.used_count + ns->rare.items.free_count;
+    return items * RARE_ITEM_BYTES + ns->rare.dedup.used.bytes +
+           dedup_spare_bytes(&ns->rare.dedup) + ns->retention.records * RARE_RETENTION_BYTES;
 }
 
 const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *inode)
 {
     static const Gfs__RareRecord none = GFS__RARE_RECORD__INIT;
-    return inode->has_rare ? item_at(ns, find(ns, inode))->record : &none;
+    return inode->has_rare ? dedup_peek(&ns->rare.dedup, record_of(ns, inode)) : &none;
+}
+
+Gfs__RareRecord rare_whole(const struct namespace *ns, const struct inode *inode,
+                           uint8_t buffer[DEDUP_LIST_MAX_BYTES])
+{
+    return inode->has_rare ? dedup_get(&ns->rare.dedup, record_of(ns, inode), buffer)
+                           : *rare_of(ns, inode);
 }
 
 struct inode *rare_next(const struct namespace *ns, uint32_t *inout_at)
@@ -126,16 +156,15 @@ void rare_drop(struct namespace *ns, struct inode *inode)
     }
     uint32_t ref = find(ns, inode);
     struct rare_item *item = item_at(ns, ref);
-    assert(ns->rare.stored_bytes >= item->stored_bytes);
-    assert(ns->rare.xattr_bytes >= rare_xattr_bytes(item->record));
-    ns->rare.stored_bytes -= item->stored_bytes;
-    ns->rare.xattr_bytes -= rare_xattr_bytes(item->record);
-    if (item->record->retention != NULL && !inode->saved) {
+    const Gfs__RareRecord *record = dedup_peek(&ns->rare.dedup, item->record);
+    ns->rare.stored_bytes -= dedup_packed_bytes(&ns->rare.dedup, item->record);
+    ns->rare.xattr_items -= record->xattrs.len > 0;
+    if (record->retention != NULL && !inode->saved) {
         ns->retention.records--;
         ns->retention.buckets -= inode->is_dir;
         rare_set_retained(ns, inode, false);
     }
-    gfs__rare_record__free_unpacked(item->record, NULL);
+    dedup_remove(&ns->rare.dedup, item->record);
     index_remove(&ns->rare.by_inode, hash_item(ns, item), ref);
     slab_free(&ns->rare.items, ref);
     inode->has_rare = 0;
@@ -145,6 +174,9 @@ void rare_drop(struct namespace *ns, struct inode *inode)
 static enum gfs_err reserve(struct namespace *ns)
 {
     enum gfs_err err = slab_reserve(&ns->rare.items, 2);
+    if (err == GFS_OK) {
+        err = dedup_reserve(&ns->rare.dedup, 2);
+    }
     return err == GFS_OK ? index_reserve(&ns->rare.by_inode, 2) : err;
 }
 
@@ -157,19 +189,19 @@ static void add(struct namespace *ns, struct inode *inode, Gfs__RareRecord *take
     struct rare_item *item = item_at(ns, ref);
     *item = (struct rare_item){
         .inode = inode_ref(ns, inode),
-        .record = take_record,
-        .stored_bytes = packed_bytes,
+        .record = dedup_add(&ns->rare.dedup, take_record, packed_bytes, object_of(take_record)),
     };
     index_insert(&ns->rare.by_inode, hash_item(ns, item), ref);
+    const Gfs__RareRecord *record = dedup_peek(&ns->rare.dedup, item->record);
     ns->rare.stored_bytes += packed_bytes;
-    ns->rare.xattr_bytes += rare_xattr_bytes(take_record);
+    ns->rare.xattr_items += record->xattrs.len > 0;
     inode->has_rare = 1;
-    if (take_record->retention != NULL && !inode->saved) {
-        add_retention(ns, inode, take_record->retention);
+    if (record->retention != NULL && !inode->saved) {
+        add_retention(ns, inode, record->retention);
     }
     /* As for a retention: the next scheduled one would come too late. */
-    if (take_record->snapshot != NULL) {
-        ns->uptime_ms = (int64_t)max_u64((uint64_t)ns->uptime_ms, take_record->snapshot->uptime_ms);
+    if (record->snapshot != NULL) {
+        ns->uptime_ms = (int64_t)max_u64((uint64_t)ns->uptime_ms, record->snapshot->uptime_ms);
     }
 }
 
@@ -207,22 +239,26 @@ static enum gfs_err copy(const Gfs__RareRecord *record, struct ns_rare_change *c
     return change->record != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
-/* A record that does not grow is never refused. */
+/* A record that does not grow is never refused, even if it stops sharing a template. */
 static enum gfs_err check_limits(struct namespace *ns, const struct inode *inode,
                                  const Gfs__RareRecord *record, size_t packed_bytes)
 {
     if (packed_bytes > RARE_MAX_BYTES) {
         return GFS_ERR_ATTRS_FULL;
     }
+    static const struct inode new_inode;
+    inode = inode != NULL ? inode : &new_inode;
+    const struct dedup_cost former = rare_cost(ns, inode);
+    const struct dedup_cost cost =
+        full_cost(record,
+                  dedup_cost_to_add(&ns->rare.dedup, record, packed_bytes, object_of(record)));
     enum gfs_err err = GFS_OK;
-    uint64_t former = inode != NULL ? rare_xattr_bytes(rare_of(ns, inode)) : 0;
-    if (rare_xattr_bytes(record) > former) {
-        err = ns_limit_check(ns, LIMIT_XATTR_MEMORY, rare_xattr_bytes(record) - former);
+    if (record->xattrs.len > rare_of(ns, inode)->xattrs.len &&
+        cost.xattr_bytes > former.xattr_bytes) {
+        err = ns_limit_check(ns, LIMIT_XATTR_MEMORY, cost.xattr_bytes - former.xattr_bytes);
     }
-    former = inode != NULL ? rare_inode_bytes(ns, inode) : 0;
-    if (err == GFS_OK && packed_bytes > 0 && packed_bytes + RARE_OVERHEAD_BYTES > former) {
-        err =
-            ns_limit_check(ns, LIMIT_METADATA_MEMORY, packed_bytes + RARE_OVERHEAD_BYTES - former);
+    if (err == GFS_OK && packed_bytes > stored_bytes(ns, inode) && cost.bytes > former.bytes) {
+        err = ns_limit_check(ns, LIMIT_METADATA_MEMORY, cost.bytes - former.bytes);
     }
     return err;
 }

@@ -10,12 +10,14 @@
 void rare_init(struct namespace *ns);
 void rare_release(struct namespace *ns);
 uint64_t rare_memory_bytes(const struct namespace *ns);
-uint64_t rare_inode_bytes(const struct namespace *ns, const struct inode *inode);
-/* What counts towards xattr_memory. Links and devices can be made even when that is used up. */
-uint64_t rare_xattr_bytes(const Gfs__RareRecord *record);
+/* What a record takes of the limits. Links and devices take none of xattr_memory, so they can be
+ * made even when that is used up. */
+struct dedup_cost rare_cost(const struct namespace *ns, const struct inode *inode);
 
-/* An empty record if the inode has none. */
+/* As ns_rare and ns_rare_whole. An empty record if the inode has none. */
 const Gfs__RareRecord *rare_of(const struct namespace *ns, const struct inode *inode);
+Gfs__RareRecord rare_whole(const struct namespace *ns, const struct inode *inode,
+                           uint8_t buffer[DEDUP_LIST_MAX_BYTES]);
 
 /* Copies the record for `inode`, or for a new one if that is NULL. On success one of the next two
  * must follow before the next rare_prepare. ATTRS_FULL, NO_SPACE: a limit is reached. */

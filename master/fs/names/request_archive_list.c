@@ -22,7 +22,7 @@ static void fill_xattrs(struct op *op, const struct inode *inode, Gfs__ArchiveAt
     size_t count = ns_xattr_names(op->ns, &root, inode, names);
     attrs->xattrs = (Gfs__Xattr **)op_alloc(op, count, sizeof(Gfs__Xattr *));
     for (size_t i = 0; attrs->xattrs != NULL && i < count; i++) {
-        uint8_t buffer[ACL_XATTR_MAX_BYTES];
+        uint8_t buffer[NS_RARE_BUFFER_BYTES];
         struct ns_bytes value;
         Gfs__Xattr *xattr = op_make_message(op, &gfs__xattr__descriptor);
         if (xattr && ns_xattr_get(op->ns, &root, inode, names[i], buffer, &value) == GFS_OK) {

@@ -168,7 +168,8 @@ enum gfs_err ns_retention_check_xattr(const struct namespace *ns, const struct i
         return GFS_OK;
     }
     struct ns_bytes former = {0};
-    (void)xattr_list_find(rare->xattrs, edit->name, &former);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    (void)xattr_list_find(rare_whole(ns, inode, buffer).xattrs, edit->name, &former);
     return equals(edit->name, OBJECT_RECORD_XATTR) && is_same_object(former, value)
                ? GFS_OK
                : GFS_ERR_RETAINED;

@@ -31,7 +31,8 @@ static enum gfs_err add(ProtobufCBinaryData *inout_list, const char *name, struc
 static enum gfs_err pause_rules(const struct namespace *ns, const struct inode *from,
                                 ProtobufCBinaryData *ret_list)
 {
-    const ProtobufCBinaryData own = rare_of(ns, from)->xattrs;
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    const ProtobufCBinaryData own = rare_whole(ns, from, buffer).xattrs;
     enum gfs_err err = xattr_list_edit(own, bytes_of(BUCKET_LIFECYCLE_XATTR), NULL, ret_list);
     struct ns_bytes rules;
     if (err != GFS_OK || !xattr_list_find(own, bytes_of(BUCKET_LIFECYCLE_XATTR), &rules)) {
@@ -55,7 +56,8 @@ enum gfs_err snapshot_rare_prepare(struct namespace *ns, const struct ns_snapsho
                                    const struct inode *from, struct changes *changes,
                                    struct ns_rare_change *ret_change)
 {
-    Gfs__RareRecord record = *rare_of(ns, from);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    Gfs__RareRecord record = rare_whole(ns, from, buffer);
     record.retention = NULL;
     bool pauses = !snapshot->is_unnamed && has(&record, BUCKET_LIFECYCLE_XATTR);
     bool blocks = snapshot->is_beside && from->id == snapshot->walk.top &&

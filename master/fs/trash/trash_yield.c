@@ -23,9 +23,9 @@ static uint64_t amount_of(const struct namespace *ns, enum limit limit, const st
     switch (limit) {
     case LIMIT_METADATA_MEMORY:
         return NS_INODE_BYTES + inode_dentry(ns, inode)->name_bytes + chunks * NS_CHUNK_BYTES +
-               rare_inode_bytes(ns, inode);
+               rare_cost(ns, inode).bytes;
     case LIMIT_XATTR_MEMORY:
-        return rare_xattr_bytes(rare_of(ns, inode));
+        return rare_cost(ns, inode).xattr_bytes;
     case LIMIT_CHUNKS:
         return chunks;
     case LIMIT_OWNERS:

@@ -184,7 +184,8 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
 {
     const struct ns_bytes name = {(const uint8_t *)SHARING_XATTR, strlen(SHARING_XATTR)};
     struct ns_setattr_args all = *args;
-    Gfs__RareRecord rare = args->rare != NULL ? *args->rare : *ns_rare(ns, inode);
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    Gfs__RareRecord rare = args->rare != NULL ? *args->rare : ns_rare_whole(ns, inode, buffer);
     ProtobufCBinaryData xattrs = {0};
     struct ns_bytes value;
     struct sharing sharing;

@@ -8,16 +8,24 @@
 static const struct ns_bytes NAME = {(const uint8_t *)OBJECT_RECORD_XATTR,
                                      sizeof(OBJECT_RECORD_XATTR) - 1};
 
-static struct ns_bytes stored(const struct namespace *ns, const struct inode *file)
+static struct ns_bytes stored(const struct namespace *ns, const struct inode *file,
+                              uint8_t buffer[NS_RARE_BUFFER_BYTES])
 {
-    struct ns_bytes value;
-    return xattr_list_find(ns_rare(ns, file)->xattrs, NAME, &value) ? value : (struct ns_bytes){0};
+    struct ns_bytes value = {0};
+    (void)xattr_list_find(ns_rare_whole(ns, file, buffer).xattrs, NAME, &value);
+    return value;
 }
 
 static Gfs__S3ObjectRecord *unpack(struct ns_bytes value)
 {
     return value.len_bytes > 0 ? gfs__s3_object_record__unpack(NULL, value.len_bytes, value.data)
                                : NULL;
+}
+
+static Gfs__S3ObjectRecord *load(const struct namespace *ns, const struct inode *file)
+{
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    return unpack(stored(ns, file, buffer));
 }
 
 static struct object_file describe(const struct inode *file)
@@ -44,12 +52,13 @@ struct object_identity ns_identify_with(const struct inode *file, struct ns_byte
 
 struct object_identity ns_identify(const struct namespace *ns, const struct inode *file)
 {
-    return ns_identify_with(file, stored(ns, file));
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    return ns_identify_with(file, stored(ns, file, buffer));
 }
 
 bool ns_has_etag(const struct namespace *ns, const struct inode *file)
 {
-    Gfs__S3ObjectRecord *record = unpack(stored(ns, file));
+    Gfs__S3ObjectRecord *record = load(ns, file);
     bool has_etag = record != NULL && record->etag[0] != '\0';
     gfs__s3_object_record__free_unpacked(record, NULL);
     return has_etag;
@@ -82,7 +91,7 @@ enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
                              const struct object_identity *identity, int64_t now_ms,
                              struct changes *changes)
 {
-    Gfs__S3ObjectRecord *former = unpack(stored(ns, file));
+    Gfs__S3ObjectRecord *former = load(ns, file);
     Gfs__S3ObjectRecord record =
         former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
     const struct object_file described = describe(file);
@@ -95,7 +104,7 @@ enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
 enum gfs_err ns_identity_outdate(struct namespace *ns, struct inode *file, uint64_t stamp,
                                  int64_t now_ms, struct changes *changes)
 {
-    Gfs__S3ObjectRecord *former = unpack(stored(ns, file));
+    Gfs__S3ObjectRecord *former = load(ns, file);
     Gfs__S3ObjectRecord record =
         former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
     object_record_outdate(&record, stamp);
@@ -107,7 +116,7 @@ enum gfs_err ns_identity_outdate(struct namespace *ns, struct inode *file, uint6
 enum gfs_err ns_identity_outdate_later(struct namespace *ns, struct inode *file, uint64_t stamp,
                                        int64_t now_ms, struct changes *changes)
 {
-    Gfs__S3ObjectRecord *former = unpack(stored(ns, file));
+    Gfs__S3ObjectRecord *former = load(ns, file);
     Gfs__S3ObjectRecord record =
         former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
     const struct object_file described = describe(file);

@@ -77,7 +77,7 @@ static bool takes_user_xattrs(enum ns_file_format format)
 
 enum gfs_err ns_xattr_get(const struct namespace *ns, const struct ns_user *user,
                           const struct inode *inode, struct ns_bytes name,
-                          uint8_t buffer[ACL_XATTR_MAX_BYTES], struct ns_bytes *ret_value)
+                          uint8_t buffer[NS_RARE_BUFFER_BYTES], struct ns_bytes *ret_value)
 {
     enum xattr_space space = SPACES;
     enum gfs_err err = find_space(name, &space);
@@ -88,6 +88,7 @@ enum gfs_err ns_xattr_get(const struct namespace *ns, const struct ns_user *user
         if (ns_file_format(inode) == NS_FORMAT_LINK) {
             return GFS_ERR_UNSUPPORTED;
         }
+        static_assert(NS_RARE_BUFFER_BYTES >= ACL_XATTR_MAX_BYTES, "the buffer serves both");
         size_t bytes = acl_xattr_encode(ns_acl(ns, inode), inode->mode, acl_part(space), buffer);
         *ret_value = (struct ns_bytes){buffer, bytes};
         return bytes > 0 ? GFS_OK : GFS_ERR_NO_ATTR;
@@ -99,7 +100,8 @@ enum gfs_err ns_xattr_get(const struct namespace *ns, const struct ns_user *user
     if (space == SPACE_USER && !ns_may(ns, user, inode, NS_MAY_READ)) {
         return GFS_ERR_ACCESS;
     }
-    return xattr_list_find(ns_rare(ns, inode)->xattrs, name, ret_value) ? GFS_OK : GFS_ERR_NO_ATTR;
+    const ProtobufCBinaryData list = ns_rare_whole(ns, inode, buffer).xattrs;
+    return xattr_list_find(list, name, ret_value) ? GFS_OK : GFS_ERR_NO_ATTR;
 }
 
 size_t ns_xattr_names(const struct namespace *ns, const struct ns_user *user,
@@ -107,7 +109,7 @@ size_t ns_xattr_names(const struct namespace *ns, const struct ns_user *user,
 {
     size_t count = 0;
     for (enum xattr_space space = SPACE_ACL; space < SPACES; space++) {
-        uint8_t buffer[ACL_XATTR_MAX_BYTES];
+        uint8_t buffer[NS_RARE_BUFFER_BYTES];
         struct ns_bytes value;
         if (ns_xattr_get(ns, user, inode, NAMES[space], buffer, &value) == GFS_OK) {
             ret_names[count++] = NAMES[space];
@@ -146,8 +148,8 @@ void ns_draft_init(struct ns_draft *draft, const struct namespace *ns, const str
                    const struct ns_setattr_args *args)
 {
     assert(args->acl_count <= ACL_ENTRIES_MAX && args->rare == NULL);
-    *draft =
-        (struct ns_draft){.args = *args, .ns = ns, .inode = inode, .rare = *ns_rare(ns, inode)};
+    *draft = (struct ns_draft){.args = *args, .ns = ns, .inode = inode};
+    draft->rare = ns_rare_whole(ns, inode, draft->buffer);
     for (size_t i = 0; i < args->acl_count; i++) {
         draft->acl[i] = args->acl[i];
     }

@@ -20,7 +20,7 @@
  * INVAL or UNSUPPORTED. */
 enum gfs_err ns_xattr_get(const struct namespace *ns, const struct ns_user *user,
                           const struct inode *inode, struct ns_bytes name,
-                          uint8_t buffer[ACL_XATTR_MAX_BYTES],
+                          uint8_t buffer[NS_RARE_BUFFER_BYTES],
                           struct ns_bytes *ret_value) GFS_MUST_CHECK;
 
 #define NS_XATTR_NAMES_MAX (NS_XATTRS_MAX + 2)
@@ -35,8 +35,9 @@ struct ns_draft {
     const struct namespace *ns;
     const struct inode *inode;
     Gfs__RareRecord rare;
-    Gfs__RetentionRecord retention; /* that of `rare`, once it is edited */
-    uint8_t *xattrs;                /* owned; NULL until they are edited */
+    Gfs__RetentionRecord retention;       /* that of `rare`, once it is edited */
+    uint8_t *xattrs;                      /* owned; NULL until they are edited */
+    uint8_t buffer[NS_RARE_BUFFER_BYTES]; /* for `rare` */
     uint64_t acl[ACL_ENTRIES_MAX + 2 * ACL_XATTR_CHANGES_MAX];
 };
 /* REQUIRES: args has at most ACL_ENTRIES_MAX changes of the ACL, and no rare attributes. */
