@@ -114,7 +114,7 @@ LIBGFS_SO := $(BUILD)/lib/libgfs.so
 # All that the shared library needs beside client/lib. `pip install` compiles and requires no more than
 # this (python/gfs_compile.py).
 LIBGFS_PKGS     := libevent_core libssl libcrypto libprotobuf-c libisal
-LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% coding/% locks/% loop/% masters/% rpc/% \
+LIBGFS_COMMON_O := $(filter $(addprefix $(BUILD)/obj/common/,auth/% base/% coding/% filter/% locks/% loop/% masters/% rpc/% \
                    enrolment/% pack/% rate/% objects/restrictions.o process/uuid.o),$(COMMON_O))
 LIBGFS_COMMON_A := $(BUILD)/lib/libgfs-common.a
 # More flags for the library alone. CI builds with -g1, which is quicker, and abi-check needs types.

@@ -31,7 +31,8 @@ SHELLS = [
     "master/cluster/servers/token_fill.*", "master/fs/image/image.c",
     "master/fs/locks/close_waits.*", "master/fs/retention/retention_attrs.*",
     "master/fs/sessions/early.*", "master/fs/sessions/sessions_shell.h",
-    *(f"master/fs/sessions/session_{name}.c" for name in ("barrier", "changes", "files", "life")),
+    *(f"master/fs/sessions/session_{name}.c"
+      for name in ("barrier", "changes", "files", "life", "scopes")),
     "master/fs/snapshots/snapshots.h", "master/fs/trash/trash.h",
     "master/objects/versions/versions_impl.h",
     *(f"master/objects/versions/version_{name}.c"

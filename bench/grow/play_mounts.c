@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/lib/inode/inode.h"
 #include "client/lib/session/session.h"
 #include "grow.h"
 #include "session.pb-c.h"
@@ -25,8 +26,6 @@
 /* As in the library. */
 #define MOUNT_SILENCE_MS 800U
 #define MOUNT_REPLY_MS   6000U
-#define MOUNT_RENEW_MS   60U
-#define MOUNT_WANTED_MS  1000U
 
 /* A mount has at most one request in flight on each lane. */
 enum lane_id { LANE_SESSION, LANE_FILES, LANE_LEASE, LANE_STAT, LANE_COUNT };
@@ -37,15 +36,16 @@ typedef void mount_reply_fn(struct mount *mount, const void *reply);
 struct lane {
     struct mount *mount;
     mount_reply_fn *on_reply; /* NULL: idle */
-    uint64_t session, sent_ms, due_ms;
+    uint64_t session, due_ms;
     uint32_t failures;
 };
 
 struct mount_session {
-    uint64_t id, acknowledged, lock_sequence;
+    uint64_t id, acknowledged, lock_sequence, dir;
     uint32_t timeout_ms, open_count;
-    bool is_live, must_reclaim, has_lock, lease_was_ended;
-    uint64_t lease_until_ms, lease_wanted_ms;
+    bool is_live, must_reclaim, has_lock;
+    struct renewal_poll poll;
+    struct renewal lease;
     uint8_t op_id[GFS_UUID_BYTES];
     Gfs__OpenFile files[MOUNT_FILES];
     uint8_t proofs[MOUNT_FILES][AUTH_HMAC_BYTES];
@@ -73,12 +73,6 @@ static void pump(struct mount *mount);
 
 /* ---- calls ---- */
 
-static void end_lease(struct mount *mount)
-{
-    mount->session.lease_until_ms = 0;
-    mount->session.lease_was_ended = true;
-}
-
 static void note_failure(struct lane *lane, enum gfs_err err)
 {
     struct mount *mount = lane->mount;
@@ -89,11 +83,15 @@ static void note_failure(struct lane *lane, enum gfs_err err)
     }
     if (lane == &mount->lanes[LANE_SESSION]) {
         mount->session.is_live = false;
-        end_lease(mount);
+        mount->session.poll = (struct renewal_poll){0};
+        renewal_drop(&mount->session.lease);
         if (err == GFS_ERR_RECLAIM) {
             mount->session.must_reclaim = true;
             return;
         }
+    }
+    if (lane == &mount->lanes[LANE_LEASE]) {
+        renewal_answered(&mount->session.lease, NULL);
     }
     play.errors++;
     lane->failures = min_u64(lane->failures + 1, RETRY_FREQUENT_TRIES);
@@ -125,18 +123,18 @@ static void call_done(void *arg, const struct rpc_answer *answer)
 
 static void call(struct lane *lane, enum gfs_msg type, const void *msg, mount_reply_fn *on_reply)
 {
-    uint32_t wait_ms =
-        type == GFS_MSG_KEEPALIVE ? ((const Gfs__KeepaliveRequest *)msg)->wait_ms : 0;
+    const struct renewal_poll poll =
+        type == GFS_MSG_KEEPALIVE ? lane->mount->session.poll : (struct renewal_poll){0};
     const struct rpc_call_args args = {
         .type = type,
         .msg = msg,
-        .timeout_ms = wait_ms + MOUNT_REPLY_MS,
+        .timeout_ms = poll.wait_ms + MOUNT_REPLY_MS,
+        .quiet_ms = poll.quiet_ms,
         .done = call_done,
         .arg = lane,
     };
     lane->on_reply = on_reply;
     lane->session = lane->mount->session.id;
-    lane->sent_ms = loop_now_ms();
     leader_call(&lane->mount->leader, &args);
 }
 
@@ -148,6 +146,11 @@ static Gfs__Context context_of(const struct mount *mount, uint64_t handle)
     return context;
 }
 
+static void found_dir(struct mount *mount, const void *reply)
+{
+    mount->session.dir = ((const Gfs__LookupReply *)reply)->attr->inode;
+}
+
 static void look_up(struct lane *lane, uint64_t file, mount_reply_fn *on_reply)
 {
     char path[GROW_PATH_BYTES];
@@ -156,6 +159,8 @@ static void look_up(struct lane *lane, uint64_t file, mount_reply_fn *on_reply)
     if (on_reply == probed) {
         path[strlen(path) - 1] = 'x';
         context.after_invalidations = true;
+    } else if (on_reply == found_dir) {
+        *strrchr(path, '/') = '\0';
     }
     Gfs__LookupRequest msg = GFS__LOOKUP_REQUEST__INIT;
     msg.path = (ProtobufCBinaryData){strlen(path), (uint8_t *)path};
@@ -223,6 +228,8 @@ static void step_files(struct lane *lane)
     struct mount_session *session = &mount->session;
     if (session->open_count < MOUNT_FILES) {
         open_next(lane);
+    } else if (session->dir == 0) {
+        look_up(lane, mount->index * MOUNT_FILES, found_dir);
     } else if (mount->index % MOUNT_LOCK_EVERY == 0 && !session->has_lock) {
         Gfs__Context context = context_of(mount, 1);
         Gfs__Lock lock = lock_of(session);
@@ -232,7 +239,7 @@ static void step_files(struct lane *lane)
         msg.context = &context;
         call(lane, GFS_MSG_LOCK, &msg, locked);
     } else {
-        session->lease_wanted_ms = loop_now_ms() + MOUNT_WANTED_MS;
+        renewal_want(&session->lease, session->dir, loop_now_ms());
         look_up(lane, mount->index * MOUNT_FILES, probed);
     }
 }
@@ -261,10 +268,11 @@ static void kept_alive(struct mount *mount, const void *reply)
         ends_lease |= msg->invalidations[i]->data || msg->invalidations[i]->name.len > 0;
     }
     if (ends_lease) {
-        end_lease(mount);
+        renewal_drop(&mount->session.lease);
     }
     mount->session.acknowledged = msg->sequence;
     mount->session.is_live = true;
+    mount->session.poll = renewal_plan_poll(mount->session.timeout_ms, msg->pace_ms);
     play.keepalives++;
 }
 
@@ -304,18 +312,15 @@ static void step_session(struct lane *lane)
         msg.session = session->id;
         msg.acknowledged = session->acknowledged;
         msg.delays_own = true;
-        msg.wait_ms = session->is_live ? session->timeout_ms / 10 : 0;
+        msg.wait_ms = session->poll.wait_ms;
+        renewal_polled(&session->lease, loop_now_ms());
         call(lane, GFS_MSG_KEEPALIVE, &msg, kept_alive);
     }
 }
 
 static void leased(struct mount *mount, const void *reply)
 {
-    uint32_t duration_ms = ((const Gfs__NameLeaseReply *)reply)->duration_ms;
-    if (duration_ms > 0 && !mount->session.lease_was_ended) {
-        mount->session.lease_until_ms =
-            mount->lanes[LANE_LEASE].sent_ms + duration_ms - duration_ms / 10;
-    }
+    renewal_answered(&mount->session.lease, reply);
     play.renewals++;
 }
 
@@ -323,8 +328,9 @@ static void step_lease(struct lane *lane)
 {
     Gfs__NameLeaseRequest msg = GFS__NAME_LEASE_REQUEST__INIT;
     msg.session = lane->mount->session.id;
-    lane->mount->session.lease_was_ended = false;
-    lane->due_ms = loop_now_ms() + MOUNT_RENEW_MS;
+    uint8_t dirs[INODE_FILTER_BYTES];
+    msg.dirs =
+        (ProtobufCBinaryData){renewal_ask(&lane->mount->session.lease, loop_now_ms(), dirs), dirs};
     call(lane, GFS_MSG_NAME_LEASE, &msg, leased);
 }
 
@@ -349,10 +355,9 @@ static void pump(struct mount *mount)
     uint64_t wake_ms = run_lane(&lanes[LANE_SESSION], 0, step_session);
     if (session->is_live) {
         wake_ms =
-            min_u64(wake_ms, run_lane(&lanes[LANE_FILES], session->lease_until_ms, step_files));
-    }
-    if (session->is_live && now_ms < session->lease_wanted_ms) {
-        wake_ms = min_u64(wake_ms, run_lane(&lanes[LANE_LEASE], 0, step_lease));
+            min_u64(wake_ms, run_lane(&lanes[LANE_FILES], session->lease.until_ms, step_files));
+        uint64_t renew_ms = renewal_due_ms(&session->lease, now_ms);
+        wake_ms = min_u64(wake_ms, run_lane(&lanes[LANE_LEASE], renew_ms, step_lease));
     }
     if (wake_ms != UINT64_MAX) {
         loop_timer_arm(&mount->timer, wake_ms - now_ms);

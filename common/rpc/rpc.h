@@ -162,6 +162,8 @@ struct rpc_call_args {
     uint64_t features;
     /* An earlier try, at most so long ago, may have had its effect. 0: none; UINT16_MAX: longer. */
     uint16_t retry_age_s;
+    /* Of a long poll: while no other call waits, the peer may be silent so long without a ping. */
+    uint32_t quiet_ms;
 };
 /* `dest` is not touched after done. If a call times out while its reply is being received into
  * dest, the connection is closed. */

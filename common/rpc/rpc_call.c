@@ -67,6 +67,7 @@ struct rpc_call *rpc_call_new(struct rpc_owner *owner, const char *addr,
     if (call->timeout_ms > RPC_TIMEOUT_MAX_MS)
         call->timeout_ms = RPC_TIMEOUT_MAX_MS;
     call->began_us = clock_now_us(); /* as loop_now_ms */
+    call->quiet_ms = args->quiet_ms;
     call->deadline_ms = call->began_us / 1000 + call->timeout_ms;
     call->dest = args->dest;
     call->scatter = args->scatter;
@@ -233,6 +234,8 @@ void rpc_call_on_pushed(struct rpc_conn *conn, struct rpc_out *out)
 {
     struct rpc_call *call = rpc_call_of(out);
     uint64_t bytes_max = RPC_CALL_BYTES_FACTOR * conn->owner->limits.reply_bytes;
+    uint64_t quiet_until_ms = rpc_life_quiet_until_ms(conn);
+    uint64_t now_ms = loop_now_ms();
     enum gfs_err err = GFS_OK;
 
     out->header.id = conn->next_id++;
@@ -243,9 +246,9 @@ void rpc_call_on_pushed(struct rpc_conn *conn, struct rpc_out *out)
     else if (conn->call_bytes && conn->call_bytes + rpc_call_cost(out) > bytes_max)
         err = GFS_ERR_BUSY;
     else
-        err = rpc_calls_add(conn->calls, call, loop_now_ms());
-    if (!err && conn->calls->count == 1)
-        rpc_life_begin(conn, loop_now_ms());
+        err = rpc_calls_add(conn->calls, call, now_ms);
+    if (!err && (conn->calls->count == 1 || now_ms < quiet_until_ms))
+        rpc_life_begin(conn, now_ms);
     if (err) {
         rpc_out_release(out);
         rpc_call_finish_error(call, err, RPC_CALL_BUSY_MS, "too many calls wait for this peer");

@@ -32,6 +32,9 @@ void rpc_calls_return(struct rpc_calls *calls, struct rpc_call *call, uint64_t n
     if (*slot)
         (*slot)->slot_at = &call->slot_next;
     *slot = call;
+    if (call->quiet_ms > 0) {
+        calls->poll = call;
+    }
     calls->count++;
     calls->owed_bytes += call->dest_bytes;
 }
@@ -72,6 +75,9 @@ void rpc_calls_remove(struct rpc_calls *calls, struct rpc_call *call)
     *call->slot_at = call->slot_next;
     if (call->slot_next)
         call->slot_next->slot_at = call->slot_at;
+    if (calls->poll == call) {
+        calls->poll = NULL;
+    }
     assert(calls->count > 0);
     calls->count--;
     calls->owed_bytes -= call->dest_bytes;

@@ -24,7 +24,7 @@
 struct rpc_call {
     struct rpc_out out;
     const struct rpc_type *type;
-    uint32_t timeout_ms;
+    uint32_t timeout_ms, quiet_ms;
     uint64_t deadline_ms;
     void *dest;
     size_t dest_bytes;
@@ -58,8 +58,9 @@ struct rpc_call {
 
 struct rpc_calls {
     size_t count;
-    uint64_t owed_bytes; /* sum of their dest_bytes */
-    uint64_t last_tick;  /* visited already */
+    uint64_t owed_bytes;         /* sum of their dest_bytes */
+    uint64_t last_tick;          /* visited already */
+    const struct rpc_call *poll; /* the latest with quiet_ms; may be NULL */
     struct rpc_call *buckets[RPC_CALLS_BUCKETS];
     struct rpc_call *wheel[RPC_CALLS_WHEEL];
 };

@@ -53,7 +53,7 @@ struct rpc_owner {
     struct rpc_trace *trace;      /* lock; of all calls, may be NULL */
     atomic_bool is_traced;        /* any thread: there is one */
     struct rpc_conn *conns;       /* lock; list of those not yet CLOSED */
-    size_t conn_count;            /* lock */
+    _Atomic size_t conn_count;    /* lock, for changes */
     struct rpc_conn *strangers;   /* lock; accepted, no hello yet; oldest first */
     size_t stranger_count;        /* lock */
     bool is_stopping;             /* lock */
@@ -367,6 +367,8 @@ void rpc_life_heard(struct rpc_conn *conn, uint64_t now_ms);
 void rpc_life_sign(struct rpc_conn *conn, uint64_t now_ms); /* any sign but received bytes */
 /* Whether the peer owes us a reply and is subject to failure detection. */
 bool rpc_life_matters(const struct rpc_conn *conn);
+/* Until then the peer owes nothing, since only a long poll waits; 0: that is not so. */
+uint64_t rpc_life_quiet_until_ms(const struct rpc_conn *conn);
 /* Whether the peer is silent, but the network may be the cause. */
 bool rpc_life_is_doubted(const struct rpc_conn *conn, uint64_t now_ms);
 

@@ -243,9 +243,12 @@ static uint64_t rpc_io_next_ms(const struct rpc_conn *conn, uint64_t now_ms)
     if (conn->stalled_since_ms)
         next_ms = rpc_io_sooner(next_ms, conn->stalled_since_ms + frame_ms);
     if ((conn->calls && conn->calls->count) || conn->is_paused)
-        next_ms = rpc_io_sooner(next_ms, now_ms + RPC_CALLS_TICK_MS);
+        next_ms = rpc_io_sooner(next_ms,
+                                max_u64(now_ms + RPC_CALLS_TICK_MS, rpc_life_quiet_until_ms(conn)));
     if (conn->state == RPC_CONN_OPEN && conn->secure && auth_tls_renews(conn->secure->tls)) {
-        next_ms = rpc_io_sooner(next_ms, now_ms + RPC_IO_UPDATE_MS);
+        /* All connections together look at most once a millisecond. */
+        next_ms =
+            rpc_io_sooner(next_ms, now_ms + max_u64(RPC_IO_UPDATE_MS, conn->owner->conn_count));
     }
     return next_ms;
 }

@@ -53,3 +53,14 @@ bool rpc_life_is_doubted(const struct rpc_conn *conn, uint64_t now_ms)
            (conn->was_alone || (conn->patience_ms > conn->owner->limits.silence_ms &&
                                 now_ms < conn->asked_ms + conn->patience_ms));
 }
+
+uint64_t rpc_life_quiet_until_ms(const struct rpc_conn *conn)
+{
+    const struct rpc_calls *calls = conn->calls;
+
+    if (conn->state != RPC_CONN_OPEN || conn->is_paused || conn->asked_ms || !calls ||
+        !calls->poll || calls->count > 1) {
+        return 0;
+    }
+    return MIN(conn->life_ms + calls->poll->quiet_ms, calls->poll->deadline_ms);
+}

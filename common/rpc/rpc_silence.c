@@ -185,6 +185,9 @@ enum gfs_err rpc_silence_check(struct rpc_conn *conn, uint64_t now_ms)
         rpc_life_sign(conn, now_ms);
         return GFS_OK;
     }
+    if (now_ms < rpc_life_quiet_until_ms(conn)) {
+        return GFS_OK;
+    }
     rpc_silence_info(conn, &info);
     rpc_silence_note_loss(conn, &info);
     if (conn->out_moved_ms == now_ms)

@@ -49,6 +49,8 @@ MOUNT_MUTANTS = [
      "if (op->err != GFS_OK || op->req->is_abandoned) {", "if (op->err != GFS_OK) {"),
     ("mounts: a change does not wait for name leases", "master/fs/sessions/name_leases.c",
      "    return !waits;", "    return true;"),
+    ("mounts: a change does not wait for long name leases", "master/fs/sessions/name_leases.c",
+     "!covers(&session->record.scopes[SCOPE_NAMES], affected)", "true"),
     ("mounts: a name is missing without a lease", "client/mount/nodes/missing.c",
      "table->now_ms < table->lease_end_ms && ", ""),
     ("mounts: a name from elsewhere stays missing", "client/mount/nodes/names.c",

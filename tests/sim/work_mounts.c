@@ -15,6 +15,7 @@
 #define CROWD           30U   /* processes on one mount, in some seeds */
 #define BACKGROUND_MAX  4096U /* as in gfs-mount; each read-ahead of an unavailable file counts */
 #define TIMEOUT_MS      3600000U
+#define PACED_ONE_IN    3U
 #define LIMITED_ONE_IN  11U
 #define HIDDEN_ONE_IN   3U /* seeds whose last mount has callers without a thread id */
 #define ASYNC_ONE_IN    5U /* seeds whose mounts have early replies */
@@ -316,6 +317,10 @@ void work_mounts_play(struct gfs *fs)
         return;
     }
     draw_play();
+    if (sim->options.seed % PACED_ONE_IN == 1) { /* long name leases, as among many mounts */
+        struct gfs_option_change change;
+        (void)work_sessions_ok(gfs_set_option(fs, "session_renewals_per_s", "1", &change), "set");
+    }
     play.fs = fs;
     for (uint32_t i = 0; i < MOUNTS_COUNT; i++) {
         play.mounts[i].node = work_sessions_add_node();

@@ -85,6 +85,41 @@ static void one_that_stands_still_is_given_up_with_all_calls(void **state)
     WAIT_FOR(call(&again, &args) == GFS_OK);
 }
 
+static void a_long_poll_allows_silence_until_another_call_waits(void **state)
+{
+    struct result long_poll, other;
+    struct rpc_call_args args = write_args();
+
+    start(&chunkserver_identity, NULL);
+    make_connection();
+    freeze(t.loops[0]);
+    args.timeout_ms = args.quiet_ms = 600000;
+    begin(&long_poll, rpc_server_addr(t.server), &args);
+    clock_sleep_us(2 * SILENCE_MS * 1000);
+    args = write_args();
+    uint64_t began_ms = loop_now_ms();
+    assert_int_equal(call(&other, &args), GFS_ERR_CONN);
+    assert_non_null(strstr(other.detail, "not even a ping"));
+    assert_true(loop_now_ms() - began_ms >= SILENCE_MS);
+    assert_int_equal(finish(&long_poll), GFS_ERR_CONN);
+    thaw();
+}
+
+static void a_long_poll_allows_silence_only_for_its_time(void **state)
+{
+    struct result result;
+    struct rpc_call_args args = write_args();
+
+    start(&chunkserver_identity, NULL);
+    make_connection();
+    freeze(t.loops[0]);
+    args.quiet_ms = 2 * SILENCE_MS;
+    uint64_t began_ms = loop_now_ms();
+    assert_int_equal(call(&result, &args), GFS_ERR_CONN);
+    assert_true(loop_now_ms() - began_ms >= args.quiet_ms);
+    thaw();
+}
+
 static void a_payload_that_it_does_not_take_is_no_sign_of_life(void **state)
 {
     struct result results[8];
@@ -270,6 +305,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RPC_TEST(one_that_stands_still_is_given_up_with_all_calls),
+        RPC_TEST(a_long_poll_allows_silence_until_another_call_waits),
+        RPC_TEST(a_long_poll_allows_silence_only_for_its_time),
         RPC_TEST(a_payload_that_it_does_not_take_is_no_sign_of_life),
         RPC_TEST(a_slow_one_is_waited_for),
         RPC_TEST(one_that_does_not_read_for_now_is_waited_for),

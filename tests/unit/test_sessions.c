@@ -376,6 +376,9 @@ static void a_record_is_read_back_or_refused(void **state)
     memset(record.user, 'u', sizeof(record.user) - 1);
     memset(record.addr, 'a', sizeof(record.addr) - 1);
     memset(record.name, 'n', sizeof(record.name) - 1);
+    for (uint64_t i = 0; i < SCOPE_COUNT * INODE_FILTER_MAX; i++) {
+        inode_filter_add(&record.scopes[i % SCOPE_COUNT], i * 1000);
+    }
     changes_init(&changes);
     assert_int_equal(changes_reserve(&changes, SESSION_RECORD_MAX_BYTES), GFS_OK);
     session_record_put(&record, &changes);
@@ -384,6 +387,9 @@ static void a_record_is_read_back_or_refused(void **state)
     assert_int_equal(session_record_parse(put.key, put.key_bytes, put.value, put.value_bytes,
                                           &back),
                      GFS_OK);
+    for (size_t i = 0; i < SCOPE_COUNT; i++) {
+        assert_memory_equal(back.scopes[i].slots, record.scopes[i].slots, INODE_FILTER_BYTES);
+    }
     assert_true(back.id == record.id && back.owner == record.owner && back.ended &&
                 back.origin_epoch == UINT32_MAX && back.timeout_ms == UINT32_MAX);
     assert_memory_equal(back.secret, record.secret, sizeof(back.secret));
@@ -466,6 +472,38 @@ static void a_name_lease_outlasts_its_watches_its_session_and_its_leader(void **
     assert_true(sessions_recall_leases(table, 5, NULL));
 }
 
+static void expect_lease_on_5_for(uint64_t ms)
+{
+    pass(ms - 100);
+    assert_true(sessions_recall_leases(table, 6, NULL));
+    assert_false(sessions_recall_path_leases(table, 6, NULL));
+    assert_false(sessions_recall_leases(table, 5, NULL));
+    pass(100);
+    assert_true(sessions_recall_leases(table, 0, NULL));
+}
+
+static void a_long_lease_holds_back_only_its_directories_and_paths(void **state)
+{
+    for (uint64_t id = 1; id <= 4; id++) {
+        struct session_record record = {.id = id, .timeout_ms = 3000};
+        struct session *holder = NULL;
+        inode_filter_add(&record.scopes[SCOPE_NAMES], 5);
+        assert_int_equal(sessions_inherit(table, &record, &holder), GFS_OK);
+        if (id <= 2) {
+            session_reclaimed(table, holder);
+            acknowledge_all(holder);
+            session_watch(table, holder, 5, NULL);
+            session_watch(table, holder, 6, NULL);
+            assert_true(session_grant_long_lease(table, holder, 1000));
+            assert_true(session_grant_lease(table, holder)); /* which does not shorten it */
+        }
+        if (id % 2 == 1) {
+            remove_session(holder);
+        }
+        expect_lease_on_5_for(1000);
+    }
+}
+
 static void only_invalidations_of_own_changes_may_wait(void **state)
 {
     struct session *session = open_session(1, ANN);
@@ -505,6 +543,7 @@ int main(void)
         TEST(no_name_lease_is_granted_while_an_invalidation_is_due),
         TEST(only_invalidations_of_own_changes_may_wait),
         TEST(a_name_lease_outlasts_its_watches_its_session_and_its_leader),
+        TEST(a_long_lease_holds_back_only_its_directories_and_paths),
         TEST(a_record_is_read_back_or_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

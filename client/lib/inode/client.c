@@ -249,7 +249,7 @@ enum gfs_err inode_watch_at_once(struct gfs *fs, const struct inode_watcher *wat
     return GFS_OK;
 }
 
-void inode_want_name_lease(struct gfs *fs)
+void inode_want_name_lease(struct gfs *fs, uint64_t dir)
 {
     struct inode_client *client = inode_client_of(fs);
     if (client == NULL) {
@@ -257,7 +257,7 @@ void inode_want_name_lease(struct gfs *fs)
     }
     pthread_mutex_lock(&client->lock);
     if (client->session != NULL) {
-        keepalive_want_name_lease(client->session);
+        keepalive_want_name_lease(client->session, dir);
     }
     pthread_mutex_unlock(&client->lock);
 }

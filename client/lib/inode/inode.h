@@ -23,6 +23,7 @@
 #include "client/lib/saved/saved.h"
 #include "common/locks/lock_set.h"
 #include "gfs_inode.h"
+#include "renewal.h"
 #include "workers.h"
 
 #define CONTAINER_OF(pointer, type, field) ((type *)((char *)(pointer)-offsetof(type, field)))
@@ -35,8 +36,8 @@
 struct inode_watcher {
     /* change: the inode's counter when this was sent; 0: not known. */
     void (*invalidate)(void *arg, const struct gfs_invalidation *what, uint64_t change);
-    /* The session has a name lease until then. 0: it has ended early. */
-    void (*leased)(void *arg, uint64_t until_ms);
+    /* The session has a name lease on `dirs` until then. 0: it has ended early. */
+    void (*leased)(void *arg, uint64_t until_ms, const struct inode_filter *dirs);
     void *arg;
 };
 
@@ -97,12 +98,8 @@ struct client_session {
     struct replay_log log;
     uint64_t data_changes; /* counts events that may outdate the locations in a reply */
 
-    /* The name lease. */
-    uint64_t lease_ends;      /* counts events that end a name lease */
-    uint64_t lease_asked_at;  /* that count, for the request in flight */
-    uint64_t lease_sent_ms;   /* of the last request */
-    uint64_t lease_wanted_ms; /* until when it is renewed */
-    bool is_asking_lease;
+    struct renewal name_lease;
+    uint32_t pace_ms; /* of the last KeepaliveReply */
 
     /* keepalive.c */
     struct loop_task task;
@@ -208,8 +205,8 @@ int64_t inode_listing_saved_bytes(const struct gfs_listing *listing, size_t inde
 /* gfs_watch without a queue and a thread. NULL ends it. */
 enum gfs_err inode_watch_at_once(struct gfs *fs,
                                  const struct inode_watcher *watcher) GFS_MUST_CHECK;
-/* The watcher could use a name lease now, and for a while. */
-void inode_want_name_lease(struct gfs *fs);
+/* The watcher could use a name lease on the directory now, and for a while. */
+void inode_want_name_lease(struct gfs *fs, uint64_t dir);
 
 /* Begins a session unless there is one, and returns its id. */
 enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;

@@ -10,12 +10,7 @@
 #include "replay.h"
 #include "save.h"
 
-/* Parts of the session's timeout. An outage holds I/O back after all but the drift and two polls.
- */
-#define KEEPALIVE_DRIFT_PART 10U /* by which the master's clock may be faster */
-#define KEEPALIVE_POLL_PART  10U
-#define KEEPALIVE_REPLY_PART 5U /* after which a request is repeated */
-
+#define KEEPALIVE_REPLY_PART   5U /* of the timeout, after which a request is repeated */
 #define KEEPALIVE_REPLY_MIN_MS 2000U
 #define KEEPALIVE_RELEASE_MAX  512U /* handles in a request */
 
@@ -23,9 +18,6 @@
  * for each other. A mount's always wait that long for a request that carries them. */
 #define KEEPALIVE_RUN_CLOSES       16U
 #define KEEPALIVE_RELEASE_DELAY_MS 10U
-
-#define NAME_LEASE_RENEW_MS  60U
-#define NAME_LEASE_WANTED_MS 1000U /* after a call that could have used it */
 
 static void pump(struct client_session *session);
 
@@ -58,7 +50,7 @@ void keepalive_unref(struct client_session *session)
 
 static uint64_t lease_end_ms(const struct client_session *session, uint64_t sent_ms)
 {
-    return sent_ms + session->timeout_ms - session->timeout_ms / KEEPALIVE_DRIFT_PART;
+    return sent_ms + session->timeout_ms - session->timeout_ms / RENEWAL_DRIFT_PART;
 }
 
 /* `done` gets a reference to the session. */
@@ -70,6 +62,8 @@ static void send_request(struct client_session *session, enum gfs_msg type,
         .msg = msg,
         .timeout_ms =
             wait_ms + MAX(session->timeout_ms / KEEPALIVE_REPLY_PART, KEEPALIVE_REPLY_MIN_MS),
+        .quiet_ms =
+            wait_ms > 0 ? renewal_plan_poll(session->timeout_ms, session->pace_ms).quiet_ms : 0,
         .done = done,
         .arg = session,
     };
@@ -110,6 +104,7 @@ static void keepalive_done(void *arg, const struct rpc_answer *answer)
         session->failures = 0;
         session->acknowledged = reply->sequence;
         session->leader_takes_releases = reply->takes_releases;
+        session->pace_ms = reply->pace_ms;
         replay_confirm(session, reply->durable);
         fs_sample_clock(session->client->fs, reply->wall_ms);
         if (reply->invalidate_all) {
@@ -136,8 +131,9 @@ static void send_keepalive(struct client_session *session)
     msg.delays_own = inode_has_watcher(session->client);
     /* After a failure the lease is short, and a reply is needed at once. */
     bool may_wait = session->is_healthy && !session->was_in_jeopardy;
-    msg.wait_ms = may_wait ? session->timeout_ms / KEEPALIVE_POLL_PART : 0;
+    msg.wait_ms = may_wait ? renewal_plan_poll(session->timeout_ms, session->pace_ms).wait_ms : 0;
     session->sent_ms = loop_now_ms();
+    renewal_polled(&session->name_lease, session->sent_ms);
     session->is_polling = true;
     send_request(session, GFS_MSG_KEEPALIVE, &msg.base, msg.wait_ms, keepalive_done);
 }
@@ -264,11 +260,9 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
     struct client_session *session = arg;
     const Gfs__NameLeaseReply *reply = (const Gfs__NameLeaseReply *)answer->msg;
     pthread_mutex_lock(&session->client->lock);
-    session->is_asking_lease = false;
-    if (answer->err == GFS_OK && reply->duration_ms > 0 && !session->has_ended &&
-        session->lease_asked_at == session->lease_ends) {
-        notify_lease(session, session->lease_sent_ms + reply->duration_ms -
-                                  reply->duration_ms / KEEPALIVE_DRIFT_PART);
+    if (renewal_answered(&session->name_lease, answer->err == GFS_OK ? reply : NULL) &&
+        !session->has_ended) {
+        notify_lease(session, session->name_lease.until_ms);
     }
     pump_and_leave(session);
 }
@@ -276,18 +270,17 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
 /* Returns when to call it again. */
 static uint64_t renew_name_lease(struct client_session *session, uint64_t now_ms)
 {
-    if (now_ms >= session->lease_wanted_ms || session->is_asking_lease || !session->is_healthy ||
-        !session->leader_takes_releases) {
+    if (!session->is_healthy || !session->leader_takes_releases) {
         return UINT64_MAX;
     }
-    if (now_ms < session->lease_sent_ms + NAME_LEASE_RENEW_MS) {
-        return session->lease_sent_ms + NAME_LEASE_RENEW_MS;
+    uint64_t due_ms = renewal_due_ms(&session->name_lease, now_ms);
+    if (now_ms < due_ms) {
+        return due_ms;
     }
+    uint8_t dirs[INODE_FILTER_BYTES];
     Gfs__NameLeaseRequest msg = GFS__NAME_LEASE_REQUEST__INIT;
     msg.session = session->id;
-    session->is_asking_lease = true;
-    session->lease_asked_at = session->lease_ends;
-    session->lease_sent_ms = now_ms;
+    msg.dirs = (ProtobufCBinaryData){renewal_ask(&session->name_lease, now_ms, dirs), dirs};
     send_request(session, GFS_MSG_NAME_LEASE, &msg.base, 0, lease_done);
     return UINT64_MAX;
 }
@@ -484,11 +477,12 @@ void keepalive_end_releases(struct carried_releases *carried, Gfs__Context *cont
     context->n_released = 0;
 }
 
-void keepalive_want_name_lease(struct client_session *session)
+void keepalive_want_name_lease(struct client_session *session, uint64_t dir)
 {
     uint64_t now_ms = loop_now_ms();
-    if (session->lease_wanted_ms < now_ms + NAME_LEASE_RENEW_MS) {
+    uint64_t due_ms = renewal_due_ms(&session->name_lease, now_ms);
+    renewal_want(&session->name_lease, dir, now_ms);
+    if (renewal_due_ms(&session->name_lease, now_ms) < due_ms) {
         keepalive_wake(session);
     }
-    session->lease_wanted_ms = now_ms + NAME_LEASE_WANTED_MS;
 }

@@ -22,7 +22,7 @@ void keepalive_unref(struct client_session *session); /* NULL is fine */
 /* Releases the handle at the master, and frees it. */
 void keepalive_release_handle(struct handle *take_handle);
 
-void keepalive_want_name_lease(struct client_session *session);
+void keepalive_want_name_lease(struct client_session *session, uint64_t dir);
 
 /* Without the client's lock, around a request: moves waiting releases into its context. */
 void keepalive_carry_releases(struct client_session *session, struct carried_releases *carried,

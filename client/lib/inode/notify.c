@@ -94,9 +94,11 @@ void notify_data(struct client_session *session, uint64_t number)
 void notify_lease(struct client_session *session, uint64_t until_ms)
 {
     const struct inode_client *client = session->client;
-    session->lease_ends += until_ms == 0;
+    if (until_ms == 0) {
+        renewal_drop(&session->name_lease);
+    }
     if (is_watched_at_once(client)) {
-        client->watcher.leased(client->watcher.arg, until_ms);
+        client->watcher.leased(client->watcher.arg, until_ms, &session->name_lease.granted);
     }
 }
 

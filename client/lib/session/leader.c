@@ -6,10 +6,11 @@
 
 #include "rpc.pb-c.h"
 
-#define LEADER_PING_MS  1000u
-#define LEADER_PAUSE_MS 25u
-#define LEADER_FIRST_MS 500u /* shorter-lived clients never fetch the member list */
-#define LEADER_LEARN_MS 10000u
+#define LEADER_PING_MS      1000u
+#define LEADER_PAUSE_MS     25u
+#define LEADER_FIRST_MS     500u /* shorter-lived clients never fetch the member list */
+#define LEADER_LEARN_MS     10000u
+#define LEADER_LEARN_QUIETS 8ull /* or after so many quiet_ms, if that is longer */
 
 struct leader_ping {
     struct leader *leader;
@@ -161,7 +162,8 @@ static void learn(struct leader *leader, const char *addr)
     pthread_mutex_lock(&leader->lock);
     bool is_time = now_ms >= leader->learn_ms;
     if (is_time)
-        leader->learn_ms = now_ms + LEADER_LEARN_MS;
+        leader->learn_ms =
+            now_ms + max_u64(LEADER_LEARN_MS, LEADER_LEARN_QUIETS * leader->quiet_ms);
     pthread_mutex_unlock(&leader->lock);
     struct leader_ping *ping = is_time ? malloc(sizeof(*ping)) : NULL;
     if (!ping)
@@ -366,6 +368,9 @@ void leader_call(struct leader *leader, const struct rpc_call_args *args)
 
     if (!call)
         abort(); /* as rpc does: there is no way to refuse */
+    if (args->type == GFS_MSG_KEEPALIVE) {
+        leader->quiet_ms = args->quiet_ms;
+    }
     call->leader = leader;
     call->done = args->done;
     call->arg = args->arg;

@@ -24,6 +24,7 @@
 struct leader {
     struct rpc_client *rpc;    /* set before the first call */
     struct resolver *resolver; /* likewise; NULL: the list has no names */
+    _Atomic uint32_t quiet_ms; /* of the last KEEPALIVE */
     pthread_mutex_t lock;
     pthread_cond_t changed;
     /* under lock */

@@ -153,13 +153,15 @@ bool node_lacks_name(struct node_table *table, const struct node_task *task, con
            find_miss(absence, name) != NULL;
 }
 
-void nodes_set_lease(struct node_table *table, uint64_t end_ms)
+void nodes_set_lease(struct node_table *table, uint64_t end_ms, const struct inode_filter *dirs)
 {
     table->lease_end_ms = end_ms;
+    table->leased_dirs = *dirs;
 }
 
 bool node_has_lease(const struct node_table *table, const struct node_task *task)
 {
     return table->now_ms < table->lease_end_ms && table->names_max > 0 && !task->is_retry &&
+           inode_filter_has(&table->leased_dirs, task->node->inode) &&
            task->node->interrupted == 0 && !node_is_path_outdated(table, task);
 }

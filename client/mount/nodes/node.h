@@ -281,7 +281,8 @@ struct node_table {
     uint32_t stale_count;
     struct node_absence *absences; /* the least recently used first */
     uint32_t absence_count;
-    uint64_t lease_end_ms;            /* of the name lease */
+    uint64_t lease_end_ms; /* of the name lease */
+    struct inode_filter leased_dirs;
     struct node_retry *retries;       /* oldest first */
     struct node_retry *timed_retries; /* in the order of their ends */
     struct node *dropping;            /* files with wanted or running invalidations, oldest first */

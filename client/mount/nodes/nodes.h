@@ -8,6 +8,7 @@
 #ifndef CLIENT_NODES_H
 #define CLIENT_NODES_H
 
+#include "common/filter/inode_filter.h"
 #include "node.h"
 
 enum node_effect_kind {
@@ -166,7 +167,7 @@ void node_name_invalidated(struct node_table *table, struct node *dir);
 /* ---- missing names ---- */
 
 /* No other client changes a name unnoticed until then. */
-void nodes_set_lease(struct node_table *table, uint64_t end_ms);
+void nodes_set_lease(struct node_table *table, uint64_t end_ms, const struct inode_filter *dirs);
 /* Whether the master would have no invalidation of a name for the task, if it were asked now. */
 bool node_has_lease(const struct node_table *table, const struct node_task *task);
 /* Whether the task's node lacks the name, but for invalidations that are on their way. */

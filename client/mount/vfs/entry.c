@@ -232,11 +232,11 @@ size_t vfs_inode_count(struct vfs *vfs)
 
 /* ---- life ---- */
 
-static void on_lease(void *arg, uint64_t until_ms)
+static void on_lease(void *arg, uint64_t until_ms, const struct inode_filter *dirs)
 {
     struct vfs *vfs = arg;
     pthread_mutex_lock(&vfs->lock);
-    nodes_set_lease(vfs->nodes, until_ms);
+    nodes_set_lease(vfs->nodes, until_ms, dirs);
     pthread_mutex_unlock(&vfs->lock);
 }
 

@@ -270,7 +270,7 @@ static void run_job(struct job *job)
 {
     struct op *op = CONTAINER_OF(job, struct op, job);
     if (op->wants_lease) {
-        inode_want_name_lease(op->vfs->fs);
+        inode_want_name_lease(op->vfs->fs, op->req->inode);
     }
     inode_set_request(op->req != NULL ? op->req->number : 0);
     bool opens_writer =

@@ -68,6 +68,7 @@ static void answer(struct service *service, struct session *session,
         reply->timeout_ms = session->record.timeout_ms;
         reply->wall_ms = service_wall_ms();
         reply->takes_releases = true;
+        reply->pace_ms = session_pace_ms(service);
         if (session->replay != NULL) {
             reply->durable =
                 replay_tell(session->replay, journal_durable(service_journal(service)));

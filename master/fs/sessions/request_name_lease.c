@@ -4,6 +4,24 @@
 #include "sessions_shell.h"
 
 #define RECALL_RETRY_MS 1U
+#define RENEW_PERCENT   85U /* the client uses nine tenths of a lease */
+
+static void grant(struct service *service, struct session *session,
+                  const Gfs__NameLeaseRequest *msg, Gfs__NameLeaseReply *reply)
+{
+    struct sessions *table = service_sessions(service);
+    uint32_t long_ms = min_u64(session_pace_ms(service), session_longest_lease_ms(session));
+    struct inode_filter dirs;
+    inode_filter_decode(msg->dirs.data, msg->dirs.len, &dirs);
+    if (long_ms <= SESSION_NAME_LEASE_MS || inode_filter_is_empty(&dirs) ||
+        !session_cover_dirs(service, session, &dirs)) {
+        reply->duration_ms = session_grant_lease(table, session) ? SESSION_NAME_LEASE_MS : 0;
+    } else if (session_grant_long_lease(table, session, long_ms)) {
+        reply->duration_ms = long_ms;
+        reply->is_long = true;
+        reply->renew_ms = long_ms * RENEW_PERCENT / 100;
+    }
+}
 
 static enum gfs_err apply(struct op *op, struct request *request)
 {
@@ -20,9 +38,11 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return GFS_ERR_NO_MEMORY;
     }
     /* Neither recalls leases: a snapshot gets its name at its end, and a replay must not wait. */
-    if (!service_is_copying(service) && !service_awaits_replays(service) &&
-        session_grant_lease(service_sessions(service), session)) {
-        reply->duration_ms = SESSION_NAME_LEASE_MS;
+    if (!service_is_copying(service) && !service_awaits_replays(service)) {
+        grant(service, session, msg, reply);
+    }
+    if (reply->duration_ms == 0) {
+        reply->renew_ms = min_u64(session_pace_ms(service), NAME_LEASE_BAR_MS);
     }
     return GFS_OK;
 }
@@ -35,17 +55,32 @@ static bool changes_any_directory(const struct request *request)
     return request->change.source == REQUEST_COPIED || request->change.source == REQUEST_RESTORED;
 }
 
+/* Whether it removes or replaces a name through which paths may lead. */
+static bool changes_paths(const struct request *request, const struct request_path *path)
+{
+    const struct ns_resolved *at = &path->at;
+    if (!request_changes_name(path) || at->dir == NULL || at->inode == NULL) {
+        return false;
+    }
+    return ns_file_format(at->inode) == NS_FORMAT_LINK ||
+           (ns_file_format(at->inode) == NS_FORMAT_DIR &&
+            request->change.source != REQUEST_NEW_DIR);
+}
+
 static bool recall_for_path(struct sessions *table, const struct request *request,
                             const struct request_path *path)
 {
     const struct ns_resolved *at = &path->at;
     if (path->effect == REQUEST_CHANGES_INODE && at->inode != NULL &&
         ns_file_format(at->inode) == NS_FORMAT_DIR) {
-        return sessions_recall_leases(table, inode_id(at->inode), request->session);
+        return sessions_recall_path_leases(table, inode_id(at->inode), request->session);
     }
     /* The directories of a key go with its last object. */
     bool prunes = path->effect == REQUEST_REMOVES_NAME && path->address.follow == NS_FOLLOW_KEY;
     bool may_change = true;
+    if (changes_paths(request, path)) {
+        may_change = sessions_recall_path_leases(table, inode_id(at->dir), request->session);
+    }
     for (const struct inode *dir = request_changes_name(path) ? at->dir : NULL; dir != NULL;
          dir = prunes && dir != at->base ? ns_parent(request->ns, dir) : NULL) {
         may_change &= sessions_recall_leases(table, inode_id(dir), request->session);

@@ -158,3 +158,11 @@ enum gfs_err session_fence(struct service *service, uint64_t session, const uint
     }
     return GFS_ERR_UNSUPPORTED;
 }
+
+uint32_t session_pace_ms(const struct service *service)
+{
+    uint64_t per_s = service_options(service)->session_renewals_per_s;
+    uint64_t count = sessions_counters(service_sessions(service))->sessions;
+    uint64_t pace_ms = per_s > 0 ? count * 1000 / per_s : 0;
+    return pace_ms > SESSION_NAME_LEASE_MS ? (uint32_t)pace_ms : 0;
+}

@@ -313,6 +313,7 @@ static void service_sessions_tick(struct service *service)
             session_make_ready(table, session);
         }
         session_barrier_expire(service, session, now_ms);
+        session_narrow_scopes(service, session);
     }
     session_work_soon(service);
 }

@@ -29,6 +29,9 @@ void session_record_put(const struct session_record *record, struct changes *cha
     stored.user = copy.user;
     stored.addr = copy.addr;
     stored.name = copy.name;
+    uint8_t dirs[INODE_FILTER_BYTES];
+    stored.leased_dirs =
+        (ProtobufCBinaryData){inode_filter_encode(&copy.scopes[SCOPE_NAMES], dirs), dirs};
     make_key(copy.id, key);
     record_put(changes, key, KEY_BYTES, &stored.base);
 }
@@ -51,6 +54,8 @@ static bool fill(const Gfs__SessionRecord *stored, struct session_record *record
     record->pid = stored->pid;
     record->opened_ms = stored->opened_ms;
     record->ended = stored->ended;
+    inode_filter_decode(stored->leased_dirs.data, stored->leased_dirs.len,
+                        &record->scopes[SCOPE_NAMES]);
     memcpy(record->secret, stored->secret.data, SESSION_SECRET_BYTES);
     return COPY_TEXT(record->user, stored->user) && COPY_TEXT(record->addr, stored->addr) &&
            COPY_TEXT(record->name, stored->name);

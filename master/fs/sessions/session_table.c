@@ -244,9 +244,10 @@ enum gfs_err sessions_inherit(struct sessions *table, const struct session_recor
         return GFS_ERR_NO_MEMORY;
     }
     session->state = record->ended ? SESSION_ENDING : SESSION_RECLAIMING;
-    session->unknown = true;
+    session_set_unknown(table, session, true);
     table->inherited_leases_ms = table->clock_ms + SESSION_NAME_LEASE_MS;
-    table->counters.unknown++;
+    table->inherited_long_ms =
+        max_u64(table->inherited_long_ms, table->clock_ms + session_longest_lease_ms(session));
     *ret_session = session;
     return GFS_OK;
 }
@@ -256,8 +257,7 @@ void session_reclaimed(struct sessions *table, struct session *session)
     assert(session->state == SESSION_RECLAIMING && session->unknown);
     assert(table->counters.unknown > 0);
     session->state = SESSION_ACTIVE;
-    session->unknown = false;
-    table->counters.unknown--;
+    session_set_unknown(table, session, false);
     session_renew(table, session);
     invalidations_add_all(table, session);
 }
@@ -267,10 +267,7 @@ void session_end(struct sessions *table, struct session *session, enum session_s
     assert(state >= SESSION_ENDING && state > session->state);
     session->state = state;
     session->record.ended = true;
-    if (session->lease.until_ms > table->ended_leases_ms) {
-        table->ended_leases_ms = session->lease.until_ms;
-    }
-    session_return_lease(table, session);
+    session_orphan_lease(table, session);
     invalidations_release(table, session);
 }
 
@@ -289,7 +286,7 @@ bool sessions_remove(struct sessions *table, struct session *session, uint32_t m
     memmove((void *)&table->by_id[after - 1], (void *)&table->by_id[after],
             (table->counters.sessions - after) * sizeof(struct session *));
     table->counters.sessions--;
-    table->counters.unknown -= session->unknown;
+    session_set_unknown(table, session, false);
     if (table->most_watches == session) {
         table->most_watches = NULL;
     }

@@ -21,6 +21,7 @@
 #include <stdint.h>
 
 #include "common/auth/auth.h"
+#include "common/filter/inode_filter.h"
 #include "gfs_err.h"
 #include "master/core/limits/limit.h"
 #include "master/core/tables/tables.h"
@@ -34,6 +35,7 @@
 #define SESSIONS_INVALIDATIONS_MAX (1U << 18)
 #define SESSIONS_CHANGES_MAX       (1U << 16) /* that wait to become durable */
 #define SESSION_NAME_LEASE_MS      200U
+#define SESSION_LONG_LEASE_MS      10000U /* at most; later leaders rely on it */
 #define SESSIONS_PAUSE_MAX_MS      250U /* a longer gap between two advances counts as this much */
 
 struct replay_session;
@@ -49,6 +51,12 @@ enum session_state {
     SESSION_RELEASING, /* its locks and files are being given up */
 };
 
+/* Upper bounds of what a session holds, so that a new leader holds back only what they cover. */
+enum session_scope {
+    SCOPE_NAMES, /* the directories of its long name leases */
+    SCOPE_COUNT
+};
+
 /* What is journaled. */
 struct session_record {
     uint64_t id;
@@ -62,6 +70,7 @@ struct session_record {
     char user[SESSION_TEXT_BYTES];
     char addr[SESSION_TEXT_BYTES];
     char name[SESSION_TEXT_BYTES];
+    struct inode_filter scopes[SCOPE_COUNT];
 };
 
 enum open_access {
@@ -116,10 +125,11 @@ struct session_viewer {
 
 /* See name_leases.c. */
 struct name_lease {
-    uint64_t until_ms;   /* 0: it is not in the list of holders */
-    uint64_t mark;       /* the queue's, when it was granted */
-    uint64_t barred_ms;  /* until when none is granted */
-    bool has_lost_watch; /* since then */
+    uint64_t until_ms;       /* 0: it is not in the list of holders */
+    uint64_t short_until_ms; /* until when it also covers directories outside SCOPE_NAMES */
+    uint64_t mark;           /* the queue's, when it was granted */
+    uint64_t barred_ms;      /* until when none is granted */
+    bool has_lost_watch;     /* since then */
     struct session *prev, *next;
 };
 
@@ -185,6 +195,8 @@ struct session *sessions_after(const struct sessions *table, uint64_t after);
 struct session *sessions_at(const struct sessions *table, uint32_t i);
 /* The grace period: some session may have open files and locks that this leader does not know. */
 bool sessions_in_grace(const struct sessions *table);
+/* Whether such a session has the inode in this scope; 0: any inode. */
+bool sessions_await(const struct sessions *table, enum session_scope scope, uint64_t inode);
 
 /* Adds an active session. BUSY: there are too many, in total or (*ret_of_user) of its owner.
  * REQUIRES: the id is unused and not 0. */
@@ -290,14 +302,26 @@ void session_next_batch(struct session *session, struct invalidation_batch *ret_
 bool session_is_up_to_date(const struct sessions *table, const struct session *session);
 /* For SESSION_NAME_LEASE_MS. False: refused. */
 bool session_grant_lease(struct sessions *table, struct session *session);
+/* For duration_ms, on the directories of SCOPE_NAMES. REQUIRES: that scope is durable. */
+bool session_grant_long_lease(struct sessions *table, struct session *session,
+                              uint32_t duration_ms);
+static inline uint32_t session_longest_lease_ms(const struct session *session)
+{
+    return min_u64(session->record.timeout_ms / 3, SESSION_LONG_LEASE_MS);
+}
 /* Its client no longer uses the lease. */
 void session_return_lease(struct sessions *table, struct session *session);
 /* Call before a change of the directory; 0: of any. False: it has to wait for leases, which are
  * being recalled. `origin` may be NULL. */
 bool sessions_recall_leases(struct sessions *table, uint64_t dir, const struct session *origin);
+/* The same for a change that may also affect paths through the directory. */
+bool sessions_recall_path_leases(struct sessions *table, uint64_t dir,
+                                 const struct session *origin);
 
 /* ---- session_record.c ---------------------------------------------------------------------- */
-#define SESSION_RECORD_MAX_BYTES (128U + SESSION_SECRET_BYTES + 3U * SESSION_TEXT_BYTES)
+#define SESSION_RECORD_MAX_BYTES                             \
+    (128U + SESSION_SECRET_BYTES + 3U * SESSION_TEXT_BYTES + \
+     SCOPE_COUNT * (INODE_FILTER_BYTES + 8U))
 /* Room for SESSION_RECORD_MAX_BYTES. */
 void session_record_put(const struct session_record *record, struct changes *changes);
 void session_record_delete(uint64_t id, struct changes *changes);

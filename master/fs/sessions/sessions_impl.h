@@ -3,6 +3,7 @@
 #define MASTER_SESSIONS_IMPL_H
 
 #include <uthash.h>
+#include <utlist.h>
 
 #include "sessions.h"
 
@@ -43,6 +44,12 @@ struct queued_change {
     uint8_t name[];
 };
 
+/* How many unknown sessions have a scope that is not empty, is full, or has a slot. */
+struct scope_counts {
+    uint32_t used, full;
+    uint32_t slots[INODE_FILTER_SLOTS];
+};
+
 struct sessions {
     uint64_t seed;
     struct sessions_limits limits;
@@ -63,9 +70,13 @@ struct sessions {
     uint64_t lost_first, lost_last; /* journal entries with changes that did not fit; 0: none */
     struct session *ready;
 
-    struct session *lease_holders;
-    uint64_t inherited_leases_ms; /* until when sessions that have not reclaimed may hold some */
-    uint64_t ended_leases_ms;     /* likewise those that have ended */
+    struct session *lease_holders; /* those with has_lost_watch come first */
+    uint64_t inherited_leases_ms;  /* until when sessions that have not reclaimed may hold some */
+    uint64_t ended_leases_ms;      /* likewise those that have ended */
+    uint64_t inherited_long_ms, ended_long_ms; /* the same for long leases */
+    struct inode_filter ended_dirs;
+
+    struct scope_counts awaited[SCOPE_COUNT];
 };
 
 /* The hash of a handle or an inode within a session. */
@@ -74,6 +85,10 @@ static inline uint64_t session_hash(const struct sessions *table, const struct s
 {
     return index_mix(index_mix(table->seed ^ number) ^ session->record.id);
 }
+
+/* ---- awaited.c ---- */
+/* Its scopes must not change while it is unknown. */
+void session_set_unknown(struct sessions *table, struct session *session, bool unknown);
 
 /* ---- invalidations.c ---- */
 /* Queues an invalidation of the watch's inode, unless one that covers it is still unsent. */
@@ -90,6 +105,8 @@ void watches_init(struct sessions *table);
 void watches_release(struct sessions *table);
 struct watch *watch_find(const struct sessions *table, const struct session *session,
                          uint64_t inode);
+/* The first of all watches of the inode; NULL: none. */
+struct watch *watches_of(const struct sessions *table, uint64_t inode);
 /* For one more open file of the inode. NULL: out of memory. */
 struct watch *watch_pin(struct sessions *table, struct session *session, uint64_t inode);
 void watch_unpin(struct sessions *table, struct watch *watch);
@@ -102,6 +119,19 @@ static inline void session_bar_lease(const struct sessions *table, struct sessio
 {
     session->lease.barred_ms = table->clock_ms + NAME_LEASE_BAR_MS;
 }
+
+/* Its lease now covers a directory that it does not watch. */
+static inline void session_lose_watch(struct sessions *table, struct session *session)
+{
+    session->lease.has_lost_watch = true;
+    if (session->lease.until_ms != 0) {
+        DL_DELETE2(table->lease_holders, session, lease.prev, lease.next);
+        DL_PREPEND2(table->lease_holders, session, lease.prev, lease.next);
+    }
+}
+
+/* The session has ended, but its client may use its lease until that runs out. */
+void session_orphan_lease(struct sessions *table, struct session *session);
 
 /* ---- open_files.c ---- */
 void open_files_init(struct sessions *table);

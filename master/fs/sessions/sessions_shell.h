@@ -11,7 +11,9 @@ struct session_shell {
     uint64_t poll_until_ms;
     struct held_request *held; /* by session_barrier.c; the oldest first */
     uint32_t held_count;
-    uint64_t fence_number; /* of its last FENCE */
+    uint64_t scope_sequence[SCOPE_COUNT]; /* of the entry that last changed it */
+    uint64_t long_lease_ms;               /* when it last asked for one, on the table's clock */
+    uint64_t fence_number;                /* of its last FENCE */
     bool is_fencing;
     bool has_record; /* once its end is journaled */
     bool end_journaled;
@@ -57,6 +59,16 @@ bool session_changes_notify(struct service *service);
 enum gfs_err session_fence(struct service *service, uint64_t session, const uint64_t *files,
                            size_t file_count, bool unknown_files,
                            service_fenced_fn *done) GFS_MUST_CHECK;
+
+/* KeepaliveReply.pace_ms. */
+uint32_t session_pace_ms(const struct service *service);
+
+/* ---- session_scopes.c ---- */
+/* Adds the directories to SCOPE_NAMES. False: that is not durable yet. */
+bool session_cover_dirs(struct service *service, struct session *session,
+                        const struct inode_filter *dirs);
+/* Drops from its scopes what it no longer holds. */
+void session_narrow_scopes(struct service *service, struct session *session);
 
 /* ---- request_name_lease.c ---- */
 /* For a change that is about to be applied. False: it has refused the op with BUSY, and recalls the

@@ -65,6 +65,12 @@ static struct watched_inode *find_inode(const struct sessions *table, uint64_t i
     return NULL;
 }
 
+struct watch *watches_of(const struct sessions *table, uint64_t inode)
+{
+    const struct watched_inode *watched = find_inode(table, inode);
+    return watched != NULL ? watched->watches : NULL;
+}
+
 bool sessions_is_watched(const struct sessions *table, uint64_t inode)
 {
     return find_inode(table, inode) != NULL;
@@ -180,7 +186,7 @@ static void trim(struct sessions *table, struct session *session)
             loser = most->watch_count > session->watch_count ? most : session;
         }
         assert(loser->watches != NULL);
-        loser->lease.has_lost_watch = true;
+        session_lose_watch(table, loser);
         invalidations_add(table, loser->watches, NULL, 0, true);
         watch_drop(table, loser->watches);
     }
@@ -216,7 +222,7 @@ void session_watch(struct sessions *table, struct session *session, uint64_t ino
         watch = add_watch(table, session, inode);
     }
     if (watch == NULL) {
-        session->lease.has_lost_watch = true;
+        session_lose_watch(table, session);
         invalidations_add_all(table, session);
         return;
     }
@@ -254,8 +260,7 @@ void watch_unpin(struct sessions *table, struct watch *watch)
 
 static void note_early(const struct sessions *table, const struct inode_change *change)
 {
-    const struct watched_inode *watched = find_inode(table, change->inode);
-    struct watch *watch = watched != NULL ? watched->watches : NULL;
+    struct watch *watch = watches_of(table, change->inode);
     for (; watch != NULL; watch = watch->inode_next) {
         if (watch->session->record.id != change->origin) {
             watch->session->early_sequence = change->sequence;
@@ -314,8 +319,7 @@ static void notify_watch(struct sessions *table, struct watch *watch,
 static uint32_t notify_watches(struct sessions *table, const struct inode_change *change,
                                sessions_may_list_fn *may_list, void *arg)
 {
-    const struct watched_inode *watched = find_inode(table, change->inode);
-    struct watch *watch = watched != NULL ? watched->watches : NULL;
+    struct watch *watch = watches_of(table, change->inode);
     uint32_t count = 0;
     while (watch != NULL) {
         struct watch *next = watch->inode_next;

@@ -59,6 +59,11 @@ enum gfs_err version_prepare_name(struct service *service, const struct ns_objec
     struct ns_version_name name;
     ns_version_resolve(ns, object, id, &name);
     bool may_change = true;
+    if (name.at.dir != NULL && name.at.inode != NULL &&
+        ns_file_format(name.at.inode) != NS_FORMAT_REGULAR) {
+        may_change =
+            sessions_recall_path_leases(service_sessions(service), inode_id(name.at.dir), NULL);
+    }
     for (const struct inode *dir = name.at.dir; dir != NULL;
          dir = dir != name.at.base ? ns_parent(ns, dir) : NULL) {
         may_change &= sessions_recall_leases(service_sessions(service), inode_id(dir), NULL);
