@@ -4,6 +4,7 @@
 #include "master/chunks/lease/lease_module.h"
 #include "master/core/service/service_core.h"
 #include "master/fs/inodes/inode.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "master_calls.h"
 #include "session.pb-c.h"
 
@@ -167,6 +168,30 @@ static void a_close_wakes_the_waiter_and_no_request_waits_for_the_journal(void *
     end_wait(&wait);
     assert_int_equal(ask(&waiter), GFS_OK);
     assert_int_equal(count_locks(), 1);
+}
+
+static void empty_the_scope(void)
+{
+    rig.fx.ns->allowed_format = RECORD_FORMAT_4;
+    sessions_at(service_sessions(rig.service), 0)->record.scopes[SCOPE_LOCKS].is_full = false;
+}
+
+static void a_lock_outside_the_scope_waits_for_the_journal(void **state)
+{
+    struct client client;
+    struct rig_answer answer;
+    begin(&client, true);
+    rig_on_loop(empty_the_scope);
+    rig_hold_disk(true);
+    client.msg.sequence++;
+    rig_begin(rig.client, GFS_MSG_LOCK, &client.msg, &answer);
+    client.lock.owner++;
+    client.msg.action = GFS__LOCK_ACTION__LOCK_ACTION_TEST;
+    assert_int_equal(ask(&client), GFS_OK);
+    rig_hold_disk(false);
+    assert_int_equal(rig_end(&answer), GFS_OK);
+    rig_free_msg(&answer);
+    assert_int_equal(ask(&client), GFS_ERR_WOULD_BLOCK);
 }
 
 static void set_close_lock(struct client *client, bool held)
@@ -378,6 +403,7 @@ int main(void)
         TEST(bad_requests_change_nothing),
         TEST(a_close_wakes_the_waiter_and_no_request_waits_for_the_journal),
         TEST(a_writers_close_lock_holds_back_the_opens_of_others),
+        TEST(a_lock_outside_the_scope_waits_for_the_journal),
         TEST(a_listing_has_pages),
         TEST(a_deposed_leader_grants_no_lock_and_extends_no_lease),
         TEST(a_lock_passes_on_when_the_replicas_refuse_the_old_lease),

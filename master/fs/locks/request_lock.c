@@ -1,5 +1,5 @@
-/* LOCK: takes, releases, tests or waits for a lock. Nothing is journaled. The reply leaves like
- * that of a read, so a master that may no longer be the leader grants nothing. */
+/* LOCK: takes, releases, tests or waits for a lock. Only the session's scope is journaled. The
+ * reply leaves like that of a read, so a master that may no longer be the leader grants nothing. */
 #include <stdio.h>
 
 #include "master/chunks/lease/lease_module.h"
@@ -80,13 +80,12 @@ static enum gfs_err check_request(struct op *op, const struct request *request,
                          is_shared ? "a shared range needs a file that is open for reading"
                                    : "an exclusive range needs a file that is open for writing");
     }
-    *ret_lock =
-        (struct lock_request){.inode = file->inode,
-                              .range = range,
-                              .sequence = msg->sequence,
-                              .ticket = msg->ticket,
-                              .in_grace = sessions_in_grace(service_sessions(op->service)) ||
-                                          follows_restore(op->service)};
+    *ret_lock = (struct lock_request){.inode = file->inode,
+                                      .range = range,
+                                      .sequence = msg->sequence,
+                                      .ticket = msg->ticket,
+                                      .in_grace = service_awaits_locks(op->service, file->inode) ||
+                                                  follows_restore(op->service)};
     return acquires ? check_nesting(op, request, ret_lock) : GFS_OK;
 }
 
@@ -96,6 +95,24 @@ static void start_waiting(struct op *take_op, const struct request *request)
     struct service *service = take_op->service;
     service_locks_wait(service, op_give_up_request(take_op), request->session->record.id,
                        msg->ticket, msg->wait_ms);
+}
+
+static void scope_durable(struct journal_wait *wait, enum gfs_err err)
+{
+    struct op *op = container_of(wait, struct op, wait);
+    struct service *service = op->service;
+    struct rpc_request *request = op_give_up_request(op);
+    if (err == GFS_OK) {
+        pipeline_restart(service, request, false);
+    } else {
+        service_refuse(request, GFS_ERR_STOPPING, NULL);
+    }
+}
+
+static void await_scope(struct op *take_op, const struct request *request)
+{
+    take_op->wait.done = scope_durable;
+    journal_barrier(service_journal(take_op->service), &take_op->wait);
 }
 
 /* A repetition, or the release of a lock that is not held, must not wake those that wait. */
@@ -138,6 +155,13 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct lock_request lock = {0};
     struct lock_range conflict = {0};
     enum gfs_err err = check_request(op, request, &lock);
+    if (err == GFS_OK && msg->action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE) {
+        err = session_cover_lock(op->service, request->session, lock.inode);
+    }
+    if (err == GFS_ERR_WOULD_BLOCK) {
+        request->then = await_scope;
+        return GFS_OK;
+    }
     if (err != GFS_OK) {
         return err;
     }

@@ -13,6 +13,7 @@ static enum gfs_err reclaim_lock(struct op *op, struct session *session, const G
         return op_refuse(op, GFS_ERR_BAD_HANDLE, "a lock of inode %llu, which is not open",
                          (unsigned long long)lock->inode);
     }
+    session_keep_lock(op->service, session, lock->inode);
     return service_locks_reclaim(op->service, session->record.id, lock);
 }
 

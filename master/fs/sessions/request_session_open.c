@@ -47,6 +47,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         .owner = service_requester(request->rpc),
         .timeout_ms = (uint32_t)service_options(op->service)->session_timeout_ms,
         .origin_epoch = ns_origin(request->ns)->epoch,
+        .scopes[SCOPE_LOCKS].is_full = true,
         .pid = msg->pid,
         .opened_ms = service_wall_ms(),
     };

@@ -69,6 +69,7 @@ enum gfs_err session_begin(struct op *op, const struct session_record *record)
         return err;
     }
     shell->session = session;
+    shell->narrowed_ms = session->heard_ms;
     session->shell = shell;
     session_record_put(record, service_changes(service));
     return GFS_OK;

@@ -32,6 +32,12 @@ void session_record_put(const struct session_record *record, struct changes *cha
     uint8_t dirs[INODE_FILTER_BYTES];
     stored.leased_dirs =
         (ProtobufCBinaryData){inode_filter_encode(&copy.scopes[SCOPE_NAMES], dirs), dirs};
+    uint8_t files[INODE_FILTER_BYTES];
+    stored.has_locked_files = !copy.scopes[SCOPE_LOCKS].is_full;
+    if (stored.has_locked_files) {
+        stored.locked_files =
+            (ProtobufCBinaryData){inode_filter_encode(&copy.scopes[SCOPE_LOCKS], files), files};
+    }
     make_key(copy.id, key);
     record_put(changes, key, KEY_BYTES, &stored.base);
 }
@@ -56,6 +62,9 @@ static bool fill(const Gfs__SessionRecord *stored, struct session_record *record
     record->ended = stored->ended;
     inode_filter_decode(stored->leased_dirs.data, stored->leased_dirs.len,
                         &record->scopes[SCOPE_NAMES]);
+    inode_filter_decode(stored->locked_files.data, stored->locked_files.len,
+                        &record->scopes[SCOPE_LOCKS]);
+    record->scopes[SCOPE_LOCKS].is_full |= !stored->has_locked_files;
     memcpy(record->secret, stored->secret.data, SESSION_SECRET_BYTES);
     return COPY_TEXT(record->user, stored->user) && COPY_TEXT(record->addr, stored->addr) &&
            COPY_TEXT(record->name, stored->name);

@@ -54,6 +54,7 @@ enum session_state {
 /* Upper bounds of what a session holds, so that a new leader holds back only what they cover. */
 enum session_scope {
     SCOPE_NAMES, /* the directories of its long name leases */
+    SCOPE_LOCKS, /* the files on which it has locks */
     SCOPE_COUNT
 };
 
@@ -154,6 +155,7 @@ struct session {
     uint64_t released_count, released_highest;
     struct watch *watches; /* of inodes that are not open; the least recently shown first */
     uint32_t watch_count;
+    struct watch *locked; /* of open inodes that it has locked since it opened them */
     struct session_viewer viewers[SESSION_VIEWERS]; /* by uid; a later user replaces an earlier */
     struct auth_delegation delegation;              /* to which their ids may point */
     struct invalidation_queue queue;

@@ -30,12 +30,13 @@ struct watch {
     struct watched_inode *of;
     struct session *session;
     struct watch *inode_prev, *inode_next;
-    struct watch *prev, *next; /* in session->watches, unless it is open */
+    struct watch *prev, *next; /* in session->watches, or if it is open perhaps in `locked` */
     uint64_t queued;           /* number of its last invalidation in the queue, from 1; 0: none */
     uint32_t open_count;
     uint32_t index_next;
     uint32_t ref;
     uint8_t viewer; /* index of the one who was shown it last */
+    bool is_locked;
 };
 
 struct queued_change {
@@ -109,6 +110,8 @@ struct watch *watch_find(const struct sessions *table, const struct session *ses
 struct watch *watches_of(const struct sessions *table, uint64_t inode);
 /* For one more open file of the inode. NULL: out of memory. */
 struct watch *watch_pin(struct sessions *table, struct session *session, uint64_t inode);
+/* Adds it to session->locked until its last close. REQUIRES: it is open. */
+void watch_set_locked(struct watch *watch);
 void watch_unpin(struct sessions *table, struct watch *watch);
 /* REQUIRES: it is not open. */
 void watch_drop(struct sessions *table, struct watch *watch);

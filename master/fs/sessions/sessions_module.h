@@ -54,6 +54,16 @@ enum gfs_err service_open_file(struct op *op, const struct request *request, str
                                unsigned access, bool created,
                                ProtobufCBinaryData *ret_proof) GFS_MUST_CHECK;
 
+/* ---- session_scopes.c ---- */
+/* Call before the session gets a lock on an inode that it has open. WOULD_BLOCK: call again when
+ * the journal is durable. BUSY: the journal takes nothing now. */
+enum gfs_err session_cover_lock(struct service *service, struct session *session,
+                                uint64_t inode) GFS_MUST_CHECK;
+/* Call for a lock that it reclaims. */
+void session_keep_lock(struct service *service, struct session *session, uint64_t inode);
+/* Whether a session of an earlier leader may have a lock that this one does not know. */
+bool service_awaits_locks(const struct service *service, uint64_t inode);
+
 /* ---- early.c ---- */
 /* Whether a session may yet replay changes that an earlier leader has acknowledged. */
 bool service_awaits_replays(const struct service *service);

@@ -13,6 +13,8 @@ struct session_shell {
     uint32_t held_count;
     uint64_t scope_sequence[SCOPE_COUNT]; /* of the entry that last changed it */
     uint64_t long_lease_ms;               /* when it last asked for one, on the table's clock */
+    uint64_t narrowed_ms;                 /* when SCOPE_LOCKS was last reviewed, likewise */
+    struct inode_filter recent_locks;     /* the files that it has locked since */
     uint64_t fence_number;                /* of its last FENCE */
     bool is_fencing;
     bool has_record; /* once its end is journaled */

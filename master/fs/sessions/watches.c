@@ -246,11 +246,24 @@ struct watch *watch_pin(struct sessions *table, struct session *session, uint64_
     return watch;
 }
 
+void watch_set_locked(struct watch *watch)
+{
+    assert(watch != NULL && watch->open_count > 0);
+    if (!watch->is_locked) {
+        watch->is_locked = true;
+        DL_APPEND(watch->session->locked, watch);
+    }
+}
+
 void watch_unpin(struct sessions *table, struct watch *watch)
 {
     assert(watch->open_count > 0 && watch->of->open_count >= watch->open_count);
     watch->of->open_count--;
     if (--watch->open_count == 0) {
+        if (watch->is_locked) {
+            watch->is_locked = false;
+            DL_DELETE(watch->session->locked, watch);
+        }
         list_add(table, watch);
         trim(table, watch->session);
     }
