@@ -3,6 +3,9 @@
  * hold no data. They share one thread. Each has its own connections, and finds the leader with the
  * library's code, so it may need a descriptor for every master.
  *
+ * Only PLAY_CONNECTING of them connect at once. With more, this thread would miss the deadlines of
+ * its own handshakes.
+ *
  * Mount i keeps the files 3i to 3i + 2 open, and every tenth locks one byte of its first. SIGUSR1
  * drops all connections. SIGUSR2 silences the first live mount that holds a lock.
  */
@@ -11,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "client/lib/inode/inode.h"
 #include "client/lib/session/session.h"
@@ -21,7 +25,7 @@
 #define MOUNT_LOCK_EVERY 10U
 #define MOUNT_PROBE_MS   1000U /* between lookups of a missing name, while it has no lease */
 #define PLAY_TICK_MS     10U
-#define PLAY_STARTING    64U /* mounts that open their sessions at once */
+#define PLAY_CONNECTING  64U
 
 /* As in the library. */
 #define MOUNT_SILENCE_MS 800U
@@ -38,6 +42,7 @@ struct lane {
     mount_reply_fn *on_reply; /* NULL: idle */
     uint64_t session, due_ms;
     uint32_t failures;
+    char addr[ADDR_TEXT_MAX_BYTES];
 };
 
 struct mount_session {
@@ -54,6 +59,8 @@ struct mount_session {
 struct mount {
     uint64_t index;
     bool is_dead;
+    enum { LINK_QUEUED, LINK_CONNECTING, LINK_UP } link;
+    struct mount *prev, *next; /* in the queue */
     struct leader leader;
     struct loop_timer timer;
     struct lane lanes[LANE_COUNT];
@@ -64,8 +71,8 @@ static struct {
     const struct grow_options *options;
     struct loop *loop;
     struct loop_timer timer;
-    struct mount *mounts;
-    uint64_t started, opened, random, ticked_ms;
+    struct mount *mounts, *queue;
+    uint64_t connecting, random, ticked_ms;
     uint64_t stats, renewals, keepalives, probes, expired, errors;
 } play;
 
@@ -92,6 +99,10 @@ static void note_failure(struct lane *lane, enum gfs_err err)
     }
     if (lane == &mount->lanes[LANE_LEASE]) {
         renewal_answered(&mount->session.lease, NULL);
+    }
+    if (masters_is_fault(err) && mount->link == LINK_UP && !mount->is_dead) {
+        mount->link = LINK_QUEUED;
+        DL_APPEND(play.queue, mount);
     }
     play.errors++;
     lane->failures = min_u64(lane->failures + 1, RETRY_FREQUENT_TRIES);
@@ -121,6 +132,15 @@ static void call_done(void *arg, const struct rpc_answer *answer)
     pump(lane->mount);
 }
 
+/* Unlike leader_call, this does not connect to the other masters after a failure. */
+static void direct_call_done(void *arg, const struct rpc_answer *answer)
+{
+    struct lane *lane = arg;
+    struct rpc_answer noted = *answer;
+    noted.err = leader_note(&lane->mount->leader, lane->addr, answer);
+    call_done(lane, &noted);
+}
+
 static void call(struct lane *lane, enum gfs_msg type, const void *msg, mount_reply_fn *on_reply)
 {
     const struct renewal_poll poll =
@@ -130,12 +150,19 @@ static void call(struct lane *lane, enum gfs_msg type, const void *msg, mount_re
         .msg = msg,
         .timeout_ms = poll.wait_ms + MOUNT_REPLY_MS,
         .quiet_ms = poll.quiet_ms,
-        .done = call_done,
+        .done = lane->mount->link == LINK_UP ? direct_call_done : call_done,
         .arg = lane,
     };
     lane->on_reply = on_reply;
     lane->session = lane->mount->session.id;
-    leader_call(&lane->mount->leader, &args);
+    struct leader *leader = &lane->mount->leader;
+    if (lane->mount->link == LINK_UP) {
+        leader->quiet_ms = lane->mount->session.poll.quiet_ms;
+        leader_addr(leader, lane->addr);
+        rpc_client_call(leader->rpc, lane->addr, &args);
+    } else {
+        leader_call(leader, &args);
+    }
 }
 
 static Gfs__Context context_of(const struct mount *mount, uint64_t handle)
@@ -251,7 +278,6 @@ static void began(struct mount *mount, const void *reply)
     const Gfs__SessionOpenReply *msg = reply;
     mount->session.id = msg->session;
     mount->session.timeout_ms = msg->timeout_ms;
-    play.opened++;
 }
 
 static void reclaimed(struct mount *mount, const void *reply)
@@ -273,6 +299,10 @@ static void kept_alive(struct mount *mount, const void *reply)
     mount->session.acknowledged = msg->sequence;
     mount->session.is_live = true;
     mount->session.poll = renewal_plan_poll(mount->session.timeout_ms, msg->pace_ms);
+    if (mount->link == LINK_CONNECTING) {
+        mount->link = LINK_UP;
+        play.connecting--;
+    }
     play.keepalives++;
 }
 
@@ -348,7 +378,7 @@ static void pump(struct mount *mount)
 {
     const struct mount_session *session = &mount->session;
     struct lane *lanes = mount->lanes;
-    if (mount->is_dead) {
+    if (mount->is_dead || mount->link == LINK_QUEUED) {
         return;
     }
     uint64_t now_ms = loop_now_ms();
@@ -373,13 +403,13 @@ static void on_mount_timer(struct loop_timer *timer)
 
 static bool is_live(const struct mount *mount)
 {
-    return mount->session.is_live && !mount->is_dead;
+    return mount->session.is_live && mount->link == LINK_UP && !mount->is_dead;
 }
 
 static void print_counters(void)
 {
     uint64_t sessions = 0;
-    for (uint64_t i = 0; i < play.started; i++) {
+    for (uint64_t i = 0; i < play.options->clients; i++) {
         sessions += is_live(&play.mounts[i]);
     }
     printf("{\"sessions\": %" PRIu64 ", \"stats\": %" PRIu64 ", \"renewals\": %" PRIu64
@@ -399,8 +429,12 @@ static void on_tick(struct loop_timer *timer)
 {
     const struct grow_options *options = play.options;
     uint64_t now_ms = loop_now_ms();
-    while (play.started < min_u64(options->clients, play.opened + PLAY_STARTING)) {
-        pump(&play.mounts[play.started++]);
+    while (play.queue != NULL && play.connecting < PLAY_CONNECTING) {
+        struct mount *mount = play.queue;
+        DL_DELETE(play.queue, mount);
+        mount->link = LINK_CONNECTING;
+        play.connecting++;
+        pump(mount);
     }
     for (uint64_t i = play.ticked_ms * options->stats_per_s / 1000;
          i < now_ms * options->stats_per_s / 1000; i++) {
@@ -422,12 +456,12 @@ static void on_signal(int signo, void *arg)
         print_counters();
         _exit(0);
     }
-    for (struct mount *mount = play.mounts; mount < play.mounts + play.started; mount++) {
+    for (struct mount *mount = play.mounts; mount < play.mounts + play.options->clients; mount++) {
         if (signo == SIGUSR1) {
             for (uint32_t i = 0; i < mount->leader.masters.count; i++) {
                 rpc_client_drop(mount->leader.rpc, mount->leader.masters.list[i].addr);
             }
-        } else if (mount->session.has_lock && !mount->is_dead) {
+        } else if (mount->session.has_lock && is_live(mount)) {
             mount->is_dead = true;
             return;
         }
@@ -442,6 +476,7 @@ static bool mount_init(struct mount *mount, const struct masters *masters, struc
                                       .judges_masters = masters->count > 1};
     *mount = (struct mount){.index = (uint64_t)(mount - play.mounts), .leader.masters = *masters};
     uuid_make(identity.peer_id);
+    DL_APPEND(play.queue, mount);
     leader_init(&mount->leader);
     for (size_t i = 0; i < LANE_COUNT; i++) {
         mount->lanes[i].mount = mount;
