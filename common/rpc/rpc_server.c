@@ -4,15 +4,19 @@
  * With credentials a handshake costs as much as dozens of requests, and anybody may ask for one. So
  * connections begin on a thread of their own, the door, at low priority; after hello they move to
  * their loop. Connections that the door has no time for wait in the kernel's backlog.
+ * The door takes one in each round, so it finishes handshakes before it begins more. In a long
+ * backlog it closes those that have waited long: their peers would give up halfway.
  *
  * Out of descriptors: the listener rests for a while instead of spinning. At conn_max or
  * conn_below: a new connection is closed at once, so that its peer knows at once.
- * Strangers, who have not said hello, get half of conn_max: the oldest of the same host makes room
- * for the next, or else the oldest of all.
+ * Strangers, who have not said hello, get half of conn_max, up to a maximum: the oldest of the same
+ * host makes room for the next, or else the oldest of all.
  */
 #include <assert.h>
 #include <errno.h>
 #include <event2/event.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -20,10 +24,13 @@
 
 #include "rpc_conn.h"
 
-#define RPC_SERVER_BACKLOG      1024
-#define RPC_SERVER_REST_MS      100
-#define RPC_SERVER_ACCEPT_BATCH 64
-#define RPC_SERVER_TELL_MS      10000u
+#define RPC_SERVER_BACKLOG       1024
+#define RPC_SERVER_REST_MS       100
+#define RPC_SERVER_ACCEPT_BATCH  64
+#define RPC_SERVER_LONG_BACKLOG  64u
+#define RPC_SERVER_STALE_PART    4u /* of the time for a hello */
+#define RPC_SERVER_STRANGERS_MAX 2048u
+#define RPC_SERVER_TELL_MS       10000u
 
 struct rpc_server {
     struct rpc_owner owner; /* first: the owner's callbacks get its address */
@@ -69,7 +76,8 @@ static bool rpc_server_thin_out(struct rpc_server *server, const struct rpc_conn
     struct rpc_owner *owner = &server->owner;
     struct rpc_conn *goes = owner->strangers;
 
-    if (owner->stranger_count <= (owner->limits.conn_max + 1) / 2)
+    if (owner->stranger_count <=
+        min_u64((owner->limits.conn_max + 1) / 2, RPC_SERVER_STRANGERS_MAX))
         return false;
     while (!addr_is_same_host(newest->peer_addr, goes->peer_addr))
         goes = goes->stranger_next;
@@ -122,6 +130,20 @@ static void rpc_server_adopt(struct rpc_server *server, int fd)
         rpc_server_count_refused(server);
 }
 
+static bool rpc_server_is_stale(const struct rpc_server *server, int fd)
+{
+    struct tcp_info info;
+    socklen_t len = sizeof(info);
+
+    /* Of a listening socket, tcpi_unacked is the length of its backlog. */
+    if (getsockopt(server->fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0 ||
+        info.tcpi_unacked < RPC_SERVER_LONG_BACKLOG) {
+        return false;
+    }
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+           info.tcpi_last_data_sent > server->owner.limits.hello_timeout_ms / RPC_SERVER_STALE_PART;
+}
+
 static void rpc_server_on_accept(evutil_socket_t listen_fd, short what, void *arg)
 {
     struct rpc_server *server = arg;
@@ -129,8 +151,13 @@ static void rpc_server_on_accept(evutil_socket_t listen_fd, short what, void *ar
     for (int i = 0; i < RPC_SERVER_ACCEPT_BATCH; i++) {
         int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
-        if (fd >= 0) {
+        if (fd >= 0 && server->door && rpc_server_is_stale(server, fd)) {
+            close(fd);
+        } else if (fd >= 0) {
             rpc_server_adopt(server, fd);
+            if (server->door) {
+                return;
+            }
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
             event_del(server->accept_event);
             loop_timer_arm(&server->rest_timer, RPC_SERVER_REST_MS);

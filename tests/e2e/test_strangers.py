@@ -4,6 +4,9 @@ nobody who is at work, and new clients get in."""
 import contextlib
 import glob
 import os
+import select
+import signal
+import socket
 import statistics
 import subprocess
 import sys
@@ -90,3 +93,17 @@ def test_handshakes_are_made_by_a_thread_that_gives_way(secure):
         assert now["door"][1] == 10
         # On a busy machine the strangers take so long that the other threads' idle work adds up.
         assert not BENCHMARK or spent["door"] > 0.7 * sum(spent.values()), (daemon.name, spent)
+
+
+def test_a_long_backlog_loses_its_oldest_connections(secure):
+    host = secure.master.addr.rsplit(":", 1)[0]
+    with contextlib.ExitStack() as stack:
+        os.kill(secure.master.pid, signal.SIGSTOP)
+        try:
+            peers = [stack.enter_context(socket.create_connection((host, secure.master.port), 60))
+                     for _ in range(100)]
+            assert not select.select(peers, [], [], 1.5)[0]
+        finally:
+            os.kill(secure.master.pid, signal.SIGCONT)
+        assert peers[10].recv(1) == b""
+        assert not select.select(peers[-10:], [], [], 0.5)[0]
