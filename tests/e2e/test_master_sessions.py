@@ -367,3 +367,13 @@ def test_a_reader_does_not_make_a_file_in_the_trash_writable(make_cluster):
     assert session.ask("COMMIT", message(written))[0] == "STALE_HANDLE"
     assert session.on_file("COMMIT", written, writer) == "OK"
     assert session.on_file("OPEN", written, 90, 1, 1) == "OK"  # as through /proc/self/fd
+
+
+def test_among_many_sessions_none_expires_while_others_return(make_cluster):
+    options = ("--session-timeout-ms", "9000", "--session-renewals-per-s", "1")
+    cluster = make_cluster(servers=1, master_options=options)
+    clock, _dead, *late = (Session(cluster.master) for _ in range(24))
+    for session in late:
+        assert clock.ask("KEEPALIVE", clock.keepalive_request(500))[0] == "OK"
+        assert session.keepalive() == "OK"
+    wait_until(lambda: events(cluster, "session_expired"), "the dead session expires", 60)

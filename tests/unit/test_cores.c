@@ -149,11 +149,14 @@ static void the_lowest_limit_on_memory_counts(void **state)
 static void the_masters_limits_follow_its_memory(void **state)
 {
     struct master_options options = {.metadata_memory = CONFIG_AUTO, .xattr_memory = CONFIG_AUTO};
+    options.cached_inodes_max = CONFIG_AUTO;
     master_options_fit_memory(&options, 64ULL << 30);
+    assert_int_equal(options.cached_inodes_max, 32 << 20);
     assert_int_equal(options.metadata_memory, 56ULL << 30);
     assert_int_equal(options.xattr_memory, 40ULL << 30);
-    options.xattr_memory = CONFIG_AUTO;
+    options.xattr_memory = options.cached_inodes_max = CONFIG_AUTO;
     master_options_fit_memory(&options, 512 << 20);
+    assert_int_equal(options.cached_inodes_max, 2000000);
     assert_int_equal(options.metadata_memory, 56ULL << 30);
     assert_int_equal(options.xattr_memory, 1 << 30);
 }

@@ -8,7 +8,7 @@
 #include "service_core.h"
 #include "service_op.h"
 
-#define CLIENT_SETS 256u
+#define CLIENT_SETS 8192u
 #define CLIENT_WAYS 4u
 
 #define RETRY_TRANSIT_MS 60000 /* for a retry on its way, and for the clocks of two leaders */
@@ -79,7 +79,7 @@ static struct service_client *find_client(struct service_clients *clients,
     uint64_t mix;
     memcpy(&mix, id, sizeof(mix));
     mix = (mix ^ mix >> 32) * 0x9e3779b97f4a7c15u;
-    struct service_client *set = clients->list[mix >> 56];
+    struct service_client *set = clients->list[(mix >> 48) % CLIENT_SETS];
     struct service_client *oldest = &set[0];
     for (size_t i = 0; i < CLIENT_WAYS; i++) {
         if (set[i].count > 0 && set[i].requester == requester &&

@@ -20,6 +20,9 @@
 #define OPTIONS_NAME_MAX_BYTES  64u
 #define OPTIONS_NET_CORES_MIN   8u
 #define OPTIONS_NET_AUTO_MAX    4u
+#define OPTIONS_RAM_PER_CACHED  2048U /* a watch takes about a twentieth of that */
+#define OPTIONS_CACHED_MIN      2000000U
+#define OPTIONS_CACHED_MAX      100000000U
 #define OPTIONS_XATTR_MIN_BYTES (1ULL << 30)
 #define OPTIONS_TEXT_BYTES      CONFIG_VALUE_TEXT_BYTES
 
@@ -50,11 +53,16 @@ void master_options_fit_memory(struct master_options *options, uint64_t ram_byte
     if (options->xattr_memory == CONFIG_AUTO) {
         options->xattr_memory = MAX(5 * eighth_bytes, OPTIONS_XATTR_MIN_BYTES);
     }
+    if (options->cached_inodes_max == CONFIG_AUTO) {
+        uint64_t count = ram_bytes / OPTIONS_RAM_PER_CACHED;
+        options->cached_inodes_max = MIN(MAX(count, OPTIONS_CACHED_MIN), OPTIONS_CACHED_MAX);
+    }
 }
 
 static void derive_memory(struct master_options *options)
 {
-    if (options->metadata_memory == CONFIG_AUTO || options->xattr_memory == CONFIG_AUTO) {
+    if (options->metadata_memory == CONFIG_AUTO || options->xattr_memory == CONFIG_AUTO ||
+        options->cached_inodes_max == CONFIG_AUTO) {
         options->ram_bytes = options->ram_bytes != 0 ? options->ram_bytes : ram_usable_bytes();
         master_options_fit_memory(options, options->ram_bytes);
     }
@@ -300,11 +308,13 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
     bool is_default = option->default_text != NULL && strcmp(start, option->default_text) == 0;
     if (option->offset == offsetof(struct master_options, net_threads)) {
         is_default = set->started.net_threads_derived;
-    }
-    if (option->type == CONFIG_SIZE && strcmp(option->default_text, CONFIG_AUTO_TEXT) == 0) {
+    } else if ((option->type == CONFIG_SIZE ||
+                option->offset == offsetof(struct master_options, cached_inodes_max)) &&
+               strcmp(option->default_text, CONFIG_AUTO_TEXT) == 0) {
         char derived[OPTIONS_TEXT_BYTES];
         struct master_options fitted = {.metadata_memory = CONFIG_AUTO,
-                                        .xattr_memory = CONFIG_AUTO};
+                                        .xattr_memory = CONFIG_AUTO,
+                                        .cached_inodes_max = CONFIG_AUTO};
         master_options_fit_memory(&fitted, set->started.ram_bytes);
         config_format(option, &fitted, derived);
         is_default = set->started.ram_bytes != 0 && strcmp(start, derived) == 0;

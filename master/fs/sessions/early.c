@@ -12,6 +12,7 @@
 
 #define REQUEST_MAX_BYTES 6000U /* so that its receipt fits GFS_RECEIPT_MAX_BYTES */
 #define PROOF_BYTES       16U
+#define TICK_SESSIONS_MAX 256U
 #define TICK_CHANGES_MAX  4096U
 
 /* ---- the directories of a request ---- */
@@ -456,12 +457,14 @@ static void early_tick(struct service *service)
 {
     struct replay_session *replay;
     struct replay_session *next;
+    struct replay_session *visited = NULL;
+    uint32_t count = 0;
     if (module_replay(service)->sessions == NULL || journal_full(service_journal(service))) {
         return;
     }
     DL_FOREACH_SAFE (module_replay(service)->sessions, replay, next) {
         struct session *session = sessions_find(service_sessions(service), replay->id);
-        if (service_changes(service)->count >= TICK_CHANGES_MAX) {
+        if (service_changes(service)->count >= TICK_CHANGES_MAX || ++count > TICK_SESSIONS_MAX) {
             break;
         }
         if (session == NULL || session->state > SESSION_ENDING) {
@@ -470,10 +473,15 @@ static void early_tick(struct service *service)
                 session != NULL) {
                 session->replay = NULL;
             }
-        } else if (!awaits_replay(service, replay)) {
+            continue;
+        }
+        if (!awaits_replay(service, replay)) {
             tidy(service, replay);
         }
+        DL_DELETE(module_replay(service)->sessions, replay);
+        DL_APPEND(visited, replay);
     }
+    DL_CONCAT(module_replay(service)->sessions, visited); /* the next tick begins with the others */
     service_save_as(service, service_changes(service), SAVE_LAZILY, NULL);
 }
 

@@ -3,6 +3,8 @@
  * at most, which does not count toward ops_max. Replies do not wait for the journal: invalidations
  * are of durable changes only, and a stalled disk must not make clients give their sessions up.
  */
+#include <utlist.h>
+
 #include "sessions_shell.h"
 
 #define POLLS_IN_A_TIMEOUT 3U
@@ -78,16 +80,21 @@ static void answer(struct service *service, struct session *session,
     op_finish_after(op, 0);
 }
 
-static struct rpc_request *take_poll(const struct session *session)
+static struct rpc_request *take_poll(struct service *service, const struct session *session)
 {
-    struct rpc_request *poll = shell_of(session)->poll;
-    shell_of(session)->poll = NULL;
+    struct session_shell *shell = shell_of(session);
+    struct rpc_request *poll = shell->poll;
+    shell->poll = NULL;
+    if (shell->delayed_prev != NULL) {
+        DL_DELETE2(module_sessions(service)->delayed, shell, delayed_prev, delayed_next);
+        shell->delayed_prev = NULL;
+    }
     return poll;
 }
 
 void session_poll_answer(struct service *service, struct session *session)
 {
-    struct rpc_request *poll = take_poll(session);
+    struct rpc_request *poll = take_poll(service, session);
     if (poll != NULL) {
         answer(service, session, poll);
     }
@@ -95,7 +102,7 @@ void session_poll_answer(struct service *service, struct session *session)
 
 void session_poll_fail(struct service *service, struct session *session, enum gfs_err err)
 {
-    struct rpc_request *poll = take_poll(session);
+    struct rpc_request *poll = take_poll(service, session);
     session_barrier_expire(service, session, UINT64_MAX);
     if (poll != NULL && err == GFS_ERR_STOPPING) {
         service_refuse(poll, err, NULL);
@@ -124,9 +131,13 @@ void session_polls_on_timer(struct loop_timer *timer)
     for (uint32_t work = 0;
          work < ANSWERS_SLICE && sessions_any_ready(service_sessions(service));) {
         struct session *session = sessions_next_ready(service_sessions(service));
+        struct session_shell *shell = shell_of(session);
         work += ANSWER_COST + session->queue.count;
-        if (session_has_urgent(session) || now_ms >= shell_of(session)->poll_until_ms) {
+        if (session_has_urgent(session) || now_ms >= shell->poll_until_ms) {
             session_poll_answer(service, session);
+        } else if (shell->poll != NULL && shell->delayed_prev == NULL &&
+                   session_has_invalidations(session)) {
+            DL_APPEND2(state->delayed, shell, delayed_prev, delayed_next);
         }
     }
     if (!sessions_any_ready(service_sessions(service))) {

@@ -1,6 +1,9 @@
 /* The session and the open file that a request names. */
 #include "sessions_shell.h"
 
+#define RETURNING_PART 3U /* of the timeout: how long a late session defers the expiry of others \
+                           */
+
 struct sessions *service_sessions(const struct service *service)
 {
     return module_sessions(service)->table;
@@ -29,6 +32,11 @@ enum gfs_err service_session_renew(struct service *service, const struct rpc_req
     enum gfs_err err = service_session_find(service, rpc, id, &session, ret_why);
     if (err != GFS_OK) {
         return err;
+    }
+    uint32_t timeout_ms = session->record.timeout_ms;
+    if (session_silent_ms(service_sessions(service), session) > timeout_ms / 2 &&
+        session_pace_ms(service) > 0) {
+        module_sessions(service)->returning_until_ms = loop_now_ms() + timeout_ms / RETURNING_PART;
     }
     if (session->state == SESSION_RECLAIMING) {
         return GFS_ERR_RECLAIM;

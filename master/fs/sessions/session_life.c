@@ -17,10 +17,14 @@
 #include "sessions_impl.h"
 #include "sessions_shell.h"
 
-#define EXPIRE_SLICE  100U /* in one tick */
-#define ENDING_SLICE  64U  /* sessions in one turn */
-#define FILES_SLICE   1000U
-#define WATCHES_SLICE 4000U
+#define SWEEP_SLICE         500U /* sessions in one tick, or more to keep up with the next two */
+#define SWEEP_MAX_MS        1000U
+#define SWEEPS_IN_A_TIMEOUT 30U
+#define RETURNING_TIMEOUTS  4ULL /* the longest silence, while other sessions are returning */
+#define EXPIRE_SLICE        100U /* in one tick */
+#define ENDING_SLICE        64U  /* sessions in one turn */
+#define FILES_SLICE         1000U
+#define WATCHES_SLICE       4000U
 
 static struct sessions_limits limits_of(const struct master_options *options)
 {
@@ -276,7 +280,13 @@ static const char *why_over(const struct service *service, const struct session 
         session->record.origin_epoch != ns_origin(service_ns(service))->epoch) {
         return "restore";
     }
-    return session_is_overdue(service_sessions(service), session) ? "silence" : NULL;
+    if (!session_is_overdue(service_sessions(service), session)) {
+        return NULL;
+    }
+    bool may_return = loop_now_ms() < module_sessions(service)->returning_until_ms &&
+                      session_silent_ms(service_sessions(service), session) <
+                          RETURNING_TIMEOUTS * session->record.timeout_ms;
+    return may_return ? NULL : "silence";
 }
 
 static void expire(struct service *service, struct session *session, const char *why)
@@ -285,6 +295,31 @@ static void expire(struct service *service, struct session *session, const char 
     service_event(service, EVENT_SESSION_EXPIRED, "session=%016llx why=%s client=%s open_files=%u",
                   (unsigned long long)record->id, why, record->addr, session->open_count);
     begin_end(service, session);
+}
+
+/* Looks at the deadlines of the next slice of sessions. */
+static void sweep(struct service *service, uint64_t now_ms)
+{
+    struct sessions *table = service_sessions(service);
+    struct service_sessions *state = module_sessions(service);
+    uint64_t count = sessions_counters(table)->sessions;
+    uint64_t period_ms =
+        min_u64(SWEEP_MAX_MS, service_options(service)->session_timeout_ms / SWEEPS_IN_A_TIMEOUT);
+    uint64_t slice = max_u64(SWEEP_SLICE, count * SERVICE_TICK_MS / max_u64(period_ms, 1));
+    for (uint32_t i = 0, expired = 0; i < min_u64(slice, count); i++) {
+        state->swept = state->swept + 1 < count ? state->swept + 1 : 0;
+        struct session *session = sessions_at(table, state->swept);
+        const struct session_shell *shell = shell_of(session);
+        const char *why = expired < EXPIRE_SLICE ? why_over(service, session) : NULL;
+        if (why != NULL) {
+            expired++;
+            expire(service, session, why);
+        } else if (shell->poll != NULL && now_ms >= shell->poll_until_ms) {
+            session_make_ready(table, session);
+        }
+        session_barrier_expire(service, session, now_ms);
+        session_narrow_scopes(service, session);
+    }
 }
 
 static void service_sessions_tick(struct service *service)
@@ -301,21 +336,12 @@ static void service_sessions_tick(struct service *service)
     }
     sessions_advance(table, now_ms);
     apply_options(service);
-    for (uint32_t i = 0, expired = 0; i < count; i++) {
-        struct session *session = sessions_at(table, i);
-        struct session_shell *shell = shell_of(session);
-        const char *why = expired < EXPIRE_SLICE ? why_over(service, session) : NULL;
-        if (why != NULL) {
-            expired++;
-            expire(service, session, why);
-        } else if (shell->poll != NULL &&
-                   (now_ms >= shell->poll_until_ms || session_has_invalidations(session))) {
-            shell->poll_until_ms = now_ms;
-            session_make_ready(table, session);
-        }
-        session_barrier_expire(service, session, now_ms);
-        session_narrow_scopes(service, session);
+    for (struct session_shell *shell = module_sessions(service)->delayed; shell != NULL;
+         shell = shell->delayed_next) {
+        shell->poll_until_ms = now_ms;
+        session_make_ready(table, shell->session);
     }
+    sweep(service, now_ms);
     session_work_soon(service);
 }
 

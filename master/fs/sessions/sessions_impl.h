@@ -65,6 +65,7 @@ struct sessions {
     struct slab files, watches, inodes;
     struct index file_index, watch_index, inode_index;
     struct session *most_watches; /* approximately; NULL: not known */
+    uint32_t search_at;           /* where the next search for it begins */
 
     struct queued_change *changes;
     uint32_t change_count;

@@ -19,8 +19,9 @@ struct session_shell {
     bool is_fencing;
     bool has_record; /* once its end is journaled */
     bool end_journaled;
-    uint64_t end_sequence;             /* of that entry */
-    struct session_shell *prev, *next; /* in `ending` */
+    uint64_t end_sequence;                             /* of that entry */
+    struct session_shell *prev, *next;                 /* in `ending` */
+    struct session_shell *delayed_prev, *delayed_next; /* NULL: not in `delayed` */
 };
 
 struct service_sessions {
@@ -34,7 +35,10 @@ struct service_sessions {
     struct loop_timer answer_timer; /* answers the KEEPALIVEs of ready sessions */
     bool answers_are_armed;
     uint64_t answers_from_ms;
-    uint32_t held_count; /* of all sessions */
+    uint64_t returning_until_ms;   /* until then, more clients may be waiting for a handshake */
+    struct session_shell *delayed; /* their KEEPALIVEs have invalidations for the next tick */
+    uint32_t swept;                /* the index of the last session that a tick has visited */
+    uint32_t held_count;           /* of all sessions */
 };
 
 static inline struct session_shell *shell_of(const struct session *session)

@@ -11,6 +11,8 @@
 
 #include "sessions_impl.h"
 
+#define SAMPLE_SESSIONS 16U
+
 static uint64_t hash_inode(const struct sessions *table, uint64_t inode)
 {
     return index_mix(table->seed ^ inode);
@@ -158,17 +160,22 @@ void watch_drop(struct sessions *table, struct watch *watch)
 
 /* ---- limits -------------------------------------------------------------------------------- */
 
-/* Searches only when the last answer has fallen below the average. */
+static bool has_average(const struct sessions *table, const struct session *session)
+{
+    return session != NULL &&
+           (uint64_t)session->watch_count * table->counters.sessions >= table->counters.watches;
+}
+
+/* Searches only when the last answer has fallen below the average, and then only a sample. */
 static struct session *find_most_watches(struct sessions *table)
 {
     struct session *most = table->most_watches;
-    if (most != NULL &&
-        (uint64_t)most->watch_count * table->counters.sessions >= table->counters.watches) {
+    if (has_average(table, most)) {
         return most;
     }
-    most = table->by_id[0];
-    for (uint32_t i = 1; i < table->counters.sessions; i++) {
-        most = table->by_id[i]->watch_count > most->watch_count ? table->by_id[i] : most;
+    for (uint32_t i = 0; i < SAMPLE_SESSIONS || !has_average(table, most); i++) {
+        struct session *next = table->by_id[table->search_at++ % table->counters.sessions];
+        most = most == NULL || next->watch_count > most->watch_count ? next : most;
     }
     return table->most_watches = most;
 }
