@@ -194,6 +194,26 @@ static void a_lock_outside_the_scope_waits_for_the_journal(void **state)
     assert_int_equal(ask(&client), GFS_ERR_WOULD_BLOCK);
 }
 
+static void pace_before_the_upgrade(void)
+{
+    rig.fx.ns->format = RECORD_FORMAT_CODING;
+    rig.options.session_renewals_per_s = 1;
+}
+
+static void no_scope_changes_while_an_older_master_may_lead(void **state)
+{
+    struct client client;
+    begin(&client, true);
+    rig_on_loop(pace_before_the_upgrade);
+    Gfs__NameLeaseRequest msg = GFS__NAME_LEASE_REQUEST__INIT;
+    msg.session = client.context.session;
+    msg.dirs = rig_bytes("ab");
+    assert_int_equal(rig_do(GFS_MSG_NAME_LEASE, &msg), GFS_OK);
+    const struct session *session = sessions_at(service_sessions(rig.service), 0);
+    assert_true(inode_filter_is_empty(&session->record.scopes[SCOPE_NAMES]));
+    assert_true(session->record.scopes[SCOPE_LOCKS].is_full);
+}
+
 static void set_close_lock(struct client *client, bool held)
 {
     client->lock.flock = true;
@@ -404,6 +424,7 @@ int main(void)
         TEST(a_close_wakes_the_waiter_and_no_request_waits_for_the_journal),
         TEST(a_writers_close_lock_holds_back_the_opens_of_others),
         TEST(a_lock_outside_the_scope_waits_for_the_journal),
+        TEST(no_scope_changes_while_an_older_master_may_lead),
         TEST(a_listing_has_pages),
         TEST(a_deposed_leader_grants_no_lock_and_extends_no_lease),
         TEST(a_lock_passes_on_when_the_replicas_refuse_the_old_lease),
