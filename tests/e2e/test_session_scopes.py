@@ -25,7 +25,7 @@ def outlive_a_review(session):
 
 
 def test_only_the_files_that_a_dead_session_has_locked_wait(make_cluster):
-    cluster = make_cluster(servers=1)
+    cluster = make_cluster(servers=1, master_options=("--session-renewals-per-s", "1"))
     cluster.ok("mkdir", "/d", "/d/below")
     cluster.ok("touch", "/reclaimed", "/late", "/closed", "/free")
     dead = Session(cluster.master)

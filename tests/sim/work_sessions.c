@@ -244,6 +244,9 @@ static bool prepare(struct gfs *fs)
     struct gfs_option_change change;
     play.timeout_us = (1000 + work_draw(3000)) * SIM_MS;
     snprintf(timeout, sizeof(timeout), "%llu", (unsigned long long)(play.timeout_us / SIM_MS));
+    if (sim->options.seed % 2 == 1) { /* narrow scopes, as among many sessions */
+        (void)work_sessions_ok(gfs_set_option(fs, "session_renewals_per_s", "1", &change), "set");
+    }
     return work_sessions_ok(gfs_set_option(fs, "session_timeout_ms", timeout, &change), "set") &&
            work_sessions_ok(gfs_mkdir(fs, SESSIONS_DIR, 0, true), "mkdir") &&
            work_locks_prepare(fs);

@@ -4,7 +4,8 @@ import random
 
 # name: probability
 OPTIONAL = {"coding": 0.7, "racks": 0.5, "encryption": 0.4, "async": 0.6, "cache": 0.5,
-            "standby": 0.3, "upgrade": 0.2, "no_sync": 0, "group": 0.75, "replication": 0.4}
+            "standby": 0.3, "upgrade": 0.2, "no_sync": 0, "group": 0.75, "replication": 0.4,
+            "paced": 0.3}
 REPAIR_GRACE_S = 10
 
 
@@ -40,6 +41,8 @@ class Features:
 
     def master_options(self):
         newer = {} if self.upgrade else {"code_retry_leases": 2}
+        if self.paced and not self.upgrade:  # as among thousands of mounts
+            newer["session_renewals_per_s"] = 1
         return {"chunk_size": "1M", "heartbeat_ms": 300, "lease_ms": 4000, "lease_margin_ms": 500,
                 "set_version_timeout_ms": 1500, "startup_wait_ms": 1500, "trash_s": 5,
                 "repair_grace_s": REPAIR_GRACE_S, "collect_delay_s": 2, "collect_quarantine_s": 5,

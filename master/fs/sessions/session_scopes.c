@@ -113,7 +113,9 @@ void session_narrow_scopes(struct service *service, struct session *session)
     if (session->state != SESSION_ACTIVE) {
         return;
     }
-    if (now_ms >
+    /* With few sessions a dead one is rare, and locks should work without the journal. */
+    if (session_pace_ms(service) > 0 &&
+        now_ms >
             shell_of(session)->narrowed_ms + session->record.timeout_ms / REVIEWS_IN_A_TIMEOUT &&
         !inode_filter_is_empty(&session->record.scopes[SCOPE_LOCKS])) {
         shell_of(session)->narrowed_ms = now_ms;
