@@ -16,10 +16,12 @@
  * in flushes of a whole write buffer, which stall clients for far longer. */
 #define SLICE_BULK_BYTES (2u << 20)
 #define SLICE_MAX_BYTES  (4u << 20)
-/* With more servers, slices may be twice as large. That spares the master, and each server has few
- * copies whose slices its clients would have to wait for. */
-#define MANY_SERVERS    128u
-#define SLICES_A_SECOND 8u
+/* With more servers, slices may be larger, which spares the master. A server with clients reports a
+ * rate, and that keeps its slices short. */
+#define MANY_SERVERS     128u
+#define MANY_CLONE_BYTES (32u << 20)
+#define MANY_BUILD_BYTES (8u << 20)
+#define SLICES_A_SECOND  8u
 
 const char *repair_limit_name(enum repair_limit limit)
 {
@@ -182,8 +184,8 @@ uint64_t repair_admit(struct repair *repair, const struct repair_view *view,
 uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_copy *copy)
 {
     struct repair_rate rates[BUCKETS];
-    uint64_t bytes =
-        view->registry->up_count > MANY_SERVERS ? 2 * SLICE_MAX_BYTES : SLICE_MAX_BYTES;
+    uint64_t large_bytes = copy->rebuilds ? MANY_BUILD_BYTES : MANY_CLONE_BYTES;
+    uint64_t bytes = view->registry->up_count > MANY_SERVERS ? large_bytes : SLICE_MAX_BYTES;
     rates_of(view, copy, rates);
     for (size_t i = 0; i < BUCKETS; i++) {
         uint64_t min_bytes =

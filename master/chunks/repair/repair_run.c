@@ -19,6 +19,7 @@
 #define START_EVERY_MS 10u
 #define START_WORK_MAX 10000u /* of one turn */
 #define WORK_A_MS      500u   /* so much delays the next turn by a millisecond */
+#define BEHIND_MS      100u   /* if the master is so late, more copies would only delay all */
 #define WORK_OF_CHUNK  8u
 
 enum gfs_err repair_new(struct repair **ret_repair)
@@ -330,6 +331,10 @@ static void start_all(struct repair *repair, const struct repair_view *view)
 {
     repair->work = 0;
     start_class(repair, view, REPAIR_LAST);
+    if (repair->copy_count > FEW_COPIES && repair->heap[0].at_ms < view->now_ms &&
+        view->now_ms - repair->heap[0].at_ms > BEHIND_MS) {
+        return;
+    }
     start_class(repair, view, REPAIR_SURPLUS);
     for (int cls = REPAIR_LAST + 1; cls < REPAIR_SURPLUS && !only_last(repair); cls++) {
         start_class(repair, view, (enum repair_class)cls);

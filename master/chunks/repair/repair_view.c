@@ -124,7 +124,10 @@ void repair_view_assume_down(struct repair_view *view, const bool *down)
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *server = view->registry->servers[i];
         view->losses += losses_of(view, server);
-        view->has_old_servers |= repair_is_up(view, server) && server->load.repair_rate == 0;
+        /* Among many servers, one has often just registered, and has sent no rate yet. */
+        bool is_new = !server->load.counts && view->registry->count > TOPOLOGY_SMALL_SERVERS;
+        view->has_old_servers |=
+            repair_is_up(view, server) && server->load.repair_rate == 0 && !is_new;
         if (repair_is_up(view, server) && server->duty == REGISTRY_IN_SERVICE &&
             !registry_is_failing(server)) {
             add_server(view, server);

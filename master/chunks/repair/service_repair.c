@@ -22,7 +22,7 @@
 #define WALK_URGENT_MS   1u
 #define WALK_VISITS_MAX  20000u /* servers that a slice tries for missing parts */
 #define WALK_AGAIN_MS    100u
-#define EFFECTS_A_TURN   64u
+#define EFFECTS_A_TURN   16u
 #define SLICE_TIMEOUT_MS 20000u
 
 struct service_repair {
