@@ -10,46 +10,19 @@
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
 #include "rebuild.pb-c.h"
-#include "tell_reader.h"
+#include "service_changes.h"
 
-#define TELL_TICK_MS  50u
-#define TELL_GAP_MS   200u  /* between TELLs to one server, to batch frequent changes */
-#define TELL_QUIET_MS 1000u /* without a new server, before a pass begins */
-#define TELL_AGAIN_MS 5000u /* after a failure */
-/* A server that is down this long loses its share of the records to other servers. */
-#define TELL_AWAY_MS     600000u
-#define TELL_NOTE_SLICE  2000u
+#define TELL_TICK_MS     50u
+#define TELL_GAP_MS      200u  /* between TELLs to one server, to batch frequent changes */
+#define TELL_QUIET_MS    1000u /* without a new server, before a pass begins */
+#define TELL_AGAIN_MS    5000u /* after a failure */
 #define TELL_CALL_MS     60000u
 #define TELL_EPOCH_SHIFT 40
-#define TELL_PASS_CALLS  200u /* at once, so the loop can serve other work */
-
-struct service_tell {
-    struct tell_job *spare;  /* for the next server with keys to send; may be NULL */
-    struct tell_name *taken; /* room for TELL_BATCH_MAX names; likewise */
-    struct service *service;
-    struct tell *tell;
-    struct tell_reader *reader;
-    struct loop_timer timer;
-    struct tell_mail mail; /* keys being queued */
-    bool has_mail;
-    bool job_under_way;
-    uint64_t stamp; /* the last stamp issued */
-    uint64_t told;  /* facts sent since the start */
-    uint16_t turn;  /* the slot whose turn it is */
-    uint64_t quiet_since_ms;
-    uint64_t next_pass_ms;
-    bool calling[TELL_SERVERS_MAX];
-    bool check[TELL_SERVERS_MAX]; /* just registered: verify which pass it has */
-    uint64_t next_ms[TELL_SERVERS_MAX];
-    /* the pass */
-    struct tell_name cursor;
-    struct tell_job *scan; /* the batch being sent; NULL: read the next */
-    uint16_t scan_slot;    /* the next slot to send it to */
-    bool scanned;
-    bool ending;
-    uint32_t pass_calls; /* under way */
-    uint64_t pass_next_ms;
-};
+#define TELL_PASS_CALLS  50u   /* in one tick, so the loop can serve other work */
+#define TELL_PASS_FACTS  3000U /* at once */
+/* With many servers, the gap grows. */
+#define TELL_CALLS_PER_S 400U
+#define TELL_GAP_MAX_MS  5000U
 
 enum call_kind {
     CALL_KEYS,
@@ -71,12 +44,6 @@ struct tell_call {
 };
 
 static void step(struct service_tell *tell);
-
-static bool takes_copies(const struct service_tell *tell, uint16_t slot)
-{
-    const struct registry_server *server = registry_get(service_registry(tell->service), slot);
-    return server->up && !registry_is_first_release(server);
-}
 
 /* ---- calls --------------------------------------------------------------------------------- */
 
@@ -102,6 +69,12 @@ static void end_arrived(struct service_tell *tell, const struct tell_call *call)
     }
 }
 
+static uint64_t gap_ms(const struct service_tell *tell)
+{
+    uint64_t wanted_ms = service_registry(tell->service)->count * 1000 / TELL_CALLS_PER_S;
+    return min_u64(max_u64(wanted_ms, TELL_GAP_MS), TELL_GAP_MAX_MS);
+}
+
 static void call_arrived(struct loop_task *task)
 {
     struct tell_call *call = container_of(task, struct tell_call, task);
@@ -111,7 +84,7 @@ static void call_arrived(struct loop_task *task)
     switch (call->kind) {
     case CALL_KEYS:
         tell->calling[call->slot] = false;
-        tell->next_ms[call->slot] = loop_now_ms() + (told ? TELL_GAP_MS : TELL_AGAIN_MS);
+        tell->next_ms[call->slot] = loop_now_ms() + (told ? gap_ms(tell) : TELL_AGAIN_MS);
         tell_done(tell->tell, call->slot, told);
         if (told && call->pass == tell_pass_of(tell->tell, call->slot)) {
             tell_check_pass(tell->tell, call->slot, call->reply_pass);
@@ -226,6 +199,7 @@ static void send_share(struct service_tell *tell, uint16_t slot)
         return;
     }
     if (send(tell, CALL_PASS, slot, &msg)) {
+        tell->tick_calls++;
         tell->pass_calls++;
     } else {
         tell_pass_drop(tell->tell, slot);
@@ -236,7 +210,9 @@ static void send_share(struct service_tell *tell, uint16_t slot)
 static void send_scanned(struct service_tell *tell)
 {
     struct tell_job *scan = tell->scan;
-    for (; tell->scan_slot < scan->ring->slot_count && tell->pass_calls < TELL_PASS_CALLS;
+    uint32_t end = scan->first[tell->scan_slot] + TELL_PASS_FACTS;
+    for (; tell->scan_slot < scan->ring->slot_count && tell->tick_calls < TELL_PASS_CALLS &&
+           (tell->pass_calls == 0 || scan->first[tell->scan_slot] < end);
          tell->scan_slot++) {
         send_share(tell, tell->scan_slot);
     }
@@ -321,9 +297,9 @@ static bool tell_one(struct service_tell *tell, uint16_t slot, uint64_t now_ms)
 static bool tell_somebody(struct service_tell *tell, uint64_t now_ms)
 {
     size_t count = service_registry(tell->service)->count;
-    for (size_t i = 0; i < count; i++) {
-        uint16_t slot = (uint16_t)(tell->turn++ % count);
-        if (tell_one(tell, slot, now_ms)) {
+    while (tell->turns_left > 0 && --tell->turns_left > 0) {
+        tell->turn = (uint16_t)((tell->turn + 1U) % count);
+        if (tell_one(tell, tell->turn, now_ms)) {
             return true;
         }
     }
@@ -404,6 +380,10 @@ static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
         send_scanned(tell);
         return;
     }
+    if (tell_pass_is_void(tell->tell)) {
+        tell_pass_end(tell->tell);
+        return;
+    }
     if (!tell->scanned) {
         tell->pass_next_ms = now_ms + TELL_TICK_MS;
         scan_more(tell);
@@ -411,14 +391,17 @@ static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
     }
     if (!tell->ending) {
         tell->ending = true;
-        for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
-            if (tell_pass_has(tell->tell, slot)) {
-                send_end(tell, slot, NULL, 0);
-            }
+        tell->scan_slot = 0;
+    }
+    for (; tell->scan_slot < service_registry(tell->service)->count &&
+           tell->pass_calls < TELL_PASS_CALLS;
+         tell->scan_slot++) {
+        if (tell_pass_has(tell->tell, tell->scan_slot)) {
+            send_end(tell, tell->scan_slot, NULL, 0);
         }
-        if (tell->pass_calls > 0) {
-            return;
-        }
+    }
+    if (tell->pass_calls > 0) {
+        return;
     }
     tell_pass_end(tell->tell);
     tell->next_pass_ms = now_ms + (some_up_wants(tell) ? TELL_AGAIN_MS : 0);
@@ -434,59 +417,6 @@ static void service_tell_collected(struct service *service, const struct chunk *
         uint8_t key[RECORD_NAME_KEY_BYTES] = {RECORD_KIND_CHUNK};
         be64_put(key + 1, chunk->handle);
         tell_note(module_tell(service)->tell, key, sizeof(key));
-    }
-}
-
-static void note(struct service_tell *tell)
-{
-    const uint8_t *key;
-    size_t key_bytes;
-    if (!tell->has_mail) {
-        tell->has_mail = tell_inbox_take(service_parts(tell->service)->inbox, &tell->mail);
-    }
-    for (unsigned i = 0; tell->has_mail && i < TELL_NOTE_SLICE; i++) {
-        if (!tell_mail_next(&tell->mail, &key, &key_bytes)) {
-            if (tell->mail.lost) {
-                tell_lost(tell->tell);
-            }
-            tell_mail_release(&tell->mail);
-            tell->has_mail = false;
-        } else if (!tell_outlives_record(ns_chunkmap(service_ns(tell->service)), key, key_bytes)) {
-            tell_note(tell->tell, key, key_bytes);
-        }
-    }
-    if (!tell->has_mail) {
-        tell_end_stage(tell->tell);
-    }
-}
-
-static void pace_deletions(struct service_tell *tell)
-{
-    struct service *service = tell->service;
-    bool may_convert = ns_format_number(service_ns(service)) >= RECORD_FORMAT_CODING;
-    uint32_t stage = tell_next_stage(tell->tell), lag = 0;
-    for (uint16_t slot = 0; may_convert && slot < service_registry(service)->count; slot++) {
-        if (takes_copies(tell, slot) && tell_lag(tell->tell, slot) > lag) {
-            lag = tell_lag(tell->tell, slot);
-        }
-    }
-    collect_set_stages(service_collect(service), stage, stage - lag);
-}
-
-static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
-{
-    for (uint16_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
-        const struct registry_server *server = registry_get(service_registry(tell->service), slot);
-        bool known = tell_knows_server(tell->tell, slot);
-        bool gone = server->forgotten || registry_is_first_release(server) ||
-                    (!server->up && now_ms - server->down_since_ms >= TELL_AWAY_MS);
-        if (known && gone) {
-            tell_remove_server(tell->tell, slot);
-        } else if (!known && !gone) {
-            tell_add_server(tell->tell, slot, server->uuid);
-            tell->quiet_since_ms = now_ms;
-        }
-        tell_set_machine(tell->tell, slot, server->machine_id);
     }
 }
 
@@ -514,9 +444,11 @@ static void step(struct service_tell *tell)
 static void on_timer(struct loop_timer *timer)
 {
     struct service_tell *tell = container_of(timer, struct service_tell, timer);
-    look_at_servers(tell, loop_now_ms());
-    note(tell);
-    pace_deletions(tell);
+    service_tell_take_changes(tell);
+    tell->tick_calls = 0;
+    if (tell->turns_left == 0) {
+        tell->turns_left = service_registry(tell->service)->count + 1;
+    }
     step(tell);
     loop_timer_arm(timer, tell->has_mail ? 1 : TELL_TICK_MS);
 }

@@ -27,6 +27,7 @@ struct tell {
     struct server *servers[TELL_SERVERS_MAX];
     struct tell_ring ring;
     bool pass_runs;
+    bool trusts_any; /* a pass has begun since doubt_all */
     uint64_t pass_stamp;
     uint32_t stage; /* the last that ended */
 };
@@ -97,11 +98,12 @@ static void doubt(struct server *server)
 /* Keys now map to other servers, and their old servers get no more updates. */
 static void doubt_all(struct tell *tell)
 {
-    for (size_t i = 0; i < tell->ring.slot_count; i++) {
+    for (size_t i = 0; tell->trusts_any && i < tell->ring.slot_count; i++) {
         if (tell->servers[i] != NULL) {
             doubt(tell->servers[i]);
         }
     }
+    tell->trusts_any = false;
 }
 
 bool tell_knows_server(const struct tell *tell, uint16_t slot)
@@ -273,7 +275,7 @@ static void add(struct server *server, const uint8_t *key, size_t key_bytes)
 void tell_note(struct tell *tell, const uint8_t *key, size_t key_bytes)
 {
     uint16_t slots[TELL_SERVERS_MAX];
-    if (!tell_wants(key, key_bytes)) {
+    if (!tell->trusts_any || !tell_wants(key, key_bytes)) {
         return;
     }
     size_t count = tell_servers_of(&tell->ring, key, key_bytes, slots);
@@ -375,6 +377,7 @@ void tell_pass_begin(struct tell *tell, uint64_t stamp, const bool up[TELL_SERVE
 {
     assert(!tell->pass_runs && stamp != 0);
     tell->pass_runs = true;
+    tell->trusts_any = true;
     tell->pass_stamp = stamp;
     for (size_t i = 0; i < tell->ring.slot_count; i++) {
         if (tell->servers[i] != NULL) {
@@ -386,6 +389,11 @@ void tell_pass_begin(struct tell *tell, uint64_t stamp, const bool up[TELL_SERVE
 bool tell_pass_runs(const struct tell *tell)
 {
     return tell->pass_runs;
+}
+
+bool tell_pass_is_void(const struct tell *tell)
+{
+    return !tell->trusts_any;
 }
 
 uint64_t tell_pass_stamp(const struct tell *tell)

@@ -22,9 +22,10 @@
 
 #include "gfs_err.h"
 #include "gfs_limits.h"
+#include "master/cluster/servers/servers.h"
 
 #define TELL_COPIES        3u
-#define TELL_SERVERS_MAX   2048u
+#define TELL_SERVERS_MAX   REGISTRY_SERVERS_MAX
 #define TELL_KEY_MAX_BYTES 300u
 #define TELL_WAITING_MAX   50000u /* keys of one server */
 #define TELL_BATCH_MAX     500u
@@ -95,6 +96,8 @@ uint32_t tell_lag(const struct tell *tell, uint16_t slot);
 /* Begins a pass for all servers that are up and need one. */
 void tell_pass_begin(struct tell *tell, uint64_t stamp, const bool up[TELL_SERVERS_MAX]);
 bool tell_pass_runs(const struct tell *tell);
+/* The servers have changed since it began, so it can end on none of them. */
+bool tell_pass_is_void(const struct tell *tell);
 uint64_t tell_pass_stamp(const struct tell *tell);
 bool tell_pass_has(const struct tell *tell, uint16_t slot);
 /* The server missed part of the pass: it needs another. */

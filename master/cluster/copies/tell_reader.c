@@ -9,7 +9,7 @@
 /* A scan grows by one TELL's worth per this many servers. A server's share then averages a quarter
  * of a TELL, which leaves room for chance. */
 #define SCAN_SERVERS   (4 * TELL_COPIES)
-#define SCAN_SCALE_MAX 16u
+#define SCAN_SCALE_MAX 64u
 
 struct tell_reader {
     struct loop *loop;
