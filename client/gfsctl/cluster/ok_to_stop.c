@@ -67,7 +67,7 @@ static enum ctl_exit await_heartbeats(const struct ctl *ctl, struct verdict *ver
         if (at == count || result != CTL_OK) {
             return result;
         }
-        (void)usleep(POLL_US);
+        (void)usleep(POLL_US * (1 + count / 1000));
     }
 }
 

@@ -7,6 +7,8 @@
 #include "cluster.h"
 #include "codes.h"
 
+#define COPY_ROWS_MAX 32U
+
 static void repair_class_json(cJSON *array, const struct gfs_repair_class *from)
 {
     cJSON *object = out_append_object(array);
@@ -163,8 +165,13 @@ static void repair_human(const struct ctl *ctl, const struct gfs_repair *repair,
     }
     if (repair->copy_count > 0)
         putchar('\n');
-    for (size_t i = 0; i < repair->copy_count; i++)
+    for (size_t i = 0; i < repair->copy_count; i++) {
+        if (i == COPY_ROWS_MAX) {
+            puts("and more copies; --json lists up to 256");
+            break;
+        }
         repair_copy_human(ctl, &repair->copies[i]);
+    }
 }
 
 enum ctl_exit repair_run(struct ctl *ctl)

@@ -12,6 +12,7 @@
 #include "cluster.h"
 
 #define TOP_PERIOD_MS   1000
+#define TOP_SERVER_ROWS 24u
 #define TOP_ROWS_MAX    15u
 #define TOP_TENANTS_MAX 8U /* of each kind */
 #define TOP_CLEAR       "\x1b[H\x1b[2J"
@@ -162,6 +163,10 @@ static void top_servers_human(const struct gfs_top *now)
            "CAPACITY", "CHUNKS", "RACK");
     for (size_t i = 0; i < now->server_count; i++) {
         const struct gfs_server_load *server = &now->servers[i];
+        if (i == TOP_SERVER_ROWS) {
+            puts("and more with no higher load; gfsctl servers lists all");
+            break;
+        }
         if (!server->up) {
             printf("%-22s %-12s %10s %11s %11s %8s  %s\n", OUT_SAFE(server->addr),
                    OUT_SAFE(server->state), "-", "-", "-", "-", OUT_SAFE(server->rack));

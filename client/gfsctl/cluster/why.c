@@ -8,6 +8,7 @@
 #include "client/gfsctl/core/core.h"
 #include "cluster.h"
 #include "codes.h"
+#include "common/base/base.h"
 #include "hosts.h"
 
 #define WHY_SHOWN_CHUNKS 10u
@@ -227,6 +228,10 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif,
                codes_of(&example->chunk).data > 0 ? "parts " : "");
         out_name_line(ctl, *example->chunk.path ? example->chunk.path
                                                 : "(in the trash, or shared by snapshots)");
+    }
+    uint64_t at_least = whatif->lost + max_u64(whatif->unavailable, whatif->endangered);
+    if (at_least > whatif->example_count) {
+        printf("  and at least %" PRIu64 " more\n", at_least - whatif->example_count);
     }
 }
 

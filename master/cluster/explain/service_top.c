@@ -73,6 +73,20 @@ static void fill_ops(struct op *op, Gfs__TopReply *reply)
     }
 }
 
+#define TOP_SERVERS_MAX  2048U /* so that the reply fits a message */
+#define TOP_UNSORTED_MAX 24U
+
+/* Those that are down first, and then the busiest. */
+static int by_load(const void *a, const void *b)
+{
+    const Gfs__ServerLoad *one = *(Gfs__ServerLoad *const *)a;
+    const Gfs__ServerLoad *other = *(Gfs__ServerLoad *const *)b;
+    if (one->up != other->up) {
+        return one->up - other->up;
+    }
+    return (one->requests < other->requests) - (one->requests > other->requests);
+}
+
 static void fill_servers(struct op *op, Gfs__TopReply *reply)
 {
     const struct registry *registry = service_registry(op->service);
@@ -95,6 +109,10 @@ static void fill_servers(struct op *op, Gfs__TopReply *reply)
         load->requests = server->load.requests;
         load->heartbeat_age_ms = now_ms > server->heard_ms ? now_ms - server->heard_ms : 0;
         load->state = (char *)(uintptr_t)service_states[service_state_of(server)];
+    }
+    if (loads != NULL && reply->n_servers > TOP_UNSORTED_MAX) {
+        qsort(loads, reply->n_servers, sizeof(Gfs__ServerLoad *), by_load);
+        reply->n_servers = min_u64(reply->n_servers, TOP_SERVERS_MAX);
     }
 }
 
