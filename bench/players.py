@@ -22,7 +22,7 @@ class Players:
             sock.sendall(wire.frame(wire.HELLO, wire.field(1, 1) + wire.field(2, 1) +
                                     wire.field(5, wire.ROLE_CHUNKSERVER) + wire.field(6, uuid)))
             assert wire.read_frame(sock)[0] == wire.HELLO
-            addr = f"10.{number >> 16}.{number >> 8 & 255}.{number & 255}:7401"
+            addr = f"127.{(number >> 16) + 1}.{number >> 8 & 255}.{number & 255}:7401"
             sock.sendall(wire.frame(wire.REGISTER, wire.field(1, uuid) + wire.field(2, addr.encode()) +
                                     wire.field(3, f"rack{number % 40}".encode()) +
                                     wire.field(4, 4 << 40) + wire.field(5, number << 32)))

@@ -450,7 +450,9 @@ int main(int argc, char **argv)
     daemon_log();
     struct config_program checked = master_options_program;
     checked.check_here = check_here;
-    struct program program = {.argv = argv, .master.dir.lock_fd = -1};
+    static struct program program; /* too large for a small stack */
+    program.argv = argv;
+    program.master.dir.lock_fd = -1;
     struct master_options *options = &program.options;
     switch (config_parse(&checked, argc, argv, options)) {
     case CONFIG_RUN:

@@ -38,7 +38,8 @@ void cs_names_look_up(struct chunkserver *cs,
                       void (*changed)(struct chunkserver *cs, bool was_one));
 /* cs_words.c: fills messages for any master. They must be initialized (gfs__..._init), and are
  * valid only as long as the data they point to. */
-void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg);
+void cs_register_fill(struct chunkserver *cs, uint64_t key_ids[TOKEN_RING_KEYS],
+                      Gfs__RegisterRequest *msg);
 /* Identifies the data directory's file system on this machine; 0: not known. Blocks. */
 uint64_t cs_data_device(const struct chunkserver *cs);
 struct cs_changes {
@@ -56,8 +57,14 @@ struct cs_report {
     Gfs__ChunkState *states;
     Gfs__ChunkState **pointers;
 };
-/* One part of the full chunk report, starting at handle `from`. False: no memory. */
-bool cs_report_init(struct chunkserver *cs, uint64_t from, struct cs_report *ret_report);
+/* turn: from the master's reply, here and below; may be NULL. */
+void cs_report_begin(struct cs_report_cursor *cursor, const Gfs__ReportTurn *turn);
+/* The master has the part that was under way. */
+void cs_report_advance(const struct chunkserver *cs, struct cs_report_cursor *cursor,
+                       const Gfs__ReportTurn *turn);
+/* The next part of the chunk report. False: no memory. */
+bool cs_report_init(struct chunkserver *cs, struct cs_report_cursor *cursor,
+                    struct cs_report *ret_report);
 void cs_report_release(struct cs_report *report);
 /* cs_keys.c: stores the token keys that any known master sent. */
 void cs_keys_take(struct chunkserver *cs, Gfs__TokenKey *const *keys, size_t count);

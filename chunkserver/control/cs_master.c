@@ -150,20 +150,14 @@ static void report_done(void *arg, const struct rpc_answer *answer)
         return;
     }
     if (err != GFS_OK) {
-        master->report_next_ms = loop_now_ms() + CS_MASTER_RETRY_MAX_MS;
+        master->report.next_ms = loop_now_ms() + CS_MASTER_RETRY_MAX_MS;
         return;
     }
-    if (master->report_last == UINT64_MAX) {
-        master->report_from = 0;
-        if (master->report_full)
-            log_event(LOG_INFO, "reported", "master=%s", cs->master_addr);
-        master->report_full = false;
-    } else {
-        master->report_from = master->report_last + 1;
-    }
-    master->report_next_ms = loop_now_ms();
-    if (!master->report_full)
-        master->report_next_ms += cs->options->report_interval_ms;
+    bool was_full = master->report.is_full;
+
+    cs_report_advance(cs, &master->report, ((const Gfs__ChunkReportReply *)answer->msg)->turn);
+    if (was_full && !master->report.is_full)
+        log_event(LOG_INFO, "reported", "master=%s", cs->master_addr);
     report_kick(cs);
 }
 
@@ -172,26 +166,34 @@ static void report_kick(struct chunkserver *cs)
 {
     struct cs_master *master = &cs->master;
     struct cs_report report;
+    uint64_t now_ms = loop_now_ms();
 
-    if (cs->closed || !master->registered || master->reporting ||
-        loop_now_ms() < master->report_next_ms)
+    if (cs->closed || !master->registered || master->reporting)
         return;
-    if (!cs_report_init(cs, master->report_from, &report))
+    if (now_ms < master->report.next_ms) {
+        if (master->report.is_full) { /* a rolling part goes with a heartbeat */
+            loop_timer_arm(&master->report_timer, master->report.next_ms - now_ms);
+        }
         return;
-    master->report_last = report.msg.last;
+    }
+    if (!cs_report_init(cs, &master->report, &report))
+        return;
     master->reporting = true;
     master_call(cs, GFS_MSG_CHUNK_REPORT, &report.msg.base, CS_MASTER_REPORT_MS, report_done);
     cs_report_release(&report);
 }
 
+static void report_timer(struct loop_timer *timer)
+{
+    report_kick(container_of(timer, struct chunkserver, master.report_timer));
+}
+
+/* After cs_report_begin. */
 static void report_begin(struct chunkserver *cs)
 {
     struct cs_master *master = &cs->master;
 
     delta_clear(&cs->delta);
-    master->report_full = true;
-    master->report_from = 0;
-    master->report_next_ms = 0;
     if (master->reporting) /* the answer under way is of an older report */
         master->generation++;
     report_kick(cs);
@@ -317,6 +319,7 @@ static void register_ok(struct chunkserver *cs, const Gfs__RegisterReply *reply)
     cs->master.heartbeat_ms = reply->heartbeat_ms >= 10 ? reply->heartbeat_ms : 1000;
     cs->master.lease_ms = reply->lease_ms;
     cs->master.outdated = reply->outdated;
+    cs_report_begin(&cs->master.report, reply->turn);
     if (reply->outdated) {
         log_event(LOG_ERROR, "master_outdated", "master=%s hint=\"see gfsctl rollback\"",
                   cs->master_addr);
@@ -362,10 +365,11 @@ static void register_done(void *arg, const struct rpc_answer *answer)
 static void register_send(struct chunkserver *cs)
 {
     Gfs__RegisterRequest msg = GFS__REGISTER_REQUEST__INIT;
+    uint64_t key_ids[TOKEN_RING_KEYS];
 
     if (cs->closed)
         return;
-    cs_register_fill(cs, &msg);
+    cs_register_fill(cs, key_ids, &msg);
     cs->master.calling = true;
     master_call(cs, GFS_MSG_REGISTER, &msg.base, CS_MASTER_CALL_MS, register_done);
 }
@@ -379,6 +383,7 @@ static void heartbeat_ok(struct chunkserver *cs, const Gfs__HeartbeatReply *repl
 
     master->failures = 0;
     master->used_since_ms = master->beat_sent_ms;
+    master->heartbeat_ms = reply->heartbeat_ms >= 10 ? reply->heartbeat_ms : master->heartbeat_ms;
     cs_mark_take(cs, reply->mark);
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     cs_throttle_take(cs, reply);
@@ -496,8 +501,10 @@ static void heartbeat_send(struct chunkserver *cs)
         loop_timer_arm(&master->timer, master->heartbeat_ms);
         return;
     }
-    if (delta_overflowed(&cs->delta))
+    if (delta_overflowed(&cs->delta)) {
+        cs_report_begin(&master->report, NULL);
         report_begin(cs);
+    }
     mark_stuck(cs);
     cs_heartbeat_fill(cs, &cs->delta, &lists->changes, &msg);
     heartbeat_vitals(cs, &vitals, &msg);
@@ -536,6 +543,9 @@ enum gfs_err cs_master_init(struct chunkserver *cs)
 
     cs->master.heartbeat_ms = 1000;
     cs->master.device = cs_data_device(cs);
+    if (err == GFS_OK) {
+        err = loop_timer_init(&cs->master.report_timer, cs->control.loop, report_timer);
+    }
     if (err == GFS_OK)
         err = cs_mark_load(cs);
     if (err == GFS_OK)
@@ -555,6 +565,7 @@ void cs_master_go(struct chunkserver *cs)
 void cs_master_release(struct chunkserver *cs)
 {
     loop_timer_release(&cs->master.timer);
+    loop_timer_release(&cs->master.report_timer);
     cs_masters_release(cs);
     cs_shadow_release(cs);
 }

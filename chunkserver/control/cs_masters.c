@@ -15,12 +15,13 @@
 #include "control_inner.h"
 #include "rpc.pb-c.h"
 
-#define CS_MASTERS_PING_MS    1000u
-#define CS_MASTERS_SEEK_MS    100u
-#define CS_MASTERS_TURNS      4u /* between two heartbeats: its master may stand still */
-#define CS_MASTERS_LEARN_MS   5000u
-#define CS_MASTERS_OLD_MS     2000u
-#define CS_MASTERS_FOREIGN_MS 2000u
+#define CS_MASTERS_PING_MS     1000u
+#define CS_MASTERS_SEEK_MS     100u
+#define CS_MASTERS_TURNS       4u /* between two heartbeats: its master may stand still */
+#define CS_MASTERS_LEARN_MS    5000u
+#define CS_MASTERS_LEARN_BEATS 5ull
+#define CS_MASTERS_OLD_MS      2000u
+#define CS_MASTERS_FOREIGN_MS  2000u
 
 struct master_ping {
     struct chunkserver *cs;
@@ -193,7 +194,9 @@ void cs_masters_look(struct chunkserver *cs)
     if (list->count == 1) {
         if (cs->master.registered && !cs->masters.pinged[0])
             ping(cs, 0);
-        loop_timer_arm(&cs->masters.timer, CS_MASTERS_LEARN_MS);
+        loop_timer_arm(&cs->masters.timer,
+                       max_u64(CS_MASTERS_LEARN_MS,
+                               CS_MASTERS_LEARN_BEATS * cs->master.heartbeat_ms));
         return;
     }
     bool asks_foreign = loop_now_ms() >= cs->masters.foreign_ms;

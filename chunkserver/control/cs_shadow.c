@@ -27,8 +27,16 @@ static void begin_anew(struct cs_shadow *shadow)
 {
     delta_clear(&shadow->delta);
     shadow->registered = false;
-    shadow->report_from = 0;
-    shadow->reported = false;
+}
+
+static bool is_reporting(const struct cs_shadow *shadow)
+{
+    return shadow->registered && shadow->report.is_full;
+}
+
+static bool is_part_due(const struct cs_shadow *shadow)
+{
+    return is_reporting(shadow) && loop_now_ms() >= shadow->report.next_ms;
 }
 
 static void call(struct chunkserver *cs, uint32_t at, enum gfs_msg type,
@@ -80,6 +88,7 @@ static void register_done(void *arg, const struct rpc_answer *answer)
     begin_anew(shadow);
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     shadow->registered = true;
+    cs_report_begin(&shadow->report, reply->turn);
     shadow->heartbeat_ms = reply->heartbeat_ms;
     if (shadow->heartbeat_ms < CS_SHADOW_TICK_MS)
         shadow->heartbeat_ms = CS_SHADOW_TICK_MS;
@@ -87,14 +96,19 @@ static void register_done(void *arg, const struct rpc_answer *answer)
 
 static void report_done(void *arg, const struct rpc_answer *answer)
 {
+    struct chunkserver *cs = ((struct shadow_call *)arg)->cs;
     struct cs_shadow *shadow = call_end(arg, answer);
     const Gfs__ChunkReportReply *reply = (const Gfs__ChunkReportReply *)answer->msg;
 
     if (!shadow)
         return;
     tell_again(shadow, reply->again, reply->n_again);
-    shadow->reported = shadow->report_last == UINT64_MAX;
-    shadow->report_from = shadow->report_last + 1;
+    cs_report_advance(cs, &shadow->report, reply->turn);
+    if (is_reporting(shadow) && !cs->closed) {
+        uint32_t pause_ms = reply->turn != NULL ? reply->turn->pause_ms : CS_SHADOW_TICK_MS;
+
+        loop_timer_arm(&cs->shadows.timer, min_u64(pause_ms, CS_SHADOW_TICK_MS));
+    }
 }
 
 static void heartbeat_done(void *arg, const struct rpc_answer *answer)
@@ -108,6 +122,9 @@ static void heartbeat_done(void *arg, const struct rpc_answer *answer)
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     delta_acked(&shadow->delta);
     tell_again(shadow, reply->again, reply->n_again);
+    if (reply->heartbeat_ms >= CS_SHADOW_TICK_MS) {
+        shadow->heartbeat_ms = reply->heartbeat_ms;
+    }
     shadow->next_ms = loop_now_ms() + shadow->heartbeat_ms;
 }
 
@@ -119,16 +136,16 @@ static void tell(struct chunkserver *cs, uint32_t at)
         begin_anew(shadow);
     if (!shadow->registered) {
         Gfs__RegisterRequest msg = GFS__REGISTER_REQUEST__INIT;
+        uint64_t key_ids[TOKEN_RING_KEYS];
 
-        cs_register_fill(cs, &msg);
+        cs_register_fill(cs, key_ids, &msg);
         msg.shadow = true;
         call(cs, at, GFS_MSG_REGISTER, &msg.base, CS_SHADOW_CALL_MS, register_done);
-    } else if (!shadow->reported) {
+    } else if (is_part_due(shadow)) {
         struct cs_report report;
 
-        if (!cs_report_init(cs, shadow->report_from, &report))
+        if (!cs_report_init(cs, &shadow->report, &report))
             return;
-        shadow->report_last = report.msg.last;
         report.msg.shadow = true;
         call(cs, at, GFS_MSG_CHUNK_REPORT, &report.msg.base, CS_SHADOW_REPORT_MS, report_done);
         cs_report_release(&report);
@@ -162,7 +179,7 @@ static void on_timer(struct loop_timer *timer)
         /* A stale leader is called too: it refuses, but learns our term. */
         if (!masters_is_old(masters, i) && (!follows || strcmp(one->addr, cs->master_addr) == 0))
             begin_anew(shadow);
-        else if (loop_now_ms() >= shadow->next_ms)
+        else if (loop_now_ms() >= shadow->next_ms || is_part_due(shadow))
             tell(cs, i);
     }
     loop_timer_arm(&cs->shadows.timer, CS_SHADOW_TICK_MS);

@@ -33,7 +33,8 @@ uint64_t cs_data_device(const struct chunkserver *cs)
     return stat(cs->dir->path, &info) == 0 ? info.st_dev : 0;
 }
 
-void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
+void cs_register_fill(struct chunkserver *cs, uint64_t key_ids[TOKEN_RING_KEYS],
+                      Gfs__RegisterRequest *msg)
 {
     struct store_stat stat;
 
@@ -51,6 +52,8 @@ void cs_register_fill(struct chunkserver *cs, Gfs__RegisterRequest *msg)
     msg->rejoin = cs->options->rejoin;
     msg->labels = cs->labels;
     msg->key_box = cs_keys_box(cs);
+    msg->key_ids = key_ids;
+    msg->n_key_ids = token_ring_ids(cs->tokens, loop_now_ms(), key_ids);
     msg->version = (char *)version_number();
     msg->binds_producers = true;
     msg->data_log = (char *)store_data_log(cs->store);
@@ -102,14 +105,53 @@ void cs_heartbeat_fill(struct chunkserver *cs, struct delta *delta, struct cs_ch
     msg->hangs = atomic_load(&cs->hangs);
 }
 
-bool cs_report_init(struct chunkserver *cs, uint64_t from, struct cs_report *ret_report)
+static void take_turn(struct cs_report_cursor *cursor, const Gfs__ReportTurn *turn)
+{
+    bool has_limit =
+        turn != NULL && turn->chunks_max > 0 && turn->chunks_max < CS_REPORT_CHUNKS_MAX;
+
+    cursor->chunks_max = has_limit ? turn->chunks_max : CS_REPORT_CHUNKS_MAX;
+    cursor->next_ms = loop_now_ms() + (turn != NULL ? turn->pause_ms : 0);
+}
+
+void cs_report_begin(struct cs_report_cursor *cursor, const Gfs__ReportTurn *turn)
+{
+    *cursor = (struct cs_report_cursor){.is_full = true};
+    take_turn(cursor, turn);
+}
+
+void cs_report_advance(const struct chunkserver *cs, struct cs_report_cursor *cursor,
+                       const Gfs__ReportTurn *turn)
+{
+    uint64_t interval_ms = cs->options->report_interval_ms;
+
+    take_turn(cursor, turn);
+    if (turn != NULL && turn->repeat) {
+        return;
+    }
+    if (cursor->last == UINT64_MAX) {
+        cursor->from = 0;
+        cursor->is_full = false;
+    } else {
+        bool repeats = turn != NULL && turn->first > cursor->from && turn->first <= cursor->last;
+
+        cursor->from = repeats ? turn->first : cursor->last + 1;
+        interval_ms = interval_ms * cursor->chunks_max / CS_REPORT_CHUNKS_MAX;
+    }
+    if (!cursor->is_full) {
+        cursor->next_ms = max_u64(cursor->next_ms, loop_now_ms() + interval_ms);
+    }
+}
+
+bool cs_report_init(struct chunkserver *cs, struct cs_report_cursor *cursor,
+                    struct cs_report *ret_report)
 {
     struct cs_report report = {
         .msg = GFS__CHUNK_REPORT_REQUEST__INIT,
-        .states = malloc(CS_REPORT_CHUNKS_MAX * sizeof *report.states),
-        .pointers = malloc(CS_REPORT_CHUNKS_MAX * sizeof(Gfs__ChunkState *)),
+        .states = malloc(cursor->chunks_max * sizeof *report.states),
+        .pointers = malloc(cursor->chunks_max * sizeof(Gfs__ChunkState *)),
     };
-    struct store_chunk *chunks = malloc(CS_REPORT_CHUNKS_MAX * sizeof *chunks);
+    struct store_chunk *chunks = malloc(cursor->chunks_max * sizeof *chunks);
     size_t count;
 
     if (!chunks || !report.states || !report.pointers) {
@@ -117,13 +159,16 @@ bool cs_report_init(struct chunkserver *cs, uint64_t from, struct cs_report *ret
         cs_report_release(&report);
         return false;
     }
-    count = store_list(cs->store, from, chunks, CS_REPORT_CHUNKS_MAX);
+    count = store_list(cs->store, cursor->from, chunks, cursor->chunks_max);
     for (size_t i = 0; i < count; i++) {
         state_fill(cs, &report.states[i], &chunks[i]);
         report.pointers[i] = &report.states[i];
     }
-    report.msg.first = from;
-    report.msg.last = count == CS_REPORT_CHUNKS_MAX ? chunks[count - 1].handle : UINT64_MAX;
+    report.msg.first = cursor->from;
+    report.msg.last = count == cursor->chunks_max ? chunks[count - 1].handle : UINT64_MAX;
+    cursor->last = report.msg.last;
+    report.msg.kind = cursor->is_full ? GFS__REPORT_KIND__REPORT_KIND_FULL
+                                      : GFS__REPORT_KIND__REPORT_KIND_ROLLING;
     report.msg.n_chunks = count;
     report.msg.chunks = report.pointers;
     free(chunks);

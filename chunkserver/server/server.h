@@ -61,6 +61,15 @@ struct cs_net {
     struct rpc_client *client;
 };
 
+/* How far the chunk report to one master is. */
+struct cs_report_cursor {
+    uint64_t from;       /* the next part's first handle */
+    uint64_t last;       /* of the part under way */
+    uint64_t next_ms;    /* when the next part is due */
+    uint32_t chunks_max; /* in a part */
+    bool is_full;        /* the first pass, which the master waits for; else the rolling report */
+};
+
 /* Our registration with the master. Control thread only, except for the first field. */
 struct cs_master {
     atomic_bool registered; /* any thread may look */
@@ -79,10 +88,8 @@ struct cs_master {
     uint64_t device; /* of the data directory; 0: not known */
     uint64_t beat_sent_ms;
     uint64_t used_since_ms;
-    uint64_t report_next_ms;
-    uint64_t report_from; /* next handle of the rolling report */
-    uint64_t report_last; /* of the part under way */
-    bool report_full;     /* all of it at once */
+    struct cs_report_cursor report;
+    struct loop_timer report_timer;
     bool was_read_only, was_failed;
     uint64_t lost_pages_told;
     uint64_t late_databases_told;
@@ -122,12 +129,10 @@ struct cs_masters {
 struct cs_shadow {
     bool calling;
     bool registered;
-    bool reported; /* the full report is sent */
     uint32_t heartbeat_ms;
     uint64_t next_ms;
-    uint64_t report_from;
-    uint64_t report_last; /* of the part under way */
-    struct delta delta;   /* changes since, while it is registered */
+    struct cs_report_cursor report;
+    struct delta delta; /* changes since, while it is registered */
 };
 struct cs_shadows {
     struct cs_shadow list[MASTERS_MAX]; /* as in cs_masters */

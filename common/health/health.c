@@ -215,7 +215,8 @@ static void check_metadata(const struct health_input *input, struct health *heal
 static void check_data(const struct health_input *input, struct health *health)
 {
     const Gfs__StatfsReply *fs = input->statfs;
-    if (input->status != NULL && input->status->is_starting && fs->lost > 0) {
+    const Gfs__StatusReply *status = input->status;
+    if (status != NULL && (status->awaits_count || (status->is_starting && fs->lost > 0))) {
         set(health, HEALTH_STARTING, 1, "");
         return;
     }

@@ -9,6 +9,7 @@
 #define COMMON_PACK_H
 
 #include <protobuf-c/protobuf-c.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -27,5 +28,8 @@ size_t pack_init(struct pack *ret_pack, const ProtobufCMessage *message);
 void pack_write(const struct pack *pack, uint8_t *ret_bytes);
 /* A deep copy, for protobuf_c_message_free_unpacked. NULL: out of memory. */
 ProtobufCMessage *pack_copy(const ProtobufCMessage *msg);
+/* Adds a copy of a page of chunkservers to *inout_all, which is NULL or a result of this function.
+ * Its next_page is then the page's. False: out of memory. */
+bool pack_add_servers(ProtobufCMessage **inout_all, const ProtobufCMessage *page);
 
 #endif

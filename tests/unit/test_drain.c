@@ -24,8 +24,11 @@ static int setup(void **state)
     registry_init(&registry, 10000);
     for (uint8_t i = 0; i < SERVERS; i++) {
         uint8_t uuid[GFS_UUID_BYTES] = {i + 1};
-        struct registry_claim args = {
-            .uuid = uuid, .addr = "h:1", .rack = "", .version = "", .link = &links[i]};
+        struct registry_claim args = {.uuid = uuid,
+                                      .addr = i == 0 ? "far" : "h:1",
+                                      .rack = "",
+                                      .version = "",
+                                      .link = &links[i]};
         void *old;
         assert_int_equal(registry_register(&registry, &args, 0, &servers[i], &old), GFS_OK);
         servers[i]->load.read_us = 2000;
@@ -188,7 +191,6 @@ static bool slow_to_others(uint32_t one_ms, uint32_t other_ms, uint64_t *inout_m
 static void a_slow_link_is_seen_by_others(void **state)
 {
     uint64_t now_ms = 1000;
-    strcpy(servers[0]->addr, "far");
     assert_false(slow_to_others(300, 0, &now_ms)); /* one alone may be slow itself */
     assert_false(slow_to_others(300, 3, &now_ms));
     assert_int_equal(registry_answer_ms(servers[0], now_ms), 3);

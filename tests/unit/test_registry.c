@@ -396,6 +396,38 @@ static void servers_are_bounded(void **state)
     }
 }
 
+static void heartbeats_slow_down_within_leases_and_failure_detection(void **state)
+{
+    struct registry many = {.count = 400, .dead_after_ms = DEAD_MS};
+    assert_int_equal(registry_heartbeat_ms(&many, 1000, 15000), 1000);
+    many.count = 1000;
+    assert_int_equal(registry_heartbeat_ms(&many, 1000, 15000), 2500);
+    assert_int_equal(registry_heartbeat_ms(&many, 5000, 15000), 5000);
+    many.count = 10000;
+    assert_int_equal(registry_heartbeat_ms(&many, 1000, 15000), DEAD_MS / 3);
+    assert_int_equal(registry_heartbeat_ms(&many, 1000, 6000), 1500);
+}
+
+static void a_server_that_moves_is_found_only_at_its_new_address_and_link(void **state)
+{
+    struct registry_server *moved, *other;
+    void *old;
+    uint64_t now_ms = 2 * DEAD_MS;
+    assert_int_equal(claim(1, "a:1", "", &links[0], 0, &moved, &old), GFS_OK);
+    assert_int_equal(claim(2, "b:1", "", &links[1], 0, &other, &old), GFS_OK);
+    assert_int_equal(claim(1, "c:12", "r", &links[2], now_ms, &moved, &old), GFS_OK);
+    assert_int_not_equal(moved->rack_id, other->rack_id);
+    registry_view(&registry, other, "a:1", 7, now_ms);
+    assert_int_equal(moved->views[0].answer_ms, 0);
+    registry_view(&registry, other, "c:12", 7, now_ms);
+    assert_int_equal(moved->views[0].answer_ms, 7);
+    assert_null(registry_disconnect(&registry, &links[0], now_ms));
+    assert_ptr_equal(registry_disconnect(&registry, &links[2], now_ms), moved);
+    assert_false(registry_all_bind(&registry));
+    assert_ptr_equal(registry_disconnect(&registry, &links[1], now_ms), other);
+    assert_true(registry_all_bind(&registry));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -417,6 +449,8 @@ int main(void)
         T(steps_of_duties),
         T(servers_have_names),
         T(servers_are_bounded),
+        T(heartbeats_slow_down_within_leases_and_failure_detection),
+        T(a_server_that_moves_is_found_only_at_its_new_address_and_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,8 @@
  */
 #include "reply.h"
 
+#include "common/pack/pack.h"
+
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -228,4 +230,25 @@ enum gfs_err reply_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage
     const struct call call = {
         .type = type, .msg = msg, .take = take, .arg = arg, .what = what, .path = path};
     return call_master(fs, &call);
+}
+
+static enum gfs_err take_page(void *arg, const ProtobufCMessage *msg)
+{
+    return pack_add_servers(arg, msg) ? GFS_OK : GFS_ERR_NO_MEMORY;
+}
+
+enum gfs_err servers_fetch(struct gfs *fs, const char *what, ProtobufCMessage **ret_all)
+{
+    Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
+    ProtobufCMessage *all = NULL;
+    do {
+        msg.page++;
+        enum gfs_err err = reply_ask(fs, GFS_MSG_SERVERS, &msg.base, what, NULL, take_page, &all);
+        if (err != GFS_OK) {
+            protobuf_c_message_free_unpacked(all, NULL);
+            return err;
+        }
+    } while (((const Gfs__ServersReply *)all)->next_page != 0);
+    *ret_all = all;
+    return GFS_OK;
 }

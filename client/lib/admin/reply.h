@@ -37,6 +37,9 @@ struct reply_trash_page {
 #undef STRUCT
 #undef REPLY
 
+/* The whole list, a ServersReply for protobuf_c_message_free_unpacked. */
+enum gfs_err servers_fetch(struct gfs *fs, const char *what,
+                           ProtobufCMessage **ret_all) GFS_MUST_CHECK;
 /* "" when it is no id. */
 void servers_id_text(const ProtobufCBinaryData *id, char ret_text[37]);
 void reply_take_replica(const Gfs__Replica *from, struct gfs_replica *ret_replica);

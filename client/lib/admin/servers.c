@@ -9,6 +9,18 @@
 
 /* ---- listing ------------------------------------------------------------------------------- */
 
+static enum gfs_err list_all(struct gfs *fs, call_take_fn *take, struct reply_list *ret_list)
+{
+    ProtobufCMessage *all = NULL;
+    enum gfs_err err = servers_fetch(fs, "servers", &all);
+    if (err != GFS_OK) {
+        return err;
+    }
+    err = take(ret_list, all);
+    protobuf_c_message_free_unpacked(all, NULL);
+    return err == GFS_OK ? GFS_OK : failure_set(err, "servers: %s", gfs_err_text(err));
+}
+
 enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, size_t *ret_count)
 {
     gfs_version_text *versions;
@@ -18,10 +30,8 @@ enum gfs_err gfs_servers(struct gfs *fs, struct gfs_server_info **ret_servers, s
 enum gfs_err gfs_servers_with_versions(struct gfs *fs, struct gfs_server_info **ret_servers,
                                        gfs_version_text **ret_versions, size_t *ret_count)
 {
-    Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
     struct reply_list list = {0};
-    enum gfs_err err =
-        reply_ask(fs, GFS_MSG_SERVERS, &msg.base, "servers", NULL, reply_servers, &list);
+    enum gfs_err err = list_all(fs, reply_servers, &list);
     if (err != GFS_OK)
         return err;
     *ret_servers = list.items;
@@ -32,10 +42,8 @@ enum gfs_err gfs_servers_with_versions(struct gfs *fs, struct gfs_server_info **
 
 enum gfs_err gfs_server_hosts(struct gfs *fs, struct gfs_fact **ret_hosts, size_t *ret_count)
 {
-    Gfs__ServersRequest msg = GFS__SERVERS_REQUEST__INIT;
     struct reply_list list = {0};
-    enum gfs_err err =
-        reply_ask(fs, GFS_MSG_SERVERS, &msg.base, "servers", NULL, reply_hosts, &list);
+    enum gfs_err err = list_all(fs, reply_hosts, &list);
     if (err == GFS_OK) {
         *ret_hosts = list.items;
         *ret_count = list.count;

@@ -6,6 +6,7 @@
 #include "ca.pb-c.h"
 #include "common/pack/pack.h"
 #include "newer_call.h"
+#include "reply.h"
 
 #define FEATURE   "list of gateways and mounts"
 #define RECORD_MS 5000U
@@ -87,7 +88,6 @@ static bool is_rotating(struct gfs *fs)
 static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
 {
     const Gfs__StatfsRequest statfs = GFS__STATFS_REQUEST__INIT;
-    const Gfs__ServersRequest servers = GFS__SERVERS_REQUEST__INIT;
     const Gfs__StatusRequest rest = GFS__STATUS_REQUEST__INIT;
     const Gfs__RepairRequest repair = GFS__REPAIR_REQUEST__INIT;
     struct health_input *input = &status->input;
@@ -96,7 +96,9 @@ static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
     if (err != GFS_OK) {
         return err;
     }
-    input->servers = fetch(fs, GFS_MSG_SERVERS, &servers.base, &err);
+    ProtobufCMessage *servers = NULL;
+    err = servers_fetch(fs, "status", &servers);
+    input->servers = (const Gfs__ServersReply *)servers;
     if (err != GFS_OK || may_be_first_release(fs, input)) {
         return err;
     }

@@ -350,7 +350,7 @@ static bool needs_unknown_length(const struct service *service, const struct req
         return false;
     }
     if (request_has(request, REQUEST_LISTS_LENGTHS)) {
-        return service_is_starting(service);
+        return service_has_just_started(service);
     }
     if (!request_has(request, REQUEST_NEEDS_LENGTH)) {
         return false;

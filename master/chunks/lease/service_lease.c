@@ -415,7 +415,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     fresh->service = service;
     fresh->count = (uint8_t)placement_choose(service_registry(service), &want,
                                              service_random(service), fresh->members);
-    if (fresh->count < needed || (fresh->count < copies && service_is_starting(service) &&
+    if (fresh->count < needed || (fresh->count < copies && service_has_just_started(service) &&
                                   fresh->count < registry_known_count(service_registry(service)))) {
         goto out;
     }

@@ -73,7 +73,9 @@ uint32_t service_margin_ms(const struct service *service)
 
 bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk)
 {
-    return chunk->count < chunk->copies && service_is_starting(service) &&
+    bool is_writable = chunk->count >= service_options(service)->min_replicas;
+    return chunk->count < chunk->copies &&
+           (is_writable ? service_has_just_started(service) : service_is_starting(service)) &&
            !lease_is_live(service_leases(service), chunk->handle) &&
            service_awaits_reports(service);
 }

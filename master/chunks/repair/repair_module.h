@@ -53,6 +53,8 @@ const struct replica_counts *service_replica_counts(const struct service *servic
 bool service_is_fragile(const struct service *service);
 /* Call when a server goes down. */
 void service_count_outdate(struct service *service);
+/* True from a large cluster's start until its replicas have been reported and counted. */
+bool service_count_is_pending(const struct service *service);
 /* Counts all chunks at once, unless there are too many. */
 void service_count_replicas(struct service *service);
 /* Estimates for a chunk with parts that so many chunks share: what it takes on disks, and what that

@@ -7,6 +7,9 @@
 
 #define COUNT_SLICE       20000u
 #define COUNT_AT_ONCE_MAX 100000u /* most chunks to count while STATFS waits */
+#define LARGE_MS          25U
+#define LARGE_SLICE       5000U
+#define HURRIED_MS        4U /* while the count is out of date */
 
 struct service_count {
     uint32_t at;
@@ -14,7 +17,11 @@ struct service_count {
     struct replica_counts last;
     uint64_t told_under, told_lost;           /* as last reported in events */
     bool partial_is_current, last_is_current; /* no server has gone down since its walk began */
+    bool is_pending;
+    uint64_t came_back_ms; /* as last seen in struct service_servers */
     struct walk_pause pause;
+    struct service *service;
+    struct loop_timer timer; /* a large count has more and shorter slices */
 };
 
 const struct replica_counts *service_replica_counts(const struct service *service)
@@ -139,6 +146,7 @@ static bool count_slice(struct service *service, uint32_t max)
         const struct chunk *chunk = chunkmap_walk(view.map, &module_count(service)->at);
         if (chunk == NULL) {
             tell_counts(service);
+            module_count(service)->is_pending = false;
             module_count(service)->last = module_count(service)->partial;
             module_count(service)->last_is_current = module_count(service)->partial_is_current;
             begin_round(service);
@@ -149,19 +157,70 @@ static bool count_slice(struct service *service, uint32_t max)
     return false;
 }
 
-/* Each tick: counts one slice of the chunks. */
-static void service_count_slice(struct service *service)
+static bool is_large(const struct service *service)
+{
+    return ns_chunkmap(service_ns(service))->live_count > COUNT_AT_ONCE_MAX;
+}
+
+/* A count while servers arrive would take their chunks for lost, and be shown for minutes. */
+static bool is_deferred(const struct service *service)
+{
+    const struct registry *registry = service_registry(service);
+    return is_large(service) && service_is_starting(service) &&
+           (registry->up_count < registry_known_count(registry) || service_awaits_reports(service));
+}
+
+bool service_count_is_pending(const struct service *service)
+{
+    return module_count(service)->is_pending || is_deferred(service);
+}
+
+static void count_or_pause(struct service *service, uint32_t max)
 {
     struct service_count *self = module_count(service);
-    if (!service_walk_is_paused(service, self->pause) && count_slice(service, COUNT_SLICE) &&
+    if (!service_walk_is_paused(service, self->pause) && count_slice(service, max) &&
         self->last_is_current && self->last.under_replicated == 0) {
         self->pause = service_walk_pause(service);
     }
 }
 
+static void on_timer(struct loop_timer *timer)
+{
+    struct service_count *self = container_of(timer, struct service_count, timer);
+    if (is_large(self->service)) {
+        count_or_pause(self->service, LARGE_SLICE);
+        loop_timer_arm(timer, self->last_is_current ? LARGE_MS : HURRIED_MS);
+    }
+}
+
+/* Each tick: counts one slice of the chunks. */
+static void service_count_slice(struct service *service)
+{
+    struct service_count *self = module_count(service);
+    if (!is_large(service)) {
+        count_or_pause(service, COUNT_SLICE);
+        return;
+    }
+    if (is_deferred(service) || self->came_back_ms != module_servers(service)->came_back_ms) {
+        self->came_back_ms = module_servers(service)->came_back_ms;
+        service_count_outdate(service);
+    }
+    if (is_deferred(service)) {
+        self->is_pending = true;
+        self->last = (struct replica_counts){0};
+        begin_round(service);
+        loop_timer_disarm(&self->timer);
+        return;
+    }
+    if (self->at == 0) {
+        begin_round(service);
+    }
+    loop_timer_arm(&self->timer, HURRIED_MS);
+}
+
 void service_count_replicas(struct service *service)
 {
-    if (ns_chunkmap(service_ns(service))->live_count > COUNT_AT_ONCE_MAX) {
+    if (is_large(service)) {
         return; /* use the result of the last background count */
     }
     begin_round(service);
@@ -169,7 +228,20 @@ void service_count_replicas(struct service *service)
     }
 }
 
+static enum gfs_err init(struct service *service)
+{
+    module_count(service)->service = service;
+    return loop_timer_init(&module_count(service)->timer, service_loop(service), on_timer);
+}
+
+static void stop(struct service *service)
+{
+    loop_timer_release(&module_count(service)->timer);
+}
+
 const struct master_module count_module = {
     .state_bytes = sizeof(struct service_count),
+    .init = init,
+    .stop = stop,
     .tick = service_count_slice,
 };

@@ -56,7 +56,7 @@ static void summarize(const struct service *service, struct repair_view *ret_vie
     const struct master_options *options = service_options(service);
     uint64_t now_ms = loop_now_ms();
     uint64_t grace_ms = options->repair_grace_s * 1000;
-    uint64_t started_ms = module_servers(service)->started_ms + options->startup_wait_ms;
+    uint64_t started_ms = service_start_ends_ms(service);
     struct repair_limits limits = {
         .grace_ms = grace_ms,
         .source_rate = options->repair_source_rate,

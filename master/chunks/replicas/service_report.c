@@ -4,7 +4,7 @@
  * A report covers a range of handles, so it also shows which replicas are missing. If the master
  * has more locations for the server in a stripe of handles than the report lists
  * (master/chunks/map/tally.h), every handle of the stripe is checked. That runs in slices between
- * other work; the reply waits for it, which paces the server.
+ * other work; the reply waits for it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -26,8 +26,9 @@ struct service_sweep {
     uint16_t slot;
     bool by_walk; /* walk all chunks: they are fewer than the handles in the spans */
     uint32_t walk_at;
-    bool all_located; /* all listed chunks have a location (usual): no second lookup */
-    bool ends_pass;   /* the range reaches the end of all handles */
+    bool all_located;   /* all listed chunks have a location (usual): no second lookup */
+    bool ends_pass;     /* the range reaches the end of all handles */
+    uint64_t resume_at; /* ReportTurn.first */
     struct service_sweep *prev, *next;
     uint32_t span_count;
     struct tally_span spans[]; /* still to be looked at, the last one first */
@@ -38,6 +39,7 @@ struct service_sweeps {
     struct service_sweep *list; /* full reports being compared */
     struct loop_task task;
     bool posted;
+    struct report_pace pace;
 };
 
 /* ---- one replica --------------------------------------------------------------------------- */
@@ -342,14 +344,19 @@ static void end_sweep(struct service *service, struct service_sweep *take_sweep)
 {
     DL_DELETE(module_reports(service)->list, take_sweep);
     struct registry_server *server = registry_get(service_registry(service), take_sweep->slot);
+    const Gfs__ChunkReportRequest *msg = (const void *)take_sweep->request->msg;
+    Gfs__ReportTurn turn =
+        service_book_turn(&module_reports(service)->pace, service_registry(service), server, msg);
+    turn.first = take_sweep->resume_at;
+    service_start_note_report(service, server, msg->last, turn.pause_ms);
     if (take_sweep->ends_pass && !server->reported) {
         server->reported = true;
         server->known = true;
         module_servers(service)->unheard[server->slot] = false;
         service_event(service, EVENT_CHUNKSERVER_REPORTED, "addr=%s", server->addr);
     }
-    const Gfs__ChunkReportRequest *msg = (const void *)take_sweep->request->msg;
     Gfs__ChunkReportReply reply = GFS__CHUNK_REPORT_REPLY__INIT;
+    reply.turn = &turn;
     uint64_t *unknown = take_sweep->all_located ? NULL : malloc(UNKNOWN_MAX * sizeof(*unknown));
     for (size_t i = 0; unknown != NULL && i < msg->n_chunks; i++) {
         uint64_t handle = msg->chunks[i]->handle;
@@ -442,6 +449,12 @@ static enum gfs_err service_sweep_init(struct service *service)
     return GFS_OK;
 }
 
+Gfs__ReportTurn service_first_turn(struct service *service, const struct registry_server *server)
+{
+    return service_book_turn(&module_reports(service)->pace, service_registry(service), server,
+                             NULL);
+}
+
 void service_sweep_drop(struct service *service, uint16_t slot)
 {
     struct service_sweep *sweep, *tmp;
@@ -477,23 +490,28 @@ static bool is_located(const struct chunkmap *map, uint64_t handle, uint16_t slo
     return chunk != NULL && chunk_find_location(map, chunk, slot, &state);
 }
 
-/* A server's chunks are far apart in memory, so prefetch them in groups. True: every listed chunk
- * now has a location on this server. */
+void service_prefetch_reported(const struct chunkmap *map, Gfs__ChunkState *const *states,
+                               size_t count, size_t at)
+{
+    if (at % INDEX_PREFETCH_MAX == 0) {
+        uint64_t handles[INDEX_PREFETCH_MAX] = {0};
+        size_t group = min_u64(count - at, INDEX_PREFETCH_MAX);
+        for (size_t i = 0; i < group; i++) {
+            handles[i] = states[at + i]->handle;
+        }
+        chunkmap_prefetch_all(map, handles, group);
+    }
+}
+
+/* True: every listed chunk now has a location on this server. */
 static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkReportRequest *msg)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
-    uint64_t handles[INDEX_PREFETCH_MAX] = {0};
     bool all_located = true;
-    for (size_t at = 0; at < msg->n_chunks; at += INDEX_PREFETCH_MAX) {
-        size_t count = 0;
-        for (; count < INDEX_PREFETCH_MAX && at + count < msg->n_chunks; count++) {
-            handles[count] = msg->chunks[at + count]->handle;
-        }
-        chunkmap_prefetch_all(map, handles, count);
-        for (size_t i = 0; i < count; i++) {
-            apply_and_settle(service, slot, msg->chunks[at + i]);
-            all_located = all_located && is_located(map, handles[i], slot);
-        }
+    for (size_t i = 0; i < msg->n_chunks; i++) {
+        service_prefetch_reported(map, msg->chunks, msg->n_chunks, i);
+        apply_and_settle(service, slot, msg->chunks[i]);
+        all_located = all_located && is_located(map, msg->chunks[i]->handle, slot);
     }
     return all_located;
 }
@@ -503,6 +521,12 @@ static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
 {
     const Gfs__ChunkReportRequest *msg = (const void *)sweep->request->msg;
     uint32_t last = tally_stripe_of(&map->tally, msg->last);
+    /* Half a stripe cannot be checked by its count, so the next part repeats it. */
+    if (msg->kind != GFS__REPORT_KIND__REPORT_KIND_UNPACED && msg->last != UINT64_MAX &&
+        msg->n_chunks > 0 &&
+        map->tally.stripes[last].first > msg->chunks[msg->n_chunks / 2]->handle) {
+        sweep->resume_at = map->tally.stripes[last--].first;
+    }
     uint64_t handles = 0;
     size_t at = 0;
     for (uint32_t stripe = tally_stripe_of(&map->tally, msg->first); stripe <= last; stripe++) {
@@ -535,6 +559,10 @@ static void serve_chunk_report(struct service *service, struct rpc_request *take
         service_refuse(take_request, GFS_ERR_UNKNOWN_SERVER, "register first");
         return;
     }
+    struct report_pace *pace = &module_reports(service)->pace;
+    if (service_defer_part(pace, service_registry(service), server, take_request)) {
+        return;
+    }
     size_t waiting;
     struct service_sweep *sweep;
     DL_COUNT(module_reports(service)->list, sweep, waiting);
@@ -545,12 +573,17 @@ static void serve_chunk_report(struct service *service, struct rpc_request *take
         service_refuse(take_request, GFS_ERR_BUSY, "too many reports at once");
         return;
     }
+    uint64_t began_us = clock_now_us();
     sweep->all_located = apply_all(service, server->slot, msg);
     sweep->request = take_request;
     sweep->slot = server->slot;
     plan_sweep(map, sweep);
+    report_pace_measure(pace, msg->n_chunks, clock_now_us() - began_us, clock_now_us());
     sweep->ends_pass = msg->last == UINT64_MAX;
     DL_APPEND(module_reports(service)->list, sweep);
+    if (sweep->span_count == 0) {
+        end_sweep(service, sweep);
+    }
     post_sweep(service);
 }
 

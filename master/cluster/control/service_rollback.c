@@ -122,8 +122,10 @@ static void drop_servers(struct service *service)
 static void await_reports(struct service *service)
 {
     module_servers(service)->started_ms = loop_now_ms();
+    module_servers(service)->most_have_reported = false;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         service_registry(service)->servers[i]->known = false;
+        service_registry(service)->servers[i]->reported_handle = 0;
     }
     drop_servers(service);
 }
@@ -215,7 +217,11 @@ static void confirm_step(struct service *service)
         state->deferred = false;
         drop_servers(service);
     }
-    if (!state->confirmed && !state->told_wait &&
+    /* Reports take minutes in a large cluster, and the operator can do nothing about that. */
+    bool is_reporting =
+        service_is_starting(service) ||
+        (service_registry(service)->up_count >= known && age_ms < options->rollback_wait_s * 1000);
+    if (!state->confirmed && !state->told_wait && !is_reporting &&
         age_ms >= options->startup_wait_ms + options->heartbeat_ms * options->dead_missed) {
         state->told_wait = true;
         service_event(service, EVENT_DELETION_WAITS, "servers_missing=%u servers=%u", missing,

@@ -1,4 +1,4 @@
-/* Chunkservers: registration, heartbeats, connections that end; what clients ask about them. */
+/* Chunkservers: registration, heartbeats, connections that end. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -142,7 +142,8 @@ static bool has_abandoned_term(const struct service *service, const struct rpc_r
                                        rpc_conn_term(request->conn));
 }
 
-static void reply_registered(struct service *service, struct rpc_request *take_request)
+static void reply_registered(struct service *service, struct rpc_request *take_request,
+                             const struct registry_server *server)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
     Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
@@ -152,10 +153,13 @@ static void reply_registered(struct service *service, struct rpc_request *take_r
     reply.resets_term = !reply.outdated && has_abandoned_term(service, take_request);
     reply.cluster_id.data = (uint8_t *)(uintptr_t)service_parts(service)->cluster_id;
     reply.cluster_id.len = GFS_UUID_BYTES;
-    reply.heartbeat_ms = (uint32_t)service_options(service)->heartbeat_ms;
+    reply.heartbeat_ms = service_heartbeat_ms(service);
+    Gfs__ReportTurn turn = service_first_turn(service, server);
+    reply.turn = &turn;
     reply.lease_ms = (uint32_t)service_options(service)->lease_ms;
     struct token_fill tokens;
-    token_fill_keys(service_parts(service)->mint, take_request, msg->key_box, NULL, &tokens);
+    token_fill_keys(service_parts(service)->mint, take_request, msg->key_box, msg->key_ids,
+                    msg->n_key_ids, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -244,6 +248,15 @@ static void drop_deletions(struct service *service, const struct registry_server
     collect_server_down(service_collect(service), server->slot);
 }
 
+/* Replies to calls on the server's old connection no longer count. */
+static void end_link(struct service *service, const struct registry_server *server)
+{
+    service_snapshot_server_down(service, server);
+    lease_server_down(service_leases(service), server->slot);
+    drop_deletions(service, server);
+    service_sweep_drop(service, server->slot);
+}
+
 static void serve_register(struct service *service, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
@@ -266,6 +279,7 @@ static void serve_register(struct service *service, struct rpc_request *take_req
     void *old;
     const struct registry_server *known = registry_find(service_registry(service), claim.uuid);
     bool same_link = known != NULL && known->link == claim.link;
+    bool is_awaited = known != NULL && !known->met;
     bool was_forgotten = known != NULL && known->forgotten;
     const struct registry_server *holder = registry_holder(service_registry(service), &claim);
     bool is_told = holder != NULL ? holder->displaced
@@ -281,14 +295,13 @@ static void serve_register(struct service *service, struct rpc_request *take_req
         refuse_registration(take_request, holder, err);
         return;
     }
+    if (is_awaited) {
+        service_start_note_arrival(service);
+    }
     if (!same_link) {
         module_servers(service)->came_back_ms = loop_now_ms();
         rpc_conn_ref(claim.link);
-        service_snapshot_server_down(service, server);
-        lease_server_down(service_leases(service), server->slot);
-        /* Replies to calls on the old connection no longer count. */
-        drop_deletions(service, server);
-        service_sweep_drop(service, server->slot);
+        end_link(service, server);
     }
     if (old != NULL) {
         rpc_conn_close(old);
@@ -303,8 +316,8 @@ static void serve_register(struct service *service, struct rpc_request *take_req
     tell_disk(service, server, &(struct registry_load){0});
     module_lineage(service)->diverged[server->slot] |= verdict != LINEAGE_KNOWN;
     service_tell_server_up(service, server->slot);
-    service_records_save(service); /* before it gets chunks: the next leader must know it */
-    reply_registered(service, take_request);
+    service_records_save_one(service, server); /* before it gets chunks, for the next leader */
+    reply_registered(service, take_request, server);
 }
 
 const struct request_type request_register = {
@@ -319,10 +332,7 @@ static void server_is_down(struct service *service, const struct registry_server
     uuid_format(server->uuid, text);
     service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", text,
                   server->addr, why);
-    service_snapshot_server_down(service, server);
-    lease_server_down(service_leases(service), server->slot);
-    drop_deletions(service, server);
-    service_sweep_drop(service, server->slot);
+    end_link(service, server);
     service_count_outdate(service);
 }
 
@@ -349,7 +359,7 @@ static void service_drop_silent(struct service *service)
         rpc_conn_close(conn);
         rpc_conn_unref(conn);
     }
-    uint64_t late_ms = 3 * service_options(service)->heartbeat_ms;
+    uint64_t late_ms = service_heartbeat_ms(service) + 2 * service_options(service)->heartbeat_ms;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         server = service_registry(service)->servers[i];
         service_check_credential(service, server);
@@ -372,6 +382,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     reply.copying = repair_is_copying(service_repair_core(service)) ||
                     service_convert_status(service)->running > 0;
     reply.is_fragile = service_is_fragile(service);
+    reply.heartbeat_ms = service_heartbeat_ms(service);
     reply.clock_ms = (uint32_t)now_ms;
     /* A new leader counts on all earlier leases to end within lease_ms of its start. */
     const struct service_group *group = &service_parts(service)->group;
@@ -389,7 +400,8 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
     reply.lease_ms = (uint32_t)service_options(service)->lease_ms;
     reply.margin_ms = service_margin_ms(service);
     struct token_fill tokens;
-    token_fill_keys(service_parts(service)->mint, take_request, msg->key_box, msg, &tokens);
+    token_fill_keys(service_parts(service)->mint, take_request, msg->key_box, msg->key_ids,
+                    msg->n_key_ids, &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -495,97 +507,6 @@ const struct request_type request_heartbeat = {
     .flags = REQUEST_WHILE_OUTDATED,
     .serve = serve_heartbeat,
 };
-
-/* ---- what clients ask ---------------------------------------------------------------------- */
-
-static enum gfs_err apply_statfs(struct op *op, struct request *request)
-{
-    struct service *service = op->service;
-    Gfs__StatfsReply *reply = op_make_reply(op, &gfs__statfs_reply__descriptor);
-    if (reply != NULL) {
-        struct ns_counters counters;
-        service_count_replicas(service);
-        ns_counters(service_ns(service), &counters);
-        service_fill_status(op, reply);
-        service_histories_fill(service, reply->status);
-        reply->files = counters.files - counters.kept_files - counters.anonymous;
-        reply->directories = counters.directories - counters.kept_directories;
-        reply->trash_entries = counters.kept_entries;
-        reply->trash_files = counters.kept_files;
-        reply->trash_directories = counters.kept_directories;
-        reply->trash_bytes = counters.kept_bytes;
-        reply->chunks = counters.chunks - service_spare_count(service);
-        reply->servers_up = (uint32_t)service_registry(service)->up_count;
-        reply->servers_down = (uint32_t)(registry_known_count(service_registry(service)) -
-                                         service_registry(service)->up_count);
-        reply->under_replicated = service_replica_counts(service)->under_replicated;
-        reply->lost = service_replica_counts(service)->lost;
-        reply->on_one_host = service_replica_counts(service)->on_one_machine;
-        reply->unsafe_chunks = service_convert_status(service)->unsafe_chunks;
-        registry_count_machines(service_registry(service), &reply->hosts_up, &reply->hosts_down);
-        reply->memory_bytes = counters.memory_bytes;
-        reply->coding = service_coding_status(op);
-        service_lineage_fill(op, reply);
-    }
-    return GFS_OK;
-}
-
-const struct request_type request_statfs = {.flags = REQUEST_STATUS, .apply = apply_statfs};
-
-static int by_state(const void *a, const void *b)
-{
-    const struct registry_server *one = *(const struct registry_server *const *)a;
-    const struct registry_server *other = *(const struct registry_server *const *)b;
-    int order = (int)service_state_of(one) - (int)service_state_of(other);
-    return order != 0 ? order : strcmp(one->addr, other->addr);
-}
-
-/* The servers to list: all in slot order, or the first `limit` sorted by state. */
-static size_t choose_servers(const struct registry *registry, uint32_t limit,
-                             const struct registry_server **ret_servers, uint32_t *ret_left_off)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < registry->count; i++) {
-        if (!registry->servers[i]->forgotten) {
-            ret_servers[count++] = registry->servers[i];
-        }
-    }
-    size_t shown = limit != 0 && limit < count ? limit : count;
-    if (limit != 0) {
-        qsort(ret_servers, count, sizeof(struct registry_server *), by_state);
-    }
-    *ret_left_off = (uint32_t)(count - shown);
-    return shown;
-}
-
-static enum gfs_err apply_servers(struct op *op, struct request *request)
-{
-    struct service *service = op->service;
-    const Gfs__ServersRequest *msg = request->msg;
-    const struct registry *registry = service_registry(service);
-    const struct registry_server **servers = op_alloc(op, registry->count, sizeof(*servers));
-    Gfs__ServersReply *reply = op_make_reply(op, &gfs__servers_reply__descriptor);
-    size_t count = 0;
-    if (reply != NULL && servers != NULL) {
-        count = choose_servers(registry, msg->limit, servers, &reply->left_off);
-    }
-    Gfs__ServerInfo **infos = op_make_list(op, &gfs__server_info__descriptor, count);
-    if (reply != NULL && servers != NULL && infos != NULL) {
-        for (size_t i = 0; i < count; i++) {
-            service_fill_server(op, servers[i], infos[i]);
-        }
-        reply->warnings = service_warnings(op);
-        reply->journal_warning = op_alloc(op, 1, SERVICE_WARNING_BYTES);
-        if (reply->journal_warning != NULL) {
-            (void)service_journal_warning(service, reply->journal_warning);
-        }
-        reply->servers = infos;
-        reply->n_servers = count;
-    }
-    return GFS_OK;
-}
-
-const struct request_type request_servers = {.flags = REQUEST_STATUS, .apply = apply_servers};
 
 const struct master_module control_module = {
     .tick = service_drop_silent,

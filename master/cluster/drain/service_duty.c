@@ -321,6 +321,10 @@ static void start_forget(struct op *op, struct request *request)
         op_fail(op, err, 0, why);
     } else if (msg->force) {
         do_forget(op);
+    } else if (!server->known && service_count_is_pending(service)) {
+        op_fail(op, GFS_ERR_UNSAFE, 0,
+                "it has not reported since the master started, and the other replicas are not "
+                "counted yet; try again later, or use --force");
     } else if (!server->known && service_replica_counts(service)->lost > 0) {
         char detail[sizeof(op->detail)];
         snprintf(detail, sizeof(detail),

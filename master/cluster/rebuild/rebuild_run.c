@@ -15,12 +15,13 @@
 #include "common/rpc/rpc.h"
 #include "control.pb-c.h"
 #include "master/cluster/backup/backup_module.h"
+#include "master/cluster/servers/servers.h"
 #include "rebuild.h"
 #include "rebuild_ca.h"
 #include "rebuild_write.h"
 #include "rpc.pb-c.h"
 
-#define SERVERS_MAX  2048u
+#define SERVERS_MAX  REGISTRY_SERVERS_MAX
 #define TICK_MS      100u
 #define HEARTBEAT_MS 1000u
 #define CALL_MS      60000u

@@ -5,7 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REGISTRY_RIVAL_GONE_MS 10000u /* after its last try */
+#define REGISTRY_RIVAL_GONE_MS    10000u /* after its last try */
+#define REGISTRY_HEARTBEATS_PER_S 400U
 
 void registry_init(struct registry *registry, uint64_t dead_after_ms)
 {
@@ -15,6 +16,9 @@ void registry_init(struct registry *registry, uint64_t dead_after_ms)
 
 void registry_release(struct registry *registry)
 {
+    HASH_CLEAR(by_uuid, registry->by_uuid);
+    HASH_CLEAR(by_link, registry->by_link);
+    HASH_CLEAR(by_addr, registry->by_addr);
     for (size_t i = 0; i < registry->count; i++) {
         free(registry->servers[i]);
     }
@@ -24,12 +28,9 @@ void registry_release(struct registry *registry)
 
 struct registry_server *registry_find(const struct registry *registry, const uint8_t *uuid)
 {
-    for (size_t i = 0; i < registry->count; i++) {
-        if (memcmp(registry->servers[i]->uuid, uuid, GFS_UUID_BYTES) == 0) {
-            return registry->servers[i];
-        }
-    }
-    return NULL;
+    struct registry_server *server = NULL;
+    HASH_FIND(by_uuid, registry->by_uuid, uuid, GFS_UUID_BYTES, server);
+    return server;
 }
 
 struct registry_server *registry_get(const struct registry *registry, uint16_t slot)
@@ -67,6 +68,7 @@ static enum gfs_err add_server(struct registry *registry, const uint8_t *uuid,
     }
     server->slot = (uint16_t)registry->count;
     memcpy(server->uuid, uuid, GFS_UUID_BYTES);
+    HASH_ADD(by_uuid, registry->by_uuid, uuid, GFS_UUID_BYTES, server);
     registry->servers[registry->count++] = server;
     *ret_server = server;
     return GFS_OK;
@@ -81,6 +83,15 @@ static uint16_t rack_id(struct registry *registry, const struct registry_server 
         }
     }
     return registry->next_rack_id++;
+}
+
+/* REQUIRES: for a new server, set_machine comes later. */
+static void set_rack(struct registry *registry, struct registry_server *server, const char *name)
+{
+    if (server->machine_id == 0 || strcmp(server->rack, name) != 0) {
+        snprintf(server->rack, sizeof(server->rack), "%s", name);
+        server->rack_id = rack_id(registry, server);
+    }
 }
 
 /* True: the name has changed. */
@@ -173,6 +184,26 @@ bool registry_may_hold(const struct registry_server *server, uint64_t label)
     return label != LABEL_ENCRYPTED || registry_has_label(server, label);
 }
 
+static void mark_up(struct registry *registry, struct registry_server *server)
+{
+    assert(!server->up);
+    server->up = true;
+    registry->up_count++;
+    registry->unbound_count += !server->binds_producers;
+    HASH_ADD(by_link, registry->by_link, link, sizeof(server->link), server);
+    HASH_ADD(by_addr, registry->by_addr, addr, strlen(server->addr), server);
+}
+
+static void mark_down(struct registry *registry, struct registry_server *server)
+{
+    assert(server->up && registry->up_count > 0);
+    server->up = false;
+    registry->up_count--;
+    registry->unbound_count -= !server->binds_producers;
+    HASH_DELETE(by_link, registry->by_link, server);
+    HASH_DELETE(by_addr, registry->by_addr, server);
+}
+
 enum gfs_err registry_register(struct registry *registry, const struct registry_claim *claim,
                                uint64_t now_ms, struct registry_server **ret_server, void **ret_old)
 {
@@ -212,10 +243,9 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
                       strcmp(server->label_text, claim->labels != NULL ? claim->labels : "") != 0;
     *ret_old = server->up && server->link != claim->link ? server->link : NULL;
     server->unsaved = server->unsaved || server->down_saved;
-    if (!server->up) {
-        registry->up_count++;
+    if (server->up) {
+        mark_down(registry, server);
     }
-    server->up = true;
     server->met = true;
     server->only_heard = false;
     server->reported = false;
@@ -230,7 +260,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     server->load = claim->load;
     server->heard_ms = now_ms;
     snprintf(server->addr, sizeof(server->addr), "%s", claim->addr);
-    snprintf(server->rack, sizeof(server->rack), "%s", claim->rack);
+    set_rack(registry, server, claim->rack);
     set_data_log(server, claim->data_log != NULL ? claim->data_log : "");
     set_host(server, host);
     set_labels(server, claim->labels);
@@ -238,7 +268,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     server->binds_producers = claim->binds_producers;
     server->newest_format = claim->newest_format;
     server->knows_coding = claim->knows_coding;
-    server->rack_id = rack_id(registry, server);
+    mark_up(registry, server);
     server->unsaved |= set_machine(registry, server, claim->machine);
     *ret_server = server;
     return GFS_OK;
@@ -255,10 +285,9 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     server->unsaved = false;
     server->only_heard = false;
     snprintf(server->addr, sizeof(server->addr), "%s", record->addr);
-    snprintf(server->rack, sizeof(server->rack), "%s", record->rack);
+    set_rack(registry, server, record->rack);
     set_host(server, record->host);
     set_labels(server, record->labels);
-    server->rack_id = rack_id(registry, server);
     (void)set_machine(registry, server, record->machine);
     server->duty = record->duty;
     server->behind = record->behind;
@@ -293,6 +322,7 @@ void registry_forget(struct registry *registry, struct registry_server *server)
     server->forgotten = true;
     server->unsaved = false;
     server->known = false;
+    server->reported_handle = 0;
     server->slow = false;
     server->displaced = false;
     server->duty = REGISTRY_IN_SERVICE;
@@ -315,7 +345,7 @@ static int by_value(const void *one, const void *other)
 void registry_count_machines(const struct registry *registry, uint32_t *ret_up, uint32_t *ret_down)
 {
     /* Sorted by machine, and within a machine the servers that are up come first. */
-    uint64_t keys[REGISTRY_SERVERS_MAX] = {0};
+    uint64_t keys[REGISTRY_SERVERS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[i];
@@ -323,7 +353,9 @@ void registry_count_machines(const struct registry *registry, uint32_t *ret_up, 
             keys[count++] = (uint64_t)server->machine_id << 1 | !server->up;
         }
     }
-    qsort(keys, count, sizeof(keys[0]), by_value);
+    if (count > 0) {
+        qsort(keys, count, sizeof(keys[0]), by_value);
+    }
     *ret_up = *ret_down = 0;
     for (size_t i = 0; i < count; i++) {
         if (i == 0 || keys[i] >> 1 != keys[i - 1] >> 1) {
@@ -357,11 +389,9 @@ bool registry_may_come_back(const struct registry_server *server, uint64_t now_m
 void registry_view(struct registry *registry, const struct registry_server *by, const char *addr,
                    uint32_t answer_ms, uint64_t now_ms)
 {
-    for (size_t i = 0; i < registry->count; i++) {
-        struct registry_server *server = registry->servers[i];
-        if (!server->up || server == by || strcmp(server->addr, addr) != 0) {
-            continue;
-        }
+    struct registry_server *server = NULL;
+    HASH_FIND(by_addr, registry->by_addr, addr, strlen(addr), server);
+    if (server != NULL && server != by) {
         struct registry_view *place = &server->views[0];
         for (size_t j = 0; j < REGISTRY_VIEWS_MAX; j++) {
             struct registry_view *view = &server->views[j];
@@ -372,7 +402,6 @@ void registry_view(struct registry *registry, const struct registry_server *by, 
             place = view->at_ms < place->at_ms ? view : place;
         }
         *place = (struct registry_view){.at_ms = now_ms, .answer_ms = answer_ms, .by = by->slot};
-        return;
     }
 }
 
@@ -408,21 +437,17 @@ bool registry_takes_chunks(const struct registry_server *server)
 struct registry_server *registry_disconnect(struct registry *registry, const void *link,
                                             uint64_t now_ms)
 {
-    for (size_t i = 0; i < registry->count; i++) {
-        struct registry_server *server = registry->servers[i];
-        if (server->up && server->link == link) {
-            assert(registry->up_count > 0);
-            server->up = false;
-            server->down_since_ms = now_ms;
-            server->unsaved = true;
-            server->link = NULL;
-            server->reported = false;
-            server->load.requests = server->load.read_us = server->load.commit_us = 0;
-            registry->up_count--;
-            return server;
-        }
+    struct registry_server *server = NULL;
+    HASH_FIND(by_link, registry->by_link, &link, sizeof(link), server);
+    if (server != NULL) {
+        mark_down(registry, server);
+        server->down_since_ms = now_ms;
+        server->unsaved = true;
+        server->link = NULL;
+        server->reported = false;
+        server->load.requests = server->load.read_us = server->load.commit_us = 0;
     }
-    return NULL;
+    return server;
 }
 
 struct registry_server *registry_next_silent(struct registry *registry, uint64_t now_ms,
@@ -463,10 +488,13 @@ void registry_doubt(struct registry *registry, uint16_t slot)
 
 bool registry_all_bind(const struct registry *registry)
 {
-    for (size_t i = 0; i < registry->count; i++) {
-        if (registry->servers[i]->up && !registry->servers[i]->binds_producers) {
-            return false;
-        }
-    }
-    return true;
+    return registry->unbound_count == 0;
+}
+
+uint32_t registry_heartbeat_ms(const struct registry *registry, uint64_t least_ms,
+                               uint64_t lease_ms)
+{
+    uint64_t wanted_ms = registry->count * 1000 / REGISTRY_HEARTBEATS_PER_S;
+    uint64_t most_ms = min_u64(lease_ms / 4, registry->dead_after_ms / 3);
+    return (uint32_t)max_u64(least_ms, min_u64(wanted_ms, most_ms));
 }

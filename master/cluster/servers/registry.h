@@ -14,13 +14,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <uthash.h>
 
 #include "common/base/base.h"
 #include "drain.h"
 #include "gfs_err.h"
 #include "gfs_limits.h"
 
-#define REGISTRY_SERVERS_MAX       2048u
+#define REGISTRY_SERVERS_MAX       16384u
 #define REGISTRY_FORGOTTEN_MAX     256u /* records kept; those of later ones are deleted */
 #define REGISTRY_DOUBTS            2u
 #define REGISTRY_ADDR_MAX_BYTES    64u
@@ -117,12 +118,17 @@ struct registry_server {
     uint32_t doubts; /* heartbeats it still owes since a client saw it fail */
     uint32_t recent; /* chunks placed on it lately, an eighth less every second; in 1/256 */
     void *link;      /* the shell's: how to reach it; NULL when down */
+    uint64_t reported_handle; /* how far its first report has ever come */
+    UT_hash_handle by_uuid, by_link, by_addr;
 };
 
 struct registry {
     struct registry_server **servers; /* by slot */
+    struct registry_server *by_uuid;
+    struct registry_server *by_link, *by_addr; /* those that are up */
     size_t count;
     size_t up_count;
+    size_t unbound_count; /* of those, without binds_producers */
     size_t forgotten_count;
     uint16_t next_rack_id;
     uint32_t last_machine_id;
@@ -148,6 +154,10 @@ struct registry_claim {
 
 void registry_init(struct registry *registry, uint64_t dead_after_ms);
 void registry_release(struct registry *registry);
+/* The interval of heartbeats: least_ms, or longer in a large cluster. It stays short enough for
+ * extending leases and for dead_after_ms. */
+uint32_t registry_heartbeat_ms(const struct registry *registry, uint64_t least_ms,
+                               uint64_t lease_ms);
 /* Every server that is up knows producer ids that are bound to certificates. */
 bool registry_all_bind(const struct registry *registry);
 

@@ -20,12 +20,14 @@ void service_history_fill(struct op *op, Gfs__TopReply *reply);
 struct service_servers {
     struct registry registry;
     struct collect *collect;
-    uint64_t started_ms;     /* since when reports are awaited */
-    uint64_t server_changes; /* counts servers coming and going */
-    uint64_t came_back_ms;   /* when a server last registered */
-    uint64_t doubted_ms;     /* when a member of a lease last went down or came back */
-    uint32_t known_at_start; /* number of servers loaded from records */
-    uint32_t term_told;      /* highest later term seen from a server and logged */
+    uint64_t started_ms;         /* since when reports are awaited */
+    uint64_t reporting_until_ms; /* the startup wait lasts at least until then */
+    bool most_have_reported;     /* half of the servers or more, since started_ms */
+    uint64_t server_changes;     /* counts servers coming and going */
+    uint64_t came_back_ms;       /* when a server last registered */
+    uint64_t doubted_ms;         /* when a member of a lease last went down or came back */
+    uint32_t known_at_start;     /* number of servers loaded from records */
+    uint32_t term_told;          /* highest later term seen from a server and logged */
     /* By slot: the server may hold unacknowledged writes that this master does not know of. */
     bool unheard[REGISTRY_SERVERS_MAX];
 };
@@ -40,12 +42,20 @@ static inline struct collect *service_collect(const struct service *service)
     return module_servers(service)->collect;
 }
 
+static inline uint32_t service_heartbeat_ms(const struct service *service)
+{
+    const struct master_options *options = service_options(service);
+    return registry_heartbeat_ms(service_registry(service), options->heartbeat_ms,
+                                 options->lease_ms);
+}
+
 /* Reserves room in service_changes for one put or delete below. */
 enum gfs_err service_records_reserve(struct service *service) GFS_MUST_CHECK;
 void service_records_put(struct service *service, struct registry_server *server);
 void service_records_delete(struct service *service, const struct registry_server *server);
 /* Appends the records of servers that have changed to the journal. */
 void service_records_save(struct service *service);
+void service_records_save_one(struct service *service, struct registry_server *server);
 
 /* ---- service_foreign.c ---- */
 /* See foreign_master_looks_empty. Clients then get only the status. The loop's thread. */
@@ -64,6 +74,17 @@ void service_suspect(struct service *service, const struct registry_server *serv
 /* ---- service_start.c ---- */
 /* True during the startup wait, while chunkservers may still report their replicas. */
 bool service_is_starting(const struct service *service);
+/* True during its first startup_wait_ms. For waits that must not outlast a client's patience. */
+bool service_has_just_started(const struct service *service);
+/* When that wait ends or has ended, as far as is known now. */
+uint64_t service_start_ends_ms(const struct service *service);
+/* The server has reported its handles up to `last`, and goes on after pause_ms. The wait lasts
+ * while first reports make progress, which takes minutes in a large cluster. */
+void service_start_note_report(struct service *service, struct registry_server *server,
+                               uint64_t last, uint32_t pause_ms);
+/* Likewise for a known server that registers for the first time since the start. */
+void service_start_note_arrival(struct service *service);
+void service_start_count_reports(struct service *service);
 /* True while leases of an earlier master may be live. */
 bool service_is_young(const struct service *service);
 /* True if some server has yet to report to this master: it may hold a replica of any chunk. */

@@ -62,12 +62,12 @@ void service_records_delete(struct service *service, const struct registry_serve
     changes_delete(service_changes(service), key, RECORDS_KEY_BYTES);
 }
 
-void service_records_save(struct service *service)
+static void save(struct service *service, size_t first, size_t end)
 {
     if (journal_full(service_journal(service))) {
         return;
     }
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
+    for (size_t i = first; i < end; i++) {
         struct registry_server *server = service_registry(service)->servers[i];
         if (registry_is_to_save(server) && service_records_reserve(service) == GFS_OK) {
             service_records_put(service, server);
@@ -76,6 +76,16 @@ void service_records_save(struct service *service)
     if (!changes_empty(service_changes(service))) {
         service_save(service);
     }
+}
+
+void service_records_save(struct service *service)
+{
+    save(service, 0, service_registry(service)->count);
+}
+
+void service_records_save_one(struct service *service, struct registry_server *server)
+{
+    save(service, server->slot, server->slot + 1U);
 }
 
 /* ---- start --------------------------------------------------------------------------------- */
@@ -183,6 +193,7 @@ static void configure(struct service *service)
 static void each_second(struct service *service)
 {
     registry_decay(service_registry(service));
+    service_start_count_reports(service);
     if (service_parts(service)->foreign != NULL) {
         foreign_expire(service_parts(service)->foreign, service_registry(service), loop_now_ms());
     }

@@ -1,10 +1,66 @@
 /* Shortly after a start, chunkservers that have not reported yet are waited for. */
 #include "servers_module.h"
 
+#define MANY_SERVERS 100U /* these take long to connect, even if each has few chunks */
+
+uint64_t service_start_ends_ms(const struct service *service)
+{
+    const struct service_servers *state = module_servers(service);
+    return max_u64(state->started_ms + service_options(service)->startup_wait_ms,
+                   state->reporting_until_ms);
+}
+
 bool service_is_starting(const struct service *service)
+{
+    return loop_now_ms() < service_start_ends_ms(service);
+}
+
+bool service_has_just_started(const struct service *service)
 {
     uint64_t age_ms = loop_now_ms() - module_servers(service)->started_ms;
     return age_ms < service_options(service)->startup_wait_ms;
+}
+
+static void prolong(struct service *service, uint32_t pause_ms)
+{
+    struct service_servers *state = module_servers(service);
+    if (service_is_starting(service) || !state->most_have_reported) {
+        uint64_t until_ms = loop_now_ms() + pause_ms + service_options(service)->startup_wait_ms;
+        state->reporting_until_ms = max_u64(state->reporting_until_ms, until_ms);
+    }
+}
+
+void service_start_note_report(struct service *service, struct registry_server *server,
+                               uint64_t last, uint32_t pause_ms)
+{
+    /* A server that keeps starting over must not hold up repair for ever. */
+    if (server->known || last <= server->reported_handle) {
+        return;
+    }
+    server->reported_handle = last;
+    if (last != UINT64_MAX) {
+        prolong(service, pause_ms);
+    } else {
+        service_start_note_arrival(service);
+    }
+}
+
+void service_start_note_arrival(struct service *service)
+{
+    if (module_servers(service)->known_at_start >= MANY_SERVERS) {
+        prolong(service, 0);
+    }
+}
+
+void service_start_count_reports(struct service *service)
+{
+    struct service_servers *state = module_servers(service);
+    size_t reported = 0;
+    for (size_t i = 0; i < state->registry.count && !state->most_have_reported; i++) {
+        reported += state->registry.servers[i]->known;
+        state->most_have_reported =
+            reported > 0 && 2 * reported >= registry_known_count(&state->registry);
+    }
 }
 
 /* True shortly after a start without server records: unknown servers may still register. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #define SLOW_IDLE_TIMES 3u
+#define SLOW_SAMPLE_MAX 128U /* servers from which the median is taken */
 
 /* The worst of its own figures and of what others find, 0: no figures. */
 static uint64_t took_us(const struct registry_server *server, uint64_t now_ms)
@@ -23,9 +24,10 @@ static int compare_us(const void *one, const void *other)
 static uint64_t median_of_others_us(const struct registry *registry,
                                     const struct registry_server *server, uint64_t now_ms)
 {
-    uint64_t figures[REGISTRY_SERVERS_MAX];
+    uint64_t figures[SLOW_SAMPLE_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < registry->count; i++) {
+    size_t stride = registry->count / SLOW_SAMPLE_MAX + 1;
+    for (size_t i = 0; i < registry->count; i += stride) {
         const struct registry_server *other = registry->servers[i];
         uint64_t us = other != server && other->up && !other->slow ? took_us(other, now_ms) : 0;
         if (us > 0) {

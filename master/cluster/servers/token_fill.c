@@ -10,10 +10,10 @@ const char *token_fill_host(const struct rpc_request *request)
     return who != NULL ? who->name : "";
 }
 
-static bool has_key(const Gfs__HeartbeatRequest *msg, uint64_t id)
+static bool has_key(const uint64_t *ids, size_t count, uint64_t id)
 {
-    for (size_t i = 0; msg != NULL && i < msg->n_key_ids; i++) {
-        if (msg->key_ids[i] == id) {
+    for (size_t i = 0; i < count; i++) {
+        if (ids[i] == id) {
             return true;
         }
     }
@@ -33,7 +33,7 @@ static void fill_secret(ProtobufCBinaryData box, const struct token_key *raw,
 }
 
 void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
-                     ProtobufCBinaryData box, const Gfs__HeartbeatRequest *heartbeat,
+                     ProtobufCBinaryData box, const uint64_t *has_ids, size_t has_count,
                      struct token_fill *ret_fill)
 {
     const char *host = mint != NULL ? token_fill_host(request) : "";
@@ -44,7 +44,7 @@ void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
         gfs__token_key__init(key);
         key->id = raw[i].id;
         key->left_ms = raw[i].left_ms;
-        if (!has_key(heartbeat, key->id)) {
+        if (!has_key(has_ids, has_count, key->id)) {
             fill_secret(box, &raw[i], ret_fill->secrets[i], key);
         }
         ret_fill->list[i] = key;

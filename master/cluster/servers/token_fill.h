@@ -18,9 +18,9 @@ struct token_fill {
 /* The sender's authenticated name; "" if it has none. */
 const char *token_fill_host(const struct rpc_request *request);
 /* Fills in the keys for the chunkserver that sent the request; none if mint is NULL. They are
- * encrypted to its key_box. `heartbeat` lists those that it has, and may be NULL. */
+ * encrypted to its key_box, except for those that it has. */
 void token_fill_keys(struct token_mint *mint, const struct rpc_request *request,
-                     ProtobufCBinaryData box, const Gfs__HeartbeatRequest *heartbeat,
+                     ProtobufCBinaryData box, const uint64_t *has_ids, size_t has_count,
                      struct token_fill *ret_fill);
 
 struct token_wanted {

@@ -19,6 +19,12 @@ static void drop_link(struct shadow *shadow, struct rpc_conn *conn)
     }
 }
 
+static uint32_t heartbeat_ms(const struct shadow *shadow)
+{
+    const struct master_options *options = shadow->parts.options;
+    return registry_heartbeat_ms(&shadow->registry, options->heartbeat_ms, options->lease_ms);
+}
+
 static void serve_register(struct shadow *shadow, struct rpc_request *take_request)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
@@ -47,9 +53,12 @@ static void serve_register(struct shadow *shadow, struct rpc_request *take_reque
     Gfs__RegisterReply reply = GFS__REGISTER_REPLY__INIT;
     reply.cluster_id.data = (uint8_t *)(uintptr_t)shadow->parts.cluster_id;
     reply.cluster_id.len = GFS_UUID_BYTES;
-    reply.heartbeat_ms = (uint32_t)shadow->parts.options->heartbeat_ms;
+    reply.heartbeat_ms = heartbeat_ms(shadow);
+    Gfs__ReportTurn turn = service_book_turn(&shadow->pace, &shadow->registry, server, NULL);
+    reply.turn = &turn;
     struct token_fill tokens;
-    token_fill_keys(shadow->parts.mint, take_request, msg->key_box, NULL, &tokens);
+    token_fill_keys(shadow->parts.mint, take_request, msg->key_box, msg->key_ids, msg->n_key_ids,
+                    &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     rpc_reply(take_request, &reply.base, NULL);
@@ -151,6 +160,7 @@ static struct told_again *note_replicas(struct shadow *shadow, uint16_t slot,
         again->count = 0;
     }
     for (size_t i = 0; i < count; i++) {
+        service_prefetch_reported(ns_chunkmap(shadow->ns), states, count, i);
         if (!note_replica(shadow, slot, states[i]) && again != NULL &&
             again->count < SHADOW_AGAIN_MAX) {
             again->handles[again->count++] = states[i]->handle;
@@ -189,8 +199,10 @@ static void serve_heartbeat(struct shadow *shadow, struct rpc_request *take_requ
     }
     struct told_again *again = note_replicas(shadow, server->slot, msg->changed, msg->n_changed);
     Gfs__HeartbeatReply reply = GFS__HEARTBEAT_REPLY__INIT;
+    reply.heartbeat_ms = heartbeat_ms(shadow);
     struct token_fill tokens;
-    token_fill_keys(shadow->parts.mint, take_request, msg->key_box, msg, &tokens);
+    token_fill_keys(shadow->parts.mint, take_request, msg->key_box, msg->key_ids, msg->n_key_ids,
+                    &tokens);
     reply.token_keys = tokens.list;
     reply.n_token_keys = tokens.count;
     reply.again = again != NULL ? again->handles : NULL;
@@ -208,11 +220,19 @@ static void serve_report(struct shadow *shadow, struct rpc_request *take_request
         service_refuse(take_request, GFS_ERR_UNKNOWN_SERVER, "register first");
         return;
     }
+    server->heard_ms = loop_now_ms(); /* it may send no heartbeat during its report */
+    if (service_defer_part(&shadow->pace, &shadow->registry, server, take_request)) {
+        return;
+    }
+    uint64_t began_us = clock_now_us();
     struct told_again *again = note_replicas(shadow, server->slot, msg->chunks, msg->n_chunks);
+    report_pace_measure(&shadow->pace, msg->n_chunks, clock_now_us() - began_us, clock_now_us());
+    Gfs__ReportTurn turn = service_book_turn(&shadow->pace, &shadow->registry, server, msg);
     if (msg->last == UINT64_MAX) {
         server->reported = server->known = true;
     }
     Gfs__ChunkReportReply reply = GFS__CHUNK_REPORT_REPLY__INIT;
+    reply.turn = &turn;
     reply.again = again != NULL ? again->handles : NULL;
     reply.n_again = again != NULL ? again->count : 0;
     rpc_reply(take_request, &reply.base, NULL);

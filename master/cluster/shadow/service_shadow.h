@@ -2,6 +2,7 @@
 #ifndef MASTER_SERVICE_SHADOW_H
 #define MASTER_SERVICE_SHADOW_H
 
+#include "master/chunks/replicas/replicas.h"
 #include "master/cluster/servers/servers.h"
 #include "master/core/service/core.h"
 #include "shadow.h"
@@ -21,6 +22,7 @@ struct shadow {
     struct shadow_parts parts;
     struct namespace *ns; /* NULL: not loaded */
     struct registry registry;
+    struct report_pace pace;
     struct loop_timer tick;
     uint64_t random_state;
     bool over;

@@ -3,7 +3,8 @@
 
 #include "common/health/health.h"
 #include "common/process/process.h"
-#include "master/chunks/placement/placing.h"
+#include "master/chunks/placement/placement_module.h"
+#include "master/chunks/repair/repair_module.h"
 #include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/objects/watch/watch_module.h"
@@ -36,9 +37,10 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     if (reply == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    const struct space space = space_count(service_registry(service), NULL);
+    const struct space space = topology_space(service_topology(service), service_registry(service));
     reply->now_s = service_wall_ms() / 1000;
     reply->is_starting = service_is_starting(service);
+    reply->awaits_count = service_count_is_pending(service);
     reply->is_insecure = credential_state(options->auth, options->insecure).is_open;
     reply->replicas = (uint32_t)MIN(options->goal, space.writable_servers);
     reply->backup_max_age_s = options->backup_max_age_s;

@@ -17,6 +17,7 @@ struct query {
     struct web *web;
     struct http_request *request;
     enum step step;
+    uint32_t next_page;               /* of the servers, after the first */
     char leader[ADDR_TEXT_MAX_BYTES]; /* "": this master is asked */
     ProtobufCMessage *replies[STEPS];
 };
@@ -99,10 +100,17 @@ static void answered(void *arg, const struct rpc_answer *answer)
         finish(query, answer->detail[0] != '\0' ? answer->detail : gfs_err_text(answer->err));
         return;
     }
-    query->replies[query->step] = pack_copy(answer->msg);
-    if (query->replies[query->step] == NULL) {
+    bool is_kept = false;
+    if (query->step == STEP_SERVERS) {
+        is_kept = pack_add_servers(&query->replies[STEP_SERVERS], answer->msg);
+        query->next_page = ((const Gfs__ServersReply *)answer->msg)->next_page;
+    } else {
+        query->replies[query->step] = pack_copy(answer->msg);
+        is_kept = query->replies[query->step] != NULL;
+    }
+    if (!is_kept) {
         finish(query, gfs_err_text(GFS_ERR_NO_MEMORY));
-    } else if (++query->step == STEPS) {
+    } else if (query->next_page == 0 && ++query->step == STEPS) {
         finish(query, NULL);
     } else {
         send_step(query);
@@ -113,7 +121,8 @@ static void send_step(struct query *query)
 {
     const Gfs__MastersRequest masters = GFS__MASTERS_REQUEST__INIT;
     const Gfs__StatfsRequest statfs = GFS__STATFS_REQUEST__INIT;
-    const Gfs__ServersRequest servers = GFS__SERVERS_REQUEST__INIT;
+    Gfs__ServersRequest servers = GFS__SERVERS_REQUEST__INIT;
+    servers.page = query->next_page != 0 ? query->next_page : 1;
     Gfs__StatusRequest status = GFS__STATUS_REQUEST__INIT;
     status.hide_paths = query->web->rights != NULL;
     const struct rpc_call_args steps[STEPS] = {
