@@ -276,7 +276,7 @@ UNIT_SRC  := $(wildcard tests/unit/test_*.c)
 # These are in make test-faults, and CI leaves them out under AddressSanitizer.
 SLOW_UNITS = master_loop master_loop_walks master_loop_chunks master_collect master_scale repair_pace \
              store_full store_convert store_space store_faults store_compact store_tail rpc_secure \
-             namespace_random trash_random image follow
+             namespace_random trash_random image follow repair_scale topology
 # UNIT_SKIPS: unit tests that are neither built nor, under a sanitizer, run.
 UNIT_BIN  := $(filter-out $(UNIT_SKIPS:%=$(BUILD)/tests/test_%),$(UNIT_SRC:tests/unit/%.c=$(BUILD)/tests/%))
 FUZZ_SRC  := $(wildcard tests/fuzz/fuzz_*.c)
@@ -570,7 +570,7 @@ soak-mutants: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@BUILD=$(BUILD) $(PYTHON) tests/soak/mutants.py $(SOAK_ARGS)
 
 # ---- figures of a network of 100 Mbit/s (root) ---------------------------------------------------
-.PHONY: figure3 bench-check bench-counts
+.PHONY: figure3 bench-check bench-counts scale
 FIGURE3_ARGS ?= --out docs/img
 figure3: $(BUILD)/.deps-build
 	@$(submake) all
@@ -583,6 +583,14 @@ bench-check: $(BUILD)/.deps-build $(BUILD)/.deps-bench
 bench-counts: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all
 	@BUILD=$(BUILD) $(PYTHON) -B bench/counts.py
+
+$(BUILD)/lib/turns.so: $(call obj,bench/turns/turns.c)
+	$(call say,LINK)
+	$(Q)$(CC) $(CFLAGS) -shared -o $@ $<
+scale: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(submake) all
+	@$(submake) $(BUILD)/lib/turns.so
+	@BUILD=$(BUILD) $(PYTHON) -B bench/scale $(SCALE_ARGS)
 
 sweep: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(FAULTY_SO)
@@ -733,6 +741,7 @@ help:
 	@echo "make soak          users, an operator and faults on a whole cluster: SEED=1 MINUTES=5 SOAK_ARGS=--help (root)"
 	@echo "make soak-mutants  bugs planted in the code: the soak test must find each (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"
+	@echo "make scale         real masters among played chunkservers and mounts; SCALE_ARGS=--help (root)"
 	@echo "make bench-check   nothing is slower than it was, beside raw LevelDB and TCP (3 min)"
 	@echo "make bench-counts  requests, context switches and system calls for small calls on a mount (root)"
 	@echo "make bench-limits  the tests that measure a time, one at a time; needs an idle machine (root)"

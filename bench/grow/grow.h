@@ -1,5 +1,5 @@
-/* gfs-grow: the parts of bench/growth for which Python is too slow. Each command adds its results
- * to `report`, or returns false and has said why. */
+/* gfs-grow: the parts of bench/growth and bench/scale for which Python is too slow. Each command
+ * adds its results to `report`, or returns false and has said why. */
 #ifndef BENCH_GROW_H
 #define BENCH_GROW_H
 
@@ -16,6 +16,7 @@ struct grow_options {
 
 /* grow_fill.c: data directories, written by the daemons' own code without a cluster. File i has the
  * chunk with handle i + 1. */
+uint64_t grow_dirs(uint64_t files);
 void grow_path(uint64_t file, uint64_t files, char ret_path[GROW_PATH_BYTES]);
 bool grow_names(const struct grow_options *options, cJSON *report);
 bool grow_chunks(const struct grow_options *options, cJSON *report);
@@ -30,7 +31,8 @@ bool grow_load(const char *name, const struct grow_options *options, cJSON *repo
 /* play_mounts.c: runs until SIGTERM, and prints a line of JSON every second. */
 bool play_mounts(const struct grow_options *options);
 
-/* grow_model.c */
-bool grow_model(const struct grow_options *options, cJSON *report);
+/* play_servers.c: likewise. play_tree.c: the files whose chunks they have. */
+bool play_servers(const struct grow_options *options);
+bool play_tree(const struct grow_options *options);
 
 #endif

@@ -20,7 +20,7 @@
 
 static const uint8_t FILL_CLUSTER[GFS_UUID_BYTES] = {'g', 'r', 'o', 'w'};
 
-static uint64_t fill_dirs(uint64_t files)
+uint64_t grow_dirs(uint64_t files)
 {
     return (files + FILL_PER_DIR - 1) / FILL_PER_DIR;
 }
@@ -28,7 +28,7 @@ static uint64_t fill_dirs(uint64_t files)
 /* All directories grow at once, so neighbours by name are far apart in memory: the hard case. */
 void grow_path(uint64_t file, uint64_t files, char ret_path[GROW_PATH_BYTES])
 {
-    snprintf(ret_path, GROW_PATH_BYTES, "/d%u/f%07u", (unsigned)(file % fill_dirs(files)),
+    snprintf(ret_path, GROW_PATH_BYTES, "/d%u/f%07u", (unsigned)(file % grow_dirs(files)),
              (unsigned)file);
 }
 
@@ -75,7 +75,7 @@ static enum gfs_err fill_file(struct namespace *ns, uint64_t file,
     struct ns_commit_chunk commit = {0, file + 1, FILL_VERSION, GROW_FILE_BYTES};
     struct ns_resolved at;
     enum gfs_err err = GFS_OK;
-    if (file < fill_dirs(files)) {
+    if (file < grow_dirs(files)) {
         ns_resolve(ns, path, (size_t)(strrchr(path, '/') - path), &at);
         err = ns_mkdir(ns, &at, &dir, FILL_TIME_MS, changes, &inode);
     }

@@ -16,8 +16,9 @@ static const struct config_option main_options[] = {
 
 static const struct config_program main_program = {
     .name = "gfs-grow",
-    .summary = "gfs-grow COMMAND [--OPTION VALUE ...], for bench/growth: names, chunks, model,\n"
-               "disk-fill, disk-read, mounts, and the loads read, write, stat, create, fetch",
+    .summary =
+        "gfs-grow COMMAND [--OPTION VALUE ...], for bench/growth: names, chunks, tree,\n"
+        "disk-fill, disk-read, mounts, servers, and the loads read, write, stat, create, fetch",
     .examples = "  gfs-grow names --data master --files 1000000\n",
     .options = main_options,
     .option_count = sizeof main_options / sizeof *main_options,
@@ -38,8 +39,12 @@ static bool main_run(const char *command, const struct grow_options *options, cJ
     if (!strcmp(command, "mounts")) {
         return play_mounts(options);
     }
-    if (!strcmp(command, "model"))
-        return grow_model(options, report);
+    if (!strcmp(command, "servers")) {
+        return play_servers(options);
+    }
+    if (!strcmp(command, "tree")) {
+        return play_tree(options);
+    }
     return grow_load(command, options, report);
 }
 
