@@ -6,7 +6,6 @@ import os
 import resource
 import subprocess
 import sys
-import time
 import urllib.request
 
 import pytest
@@ -14,7 +13,7 @@ import wire
 from cluster import Cluster
 from daemon import BIN, ROOT
 from masters import GroupCluster, in_use
-from waiting import wait_until
+from waiting import pause, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "bench"))
 from players import Players  # noqa: E402
@@ -67,7 +66,7 @@ def test_chunks_are_not_lost_while_the_first_report_goes_on(filled):
         step = FILES // 20
         for first in range(1, FILES - step, step):
             server.call(0, part(first, first + step - 1))
-            time.sleep(0.35)
+            pause(0.35)  # a slow server, whose report outlasts the startup wait
         assert findings(filled) & {"starting", "chunks_lost"} == {"starting"}
         assert "127.1.0.1:7401" in filled.ok("stat", "/d0/f0000000").text
         server.call(0, part(FILES - step + 1, FILES, is_final=True))
@@ -106,7 +105,7 @@ def test_a_follower_does_not_drop_a_server_during_a_long_report(group):
                                     wire.field(2, b"127.0.0.1:1")), "the follower has its metadata")
         for handle in range(1, 17):  # for longer than a server may be silent
             assert succeeds(wire.CHUNK_REPORT, wire.field(1, handle) + wire.field(2, handle))
-            time.sleep(0.5)
+            pause(0.5)
 
 
 def test_thousands_of_servers_are_listed_and_checked(empty):

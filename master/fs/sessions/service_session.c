@@ -1,8 +1,8 @@
 /* The session and the open file that a request names. */
 #include "sessions_shell.h"
 
-#define RETURNING_PART 3U /* of the timeout: how long a late session defers the expiry of others \
-                           */
+/* Of the timeout: how long a late session defers the expiry of others. */
+#define RETURNING_PART 3U
 
 struct sessions *service_sessions(const struct service *service)
 {
