@@ -7,10 +7,14 @@
  * A mutex's or condition's own memory is used: zeros are free, so static initializers work. What
  * runs on the scheduler's stack (loops, timers) never waits: a mutex held by a coroutine that waits
  * is a failure there, as it would be a loop that blocks in the real program.
+ *
+ * A task begins with setcontext, and later switches with _longjmp, which needs no system call.
  */
+#undef _FORTIFY_SOURCE /* its longjmp refuses to change stacks */
 #include <assert.h>
 #include <errno.h>
 #include <semaphore.h>
+#include <setjmp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,11 +41,12 @@ struct sim_task {
     uint64_t number;
     uint32_t held; /* mutexes */
     ucontext_t context;
+    jmp_buf resume;
     char name[16];
     void (*fn)(void *arg);
     void *(*thread_fn)(void *arg);
     void *arg;
-    bool ended;
+    bool has_begun, ended;
     bool timed_out;
     bool is_in_kernel, is_killed;
     bool was_scheduled;       /* during sim_kill_daemon */
@@ -64,7 +69,7 @@ struct task_stack {
 };
 
 static struct {
-    ucontext_t scheduler;
+    jmp_buf scheduler;
     struct task_stack *stacks;
     struct sim_task *running;
     struct sim_task *first, **last;
@@ -85,7 +90,9 @@ static void task_switch_out(const void *waits_for, const char *why)
     task->why = why;
     task->loop = sim_loop_enter(NULL);
     tasks.running = NULL;
-    swapcontext(&task->context, &tasks.scheduler);
+    if (_setjmp(task->resume) == 0) {
+        _longjmp(tasks.scheduler, 1);
+    }
     sim_loop_enter(task->loop);
     task->waits_for = NULL;
     task->why = NULL;
@@ -110,6 +117,18 @@ static void stack_give_back(void *memory)
     tasks.stacks = stack;
 }
 
+static void task_switch_in(struct sim_task *task)
+{
+    if (_setjmp(tasks.scheduler) != 0) {
+        return;
+    }
+    if (task->has_begun) {
+        _longjmp(task->resume, 1);
+    }
+    task->has_begun = true;
+    setcontext(&task->context);
+}
+
 static void task_resume(struct sim_event *event)
 {
     struct sim_task *task = (struct sim_task *)event;
@@ -117,7 +136,7 @@ static void task_resume(struct sim_event *event)
 
     tasks.running = task;
     sim_locals_swap(&task->locals);
-    swapcontext(&tasks.scheduler, &task->context);
+    task_switch_in(task);
     sim_locals_swap(&task->locals);
     assert(!tasks.running);
     sim_loop_enter(was);
@@ -172,7 +191,7 @@ static void task_main(unsigned low, unsigned high)
     task_unlink(task);
     wake_waiters(task, true);
     tasks.running = NULL;
-    setcontext(&tasks.scheduler);
+    _longjmp(tasks.scheduler, 1);
 }
 
 static struct sim_task *task_new(struct sim_node *node, const char *name)
