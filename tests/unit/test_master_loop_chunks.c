@@ -211,6 +211,36 @@ static void test_what_a_dead_server_had_is_planned_in_short_turns(void **state)
     assert_in_range(repairs.memory_bytes, 1, QUEUED_BYTES_MAX * (uint64_t)chunk_count());
 }
 
+static void damage_three_chunks(void)
+{
+    struct chunkmap *map = ns_chunkmap(rig.fx.ns);
+    struct chunk *first = ns_chunk_at(rig.fx.ns, file, 0);
+    struct chunk *middle = ns_chunk_at(rig.fx.ns, file, chunk_count() / 2);
+    assert_int_equal(chunk_add_location(map, first, 0, CHUNK_LOCATION_CORRUPT), GFS_OK);
+    assert_int_equal(chunk_add_location(map, middle, 1, CHUNK_LOCATION_STALE), GFS_OK);
+    assert_true(chunk_remove_location(map, ns_chunk_at(rig.fx.ns, file, chunk_count() - 1), 2));
+}
+
+static bool may_repair;
+
+static void look_at_start(void)
+{
+    struct repair_view view;
+    service_repair_view(rig.service, &view);
+    may_repair = view.now_ms >= view.limits.others_from_ms;
+}
+
+/* The walk would find them one by one, many turns apart. */
+static void test_damaged_chunks_do_not_wait_for_the_walk(void **state)
+{
+    empty = (struct rig_server){0};
+    rig_register(&empty, RIG_SERVERS + 1);
+    WATCH_UNTIL(look_at_start, may_repair, "the master still waits for servers\n");
+    rig_on_loop(damage_three_chunks);
+    WATCH_UNTIL(look_at_repairs, repairs.queued[REPAIR_FEW] > 0, "nothing is queued\n");
+    assert_int_equal(repairs.queued[REPAIR_FEW], 3);
+}
+
 /* Also after a failure: the connection must not outlive its loop. */
 static int teardown_with_empty(void **state)
 {
@@ -259,6 +289,8 @@ int main(void)
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_what_a_dead_server_had_is_planned_in_short_turns,
                                         setup, teardown_with_empty),
+        cmocka_unit_test_setup_teardown(test_damaged_chunks_do_not_wait_for_the_walk, setup,
+                                        teardown_with_empty),
         cmocka_unit_test_setup_teardown(test_chunks_that_wait_for_a_server_are_tried_in_short_turns,
                                         setup, watch_teardown),
     };

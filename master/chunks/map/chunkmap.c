@@ -305,6 +305,15 @@ static void chunk_spill(struct chunkmap *map, struct chunk *chunk)
     chunk->overflow = ref;
 }
 
+/* Call before location i is removed or stops being good. */
+static void note_loss(struct chunkmap *map, const struct chunk *chunk, uint32_t i)
+{
+    if (map->degraded.count < CHUNK_DEGRADED_MAX && !chunk_released(chunk) &&
+        chunk_location(map, chunk, i).state == CHUNK_LOCATION_OK) {
+        map->degraded.handles[map->degraded.count++] = chunk->handle;
+    }
+}
+
 enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint16_t server,
                                 enum chunk_location_state state)
 {
@@ -322,6 +331,8 @@ enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint1
         }
         chunk->location_count++;
         tally_change(&map->tally, server, chunk->handle, 1);
+    } else if (state != CHUNK_LOCATION_OK) {
+        note_loss(map, chunk, i);
     }
     chunk_location_set(map, chunk, i, (struct chunk_location){server, state});
     return GFS_OK;
@@ -346,6 +357,7 @@ bool chunk_remove_location(struct chunkmap *map, struct chunk *chunk, uint16_t s
     if (i == chunk->location_count) {
         return false;
     }
+    note_loss(map, chunk, i);
     tally_change(&map->tally, server, chunk->handle, -1);
     uint32_t last = chunk->location_count - 1u;
     chunk_location_set(map, chunk, i, chunk_location(map, chunk, last));

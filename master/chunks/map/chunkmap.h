@@ -97,6 +97,15 @@ struct chunk_doubts {
     uint64_t handles[CHUNK_DOUBTS_MAX];
 };
 
+#define CHUNK_DEGRADED_MAX 1024U
+
+/* Chunks that have lost a good replica since repair last emptied the list. Further ones are left
+ * to its walk. */
+struct chunk_degraded {
+    uint32_t count;
+    uint64_t handles[CHUNK_DEGRADED_MAX];
+};
+
 struct chunkmap {
     struct slab chunks;
     struct slab overflows;
@@ -116,6 +125,7 @@ struct chunkmap {
     uint32_t seen_count;
     struct tally tally; /* of locations */
     struct chunk_doubts doubts;
+    struct chunk_degraded degraded;
 };
 
 void chunkmap_init(struct chunkmap *map, uint64_t seed);

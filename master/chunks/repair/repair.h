@@ -215,6 +215,9 @@ void repair_judge(const struct repair_view *view, const struct chunk *chunk,
 
 /* Called by the walk for each chunk. True: it has leftovers. */
 bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk);
+/* Queues the chunk if it lacks replicas, ahead of the walk, which still counts it. */
+void repair_notice(struct repair *repair, const struct repair_view *view,
+                   const struct chunk *chunk);
 /* The walk has seen all chunks: updates each server's fill from its replicas. */
 void repair_round_over(struct repair *repair, const struct repair_view *view);
 /* The last round found nothing to copy, move or wait for. */

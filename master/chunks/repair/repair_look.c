@@ -93,6 +93,18 @@ bool repair_look(struct repair *repair, const struct repair_view *view, const st
     return verdict.leftovers;
 }
 
+void repair_notice(struct repair *repair, const struct repair_view *view, const struct chunk *chunk)
+{
+    struct repair_verdict verdict;
+    struct shortage_count unused = {0};
+    repair_judge(view, chunk, &verdict);
+    if (verdict.cls <= REPAIR_LOW && verdict.missing > 0 &&
+        repair_find_copy(repair, chunk->handle) == NULL &&
+        repair_outlook(view, chunk, &verdict.health, verdict.missing, &unused).has_target) {
+        repair_queue_set(&repair->queue, chunk->handle, verdict.cls);
+    }
+}
+
 static void find_light(struct repair *repair, const struct repair_view *view)
 {
     const struct registry *registry = view->registry;

@@ -420,6 +420,23 @@ static bool is_moving(const struct service *service, const struct chunk *chunk)
            service_settle_is_likely(service, chunk->handle);
 }
 
+/* In a large cluster the walk would take minutes to reach them. */
+static void queue_degraded(struct service_repair *self, const struct repair_view *view)
+{
+    struct chunk_degraded *degraded = &ns_chunkmap(service_ns(self->service))->degraded;
+    uint64_t visits_max = topology_visits(view->topology) + WALK_VISITS_MAX;
+    for (uint32_t i = degraded->count; i-- > 0 && topology_visits(view->topology) < visits_max;) {
+        const struct chunk *chunk = chunkmap_find(view->map, degraded->handles[i]);
+        if (chunk != NULL && is_moving(self->service, chunk)) {
+            continue;
+        }
+        if (chunk != NULL) {
+            repair_notice(self->core, view, chunk);
+        }
+        degraded->handles[i] = degraded->handles[--degraded->count];
+    }
+}
+
 static void on_walk(struct loop_timer *timer)
 {
     struct service_repair *self = container_of(timer, struct service_repair, walk);
@@ -448,6 +465,7 @@ static void on_walk(struct loop_timer *timer)
             clean(service, chunk);
         }
     }
+    queue_degraded(self, &view);
     loop_timer_arm(&self->walk, next_ms);
 }
 
