@@ -244,6 +244,19 @@ def test_an_eviction_outlasts_a_restart_until_the_writes_are_fenced(make_cluster
     assert cluster.json("sessions") == []
 
 
+def test_status_counts_the_sessions_that_a_new_leader_awaits(make_cluster):
+    cluster = make_cluster(master_options=NEVER_EXPIRE)
+    alive, _dead = Session(cluster.master), Session(cluster.master)
+    assert "grace period" not in cluster.ctl("status").text
+    cluster.master.restart()
+    wait_until(lambda: cluster.ctl("--json", "status").json()["healthy"], "the servers are back")
+    assert cluster.json("status")["sessions_awaited"] == 2
+    alive.connect(cluster.master)
+    alive.reclaim()
+    text = cluster.ok("status").text
+    assert "grace period" in text and "1 reclaiming session;" in text and "gfsctl sessions" in text
+
+
 def test_a_restore_ends_all_sessions(make_cluster):
     cluster = make_cluster(servers=0, master_options=NEVER_EXPIRE)
     session = Session(cluster.master)

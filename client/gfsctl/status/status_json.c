@@ -176,5 +176,8 @@ void status_print_json(const struct status *status, const struct health *health)
             IF_KNOWN(input->status,
                      replication_json(input->status->pairs, input->status->n_pairs)));
     out_add(object, "ca_rotating", IF_KNOWN(input->status, cJSON_CreateBool(status->is_rotating)));
+    out_add(object, "sessions_awaited",
+            status->has_sessions ? cJSON_CreateNumber(status->sessions_awaited)
+                                 : cJSON_CreateNull());
     out_json(object);
 }

@@ -175,6 +175,10 @@ void status_print_text(const struct status *status, const struct health *health)
         print_daemons("mounts", input, HEALTH_MOUNTS);
         print_places(reply, GFS__FRONTEND_KIND__FRONTEND_MOUNT);
     }
+    if (status->sessions_awaited > 0) {
+        printf(LABEL "locks and renames may wait for %s; gfsctl sessions lists and evicts them\n",
+               "grace period", OUT_COUNT(status->sessions_awaited, "reclaiming session"));
+    }
     print_data(input);
     if (status->repair != NULL) {
         print_repair(status->repair);
