@@ -1,6 +1,7 @@
 """What drain, maintenance, whatif and ok-to-stop know before they let a server go."""
 
 from test_python import gfs
+from waiting import wait_until
 
 POLICIES_MAX = 64
 
@@ -26,6 +27,22 @@ def test_servers_in_maintenance_count_as_down(make_cluster):
     cluster.ok("ok-to-stop", "host:a1")
     cluster.ok("maintenance", "--end", "rack:a")
     cluster.ok("ok-to-stop", "host:b1")
+
+
+def test_servers_are_listed_by_place_and_by_problem(make_cluster):
+    cluster = start(make_cluster, ["a1", "a2", "b1"])
+
+    def hosts(*args):
+        return sorted(server["host"] for server in cluster.json("servers", *args))
+
+    assert (hosts("rack:a"), hosts("host:b1"), hosts("--problems")) == (["a1", "a2"], ["b1"], [])
+    cluster.ok("maintenance", "--for", "1h", "host:a2")
+    cluster.servers[2].kill()
+    wait_until(lambda: hosts("--problems") == ["a2", "b1"], "both are listed")
+    _, row = cluster.ok("servers", "--problems", "rack:a").text.splitlines()
+    assert cluster.servers[1].addr in row
+    assert hosts("--problems", "host:a1") == []
+    assert "no chunkserver" in cluster.fails("servers", "--problems", "rack:c").err
 
 
 def test_a_forgotten_rack_is_pointed_out(make_cluster):

@@ -25,6 +25,7 @@ enum ctl_exit masters_run(struct ctl *ctl);
 enum gfs_err masters_remove(struct gfs *fs, const char *master) GFS_MUST_CHECK;
 enum ctl_exit sessions_check(struct ctl *ctl);
 enum ctl_exit sessions_run(struct ctl *ctl);
+enum ctl_exit servers_check_list(struct ctl *ctl);
 enum ctl_exit servers_list(struct ctl *ctl);
 enum ctl_exit servers_drain(struct ctl *ctl);
 enum ctl_exit servers_undrain(struct ctl *ctl);

@@ -154,35 +154,6 @@ static const char *listing_host(const struct listing *listing, size_t i)
     return hosts_of_server(&listing->hosts, listing->servers[i].id);
 }
 
-enum ctl_exit servers_list(struct ctl *ctl)
-{
-    struct listing all;
-    struct out_list list = {0};
-    enum gfs_err err = listing_load(ctl, &all);
-    if (err != GFS_OK)
-        return ctl_fail_gfs(ctl, err, NULL);
-    int host_width = (int)strlen("HOST");
-    for (size_t i = 0; i < all.count; i++) {
-        int width = (int)strlen(listing_host(&all, i));
-        host_width = width > host_width ? width : host_width;
-    }
-    if (!ctl->json)
-        printf("%-36s %-21s %-14s %11s %11s %8s %-7s %-*s %s\n", "ID", "ADDRESS", "STATE", "USED",
-               "CAPACITY", "CHUNKS", "MEDIUM", host_width, "HOST", "RACK [LABELS]");
-    for (size_t i = 0; i < all.count; i++) {
-        if (ctl->json)
-            servers_json(&list, &all.servers[i], listing_host(&all, i), all.versions[i]);
-        else
-            servers_human(ctl, &all.servers[i], listing_host(&all, i), host_width);
-    }
-    if (ctl->json)
-        out_list_end(&list);
-    listing_release(&all);
-    return ctl->json ? CTL_OK : servers_warn(ctl);
-}
-
-/* ---- duties -------------------------------------------------------------------------------- */
-
 /* The machine or rack that the command names; NULL: it names one server. */
 static const char *group_of(const struct ctl *ctl)
 {
@@ -196,6 +167,60 @@ static bool is_in_group(const struct ctl *ctl, const struct listing *all, size_t
     return strcmp(is_rack ? all->servers[index].rack : listing_host(all, index), group_of(ctl)) ==
            0;
 }
+
+static bool is_listed(const struct ctl *ctl, const struct listing *all, size_t index)
+{
+    const struct gfs_server_info *server = &all->servers[index];
+    bool has_problem = strcmp(servers_state(server), "up") != 0 || server->why[0] != '\0';
+    return (has_problem || !ctl_has(ctl, CTL_OPTION_PROBLEMS)) &&
+           (ctl->arg_count == 0 || is_in_group(ctl, all, index));
+}
+
+enum ctl_exit servers_check_list(struct ctl *ctl)
+{
+    if (ctl->arg_count > 0 && group_of(ctl) == NULL) {
+        return ctl_usage(ctl, "invalid filter '%s'; use host:NAME or rack:NAME", ctl->args[0]);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit servers_list(struct ctl *ctl)
+{
+    struct listing all;
+    struct out_list list = {0};
+    enum gfs_err err = listing_load(ctl, &all);
+    if (err != GFS_OK)
+        return ctl_fail_gfs(ctl, err, NULL);
+    int host_width = (int)strlen("HOST");
+    bool matches = ctl->arg_count == 0;
+    for (size_t i = 0; i < all.count; i++) {
+        int width = (int)strlen(listing_host(&all, i));
+        host_width = width > host_width ? width : host_width;
+        matches = matches || is_in_group(ctl, &all, i);
+    }
+    if (!matches) { /* a mistyped rack must not look like one without problems */
+        listing_release(&all);
+        return ctl_fail(ctl, "no chunkserver matches %s; see gfsctl servers", ctl->args[0]);
+    }
+    if (!ctl->json)
+        printf("%-36s %-21s %-14s %11s %11s %8s %-7s %-*s %s\n", "ID", "ADDRESS", "STATE", "USED",
+               "CAPACITY", "CHUNKS", "MEDIUM", host_width, "HOST", "RACK [LABELS]");
+    for (size_t i = 0; i < all.count; i++) {
+        if (!is_listed(ctl, &all, i)) {
+            continue;
+        }
+        if (ctl->json)
+            servers_json(&list, &all.servers[i], listing_host(&all, i), all.versions[i]);
+        else
+            servers_human(ctl, &all.servers[i], listing_host(&all, i), host_width);
+    }
+    if (ctl->json)
+        out_list_end(&list);
+    listing_release(&all);
+    return ctl->json ? CTL_OK : servers_warn(ctl);
+}
+
+/* ---- duties -------------------------------------------------------------------------------- */
 
 /* Lists the machine's servers with their state, which differs for those that were skipped. */
 static enum ctl_exit servers_host_done(const struct ctl *ctl, const char *host, const char *what)
