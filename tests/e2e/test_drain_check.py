@@ -76,3 +76,18 @@ def test_a_drain_is_refused_if_the_policies_are_too_many_to_check(make_cluster):
     assert "too many different policies" in cluster.fails("drain", "host:a1").err
     cluster.ok("policy", "set", "/0", "label=l1", "--force")
     cluster.ok("drain", "host:a1")
+
+
+def test_the_lease_of_a_repair_copy_is_not_called_a_write(make_cluster):
+    cluster = make_cluster(servers=1,
+                           master_options=["--lease-ms", "60000", "--repair-grace-s", "0"])
+    cluster.put_bytes(b"x", "/f", "--goal", "1")
+    cluster.add_server()
+    cluster.wait_servers_up(2)
+    cluster.ok("setgoal", "2", "/f")
+    wait_until(lambda: "event=replica_joined" in cluster.master.log(1000), "it is copied")
+    cluster.ok("drain", "--force", cluster.servers[1].addr)
+    wait_until(lambda: any(server.get("drain", {}).get("open_chunks")
+                           for server in cluster.json("servers")), "the lease is counted")
+    why = cluster.ok("why", cluster.servers[1].addr).text
+    assert "being written" not in why and "1 lease" in why

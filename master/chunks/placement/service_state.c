@@ -40,12 +40,11 @@ static void why_draining(const struct service *service, const struct registry_se
                  " chunk%s left; chunks without another replica wait for its return",
                  left->chunks, left->chunks == 1 ? " is" : "s are");
     } else if (left->chunks > 0) {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s left%s", left->chunks,
-                 left->chunks == 1 ? " is" : "s are",
-                 left->open > 0 ? ", some of them are being written" : "");
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s left", left->chunks,
+                 left->chunks == 1 ? " is" : "s are");
     } else if (left->open > 0) {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s being written",
-                 left->open, left->open == 1 ? " is" : "s are");
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for %" PRIu64 " lease%s to end",
+                 left->open, left->open == 1 ? "" : "s");
     } else {
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for its full report");
     }

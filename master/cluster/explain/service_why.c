@@ -403,8 +403,8 @@ static void drain_reasons(struct why *why, const struct drain *drain)
                     drain->left.chunks == 1 ? " is" : "s are", (drain_eta_ms(drain) + 999) / 1000);
     }
     if (drain->left.open > 0) {
-        why_blocked(why, "%" PRIu64 " chunk%s being written there", drain->left.open,
-                    drain->left.open == 1 ? " is" : "s are");
+        why_planned(why, "%" PRIu64 " lease%s of writes or repair copies will end or move",
+                    drain->left.open, drain->left.open == 1 ? "" : "s");
     }
 }
 
