@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -238,6 +239,32 @@ static void a_burst_is_cut_and_counted(void **state)
     assert_int_equal(left_out, 1);
 }
 
+static void hours_of_repair_do_not_displace_other_events(void **state)
+{
+    static const enum event_kind KINDS[] = {EVENT_REPLICA_SYNC, EVENT_REPLICA_JOINED,
+                                            EVENT_REPLICA_SUPERFLUOUS, EVENT_CHUNKS_DELETED};
+    const struct events_limits limits = {.count_max = 10000, .bytes_max = 100000};
+    const uint64_t seconds = 12 * 3600ULL;
+    events_free(events);
+    assert_int_equal(events_new(&limits, &events), GFS_OK);
+    events_show_unsaved(events, true);
+    events_add(events, EVENT_CHUNKSERVER_DOWN, 1, 0, "");
+    for (uint64_t i = 0; i < 4 * seconds; i++) {
+        events_add(events, KINDS[i % 4], 1, i * 250, "");
+    }
+    events_tick(events, 1, (seconds + 3600) * 1000);
+
+    struct event event;
+    uint64_t counted = 0;
+    assert_true(events_find(events, 0, &event));
+    assert_int_equal(event.kind, EVENT_CHUNKSERVER_DOWN);
+    while (events_find(events, event.sequence + 1, &event)) {
+        const char *count = strrchr(event.text, '=');
+        counted += count != NULL ? strtoull(count + 1, NULL, 10) : 1;
+    }
+    assert_int_equal(counted, 4 * seconds);
+}
+
 static void damaged_records_are_left_out(void **state)
 {
     struct event event;
@@ -274,6 +301,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_smaller_log_gives_back_its_keys, setup, teardown),
         cmocka_unit_test_setup_teardown(the_last_n_begin_where_n_are_left, setup, teardown),
         cmocka_unit_test_setup_teardown(a_burst_is_cut_and_counted, setup, teardown),
+        cmocka_unit_test_setup_teardown(hours_of_repair_do_not_displace_other_events, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(damaged_records_are_left_out, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

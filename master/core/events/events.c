@@ -12,6 +12,8 @@
 #define EVENTS_SLICE         256u /* puts, and deletes, of one events_save */
 #define EVENTS_RECORD_BYTES  (EVENTS_TEXT_MAX_BYTES + 128u)
 #define EVENTS_RESTORE_BYTES (4u * EVENTS_RECORD_BYTES)
+#define ROUTINE_SHARE        20U      /* a routine kind with more than 1/20 of the ring */
+#define ROUTINE_BURST_MS     3600000U /* gets one burst in so long */
 
 struct entry {
     uint64_t sequence;
@@ -36,6 +38,7 @@ struct events {
     uint64_t saved;     /* below it: handed to the journal, or gone */
     uint64_t kept_from; /* below it: no key is on disk */
     struct burst bursts[EVENT_KINDS];
+    uint32_t held[EVENT_KINDS]; /* entries in the ring */
     bool shows_unsaved;
 };
 
@@ -93,6 +96,7 @@ static void drop_oldest(struct events *events)
 {
     struct entry *entry = entry_at(events, 0);
     events->bytes -= entry->text_bytes;
+    events->held[entry->kind]--;
     free(entry->text);
     entry->text = NULL;
     events->first = (events->first + 1) % events->limits.count_max;
@@ -132,12 +136,23 @@ static void append(struct events *events, enum event_kind kind, int64_t time_ms,
         .text = copy,
     };
     events->bytes += bytes;
+    events->held[kind]++;
+}
+
+/* A drain or a conversion causes routine events for hours, which would displace all others. */
+static uint64_t burst_ms(const struct events *events, enum event_kind kind)
+{
+    bool is_routine = kind == EVENT_REPLICA_SYNC || kind == EVENT_REPLICA_JOINED ||
+                      kind == EVENT_REPLICA_SUPERFLUOUS || kind == EVENT_CHUNKS_DELETED ||
+                      kind == EVENT_CHUNK_CONVERTED;
+    bool crowds = events->held[kind] > events->limits.count_max / ROUTINE_SHARE;
+    return is_routine && crowds ? ROUTINE_BURST_MS : EVENTS_BURST_MS;
 }
 
 static void end_burst(struct events *events, enum event_kind kind, int64_t time_ms, uint64_t now_ms)
 {
     struct burst *burst = &events->bursts[kind];
-    if (burst->count == 0 || now_ms - burst->begun_ms < EVENTS_BURST_MS) {
+    if (burst->count == 0 || now_ms - burst->begun_ms < burst_ms(events, kind)) {
         return;
     }
     if (burst->left_out > 0) {
