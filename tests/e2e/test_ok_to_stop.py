@@ -50,7 +50,9 @@ def test_a_layout_may_use_its_spare_copies_but_a_single_copy_stays_up(make_clust
     assert all(may_stop(cluster, server.addr) for server in cluster.servers)
     cluster.put_bytes(b"x", "/one", "--goal", "1")
     assert sum(may_stop(cluster, server.addr) for server in cluster.servers) == 2
-    assert "no chunkserver is in a rack" in cluster.fails("ok-to-stop", "rack:none").err
+    refusal = cluster.fails("ok-to-stop", "rack:none").err
+    assert "no chunkserver is in a rack" in refusal
+    assert "ok-to-stop" in refusal and "whatif" not in refusal
 
 
 def test_a_server_that_has_just_hung_does_not_count(make_cluster):

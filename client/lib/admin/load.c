@@ -109,8 +109,9 @@ enum gfs_err gfs_whatif(struct gfs *fs, const char *const *down, size_t count,
     return gfs_whatif_blocked(fs, down, count, ret_whatif, NULL, 0);
 }
 
-static enum gfs_err whatif_ask(struct gfs *fs, const char *const *down, size_t count,
-                               struct gfs_whatif *ret_whatif, struct whatif_answer *ret_answer)
+static enum gfs_err whatif_ask(struct gfs *fs, const char *what, const char *const *down,
+                               size_t count, struct gfs_whatif *ret_whatif,
+                               struct whatif_answer *ret_answer)
 {
     struct gfs_whatif whatif = {0};
     struct whatif_answer answer = {.whatif = &whatif};
@@ -123,7 +124,7 @@ static enum gfs_err whatif_ask(struct gfs *fs, const char *const *down, size_t c
         msg.down = (char **)(uintptr_t)down;
         msg.n_down = count;
         msg.claims = (ProtobufCBinaryData){.len = answer.claims_bytes, .data = answer.claims};
-        err = reply_ask(fs, GFS_MSG_WHATIF, &msg.base, "whatif", NULL, whatif_take, &answer);
+        err = reply_ask(fs, GFS_MSG_WHATIF, &msg.base, what, NULL, whatif_take, &answer);
     }
     if (err != GFS_OK) {
         gfs_whatif_release(&whatif);
@@ -140,7 +141,7 @@ enum gfs_err gfs_whatif_blocked(struct gfs *fs, const char *const *down, size_t 
                                 size_t blocked_size)
 {
     struct whatif_answer answer;
-    enum gfs_err err = whatif_ask(fs, down, count, ret_whatif, &answer);
+    enum gfs_err err = whatif_ask(fs, "whatif", down, count, ret_whatif, &answer);
     if (err == GFS_OK) {
         copy_sized(ret_blocked, blocked_size, &answer.blocked, sizeof(answer.blocked));
     }
@@ -151,7 +152,7 @@ enum gfs_err whatif_ask_risk(struct gfs *fs, const char *const *down, size_t cou
                              struct gfs_whatif *ret_whatif, uint64_t *ret_at_risk)
 {
     struct whatif_answer answer;
-    enum gfs_err err = whatif_ask(fs, down, count, ret_whatif, &answer);
+    enum gfs_err err = whatif_ask(fs, "ok-to-stop", down, count, ret_whatif, &answer);
     if (err == GFS_OK) {
         *ret_at_risk = answer.at_risk;
     }
