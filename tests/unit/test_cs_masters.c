@@ -1,5 +1,5 @@
 /* A chunkserver with three masters, fakes that are elected before they serve; and one with a master
- * that moves. */
+ * that moves or is busy. */
 #include <dlfcn.h>
 #include <netdb.h>
 #include <setjmp.h>
@@ -15,10 +15,13 @@
 #include <cmocka.h>
 
 #include "chunkserver/chunkserver.h"
+#include "chunkserver/server/server.h"
+#include "chunkserver/store/store.h"
 #include "control.pb-c.h"
 #include "timing.h"
 
 #define MASTERS 3
+#define PARTS   5
 
 static struct fake {
     struct loop *loop;
@@ -27,6 +30,9 @@ static struct fake {
     atomic_bool serves;
     atomic_int refused;    /* REGISTERs */
     atomic_int registered; /* likewise, taken */
+    atomic_bool defers;    /* every other part of the rolling report */
+    atomic_int parts;
+    uint64_t firsts[PARTS]; /* of those parts */
 } fakes[MASTERS];
 static uint8_t cluster_id[GFS_UUID_BYTES] = {1};
 
@@ -65,16 +71,32 @@ static void on_register(struct fake *fake, struct rpc_request *request)
         return;
     }
     reply.cluster_id = (ProtobufCBinaryData){.len = GFS_UUID_BYTES, .data = cluster_id};
-    reply.heartbeat_ms = 1000;
+    reply.heartbeat_ms = atomic_load(&fake->defers) ? 100 : 1000;
     reply.lease_ms = 15000;
     atomic_fetch_add(&fake->registered, atomic_load(&fake->serves));
+    rpc_reply(request, &reply.base, NULL);
+}
+
+static void on_report(struct fake *fake, struct rpc_request *request)
+{
+    const Gfs__ChunkReportRequest *msg = (const Gfs__ChunkReportRequest *)request->msg;
+    Gfs__ChunkReportReply reply = GFS__CHUNK_REPORT_REPLY__INIT;
+    Gfs__ReportTurn turn = GFS__REPORT_TURN__INIT;
+    int part = atomic_load(&fake->parts);
+
+    turn.chunks_max = 2;
+    if (msg->kind == GFS__REPORT_KIND__REPORT_KIND_ROLLING && !msg->shadow && part < PARTS) {
+        turn.repeat = part % 2 == 0;
+        fake->firsts[part] = msg->first;
+        atomic_store(&fake->parts, part + 1);
+    }
+    reply.turn = atomic_load(&fake->defers) ? &turn : NULL;
     rpc_reply(request, &reply.base, NULL);
 }
 
 static void on_request(void *arg, struct rpc_request *request)
 {
     Gfs__HeartbeatReply heartbeat = GFS__HEARTBEAT_REPLY__INIT;
-    Gfs__ChunkReportReply report = GFS__CHUNK_REPORT_REPLY__INIT;
 
     switch (request->type) {
     case GFS_MSG_REGISTER:
@@ -84,7 +106,7 @@ static void on_request(void *arg, struct rpc_request *request)
         rpc_reply(request, &heartbeat.base, NULL);
         break;
     case GFS_MSG_CHUNK_REPORT:
-        rpc_reply(request, &report.base, NULL);
+        on_report(arg, request);
         break;
     default:
         rpc_reply_error(request, GFS_ERR_INVAL, 0, NULL);
@@ -158,6 +180,7 @@ static void server_start(struct server *server, const char *masters)
                           masters,           "--listen", "127.0.0.1:0"};
     assert_int_equal(config_parse(&cs_options_program, 7, (char **)argv, &server->options),
                      CONFIG_RUN);
+    server->options.report_interval_ms = 10;
     assert_int_equal(daemon_dir_open(&server->dir, server->path, "chunkserver", detail), GFS_OK);
     assert_int_equal(chunkserver_new(&server->options, &server->dir, &server->cs, detail), GFS_OK);
     assert_int_equal(chunkserver_start(server->cs, on_stopped, &server->stopped, detail), GFS_OK);
@@ -237,12 +260,51 @@ static void a_master_that_moved_is_found_by_its_name(void **state)
     server_end(&server);
 }
 
+static void wait_count(const atomic_int *count, int least)
+{
+    for (uint64_t begun_ms = loop_now_ms(); atomic_load(count) < least; clock_sleep_us(1000)) {
+        assert_true(loop_now_ms() < begun_ms + 60000);
+    }
+}
+
+static void on_created(struct store_mutation *mutation, enum gfs_err err)
+{
+    atomic_fetch_add((atomic_int *)mutation->arg, err == GFS_OK);
+}
+
+static void a_deferred_part_of_the_rolling_report_is_sent_again(void **state)
+{
+    static const uint64_t FIRSTS[PARTS] = {0, 0, 3, 3, 0};
+    struct server server;
+    struct store_mutation creates[3];
+    atomic_int created = 0;
+
+    atomic_store(&fakes[0].defers, true);
+    fake_start(0, "127.0.0.1:0");
+    server_start(&server, fakes[0].addr);
+    for (int i = 0; i < 3; i++) {
+        creates[i] = (struct store_mutation){.op = STORE_OP_SET_VERSION,
+                                             .handle = i + 1,
+                                             .version = 1,
+                                             .create = true,
+                                             .done = on_created,
+                                             .arg = &created};
+        assert_int_equal(store_submit(server.cs->store, &creates[i]), GFS_OK);
+    }
+    wait_count(&created, 3);
+    atomic_store(&fakes[0].serves, true);
+    wait_count(&fakes[0].parts, PARTS);
+    server_end(&server);
+    assert_memory_equal(fakes[0].firsts, FIRSTS, sizeof(FIRSTS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_leader_that_loads_is_asked_with_pauses_and_found_at_once,
                                   fakes_end),
         cmocka_unit_test_teardown(a_master_that_moved_is_found_by_its_name, fakes_end),
+        cmocka_unit_test_teardown(a_deferred_part_of_the_rolling_report_is_sent_again, fakes_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

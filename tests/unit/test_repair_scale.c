@@ -178,6 +178,38 @@ static void rounds_keep_to_their_limit(void **state)
     assert_int_equal(most_rounds, 10);
 }
 
+static void a_late_master_starts_only_copies_of_last_replicas(void **state)
+{
+    add_chunks(3000, (struct code){0});
+    lose_rack();
+    walk();
+    for (; view.now_ms < NOW_MS + 100; view.now_ms++) { /* none of the copies gets its slice */
+        repair_turn(rig.repair, &view);
+    }
+    uint32_t started = rig.repair->copy_count;
+    assert_in_range(started, 257, 2500);
+    view.now_ms += 100;
+    repair_turn(rig.repair, &view);
+    assert_int_equal(rig.repair->copy_count, started);
+
+    struct repair_effect effect;
+    uint64_t due_ms;
+    while (repair_next(rig.repair, &view, &effect, &due_ms) || due_ms <= view.now_ms) {
+    }
+    view.now_ms += 50; /* it has caught up */
+    repair_turn(rig.repair, &view);
+    assert_true(rig.repair->copy_count > started);
+
+    uint16_t idle = LOST;
+    while (rig.repair->slots[idle].reads > 0) {
+        idle++;
+    }
+    view.now_ms += 200;
+    repair_look(rig.repair, &view, add_chunk(&rig, 1, idle, idle + 1));
+    repair_turn(rig.repair, &view);
+    assert_int_equal(rig.repair->running[REPAIR_LAST], 1);
+}
+
 static void a_partial_copy_is_resumed(void **state)
 {
     add_chunks(1, (struct code){0});
@@ -237,6 +269,7 @@ int main(void)
         TEST(the_trims_of_a_drain_keep_up_with_its_copies),
         TEST(a_cluster_rate_is_reached_and_kept),
         TEST(rounds_keep_to_their_limit),
+        TEST(a_late_master_starts_only_copies_of_last_replicas),
         TEST(a_partial_copy_is_resumed),
         TEST(a_full_cluster_is_not_searched_for_each_part),
         TEST(the_walk_hurries_for_one_round_after_a_loss_and_after_the_grace),

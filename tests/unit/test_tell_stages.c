@@ -50,10 +50,41 @@ static void a_server_has_a_stage_once_its_keys_have_arrived(void **state)
     tell_free(tell);
 }
 
+static void expect_void_and_begin_again(struct tell *tell, const bool *up)
+{
+    assert_true(tell_pass_is_void(tell));
+    tell_pass_ended(tell, 0);
+    assert_int_equal(tell_pass_of(tell, 0), 0);
+    tell_pass_end(tell);
+    tell_pass_begin(tell, tell_pass_stamp(tell) + 1, up);
+    assert_false(tell_pass_is_void(tell));
+}
+
+static void a_pass_is_void_once_the_servers_change(void **state)
+{
+    static const bool up[TELL_SERVERS_MAX] = {true, true};
+    struct tell *tell;
+    assert_int_equal(tell_new(&tell), GFS_OK);
+    tell_add_server(tell, 0, (const uint8_t[GFS_UUID_BYTES]){1});
+    tell_pass_begin(tell, 1, up);
+    tell_add_server(tell, 1, (const uint8_t[GFS_UUID_BYTES]){2});
+    expect_void_and_begin_again(tell, up);
+    tell_set_machine(tell, 1, 7);
+    expect_void_and_begin_again(tell, up);
+
+    tell_set_machine(tell, 1, 7);
+    tell_pass_drop(tell, 1);
+    assert_false(tell_pass_is_void(tell)); /* it can still end on the other server */
+    tell_remove_server(tell, 1);
+    expect_void_and_begin_again(tell, up);
+    tell_free(tell);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_server_has_a_stage_once_its_keys_have_arrived),
+        cmocka_unit_test(a_pass_is_void_once_the_servers_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
