@@ -177,7 +177,6 @@ void status_print_json(const struct status *status, const struct health *health)
                      replication_json(input->status->pairs, input->status->n_pairs)));
     out_add(object, "ca_rotating", IF_KNOWN(input->status, cJSON_CreateBool(status->is_rotating)));
     out_add(object, "sessions_awaited",
-            status->has_sessions ? cJSON_CreateNumber(status->sessions_awaited)
-                                 : cJSON_CreateNull());
+            IF_KNOWN(input->status, cJSON_CreateNumber(input->status->sessions_awaited)));
     out_json(object);
 }

@@ -175,9 +175,9 @@ void status_print_text(const struct status *status, const struct health *health)
         print_daemons("mounts", input, HEALTH_MOUNTS);
         print_places(reply, GFS__FRONTEND_KIND__FRONTEND_MOUNT);
     }
-    if (status->sessions_awaited > 0) {
+    if (reply != NULL && reply->sessions_awaited > 0) {
         printf(LABEL "locks and renames may wait for %s; gfsctl sessions lists and evicts them\n",
-               "grace period", OUT_COUNT(status->sessions_awaited, "reclaiming session"));
+               "grace period", OUT_COUNT(reply->sessions_awaited, "absent session"));
     }
     print_data(input);
     if (status->repair != NULL) {

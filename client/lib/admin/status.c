@@ -1,12 +1,10 @@
 #include "status.h"
 
 #include <semaphore.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "ca.pb-c.h"
 #include "common/pack/pack.h"
-#include "gfs_inode.h"
 #include "newer_call.h"
 #include "reply.h"
 
@@ -87,12 +85,6 @@ static bool is_rotating(struct gfs *fs)
     return rotates;
 }
 
-static void count_awaited(void *arg, const struct gfs_session_info *session)
-{
-    struct status *status = arg;
-    status->sessions_awaited += strcmp(session->state, "reclaiming") == 0;
-}
-
 static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
 {
     const Gfs__StatfsRequest statfs = GFS__STATFS_REQUEST__INIT;
@@ -121,8 +113,6 @@ static enum gfs_err fetch_from_leader(struct gfs *fs, struct status *status)
     struct gfs_identity identity;
     if (gfs_whoami(fs, &identity) == GFS_OK && identity.may_all) {
         status->repair = fetch(fs, GFS_MSG_REPAIR, &repair.base, &err);
-        status->has_sessions =
-            input->status != NULL && gfs_sessions(fs, count_awaited, status) == GFS_OK;
     }
     input->masters = fetch(fs, GFS_MSG_MASTERS, &MASTERS.base, &err);
     return err;

@@ -10,8 +10,6 @@ struct status {
     struct health_input input;
     const Gfs__RepairReply *repair; /* NULL: not available, as to users */
     bool is_rotating;               /* the CA */
-    bool has_sessions;              /* false: not available, as to users */
-    uint32_t sessions_awaited;      /* by a new leader */
     char failure[1024];
 };
 

@@ -7,6 +7,7 @@
 #include "master/chunks/repair/repair_module.h"
 #include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "master/objects/watch/watch_module.h"
 #include "status.h"
 
@@ -41,6 +42,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     reply->now_s = service_wall_ms() / 1000;
     reply->is_starting = service_is_starting(service);
     reply->awaits_count = service_count_is_pending(service);
+    reply->sessions_awaited = sessions_counters(service_sessions(service))->unknown;
     reply->is_insecure = credential_state(options->auth, options->insecure).is_open;
     reply->replicas = (uint32_t)MIN(options->goal, space.writable_servers);
     reply->backup_max_age_s = options->backup_max_age_s;
