@@ -467,6 +467,7 @@ static bool open_group(struct master *master)
         .kv = master->kv,
         .loop = master->loop,
         .auth = master->options->auth,
+        .reported_servers = &master->reported_servers,
     };
     struct group_events events = {on_news,     on_lead,    on_lost,   on_group_failed, on_anew,
                                   on_standing, on_cluster, on_format, master};
@@ -485,6 +486,7 @@ static bool open_group(struct master *master)
         .mint = master->mint,
         .cluster_id = master->dir.cluster_id,
         .foreign = &master->foreign,
+        .reported_servers = &master->reported_servers,
         .as_of_ms = as_of_ms,
         .arg = master,
     };

@@ -82,7 +82,8 @@ struct master {
     atomic_bool lost;                 /* set when it loses the lead */
     struct stamp stamp;
     struct foreign foreign;
-    atomic_uint foreign_queued; /* refusals on their way to the loop */
+    _Atomic uint32_t reported_servers; /* from the shadow to the group */
+    atomic_uint foreign_queued;        /* refusals on their way to the loop */
     struct loop_task anew;
     struct rpc_server *server;
     bool stopping;

@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 
 import pytest
 
@@ -61,3 +62,30 @@ def test_what_follows_is_what_is_there_and_serves_without_a_load(group):
     wait_until(lambda: group.ctl("fsck").code == 0, "no fault found", 30)
     for master in group.masters:
         assert not {"standby_differs", "standby_cold"} & set(events(master)), master.log(40)
+
+
+def restart_without_reports(group, master):
+    """The chunkservers stay frozen."""
+    for server in group.servers:
+        server.signal(signal.SIGSTOP)
+    master.kill()
+    seen = len(events(master))
+    master.start()
+    wait_until(lambda: {"standby_yields", "loaded"} <= set(events(master)[seen:]), "it yields")
+    group.wait_whole()
+
+
+@pytest.mark.parametrize("which", [0, 1])
+@pytest.mark.parametrize("end", ["kill", "terminate"])
+def test_a_restarted_follower_leaves_the_lead_to_a_warm_one(group, end, which):
+    group.put_bytes(b"data", "/f")
+    leader = group.wait_leader()
+    followers = [master for master in group.masters if master is not leader]
+    cold, warm = followers[which], followers[1 - which]
+    wait_until(lambda: group.ctl("--master", warm.addr, "--shadow", "cat", "/f").code == 0, "a report")
+    restart_without_reports(group, cold)
+    getattr(leader, end)()
+    wait_until(lambda: group.leader(followers) in followers, "a new leader", 20)
+    for server in group.servers:
+        server.kill()
+    assert group.wait_leader(followers) is warm

@@ -191,6 +191,8 @@ void sim_node_start(struct sim_node *node)
         node->core = NULL;
         return;
     }
+    /* A leader must be found even if all yield. */
+    raft_core_set_yields(node->core, node->sim->seed % 16 == 5);
 #if RAFT_LIB == 15 /* with 0.22, rule D is unnecessary and rule E is asserted */
     node->recv = node->core->lib.recv;
     node->core->lib.recv = on_recv;

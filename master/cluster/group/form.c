@@ -122,3 +122,15 @@ void form_decide(const struct form *form, uint64_t now_ms, struct form_plan *ret
                  members->addr[0]);
     }
 }
+
+bool form_has_warmer(const struct form *form, uint32_t reported_servers, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < form->members.count; i++) {
+        const struct form_said *said = &form->said[i];
+        if (i != form->members.self && form_is_heard(said, now_ms) &&
+            reported_servers * 10ULL < said->reported_servers * 9ULL) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -30,6 +30,7 @@ struct form_said {
     bool leads;     /* for certain */
     bool same_list;
     uint64_t applied_index;
+    uint32_t reported_servers;
     uint32_t member_count; /* of its group */
     uint64_t member_id[MEMBERS_MAX];
     char member_addr[MEMBERS_MAX][ADDR_TEXT_MAX_BYTES];
@@ -57,5 +58,7 @@ void form_decide(const struct form *form, uint64_t now_ms, struct form_plan *ret
 /* For a member of `group`: the list index of a leader of that group whose members do not include
  * this master; members.count if there is none. */
 uint32_t form_left_out_by(const struct form *form, uint64_t group, uint64_t now_ms);
+/* True if another follower knows the replicas of clearly more than so many chunkservers. */
+bool form_has_warmer(const struct form *form, uint32_t reported_servers, uint64_t now_ms);
 
 #endif

@@ -79,6 +79,7 @@ struct group_options {
     struct auth *auth;                  /* as in rpc_identity */
     uint8_t cluster_id[GFS_UUID_BYTES]; /* zeros: not known */
     uint8_t server_id[GFS_UUID_BYTES];
+    const _Atomic uint32_t *reported_servers; /* as in shadow_parts */
 };
 
 /* Blocks: looks names up, opens the log. detail: GROUP_DETAIL_BYTES, set on failure. */

@@ -12,6 +12,7 @@
  */
 #include <stdlib.h>
 
+#include "common/process/process.h"
 #include "group_int.h"
 
 bool group_news_next(struct group_news *news, struct changes *ret_changes)
@@ -197,6 +198,19 @@ void group_follow_applied(void *arg, uint64_t index)
     end_list(group);
 }
 
+/* As the leader it would have to load the metadata and await reports, which can take minutes. */
+static void yield_if_cold(struct group *group)
+{
+    uint32_t reported = atomic_load(group->options.reported_servers);
+    bool yields = !group->led && form_has_warmer(&group->form, reported, loop_now_ms());
+    if (yields != group->follow.yields) {
+        log_event(LOG_INFO, "standby_yields", "yields=%s reported_servers=%u",
+                  yields ? "true" : "false", reported);
+    }
+    group->follow.yields = yields;
+    raft_node_set_yields(group->node, yields);
+}
+
 void group_follow_tick(struct group *group)
 {
     struct group_follow *follow = &group->follow;
@@ -204,6 +218,7 @@ void group_follow_tick(struct group *group)
         send_news(group);
     }
     ask_leader(group);
+    yield_if_cold(group);
 }
 
 void group_follow_init(struct group *group)

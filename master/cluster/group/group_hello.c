@@ -40,6 +40,7 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->many_links = true;
     hello->replays = true;
     hello->format = replica_format(group->replica);
+    hello->reported_servers = group->led ? 0 : atomic_load(group->options.reported_servers);
     hello->damaged = atomic_load(&group->damaged);
     hello->leads = group->led && group_leads(group); /* after the index was read */
     for (size_t i = 0; hello->group != 0 && i < text->stat.peer_count; i++) {
@@ -87,6 +88,7 @@ static void note_said(struct group *group, uint32_t at, const Gfs__MasterHello *
     said->group = hello->group;
     said->leads = hello->leads;
     said->applied_index = hello->applied_index;
+    said->reported_servers = hello->reported_servers;
     said->same_list = members_equal(&group->form.members, hello->peers, hello->n_peers);
     for (size_t i = 0; i < hello->n_members && said->member_count < MEMBERS_MAX; i++) {
         if (strlen(hello->members[i]->addr) < ADDR_TEXT_MAX_BYTES) {

@@ -62,6 +62,7 @@ struct group_follow {
     uint64_t asked_index; /* 0: nothing is waited for */
     uint64_t asked_ms;
     bool asking;
+    bool yields;               /* to a warmer follower, in elections */
     _Atomic uint64_t as_of_ms; /* any thread */
 };
 

@@ -80,6 +80,8 @@ enum gfs_err raft_core_add(struct raft_core *core, uint64_t now_ms, uint64_t id,
                            const char *address, raft_node_done *done, void *arg) GFS_MUST_CHECK;
 enum gfs_err raft_core_remove(struct raft_core *core, uint64_t now_ms, uint64_t id,
                               raft_node_done *done, void *arg) GFS_MUST_CHECK;
+/* As in raft_node.h. */
+void raft_core_set_yields(struct raft_core *core, bool yields);
 /* UNFIT is for ever. */
 void raft_core_set_fitness(struct raft_core *core, enum raft_node_fitness fitness);
 

@@ -80,6 +80,8 @@ struct raft_core {
     uint64_t began_ms;
     bool failed;
     enum raft_node_fitness fitness;
+    bool yields;
+    uint64_t append_heard_ms;             /* or the start */
     void (*pump)(struct raft_core *core); /* takes up what follows from an event */
     bool pumping;
     bool again;

@@ -5,6 +5,8 @@
 
 #include "raft_core_impl.h"
 
+#define YIELD_TIMEOUTS 8ULL
+
 /* ---- disk ---------------------------------------------------------------------------------- */
 int raft_core_queue_term(struct raft_core *core, uint64_t term, uint64_t vote)
 {
@@ -101,8 +103,19 @@ static uint64_t needs(const struct raft_core *core, const struct raft_message *m
     return is_vote ? core->queued : core->term_op;
 }
 
+/* To Raft this is a lost message, which is always safe. */
+static bool is_withheld(const struct raft_core *core, const struct raft_message *message)
+{
+    return core->yields && message->type == RAFT_IO_REQUEST_VOTE &&
+           message->request_vote.pre_vote &&
+           core->now_ms - core->append_heard_ms < YIELD_TIMEOUTS * core->options.election_ms;
+}
+
 static void queue_out(struct raft_core *core, const struct raft_message *message)
 {
+    if (is_withheld(core, message)) {
+        return;
+    }
     struct raft_core_out *out = calloc(1, sizeof(*out));
     if (out == NULL || core->out_count == RAFT_CORE_OUT_MAX) {
         free(out);
@@ -121,7 +134,8 @@ static void queue_out(struct raft_core *core, const struct raft_message *message
     }
     if (message->type == RAFT_IO_APPEND_ENTRIES_RESULT) {
         head.last_term = raft_core_term_at(core, message->append_entries_result.last_log_index);
-        head.fitness = core->fitness;
+        head.fitness =
+            core->yields && core->fitness == RAFT_NODE_FIT ? RAFT_NODE_COLD : core->fitness;
     }
     head.behind =
         message->type == RAFT_IO_APPEND_ENTRIES && raft_lib_is_behind(core, message->server_id);

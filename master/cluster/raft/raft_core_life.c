@@ -104,7 +104,7 @@ enum gfs_err raft_core_new(const struct raft_core_options *options, struct raft_
     strncpy(core->address, options->address, sizeof(core->address) - 1);
     core->loaded = *take_loaded;
     memset(take_loaded, 0, sizeof(*take_loaded));
-    core->now_ms = core->began_ms = now_ms;
+    core->now_ms = core->began_ms = core->append_heard_ms = now_ms;
     core->disk_term = core->loaded.term;
     core->disk_vote = core->loaded.vote;
     core->tail = core->durable_index = core->loaded.first_index + core->loaded.count - 1;
@@ -211,6 +211,9 @@ static void hear(struct raft_core *core, const struct raft_core_in *in)
         return;
     }
     peer->heard_ms = core->now_ms;
+    if (in->message.type == RAFT_IO_APPEND_ENTRIES) {
+        core->append_heard_ms = core->now_ms;
+    }
     if (in->message.type == RAFT_IO_APPEND_ENTRIES_RESULT) {
         peer->fitness = in->head.fitness;
     }
@@ -444,6 +447,11 @@ void raft_core_persisted(struct raft_core *core, uint64_t now_ms)
         free(op);
     }
     pump(core);
+}
+
+void raft_core_set_yields(struct raft_core *core, bool yields)
+{
+    core->yields = yields;
 }
 
 void raft_core_set_fitness(struct raft_core *core, enum raft_node_fitness fitness)

@@ -124,6 +124,9 @@ void raft_node_add(struct raft_node *node, uint64_t id, const char *address, raf
 void raft_node_remove(struct raft_node *node, uint64_t id, raft_node_done *done, void *arg);
 void raft_node_transfer(struct raft_node *node, uint64_t to, raft_node_done *done, void *arg);
 
+/* A member that yields counts as COLD at best, and asks for votes only if the others have failed to
+ * elect a leader for several election timeouts. It still votes, and accepts a transfer. */
+void raft_node_set_yields(struct raft_node *node, bool yields);
 /* UNFIT is permanent. */
 void raft_node_set_fitness(struct raft_node *node, enum raft_node_fitness fitness);
 

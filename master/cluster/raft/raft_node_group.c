@@ -100,6 +100,13 @@ void raft_node_transfer(struct raft_node *node, uint64_t to, raft_node_done *don
     node_answer(node, err, done, arg);
 }
 
+void raft_node_set_yields(struct raft_node *node, bool yields)
+{
+    if (raft_node_works(node)) {
+        raft_core_set_yields(node->core, yields);
+    }
+}
+
 void raft_node_set_fitness(struct raft_node *node, enum raft_node_fitness fitness)
 {
     if (raft_node_works(node)) {

@@ -8,6 +8,7 @@
 #include "service_shadow.h"
 
 #define SHADOW_TICK_MS   500u
+#define SHADOW_DOWN_MS   60000U
 #define SHADOW_AGAIN_MAX 10000u /* handles to report again, per reply */
 
 /* ---- chunkservers -------------------------------------------------------------------------- */
@@ -134,6 +135,18 @@ static void note_early(struct shadow *shadow)
     }
 }
 
+/* Servers that die with the leader still count during the election, so all followers agree. */
+static void count_reported(const struct shadow *shadow)
+{
+    uint32_t count = 0;
+    uint64_t now_ms = loop_now_ms();
+    for (size_t i = 0; i < shadow->registry.count; i++) {
+        const struct registry_server *server = shadow->registry.servers[i];
+        count += server->known && (server->up || now_ms < server->down_since_ms + SHADOW_DOWN_MS);
+    }
+    *shadow->parts.reported_servers = count;
+}
+
 static void on_tick(struct loop_timer *timer)
 {
     struct shadow *shadow = container_of(timer, struct shadow, tick);
@@ -143,6 +156,7 @@ static void on_tick(struct loop_timer *timer)
         drop_link(shadow, server->link);
     }
     note_early(shadow);
+    count_reported(shadow);
     foreign_expire(shadow->parts.foreign, &shadow->registry, loop_now_ms());
     loop_timer_arm(&shadow->tick, SHADOW_TICK_MS);
 }

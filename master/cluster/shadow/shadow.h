@@ -38,6 +38,8 @@ struct shadow_parts {
     struct token_mint *mint;   /* as in service_parts */
     const uint8_t *cluster_id; /* read at each use */
     struct foreign *foreign;   /* chunkservers of another cluster */
+    /* Kept current for other threads: the chunkservers whose replicas it knows. */
+    _Atomic uint32_t *reported_servers;
     /* Memory holds every change acknowledged before this time (by loop_now_ms); 0: unknown. */
     uint64_t (*as_of_ms)(const void *arg);
     const void *arg;
