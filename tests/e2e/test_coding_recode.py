@@ -94,6 +94,18 @@ def test_a_chunk_keeps_its_replicas_for_a_writer_that_may_retry(coded):
     assert [chunk["code"] for chunk in chunks(coded, FILE)] == ["none"]
 
 
+def test_a_copy_on_write_keeps_its_replicas_for_the_writers_of_its_source(coded):
+    coded.ok("set", "code_retry_leases", "1000")
+    coded.ok("append", FILE, stdin=b"held")
+    coded.ok("set", "code_retry_leases", "0")
+    coded.ok("snapshot", FILE, FILE + ".copy")
+    coded.ok("append", FILE, stdin=b"copied")
+    for later in FILE + "2", FILE + "3":
+        coded.ok("append", later, stdin=b"written later")
+        wait_coded(coded, later)
+    assert [chunk["code"] for chunk in chunks(coded, FILE)] == ["none"]
+
+
 @pytest.mark.fuse
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_random_operations_while_the_code_changes(coded, make_mount, seed):

@@ -174,6 +174,8 @@ void convert_holds_release(struct convert_holds *holds);
 /* It never shortens a hold. */
 void convert_holds_add(struct convert_holds *holds, uint64_t handle, struct convert_deadlines until,
                        uint64_t now_ms);
+void convert_holds_inherit(struct convert_holds *holds, uint64_t from, uint64_t to,
+                           uint64_t now_ms);
 bool convert_is_held(const struct convert_holds *holds, uint64_t handle, bool has_writers,
                      uint64_t now_ms);
 

@@ -64,6 +64,15 @@ void convert_holds_add(struct convert_holds *holds, uint64_t handle, struct conv
     HASH_ADD(hh, holds->chunks, handle, sizeof(hold->handle), hold);
 }
 
+void convert_holds_inherit(struct convert_holds *holds, uint64_t from, uint64_t to, uint64_t now_ms)
+{
+    struct convert_hold *hold = NULL;
+    HASH_FIND(hh, holds->chunks, &from, sizeof(from), hold);
+    if (hold != NULL) {
+        convert_holds_add(holds, to, hold->until, now_ms);
+    }
+}
+
 bool convert_is_held(const struct convert_holds *holds, uint64_t handle, bool has_writers,
                      uint64_t now_ms)
 {

@@ -165,6 +165,11 @@ static void chunk_leased(struct service *service, uint64_t handle, bool is_track
                          is_tracked ? CONVERT_HOLDER_TRACKED : CONVERT_HOLDER_UNTRACKED);
 }
 
+static void chunk_copied(struct service *service, uint64_t from, uint64_t to)
+{
+    convert_holds_inherit(&module_convert(service)->holds, from, to, loop_now_ms());
+}
+
 static enum gfs_err service_convert_init(struct service *service)
 {
     struct service_converts *converts = module_convert(service);
@@ -202,4 +207,5 @@ const struct master_module convert_module = {
     .release = service_convert_free,
     .uses_chunk = service_convert_uses,
     .chunk_leased = chunk_leased,
+    .chunk_copied = chunk_copied,
 };

@@ -108,6 +108,7 @@ struct master_module {
     bool (*uses_chunk)(const struct service *service, uint64_t handle);
     /* A client has got its lease. is_tracked: through a session that has the file open. */
     void (*chunk_leased)(struct service *service, uint64_t handle, bool is_tracked);
+    void (*chunk_copied)(struct service *service, uint64_t from, uint64_t to); /* on write */
     void (*chunk_in_doubt)(struct service *service, uint64_t handle); /* it needs a settle round */
     void (*chunk_collected)(struct service *service,
                             const struct chunk *chunk); /* before it goes */

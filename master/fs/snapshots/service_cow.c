@@ -153,6 +153,9 @@ static void replace(struct service_cow *cow, struct inode *inode)
     service_raise_goal(service, inode, chunk);
     service_keepers_begin(service, chunk);
     voters_inherit(module_voters(service), cow->handle, cow->to_handle);
+    FOR_MODULES_WITH (chunk_copied) {
+        module->chunk_copied(service, cow->handle, cow->to_handle);
+    }
     log_event(LOG_DEBUG, "chunk_copied", "handle=%016llx to=%016llx replicas=%u",
               (unsigned long long)cow->handle, (unsigned long long)cow->to_handle, cow->count);
     cow->wait.done = replaced;
