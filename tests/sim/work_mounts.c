@@ -124,9 +124,9 @@ struct gfs *work_mounts_fs(uint32_t mount)
     return kernel_fs(play.mounts[mount].kernel);
 }
 
-struct gfs *work_mounts_lasting_fs(void)
+struct gfs *work_mounts_other_fs(void)
 {
-    return play.restarts ? play.fs : NULL;
+    return play.fs;
 }
 
 bool work_mounts_has_hidden(uint32_t mount)
@@ -358,6 +358,7 @@ void work_mounts_play(struct gfs *fs)
     if (play.restarts) {
         work_mounts_crash_play();
     }
+    work_mounts_run(0, work_mounts_miss_alone);
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);
     }

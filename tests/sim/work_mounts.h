@@ -44,8 +44,8 @@ bool work_mounts_ok(const struct process *process, enum gfs_err err, const char 
 struct kernel_file *work_mounts_open(struct process *process, const char *path, int flags);
 void work_mounts_close(struct process *process, struct kernel_file *file, const char *path);
 struct gfs *work_mounts_fs(uint32_t mount);
-/* If daemons restart, which ends all connections of their machines: one from elsewhere. */
-struct gfs *work_mounts_lasting_fs(void);
+/* A client on a machine without a mount. */
+struct gfs *work_mounts_other_fs(void);
 /* Whether those who use the log on that mount have no thread id. */
 bool work_mounts_has_hidden(uint32_t mount);
 /* A short time. */
@@ -70,6 +70,7 @@ void work_mounts_race_create(struct process *process);
 void work_mounts_interrupt(struct process *process);
 void work_mounts_names_check_end(struct process *process);
 
+void work_mounts_miss_alone(struct process *process);
 void work_mounts_miss_prepare(struct process *process);
 void work_mounts_miss(struct process *process);
 

@@ -7,10 +7,12 @@
 #include <sys/stat.h>
 
 #include "work_mounts.h"
+#include "work_sessions.h"
 
 #define ROUNDS_MAX      8U
 #define PATH_BYTES      48U
 #define PROBE_US        (40 * SIM_MS)
+#define CUT_OFF_MAX_US  (600 * SIM_MS)
 #define CONVERGE_MAX_US (10 * SIM_S)
 #define SETTLE_US       (2500 * SIM_MS) /* a mount gets a name lease again after a change elsewhere */
 
@@ -113,6 +115,9 @@ static void await_chmod(const struct round *round, struct kernel_file *dir)
 
 static void change_elsewhere(const struct round *round)
 {
+    if (work_draw(2)) { /* or the invalidation nearly always arrives before the next call */
+        work_sessions_cut_off(sim->current, false, work_draw(CUT_OFF_MAX_US));
+    }
     uint64_t kind = work_draw(4);
     if (kind == 0) {
         char moved[2 * PATH_BYTES];
@@ -158,22 +163,28 @@ static void play_round(struct round *round)
     work_mounts_close(process, dir, round->dir);
 }
 
-void work_mounts_miss(struct process *process)
+static void miss(struct process *process)
 {
-    if (rounds == ROUNDS_MAX || work_draw(4) > 0) {
-        return;
-    }
-    const struct worker worker = {.node = sim->current};
-    struct round round = {.process = process};
+    struct round round = {.process = process, .fs = work_mounts_other_fs()};
     snprintf(round.top, sizeof(round.top), "missing/m%u/%u", process->mount, rounds++);
     snprintf(round.dir, sizeof(round.dir), "%s/d", round.top);
     snprintf(round.wanted, sizeof(round.wanted), "%s/wanted", round.dir);
     snprintf(round.spare, sizeof(round.spare), "%s/spare", round.dir);
-    round.fs = work_mounts_lasting_fs() != NULL ? work_mounts_lasting_fs() : work_connect(&worker);
     play_round(&round);
-    if (round.fs != work_mounts_lasting_fs()) {
-        gfs_disconnect(round.fs);
+}
+
+void work_mounts_miss(struct process *process)
+{
+    if (rounds < ROUNDS_MAX && work_draw(4) == 0) {
+        miss(process);
     }
+}
+
+/* Beside other work a mount seldom has a name lease. */
+void work_mounts_miss_alone(struct process *process)
+{
+    sim_sleep_us(SETTLE_US);
+    miss(process);
 }
 
 /* Each mount has its own directory, so that it does not disturb the leases of the others. */

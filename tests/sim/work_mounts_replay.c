@@ -28,6 +28,7 @@
 #define FILE_BYTES     100U
 #define PLAY_MAX_US    (120 * SIM_S)
 #define UNHELD_MAX_US  (10 * SIM_S)
+#define STALL_US       (200 * SIM_MS)
 #define AMBUSH_STEP_US 500U
 #define AMBUSH_STEPS   8000U
 
@@ -139,7 +140,12 @@ static void tempt_fate(void)
     if (replay.faults_left > 0 && !replay.is_fault_due && work_draw(16) == 0) {
         replay.faults_left--;
         replay.is_fault_due = true;
-        sim_after(NULL, work_draw(5 * SIM_MS), "fault", on_fault, NULL);
+        /* While the journal stalls, the changes of several mounts are pending together. */
+        uint64_t stall_us = work_draw(2) * STALL_US;
+        for (uint32_t i = 0; stall_us > 0 && i < sim->master_count; i++) {
+            sim_master_at(i)->disk->stall_until_us = sim->now_us + stall_us;
+        }
+        sim_after(NULL, work_draw(stall_us + 5 * SIM_MS), "fault", on_fault, NULL);
     }
     if (!sim->options.no_faults && work_draw(4) == 0) {
         sim_after(NULL, work_draw(3 * SIM_MS), "break", break_connection, NULL);
