@@ -20,6 +20,7 @@
 #include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
 #include "master/fs/files/stripes.h"
+#include "master/fs/inodes/record.h"
 #include "sim_coding.h"
 #include "sim_disk.h"
 
@@ -82,13 +83,30 @@ enum gfs_err __wrap_ns_chunk_encode(struct namespace *ns, struct chunk *chunk,
     return __real_ns_chunk_encode(ns, chunk, parts, changes);
 }
 
+/* The chunk's next lease journals it again, so a crash would seldom show a wrong record. */
+static enum gfs_err check_journaled(enum gfs_err err, const struct namespace *ns,
+                                    const struct chunk *chunk, const struct changes *changes)
+{
+    struct changes wanted;
+
+    changes_init(&wanted);
+    if (err == GFS_OK && changes_reserve(&wanted, RECORD_CHUNK_MAX_BYTES) == GFS_OK) {
+        record_put_chunk(ns, chunk, &wanted);
+        if (memmem(changes->data, changes->len_bytes, wanted.data, wanted.len_bytes) == NULL) {
+            sim_fail("the new layout of %016" PRIx64 " is not journaled", chunk->handle);
+        }
+    }
+    changes_release(&wanted);
+    return err;
+}
+
 enum gfs_err __wrap_ns_chunk_decode(struct namespace *ns, struct chunk *chunk,
                                     struct changes *changes)
 {
     note_parts_replaced(ns_chunkmap(ns), chunk);
     sim_count(SIM_COUNT_DECODED);
     sim_trace("%016" PRIx64 " loses its parts", chunk->handle);
-    return __real_ns_chunk_decode(ns, chunk, changes);
+    return check_journaled(__real_ns_chunk_decode(ns, chunk, changes), ns, chunk, changes);
 }
 
 enum gfs_err __wrap_ns_chunk_fill(struct namespace *ns, struct chunk *chunk, segment_set segments,
@@ -100,7 +118,7 @@ enum gfs_err __wrap_ns_chunk_fill(struct namespace *ns, struct chunk *chunk, seg
     }
     sim_trace("%016" PRIx64 " gets the segments %" PRIx64 ":%016" PRIx64, chunk->handle,
               segments_high(segments), (uint64_t)segments);
-    return __real_ns_chunk_fill(ns, chunk, segments, changes);
+    return check_journaled(__real_ns_chunk_fill(ns, chunk, segments, changes), ns, chunk, changes);
 }
 
 enum gfs_err __wrap_ns_chunk_create_coded(struct namespace *ns, struct inode *file,

@@ -8,7 +8,9 @@
 
 #include "check.h"
 #include "master/cluster/copies/copies.h"
+#include "master/cluster/copies/service_changes.h"
 #include "master/cluster/copies/telling.h"
+#include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
 #include "sim_disk.h"
 
@@ -62,6 +64,32 @@ static void find_newest(const uint8_t *key, size_t key_bytes, struct newest *ret
     }
 }
 
+/* One current copy is enough for a rebuild, but not for the loss of a server as well. */
+static void check_each_copy(const struct sim_key *key, const struct sim_version *version)
+{
+    static uint16_t slots[TELL_SERVERS_MAX];
+    const struct service *service = sim_service_of(sim_master());
+    size_t count =
+        tell_servers_of(tell_ring(module_tell(service)->tell), key->bytes, key->len_bytes, slots);
+
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        const struct registry_server *server =
+            registry_find(service_registry(service), sim_server(i)->server_id);
+        const struct sim_db *db = db_of(sim_server(i), "facts");
+        const struct sim_version *copy = db ? value_in(db, key->bytes, key->len_bytes) : NULL;
+        bool is_current =
+            copy && copy->bytes && copy->len_bytes == FACT_HEAD_BYTES + version->len_bytes &&
+            memcmp(copy->bytes + FACT_HEAD_BYTES, version->bytes, version->len_bytes) == 0;
+
+        for (size_t j = 0; server && !is_current && j < count; j++) {
+            if (slots[j] == server->slot && takes_copies(module_tell(service), server->slot)) {
+                sim_fail("%s lacks its current copy of a record %c", sim_server(i)->name,
+                         key->bytes[0]);
+            }
+        }
+    }
+}
+
 static void check_told(const struct sim_key *key, const struct sim_version *version)
 {
     struct newest newest;
@@ -72,6 +100,7 @@ static void check_told(const struct sim_key *key, const struct sim_version *vers
     if (newest.value_bytes != version->len_bytes ||
         memcmp(newest.value, version->bytes, version->len_bytes) != 0)
         sim_fail("what chunkservers know of a record %c is old", key->bytes[0]);
+    check_each_copy(key, version);
 }
 
 static void check_all_told(const struct sim_db *meta)

@@ -7,6 +7,7 @@
 #include "chunkserver/store/store.h"
 #include "master/chunks/repair/repair_impl.h"
 #include "master/chunks/repair/repair_module.h"
+#include "master/chunks/replicas/replicas.h"
 #include "master/core/service/core.h"
 #include "sim_disk.h"
 
@@ -158,6 +159,22 @@ void __wrap_collect_unknown(struct collect *collect, uint16_t slot, uint64_t han
     if (collect_due_count(collect, slot) > due &&
         sim->now_us < chunk->orphan_us + HEAL_QUARANTINE_US)
         sim_fail("the orphan %016llx is deleted without quarantine", (unsigned long long)handle);
+}
+
+typeof(service_delete_replica) __real_service_delete_replica, __wrap_service_delete_replica;
+
+/* Promise: a good replica is deleted only after a round, in which the others have answered. */
+void __wrap_service_delete_replica(struct service *service, struct chunk *chunk, uint16_t slot)
+{
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    enum chunk_location_state state = CHUNK_LOCATION_STALE;
+
+    if (chunk_has_replicas(map, chunk) && chunk_find_location(map, chunk, slot, &state) &&
+        state == CHUNK_LOCATION_OK) {
+        sim_fail("a replica of %016llx is deleted while it counts as good",
+                 (unsigned long long)chunk->handle);
+    }
+    __real_service_delete_replica(service, chunk, slot);
 }
 
 /* ---- results --------------------------------------------------------------------------------- */

@@ -86,6 +86,12 @@ static enum gfs_err quota_do(struct worker *worker, const char *path, const char
     case 8:
         return gfs_snapshot(worker->fs, path, other);
     case 9:
+        if (work_draw(2)) { /* or there is seldom anything to restore */
+            enum gfs_err err = quota_put(worker, path, true);
+
+            err = err == GFS_OK ? gfs_unlink(worker->fs, path) : err;
+            return err == GFS_OK ? gfs_undelete(worker->fs, path, other, false) : err;
+        }
         return gfs_undelete(worker->fs, path, work_draw(2) ? other : NULL, false);
     default:
         return work_draw(6) ? gfs_unlink(worker->fs, path)
