@@ -488,6 +488,15 @@ static bool count_own(struct versions_client *client, const struct target *unuse
     return true;
 }
 
+/* On a shared key, other clients seldom leave the lease alone for long enough. */
+static bool edit_own_twice(struct versions_client *client, const struct target *unused)
+{
+    char key[WORK_PATH_BYTES];
+    snprintf(key, sizeof(key), "own-%" PRIu64, work_value());
+    const struct target own = target_of(key);
+    return upload(client, &own) && edit_twice(client, &own);
+}
+
 /* ---- the mix ---- */
 
 static struct change {
@@ -504,6 +513,7 @@ static struct change {
     {"truncate", truncate_file, 2, true},
     {"open to read", open_reader, 2, true},
     {"edit twice", edit_twice, 1, true},
+    {"edit its own twice", edit_own_twice, 1, true},
     {"replace", replace_file, 1, true},
     {"remove", remove_file, 2, true},
     {"remove a tree", remove_tree, 1, true},
