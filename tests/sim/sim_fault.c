@@ -324,7 +324,7 @@ void sim_fault_heal(void)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         struct sim_node *node = &sim->nodes[i];
 
-        node->paused_until_us = 0;
+        sim_end_pause(node);
         if (node->disk)
             sim_disk_heal(node->disk);
         sim_boot(node);

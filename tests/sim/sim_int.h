@@ -29,6 +29,8 @@ void sim_drop_events(struct sim_node *node); /* of a process that ended */
 uint64_t sim_local_us(const struct sim_node *node);
 /* The same without the time that the machine was suspended: CLOCK_MONOTONIC. */
 uint64_t sim_awake_us(const struct sim_node *node);
+/* The events that its pause has put off are due now. */
+void sim_end_pause(struct sim_node *node);
 /* Moves the node's queued events that fire `fn` later by so much. */
 void sim_postpone(struct sim_node *node, void (*fn)(struct sim_event *event), uint64_t by_us);
 /* Of the node's loops. */

@@ -194,6 +194,19 @@ void sim_postpone(struct sim_node *node, void (*fn)(struct sim_event *event), ui
     }
 }
 
+void sim_end_pause(struct sim_node *node)
+{
+    for (size_t i = 0; i < core.count; i++) {
+        struct sim_event *event = core.queue[i]; /* a delivery to the node belongs to none */
+
+        if ((event->node == node || !event->node) && event->at_us == node->paused_until_us) {
+            event->at_us = sim->now_us;
+            queue_up(i, event);
+        }
+    }
+    node->paused_until_us = 0;
+}
+
 bool sim_step(uint64_t until_us)
 {
     struct sim_event *event = core.count ? core.queue[0] : NULL;
