@@ -421,6 +421,24 @@ static void copy_goes_on_where_it_broke_off(void **state)
     rig_end(&rig);
 }
 
+static void a_source_that_the_only_target_cannot_reach_is_replaced(void **state)
+{
+    static const enum gfs_err ERRORS[] = {GFS_ERR_CONN, GFS_ERR_TIMEOUT};
+    for (size_t i = 0; i < 2; i++) {
+        struct rig rig;
+        struct repair_effect effect, again;
+        rig_begin(&rig, 3);
+        add_chunk(&rig, 1, 0, 2);
+        look_at_all(&rig);
+        assert_true(next(&rig, &effect));
+        sliced(&rig, &effect, ERRORS[i], 0, false);
+        rig.now_ms += 4000;
+        assert_true(next(&rig, &again));
+        assert_int_not_equal(again.source, effect.source);
+        rig_end(&rig);
+    }
+}
+
 static void copy_is_let_go_when_the_server_is_back(void **state)
 {
     struct rig rig;
@@ -516,6 +534,7 @@ int main(void)
         cmocka_unit_test(copies_at_once_are_limited),
         cmocka_unit_test(bytes_a_second_are_limited_and_used),
         cmocka_unit_test(copy_goes_on_where_it_broke_off),
+        cmocka_unit_test(a_source_that_the_only_target_cannot_reach_is_replaced),
         cmocka_unit_test(copy_is_let_go_when_the_server_is_back),
         cmocka_unit_test(round_goes_on_without_a_replica_that_does_not_answer_in_the_end),
         cmocka_unit_test(what_nothing_can_be_done_for_does_not_hold_up_the_rest),

@@ -478,7 +478,10 @@ void repair_sliced(struct repair *repair, const struct repair_view *view, uint64
     if (slice->err != GFS_OK && slice->err != GFS_ERR_EXISTS) {
         if (is_targets_fault(slice->err)) {
             repair->slots[copy->target].avoid_until_ms = view->now_ms + AVOID_MS;
-        } else if (!copy->rebuilds) {
+        }
+        /* The target answers the same when it cannot reach the source. */
+        bool is_network = slice->err == GFS_ERR_CONN || slice->err == GFS_ERR_TIMEOUT;
+        if (!copy->rebuilds && (is_network || !is_targets_fault(slice->err))) {
             repair->slots[copy->source].avoid_until_ms = view->now_ms + AVOID_MS;
         }
         fail_copy(repair, view, copy);
