@@ -89,3 +89,21 @@ def test_a_restarted_follower_leaves_the_lead_to_a_warm_one(group, end, which):
     for server in group.servers:
         server.kill()
     assert group.wait_leader(followers) is warm
+
+
+def test_a_snapshot_waits_for_a_server_that_is_late_after_a_failover(folder):
+    options = ["--startup-wait-ms", "60000", "--lease-ms", "60000"]
+    for group in in_use(GroupCluster(os.path.join(folder, "group"), master_options=options)):
+        group.put_bytes(b"data", "/f")
+        leader, late = group.wait_leader(), group.servers[0]
+        for master in set(group.masters) - {leader}:
+            wait_until(lambda: late.addr in group.ctl("--master", master.addr, "--shadow", "stat", "/f").text,
+                       "the follower knows the replica")
+        late.signal(signal.SIGSTOP)
+        leader.kill()
+        group.wait_servers_up(2)
+        early = group.ctl("--timeout", "2", "snapshot", "/f", "/early")
+        late.signal(signal.SIGCONT)
+        assert early.code != 0
+        group.ok("snapshot", "/f", "/copy")
+        assert [replica["state"] for replica in group.json("stat", "/f")["chunks"][0]["replicas"]] == ["ok"] * 3

@@ -374,6 +374,21 @@ static void settle_ended(struct op *op, enum gfs_err err, const struct lease_gra
     snapshot->on_settled(snapshot);
 }
 
+/* A new leader knows replicas whose servers have yet to register with it. A writer does not wait
+ * for them, but a snapshot would make those of a whole tree stale. */
+static bool awaits_registration(const struct service *service, const struct chunk *chunk)
+{
+    bool is_early = service_is_young(service) && service_is_starting(service);
+    for (uint32_t i = 0; is_early && i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        if (location.state == CHUNK_LOCATION_OK &&
+            !registry_get(service_registry(service), location.server)->met) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* BUSY: later. Another error: the snapshot fails. */
 static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handle)
 {
@@ -384,7 +399,8 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
     }
     struct lease_chunk state;
     service_lease_chunk(service, chunk, NULL, 0, &state);
-    if (service_awaits_replicas(service, &state) || journal_full(service_journal(service))) {
+    if (service_awaits_replicas(service, &state) || awaits_registration(service, chunk) ||
+        journal_full(service_journal(service))) {
         return GFS_ERR_BUSY;
     }
     if (state.count == 0 && is_empty(chunk)) {
