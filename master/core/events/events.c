@@ -144,7 +144,7 @@ static uint64_t burst_ms(const struct events *events, enum event_kind kind)
 {
     bool is_routine = kind == EVENT_REPLICA_SYNC || kind == EVENT_REPLICA_JOINED ||
                       kind == EVENT_REPLICA_SUPERFLUOUS || kind == EVENT_CHUNKS_DELETED ||
-                      kind == EVENT_CHUNK_CONVERTED;
+                      kind == EVENT_CHUNK_CONVERTED || kind == EVENT_CHUNKSERVER_REPORTED;
     bool crowds = events->held[kind] > events->limits.count_max / ROUTINE_SHARE;
     return is_routine && crowds ? ROUTINE_BURST_MS : EVENTS_BURST_MS;
 }
