@@ -254,7 +254,7 @@ def test_status_counts_the_sessions_that_a_new_leader_awaits(make_cluster):
     alive.connect(cluster.master)
     alive.reclaim()
     text = cluster.ok("status").text
-    assert "grace period" in text and "1 absent session;" in text and "gfsctl sessions" in text
+    assert "grace period" in text and "for 1 session to" in text and "gfsctl sessions" in text
 
 
 def test_a_restore_ends_all_sessions(make_cluster):

@@ -176,8 +176,8 @@ void status_print_text(const struct status *status, const struct health *health)
         print_places(reply, GFS__FRONTEND_KIND__FRONTEND_MOUNT);
     }
     if (reply != NULL && reply->sessions_awaited > 0) {
-        printf(LABEL "locks and renames may wait for %s; gfsctl sessions lists and evicts them\n",
-               "grace period", OUT_COUNT(reply->sessions_awaited, "absent session"));
+        printf(LABEL "locks and renames may wait for %s to return or expire; see gfsctl sessions\n",
+               "grace period", OUT_COUNT(reply->sessions_awaited, "session"));
     }
     print_data(input);
     if (status->repair != NULL) {
