@@ -96,6 +96,27 @@ static void full_servers_are_not_waited_for(void **state)
     assert_int_equal(lease_after_failures(writer, fill_two_servers, &is_kept), GFS_ERR_NO_SERVERS);
 }
 
+/* As for a new leader, with which they have not registered yet. */
+static void unlearn_two_servers(void)
+{
+    struct chunkmap *map = ns_chunkmap(service_ns(rig.service));
+    struct chunk *chunk = chunkmap_walk(map, &(uint32_t){0});
+    for (size_t i = 0; i < 2; i++) {
+        struct registry_server *server =
+            registry_find(service_registry(rig.service), rig.servers[i].id);
+        server->met = false;
+        assert_true(chunk_remove_location(map, chunk, server->slot));
+    }
+}
+
+static void a_new_leader_waits_for_late_servers_of_a_shared_chunk(void **state)
+{
+    const struct writer writer = {.may_be_shared = true};
+    bool is_kept;
+    assert_int_equal(lease_after_failures(writer, unlearn_two_servers, &is_kept),
+                     GFS_ERR_NO_REPLICA);
+}
+
 static uint32_t doubts;
 
 static void count_doubts(void)
@@ -123,6 +144,7 @@ static void a_suspected_server_that_answers_a_ping_is_trusted_again(void **state
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_new_leader_waits_for_late_servers_of_a_shared_chunk),
         TEST(a_chunk_with_acknowledged_bytes_is_kept),
         TEST(a_chunk_that_others_may_have_written_is_kept),
         TEST(an_empty_chunk_is_replaced_even_with_suspected_servers),

@@ -83,12 +83,30 @@ static void fail_lease(struct op *op, enum gfs_err err)
     op_fail(op, err, 0, detail);
 }
 
+/* A new master has not had time to tell an overloaded server from a dead one. */
+static bool has_late_server(const struct service *service)
+{
+    const struct registry *registry = service_registry(service);
+    bool is_new = loop_now_ms() - module_servers(service)->started_ms < registry->dead_after_ms;
+    for (size_t i = 0; is_new && i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        if (!server->forgotten && (!server->met || (server->up && !server->reported))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A chunk with no committed bytes may still hold acknowledged ones, and replacing it would fail
  * their writer. So it is kept if enough of its servers may only be overloaded. A full server is not
  * worth waiting for. */
 static bool should_keep(const struct op *op, const struct chunk *chunk)
 {
     const struct service *service = op->service;
+    if ((asker_of(op)->has_uncommitted || asker_of(op)->may_be_shared) &&
+        has_late_server(service)) {
+        return true;
+    }
     uint32_t count = 0;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
