@@ -107,6 +107,9 @@ void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufC
     }
     path->access = access;
     path->effect = effect;
+    /* Permissions go by the access, and versions by the effect. Retention needs both. */
+    assert(access == NS_ACCESS_REMOVE ? request_changes_name(path)
+                                      : effect != REQUEST_REMOVES_NAME);
 }
 
 void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
