@@ -31,10 +31,9 @@ static bool needs_current_metadata(const struct request *request)
 static bool awaits_lengths(const struct service *service, const struct request *request)
 {
     bool shows_length = (request->type->flags & REQUEST_SHOWS_LENGTHS) != 0;
-    return shows_length && service_is_starting(service) &&
-           service_parts(service)->lineage != NULL &&
+    return shows_length && ns_origin(service_ns(service))->kind == NS_ORIGIN_BACKUP &&
+           service_is_starting(service) && service_parts(service)->lineage != NULL &&
            lineage_is_first_run(service_parts(service)->lineage) &&
-           ns_origin(service_ns(service))->kind == NS_ORIGIN_BACKUP &&
            (!module_lineage(service)->confirmed || service_lengths_are_pending(service) ||
             service_adopt_is_busy(service));
 }

@@ -47,11 +47,14 @@ static int64_t steady_wall_ms(const struct service *service)
 bool service_retry_is_too_late(const struct service *service, const struct rpc_request *request,
                                ProtobufCBinaryData id)
 {
+    if (id.len == 0 || request->retry_age_s == 0) {
+        return false;
+    }
     const struct opwindow *window = service->parts.window;
     struct opwindow_result result;
     int64_t age_ms = ((int64_t)request->retry_age_s * 1000) + RETRY_TRANSIT_MS;
     int64_t sent_ms = request->retry_age_s < UINT16_MAX ? steady_wall_ms(service) - age_ms : 0;
-    return id.len > 0 && request->retry_age_s > 0 && opwindow_may_have_lost(window, sent_ms) &&
+    return opwindow_may_have_lost(window, sent_ms) &&
            !opwindow_find(window, service_retrier(request), id.data, id.len, request->type,
                           &result);
 }

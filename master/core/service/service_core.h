@@ -29,6 +29,7 @@ struct service {
     uint64_t random_state;
     uint64_t tick_count;
     uint32_t op_count;
+    struct op *spare_op; /* an op is too large for malloc's fast path; may be NULL */
     bool has_started;
     bool stopping;
     bool is_outdated;

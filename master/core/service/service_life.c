@@ -174,5 +174,6 @@ void service_free(struct service *service)
     }
     modules_release(service);
     changes_release(&service->changes);
+    free(service->spare_op);
     free(service);
 }

@@ -84,7 +84,8 @@ struct op *op_new(struct service *service, struct rpc_request *take_request)
     uint64_t max = service->parts.options->ops_max;
     if (service->op_count < max ||
         (service->op_count < max + SERVICE_READS_RESERVE && service_is_read(take_request->type))) {
-        op = malloc(sizeof(*op));
+        op = service->spare_op != NULL ? service->spare_op : malloc(sizeof(*op));
+        service->spare_op = NULL;
     }
     if (op == NULL) {
         service_refuse(take_request, GFS_ERR_BUSY, "too many requests wait at the master");
@@ -149,6 +150,12 @@ struct rpc_request *op_give_up_request(struct op *take_op)
     assert(take_op->service->op_count > 0);
     take_op->service->op_count--;
     msg_arena_release(&take_op->arena);
+#ifndef __SANITIZE_ADDRESS__
+    if (take_op->service->spare_op == NULL) {
+        take_op->service->spare_op = take_op;
+        return request;
+    }
+#endif
     free(take_op);
     return request;
 }

@@ -434,7 +434,7 @@ static enum gfs_err inspect(struct guard *guard)
 static bool is_held(const struct service *service, const struct request *request)
 {
     struct inode *file = NULL;
-    if (!service_is_copying(service) || (request->type->flags & REQUEST_READ_ONLY) != 0) {
+    if ((request->type->flags & REQUEST_READ_ONLY) != 0 || !service_is_copying(service)) {
         return false;
     }
     if (request->file.access == REQUEST_FILE_WRITE &&
