@@ -349,7 +349,6 @@ static void authorize(struct service *service, struct request *request)
 {
     char buffer[REQUEST_DENIAL_BYTES];
     const char *detail = NULL;
-    service->request_us = clock_now_us();
     service_clock_advance(service);
     uint32_t views = request_enter_snapshots(request);
     enum gfs_err err = identify(service, request, &detail);
@@ -372,16 +371,18 @@ void pipeline_continue(struct service *service, struct rpc_request *take_request
     request.next_guard = GUARD_tree_check;
     request.checked_top = checked_top;
     request.saved = saved;
+    service->request_us = clock_now_us();
     authorize(service, &request);
 }
 
 void pipeline_restart(struct service *service, struct rpc_request *take_request, bool has_waited)
 {
+    service->request_us = clock_now_us();
     if (service->stopping) {
         service_refuse(take_request, GFS_ERR_STOPPING, NULL);
     } else if (journal_failed(service->parts.journal)) {
         service_refuse(take_request, GFS_ERR_IO, "the master's journal failed");
-    } else if (loop_now_ms() >= take_request->deadline_ms) {
+    } else if (service->request_us / 1000 >= take_request->deadline_ms) {
         service_refuse(take_request, GFS_ERR_TIMEOUT, "waited too long at the master");
     } else if (!service_client_heard(service, take_request)) {
         service_refuse(take_request, GFS_ERR_CONN, "the client has a newer connection");
