@@ -124,6 +124,21 @@ static void a_repeated_read_shows_no_zeros_just_after_a_reply_to_another_thread(
     }
 }
 
+static void a_read_ends_early_while_a_truncation_on_this_mount_waits_for_its_page(void **state)
+{
+    struct node_task read, truncation;
+    look_up("a", 7);
+    node_task_begin(table, &truncation, 7, 2);
+    node_set_size(table, &truncation, 7, 100);
+    node_task_begin(table, &read, 7, 1);
+    node_set_size(table, &truncation, 7, 0);
+    node_task_end(table, &truncation);
+    assert_int_equal(node_end_read(table, &read, 0, 4096, 0, NODE_READ_PAGE), NODE_READ_LATER);
+    table->now_ms += NODE_REPLY_MS;
+    assert_int_equal(node_end_read(table, &read, 0, 4096, 0, NODE_READ_PAGE), NODE_READ_GOOD);
+    node_task_end(table, &read);
+}
+
 /* True: it had to wait for a drop of the pages. */
 static bool append(uint64_t offset, uint64_t len_bytes)
 {
@@ -511,6 +526,7 @@ int main(void)
         TEST(a_new_size_is_in_doubt_just_after_a_reply_with_the_old_one),
         TEST(a_reply_that_the_kernel_ignores_lets_no_invalidation_spoil_the_next),
         TEST(a_repeated_read_shows_no_zeros_just_after_a_reply_to_another_thread),
+        TEST(a_read_ends_early_while_a_truncation_on_this_mount_waits_for_its_page),
         TEST(a_reply_that_may_overtake_an_append_limits_the_size),
         TEST(the_name_of_a_repeated_call_is_cached_for_no_caller),
         TEST(a_name_that_this_mount_moves_twice_outdates_no_path),

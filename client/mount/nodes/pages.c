@@ -391,7 +391,9 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
         return NODE_READ_LATER;
     }
     note_reply(table, &node->cache, 0);
-    if (!is_crossed(node, offset) || !may_refuse(task, offset, got_end, kind)) {
+    /* A truncation on this mount has set the size by now, and may be waiting for this page. */
+    if (node->cache.has_size || !is_crossed(node, offset) ||
+        !may_refuse(task, offset, got_end, kind)) {
         note_touch(table, &node->cache);
         node->cache.dropped_at = 0;
         return NODE_READ_GOOD;
