@@ -21,7 +21,6 @@
 #include <utlist.h>
 
 #include "common/process/process.h"
-#include "master/chunks/compare/compare.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/cluster/lineage/lineage_module.h"
@@ -152,7 +151,6 @@ static void replace(struct service_cow *cow, struct inode *inode)
     }
     service_raise_goal(service, inode, chunk);
     service_keepers_begin(service, chunk);
-    voters_inherit(module_voters(service), cow->handle, cow->to_handle);
     FOR_MODULES_WITH (chunk_copied) {
         module->chunk_copied(service, cow->handle, cow->to_handle);
     }
