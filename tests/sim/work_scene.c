@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "chunkserver/chunkserver.h"
+#include "chunkserver/mutation/mutation.h"
 #include "chunkserver/store/store.h"
 #include "master/fs/inodes/namespace.h"
 #include "sim_coding.h"
@@ -21,7 +22,8 @@
 #define SCENE_CUT_BYTES       1000u
 #define SCENE_STEP_US         (30 * SIM_MS) /* for a few messages and a sync */
 #define SCENE_LOOK_US         100u          /* no write to a disk is faster */
-#define SCENE_ROLLBACK_ONE_IN 3u            /* seeds that end with a rollback */
+#define SCENE_YEAR_MS         (365 * 86400000LL)
+#define SCENE_ROLLBACK_ONE_IN 3u /* seeds that end with a rollback */
 #define SCENE_SESSIONS_ONE_IN 9U
 #define SCENE_MOUNTS_ONE_IN   3U
 #define SCENE_RATES_ONE_IN    13U
@@ -94,6 +96,13 @@ static void wait_beside(void)
         sim_sleep_us(SCENE_STEP_US);
 }
 
+static void stall_masters(uint64_t until_us)
+{
+    for (uint32_t i = 0; i < sim->master_count; i++) {
+        sim_master_at(i)->disk->stall_until_us = until_us;
+    }
+}
+
 /* ---- the chunk that a reader knows becomes a snapshot's alone, and is written ---- */
 
 static void play_moved_chunk(void)
@@ -121,8 +130,7 @@ static void play_early_cut(void)
 {
     uint64_t handle = first_handle();
 
-    for (uint32_t i = 0; i < sim->master_count; i++)
-        sim_master_at(i)->disk->stall_until_us = sim->now_us + 3 * SCENE_STEP_US;
+    stall_masters(sim->now_us + 3 * SCENE_STEP_US);
     begin_beside(truncate_main);
     sim_sleep_us(SCENE_STEP_US);
     begin_beside(write_main);
@@ -154,9 +162,7 @@ static uint64_t begin_stalled(void (*change)(void *arg))
 {
     uint64_t until_us = sim->now_us + 10 * SCENE_STEP_US;
 
-    for (uint32_t i = 0; i < sim->master_count; i++) {
-        sim_master_at(i)->disk->stall_until_us = until_us;
-    }
+    stall_masters(until_us);
     begin_beside(change);
     sim_sleep_us(SCENE_STEP_US);
     return until_us;
@@ -214,6 +220,124 @@ static void play_torn_commit(void)
     while (node && !sim_chunkserver_of(node))
         sim_sleep_us(SCENE_STEP_US);
     check_read();
+}
+
+/* ---- a server restarts with a write that another replica lacks ---- */
+
+/* Its version is 0 if the server is down, or lacks it. */
+static struct store_chunk replica_on(uint32_t server, uint64_t handle)
+{
+    const struct chunkserver *cs = sim_chunkserver_of(sim_server(server));
+    struct store_chunk stored;
+    if (cs == NULL || store_chunk_get(cs->store, handle, &stored) != GFS_OK) {
+        return (struct store_chunk){0};
+    }
+    return stored;
+}
+
+static void on_kill(void *arg)
+{
+    sim_crash(arg, false);
+    sim_boot(arg);
+}
+
+static void play_partial_write(void)
+{
+    uint64_t handle = first_handle();
+    uint32_t holders[SIM_SERVERS_MAX], count = 0;
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        if (replica_on(i, handle).version != 0) {
+            holders[count++] = i;
+        }
+    }
+    if (count < 2) {
+        return;
+    }
+    struct sim_node *node = sim_server(holders[0]);
+    uint64_t until_us = sim->now_us + 10 * SCENE_STEP_US;
+    stall_masters(until_us);
+    sim_server(holders[1])->disk->stall_until_us = until_us;
+    begin_beside(write_main);
+    sim_sleep_us(2 * SCENE_STEP_US);
+    sim_after(NULL, 0, "kill", on_kill, node);
+    sim_sleep_us(6 * SCENE_STEP_US);
+    const struct store_chunk ahead = replica_on(holders[0], handle);
+    const struct store_chunk behind = replica_on(holders[1], handle);
+    if (ahead.version == behind.version && ahead.serial > behind.serial &&
+        !mutation_is_unsettled(sim_chunkserver_of(node)->mutations, handle)) {
+        sim_fail("%s would show a write to %016llx that %s lacks", node->name,
+                 (unsigned long long)handle, sim_server(holders[1])->name);
+    }
+    wait_beside();
+}
+
+/* ---- the masters' clocks jump while a file is in the trash ---- */
+
+static void step_master_clocks(int64_t by_ms)
+{
+    for (uint32_t i = 0; i < sim->master_count; i++) {
+        sim_master_at(i)->wall_offset_ms += by_ms;
+    }
+}
+
+static void play_clock_step(void)
+{
+    if (!sim_keeps_trash() || gfs_unlink(scene.fs, SCENE_PATH) != GFS_OK) {
+        return;
+    }
+    step_master_clocks(SCENE_YEAR_MS);
+    sim_sleep_us(2 * SIM_S);
+    if (gfs_undelete(scene.fs, SCENE_PATH, NULL, false) == GFS_ERR_NOT_FOUND) {
+        sim_fail("%s has left the trash because the clock was set", SCENE_PATH);
+    }
+    step_master_clocks(-SCENE_YEAR_MS);
+}
+
+/* ---- the masters lose power during a copy on write; check.c sees if they suspect a rollback ----
+ */
+
+/* The highest handle on any server. */
+static uint64_t last_handle(uint64_t at_least)
+{
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        const struct chunkserver *cs = sim_chunkserver_of(sim_server(i));
+        struct store_chunk stored;
+        while (cs != NULL && store_list(cs->store, at_least + 1, &stored, 1) == 1) {
+            at_least = stored.handle;
+        }
+    }
+    return at_least;
+}
+
+static void play_lost_copy(void)
+{
+    if (gfs_snapshot(scene.fs, SCENE_PATH, SCENE_COPY "-lost") != GFS_OK) {
+        return;
+    }
+    uint64_t last = last_handle(0);
+    begin_beside(write_main);
+    while (scene.beside > 0 && last_handle(last) == last) {
+        sim_sleep_us(SCENE_LOOK_US);
+    }
+    stall_masters(sim->now_us + 2 * SCENE_STEP_US);
+    for (uint32_t i = 0; i < sim->master_count; i++) {
+        sim_after(NULL, SCENE_STEP_US, "power cut", on_power_cut, sim_master_at(i));
+    }
+    wait_beside();
+    check_read();
+}
+
+/* These leave the cluster unsettled, so no other scene follows. */
+static void play_last(void)
+{
+    static void (*const plays[])(void) = {play_partial_write, play_clock_step, play_lost_copy};
+    scene.file = NULL;
+    if (gfs_open(scene.fs, SCENE_PATH, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &scene.file) ==
+            GFS_OK &&
+        fill(scene.file, 'a')) {
+        plays[work_draw(sizeof(plays) / sizeof(plays[0]))]();
+    }
+    gfs_abandon(scene.file);
 }
 
 static void play_late_grant(void)
@@ -290,6 +414,9 @@ static void scene_main(void *arg)
         work_snapshots_during(work_sessions_play, scene.fs);
     } else if (scene.fs && has_rates()) {
         work_rates_play(scene.fs);
+    } else if (scene.fs && sim->options.seed % SCENE_ROLLBACK_ONE_IN != 0 &&
+               !sim_overload_is_only_fault()) {
+        play_last();
     }
     gfs_disconnect(scene.fs);
     if (sim->options.seed % SCENE_ROLLBACK_ONE_IN == 0 && !has_mounts() && !has_versions()) {
