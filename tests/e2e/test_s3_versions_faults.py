@@ -10,6 +10,7 @@ import contextlib
 import datetime
 import os
 import random
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -19,7 +20,7 @@ import pytest
 from cluster import MIB
 from mounts import make_mount, write  # noqa: F401
 from test_mount_restart import crash
-from versions import history
+from versions import history, set_versioning
 from waiting import wait_until
 
 pytestmark = pytest.mark.root
@@ -235,3 +236,28 @@ def test_acknowledged_versions_survive_kills(make_cluster, make_site, make_mount
         run.result()
     cluster.wait_servers_up(len(cluster.servers))
     bucket.check()
+
+
+def test_a_version_keeps_its_id_when_its_mount_is_lost(make_cluster, make_site, make_mount):
+    cluster = make_cluster(master_options=["--session-timeout-ms", "4000"])
+    site = make_site(cluster).start()
+    mount = make_mount(cluster)
+    s3 = site.gateway.client(site.key)
+    s3.create_bucket(Bucket="logs")
+    set_versioning(s3, "logs", "Enabled")
+
+    def head():
+        return s3.head_object(Bucket="logs", Key="log")
+
+    with open(mount / "buckets/logs/log", "wb") as writer:
+        writer.write(b"line")
+        reader = open(writer.name, "rb")  # it makes the session keep the writer's handle
+    with reader:
+        before = head()
+        daemon = mount.daemon_pid()
+        os.kill(daemon, signal.SIGSTOP)
+        try:
+            wait_until(lambda: head()["ETag"] != before["ETag"], "the session has expired")
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+    assert history(s3, "logs", "log") == [(before["VersionId"], b"line")]

@@ -104,6 +104,9 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
 /* Likewise when a lease is extended. */
 void service_stable_note_extension(struct service *service, uint64_t handle);
 void service_stable_note_commit(struct service *service, uint64_t inode);
+/* For fences: a client has got this lease, and whether one was noted for the file since then. */
+void service_stable_note_grant(struct service *service, uint64_t handle);
+bool service_stable_was_leased(const struct service *service, uint64_t inode, uint64_t since_ms);
 /* The chunk may change without a commit during the next lease_ms. */
 void service_stable_expect_change(struct service *service, const struct chunk *chunk);
 /* Answers ChunksRequest.for_cache in a reply that is otherwise complete. REQUIRES: a leader. */

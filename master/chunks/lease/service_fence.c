@@ -28,6 +28,7 @@
 
 struct fence {
     uint64_t session;
+    uint64_t began_ms;
     service_fenced_fn *done;
     bool unknown_files;
     uint32_t chunk_count; /* in service_fences.chunks */
@@ -62,6 +63,7 @@ static enum gfs_err service_fence(struct service *service, uint64_t session, con
         return GFS_ERR_NO_MEMORY;
     }
     fence->session = session;
+    fence->began_ms = loop_now_ms();
     fence->done = done;
     fence->unknown_files = unknown_files;
     fence->file_count = file_count;
@@ -70,6 +72,13 @@ static enum gfs_err service_fence(struct service *service, uint64_t session, con
     }
     DL_APPEND(module_fence(service)->fences, fence);
     return GFS_OK;
+}
+
+static void chunk_leased(struct service *service, uint64_t handle, bool is_tracked)
+{
+    if (module_fence(service)->fences != NULL) {
+        service_stable_note_grant(service, handle);
+    }
 }
 
 /* When all leases of earlier leaders have expired. This one extends none of them. */
@@ -190,6 +199,21 @@ static bool was_being_written(const struct service *service, const struct inode 
            !ns_identify(service_ns(service), inode).is_recorded;
 }
 
+static enum gfs_err touch(struct service *service, const struct fence *fence, struct inode *file)
+{
+    struct namespace *ns = service_ns(service);
+    const struct object_identity before = ns_identify(ns, file);
+    bool is_written = was_being_written(service, file);
+    enum gfs_err err = ns_touch(ns, file, is_written, service_wall_ms(), service_changes(service));
+    if (err == GFS_OK && is_written &&
+        !service_stable_was_leased(service, inode_id(file), fence->began_ms)) {
+        FOR_MODULES_WITH (file_fenced) {
+            module->file_fenced(service, file, &before);
+        }
+    }
+    return err;
+}
+
 /* True: it has come to the last file. */
 static bool touch_files(struct service *service, struct fence *fence, uint32_t *inout_budget)
 {
@@ -205,8 +229,7 @@ static bool touch_files(struct service *service, struct fence *fence, uint32_t *
             ns_is_removed(ns, inode)) {
             continue;
         }
-        if (ns_touch(ns, inode, was_being_written(service, inode), service_wall_ms(),
-                     service_changes(service)) != GFS_OK) {
+        if (touch(service, fence, inode) != GFS_OK) {
             return false;
         }
         service_save(service);
@@ -257,4 +280,5 @@ const struct master_module fence_module = {
     .maintain = service_fence_tick,
     .release = service_fence_free,
     .fence = service_fence,
+    .chunk_leased = chunk_leased,
 };

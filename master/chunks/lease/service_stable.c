@@ -30,6 +30,7 @@
 struct service_leased_file {
     uint64_t inode;
     uint64_t until_ms;
+    uint64_t granted_ms; /* its last lease during a fence */
     bool outdates_pages;
     bool awaits_commit;
     uint64_t mtime_ns; /* when it began to */
@@ -127,6 +128,21 @@ void service_stable_note_commit(struct service *service, uint64_t inode)
     if (file != NULL) {
         file->awaits_commit = false;
     }
+}
+
+void service_stable_note_grant(struct service *service, uint64_t handle)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    const struct inode *owner = chunk != NULL ? ns_chunk_owner(service_ns(service), chunk) : NULL;
+    if (owner != NULL) {
+        note_lease(service, inode_id(owner))->granted_ms = loop_now_ms();
+    }
+}
+
+bool service_stable_was_leased(const struct service *service, uint64_t inode, uint64_t since_ms)
+{
+    const struct service_leased_file *file = find(service, inode);
+    return file != NULL && file->granted_ms >= since_ms;
 }
 
 static void service_stable_tick(struct service *service)

@@ -11,6 +11,8 @@
 
 #include "request.h"
 
+struct object_identity;
+
 typedef void service_fenced_fn(struct service *service, uint64_t session);
 
 /* Of the replicated directory that has an inode. */
@@ -95,6 +97,9 @@ struct master_module {
     void (*writers_closed)(struct service *service, struct inode *file);
     /* The session has closed its last handle of the file, or has ended and is fenced. */
     void (*file_closed)(struct service *service, uint64_t session, uint64_t inode);
+    /* A fence has moved the file's mtime, and nobody has a lease. May add to service_changes. */
+    void (*file_fenced)(struct service *service, struct inode *file,
+                        const struct object_identity *before);
     void (*grace_ended)(
         struct service *service); /* unlinked files that nobody reclaimed are gone */
     /* Calls `done` from a later tick, once no write of the session to these files can be applied.

@@ -554,4 +554,5 @@ const struct master_module versions_module = {
     .identify = identify,
     .guard = guard_request,
     .may_resume = may_resume,
+    .file_fenced = version_keep_id,
 };
