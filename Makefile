@@ -445,6 +445,8 @@ MUTANT_SEEDS ?= 2000
 MINUTES ?= 5
 MASTERS ?= 1
 RUN_TESTS = $(PYTHON) tools/run_tests.py
+# A run of all end-to-end tests includes the manual's examples, which use S3 clients.
+E2E_DEPS = $(BUILD)/.deps-build $(BUILD)/.deps-test $(if $(ONLY)$(ASAN_ONLY),,$(BUILD)/.deps-python)
 
 .PHONY: test test-unit test-e2e test-insecure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz \
         test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants raft-sim
@@ -465,7 +467,7 @@ test-long:
 test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) unit replayers
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-unit unit replay
-test-e2e: $(BUILD)/.deps-build $(BUILD)/.deps-test
+test-e2e: $(E2E_DEPS)
 	@$(submake) all $(QUICK_CTL)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
 # INSECURE: only the clusters whose tests give them credentials have any. The tests of load and of
@@ -474,7 +476,7 @@ test-insecure:
 	@INSECURE=1 $(MAKE) --no-print-directory test-e2e
 # Every daemon with several network threads, which a machine with few cores does not start by default.
 .PHONY: test-threads
-test-threads: $(BUILD)/.deps-build $(BUILD)/.deps-test
+test-threads: $(E2E_DEPS)
 	@$(submake) all $(QUICK_CTL)
 	@NET_THREADS=$(or $(NET_THREADS),3) BUILD=$(BUILD) $(RUN_TESTS) --name test-threads e2e \
 	    $(ONLY:%=--only %) $(APART:%=--skip %)
@@ -524,7 +526,7 @@ bench-limits: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-python
 sanitized:
 	@$(submake) $(ASAN_FLAGS) tests
 # Here chunkservers keep their data in segments, elsewhere in LevelDB.
-test-asan: $(BUILD)/.deps-build $(BUILD)/.deps-test
+test-asan: $(E2E_DEPS)
 	@$(submake) all $(QUICK_CTL)
 	@$(submake) $(ASAN_FLAGS) tests
 	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/asan SANITIZE=address,undefined DATA_LOG=segment $(RUN_TESTS) --name test-asan unit replay e2e \
