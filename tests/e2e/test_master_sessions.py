@@ -385,7 +385,11 @@ def test_a_reader_does_not_make_a_file_in_the_trash_writable(make_cluster):
 def test_among_many_sessions_none_expires_while_others_return(make_cluster):
     options = ("--session-timeout-ms", "9000", "--session-renewals-per-s", "1")
     cluster = make_cluster(servers=1, master_options=options)
-    clock, _dead, *late = (Session(cluster.master) for _ in range(24))
+    sessions = []
+    for _ in range(24):  # on a busy machine, their handshakes outlast the timeout
+        sessions.append(Session(cluster.master))
+        assert all(session.keepalive() == "OK" for session in sessions)
+    clock, _dead, *late = sessions
     for session in late:
         assert clock.ask("KEEPALIVE", clock.keepalive_request(500))[0] == "OK"
         assert session.keepalive() == "OK"
