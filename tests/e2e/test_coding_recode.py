@@ -106,6 +106,25 @@ def test_a_copy_on_write_keeps_its_replicas_for_the_writers_of_its_source(coded)
     assert [chunk["code"] for chunk in chunks(coded, FILE)] == ["none"]
 
 
+@pytest.mark.parametrize("is_copied", [False, True])
+def test_a_new_version_keeps_the_replicas_for_the_writers_of_an_earlier_leader(coded, is_copied):
+    coded.master.args += ["--code-retry-leases", "1000"]
+    coded.ok("set", "code_retry_leases", "1000")
+    coded.ok("append", FILE, stdin=b"held")
+    coded.master.restart()
+    coded.wait_servers_up(len(coded.servers))
+    if is_copied:
+        coded.ok("snapshot", FILE, FILE + ".copy")
+    with gfs.connect(coded.master.addr) as fs:
+        with fs.open(FILE, "r+b", 0, session=True) as file:  # its own hold ends with the close
+            file.write(b"new version")
+        for later in FILE + "2", FILE + "3":
+            with fs.open(later, "wb", 0, session=True) as file:
+                file.write(b"written later")
+            wait_coded(coded, later)
+    assert [chunk["code"] for chunk in chunks(coded, FILE)] == ["none"]
+
+
 @pytest.mark.fuse
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_random_operations_while_the_code_changes(coded, make_mount, seed):

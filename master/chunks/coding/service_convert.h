@@ -61,6 +61,7 @@ struct service_converts {
     uint64_t progress_ms; /* when a job last succeeded */
     bool is_stalled;
     struct convert_holds holds;
+    uint64_t first_handle; /* lower ones are from earlier leaders */
     uint64_t counted_unsafe;
     /* So far, when this census began, and when the last complete one did. */
     uint64_t policy_changes, counting_policy_changes, counted_policy_changes;
@@ -75,6 +76,8 @@ struct service_job *converts_find(const struct service_converts *converts, uint6
 struct service_job *converts_add(struct service_converts *converts, const struct service_job *draft,
                                  const struct convert_plan *plan);
 void converts_remove(struct service_converts *converts, struct service_job *take_job);
+/* A client of an earlier leader may still retry on this chunk. */
+bool converts_had_unknown_writers(const struct service *service, uint64_t handle);
 /* A client may still retry a write or an append, so the chunk must keep its replicas. */
 bool converts_may_be_retried(const struct service *service, const struct inode *file,
                              const struct chunk *chunk);

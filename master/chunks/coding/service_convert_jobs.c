@@ -6,7 +6,6 @@
 #include <utlist.h>
 
 #include "coding_module.h"
-#include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
@@ -125,19 +124,24 @@ void service_convert_hold(struct service *service, uint64_t handle, enum convert
     convert_holds_add(&module_convert(service)->holds, handle, until, now_ms);
 }
 
+/* The holds of the previous leader are lost. A chunk's version does not tell whether it is that
+ * old, because this leader raises it to settle the very write that may be retried. */
+bool converts_had_unknown_writers(const struct service *service, uint64_t handle)
+{
+    const struct master_options *options = service_options(service);
+    uint64_t age_ms = loop_now_ms() - module_servers(service)->started_ms;
+    return handle < module_convert(service)->first_handle &&
+           (service_is_starting(service) ||
+            age_ms < options->code_retry_leases * options->lease_ms);
+}
+
 bool converts_may_be_retried(const struct service *service, const struct inode *file,
                              const struct chunk *chunk)
 {
-    const struct master_options *options = service_options(service);
-    uint64_t now_ms = loop_now_ms();
-    /* The holds of the previous leader are lost. */
-    bool is_inherited = chunk->version >> LEASE_EPOCH_SHIFT < module_lineage(service)->first_epoch;
-    bool is_new_leader =
-        service_is_starting(service) || now_ms - module_servers(service)->started_ms <
-                                            options->code_retry_leases * options->lease_ms;
-    return (is_inherited && is_new_leader) ||
+    return converts_had_unknown_writers(service, chunk->handle) ||
            convert_is_held(&module_convert(service)->holds, chunk->handle,
-                           sessions_has_writer(service_sessions(service), inode_id(file)), now_ms);
+                           sessions_has_writer(service_sessions(service), inode_id(file)),
+                           loop_now_ms());
 }
 
 const struct convert_status *service_convert_status(const struct service *service)

@@ -168,12 +168,16 @@ static void chunk_leased(struct service *service, uint64_t handle, bool is_track
 static void chunk_copied(struct service *service, uint64_t from, uint64_t to)
 {
     convert_holds_inherit(&module_convert(service)->holds, from, to, loop_now_ms());
+    if (converts_had_unknown_writers(service, from)) {
+        service_convert_hold(service, to, CONVERT_HOLDER_UNTRACKED);
+    }
 }
 
 static enum gfs_err service_convert_init(struct service *service)
 {
     struct service_converts *converts = module_convert(service);
     converts->service = service;
+    converts->first_handle = ns_handle_next(service_ns(service));
     converts->due_ms = UINT64_MAX;
     module_placement(service)->census_number = 2; /* a zeroed claim is of no recent census */
     enum gfs_err err = loop_timer_init(&converts->timer, service_loop(service), on_timer);
