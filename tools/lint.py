@@ -29,6 +29,8 @@ FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
 CPPCHECK_TIMEOUT_S = 900
+# The analysers allocate a lot, and take about a tenth less time with these settings.
+MALLOC = "tcache_count=1000 hugetlb=1 top_pad=4194304 trim_threshold=1000000000"
 # cppcheck needs these macros, but reading them takes as long as checking a short file.
 CPPCHECK_MACROS = {"uthash.h": r"\bHASH_", "utlist.h": r"\b(C?DL|LL)_"}
 
@@ -203,6 +205,7 @@ CHECKS = [check_format, check_floors, check_cores, check_rooms, check_shape, che
 
 
 def main():
+    os.environ.setdefault("GLIBC_TUNABLES", ":".join(f"glibc.malloc.{s}" for s in MALLOC.split()))
     passed = failed = 0
     for check in CHECKS:
         began = time.monotonic()
