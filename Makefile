@@ -412,10 +412,8 @@ APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_u
 LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_hand
 # A cross-section, which lets `make test` end within seven minutes in a new clone. The other
 # files, mostly of kills, freezes, partitions and damage, are make test-faults. CI runs both.
-QUICK_TESTS = admin backup clone coding_convert daemons face files json kept_data libgfs_inodes lint \
-              lint_new manual masters_failover mount mount_data namespace python_abi python_inodes \
-              records released_interface retention s3_auth s3_multipart s3_objects s3_versions serve \
-              snapshot status users
+QUICK_TESTS = admin face files json kept_data lint lint_new manual masters_failover mount python_abi \
+              python_inodes released_interface retention s3_objects s3_versions serve status users
 # What is about speed says nothing under a sanitizer.
 # Python would have to be under it as well.
 ASAN_SKIPS = full_links chain_speed options growth install finish_upgrade \
