@@ -10,6 +10,7 @@
 
 #define DEBUG_DELAY_MAX       64u
 #define DEBUG_DELAY_MS_MAX    600000u
+#define DEBUG_DELAY_STEP_MS   500u
 #define DEBUG_DELAY_TEXT_MAX  4096u
 #define DEBUG_DELAY_SEPARATOR ", \t\r\n"
 
@@ -119,9 +120,9 @@ uint32_t debug_delay_ms(struct debug_delay *delay, uint64_t handle)
 void debug_delay_wait(struct debug_delay *delay, uint64_t handle)
 {
     uint32_t delay_ms = debug_delay_ms(delay, handle);
-    struct timespec pause = {.tv_sec = delay_ms / 1000,
-                             .tv_nsec = (long)(delay_ms % 1000) * 1000000};
-
-    if (delay_ms)
-        nanosleep(&pause, NULL);
+    while (delay_ms > 0 && debug_delay_ms(delay, handle) > 0) {
+        uint32_t step_ms = delay_ms < DEBUG_DELAY_STEP_MS ? delay_ms : DEBUG_DELAY_STEP_MS;
+        nanosleep(&(struct timespec){.tv_nsec = step_ms * 1000000L}, NULL);
+        delay_ms -= step_ms;
+    }
 }

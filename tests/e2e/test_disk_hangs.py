@@ -17,7 +17,7 @@ from waiting import SLOW, assert_in_time, wait_until
 
 HANG_MS = 1000 * SLOW
 READ_HANG_MS = 3000 + HANG_MS  # longer than a slow sync, which would end the test's setup
-DELAY_MS = READ_HANG_MS + 5000 * SLOW + 3000
+DELAY_MS = 600_000  # until the test ends it
 IO = 41
 OPTIONS = ["--scrub-rate", "0"]
 MASTER = ["--dead-missed", "30"]  # a stall is no death
