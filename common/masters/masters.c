@@ -145,11 +145,15 @@ bool masters_may_be_slow(const struct masters *masters)
 {
     uint32_t silent = 0;
     uint32_t answering = 0;
+    uint32_t voters = 0;
     for (uint32_t i = 0; i < masters->count; i++) {
-        silent += masters->list[i].failed && masters->list[i].is_silent;
-        answering += masters->list[i].answered;
+        const struct masters_one *one = &masters->list[i];
+        silent += one->failed && one->is_silent;
+        answering += one->answered;
+        voters += one->answered && !one->foreign &&
+                  memcmp(one->cluster_id, no_cluster, GFS_UUID_BYTES) != 0;
     }
-    return silent > 0 && 2 * (silent + answering) > masters->count;
+    return 2 * (silent > 0 ? silent + answering : voters) > masters->count;
 }
 
 static bool is_ours(const struct masters *masters, const uint8_t cluster_id[GFS_UUID_BYTES])

@@ -81,7 +81,7 @@ bool masters_has_names(const char *text);
 const char *masters_now(const struct masters *masters);
 /* Without a leader, turns to a master that answers: it can say why there is none. */
 void masters_prefer_answering(struct masters *masters);
-/* Whether some are silent rather than absent, and a majority may thus be running. */
+/* Whether a majority is running, or may be because some are silent rather than absent. */
 bool masters_may_be_slow(const struct masters *masters);
 /* A master reported its state. cluster_id may be zeros; leader as in rpc_standing. */
 struct masters_word {

@@ -363,6 +363,19 @@ static void a_group_that_runs_on_other_directories_is_followed(void **state)
     assert_true(masters_answered(&masters, B, 4));
 }
 
+static void a_majority_that_elects_a_leader_is_waited_for(void **state)
+{
+    static const uint8_t empty[GFS_UUID_BYTES];
+    struct masters masters = parsed(A "," B "," C);
+
+    follows(&masters, A, 4, "");
+    masters_heard(&masters, &(struct masters_word){
+                                .addr = C, .cluster_id = empty, .follows = true, .leader = ""});
+    assert_false(masters_may_be_slow(&masters));
+    follows(&masters, B, 4, "");
+    assert_true(masters_may_be_slow(&masters));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -383,6 +396,7 @@ int main(void)
         cmocka_unit_test(a_master_is_used_again_when_it_is_back_in_our_cluster),
         cmocka_unit_test(of_two_clusters_the_first_named_is_it),
         cmocka_unit_test(the_dead_are_named_with_the_reason),
+        cmocka_unit_test(a_majority_that_elects_a_leader_is_waited_for),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
