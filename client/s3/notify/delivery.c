@@ -173,7 +173,7 @@ static bool send_page(struct worker *worker)
         log_event(error != NULL ? LOG_WARN : LOG_INFO, "s3_webhook", "name=%s result=%s",
                   worker->page->webhook->name, error != NULL ? "failing" : "ok");
     }
-    COPY_TEXT(worker->error, error != NULL ? error : "");
+    snprintf(worker->error, sizeof(worker->error), "%s", error != NULL ? error : "");
     return error == NULL;
 }
 
