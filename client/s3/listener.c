@@ -161,6 +161,10 @@ void listener_close(struct listener *listener)
 {
     listener->is_closed = true;
     shutdown(listener->fd, SHUT_RDWR); /* wakes the thread */
+    if (listener->has_thread) {
+        pthread_join(listener->thread, NULL);
+        listener->has_thread = false;
+    }
 }
 
 void listener_free(struct listener *listener)
@@ -169,9 +173,6 @@ void listener_free(struct listener *listener)
         return;
     }
     listener_close(listener);
-    if (listener->has_thread) {
-        pthread_join(listener->thread, NULL);
-    }
     pthread_mutex_lock(&listener->lock);
     listener->busy_count = 0;
     pthread_mutex_unlock(&listener->lock);
