@@ -72,6 +72,7 @@ def restart_without_reports(group, master):
     seen = len(events(master))
     master.start()
     wait_until(lambda: {"standby_yields", "loaded"} <= set(events(master)[seen:]), "it yields")
+    group.ok("mkdir", "/acknowledged")  # the leader hears of that with the next acknowledgement
     group.wait_whole()
 
 
