@@ -218,15 +218,46 @@ static void chunks_that_were_deleted_do_not_count_as_unknown(void **state)
 static void a_hold_ends_when_most_of_its_chunks_were_due_anyway(void **state)
 {
     collect_set_limit(collect, 1, 5);
+    report_unknown(1, 104, 2, 0);
     for (uint64_t handle = 100; handle < 104; handle++) {
         assert_int_equal(collect_add(collect, 1, handle, COLLECT_ANY_VERSION), GFS_OK);
     }
     report_unknown(1, 100, 6, 0);
     report_unknown(1, 100, 6, QUARANTINE_MS);
+    assert_int_equal(collect_unconfirmed(collect, 1), 6);
     assert_int_equal(collect_take(collect, 1, handles, versions), 4);
     collect_done(collect, 1, true);
     assert_int_equal(collect_unconfirmed(collect, 1), 0);
     report_unknown(1, 104, 2, 2 * QUARANTINE_MS);
+    assert_int_equal(collect_due_count(collect, 1), 2);
+}
+
+static void chunks_that_await_their_deletion_need_no_confirmation(void **state)
+{
+    collect_set_limit(collect, 1, 4);
+    report_unknown(1, 100, 4, 0);
+    report_unknown(1, 100, 4, QUARANTINE_MS);
+    collect_set_limit(collect, 1, 1);
+    report_unknown(1, 100, 4, 2 * QUARANTINE_MS);
+    report_unknown(1, 100, 4, 3 * QUARANTINE_MS);
+    assert_int_equal(collect_unconfirmed(collect, 1), 0);
+    assert_int_equal(collect_take(collect, 1, handles, versions), 4);
+    report_unknown(1, 100, 4, 4 * QUARANTINE_MS);
+    assert_int_equal(collect_unconfirmed(collect, 1), 0);
+
+    collect_server_down(collect, 1);
+    report_unknown(1, 100, 4, 5 * QUARANTINE_MS);
+    assert_int_equal(collect_unconfirmed(collect, 1), 4);
+}
+
+static void later_deletions_do_not_prolong_a_quarantine(void **state)
+{
+    assert_int_equal(collect_add(collect, 1, 1, COLLECT_ANY_VERSION), GFS_OK);
+    collect_unknown(collect, 1, 77, 0);
+    assert_int_equal(collect_take(collect, 1, handles, versions), 1);
+    assert_int_equal(collect_add(collect, 1, 2, COLLECT_ANY_VERSION), GFS_OK);
+    collect_done(collect, 1, true);
+    collect_unknown(collect, 1, 77, QUARANTINE_MS);
     assert_int_equal(collect_due_count(collect, 1), 2);
 }
 
@@ -247,6 +278,8 @@ int main(void)
         T(too_many_unknown_chunks_wait_for_a_confirmation),
         T(chunks_that_were_deleted_do_not_count_as_unknown),
         T(a_hold_ends_when_most_of_its_chunks_were_due_anyway),
+        T(chunks_that_await_their_deletion_need_no_confirmation),
+        T(later_deletions_do_not_prolong_a_quarantine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

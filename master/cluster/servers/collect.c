@@ -14,6 +14,7 @@
 struct suspect {
     uint64_t handle;
     uint64_t first_ms;
+    uint64_t deletions_before; /* ever queued for the server, at first_ms */
     uint32_t index_next;
     uint32_t older, newer;
     uint16_t slot;
@@ -35,6 +36,7 @@ struct due_chunk {
 struct due {
     struct due_chunk *chunks; /* the first `out` of them are with the server */
     size_t count, cap, out;
+    uint64_t ended; /* how many have left the queue */
 };
 
 struct collect {
@@ -104,9 +106,11 @@ static void add_suspect(struct collect *collect, uint16_t slot, uint64_t handle,
         index_reserve(&collect->index, 1) != GFS_OK) {
         return; /* it is reported again */
     }
+    const struct due *due = &collect->due[slot];
     uint32_t ref = slab_alloc(&collect->suspects);
     *suspect_at(collect, ref) = (struct suspect){.handle = handle,
                                                  .first_ms = now_ms,
+                                                 .deletions_before = due->ended + due->count,
                                                  .older = collect->newest,
                                                  .slot = slot,
                                                  .round = collect->round};
@@ -202,13 +206,20 @@ static bool is_within_limit(struct collect *collect, const struct suspect *suspe
     return !share->exceeded;
 }
 
+/* The chunk may be among the deletions that were queued when it was first reported. */
+static bool is_quarantine_over(const struct collect *collect, const struct suspect *suspect,
+                               uint64_t now_ms)
+{
+    return !collect->held && now_ms - suspect->first_ms >= collect->quarantine_ms &&
+           collect->due[suspect->slot].ended >= suspect->deletions_before;
+}
+
 void collect_unknown(struct collect *collect, uint16_t slot, uint64_t handle, uint64_t now_ms)
 {
     uint32_t ref = find_suspect(collect, slot, handle);
     if (ref == 0) {
         add_suspect(collect, slot, handle, now_ms);
-    } else if (!collect->held &&
-               now_ms - suspect_at(collect, ref)->first_ms >= collect->quarantine_ms &&
+    } else if (is_quarantine_over(collect, suspect_at(collect, ref), now_ms) &&
                is_within_limit(collect, suspect_at(collect, ref)) &&
                collect_add(collect, slot, handle, COLLECT_ANY_VERSION) == GFS_OK) {
         drop_suspect(collect, ref);
@@ -273,6 +284,7 @@ void collect_done(struct collect *collect, uint16_t slot, bool deleted)
         }
         struct share *share = &collect->shares[slot];
         share->exceeded = share->exceeded && share->count > share->limit;
+        due->ended += due->out;
         due->count -= due->out;
         memmove(due->chunks, due->chunks + due->out, due->count * sizeof(due->chunks[0]));
     }
@@ -284,7 +296,7 @@ void collect_server_down(struct collect *collect, uint16_t slot)
     assert(slot < REGISTRY_SERVERS_MAX);
     struct due *due = &collect->due[slot];
     free(due->chunks);
-    memset(due, 0, sizeof(*due));
+    *due = (struct due){.ended = due->ended + due->count};
 }
 
 void collect_tick(struct collect *collect, uint64_t now_ms)
