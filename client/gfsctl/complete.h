@@ -12,6 +12,5 @@ typedef void complete_fn(void *arg, const char *word, const char *about);
  * ctl->fs is NULL and the cluster is needed, this connects and the caller must disconnect. Calls fn
  * for each candidate. Returns whether local file names are candidates too. */
 bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn *fn, void *arg);
-enum ctl_exit complete_run(struct ctl *ctl);
 
 #endif

@@ -1,11 +1,11 @@
 #include "help.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "args.h"
 #include "common/base/base.h"
-#include "groups.h"
 #include "topics.h"
 
 #define HELP_WIDTH         78
@@ -15,6 +15,41 @@
 static const char help_exits[] =
     "Exit status: 0 success; 1 failure, explained in one line on stderr; 2 wrong usage.\n"
     "SIGINT, SIGTERM, SIGHUP and a closed pipe terminate gfsctl with that signal.\n";
+
+static const char *const help_groups[] = {
+    [CTL_GROUP_COPY] = "Copy and read files",
+    [CTL_GROUP_BROWSE] = "Browse",
+    [CTL_GROUP_ORGANIZE] = "Organize and restore",
+    [CTL_GROUP_FOLLOW] = "Follow changes",
+    [CTL_GROUP_LINKS] = "Links and extended attributes",
+    [CTL_GROUP_POLICIES] = "Replication, quotas and retention",
+    [CTL_GROUP_USERS] = "Users and permissions",
+    [CTL_GROUP_TEAMS] = "Teams and sign-in",
+    [CTL_GROUP_MONITOR] = "Monitor and diagnose",
+    [CTL_GROUP_SET_UP] = "Set up a cluster",
+    [CTL_GROUP_ADMINISTER] = "Administer the cluster",
+    [CTL_GROUP_BACK_UP] = "Back up and recover",
+    [CTL_GROUP_OTHER] = "Other commands",
+};
+
+static int by_place(const void *one, const void *other)
+{
+    const struct ctl_command *a = one, *b = other;
+    return a->group != b->group ? (int)a->group - (int)b->group : a->place - b->place;
+}
+
+/* title: of the group that the command opens, or NULL if it continues one. */
+static void help_each_command(void (*fn)(const char *title, const struct ctl_command *command))
+{
+    size_t bytes = ctl_command_count * sizeof *ctl_commands;
+    struct ctl_command *sorted = memcpy(ctl_alloc(bytes), ctl_commands, bytes);
+    qsort(sorted, ctl_command_count, sizeof *sorted, by_place);
+    for (size_t i = 0; i < ctl_command_count; i++) {
+        bool is_first = i == 0 || sorted[i].group != sorted[i - 1].group;
+        fn(is_first ? help_groups[sorted[i].group] : NULL, &sorted[i]);
+    }
+    free(sorted);
+}
 
 /* Every line of text with `prefix` before it. */
 static void help_lines(const char *text, const char *prefix)
@@ -97,7 +132,7 @@ void help_program(void)
 {
     puts("Usage: gfsctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
          "Stores and fetches files in a chunk storage cluster.");
-    groups_each(help_list_command);
+    help_each_command(help_list_command);
     puts("\nMore help: gfsctl help COMMAND, or gfsctl help TOPIC:");
     for (size_t i = 0; i < topics_count; i++)
         printf("  %-11s %s\n", topics[i].name, topics[i].summary);
@@ -153,7 +188,7 @@ static void help_markdown_command(const char *title, const struct ctl_command *c
 
 void help_markdown(void)
 {
-    groups_each(help_markdown_command);
+    help_each_command(help_markdown_command);
     for (size_t i = 0; i < topics_count; i++) {
         printf("### `gfsctl help %s`\n\n%c%s.\n", topics[i].name, topics[i].summary[0] - 'a' + 'A',
                topics[i].summary + 1);

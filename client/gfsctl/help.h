@@ -6,7 +6,6 @@
 #include "client/gfsctl/core/core.h"
 
 void help_program(void);
-enum ctl_exit help_version(struct ctl *ctl);
 void help_command(const struct ctl_command *command);
 void help_topic(const struct topic *topic);
 void help_markdown(void);

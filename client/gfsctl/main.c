@@ -20,7 +20,7 @@ static void main_show_progress(const char *text)
 
 static enum ctl_exit main_run(struct ctl *ctl)
 {
-    enum ctl_exit result = ctl->command->check ? ctl->command->check(ctl) : CTL_OK;
+    enum ctl_exit result = ctl->command->check(ctl);
     if (result != CTL_OK)
         return result;
     if (ctl->command->options[CTL_OPTION_LOCAL])

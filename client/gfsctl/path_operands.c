@@ -7,63 +7,25 @@
 
 #include "mounted_paths.h"
 
-enum which_operands {
-    NO_OPERAND,
-    ALL_OPERANDS,
-    FIRST_ONLY,
-    SECOND_ONLY,
-    LAST_ONLY,    /* the others are local */
-    ALL_BUT_LAST, /* the last of several is local */
-    ALL_BUT_FIRST,
-    WITH_SCHEME,   /* the others are local; the command sees the scheme */
-    UNLESS_SERVER, /* a path has a slash or the scheme */
-};
-
-/* A command that is not listed takes only paths if its usage names any. */
-static const struct {
-    const char *command;
-    enum which_operands which;
-} exceptions[] = {
-    {"put", LAST_ONLY},           {"get", ALL_BUT_LAST},      {"mirror", WITH_SCHEME},
-    {"chmod", ALL_BUT_FIRST},     {"chown", ALL_BUT_FIRST},   {"setfacl", ALL_BUT_FIRST},
-    {"truncate", ALL_BUT_FIRST},  {"setgoal", ALL_BUT_FIRST}, {"trash", ALL_BUT_FIRST},
-    {"policy", SECOND_ONLY},      {"access", FIRST_ONLY},     {"scrub", UNLESS_SERVER},
-    {"why", UNLESS_SERVER},       {"retention", SECOND_ONLY}, {"snapshots", SECOND_ONLY},
-    {"replication", SECOND_ONLY}, {"readers", FIRST_ONLY},
-};
-
-static enum which_operands which_of(const struct ctl_command *command)
-{
-    for (size_t i = 0; i < sizeof exceptions / sizeof *exceptions; i++) {
-        if (strcmp(exceptions[i].command, command->name) == 0) {
-            return exceptions[i].which;
-        }
-    }
-    return strstr(command->usage, "PATH") || strstr(command->usage, "FROM") ? ALL_OPERANDS
-                                                                            : NO_OPERAND;
-}
-
 bool path_operands_is_path(const struct ctl_command *command, int index, int count,
                            const char *text)
 {
-    switch (which_of(command)) {
-    case NO_OPERAND:
-        return false;
-    case ALL_OPERANDS:
-        return true;
-    case FIRST_ONLY:
+    switch (command->paths) {
+    case CTL_PATHS_BY_USAGE:
+        return strstr(command->usage, "PATH") || strstr(command->usage, "FROM");
+    case CTL_PATHS_FIRST:
         return index == 0;
-    case SECOND_ONLY:
+    case CTL_PATHS_SECOND:
         return index == 1;
-    case LAST_ONLY:
+    case CTL_PATHS_LAST:
         return index > 0 && index == count - 1;
-    case ALL_BUT_LAST:
+    case CTL_PATHS_ALL_BUT_LAST:
         return index == 0 || index < count - 1;
-    case ALL_BUT_FIRST:
+    case CTL_PATHS_ALL_BUT_FIRST:
         return index > 0;
-    case WITH_SCHEME:
+    case CTL_PATHS_WITH_SCHEME:
         return paths_split(text).has_scheme;
-    case UNLESS_SERVER:
+    case CTL_PATHS_UNLESS_SERVER:
         /* "gfs:7401" is a chunkserver on a host named gfs. */
         return strchr(text, '/') || paths_ends_in_dots(text);
     }
@@ -115,7 +77,7 @@ static enum ctl_exit resolve(struct ctl *ctl, struct path_operands *paths, const
         return ctl_fail(ctl, "%s: refusing to remove '.' or '..'; name the directory", text);
     }
     char *path = paths_resolve(ctl->cwd, text);
-    const char *scheme = which_of(ctl->command) == WITH_SCHEME ? PATHS_SCHEME : "";
+    const char *scheme = ctl->command->paths == CTL_PATHS_WITH_SCHEME ? PATHS_SCHEME : "";
     /* A target that ends in dots can only be a directory. */
     const char *slash = is_target && ends_in_dots && *ctl_basename(path) ? "/" : "";
     /* cp -r DIR/. copies the entries of DIR. */

@@ -2,8 +2,6 @@
  * shell: runs each command in its own gfsctl process, so that the shell survives any failure. The
  * shell's connection is for cd and completion, and shows at once whether there is a cluster.
  */
-#include "shell.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>

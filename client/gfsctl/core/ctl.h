@@ -57,6 +57,35 @@ enum ctl_when {
     CTL_WHEN_NEVER,
 };
 
+/* The sections of gfsctl --help, in their order. */
+enum ctl_group {
+    CTL_GROUP_COPY,
+    CTL_GROUP_BROWSE,
+    CTL_GROUP_ORGANIZE,
+    CTL_GROUP_FOLLOW,
+    CTL_GROUP_LINKS,
+    CTL_GROUP_POLICIES,
+    CTL_GROUP_USERS,
+    CTL_GROUP_TEAMS,
+    CTL_GROUP_MONITOR,
+    CTL_GROUP_SET_UP,
+    CTL_GROUP_ADMINISTER,
+    CTL_GROUP_BACK_UP,
+    CTL_GROUP_OTHER,
+};
+
+/* The operands that are paths in the cluster. */
+enum ctl_paths {
+    CTL_PATHS_BY_USAGE, /* all if the usage names a PATH or FROM, else none */
+    CTL_PATHS_FIRST,
+    CTL_PATHS_SECOND,
+    CTL_PATHS_LAST,         /* the others are local */
+    CTL_PATHS_ALL_BUT_LAST, /* the last of several is local */
+    CTL_PATHS_ALL_BUT_FIRST,
+    CTL_PATHS_WITH_SCHEME,   /* the others are local; the command sees the scheme */
+    CTL_PATHS_UNLESS_SERVER, /* a path has a slash or the scheme */
+};
+
 struct ctl;
 struct topic;
 
@@ -69,9 +98,17 @@ struct ctl_command {
     bool options[CTL_OPTION_SLOTS];
     int args_min;
     int args_max;                            /* -1: any number */
-    enum ctl_exit (*check)(struct ctl *ctl); /* operands, before connecting; NULL: nothing to do */
+    enum ctl_exit (*check)(struct ctl *ctl); /* operands, before connecting */
     enum ctl_exit (*run)(struct ctl *ctl);
+    enum ctl_group group;
+    int place; /* within the group, from 1 */
+    enum ctl_paths paths;
 };
+
+#define COMMAND(name, usage, summary, text, examples, options, min, max, check, run, ...) \
+    enum ctl_exit check(struct ctl *ctl), run(struct ctl *ctl);
+#include "commands.tbl"
+#undef COMMAND
 
 extern const struct ctl_command ctl_commands[];
 extern const size_t ctl_command_count;

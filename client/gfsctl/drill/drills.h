@@ -6,7 +6,4 @@
 
 #include "client/gfsctl/core/core.h"
 
-enum ctl_exit drill_check(struct ctl *ctl);
-enum ctl_exit drill_run(struct ctl *ctl);
-
 #endif

@@ -12,9 +12,4 @@
         CTL_WITH(S3), CTL_WITH(MOUNT_OPTIONS), CTL_WITH(MACHINE_NAME), CTL_WITH(BIN),          \
         CTL_WITH(LOCAL)
 
-enum ctl_exit machine_init(struct ctl *ctl);
-enum ctl_exit machine_join(struct ctl *ctl);
-enum ctl_exit machine_recover(struct ctl *ctl);
-enum ctl_exit machine_leave(struct ctl *ctl);
-
 #endif

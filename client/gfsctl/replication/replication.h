@@ -11,8 +11,6 @@
 #include "replication.pb-c.h"
 
 extern const char replication_help[];
-enum ctl_exit replication_check(struct ctl *ctl);
-enum ctl_exit replication_run(struct ctl *ctl);
 
 /* One line, and the same as JSON. */
 void replication_print(const Gfs__PairInfo *pair);

@@ -13,6 +13,4 @@
 #include "served_s3.h"
 #include "supervisor.h"
 
-enum ctl_exit serve_run(struct ctl *ctl);
-
 #endif

@@ -5,8 +5,6 @@
 #include "client/gfsctl/core/core.h"
 
 extern const char snapshots_help[];
-enum ctl_exit snapshots_check(struct ctl *ctl);
-enum ctl_exit snapshots_run(struct ctl *ctl);
 
 /* A name with the time, on the heap. number: from 1, for further ones in the same second. */
 char *snapshots_dated_name(const char *prefix, unsigned number);

@@ -86,6 +86,7 @@ static enum ctl_exit show(struct ctl *ctl)
     return result;
 }
 
+/* Connects by itself, because a cluster that does not answer also has a status. */
 enum ctl_exit status_run(struct ctl *ctl)
 {
     if (ctl->arg_count > 0 && strcmp(ctl->args[0], "clear") != 0) {

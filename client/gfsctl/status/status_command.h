@@ -4,7 +4,4 @@
 
 #include "client/gfsctl/core/core.h"
 
-/* Connects by itself, because a cluster that does not answer also has a status. */
-enum ctl_exit status_run(struct ctl *ctl);
-
 #endif

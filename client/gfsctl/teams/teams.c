@@ -200,6 +200,7 @@ static enum ctl_exit policy(struct ctl ctl, bool only_checks)
     return action == NULL ? CTL_USAGE : only_checks ? CTL_OK : action->run(&ctl, action->argument);
 }
 
+/* gfsctl s3, with the action policy. */
 enum ctl_exit teams_s3_check(struct ctl *ctl)
 {
     return strcmp(ctl->args[0], "policy") == 0 ? policy(*ctl, true) : s3_keys_check(ctl);

@@ -6,13 +6,4 @@
 
 #include "client/gfsctl/core/core.h"
 
-enum ctl_exit put_check(struct ctl *ctl);
-enum ctl_exit put_run(struct ctl *ctl);
-enum ctl_exit get_check(struct ctl *ctl);
-enum ctl_exit get_run(struct ctl *ctl);
-enum ctl_exit mirror_check(struct ctl *ctl);
-enum ctl_exit mirror_run(struct ctl *ctl);
-enum ctl_exit cat_run(struct ctl *ctl);
-enum ctl_exit copy_run(struct ctl *ctl);
-
 #endif

@@ -21,10 +21,4 @@ void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_
 void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES]);
 void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES]);
 
-/* The commands chmod and chown. */
-enum ctl_exit owner_check_mode(struct ctl *ctl);
-enum ctl_exit owner_chmod(struct ctl *ctl);
-enum ctl_exit owner_check(struct ctl *ctl);
-enum ctl_exit owner_chown(struct ctl *ctl);
-
 #endif

@@ -5,7 +5,6 @@
 #include "client/gfsctl/core/core.h"
 #include "common/auth/auth.h"
 
-enum ctl_exit security_run(struct ctl *ctl);
 /* From --caller-uids and the like, for a subject whose role is set. */
 enum ctl_exit security_take_delegation(const struct ctl *ctl, struct auth_subject *subject);
 /* Sets the name and --groups. */

@@ -20,7 +20,5 @@ enum ctl_exit tokens_create(const struct ctl *ctl, const struct tokens_wanted *w
 enum ctl_exit tokens_public(const struct ctl *ctl, char ret_text[JOIN_TOKEN_TEXT_BYTES]);
 /* "-": from standard input. --master replaces its addresses. */
 enum ctl_exit tokens_read(const struct ctl *ctl, const char *operand, struct join_token *ret_token);
-enum ctl_exit tokens_check(struct ctl *ctl);
-enum ctl_exit tokens_run(struct ctl *ctl);
 
 #endif

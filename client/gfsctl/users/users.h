@@ -20,18 +20,9 @@
         CTL_WITH(READ_ONLY), CTL_WITH(WRITE_ONLY), CTL_WITH(POLICY), CTL_WITH(ADMIN),       \
         CTL_WITH(SECRET_FILE), CTL_WITH(KEY_NAME), CTL_WITH(EXPIRES)
 
-enum ctl_exit whoami_run(struct ctl *ctl);
-enum ctl_exit whoami_access(struct ctl *ctl);
-enum ctl_exit facl_get(struct ctl *ctl);
-enum ctl_exit facl_check(struct ctl *ctl);
-enum ctl_exit facl_set(struct ctl *ctl);
-enum ctl_exit ratelimit_check(struct ctl *ctl);
-enum ctl_exit ratelimit_run(struct ctl *ctl);
 extern const char s3_keys_help[];
 enum ctl_exit s3_keys_check(struct ctl *ctl);
 enum ctl_exit s3_keys_run(struct ctl *ctl);
-enum ctl_exit login_run(struct ctl *ctl);
-enum ctl_exit ca_command_run(struct ctl *ctl);
 /* Hands the CA in a directory of gfsctl security init to the masters. It may be repeated. */
 enum ctl_exit ca_import_directory(const struct ctl *ctl, const char *dir);
 

@@ -4,9 +4,4 @@
 
 #include "client/gfsctl/core/core.h"
 
-enum ctl_exit watch_check(struct ctl *ctl);
-enum ctl_exit watch_run(struct ctl *ctl);
-enum ctl_exit webhook_check(struct ctl *ctl);
-enum ctl_exit webhook_run(struct ctl *ctl);
-
 #endif
