@@ -127,41 +127,6 @@ static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, co
     return CTL_OK;
 }
 
-/* The field that stores the option's text verbatim; NULL if the value needs parsing. */
-static const char **args_text(struct ctl *ctl, enum ctl_option option)
-{
-    const char **const fields[CTL_OPTION_COUNT] = {
-        [CTL_OPTION_BIN] = &ctl->bin,
-        [CTL_OPTION_LISTEN] = &ctl->listen,
-        [CTL_OPTION_SERVERS] = &ctl->servers,
-        [CTL_OPTION_MASTERS] = &ctl->masters,
-        [CTL_OPTION_MOUNT] = &ctl->mount,
-        [CTL_OPTION_S3] = &ctl->s3,
-        [CTL_OPTION_PREFIX] = &ctl->prefix,
-        [CTL_OPTION_POLICY] = &ctl->policy,
-        [CTL_OPTION_ACCESS_KEY] = &ctl->access_key,
-        [CTL_OPTION_SECRET_FILE] = &ctl->secret_file,
-        [CTL_OPTION_TO] = &ctl->to,
-        [CTL_OPTION_NAME] = &ctl->name,
-        [CTL_OPTION_XATTR] = &ctl->name,
-        [CTL_OPTION_REMOVE_XATTR] = &ctl->name,
-        [CTL_OPTION_VALUE] = &ctl->value,
-        [CTL_OPTION_MATCH] = &ctl->match,
-        [CTL_OPTION_ENCODING] = &ctl->encoding,
-        [CTL_OPTION_TYPE] = &ctl->type,
-        [CTL_OPTION_SIZE] = &ctl->size,
-        [CTL_OPTION_FORMAT] = &ctl->format,
-        [CTL_OPTION_ROLE] = &ctl->role,
-        [CTL_OPTION_GROUPS] = &ctl->groups,
-        [CTL_OPTION_UID] = &ctl->uid,
-        [CTL_OPTION_GIDS] = &ctl->gids,
-        [CTL_OPTION_CALLER_UIDS] = &ctl->caller_uids,
-        [CTL_OPTION_CALLER_GIDS] = &ctl->caller_gids,
-        [CTL_OPTION_DIRECTORY] = &ctl->directory,
-    };
-    return fields[option];
-}
-
 /* The value of option `name`: after '=', or the next word. NULL: there is none. */
 static const char *args_value(struct args_cursor *cursor, const char *inline_value)
 {
@@ -240,13 +205,8 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
         return ctl_usage(ctl, "a key has one --prefix; for several, use --policy");
     }
     ctl->values[option] = value;
-    const char **as_it_is = args_text(ctl, option);
     if (option == CTL_OPTION_GROUPS || option == CTL_OPTION_GIDS) {
         value_trim_list((char *)(uintptr_t)value); /* argv is writable */
-    }
-    if (as_it_is) {
-        *as_it_is = value;
-        return CTL_OK;
     }
     if (option == CTL_OPTION_GOAL)
         return number_goal(ctl, "--goal", value);

@@ -29,7 +29,7 @@ static bool tolerates_absence(const struct ctl *ctl, const struct mounted_path *
     static const char *const CREATE_LAST[] = {"put", "cp", "mv", "ln", "snapshot", NULL};
     bool creates = is_one_of(ctl, CREATE_EACH) || (path->is_last && is_one_of(ctl, CREATE_LAST));
     return is_one_of(ctl, QUERIES) || ctl_has(ctl, CTL_OPTION_PARENTS) ||
-           ctl_has(ctl, CTL_OPTION_IGNORE) || path->operand == &ctl->to ||
+           ctl_has(ctl, CTL_OPTION_IGNORE) || path->operand == &ctl->values[CTL_OPTION_TO] ||
            (creates && (is_point || ctl_ends_in_slash(*path->operand)));
 }
 

@@ -121,8 +121,8 @@ static void translate_mounted(struct ctl *ctl, struct path_operands *paths)
                 (struct mounted_path){.operand = &ctl->args[i], .is_last = i == ctl->arg_count - 1};
         }
     }
-    if (ctl->to) {
-        list[count++] = (struct mounted_path){.operand = &ctl->to};
+    if (ctl->values[CTL_OPTION_TO]) {
+        list[count++] = (struct mounted_path){.operand = &ctl->values[CTL_OPTION_TO]};
     }
     mounted_paths_translate(ctl, list, count);
     for (size_t i = 0; i < count; i++) {
@@ -157,8 +157,8 @@ enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths
                      ? resolve(ctl, paths, &ctl->args[i], is_target)
                      : check_local(ctl, ctl->args[i]);
     }
-    if (result == CTL_OK && ctl->to) {
-        result = resolve(ctl, paths, &ctl->to, false);
+    if (result == CTL_OK && ctl->values[CTL_OPTION_TO]) {
+        result = resolve(ctl, paths, &ctl->values[CTL_OPTION_TO], false);
     }
     if (ctl->arg_count == 0 &&
         (is_command(ctl, "ls") || is_command(ctl, "find") || is_command(ctl, "du"))) {

@@ -11,7 +11,7 @@ struct path_operands {
     size_t count;
 };
 
-/* Rewrites ctl->args and ctl->to, and notes the master that a URL names. Release `paths` after the
+/* Rewrites ctl->args and --to, and notes the master that a URL names. Release `paths` after the
  * command, also on failure. */
 enum ctl_exit path_operands_resolve(struct ctl *ctl, struct path_operands *paths);
 void path_operands_release(struct path_operands *paths);

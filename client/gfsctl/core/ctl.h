@@ -149,31 +149,14 @@ struct ctl {
     uint64_t last;                  /* of tail -n, head -n */
     uint64_t bytes;                 /* of -c */
     uint64_t depth;                 /* of du */
-    const char *format;             /* of stat; NULL: not given */
-    const char *role, *groups;      /* of security; NULL: not given */
-    const char *uid, *gids;         /* likewise */
-    const char *caller_uids;        /* likewise */
-    const char *caller_gids;        /* likewise */
-    const char *directory;          /* likewise */
-    const char *bin;                /* of --bin; NULL: not given */
-    const char *listen;             /* of serve; NULL: not given */
-    const char *servers, *masters;  /* likewise */
-    const char *mount;              /* likewise */
-    const char *s3;                 /* likewise */
     uint64_t for_ms;                /* of maintenance --for */
-    const char *to;                 /* of undelete; NULL: not given */
     int64_t at_ms;                  /* of --at; 0: not given */
     uint32_t shadow_ms;             /* of --shadow; 0: not given */
-    const char *name, *type, *size; /* of find; NULL: not given */
-    const char *value;              /* of setfattr, which also uses `name`; NULL: not given */
-    const char *match, *encoding;   /* of getfattr; likewise */
     int64_t newer_ms;               /* of find, and of undelete --since; 0: not given */
     const char *down[CTL_DOWN_MAX]; /* of whatif --down; borrowed from argv */
     int down_count;
     const char *buckets[CTL_BUCKETS_MAX]; /* of serve and s3 key; likewise */
     int bucket_count;
-    const char *prefix, *policy;          /* of s3 key; NULL: not given */
-    const char *access_key, *secret_file; /* likewise */
     const char *values[CTL_OPTION_COUNT]; /* as typed; NULL: not given */
     enum ctl_when color, progress;
     bool out_is_terminal;
@@ -190,6 +173,13 @@ struct ctl {
 static inline bool ctl_has(const struct ctl *ctl, enum ctl_option option)
 {
     return ctl->options[option];
+}
+
+/* The option's value as typed, or `usual` if it was not given. */
+static inline const char *ctl_value_or(const struct ctl *ctl, enum ctl_option option,
+                                       const char *usual)
+{
+    return ctl_has(ctl, option) ? ctl->values[option] : usual;
 }
 
 /* Whether the file was written to after the time given with --at. */

@@ -53,7 +53,7 @@ static void print_value(const struct ctl *ctl, char letter, const char *path,
 void format_print(const struct ctl *ctl, const char *path, const struct gfs_attr *attr,
                   uint32_t nlink)
 {
-    for (const char *at = ctl->format; *at; at++) {
+    for (const char *at = ctl->values[CTL_OPTION_FORMAT]; *at; at++) {
         if (*at == '%')
             print_value(ctl, *++at, path, attr, nlink);
         else

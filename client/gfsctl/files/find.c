@@ -18,7 +18,7 @@ struct find {
 
 static bool find_size(const struct ctl *ctl, struct find *ret_find)
 {
-    const char *text = ctl->size;
+    const char *text = ctl->values[CTL_OPTION_SIZE];
     if (!text)
         return true;
     if (*text != '+' && *text != '-')
@@ -29,20 +29,21 @@ static bool find_size(const struct ctl *ctl, struct find *ret_find)
 
 enum ctl_exit find_check(struct ctl *ctl)
 {
+    const char *size = ctl->values[CTL_OPTION_SIZE], *type = ctl->values[CTL_OPTION_TYPE];
     struct find find = {0};
     if (!find_size(ctl, &find))
-        return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE, such as +100M or -1.5GiB",
-                         ctl->size);
-    if (ctl->type && (!ctl->type[0] || ctl->type[1] || !strchr("fdlpsbc", ctl->type[0])))
-        return ctl_usage(ctl, "--type: invalid type '%s'; use f, d, l, p, s, b or c", ctl->type);
+        return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE, such as +100M or -1.5GiB", size);
+    if (type && (!type[0] || type[1] || !strchr("fdlpsbc", type[0])))
+        return ctl_usage(ctl, "--type: invalid type '%s'; use f, d, l, p, s, b or c", type);
     return CTL_OK;
 }
 
 static bool is_wanted(const struct find *find, const char *name, const struct gfs_attr *attr)
 {
     const struct ctl *ctl = find->ctl;
+    const char *type = ctl->values[CTL_OPTION_TYPE];
     bool is_dir = attr->type == GFS_TYPE_DIR;
-    if (ctl->type && *ctl->type != out_type_letter(attr))
+    if (type && *type != out_type_letter(attr))
         return false;
     if (find->size_sign == '+' && (is_dir || attr->size_bytes <= find->size_bytes))
         return false;
@@ -50,7 +51,7 @@ static bool is_wanted(const struct find *find, const char *name, const struct gf
         return false;
     if (ctl->newer_ms && attr->mtime_ms <= ctl->newer_ms)
         return false;
-    return !ctl->name || fnmatch(ctl->name, name, 0) == 0;
+    return !ctl->values[CTL_OPTION_NAME] || fnmatch(ctl->values[CTL_OPTION_NAME], name, 0) == 0;
 }
 
 static void tell(const struct find *find, const char *path, const struct gfs_attr *attr)

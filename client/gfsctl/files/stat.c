@@ -211,7 +211,7 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
 
 enum ctl_exit stat_check(struct ctl *ctl)
 {
-    char wrong = ctl->format ? format_wrong(ctl->format) : 0;
+    char wrong = ctl->values[CTL_OPTION_FORMAT] ? format_wrong(ctl->values[CTL_OPTION_FORMAT]) : 0;
     return wrong ? ctl_usage(ctl, "--format: unknown directive %%%c", wrong) : CTL_OK;
 }
 
@@ -230,7 +230,7 @@ enum ctl_exit stat_run(struct ctl *ctl)
     struct stat_chunks chunks = {0};
     struct gfs_inode_attr inode = {.struct_size = sizeof inode};
     enum gfs_err err = gfs_stat_inode(ctl->fs, path, &attr, &inode);
-    if (err == GFS_OK && ctl->format) {
+    if (err == GFS_OK && ctl->values[CTL_OPTION_FORMAT]) {
         format_print(ctl, path, &attr, inode.nlink);
         return CTL_OK;
     }

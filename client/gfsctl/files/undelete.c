@@ -117,23 +117,17 @@ static void tell(struct undelete *job, const char *path, const char *to, bool re
 static bool restore(struct undelete *job, const struct piece *piece)
 {
     struct ctl *ctl = job->ctl;
-    char moved[2 * GFS_PATH_MAX_BYTES + 1];
-    const char *to = piece->path;
-    if (ctl->to != NULL) {
-        size_t bytes = strlen(ctl->to);
-        while (bytes > 0 && ctl->to[bytes - 1] == '/')
-            bytes--;
-        snprintf(moved, sizeof(moved), "%.*s%s", (int)bytes, ctl->to,
-                 behind(piece->path, job->depth));
-        to = moved;
-    }
-    enum gfs_err err = gfs_undelete(ctl->fs, piece->path, ctl->to != NULL ? to : NULL, true);
+    const char *top = ctl->values[CTL_OPTION_TO];
+    char *to = top != NULL ? ctl_join(top, behind(piece->path, job->depth) + 1)
+                           : ctl_escape(piece->path, false);
+    enum gfs_err err = gfs_undelete(ctl->fs, piece->path, top != NULL ? to : NULL, true);
     bool is_taken = err == GFS_ERR_EXISTS || err == GFS_ERR_NOT_DIR;
     if (err == GFS_OK || is_taken)
         tell(job, piece->path, to, err == GFS_OK);
     /* If the name is taken, skip an older version of a file silently, but report a tree. */
     if (err != GFS_OK && (!is_taken || piece->is_tree))
         job->result = fail(ctl, err, gfs_last_error());
+    free(to);
     return err == GFS_OK || is_taken || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_ACCESS ||
            err == GFS_ERR_QUOTA;
 }
@@ -141,14 +135,14 @@ static bool restore(struct undelete *job, const struct piece *piece)
 static enum ctl_exit restore_all(struct undelete *job)
 {
     struct ctl *ctl = job->ctl;
-    const char *path = ctl->args[0], *to = ctl->to != NULL ? ctl->to : path;
+    const char *path = ctl->args[0], *to = ctl_value_or(ctl, CTL_OPTION_TO, path);
     char why[2 * GFS_PATH_MAX_BYTES];
     struct gfs_attr attr;
-    enum gfs_err err = gfs_undelete(ctl->fs, path, ctl->to, true);
+    enum gfs_err err = gfs_undelete(ctl->fs, path, ctl->values[CTL_OPTION_TO], true);
     snprintf(why, sizeof(why), "%s", err != GFS_OK ? gfs_last_error() : "");
     if (err == GFS_OK)
         tell(job, path, to, true);
-    else if (err != GFS_ERR_NOT_FOUND && (err != GFS_ERR_EXISTS || ctl->to != NULL))
+    else if (err != GFS_ERR_NOT_FOUND && (err != GFS_ERR_EXISTS || ctl_has(ctl, CTL_OPTION_TO)))
         return fail(ctl, err, why);
     bool go_on = gfs_stat(ctl->fs, to, &attr) != GFS_OK || attr.type == GFS_TYPE_DIR;
     if (go_on && find_pieces(job) != CTL_OK)
@@ -176,7 +170,7 @@ enum ctl_exit undelete_run(struct ctl *ctl)
         if (ctl_has(ctl, CTL_OPTION_SINCE)) {
             return ctl_usage(ctl, "--since needs -r");
         }
-        enum gfs_err err = gfs_undelete(ctl->fs, ctl->args[0], ctl->to, false);
+        enum gfs_err err = gfs_undelete(ctl->fs, ctl->args[0], ctl->values[CTL_OPTION_TO], false);
         return err == GFS_OK ? CTL_OK : fail(ctl, err, gfs_last_error());
     }
     struct undelete job = {.ctl = ctl, .depth = depth_of(ctl->args[0])};

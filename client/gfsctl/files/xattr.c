@@ -14,11 +14,17 @@ static struct gfs_call call_of(const struct ctl *ctl)
                              .flags = ctl_has(ctl, CTL_OPTION_LINK_ITSELF) ? 0 : GFS_CALL_FOLLOW};
 }
 
-/* The name of -n or -x, on the heap. */
+/* The name of -n or -x; NULL: neither was given. */
+static const char *typed_name(const struct ctl *ctl)
+{
+    return ctl_value_or(ctl, CTL_OPTION_XATTR, ctl->values[CTL_OPTION_REMOVE_XATTR]);
+}
+
+/* The same without its escapes, on the heap. */
 static char *name_of(const struct ctl *ctl)
 {
     size_t len = 0;
-    return xattr_text_unquote(ctl->name, strlen(ctl->name), &len);
+    return xattr_text_unquote(typed_name(ctl), strlen(typed_name(ctl)), &len);
 }
 
 /* ---- getfattr ---- */
@@ -46,7 +52,7 @@ static bool parse_encoding(const char *text, enum xattr_encoding *ret_encoding)
 
 static bool compile_match(const struct ctl *ctl, regex_t *ret_regex)
 {
-    const char *pattern = ctl->match ? ctl->match : "^user\\.";
+    const char *pattern = ctl_value_or(ctl, CTL_OPTION_MATCH, "^user\\.");
     return regcomp(ret_regex, strcmp(pattern, "-") == 0 ? "" : pattern, REG_EXTENDED | REG_NOSUB) ==
            0;
 }
@@ -55,14 +61,16 @@ enum ctl_exit xattr_check_get(struct ctl *ctl)
 {
     enum xattr_encoding encoding;
     regex_t regex;
-    if (!parse_encoding(ctl->encoding, &encoding)) {
-        return ctl_usage(ctl, "--encoding: '%s' is not text, hex or base64", ctl->encoding);
+    if (!parse_encoding(ctl->values[CTL_OPTION_ENCODING], &encoding)) {
+        return ctl_usage(ctl, "--encoding: '%s' is not text, hex or base64",
+                         ctl->values[CTL_OPTION_ENCODING]);
     }
-    if (ctl->name && !*ctl->name) {
+    if (typed_name(ctl) && !*typed_name(ctl)) {
         return ctl_usage(ctl, "--name is empty");
     }
     if (!compile_match(ctl, &regex)) {
-        return ctl_usage(ctl, "--match: '%s' is not a regular expression", ctl->match);
+        return ctl_usage(ctl, "--match: '%s' is not a regular expression",
+                         ctl->values[CTL_OPTION_MATCH]);
     }
     regfree(&regex);
     return CTL_OK;
@@ -94,7 +102,7 @@ static void print_attribute(struct dump *dump, const char *name, const char *val
 {
     const struct ctl *ctl = dump->ctl;
     enum xattr_encoding encoding;
-    (void)parse_encoding(ctl->encoding, &encoding); /* checked before */
+    (void)parse_encoding(ctl->values[CTL_OPTION_ENCODING], &encoding); /* checked before */
     if (dump->array) {
         add_json(dump->array, name, value, len_bytes);
     } else if (value && ctl_has(ctl, CTL_OPTION_ONLY_VALUES) && ctl->out_is_terminal) {
@@ -124,7 +132,7 @@ static enum ctl_exit dump_value(struct dump *dump, const char *name)
     char *value = NULL;
     size_t len = 0;
     enum gfs_err err = gfs_getxattr_at(dump->ctl->fs, 0, dump->path, name, &value, &len, &call);
-    if (err == GFS_ERR_NO_ATTR && !dump->ctl->name) {
+    if (err == GFS_ERR_NO_ATTR && !typed_name(dump->ctl)) {
         return CTL_OK; /* removed since it was listed */
     }
     if (err != GFS_OK) {
@@ -180,7 +188,7 @@ static enum ctl_exit dump_all(struct dump *dump)
 enum ctl_exit xattr_get(struct ctl *ctl)
 {
     struct dump dump = {.ctl = ctl, .path = ctl->args[0], .array = ctl->json ? out_array() : NULL};
-    char *name = ctl->name ? name_of(ctl) : NULL;
+    char *name = typed_name(ctl) ? name_of(ctl) : NULL;
     enum ctl_exit result = name ? dump_value(&dump, name) : dump_all(&dump);
     free(name);
     if (dump.has_heading) {
@@ -205,13 +213,13 @@ enum ctl_exit xattr_check_set(struct ctl *ctl)
     if (ctl_has(ctl, CTL_OPTION_XATTR) == ctl_has(ctl, CTL_OPTION_REMOVE_XATTR)) {
         return ctl_usage(ctl, "one of -n NAME and -x NAME is needed");
     }
-    if (!*ctl->name) {
+    if (!*typed_name(ctl)) {
         return ctl_usage(ctl, "the attribute's name is empty");
     }
-    if (ctl->value && ctl_has(ctl, CTL_OPTION_REMOVE_XATTR)) {
+    if (ctl->values[CTL_OPTION_VALUE] && ctl_has(ctl, CTL_OPTION_REMOVE_XATTR)) {
         return ctl_usage(ctl, "-x takes no value; leave out -v");
     }
-    char *value = xattr_text_decode(ctl->value ? ctl->value : "", &len);
+    char *value = xattr_text_decode(ctl_value_or(ctl, CTL_OPTION_VALUE, ""), &len);
     if (!value) {
         return ctl_usage(ctl, "--value: invalid digits after 0x (hexadecimal) or 0s (base64); put "
                               "a text that begins so in double quotes");
@@ -225,7 +233,7 @@ enum ctl_exit xattr_set(struct ctl *ctl)
     const struct gfs_call call = call_of(ctl);
     size_t len = 0;
     char *name = name_of(ctl);
-    char *value = xattr_text_decode(ctl->value ? ctl->value : "", &len);
+    char *value = xattr_text_decode(ctl_value_or(ctl, CTL_OPTION_VALUE, ""), &len);
     enum gfs_err err = ctl_has(ctl, CTL_OPTION_REMOVE_XATTR)
                            ? gfs_removexattr_at(ctl->fs, 0, ctl->args[0], name, &call)
                            : gfs_setxattr_at(ctl->fs, 0, ctl->args[0], name, value, len, 0, &call);

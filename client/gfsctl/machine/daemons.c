@@ -162,7 +162,7 @@ enum ctl_exit daemons_start_replication(struct daemons *daemons)
         return leave_out(plan, "gfs-replication");
     }
     struct ctl without_bin = *plan->ctl;
-    without_bin.bin = NULL;
+    without_bin.values[CTL_OPTION_BIN] = NULL;
     if (child_find_bin(&without_bin, daemons->own_bin) != CTL_OK) {
         return CTL_FAILED;
     }

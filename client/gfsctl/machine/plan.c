@@ -206,30 +206,27 @@ static enum ctl_exit choose_mount(struct plan *plan)
 {
     struct ctl *ctl = plan->ctl;
     const char *before = plan_get(plan, SETTING_MOUNT);
-    if (ctl->mount == NULL && before == NULL) {
+    const char *point = ctl_value_or(ctl, CTL_OPTION_MOUNT, before);
+    if (point == NULL) {
         return ctl_has(ctl, CTL_OPTION_MOUNT_OPTIONS)
                    ? ctl_usage(ctl, "--mount-options needs --mount DIR")
                    : CTL_OK;
     }
-    if (ctl->mount == NULL) {
-        ctl->mount = before;
-    }
-    plan->mount.may_exist = plan->installs && before != NULL && is_same_dir(ctl->mount, before);
-    if (served_mount_prepare(&plan->mount, ctl, &plan->layout) != CTL_OK) {
+    plan->mount.may_exist = plan->installs && before != NULL && is_same_dir(point, before);
+    if (served_mount_prepare(&plan->mount, ctl, &plan->layout, point) != CTL_OK) {
         return CTL_FAILED;
     }
-    ctl->mount = plan->mount.point;
+    point = plan->mount.point;
     for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
         const char *disk = plan_get(plan, i);
-        if (disk != NULL &&
-            (mounts_is_within(disk, ctl->mount) || mounts_is_within(ctl->mount, disk))) {
+        if (disk != NULL && (mounts_is_within(disk, point) || mounts_is_within(point, disk))) {
             return ctl_fail(ctl,
                             "the mount on %s overlaps the data in %s; choose another directory",
-                            ctl->mount, disk);
+                            point, disk);
         }
     }
-    settings_set(&plan->settings, SETTING_MOUNT, ctl->mount);
-    enum ctl_exit result = check_path(ctl, ctl->mount);
+    settings_set(&plan->settings, SETTING_MOUNT, point);
+    enum ctl_exit result = check_path(ctl, point);
     return result == CTL_OK ? choose_mount_options(plan) : result;
 }
 

@@ -19,7 +19,7 @@ enum ctl_exit units_check_system(const struct ctl *ctl)
         return ctl_fail(ctl, "--install needs systemd, which does not run here; leave it out to "
                              "run in the foreground");
     }
-    if (ctl->bin != NULL && ctl->bin[0] != '/') {
+    if (ctl->values[CTL_OPTION_BIN] != NULL && ctl->values[CTL_OPTION_BIN][0] != '/') {
         return ctl_fail(ctl, "--install needs an absolute path in --bin");
     }
     return geteuid() == 0 ? CTL_OK : ctl_fail(ctl, "--install needs root");

@@ -18,7 +18,7 @@
 enum ctl_exit child_find_bin(const struct ctl *ctl, char ret_bin[CHILD_PATH_BYTES])
 {
     char self[CHILD_PATH_BYTES] = "";
-    const char *bin = ctl->bin;
+    const char *bin = ctl->values[CTL_OPTION_BIN];
     if (bin == NULL) {
         ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
         char *slash = len > 0 ? strrchr(self, '/') : NULL;

@@ -49,9 +49,10 @@ struct serve {
     struct served_s3 setup;
 };
 
-static enum ctl_exit parse_count(const struct ctl *ctl, const char *label, const char *text,
+static enum ctl_exit parse_count(const struct ctl *ctl, const char *label, enum ctl_option option,
                                  int max, int *ret_count)
 {
+    const char *text = ctl->values[option];
     uint64_t count = 0;
     enum ctl_exit result = text ? number_count(ctl, label, text, 1, (uint64_t)max, &count) : CTL_OK;
     *ret_count = (int)count;
@@ -61,7 +62,8 @@ static enum ctl_exit parse_count(const struct ctl *ctl, const char *label, const
 static enum ctl_exit parse_listen(struct serve *serve)
 {
     const struct ctl *ctl = serve->ctl;
-    const char *text = ctl->listen ? ctl->listen : SERVE_DEFAULT_ADDR;
+    const char *s3 = ctl->values[CTL_OPTION_S3];
+    const char *text = ctl_value_or(ctl, CTL_OPTION_LISTEN, SERVE_DEFAULT_ADDR);
     if (addr_resolve(text, GFS_PORT_MASTER_DEFAULT, serve->listen) != GFS_OK) {
         return ctl_usage(ctl, "--listen: invalid address '%s'; write it as " SERVE_DEFAULT_ADDR,
                          text);
@@ -72,9 +74,8 @@ static enum ctl_exit parse_listen(struct serve *serve)
                          "sent to the chunkservers at that address",
                          text);
     }
-    if (ctl->s3 != NULL && addr_resolve(ctl->s3, PORTS_S3, serve->s3_listen) != GFS_OK) {
-        return ctl_usage(ctl, "--s3: invalid address '%s'; write it as 127.0.0.1:%d", ctl->s3,
-                         PORTS_S3);
+    if (s3 != NULL && addr_resolve(s3, PORTS_S3, serve->s3_listen) != GFS_OK) {
+        return ctl_usage(ctl, "--s3: invalid address '%s'; write it as 127.0.0.1:%d", s3, PORTS_S3);
     }
     return CTL_OK;
 }
@@ -98,10 +99,10 @@ static enum ctl_exit load_group_addrs(struct serve *serve)
         }
     }
     const char *first = layout->children[0].addr;
-    if (serve->ctl->listen != NULL && addr_port(serve->listen) == 0) {
+    if (ctl_has(serve->ctl, CTL_OPTION_LISTEN) && addr_port(serve->listen) == 0) {
         ports_replace(serve->listen, addr_port(first), serve->listen);
     }
-    if (serve->ctl->listen != NULL && strcmp(serve->listen, first) != 0) {
+    if (ctl_has(serve->ctl, CTL_OPTION_LISTEN) && strcmp(serve->listen, first) != 0) {
         return ctl_fail(serve->ctl,
                         "the group of masters in %s keeps its address, %s; leave out --listen",
                         layout->home, first);
@@ -296,7 +297,7 @@ static void take_root(const struct serve *serve, struct gfs *fs)
 
 static enum ctl_exit start_mount(struct serve *serve)
 {
-    if (serve->ctl->mount == NULL) {
+    if (!ctl_has(serve->ctl, CTL_OPTION_MOUNT)) {
         return CTL_OK;
     }
     struct gfs *fs = try_connect(serve);
@@ -403,7 +404,7 @@ static void print_banner(const struct serve *serve, FILE *to)
         out_add_text(object, "http", first->http);
         out_add_u64(object, "masters", (uint64_t)layout->master_count);
         out_add_u64(object, "servers", (uint64_t)servers);
-        if (serve->ctl->mount != NULL) {
+        if (ctl_has(serve->ctl, CTL_OPTION_MOUNT)) {
             out_add_text(object, "mount", serve->mount.point);
         }
         if (serve->gateway != NULL) {
@@ -422,7 +423,7 @@ static void print_banner(const struct serve *serve, FILE *to)
             snprintf(option, sizeof option, " --master %s%s%s", quote, serve->masters, quote);
         }
         fprintf(to, "listening on %s\nstatus page: http://%s/\n", first->addr, first->http);
-        if (serve->ctl->mount != NULL) {
+        if (ctl_has(serve->ctl, CTL_OPTION_MOUNT)) {
             fprintf(to, "mounted on %s\n", OUT_SAFE(serve->mount.point));
         }
         if (serve->gateway != NULL) {
@@ -470,10 +471,11 @@ static enum ctl_exit run_cluster(struct serve *serve)
     if (choose_addrs(serve) != CTL_OK || choose_options(serve) != CTL_OK) {
         return CTL_FAILED;
     }
-    if (ctl->mount != NULL && served_mount_prepare(&serve->mount, ctl, layout) != CTL_OK) {
+    if (ctl_has(ctl, CTL_OPTION_MOUNT) &&
+        served_mount_prepare(&serve->mount, ctl, layout, ctl->values[CTL_OPTION_MOUNT]) != CTL_OK) {
         return CTL_FAILED;
     }
-    if (ctl->s3 != NULL && prepare_gateway(serve) != CTL_OK) {
+    if (ctl_has(ctl, CTL_OPTION_S3) && prepare_gateway(serve) != CTL_OK) {
         return CTL_FAILED;
     }
     log_start_writer(); /* a stalled terminal must not delay a start, restart or stop */
@@ -496,8 +498,8 @@ static enum ctl_exit run_cluster(struct serve *serve)
 enum ctl_exit serve_run(struct ctl *ctl)
 {
     int masters = 0, servers = 0;
-    if (parse_count(ctl, "--masters", ctl->masters, PORTS_MASTERS_MAX, &masters) != CTL_OK ||
-        parse_count(ctl, "--servers", ctl->servers, LAYOUT_SERVERS_MAX, &servers) != CTL_OK) {
+    if (parse_count(ctl, "--masters", CTL_OPTION_MASTERS, PORTS_MASTERS_MAX, &masters) != CTL_OK ||
+        parse_count(ctl, "--servers", CTL_OPTION_SERVERS, LAYOUT_SERVERS_MAX, &servers) != CTL_OK) {
         return CTL_USAGE;
     }
     if (masters > 0 && masters % 2 == 0) {

@@ -20,23 +20,21 @@ static bool is_mounted(const char *point)
 }
 
 enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl *ctl,
-                                   const struct layout *layout)
+                                   const struct layout *layout, const char *point)
 {
     if (child_check_program(ctl, layout->bin, "gfs-mount") != CTL_OK) {
         return CTL_FAILED;
     }
-    if ((mkdir(ctl->mount, 0777) != 0 && errno != EEXIST) ||
-        realpath(ctl->mount, mount->point) == NULL) {
-        return ctl_fail(ctl, "--mount %s: %s", ctl->mount, strerror(errno));
+    if ((mkdir(point, 0777) != 0 && errno != EEXIST) || realpath(point, mount->point) == NULL) {
+        return ctl_fail(ctl, "--mount %s: %s", point, strerror(errno));
     }
     if (is_mounted(mount->point) && !mount->may_exist) {
-        return ctl_fail(ctl, "--mount %s: a cluster is mounted there; unmount it first",
-                        ctl->mount);
+        return ctl_fail(ctl, "--mount %s: a cluster is mounted there; unmount it first", point);
     }
     for (int i = 0; i < layout->dir_count; i++) {
         if (mounts_is_within(layout->dirs[i].path, mount->point)) {
             return ctl_fail(ctl, "--mount %s would hide the data in %s; choose another directory",
-                            ctl->mount, layout->dirs[i].path);
+                            point, layout->dirs[i].path);
         }
     }
     child_init(&mount->daemon, layout->bin, "gfs-mount", layout->home, "mount");

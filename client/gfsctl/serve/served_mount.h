@@ -21,7 +21,7 @@ struct served_mount {
 
 /* Creates and checks the mount point of --mount. Prints the error. */
 enum ctl_exit served_mount_prepare(struct served_mount *mount, const struct ctl *ctl,
-                                   const struct layout *layout);
+                                   const struct layout *layout, const char *point);
 /* Returns once it is mounted. masters, credential: as for libgfs. Prints the error; stop it in any
  * case. REQUIRES: the process has one thread. */
 enum ctl_exit served_mount_start(struct served_mount *mount, const struct ctl *ctl,

@@ -57,7 +57,7 @@ enum ctl_exit served_s3_init(struct served_s3 *setup, const struct ctl *ctl)
         .is_admin = true,
     };
     snprintf(setup->key.user, sizeof(setup->key.user), "%s", has_name ? account->pw_name : "admin");
-    if (ctl->s3 == NULL && ctl->bucket_count > 0) {
+    if (!ctl_has(ctl, CTL_OPTION_S3) && ctl->bucket_count > 0) {
         return ctl_usage(ctl, "--bucket needs --s3");
     }
     for (int i = 0; i < ctl->bucket_count; i++) {
@@ -68,7 +68,7 @@ enum ctl_exit served_s3_init(struct served_s3 *setup, const struct ctl *ctl)
                              OUT_SAFE(ctl->buckets[i]));
         }
     }
-    enum ctl_exit result = ctl->s3 != NULL ? take_key(ctl, &setup->key) : CTL_OK;
+    enum ctl_exit result = ctl_has(ctl, CTL_OPTION_S3) ? take_key(ctl, &setup->key) : CTL_OK;
     unsetenv(SECRET_KEY_VARIABLE); /* the daemons have no use for it */
     return result;
 }

@@ -19,7 +19,7 @@ static enum ctl_exit print_token(const struct ctl *ctl, int kind)
 
 static char *value_or(const struct ctl *ctl, enum ctl_option option, const char *usual)
 {
-    return (char *)(ctl->values[option] != NULL ? ctl->values[option] : usual);
+    return (char *)ctl_value_or(ctl, option, usual);
 }
 
 static enum ctl_exit store(const struct ctl *ctl, Gfs__OidcDiscovery *discovery, char *ca)

@@ -186,12 +186,13 @@ const char *accounts_group_name(uint32_t gid)
 
 enum ctl_exit accounts_take_options(const struct ctl *ctl, struct auth_ids *inout_ids)
 {
-    if (ctl->uid != NULL && !auth_uid_parse(ctl->uid, inout_ids)) {
-        return ctl_usage(ctl, "--uid: invalid user id '%s'; write it as 1000", ctl->uid);
+    const char *uid = ctl->values[CTL_OPTION_UID], *gids = ctl->values[CTL_OPTION_GIDS];
+    if (uid != NULL && !auth_uid_parse(uid, inout_ids)) {
+        return ctl_usage(ctl, "--uid: invalid user id '%s'; write it as 1000", uid);
     }
-    if (ctl->gids != NULL && !auth_gids_parse(ctl->gids, inout_ids)) {
+    if (gids != NULL && !auth_gids_parse(gids, inout_ids)) {
         return ctl_usage(ctl, "--gids: invalid list '%s'; give up to %u group ids, as in 1000,50",
-                         ctl->gids, AUTH_GIDS_MAX);
+                         gids, AUTH_GIDS_MAX);
     }
     return CTL_OK;
 }

@@ -114,9 +114,10 @@ static enum ctl_exit find_own_ids(struct enrol *enrol)
         subject->ids.has_uid = true;
         subject->ids.uid = id;
     }
-    if (!ctl->gids && subject->ids.gid_count == 0)
+    if (!ctl_has(ctl, CTL_OPTION_GIDS) && subject->ids.gid_count == 0)
         add_own_group(enrol, id);
-    if (!ctl->uid && subject->ids.uid == 0 && !auth_is_in_group(subject, AUTH_GROUP_ADMIN))
+    if (!ctl_has(ctl, CTL_OPTION_UID) && subject->ids.uid == 0 &&
+        !auth_is_in_group(subject, AUTH_GROUP_ADMIN))
         return ctl_usage(
             ctl, "%s has uid 0 on this machine, which is reserved for administrators; pass --uid N",
             subject->name);
@@ -227,7 +228,7 @@ static enum ctl_exit check_uid(const struct enrol *enrol)
     }
     const struct roster_entry *other = cluster_names_conflict(&enrol->roster, name, uid);
     other = other ? other : cluster_names_conflict(&enrol->keys, name, uid);
-    if (other && !enrol->ctl->uid) {
+    if (other && !ctl_has(enrol->ctl, CTL_OPTION_UID)) {
         return ctl_fail(enrol->ctl, "%s would get uid %u, but %s has uid %u; choose one with --uid",
                         name, uid, other->name, other->ids.uid);
     }
@@ -244,7 +245,8 @@ static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
     for (size_t i = 0; i < enrol.keys.count; i++) {
         struct auth_subject *user = &enrol.issued[enrol.issued_count++].subject;
         *user = subject_of(roster, &enrol.keys.entries[i]);
-        if (enrol.ctl->uid && strtoul(enrol.ctl->uid, NULL, 10) != user->ids.uid) {
+        if (enrol.ctl->values[CTL_OPTION_UID] &&
+            strtoul(enrol.ctl->values[CTL_OPTION_UID], NULL, 10) != user->ids.uid) {
             user->name[0] = '\0'; /* its groups are those of another user */
         }
     }

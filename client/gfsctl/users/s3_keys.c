@@ -84,7 +84,7 @@ static enum ctl_exit find_ids(const struct ctl *ctl, const char *name, struct au
 
 static enum ctl_exit choose_ids(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids)
 {
-    enum ctl_exit result = ctl->uid == NULL ? find_ids(ctl, name, ret_ids) : CTL_OK;
+    enum ctl_exit result = !ctl_has(ctl, CTL_OPTION_UID) ? find_ids(ctl, name, ret_ids) : CTL_OK;
     if (result != CTL_OK) {
         return result;
     }
@@ -94,7 +94,7 @@ static enum ctl_exit choose_ids(const struct ctl *ctl, const char *name, struct 
     if (ret_ids->gid_count == 0) {
         ret_ids->gids[ret_ids->gid_count++] = ret_ids->uid;
     }
-    if (ret_ids->uid == 0 && ctl->uid == NULL && gfs_credential_end_ms(ctl->fs) != 0) {
+    if (ret_ids->uid == 0 && !ctl_has(ctl, CTL_OPTION_UID) && gfs_credential_end_ms(ctl->fs) != 0) {
         return ctl_fail(ctl,
                         "gateways do not act for root, so they would refuse this key; name another "
                         "user, or give one an id, as in: gfsctl s3 key add app --uid 2000. For a "
@@ -120,7 +120,7 @@ static enum ctl_exit take_name_and_end(const struct ctl *ctl, struct gfs_s3_key 
     const char *end = ctl->values[CTL_OPTION_EXPIRES];
     int64_t now_ms = clock_wall_ms();
     uint64_t span_ns = 0;
-    if (!COPY_TEXT(inout_key->label, or_empty(ctl->values[CTL_OPTION_KEY_NAME]))) {
+    if (!COPY_TEXT(inout_key->label, ctl_value_or(ctl, CTL_OPTION_KEY_NAME, ""))) {
         return ctl_usage(ctl, "--name has at most %zu bytes", sizeof(inout_key->label) - 1);
     }
     if (end != NULL && !when_parse(end, now_ms, &inout_key->expires_ms) &&
@@ -142,16 +142,16 @@ static enum ctl_exit draft_key(const struct ctl *ctl, const char *name, struct g
     memcpy(ret_key->gids, ids.gids, sizeof(ids.gids));
     ret_key->is_admin = ctl_has(ctl, CTL_OPTION_ADMIN);
     ret_key->access = access_of(ctl);
-    snprintf(ret_key->user, sizeof(ret_key->user), "%s", name);
-    snprintf(ret_key->access_key, sizeof(ret_key->access_key), "%s", or_empty(ctl->access_key));
-    snprintf(ret_key->directory, sizeof(ret_key->directory), "%s", or_empty(ctl->directory));
-    snprintf(ret_key->bucket, sizeof(ret_key->bucket), "%s", or_empty(ctl->buckets[0]));
-    snprintf(ret_key->prefix, sizeof(ret_key->prefix), "%s", or_empty(ctl->prefix));
-    if (result == CTL_OK && ctl->policy != NULL) {
-        result = s3_key_read_policy(ctl, ctl->policy, &ret_key->policy);
+    COPY_TEXT(ret_key->user, name);
+    COPY_TEXT(ret_key->access_key, ctl_value_or(ctl, CTL_OPTION_ACCESS_KEY, ""));
+    COPY_TEXT(ret_key->directory, ctl_value_or(ctl, CTL_OPTION_DIRECTORY, ""));
+    COPY_TEXT(ret_key->bucket, or_empty(ctl->buckets[0]));
+    COPY_TEXT(ret_key->prefix, ctl_value_or(ctl, CTL_OPTION_PREFIX, ""));
+    if (result == CTL_OK && ctl_has(ctl, CTL_OPTION_POLICY)) {
+        result = s3_key_read_policy(ctl, ctl->values[CTL_OPTION_POLICY], &ret_key->policy);
     }
-    if (result == CTL_OK && ctl->secret_file != NULL) {
-        result = s3_key_read_secret(ctl, ctl->secret_file, ret_key->secret_key);
+    if (result == CTL_OK && ctl_has(ctl, CTL_OPTION_SECRET_FILE)) {
+        result = s3_key_read_secret(ctl, ctl->values[CTL_OPTION_SECRET_FILE], ret_key->secret_key);
     }
     return result == CTL_OK ? take_name_and_end(ctl, ret_key) : result;
 }
@@ -273,8 +273,8 @@ static enum ctl_exit list_keys(const struct ctl *ctl)
 
 static enum ctl_exit remove_keys(const struct ctl *ctl)
 {
-    bool is_id = ctl->access_key != NULL;
-    const char *name = is_id ? ctl->access_key : ctl->args[2];
+    bool is_id = ctl_has(ctl, CTL_OPTION_ACCESS_KEY);
+    const char *name = is_id ? ctl->values[CTL_OPTION_ACCESS_KEY] : ctl->args[2];
     cluster_names_keep_key_users(ctl);
     enum gfs_err err =
         is_id ? gfs_s3_key_remove(ctl->fs, NULL, name) : gfs_access_key_remove(ctl->fs, name);
@@ -374,17 +374,19 @@ static enum ctl_exit share(const struct ctl *ctl, const char *path)
 
 static enum ctl_exit check_add(const struct ctl *ctl)
 {
+    const char *access_key = ctl->values[CTL_OPTION_ACCESS_KEY];
     if (!auth_name_is_valid(ctl->args[2])) {
         return ctl_usage(ctl, "invalid name '%s'; use up to %d letters, digits and . _ - @ :",
                          ctl->args[2], AUTH_NAME_BYTES - 1);
     }
-    if (ctl->directory != NULL && !auth_directory_is_valid(ctl->directory)) {
+    if (ctl_has(ctl, CTL_OPTION_DIRECTORY) &&
+        !auth_directory_is_valid(ctl->values[CTL_OPTION_DIRECTORY])) {
         return ctl_fail(
             ctl,
             "--directory: give an absolute path of at most %u bytes, without . or .. or a final /",
             AUTH_DIRECTORY_BYTES - 1);
     }
-    if ((ctl->access_key != NULL) != (ctl->secret_file != NULL)) {
+    if ((access_key != NULL) != ctl_has(ctl, CTL_OPTION_SECRET_FILE)) {
         return ctl_usage(ctl, "importing a key needs both --access-key and --secret-key-file");
     }
     if (ctl_has(ctl, CTL_OPTION_READ_ONLY) && ctl_has(ctl, CTL_OPTION_WRITE_ONLY)) {
@@ -393,24 +395,25 @@ static enum ctl_exit check_add(const struct ctl *ctl)
     if (ctl->bucket_count > 1 || strchr(or_empty(ctl->buckets[0]), ',') != NULL) {
         return ctl_usage(ctl, "a key has one --bucket; for several, use --policy");
     }
-    if (ctl->prefix != NULL && ctl->prefix[0] == '\0') {
+    if (ctl_has(ctl, CTL_OPTION_PREFIX) && ctl->values[CTL_OPTION_PREFIX][0] == '\0') {
         return ctl_usage(ctl, "--prefix is empty; for the whole bucket, leave it out");
     }
-    const char *why =
-        auth_check_scope(ctl_has(ctl, CTL_OPTION_ADMIN), or_empty(ctl->buckets[0]),
-                         or_empty(ctl->prefix), access_of(ctl), ctl->policy != NULL ? "{}" : "");
-    if (why == NULL && ctl->access_key != NULL) {
-        why = auth_check_access_key(ctl->access_key);
+    const char *why = auth_check_scope(ctl_has(ctl, CTL_OPTION_ADMIN), or_empty(ctl->buckets[0]),
+                                       ctl_value_or(ctl, CTL_OPTION_PREFIX, ""), access_of(ctl),
+                                       ctl_has(ctl, CTL_OPTION_POLICY) ? "{}" : "");
+    if (why == NULL && access_key != NULL) {
+        why = auth_check_access_key(access_key);
     }
     return why != NULL ? ctl_usage(ctl, "%s", why) : CTL_OK;
 }
 
 enum ctl_exit s3_keys_check(struct ctl *ctl)
 {
+    const char *access_key = ctl->values[CTL_OPTION_ACCESS_KEY];
     const char *action = ctl->args[1];
     if (strcmp(ctl->args[0], "share") == 0) {
         bool has_more =
-            ctl->arg_count > 2 || CTL_HAS_ANY(ctl, S3_KEYS_ADD_OPTIONS) || ctl->access_key != NULL;
+            ctl->arg_count > 2 || CTL_HAS_ANY(ctl, S3_KEYS_ADD_OPTIONS) || access_key != NULL;
         return has_more || action[0] != '/'
                    ? ctl_usage(ctl, "share takes only a bucket's directory, as in /buckets/photos")
                    : CTL_OK;
@@ -421,13 +424,13 @@ enum ctl_exit s3_keys_check(struct ctl *ctl)
                          "unknown action '%s %s'; use key add, key ls, key rm, policy or share",
                          ctl->args[0], action);
     }
-    if (ctl->arg_count != (lists || (!adds && ctl->access_key != NULL) ? 2 : 3)) {
+    if (ctl->arg_count != (lists || (!adds && access_key != NULL) ? 2 : 3)) {
         return ctl_usage(ctl, "key %s %s", action,
                          lists  ? "takes no name"
                          : adds ? "needs the name of a user"
                                 : "needs either an access key or the name of a user");
     }
-    if (!adds && (CTL_HAS_ANY(ctl, S3_KEYS_ADD_OPTIONS) || (lists && ctl->access_key != NULL))) {
+    if (!adds && (CTL_HAS_ANY(ctl, S3_KEYS_ADD_OPTIONS) || (lists && access_key != NULL))) {
         return ctl_usage(ctl, "key %s has %s", action,
                          lists ? "no options" : "only the option --access-key");
     }

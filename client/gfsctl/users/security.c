@@ -63,37 +63,41 @@ static enum ctl_exit take_ranges(const struct ctl *ctl, const char *option, cons
 
 enum ctl_exit security_take_delegation(const struct ctl *ctl, struct auth_subject *subject)
 {
+    const char *directory = ctl->values[CTL_OPTION_DIRECTORY];
     struct auth_delegation *delegation = &subject->delegation;
     if (!CTL_HAS_ANY(ctl, DELEGATION_OPTIONS)) {
         return CTL_OK;
     }
-    if (subject->role != AUTH_ROLE_GATEWAY || !ctl->caller_uids || !ctl->directory) {
+    if (subject->role != AUTH_ROLE_GATEWAY || !ctl->values[CTL_OPTION_CALLER_UIDS] || !directory) {
         return ctl_usage(ctl, "acting for other users needs --role gateway, --caller-uids and "
                               "--directory");
     }
-    if (!auth_directory_is_valid(ctl->directory)) {
+    if (!auth_directory_is_valid(directory)) {
         return ctl_usage(ctl,
                          "--directory: invalid path '%s'; write it as /home/films, in at most %u "
                          "bytes of UTF-8",
-                         OUT_SAFE(ctl->directory), AUTH_DIRECTORY_BYTES - 1);
+                         OUT_SAFE(directory), AUTH_DIRECTORY_BYTES - 1);
     }
-    snprintf(delegation->directory, sizeof delegation->directory, "%s", ctl->directory);
+    snprintf(delegation->directory, sizeof delegation->directory, "%s", directory);
     delegation->keeps_root = ctl_has(ctl, CTL_OPTION_KEEP_ROOT);
-    enum ctl_exit result = take_ranges(ctl, "--caller-uids", ctl->caller_uids, &delegation->uids);
-    const char *gids = ctl->caller_gids ? ctl->caller_gids : ctl->caller_uids;
+    enum ctl_exit result =
+        take_ranges(ctl, "--caller-uids", ctl->values[CTL_OPTION_CALLER_UIDS], &delegation->uids);
+    const char *gids =
+        ctl_value_or(ctl, CTL_OPTION_CALLER_GIDS, ctl->values[CTL_OPTION_CALLER_UIDS]);
     return result == CTL_OK ? take_ranges(ctl, "--caller-gids", gids, &delegation->gids) : result;
 }
 
 enum ctl_exit security_take_user(const struct ctl *ctl, const char *name,
                                  struct auth_subject *subject)
 {
+    const char *groups = ctl->values[CTL_OPTION_GROUPS];
     enum ctl_exit result = check_names(ctl, &name, 1);
     if (result != CTL_OK)
         return result;
-    if (ctl->groups && strlen(ctl->groups) >= sizeof subject->groups)
+    if (groups && strlen(groups) >= sizeof subject->groups)
         return ctl_usage(ctl, "--groups: at most %zu bytes", sizeof subject->groups - 1);
     snprintf(subject->name, sizeof subject->name, "%s", name);
-    snprintf(subject->groups, sizeof subject->groups, "%s", ctl->groups ? ctl->groups : "");
+    snprintf(subject->groups, sizeof subject->groups, "%s", groups ? groups : "");
     return CTL_OK;
 }
 
@@ -127,11 +131,12 @@ static enum ctl_exit run_init(struct ctl *ctl, const char **args, int count)
 
 static enum ctl_exit run_issue(struct ctl *ctl, const char **args, int count)
 {
+    const char *role = ctl->values[CTL_OPTION_ROLE];
     struct auth_subject subject = {0};
-    if (!ctl->role)
+    if (!role)
         return ctl_usage(ctl, "issue: --role master, chunkserver or gateway is missing");
-    if (!auth_role_parse(ctl->role, &subject.role) || subject.role == AUTH_ROLE_USER)
-        return ctl_usage(ctl, "--role: '%s' is not master, chunkserver or gateway", ctl->role);
+    if (!auth_role_parse(role, &subject.role) || subject.role == AUTH_ROLE_USER)
+        return ctl_usage(ctl, "--role: '%s' is not master, chunkserver or gateway", role);
     enum ctl_exit result = check_names(ctl, args + 1, count - 1);
     if (result == CTL_OK) {
         result = security_take_delegation(ctl, &subject);

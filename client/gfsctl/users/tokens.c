@@ -158,7 +158,7 @@ static enum ctl_exit take_wanted(const struct ctl *ctl, struct tokens_wanted *re
         return ctl->arg_count == 2 ? security_take_user(ctl, ctl->args[1], subject)
                                    : ctl_usage(ctl, "the user's name is missing");
     }
-    if (ctl->arg_count == 2 || ctl->groups != NULL || ctl->uid != NULL || ctl->gids != NULL) {
+    if (ctl->arg_count == 2 || CTL_HAS_ANY(ctl, CTL_WITH(GROUPS), CTL_WITH(UID), CTL_WITH(GIDS))) {
         return ctl_usage(ctl, "only a user's token has a name, --groups, --uid or --gids");
     }
     return CTL_OK;
@@ -232,7 +232,8 @@ static enum ctl_exit run_create(const struct ctl *ctl)
     struct tokens_wanted wanted;
     struct join_token token;
     enum ctl_exit result = take_wanted(ctl, &wanted);
-    if (result == CTL_OK && wanted.subject.role == AUTH_ROLE_USER && ctl->groups == NULL) {
+    if (result == CTL_OK && wanted.subject.role == AUTH_ROLE_USER &&
+        !ctl_has(ctl, CTL_OPTION_GROUPS)) {
         result = inherit_groups(ctl, &wanted.subject);
     }
     if (result == CTL_OK) {

@@ -27,8 +27,7 @@ static enum ctl_exit add(const struct ctl *ctl, int action)
     char *token = s3_key_read_option(ctl, CTL_OPTION_TOKEN_FILE, "--token-file");
     settings.ca = s3_key_read_option(ctl, CTL_OPTION_CA_FILE, "--ca-file");
     settings.url = (char *)ctl->args[2];
-    settings.directory =
-        ctl_strip(ctl->values[CTL_OPTION_ROOT] != NULL ? ctl->values[CTL_OPTION_ROOT] : "/buckets");
+    settings.directory = ctl_strip(ctl_value_or(ctl, CTL_OPTION_ROOT, "/buckets"));
     settings.token = (ProtobufCBinaryData){token != NULL ? strlen(token) : 0, (uint8_t *)token};
     enum ctl_exit result =
         token != NULL && settings.ca != NULL ? change(ctl, action, &settings) : CTL_FAILED;
