@@ -76,112 +76,62 @@ enum ctl_exit ctl_check_action(struct ctl *ctl)
     return ctl_usage(ctl, "unknown action '%s'; use %.*s", ctl->args[0], (int)len, action);
 }
 
-/* For errors that come from the state of the cluster, not from the request. */
-static const char *ctl_hint_cluster(enum gfs_err err)
-{
-    switch (err) {
-    case GFS_ERR_NOT_LEADER:
-        return "start the masters that are down, or check --master and $GFS_MASTER";
-    case GFS_ERR_CONN:
-    case GFS_ERR_STARTING:
-    case GFS_ERR_STOPPING:
-        return "check that gfs-master runs, and --master or $GFS_MASTER";
-    case GFS_ERR_TIMEOUT:
-    case GFS_ERR_BUSY:
-    case GFS_ERR_UNSETTLED:
-        return "try again, or raise --timeout";
-    case GFS_ERR_NO_SERVERS:
-        return "see gfsctl servers";
-    case GFS_ERR_NO_SPACE:
-    case GFS_ERR_READ_ONLY:
-        return "see gfsctl df and gfsctl servers, and add or free space";
-    case GFS_ERR_NO_REPLICA:
-    case GFS_ERR_REPLICA_FAILED:
-    case GFS_ERR_CORRUPT:
-    case GFS_ERR_SHORT:
-    case GFS_ERR_IO:
-        return "see gfsctl stat and gfsctl servers, and bring back a server that holds it";
-    default:
-        return "see the daemons' logs";
-    }
-}
+#define HINT_ERRORS_MAX 5
 
-static const char *ctl_hint_inode(enum gfs_err err)
-{
-    switch (err) {
-    case GFS_ERR_CROSS_QUOTA:
-    case GFS_ERR_TOO_MANY_LINKS:
-        return "use gfsctl ln -s, or copy the file";
-    case GFS_ERR_SYMLINK_LOOP:
-        return "check the links with gfsctl readlink";
-    case GFS_ERR_STANDBY:
-        return "write to its primary, or see gfsctl replication";
-    case GFS_ERR_IN_SNAPSHOT:
-        return "copy it out of the snapshot first, with gfsctl cp";
-    case GFS_ERR_RETAINED:
-        return "see gfsctl retention get, with -R for the files in a directory";
-    case GFS_ERR_NO_ATTR:
-        return "list the attributes with gfsctl getfattr -m -";
-    case GFS_ERR_ATTR_TOO_LARGE:
-    case GFS_ERR_RANGE:
-        return "make it smaller";
-    case GFS_ERR_ATTRS_FULL:
-        return "remove others with gfsctl setfattr -x";
-    default:
-        return ctl_hint_cluster(err);
-    }
-}
+static const struct {
+    enum gfs_err errors[HINT_ERRORS_MAX];
+    const char *text;
+} hints[] = {
+    {{GFS_ERR_NOT_LEADER}, "start the masters that are down, or check --master and $GFS_MASTER"},
+    {{GFS_ERR_CONN, GFS_ERR_STARTING, GFS_ERR_STOPPING},
+     "check that gfs-master runs, and --master or $GFS_MASTER"},
+    {{GFS_ERR_TIMEOUT, GFS_ERR_BUSY, GFS_ERR_UNSETTLED}, "try again, or raise --timeout"},
+    {{GFS_ERR_NO_SERVERS}, "see gfsctl servers"},
+    {{GFS_ERR_NO_SPACE, GFS_ERR_READ_ONLY},
+     "see gfsctl df and gfsctl servers, and add or free space"},
+    {{GFS_ERR_NO_REPLICA, GFS_ERR_REPLICA_FAILED, GFS_ERR_CORRUPT, GFS_ERR_SHORT, GFS_ERR_IO},
+     "see gfsctl stat and gfsctl servers, and bring back a server that holds it"},
+    {{GFS_ERR_CROSS_QUOTA, GFS_ERR_TOO_MANY_LINKS}, "use gfsctl ln -s, or copy the file"},
+    {{GFS_ERR_SYMLINK_LOOP}, "check the links with gfsctl readlink"},
+    {{GFS_ERR_STANDBY}, "write to its primary, or see gfsctl replication"},
+    {{GFS_ERR_IN_SNAPSHOT}, "copy it out of the snapshot first, with gfsctl cp"},
+    {{GFS_ERR_RETAINED}, "see gfsctl retention get, with -R for the files in a directory"},
+    {{GFS_ERR_NO_ATTR}, "list the attributes with gfsctl getfattr -m -"},
+    {{GFS_ERR_ATTR_TOO_LARGE, GFS_ERR_RANGE}, "make it smaller"},
+    {{GFS_ERR_ATTRS_FULL}, "remove others with gfsctl setfattr -x"},
+    {{GFS_ERR_NOT_FOUND}, "check the name with gfsctl ls"},
+    {{GFS_ERR_NO_SUCH_SERVER}, "see gfsctl servers"},
+    {{GFS_ERR_AMBIGUOUS}, "give more digits of the id"},
+    {{GFS_ERR_SERVER_UP, GFS_ERR_UNSAFE, GFS_ERR_UNSUPPORTED}, NULL}, /* the detail says it */
+    {{GFS_ERR_CHANGED},
+     "old data is kept only for replaced or removed files; omit --at to read the current "
+     "data"},
+    {{GFS_ERR_EXISTS}, "choose another name or remove it first"},
+    {{GFS_ERR_NOT_DIR, GFS_ERR_NAME_TOO_LONG, GFS_ERR_INVAL}, "correct it and try again"},
+    {{GFS_ERR_BAD_PATH}, "begin it with /, or use gfsctl shell or --cwd for relative paths"},
+    {{GFS_ERR_IS_DIR}, "name a file"},
+    {{GFS_ERR_PERM, GFS_ERR_LOOP}, "choose another path"},
+    {{GFS_ERR_NOT_EMPTY}, "empty it first, or use gfsctl rm -r"},
+    {{GFS_ERR_BAD_RECORD}, "omit --records to print the raw bytes"},
+    {{GFS_ERR_TOO_LARGE}, "make it smaller"},
+    {{GFS_ERR_STALE_HANDLE}, "run the command again"},
+    {{GFS_ERR_QUOTA}, "remove files, or raise the quota with gfsctl policy set"},
+    {{GFS_ERR_CANNOT_MEET}, "change the policy, or set it anyway with --force"},
+    {{GFS_ERR_ACCESS, GFS_ERR_CREDENTIAL}, "see gfsctl whoami and gfsctl help security"},
+    {{GFS_ERR_VERSION, GFS_ERR_PROTO},
+     "check that the client and the servers run compatible releases"},
+};
 
 static const char *ctl_hint(enum gfs_err err)
 {
-    switch (err) {
-    case GFS_ERR_NOT_FOUND:
-        return "check the name with gfsctl ls";
-    case GFS_ERR_NO_SUCH_SERVER:
-        return "see gfsctl servers";
-    case GFS_ERR_AMBIGUOUS:
-        return "give more digits of the id";
-    case GFS_ERR_SERVER_UP:
-    case GFS_ERR_UNSAFE:
-    case GFS_ERR_UNSUPPORTED:
-        return NULL; /* the detail says it */
-    case GFS_ERR_CHANGED:
-        return "old data is kept only for replaced or removed files; omit --at to read the current "
-               "data";
-    case GFS_ERR_EXISTS:
-        return "choose another name or remove it first";
-    case GFS_ERR_NOT_DIR:
-    case GFS_ERR_NAME_TOO_LONG:
-    case GFS_ERR_INVAL:
-        return "correct it and try again";
-    case GFS_ERR_BAD_PATH:
-        return "begin it with /, or use gfsctl shell or --cwd for relative paths";
-    case GFS_ERR_IS_DIR:
-        return "name a file";
-    case GFS_ERR_PERM:
-    case GFS_ERR_LOOP:
-        return "choose another path";
-    case GFS_ERR_NOT_EMPTY:
-        return "empty it first, or use gfsctl rm -r";
-    case GFS_ERR_BAD_RECORD:
-        return "omit --records to print the raw bytes";
-    case GFS_ERR_TOO_LARGE:
-        return "make it smaller";
-    case GFS_ERR_STALE_HANDLE:
-        return "run the command again";
-    case GFS_ERR_QUOTA:
-        return "remove files, or raise the quota with gfsctl policy set";
-    case GFS_ERR_CANNOT_MEET:
-        return "change the policy, or set it anyway with --force";
-    case GFS_ERR_ACCESS:
-    case GFS_ERR_CREDENTIAL:
-        return "see gfsctl whoami and gfsctl help security";
-    case GFS_ERR_VERSION:
-    case GFS_ERR_PROTO:
-        return "check that the client and the servers run compatible releases";
-    default:
-        return ctl_hint_inode(err);
+    for (size_t i = 0; i < sizeof hints / sizeof *hints; i++) {
+        for (size_t k = 0; k < HINT_ERRORS_MAX && hints[i].errors[k] != GFS_OK; k++) {
+            if (hints[i].errors[k] == err) {
+                return hints[i].text;
+            }
+        }
     }
+    return "see the daemons' logs";
 }
 
 void ctl_give_up(const struct ctl *ctl)
