@@ -147,9 +147,7 @@ static void offer_url(const struct complete *complete)
     if (url.master[url.master_len] == '/') {
         offer_paths(&(struct complete){&other, complete->word, complete->fn, complete->arg});
     }
-    if (other.fs) {
-        gfs_disconnect(other.fs);
-    }
+    gfs_disconnect(other.fs);
     free(master);
 }
 
@@ -241,7 +239,6 @@ enum ctl_exit complete_run(struct ctl *ctl)
                         .credential = ctl->credential};
     if (complete(&asked, ctl->args, ctl->arg_count, print_word, NULL))
         puts(":files\t");
-    if (asked.fs)
-        gfs_disconnect(asked.fs);
+    gfs_disconnect(asked.fs);
     return CTL_OK;
 }

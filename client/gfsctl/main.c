@@ -23,8 +23,11 @@ static enum ctl_exit main_run(struct ctl *ctl)
     enum ctl_exit result = ctl->command->check(ctl);
     if (result != CTL_OK)
         return result;
-    if (ctl->command->options[CTL_OPTION_LOCAL])
-        return ctl->command->run(ctl);
+    if (ctl->command->options[CTL_OPTION_LOCAL]) {
+        result = ctl->command->run(ctl);
+        gfs_disconnect(ctl->fs); /* if it has connected itself */
+        return result;
+    }
     result = connect_open(ctl);
     if (result != CTL_OK)
         return result;

@@ -37,16 +37,12 @@ static enum ctl_exit test_path(void *arg, const char *path, const struct gfs_att
 enum ctl_exit test_run(struct ctl *ctl)
 {
     struct test test = {.ctl = ctl};
-    enum ctl_exit result = CTL_OK;
     if (connect_open(ctl) != CTL_OK)
         return TEST_UNKNOWN;
     enum gfs_err err = glob_find(ctl, ctl->args[0], test_path, &test);
     if (err == GFS_OK || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_NOT_DIR) {
-        result = test.is_so ? CTL_OK : CTL_FAILED;
-    } else {
-        ctl_fail_gfs(ctl, err, NULL);
-        result = TEST_UNKNOWN;
+        return test.is_so ? CTL_OK : CTL_FAILED;
     }
-    gfs_disconnect(ctl->fs);
-    return result;
+    ctl_fail_gfs(ctl, err, NULL);
+    return TEST_UNKNOWN;
 }

@@ -175,7 +175,5 @@ enum ctl_exit replication_run(struct ctl *ctl)
         result = action->run != NULL ? run_action(ctl, action->run, list) : print_list(ctl, list);
     }
     gfs__replication_list_reply__free_unpacked(list, NULL);
-    gfs_disconnect(ctl->fs);
-    ctl->fs = NULL;
     return result;
 }

@@ -93,8 +93,5 @@ enum ctl_exit status_run(struct ctl *ctl)
         return ctl_usage(ctl, "unknown action '%s'; use clear, or gfsctl stat for a file",
                          ctl->args[0]);
     }
-    enum ctl_exit result = ctl->arg_count > 0 ? clear(ctl) : show(ctl);
-    gfs_disconnect(ctl->fs);
-    ctl->fs = NULL;
-    return result;
+    return ctl->arg_count > 0 ? clear(ctl) : show(ctl);
 }

@@ -299,16 +299,8 @@ enum ctl_exit ca_command_run(struct ctl *ctl)
             (ctl_has(ctl, CTL_OPTION_ROTATE_ANYWAY) && verbs[i].run != run_rotate)) {
             continue;
         }
-        if (verbs[i].run == run_renew || ctl->fs != NULL) {
-            return verbs[i].run(ctl);
-        }
-        enum ctl_exit result = connect_open(ctl);
-        if (result == CTL_OK) {
-            result = verbs[i].run(ctl);
-            gfs_disconnect(ctl->fs);
-            ctl->fs = NULL;
-        }
-        return result;
+        enum ctl_exit result = verbs[i].run == run_renew ? CTL_OK : connect_open(ctl);
+        return result == CTL_OK ? verbs[i].run(ctl) : result;
     }
     return ctl_usage(ctl,
                      "use ca status, ls, revoke NAME, rotate [--force], import DIR or renew FILE");
