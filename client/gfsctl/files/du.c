@@ -78,13 +78,10 @@ static void du_print_users_json(const char *path, const struct du_sum *sum,
 {
     cJSON *object = out_object(), *array = out_array();
     for (const struct du_user *user = users; user != NULL; user = user->hh.next) {
-        char name[OWNER_NAME_BYTES];
-        cJSON *row = out_object();
-        owner_user(user->uid, name);
-        out_add_text(row, "user", name);
+        cJSON *row = out_append_object(array);
+        out_add_text(row, "user", owner_user(user->uid));
         out_add_u64(row, "uid", user->uid);
         du_add_json(row, &user->sum);
-        out_append(array, row);
     }
     out_add_text(object, "path", path);
     du_add_json(object, sum);
@@ -105,9 +102,7 @@ static void du_print_users(const struct ctl *ctl, const char *path, const struct
                "PATH");
     }
     for (const struct du_user *user = walk->users; user != NULL; user = user->hh.next) {
-        char name[OWNER_NAME_BYTES];
-        owner_user(user->uid, name);
-        printf("%-16s %11s %11s %11" PRIu64 " %11" PRIu64 "  ", OUT_SAFE(name),
+        printf("%-16s %11s %11s %11" PRIu64 " %11" PRIu64 "  ", OUT_SAFE(owner_user(user->uid)),
                OUT_SIZE(user->sum.size_bytes), OUT_SIZE(du_stored_bytes(&user->sum)),
                user->sum.files, user->sum.directories);
         out_name_line(ctl, path);

@@ -48,10 +48,8 @@ static void list_entry_human(const struct ctl *ctl, const char *path, const char
 {
     if (ctl_has(ctl, CTL_OPTION_LONG)) {
         char size[OUT_SIZE_TEXT_BYTES];
-        char mode[OWNER_MODE_TEXT_BYTES], user[OWNER_NAME_BYTES], group[OWNER_NAME_BYTES];
+        char mode[OWNER_MODE_TEXT_BYTES];
         owner_mode_text(attr, mode);
-        owner_user(attr->uid, user);
-        owner_group(attr->gid, group);
         if (ctl_has(ctl, CTL_OPTION_HUMAN))
             out_size(attr->size_bytes, size);
         else
@@ -59,8 +57,8 @@ static void list_entry_human(const struct ctl *ctl, const char *path, const char
         if (ctl_is_device(attr)) {
             list_device(ctl, path, size);
         }
-        printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, OUT_SAFE(user), OUT_SAFE(group), size,
-               OUT_TIME(attr->mtime_ms));
+        printf("%s %2u %-8s %-8s %14s %s ", mode, attr->goal, OUT_SAFE(owner_user(attr->uid)),
+               OUT_SAFE(owner_group(attr->gid)), size, OUT_TIME(attr->mtime_ms));
     }
     bool is_dir = attr->type == GFS_TYPE_DIR, has_color = is_dir && out_has_color(ctl);
     fputs(has_color ? OUT_COLOR_DIR : "", stdout);

@@ -128,28 +128,28 @@ enum ctl_exit facl_set(struct ctl *ctl)
 
 /* ---- what is read -------------------------------------------------------------------------- */
 static void entry_texts(const struct gfs_acl_entry *entry, const char **ret_kind,
-                        char ret_name[OWNER_NAME_BYTES], char ret_rights[4])
+                        const char **ret_name, char ret_rights[4])
 {
     size_t kind = 0;
     while (kind + 1 < FACL_KINDS && kinds[kind].kind != entry->kind &&
            kinds[kind].named != entry->kind)
         kind++;
     *ret_kind = kinds[kind].name;
-    *ret_name = '\0';
+    *ret_name = "";
     if (entry->kind == GFS_ACL_USER)
-        owner_user(entry->id, ret_name);
+        *ret_name = owner_user(entry->id);
     else if (entry->kind == GFS_ACL_NAMED_GROUP)
-        owner_group(entry->id, ret_name);
+        *ret_name = owner_group(entry->id);
     snprintf(ret_rights, 4, "%c%c%c", entry->rights & 4 ? 'r' : '-', entry->rights & 2 ? 'w' : '-',
              entry->rights & 1 ? 'x' : '-');
 }
 
 static void add_entry(cJSON *entries, const struct gfs_acl_entry *entry)
 {
-    const char *kind;
-    char name[OWNER_NAME_BYTES], rights[4];
+    const char *kind, *name;
+    char rights[4];
     cJSON *object = out_append_object(entries);
-    entry_texts(entry, &kind, name, rights);
+    entry_texts(entry, &kind, &name, rights);
     out_add_text(object, "kind", kind);
     if (*name) {
         out_add_text(object, "name", name);
@@ -162,14 +162,12 @@ static void add_entry(cJSON *entries, const struct gfs_acl_entry *entry)
 static void print_entries(const char *path, const struct gfs_attr *attr,
                           const struct gfs_acl_entry *entries, size_t count)
 {
-    const char *kind;
-    char name[OWNER_NAME_BYTES], rights[4];
-    owner_user(attr->uid, name);
-    printf("# file: %s\n# owner: %s\n", path, OUT_SAFE(name));
-    owner_group(attr->gid, name);
-    printf("# group: %s\n", OUT_SAFE(name));
+    const char *kind, *name;
+    char rights[4];
+    printf("# file: %s\n# owner: %s\n", path, OUT_SAFE(owner_user(attr->uid)));
+    printf("# group: %s\n", OUT_SAFE(owner_group(attr->gid)));
     for (size_t i = 0; i < count; i++) {
-        entry_texts(&entries[i], &kind, name, rights);
+        entry_texts(&entries[i], &kind, &name, rights);
         printf("%s%s:%s:%s\n", entries[i].is_default ? "default:" : "", kind, OUT_SAFE(name),
                rights);
     }

@@ -238,8 +238,7 @@ struct owner_last {
     char name[OWNER_NAME_BYTES];
 };
 
-static void name_of(struct owner_last *last, uint32_t id, const char *(*find)(uint32_t id),
-                    char ret_name[OWNER_NAME_BYTES])
+static const char *name_of(struct owner_last *last, uint32_t id, const char *(*find)(uint32_t id))
 {
     if (!last->known || last->id != id) {
         const char *found = find(id);
@@ -250,17 +249,17 @@ static void name_of(struct owner_last *last, uint32_t id, const char *(*find)(ui
         else
             snprintf(last->name, OWNER_NAME_BYTES, "%u", id);
     }
-    memcpy(ret_name, last->name, OWNER_NAME_BYTES);
+    return last->name;
 }
 
-void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES])
+const char *owner_user(uint32_t uid)
 {
     static struct owner_last last;
-    name_of(&last, uid, accounts_user_name, ret_name);
+    return name_of(&last, uid, accounts_user_name);
 }
 
-void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES])
+const char *owner_group(uint32_t gid)
 {
     static struct owner_last last;
-    name_of(&last, gid, accounts_group_name, ret_name);
+    return name_of(&last, gid, accounts_group_name);
 }

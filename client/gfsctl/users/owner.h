@@ -17,8 +17,9 @@ enum ctl_exit owner_find_user(const struct ctl *ctl, const char *text, uint32_t 
 enum ctl_exit owner_find_group(const struct ctl *ctl, const char *text, uint32_t *ret_gid);
 /* "drwxr-xr-x" */
 void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_BYTES]);
-/* What the number is called; the number itself when it has no name. */
-void owner_user(uint32_t uid, char ret_name[OWNER_NAME_BYTES]);
-void owner_group(uint32_t gid, char ret_name[OWNER_NAME_BYTES]);
+/* What the number is called; the number itself when it has no name. Valid until the next call of
+ * the same function. */
+const char *owner_user(uint32_t uid);
+const char *owner_group(uint32_t gid);
 
 #endif

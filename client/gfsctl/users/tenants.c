@@ -14,21 +14,17 @@ struct tables {
     bool has_output;
 };
 
-static const char *name_of(const struct gfs_tenant_load *load, char buffer[OWNER_NAME_BYTES])
+static const char *name_of(const struct gfs_tenant_load *load)
 {
-    if (load->kind != GFS_TENANT_USER) {
-        return load->name;
-    }
-    owner_user((uint32_t)strtoul(load->name, NULL, 10), buffer);
-    return buffer;
+    bool is_user = load->kind == GFS_TENANT_USER;
+    return is_user ? owner_user((uint32_t)strtoul(load->name, NULL, 10)) : load->name;
 }
 
 static void add_json(void *array, const struct gfs_tenant_load *load)
 {
-    char name[OWNER_NAME_BYTES];
     cJSON *object = out_append_object(array);
     out_add_text(object, "kind", tenant_kind_name(load->kind));
-    out_add_text(object, "name", name_of(load, name));
+    out_add_text(object, "name", name_of(load));
     if (load->kind == GFS_TENANT_USER) {
         out_add_u64(object, "uid", strtoul(load->name, NULL, 10));
     }
@@ -74,9 +70,9 @@ static void print_row(void *arg, const struct gfs_tenant_load *load)
                "REQUESTS/S", "READ/S", "WRITTEN/S", is_bucket ? "SIZE" : "LIMIT");
         tables->has_output = true;
     }
-    char name[OWNER_NAME_BYTES], requests[24];
+    char requests[24];
     snprintf(requests, sizeof(requests), "%" PRIu64, load->requests_per_s);
-    printf(ROW_FORMAT, OUT_SAFE(name_of(load, name)), requests, OUT_SIZE(load->read_bytes_per_s),
+    printf(ROW_FORMAT, OUT_SAFE(name_of(load)), requests, OUT_SIZE(load->read_bytes_per_s),
            OUT_SIZE(load->written_bytes_per_s));
     if (is_bucket) {
         puts(OUT_SIZE(load->size_bytes));
