@@ -126,7 +126,7 @@ static bool run_line(struct shell *shell, const char *line, enum ctl_exit *resul
     if (text_is_empty_or_comment(line)) {
         return true;
     }
-    if (!shell_words_split(line, &words)) {
+    if (!shell_words_split(line, &words, NULL)) {
         *result = ctl_usage(shell->ctl, "a quote is not closed, or there are too many words");
         return true;
     }

@@ -102,7 +102,7 @@ char *shell_complete(const struct ctl *ctl, const char *line, bool *ret_has_list
     struct shell_words words;
     struct matches matches = {0};
     char quote, *more = NULL;
-    if (!shell_words_split_partial(line, &words, &quote)) {
+    if (!shell_words_split(line, &words, &quote)) {
         return NULL;
     }
     const char *word = words.words[words.count - 1];

@@ -26,8 +26,7 @@ static char take_word(const char **at, char **to, bool *is_continued)
     return quote;
 }
 
-/* With ret_quote, the line is unfinished. */
-static bool split(const char *line, struct shell_words *ret_words, char *ret_quote)
+bool shell_words_split(const char *line, struct shell_words *ret_words, char *ret_quote)
 {
     struct shell_words words = {.text = ctl_alloc(strlen(line) + 2)};
     char *to = words.text, quote = 0;
@@ -53,16 +52,6 @@ static bool split(const char *line, struct shell_words *ret_words, char *ret_quo
     }
     *ret_words = words;
     return true;
-}
-
-bool shell_words_split(const char *line, struct shell_words *ret_words)
-{
-    return split(line, ret_words, NULL);
-}
-
-bool shell_words_split_partial(const char *line, struct shell_words *ret_words, char *ret_quote)
-{
-    return split(line, ret_words, ret_quote);
 }
 
 char *shell_words_quote(const char *text, char quote, bool ends_word)

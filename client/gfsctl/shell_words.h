@@ -14,10 +14,9 @@ struct shell_words {
     bool is_continued; /* the line ends with a backslash that sh would join to the next line */
 };
 
-/* False: a quote is not closed, or there are too many words. Nothing is to be released then. */
-bool shell_words_split(const char *line, struct shell_words *ret_words);
-/* For a line that is being typed: the last word may be empty, or have the open quote *ret_quote. */
-bool shell_words_split_partial(const char *line, struct shell_words *ret_words, char *ret_quote);
+/* False: a quote is not closed, or there are too many words. Nothing is to be released then.
+ * With ret_quote, the line is being typed: its last word may be empty, or have that open quote. */
+bool shell_words_split(const char *line, struct shell_words *ret_words, char *ret_quote);
 void shell_words_release(struct shell_words *words);
 /* The text as it is written after the open `quote` (0: none), on the heap. With ends_word, the
  * quote is closed and a space follows. */

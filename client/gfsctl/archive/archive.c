@@ -58,14 +58,12 @@ static void print_json(const struct run *run)
 
 static void print_text(const struct run *run)
 {
-    char time[OUT_TIME_TEXT_BYTES];
     tally_print(&run->tally, run->is_dry, !run->is_dry);
     if (run->keys > 0) {
         printf("; %s", OUT_COUNT(run->keys, "S3 key"));
     }
     if (run->source.head != NULL) {
-        out_time(run->source.head->time_ms, time);
-        printf("; backup of %s", time);
+        printf("; backup of %s", OUT_TIME(run->source.head->time_ms));
     }
     putchar('\n');
 }

@@ -15,8 +15,10 @@
 
 /* ---- options ---- */
 
-static enum ctl_exit admin_change(struct ctl *ctl, const char *value)
+/* Also unset, which has no value. */
+enum ctl_exit admin_set(struct ctl *ctl)
 {
+    const char *value = ctl->arg_count > 1 ? ctl->args[1] : NULL;
     struct gfs_option_change change;
     enum gfs_err err = gfs_set_option(ctl->fs, ctl->args[0], value, &change);
     if (err != GFS_OK)
@@ -32,16 +34,6 @@ static enum ctl_exit admin_change(struct ctl *ctl, const char *value)
                OUT_SAFE(change.before));
     }
     return CTL_OK;
-}
-
-enum ctl_exit admin_set(struct ctl *ctl)
-{
-    return admin_change(ctl, ctl->args[1]);
-}
-
-enum ctl_exit admin_unset(struct ctl *ctl)
-{
-    return admin_change(ctl, NULL);
 }
 
 static const char *admin_source(enum gfs_option_source source)

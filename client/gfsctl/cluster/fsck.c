@@ -14,7 +14,6 @@
 #include "hosts.h"
 
 struct fsck_entry {
-    uint64_t handle;
     struct gfs_checked_chunk chunk; /* its path does not count */
     struct code code;               /* not zeroed: the counts are those of parts */
     struct gfs_replica *replicas;
@@ -24,19 +23,13 @@ struct fsck_entry {
     UT_hash_handle hh;
 };
 
-/* A counter of the master that is wrong, with our own copy of its path. */
-struct fsck_miscount {
-    struct gfs_miscount is;
-    char *path;
-};
-
 struct fsck {
     struct ctl *ctl;
     struct gfs_check check;
     struct fsck_entry *entries;
     struct gfs_orphan *orphans;
     size_t orphan_count;
-    struct fsck_miscount *miscounts;
+    struct gfs_miscount *miscounts; /* with our own copies of the paths */
     size_t miscount_count;
     struct gfs_policy *policy; /* whose faults are shown */
 };
@@ -65,13 +58,10 @@ static void fsck_keep(struct fsck *fsck, const struct gfs_checked_chunk *chunk)
     if (!entry) {
         size_t bytes = chunk->replica_count * sizeof *chunk->replicas;
         entry = ctl_alloc(sizeof *entry);
-        memset(entry, 0, sizeof *entry);
-        entry->handle = chunk->handle;
-        entry->chunk = *chunk;
-        entry->code = codes_of(chunk);
+        *entry = (struct fsck_entry){.chunk = *chunk, .code = codes_of(chunk)};
         entry->replicas = ctl_alloc(bytes + 1);
         memcpy(entry->replicas, chunk->replicas, bytes);
-        HASH_ADD(hh, fsck->entries, handle, sizeof entry->handle, entry);
+        HASH_ADD(hh, fsck->entries, chunk.handle, sizeof entry->chunk.handle, entry);
     }
     MEMORY_APPEND(entry->paths, entry->path_count, ctl_escape(chunk->path, false));
 }
@@ -100,8 +90,8 @@ static enum ctl_exit fsck_collect(struct fsck *fsck, const char *path)
             MEMORY_APPEND(fsck->orphans, fsck->orphan_count, page.orphans[i]);
         }
         for (size_t i = 0; i < page.miscount_count; i++) {
-            const struct fsck_miscount kept = {page.miscounts[i],
-                                               ctl_escape(page.miscounts[i].path, false)};
+            struct gfs_miscount kept = page.miscounts[i];
+            kept.path = ctl_escape(kept.path, false);
             MEMORY_APPEND(fsck->miscounts, fsck->miscount_count, kept);
         }
         gfs_free(page.chunks);
@@ -123,7 +113,7 @@ static void fsck_release(struct fsck *fsck)
         free(entry);
     }
     for (size_t i = 0; i < fsck->miscount_count; i++)
-        free(fsck->miscounts[i].path);
+        free((char *)fsck->miscounts[i].path);
     free(fsck->miscounts);
     free(fsck->orphans);
     gfs_free(fsck->policy);
@@ -135,7 +125,7 @@ static cJSON *fsck_entry_json(const struct fsck_entry *entry)
 {
     cJSON *object = out_object();
     char code[CODE_TEXT_BYTES];
-    out_add_id(object, "handle", entry->handle);
+    out_add_id(object, "handle", entry->chunk.handle);
     out_add_text(object, "path", entry->paths[0]);
     out_add_lines(object, "paths", (const char *const *)entry->paths, entry->path_count);
     out_add_u64(object, "index", entry->chunk.index);
@@ -163,13 +153,13 @@ static cJSON *fsck_miscounts_json(const struct fsck *fsck)
 {
     cJSON *array = out_array();
     for (size_t i = 0; i < fsck->miscount_count; i++) {
-        const struct gfs_miscount *miscount = &fsck->miscounts[i].is;
+        const struct gfs_miscount *miscount = &fsck->miscounts[i];
         cJSON *object = out_append_object(array);
         out_add_text(object, "what", fsck_counted(miscount->kind));
         if (miscount->kind == GFS_MISCOUNT_HOLDERS)
             out_add_id(object, "handle", miscount->handle);
         else
-            out_add_text(object, "path", fsck->miscounts[i].path);
+            out_add_text(object, "path", miscount->path);
         out_add_u64(object, "says", miscount->says);
         out_add_u64(object, "is", miscount->is);
     }
@@ -179,11 +169,11 @@ static cJSON *fsck_miscounts_json(const struct fsck *fsck)
 static void fsck_miscounts_human(const struct fsck *fsck)
 {
     for (size_t i = 0; i < fsck->miscount_count; i++) {
-        const struct gfs_miscount *miscount = &fsck->miscounts[i].is;
+        const struct gfs_miscount *miscount = &fsck->miscounts[i];
         if (miscount->kind == GFS_MISCOUNT_HOLDERS)
             printf("chunk %016" PRIx64, miscount->handle);
         else
-            out_name(fsck->ctl, fsck->miscounts[i].path);
+            out_name(fsck->ctl, miscount->path);
         printf(": the counter of %s is %" PRIu64 ", but should be %" PRIu64 "\n",
                fsck_counted(miscount->kind), miscount->says, miscount->is);
     }
@@ -220,7 +210,7 @@ static void fsck_entry_human(const struct ctl *ctl, const struct fsck_entry *ent
         out_name(ctl, entry->paths[i]);
         fputs(i + 1 < entry->path_count ? ", " : ": ", stdout);
     }
-    printf("chunk %u %016" PRIx64 ": ", chunk->index, entry->handle);
+    printf("chunk %u %016" PRIx64 ": ", chunk->index, entry->chunk.handle);
     for (size_t kind = 0; kind < FSCK_KIND_COUNT; kind++) {
         if (!(chunk->found & FSCK_KINDS[kind].bit))
             continue;
@@ -231,8 +221,7 @@ static void fsck_entry_human(const struct ctl *ctl, const struct fsck_entry *ent
     if (entry->code.data > 0) {
         printf(" (%u needed)", entry->code.data);
     }
-    printf(", on %u rack%s and %u host%s", chunk->racks, chunk->racks == 1 ? "" : "s", entry->hosts,
-           entry->hosts == 1 ? "" : "s");
+    printf(", on %s and %s", OUT_COUNT(chunk->racks, "rack"), OUT_COUNT(entry->hosts, "host"));
     gap = ";";
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         if (entry->replicas[i].state == GFS_REPLICA_OK)

@@ -6,6 +6,7 @@
 #include "client/gfsctl/core/core.h"
 #include "client/lib/admin/admin.h"
 #include "cluster.h"
+#include "common/base/base.h"
 
 #define POLL_US 100000U
 
@@ -16,25 +17,19 @@ struct verdict {
     bool has_maintenance;
 };
 
-static bool is_same_host(const char *addr, const char *other)
-{
-    const char *port = strrchr(addr, ':');
-    return port != NULL && strncmp(addr, other, (size_t)(port - addr) + 1) == 0;
-}
-
 /* A master goes down with the machine or rack of the chunkservers at its IP address. */
 static bool is_stopped(const struct ctl *ctl, const struct gfs_whatif *whatif, const char *addr)
 {
     bool names_machines = false;
     for (int i = 0; i < ctl->arg_count; i++) {
         const char *name = ctl->args[i];
-        names_machines |= strncmp(name, "host:", 5) == 0 || strncmp(name, "rack:", 5) == 0;
+        names_machines |= machine_of_argument(name) != NULL || rack_of_argument(name) != NULL;
         if (strcmp(name, addr) == 0) {
             return true;
         }
     }
     for (size_t i = 0; names_machines && i < whatif->server_count; i++) {
-        if (is_same_host(addr, whatif->servers[i].addr)) {
+        if (addr_is_same_host(addr, whatif->servers[i].addr)) {
             return true;
         }
     }

@@ -147,7 +147,7 @@ struct ctl {
     uint32_t goal;                  /* of --goal and setgoal; 0: not given */
     uint32_t chunk_size_bytes;
     uint64_t last;                  /* of tail -n, head -n */
-    uint64_t bytes;                 /* of -c */
+    uint64_t bytes;                 /* of -c and truncate */
     uint64_t depth;                 /* of du */
     uint64_t for_ms;                /* of maintenance --for */
     int64_t at_ms;                  /* of --at; 0: not given */

@@ -97,15 +97,12 @@ enum ctl_exit names_touch(struct ctl *ctl)
 
 enum ctl_exit names_check_size(struct ctl *ctl)
 {
-    uint64_t size;
-    return number_size(ctl, "SIZE", ctl->args[0], UINT64_MAX, &size);
+    return number_size(ctl, "SIZE", ctl->args[0], UINT64_MAX, &ctl->bytes);
 }
 
 enum ctl_exit names_truncate(struct ctl *ctl)
 {
-    uint64_t size = 0;
-    (void)number_size(ctl, "SIZE", ctl->args[0], UINT64_MAX, &size); /* checked before */
-    return ctl_report(ctl, gfs_truncate(ctl->fs, ctl->args[1], size));
+    return ctl_report(ctl, gfs_truncate(ctl->fs, ctl->args[1], ctl->bytes));
 }
 
 enum ctl_exit names_check_goal(struct ctl *ctl)

@@ -246,9 +246,8 @@ static enum ctl_exit policy_set(struct ctl *ctl)
     const struct survival is = may_weaken ? policy_survival(ctl, ctl->args[1]) : was;
     if (is.text[0] != '\0' &&
         (is.servers < was.servers || is.machines < was.machines || is.racks < was.racks)) {
-        fprintf(stderr, "gfsctl: note: files here now survive the loss of %s, instead of ",
-                OUT_SAFE(is.text));
-        fprintf(stderr, "%s\n", OUT_SAFE(was.text));
+        fprintf(stderr, "gfsctl: note: files here now survive the loss of %s, instead of %s\n",
+                OUT_SAFE(is.text), OUT_SAFE(was.text));
     }
     return CTL_OK;
 }

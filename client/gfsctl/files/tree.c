@@ -48,7 +48,7 @@ static enum ctl_exit tree_entry(struct tree_walk *walk, const char *path,
                                 const struct gfs_attr *attr, cJSON *children)
 {
     cJSON *node = NULL;
-    const char *name = ctl_basename(path);
+    const char *name = walk->depth > 0 ? ctl_basename(path) : path;
     if (attr->type == GFS_TYPE_DIR)
         walk->directories++;
     else
@@ -93,26 +93,17 @@ enum ctl_exit tree_tree(struct ctl *ctl)
     const char *path = ctl->args[0];
     struct tree_walk walk = {.ctl = ctl};
     struct gfs_attr attr;
-    enum ctl_exit result = CTL_OK;
     enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
-    if (ctl->json) {
-        cJSON *root = tree_json_node(path, &attr);
-        if (attr.type == GFS_TYPE_DIR)
-            result = tree_visit(&walk, path, cJSON_GetObjectItem(root, "children"));
-        if (result == CTL_OK)
-            out_json(root);
-        else
-            cJSON_Delete(root);
-        return result;
-    }
-    tree_draw(&walk, path, path, &attr);
-    if (attr.type != GFS_TYPE_DIR)
-        return CTL_OK;
-    result = tree_visit(&walk, path, NULL);
-    if (result == CTL_OK)
-        printf("\n%s, %s\n", OUT_COUNT(walk.directories, "directory"),
+    cJSON *top = ctl->json ? out_array() : NULL;
+    enum ctl_exit result = tree_entry(&walk, path, &attr, top);
+    if (result == CTL_OK && ctl->json) {
+        out_json(cJSON_DetachItemFromArray(top, 0));
+    } else if (result == CTL_OK && attr.type == GFS_TYPE_DIR) { /* the top does not count */
+        printf("\n%s, %s\n", OUT_COUNT(walk.directories - 1, "directory"),
                OUT_COUNT(walk.files, "file"));
+    }
+    cJSON_Delete(top);
     return result;
 }

@@ -62,10 +62,10 @@ void replication_print(const Gfs__PairInfo *pair)
 
 cJSON *replication_json(Gfs__PairInfo *const *pairs, size_t count)
 {
-    cJSON *array = cJSON_CreateArray();
+    cJSON *array = out_array();
     for (size_t i = 0; i < count; i++) {
         const Gfs__PairInfo *pair = pairs[i];
-        cJSON *object = out_object();
+        cJSON *object = out_append_object(array);
         out_add_text(object, "path", pair->path);
         out_add_text(object, "role", pair->state->is_primary ? "primary" : "standby");
         out_add_text(object, "peer", pair->peer);
@@ -76,7 +76,6 @@ cJSON *replication_json(Gfs__PairInfo *const *pairs, size_t count)
         out_add(object, "copying",
                 cJSON_CreateBool(pair->state->applying != 0 || pair->state->next != 0));
         out_add_u64(object, "locked_names", pair->state->locked_names);
-        memory_check(cJSON_AddItemToArray(array, object));
     }
     return array;
 }

@@ -162,10 +162,8 @@ static const struct roster_entry *find_id(enum roster_kind kind, uint32_t id)
     static bool has_warned;
     const struct accounts_known *known = get_known();
     if (known->wrong[0] && !has_warned) {
-        char safe[OUT_SAFE_BYTES];
         has_warned = true;
-        fprintf(stderr, "gfsctl: warning: ignoring the names file: %s\n",
-                out_safe(safe, known->wrong));
+        fprintf(stderr, "gfsctl: warning: ignoring the names file: %s\n", OUT_SAFE(known->wrong));
     }
     return roster_by_id(&known->roster, kind, id);
 }
