@@ -49,7 +49,6 @@ static enum ctl_exit drill_one(struct ctl *ctl, const struct drill_act *act, con
                                struct out_list *list)
 {
     struct drill drill = {.ctl = ctl};
-    cJSON *object;
     drill_report_begin(&drill.report, act->name, act->summary, ctl->json);
     enum ctl_exit result = drill_cluster_init(&drill.cluster, ctl, bin, act->masters);
     if (result == CTL_OK)
@@ -60,9 +59,7 @@ static enum ctl_exit drill_one(struct ctl *ctl, const struct drill_act *act, con
     drill_cluster_release(&drill.cluster);
     if (result != CTL_OK && !interrupt_pending())
         drill_expect(&drill.report, false, "the drill could be played to its end");
-    bool held = drill_report_end(&drill.report, &object);
-    if (object != NULL)
-        out_list_add(list, object);
+    bool held = drill_report_end(&drill.report, list);
     return held && result == CTL_OK ? CTL_OK : CTL_FAILED;
 }
 

@@ -36,7 +36,7 @@ static enum ctl_exit act_begin(struct drill *drill, int servers, const char *con
         TRY(drill_add_server(cluster, options));
     if (!drill_wait(cluster, drill_servers_up, &servers, ACT_WAIT_S, NULL))
         return ctl_fail(drill->ctl, "the chunkservers did not register");
-    TRY(drill_load_start(&drill->load, cluster, 3));
+    TRY(drill_load_start(&drill->load, cluster));
     drill_did(
         &drill->report,
         "%d master%s and %d chunkservers run in %s; %d files in 3 replicas are stored, replaced "
@@ -124,17 +124,17 @@ static bool files_have_replicas(struct drill_cluster *cluster, void *arg)
         for (uint32_t r = 0; count > 0 && r < chunks[0].replica_count; r++)
             good += chunks[0].replicas[r].state == GFS_REPLICA_OK;
         gfs_free(chunks);
-        if (good < *(uint32_t *)arg)
+        if (good < DRILL_LOAD_GOAL)
             return false;
     }
     return true;
 }
 
-static void act_expect_replicas(struct drill *drill, uint32_t wanted)
+static void act_expect_replicas(struct drill *drill)
 {
     uint64_t took_ms;
-    bool held = drill_wait(&drill->cluster, files_have_replicas, &wanted, ACT_REPAIR_S, &took_ms);
-    drill_expect(&drill->report, held, "every file has %u good replicas%s %.1f s", wanted,
+    bool held = drill_wait(&drill->cluster, files_have_replicas, NULL, ACT_REPAIR_S, &took_ms);
+    drill_expect(&drill->report, held, "every file has %u good replicas%s %.1f s", DRILL_LOAD_GOAL,
                  held ? " after" : ": not so within", (double)took_ms / 1000);
 }
 
@@ -192,7 +192,6 @@ static enum ctl_exit act_kill_server(struct drill *drill)
 
 static enum ctl_exit act_lose_server(struct drill *drill)
 {
-    uint32_t goal = 3;
     TRY(act_begin(drill, 5, NULL));
     uint64_t held = chunks_of(drill, 0);
     TRY(drill_wipe(&drill->cluster, 0));
@@ -202,7 +201,7 @@ static enum ctl_exit act_lose_server(struct drill *drill)
               held);
     act_goes_on(drill);
     act_expect(drill, is_down, 0, "gfsctl servers says that it is down");
-    act_expect_replicas(drill, goal);
+    act_expect_replicas(drill);
     return act_end(drill);
 }
 
@@ -366,7 +365,7 @@ static enum ctl_exit act_kill_master(struct drill *drill)
     drill_did(&drill->report, "it is started again");
     act_goes_on(drill);
     drill_load_finish(&drill->load, &drill->report);
-    act_expect_replicas(drill, 3);
+    act_expect_replicas(drill);
     return CTL_OK;
 }
 
@@ -412,7 +411,7 @@ static enum ctl_exit act_lose_master(struct drill *drill)
     TRY(drill_start(&drill->cluster, DRILL_MASTER));
     drill_did(&drill->report, "gfs-master --restore, and a start: %.1f s",
               (double)(progress_now_ms() - began_ms) / 1000);
-    act_expect_replicas(drill, 3);
+    act_expect_replicas(drill);
     drill_load_check(&drill->load, &drill->report);
     return CTL_OK;
 }
@@ -440,7 +439,7 @@ static enum ctl_exit act_rebuild_master(struct drill *drill)
     drill_set_options(&drill->cluster, DRILL_MASTER, rebuild);
     TRY(drill_start(&drill->cluster, DRILL_MASTER));
     drill_did(&drill->report, "gfs-master --rebuild-from-chunkservers is started");
-    act_expect_replicas(drill, 3);
+    act_expect_replicas(drill);
     drill_load_check(&drill->load, &drill->report);
     return CTL_OK;
 }

@@ -7,21 +7,15 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
+#include "common/loop/loop.h"
 
 #define DRILL_START_MS     20000
-#define DRILL_POLL_MS      20
+#define DRILL_POLL_US      20000
 #define DRILL_TIMEOUT_MS   10000 /* of one call to the cluster */
 #define DRILL_REMOVE_TRIES 100
-
-static void pause_ms(uint32_t ms)
-{
-    const struct timespec pause = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
-    nanosleep(&pause, NULL);
-}
 
 /* ---- the directory and its keeper ------------------------------------------------------------ */
 
@@ -39,7 +33,7 @@ static bool remove_tree(const char *path)
 static void keeper_run(const char *dir)
 {
     for (int i = 0; i < DRILL_REMOVE_TRIES && !remove_tree(dir); i++) {
-        pause_ms(DRILL_POLL_MS);
+        clock_sleep_us(DRILL_POLL_US);
     }
 }
 
@@ -63,17 +57,13 @@ enum ctl_exit drill_start_child(struct drill_cluster *cluster, struct child *dae
         return result;
     uint64_t until_ms = progress_now_ms() + DRILL_START_MS;
     while (!child_is_listening(daemon)) {
-        if (!child_is_running(daemon)) {
-            char line[CHILD_LINE_BYTES];
-            child_describe_end(daemon, line);
-            return ctl_fail(cluster->ctl, "%s did not start: %s", daemon->name, line);
-        }
-        if (interrupt_pending())
+        if (supervisor_check(cluster->ctl, daemon, 1) != CTL_OK || interrupt_pending()) {
             return CTL_FAILED;
+        }
         if (progress_now_ms() > until_ms)
             return ctl_fail(cluster->ctl, "%s does not serve after %d s", daemon->name,
                             DRILL_START_MS / 1000);
-        pause_ms(DRILL_POLL_MS);
+        clock_sleep_us(DRILL_POLL_US);
     }
     return CTL_OK;
 }
@@ -154,8 +144,8 @@ static enum ctl_exit connect_to_it(struct drill_cluster *cluster, const char *cr
     enum gfs_err err;
     while ((err = gfs_connect(cluster->master_list, &opts, &cluster->fs)) != GFS_OK &&
            !interrupt_pending() && progress_now_ms() < until_ms)
-        pause_ms(DRILL_POLL_MS);
-    return err == GFS_OK ? CTL_OK : ctl_fail_gfs(cluster->ctl, err, NULL);
+        clock_sleep_us(DRILL_POLL_US);
+    return ctl_report(cluster->ctl, err);
 }
 
 enum ctl_exit drill_cluster_init(struct drill_cluster *cluster, struct ctl *ctl, const char *bin,
@@ -236,7 +226,7 @@ bool drill_wait(struct drill_cluster *cluster, drill_condition *fn, void *arg, u
     bool held;
     while (!(held = fn(cluster, arg)) && !interrupt_pending() &&
            progress_now_ms() < began_ms + timeout_s * 1000ull)
-        pause_ms(DRILL_POLL_MS);
+        clock_sleep_us(DRILL_POLL_US);
     if (ret_ms != NULL)
         *ret_ms = progress_now_ms() - began_ms;
     return held;

@@ -64,24 +64,21 @@ static enum gfs_err print_target(struct gfs *fs, const char *path, FILE *out)
 static enum gfs_err print_dir(struct gfs *fs, const char *path, FILE *out)
 {
     struct gfs_policy *policy = NULL;
-    struct gfs_dir *dir = NULL;
     enum gfs_err err = gfs_policy_get(fs, path, &policy);
     for (size_t i = 0; err == GFS_OK && i < policy->value_count; i++) {
         const struct gfs_policy_value *value = &policy->values[i];
         (void)fprintf(out, " %s=%" PRIu64 "@%s", value->key, value->value, value->from);
     }
     gfs_free(policy);
-    if (err == GFS_OK) {
-        err = gfs_opendir(fs, path, &dir);
+    if (err != GFS_OK) {
+        return err;
     }
-    enum gfs_err next = GFS_OK;
-    for (struct gfs_dirent entry; err == GFS_OK && (next = gfs_readdir(dir, &entry)) == GFS_OK;) {
-        char *below = ctl_join(path, entry.name);
-        err = drill_inventory(fs, below, out);
-        free(below);
+    struct entries entries = entries_open(fs, path);
+    while (err == GFS_OK && entries_next(&entries)) {
+        err = drill_inventory(fs, entries.path, out);
     }
-    gfs_closedir(dir);
-    return err != GFS_OK || next == GFS_ERR_NOT_FOUND ? err : next;
+    enum gfs_err listing_err = entries_close(&entries);
+    return err != GFS_OK ? err : listing_err;
 }
 
 enum gfs_err drill_inventory(struct gfs *fs, const char *path, FILE *out)

@@ -40,7 +40,7 @@ static void count_add(struct drill_load *load, struct drill_load_count *count, e
 static enum gfs_err load_store(struct drill_load *load, const char *path, const uint8_t *data)
 {
     struct gfs_file *file;
-    const struct gfs_create_options opts = {.goal = load->goal, .chunk_size_bytes = 1u << 20};
+    const struct gfs_create_options opts = {.goal = DRILL_LOAD_GOAL, .chunk_size_bytes = 1u << 20};
     enum gfs_err err =
         gfs_open(load->fs, path, GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &opts, &file);
     if (err != GFS_OK)
@@ -143,10 +143,9 @@ static void *load_reader(void *arg)
     return NULL;
 }
 
-enum ctl_exit drill_load_start(struct drill_load *load, struct drill_cluster *cluster,
-                               uint32_t goal)
+enum ctl_exit drill_load_start(struct drill_load *load, struct drill_cluster *cluster)
 {
-    *load = (struct drill_load){.fs = cluster->fs, .goal = goal};
+    *load = (struct drill_load){.fs = cluster->fs};
     pthread_mutex_init(&load->lock, NULL);
     enum gfs_err err = gfs_mkdir(load->fs, "/drill", 0, true);
     uint8_t *data = ctl_alloc(DRILL_LOAD_FILE_BYTES);

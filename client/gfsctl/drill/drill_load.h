@@ -11,6 +11,7 @@
 #include "drill_cluster.h"
 #include "drill_report.h"
 
+#define DRILL_LOAD_GOAL       3U
 #define DRILL_LOAD_FILES      60
 #define DRILL_LOAD_STILL      20 /* stay as they were first stored */
 #define DRILL_LOAD_FILE_BYTES (96u << 10)
@@ -25,7 +26,6 @@ struct drill_load_count {
 
 struct drill_load {
     struct gfs *fs;
-    uint32_t goal;
     pthread_t writer, reader;
     bool running;
     atomic_bool stop;
@@ -39,8 +39,7 @@ struct drill_load {
 };
 
 /* Stores every file once, then goes on in the background. */
-enum ctl_exit drill_load_start(struct drill_load *load, struct drill_cluster *cluster,
-                               uint32_t goal);
+enum ctl_exit drill_load_start(struct drill_load *load, struct drill_cluster *cluster);
 /* Target counts of writes and reads, for drill_wait. */
 struct drill_load_goal {
     struct drill_load *load;

@@ -57,11 +57,10 @@ bool drill_expect(struct drill_report *report, bool held, const char *fmt, ...)
     return held;
 }
 
-bool drill_report_end(struct drill_report *report, cJSON **ret_object)
+bool drill_report_end(struct drill_report *report, struct out_list *list)
 {
     uint64_t took_ms = progress_now_ms() - report->began_ms;
     bool held = report->failed == 0 && report->expected > 0;
-    *ret_object = NULL;
     if (!report->quiet) {
         printf("%7.1f s  %s  %s: %" PRIu32 " of %" PRIu32 " expectations held\n\n",
                (double)took_ms / 1000, held ? "HELD  " : "FAILED", report->name,
@@ -76,6 +75,6 @@ bool drill_report_end(struct drill_report *report, cJSON **ret_object)
     out_add_u64(object, "failed", report->failed);
     out_add(object, "steps", report->steps);
     report->steps = NULL;
-    *ret_object = object;
+    out_list_add(list, object);
     return held;
 }

@@ -11,6 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct out_list;
+
 struct drill_report {
     bool quiet; /* JSON: nothing but the object at the end */
     const char *name;
@@ -28,7 +30,7 @@ void drill_did(struct drill_report *report, const char *fmt, ...)
 /* An expectation, and whether it held. Returns held. */
 bool drill_expect(struct drill_report *report, bool held, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* The verdict. Returns whether all held; *ret_object gets the drill as JSON, or NULL. */
-bool drill_report_end(struct drill_report *report, cJSON **ret_object);
+/* The verdict. Returns whether all held. With JSON, the drill is added to the list. */
+bool drill_report_end(struct drill_report *report, struct out_list *list);
 
 #endif
