@@ -28,9 +28,8 @@ struct config_parse {
     unsigned set_on_line[CONFIG_OPTIONS_MAX]; /* in the current file and section; 0: not set */
 };
 
-static void config_complain(const struct config_parse *parse, const char *fmt, ...)
-    __attribute__((format(printf, 2, 3)));
-static void config_complain(const struct config_parse *parse, const char *fmt, ...)
+static void __attribute__((format(printf, 2, 3)))
+config_complain(const struct config_parse *parse, const char *fmt, ...)
 {
     char text[CONFIG_LINE_BYTES + CONFIG_REASON_BYTES], safe[sizeof(text)];
     va_list args;

@@ -206,13 +206,9 @@ static enum gfs_err daemon_parse_stamp(struct daemon_dir *dir, const char *stamp
     if (!daemon_stamp_get(stamp, "cluster", value, sizeof(value)) ||
         !uuid_parse(value, dir->cluster_id) ||
         !daemon_stamp_get(stamp, "server", value, sizeof(value)) ||
-        !uuid_parse(value, dir->server_id)) {
-        snprintf(ret_detail, DAEMON_DETAIL_BYTES, "data directory %.150s has a damaged STAMP file",
-                 dir->path);
-        return GFS_ERR_BAD_FORMAT;
-    }
-    if (daemon_stamp_get(stamp, "term", value, sizeof(value)) &&
-        !daemon_stamp_number(value, &dir->term)) {
+        !uuid_parse(value, dir->server_id) ||
+        (daemon_stamp_get(stamp, "term", value, sizeof(value)) &&
+         !daemon_stamp_number(value, &dir->term))) {
         snprintf(ret_detail, DAEMON_DETAIL_BYTES, "data directory %.150s has a damaged STAMP file",
                  dir->path);
         return GFS_ERR_BAD_FORMAT;

@@ -38,8 +38,6 @@ static enum gfs_err fail(enum gfs_err err, const char *path, const char *what, c
     return err;
 }
 
-/* ---- hexadecimal ----------------------------------------------------------------------------- */
-
 /* ---- wrapping keys --------------------------------------------------------------------------- */
 
 static enum gfs_err read_lines(FILE *from, const char *name, struct wrapping *ret_keys,
