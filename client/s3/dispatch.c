@@ -129,20 +129,15 @@ static bool route_health(struct request *request)
 {
     static const struct operation health = {.flags = OPERATION_NO_BUCKET | OPERATION_UNSIGNED,
                                             .finish = answer_health};
-    static const char *const paths[] = {"/minio/health/live", "/minio/health/ready",
-                                        "/minio/health/cluster", "/minio/health/cluster/read"};
+    static const char paths[] = "/minio/health/live /minio/health/ready /minio/health/cluster "
+                                "/minio/health/cluster/read";
     if (request->principal.user != NULL || request->is_virtual_host ||
-        (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)) {
+        !text_is_among(request->method, "GET HEAD") || !text_is_among(request->raw_path, paths)) {
         return false;
     }
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        if (strcmp(request->raw_path, paths[i]) == 0) {
-            request->operation = &health;
-            request->bucket_name = NULL;
-            return true;
-        }
-    }
-    return false;
+    request->operation = &health;
+    request->bucket_name = NULL;
+    return true;
 }
 
 void dispatch_begin(struct dispatch *dispatch, const char *uri)

@@ -120,3 +120,15 @@ bool text_is_host(const char *text)
         strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]");
     return len > 0 && text[len] == '\0';
 }
+
+bool text_is_among(const char *text, const char *words)
+{
+    for (const char *at = words; *at != '\0'; at += strspn(at, " ")) {
+        size_t len = strcspn(at, " ");
+        if (strncmp(text, at, len) == 0 && text[len] == '\0') {
+            return true;
+        }
+        at += len;
+    }
+    return false;
+}

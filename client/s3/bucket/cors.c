@@ -169,17 +169,6 @@ OPERATION_DEFINE(preflight_object, preflight, OPERATION_UNSIGNED);
 
 /* ---- configuration ------------------------------------------------------------------------- */
 
-static bool is_method(const char *text)
-{
-    static const char *const methods[] = {"GET", "PUT", "HEAD", "POST", "DELETE"};
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
-        if (strcmp(text, methods[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum s3_err check_item(struct request *request, const struct xml_element *item)
 {
     const char *name = item->name;
@@ -190,7 +179,8 @@ static enum s3_err check_item(struct request *request, const struct xml_element 
         return S3_ERR_MALFORMED_XML;
     }
     if (strcmp(name, "AllowedMethod") == 0) {
-        problem = is_method(item->text) ? NULL : "must be GET, PUT, HEAD, POST or DELETE";
+        bool is_method = text_is_among(item->text, "GET PUT HEAD POST DELETE");
+        problem = is_method ? NULL : "must be GET, PUT, HEAD, POST or DELETE";
     } else if (strcmp(name, "AllowedOrigin") == 0 || strcmp(name, "AllowedHeader") == 0) {
         problem = star == strrchr(item->text, '*') ? NULL : "can have only one *";
     } else if (strcmp(name, "ExposeHeader") == 0) {

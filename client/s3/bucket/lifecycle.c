@@ -30,14 +30,10 @@ static enum s3_err unexpected(struct request *request, const struct xml_element 
 
 /* Its children must have these names, each at most once. */
 static enum s3_err check_children(struct request *request, const struct xml_element *parent,
-                                  const char *const names[])
+                                  const char *names)
 {
     for (const struct xml_element *child = parent->child; child != NULL; child = child->next) {
-        const char *const *name = names;
-        while (*name != NULL && !is_named(child, *name)) {
-            name++;
-        }
-        if (*name == NULL || xml_next(child) != NULL) {
+        if (!text_is_among(child->name, names) || xml_next(child) != NULL) {
             return unexpected(request, child);
         }
     }
@@ -147,7 +143,7 @@ static enum s3_err parse_filter(struct request *request, const struct xml_elemen
 static enum s3_err parse_expiration(struct request *request, const struct xml_element *element,
                                     struct lifecycle_rule *rule)
 {
-    static const char *const names[] = {"Days", "Date", "ExpiredObjectDeleteMarker", NULL};
+    static const char names[] = "Days Date ExpiredObjectDeleteMarker";
     const char *date = xml_child_text(element, "Date");
     const char *markers = xml_child_text(element, "ExpiredObjectDeleteMarker");
     enum s3_err err = check_children(request, element, names);
@@ -173,23 +169,24 @@ static enum s3_err parse_expiration(struct request *request, const struct xml_el
 
 /* An action whose first child in `names` is its number of days. */
 static enum s3_err parse_action(struct request *request, const struct xml_element *element,
-                                const char *const names[], uint64_t *ret_days)
+                                const char *names, uint64_t *ret_days)
 {
     if (element == NULL) {
         return S3_OK;
     }
-    if (xml_child(element, names[0]) == NULL) {
-        return request_fail(request, S3_ERR_MALFORMED_XML, "%s needs %s.", element->name, names[0]);
+    const char *days = arena_copy(&request->arena, names, strcspn(names, " "));
+    if (xml_child(element, days) == NULL) {
+        return request_fail(request, S3_ERR_MALFORMED_XML, "%s needs %s.", element->name, days);
     }
     enum s3_err err = check_children(request, element, names);
-    return err == S3_OK ? parse_count(request, element, names[0], INT32_MAX, ret_days) : err;
+    return err == S3_OK ? parse_count(request, element, days, INT32_MAX, ret_days) : err;
 }
 
 static enum s3_err parse_actions(struct request *request, const struct xml_element *element,
                                  struct lifecycle_rule *rule)
 {
-    static const char *const of_versions[] = {"NoncurrentDays", "NewerNoncurrentVersions", NULL};
-    static const char *const of_uploads[] = {"DaysAfterInitiation", NULL};
+    static const char of_versions[] = "NoncurrentDays NewerNoncurrentVersions";
+    static const char of_uploads[] = "DaysAfterInitiation";
     const struct xml_element *expiration = xml_child(element, "Expiration");
     const struct xml_element *versions = xml_child(element, "NoncurrentVersionExpiration");
     const struct xml_element *uploads = xml_child(element, "AbortIncompleteMultipartUpload");
@@ -200,7 +197,7 @@ static enum s3_err parse_actions(struct request *request, const struct xml_eleme
     err = err == S3_OK ? parse_action(request, versions, of_versions, &rule->noncurrent_days) : err;
     err = err == S3_OK ? parse_action(request, uploads, of_uploads, &rule->upload_days) : err;
     if (err == S3_OK) {
-        err = parse_count(request, versions, of_versions[1], NONCURRENT_KEPT_MAX,
+        err = parse_count(request, versions, "NewerNoncurrentVersions", NONCURRENT_KEPT_MAX,
                           &rule->noncurrent_kept);
     }
     bool has_filter = rule->tag_count > 0 || rule->min_bytes > 0 || rule->max_bytes < UINT64_MAX;
@@ -214,14 +211,8 @@ static enum s3_err parse_actions(struct request *request, const struct xml_eleme
 static enum s3_err parse_rule(struct request *request, const struct xml_element *element,
                               struct lifecycle_rule *ret_rule)
 {
-    static const char *const names[] = {"ID",
-                                        "Status",
-                                        "Prefix",
-                                        "Filter",
-                                        "Expiration",
-                                        "NoncurrentVersionExpiration",
-                                        "AbortIncompleteMultipartUpload",
-                                        NULL};
+    static const char names[] = "ID Status Prefix Filter Expiration NoncurrentVersionExpiration "
+                                "AbortIncompleteMultipartUpload";
     if (!is_named(element, "Rule")) {
         return unexpected(request, element);
     }

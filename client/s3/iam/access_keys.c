@@ -94,7 +94,8 @@ static enum s3_err read_name_and_end(struct request *request, const struct field
     return S3_OK;
 }
 
-static enum s3_err create_key(struct request *request, const struct fields *parameters, FILE *out)
+enum s3_err action_create_access_key(struct request *request, const struct fields *parameters,
+                                     FILE *out)
 {
     struct gfs_s3_key draft = {.struct_size = sizeof(draft)}, key = draft;
     enum s3_err err = read_user(request, parameters, &draft);
@@ -121,16 +122,8 @@ static enum s3_err create_key(struct request *request, const struct fields *para
     return err;
 }
 
-const struct action action_create_access_key = {
-    .name = "CreateAccessKey",
-    .xml_namespace = ACTION_IAM_NAMESPACE,
-    .caller = ACTION_ADMIN_KEY,
-    .parameters = (const char *const[]){"UserName", "Uid", "Gids", "Admin", "Bucket", "Prefix",
-                                        "Access", "PolicyDocument", "Name", "Expiration", NULL},
-    .run = create_key,
-};
-
-static enum s3_err delete_key(struct request *request, const struct fields *parameters, FILE *out)
+enum s3_err action_delete_access_key(struct request *request, const struct fields *parameters,
+                                     FILE *out)
 {
     const char *id = fields_get(parameters, "AccessKeyId"), *admin = request->principal.access_key;
     if (id == NULL || strcmp(id, admin) == 0) {
@@ -143,14 +136,6 @@ static enum s3_err delete_key(struct request *request, const struct fields *para
     }
     return err;
 }
-
-const struct action action_delete_access_key = {
-    .name = "DeleteAccessKey",
-    .xml_namespace = ACTION_IAM_NAMESPACE,
-    .caller = ACTION_ADMIN_KEY,
-    .parameters = (const char *const[]){"AccessKeyId", "UserName", NULL},
-    .run = delete_key,
-};
 
 struct page {
     FILE *out;
@@ -175,7 +160,8 @@ static bool add_to_page(void *arg, const struct gfs_s3_key *key)
     return !page->is_truncated;
 }
 
-static enum s3_err list_keys(struct request *request, const struct fields *parameters, FILE *out)
+enum s3_err action_list_access_keys(struct request *request, const struct fields *parameters,
+                                    FILE *out)
 {
     struct page page = {.out = out, .user = fields_get(parameters, "UserName"), .room = 100};
     enum s3_err err = action_number(request, parameters, "MaxItems", 1, 1000, &page.room);
@@ -190,11 +176,3 @@ static enum s3_err list_keys(struct request *request, const struct fields *param
     xml_text(out, "Marker", page.is_truncated ? page.last : NULL);
     return err;
 }
-
-const struct action action_list_access_keys = {
-    .name = "ListAccessKeys",
-    .xml_namespace = ACTION_IAM_NAMESPACE,
-    .caller = ACTION_ADMIN_KEY,
-    .parameters = (const char *const[]){"UserName", "Marker", "MaxItems", NULL},
-    .run = list_keys,
-};

@@ -15,7 +15,7 @@ static enum s3_err fetch_providers(struct request *request, Gfs__SignInReply **r
     return action_result(request, action_ask(request, GFS_MSG_SIGN_IN, &msg.base, ret_reply));
 }
 
-static enum s3_err list_providers(struct request *request, const struct fields *parameters,
+enum s3_err action_list_providers(struct request *request, const struct fields *parameters,
                                   FILE *out)
 {
     Gfs__SignInReply *reply = NULL;
@@ -34,14 +34,6 @@ static enum s3_err list_providers(struct request *request, const struct fields *
     }
     return err;
 }
-
-const struct action action_list_providers = {
-    .name = "ListSignInProviders",
-    .xml_namespace = ACTION_STS_NAMESPACE,
-    .caller = ACTION_ANYBODY,
-    .parameters = (const char *const[]){NULL},
-    .run = list_providers,
-};
 
 static enum s3_err exchange(struct request *request, const Gfs__OidcProvider *provider,
                             const struct fields *parameters, FILE *out)
@@ -66,7 +58,7 @@ static enum s3_err exchange(struct request *request, const Gfs__OidcProvider *pr
 }
 
 /* The page may call no other origin, and many providers would not let it. */
-static enum s3_err exchange_code(struct request *request, const struct fields *parameters,
+enum s3_err action_exchange_code(struct request *request, const struct fields *parameters,
                                  FILE *out)
 {
     static atomic_uint running;
@@ -86,14 +78,6 @@ static enum s3_err exchange_code(struct request *request, const struct fields *p
                : request_fail(request, S3_ERR_VALIDATION_ERROR, "There is no such provider.");
 }
 
-const struct action action_exchange_code = {
-    .name = "ExchangeSignInCode",
-    .xml_namespace = ACTION_STS_NAMESPACE,
-    .caller = ACTION_ANYBODY,
-    .parameters = (const char *const[]){"Provider", "Code", "CodeVerifier", "RedirectUri", NULL},
-    .run = exchange_code,
-};
-
 /* ---- administration ---- */
 
 static void write_each(FILE *out, const char *element, char *const *names, size_t count)
@@ -103,7 +87,7 @@ static void write_each(FILE *out, const char *element, char *const *names, size_
     }
 }
 
-static enum s3_err list_accounts(struct request *request, const struct fields *parameters,
+enum s3_err action_list_accounts(struct request *request, const struct fields *parameters,
                                  FILE *out)
 {
     const char *kind = action_text(parameters, "Kind", "user");
@@ -138,15 +122,7 @@ static enum s3_err list_accounts(struct request *request, const struct fields *p
     return S3_OK;
 }
 
-const struct action action_list_accounts = {
-    .name = "ListAccounts",
-    .xml_namespace = ACTION_IAM_NAMESPACE,
-    .caller = ACTION_ADMIN_KEY,
-    .parameters = (const char *const[]){"Kind", "Marker", NULL},
-    .run = list_accounts,
-};
-
-static enum s3_err change_account(struct request *request, const struct fields *parameters,
+enum s3_err action_change_account(struct request *request, const struct fields *parameters,
                                   FILE *out)
 {
     Gfs__AccountChangeRequest msg = GFS__ACCOUNT_CHANGE_REQUEST__INIT;
@@ -158,11 +134,3 @@ static enum s3_err change_account(struct request *request, const struct fields *
                                     &msg.document);
     return err == S3_OK ? action_result(request, account_change(request->gateway->fs, msg)) : err;
 }
-
-const struct action action_change_account = {
-    .name = "ChangeAccount",
-    .xml_namespace = ACTION_IAM_NAMESPACE,
-    .caller = ACTION_ADMIN_KEY,
-    .parameters = (const char *const[]){"Change", "Name", "Value", "PolicyDocument", NULL},
-    .run = change_account,
-};

@@ -9,22 +9,12 @@
 #define ACTION_STS_NAMESPACE "https://sts.amazonaws.com/doc/2011-06-15/"
 #define ACTION_IAM_NAMESPACE "https://iam.amazonaws.com/doc/2010-05-08/"
 
-enum action_caller { ACTION_ANY_KEY, ACTION_ANYBODY, ACTION_LONG_TERM_KEY, ACTION_ADMIN_KEY };
+/* Writes the contents of the result's element. Empty parameters are left out. */
+typedef enum s3_err action_fn(struct request *request, const struct fields *parameters, FILE *out);
 
-struct action {
-    const char *name;
-    const char *xml_namespace;
-    enum action_caller caller;
-    const char *const *parameters; /* all that it accepts, up to a NULL */
-    /* Writes the contents of the result's element. Empty parameters are left out. */
-    enum s3_err (*run)(struct request *request, const struct fields *parameters, FILE *out);
-};
-
-extern const struct action action_assume_role, action_get_session_token, action_get_caller_identity;
-extern const struct action action_create_access_key, action_delete_access_key,
-    action_list_access_keys;
-extern const struct action action_web_identity, action_list_providers, action_exchange_code,
-    action_list_accounts, action_change_account;
+#define ACTION(name, function, api, caller, parameters) action_fn function;
+#include "actions.tbl"
+#undef ACTION
 
 /* Of a call to the master. */
 enum s3_err action_result(struct request *request, enum gfs_err err) GFS_MUST_CHECK;

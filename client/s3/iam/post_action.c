@@ -10,11 +10,19 @@
 
 #define BODY_MAX_BYTES (64U << 10)
 
-static const struct action *const ACTIONS[] = {
-    &action_assume_role,       &action_get_session_token, &action_get_caller_identity,
-    &action_create_access_key, &action_delete_access_key, &action_list_access_keys,
-    &action_web_identity,      &action_list_providers,    &action_exchange_code,
-    &action_list_accounts,     &action_change_account,
+enum action_caller { ACTION_ANY_KEY, ACTION_ANYBODY, ACTION_LONG_TERM_KEY, ACTION_ADMIN_KEY };
+
+static const struct action {
+    const char *name;
+    action_fn *run;
+    const char *xml_namespace;
+    enum action_caller caller;
+    const char *parameters;
+} ACTIONS[] = {
+#define ACTION(name, function, api, caller, parameters) \
+    {#name, function, ACTION_##api##_NAMESPACE, ACTION_##caller, "Action Version " parameters},
+#include "actions.tbl"
+#undef ACTION
 };
 
 struct body {
@@ -62,8 +70,8 @@ static enum s3_err parse_parameters(struct request *request, struct fields *ret_
 static const struct action *find_action(const char *name)
 {
     for (size_t i = 0; i < sizeof(ACTIONS) / sizeof(ACTIONS[0]); i++) {
-        if (strcmp(ACTIONS[i]->name, name) == 0) {
-            return ACTIONS[i];
+        if (strcmp(ACTIONS[i].name, name) == 0) {
+            return &ACTIONS[i];
         }
     }
     return NULL;
@@ -93,11 +101,7 @@ static enum s3_err check_parameters(struct request *request, const struct action
 {
     for (size_t i = 0; i < parameters->count; i++) {
         const char *name = parameters->items[i].name;
-        bool is_known = strcmp(name, "Action") == 0 || strcmp(name, "Version") == 0;
-        for (const char *const *known = action->parameters; *known != NULL; known++) {
-            is_known |= strcmp(name, *known) == 0;
-        }
-        if (!is_known) {
+        if (!text_is_among(name, action->parameters)) {
             return request_fail(request, S3_ERR_VALIDATION_ERROR,
                                 "%s does not support the parameter %.64s.", action->name, name);
         }

@@ -68,23 +68,14 @@ static void write_user(struct request *request, FILE *out)
     xml_close(out, "AssumedRoleUser");
 }
 
-static enum s3_err assume_role(struct request *request, const struct fields *parameters, FILE *out)
+enum s3_err action_assume_role(struct request *request, const struct fields *parameters, FILE *out)
 {
     write_user(request, out);
     return issue(request, parameters, HOUR_S, 12 * HOUR_S, INT64_MAX, out);
 }
 
-const struct action action_assume_role = {
-    .name = "AssumeRole",
-    .xml_namespace = ACTION_STS_NAMESPACE,
-    .caller = ACTION_LONG_TERM_KEY,
-    .parameters = (const char *const[]){"DurationSeconds", "Policy", "RoleArn", "RoleSessionName",
-                                        "ExternalId", NULL},
-    .run = assume_role,
-};
-
 /* A longer duration, as MinIO's clients ask for, ends with the sign-in. */
-static enum s3_err web_identity(struct request *request, const struct fields *parameters, FILE *out)
+enum s3_err action_web_identity(struct request *request, const struct fields *parameters, FILE *out)
 {
     Gfs__SignInRequest msg = GFS__SIGN_IN_REQUEST__INIT;
     Gfs__SignInReply *reply = NULL;
@@ -107,31 +98,13 @@ static enum s3_err web_identity(struct request *request, const struct fields *pa
     return issue(request, parameters, HOUR_S, HOUR_S * 24 * 365, reply->until_s, out);
 }
 
-const struct action action_web_identity = {
-    .name = "AssumeRoleWithWebIdentity",
-    .xml_namespace = ACTION_STS_NAMESPACE,
-    .caller = ACTION_ANYBODY,
-    .parameters =
-        (const char *const[]){"WebIdentityToken", "WebIdentityAccessToken", "DurationSeconds",
-                              "Policy", "RoleArn", "RoleSessionName", NULL},
-    .run = web_identity,
-};
-
-static enum s3_err get_session_token(struct request *request, const struct fields *parameters,
+enum s3_err action_get_session_token(struct request *request, const struct fields *parameters,
                                      FILE *out)
 {
     return issue(request, parameters, 12 * HOUR_S, 36 * HOUR_S, INT64_MAX, out);
 }
 
-const struct action action_get_session_token = {
-    .name = "GetSessionToken",
-    .xml_namespace = ACTION_STS_NAMESPACE,
-    .caller = ACTION_LONG_TERM_KEY,
-    .parameters = (const char *const[]){"DurationSeconds", NULL},
-    .run = get_session_token,
-};
-
-static enum s3_err get_caller_identity(struct request *request, const struct fields *parameters,
+enum s3_err action_get_caller_identity(struct request *request, const struct fields *parameters,
                                        FILE *out)
 {
     const struct principal *principal = &request->principal;
@@ -143,11 +116,3 @@ static enum s3_err get_caller_identity(struct request *request, const struct fie
     action_write_scope(out, principal->key);
     return S3_OK;
 }
-
-const struct action action_get_caller_identity = {
-    .name = "GetCallerIdentity",
-    .xml_namespace = ACTION_STS_NAMESPACE,
-    .caller = ACTION_ANY_KEY,
-    .parameters = (const char *const[]){NULL},
-    .run = get_caller_identity,
-};

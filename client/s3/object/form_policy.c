@@ -112,8 +112,7 @@ static enum s3_err apply_condition(struct check *check, const cJSON *condition)
 
 static bool needs_condition(const char *name)
 {
-    return strcmp(name, "policy") != 0 && strcmp(name, "signature") != 0 &&
-           strcmp(name, "x-amz-signature") != 0 && strcmp(name, "awsaccesskeyid") != 0 &&
+    return !text_is_among(name, "policy signature x-amz-signature awsaccesskeyid") &&
            !text_has_prefix(name, "x-ignore-") && !text_has_prefix(name, "x-amz-checksum-");
 }
 

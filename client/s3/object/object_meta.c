@@ -8,25 +8,14 @@
 #define USER_MAX_BYTES    2048U /* of names without the prefix, and values */
 #define HEADERS_MAX_BYTES 8192U
 
-static const char *const KEPT[] = {
-    "cache-control",
-    "content-disposition",
-    "content-encoding",
-    "content-language",
-    "content-type",
-    "expires",
-    "x-amz-website-redirect-location",
-};
+static const char KEPT[] = "cache-control content-disposition content-encoding content-language "
+                           "content-type expires x-amz-website-redirect-location";
 
 bool object_meta_keeps(const char *name)
 {
     static const char token[] = "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~";
-    for (size_t i = 0; i < sizeof(KEPT) / sizeof(KEPT[0]); i++) {
-        if (strcmp(name, KEPT[i]) == 0) {
-            return true;
-        }
-    }
-    return text_has_prefix(name, USER_PREFIX) && name[strspn(name, token)] == '\0';
+    return text_is_among(name, KEPT) ||
+           (text_has_prefix(name, USER_PREFIX) && name[strspn(name, token)] == '\0');
 }
 
 static enum s3_err refuse_field(struct request *request, const struct field *field)
