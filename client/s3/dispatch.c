@@ -51,7 +51,7 @@ static enum s3_err authorize(struct request *request)
     enum s3_err err = access_check(request, &query);
     if (err != S3_OK && access_depends_on_object(query.action)) {
         struct object *object = NULL;
-        return object_stat(request, query.key, query.version, &object);
+        return object_stat(request, query.version, &object);
     }
     if (err == S3_OK && query.key != NULL) {
         bucket_lock_take_bypass(request, query.key, query.version);
@@ -144,8 +144,7 @@ void dispatch_begin(struct dispatch *dispatch, const char *uri)
 {
     struct request *request = &dispatch->request;
     enum s3_err err = route_parse(request, uri);
-    /* A browser's preflight has the URL of another request, with that request's signature. */
-    err = err == S3_OK && strcmp(request->method, "OPTIONS") != 0 ? auth_request(request) : err;
+    err = err == S3_OK ? auth_request(request) : err;
     if (err == S3_OK && console_route(request)) {
         dispatch->route = ROUTE_CONSOLE;
     } else if (err == S3_OK && route_health(request)) {

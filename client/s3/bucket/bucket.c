@@ -97,18 +97,19 @@ enum s3_err bucket_get_value(struct request *request, const struct bucket *bucke
     return S3_OK;
 }
 
-enum s3_err bucket_get_text(struct request *request, const struct bucket *bucket,
-                            enum bucket_document which, const char **ret_text)
+enum s3_err bucket_get_text(struct request *request, enum bucket_document which,
+                            const char **ret_text)
 {
     size_t len_bytes = 0;
-    return bucket_get_value(request, bucket, which, ret_text, &len_bytes);
+    return bucket_get_value(request, request->bucket, which, ret_text, &len_bytes);
 }
 
 enum s3_err bucket_get_document(struct request *request, const struct bucket *bucket,
                                 enum bucket_document which, const struct xml_element **ret_root)
 {
     const char *text = NULL;
-    enum s3_err err = bucket_get_text(request, bucket, which, &text);
+    size_t len_bytes = 0;
+    enum s3_err err = bucket_get_value(request, bucket, which, &text, &len_bytes);
     if (err != S3_OK) {
         return err;
     }
@@ -125,18 +126,18 @@ enum s3_err bucket_get_document(struct request *request, const struct bucket *bu
     return err;
 }
 
-enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket,
-                            enum bucket_document which, const char *text)
+enum s3_err bucket_put_text(struct request *request, enum bucket_document which, const char *text)
 {
     /* Its NUL marks a policy as not legacy, in a way that older gateways can read. */
-    return bucket_put_value(request, bucket, which, text,
+    return bucket_put_value(request, which, text,
                             text != NULL ? strlen(text) + (which == BUCKET_POLICY) : 0);
 }
 
-enum s3_err bucket_put_value(struct request *request, const struct bucket *bucket,
-                             enum bucket_document which, const char *text, size_t len_bytes)
+enum s3_err bucket_put_value(struct request *request, enum bucket_document which, const char *text,
+                             size_t len_bytes)
 {
-    enum s3_err refusal = bucket_check_owner(request, bucket);
+    const struct bucket *bucket = request->bucket;
+    enum s3_err refusal = bucket_check_owner(request);
     if (refusal != S3_OK) {
         return refusal;
     }
@@ -153,11 +154,11 @@ enum s3_err bucket_put_value(struct request *request, const struct bucket *bucke
     return err == GFS_ERR_NO_ATTR ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
 }
 
-enum s3_err bucket_put_document(struct request *request, const struct bucket *bucket,
-                                enum bucket_document which, const struct xml_element *root)
+enum s3_err bucket_put_document(struct request *request, enum bucket_document which,
+                                const struct xml_element *root)
 {
     if (root == NULL) {
-        return bucket_put_text(request, bucket, which, NULL);
+        return bucket_put_text(request, which, NULL);
     }
     char *text = NULL;
     size_t len_bytes = 0;
@@ -170,7 +171,7 @@ enum s3_err bucket_put_document(struct request *request, const struct bucket *bu
     enum s3_err err = S3_ERR_SLOW_DOWN;
     if (fclose(out) == 0 && is_written && text != NULL) {
         err = len_bytes <= BUCKET_DOCUMENT_MAX_BYTES
-                  ? bucket_put_text(request, bucket, which, text)
+                  ? bucket_put_text(request, which, text)
                   : request_fail(request, S3_ERR_MAX_MESSAGE_LENGTH_EXCEEDED,
                                  "A configuration has at most 64 KiB.");
     }

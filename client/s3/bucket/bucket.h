@@ -92,7 +92,7 @@ enum s3_err bucket_root_result(struct request *request, enum gfs_err err,
 /* Whether the principal has the rights of the owner. */
 bool bucket_is_owner(const struct request *request, const struct bucket *bucket);
 /* ACCESS_DENIED unless that is so, or a grant lets the request act as the owner. */
-enum s3_err bucket_check_owner(struct request *request, const struct bucket *bucket) GFS_MUST_CHECK;
+enum s3_err bucket_check_owner(struct request *request) GFS_MUST_CHECK;
 bool bucket_is_member(const struct request *request, uint32_t gid);
 /* The bits of rwx that the gateway gives a signed request in a cluster without credentials. */
 uint32_t bucket_rights(const struct request *request, uint32_t mode, uint32_t uid, uint32_t gid);
@@ -137,21 +137,19 @@ enum s3_err bucket_get_document(struct request *request, const struct bucket *bu
                                 enum bucket_document which,
                                 const struct xml_element **ret_root) GFS_MUST_CHECK;
 /* Only the bucket's owner may. A NULL root removes the document. */
-enum s3_err bucket_put_document(struct request *request, const struct bucket *bucket,
-                                enum bucket_document which,
+enum s3_err bucket_put_document(struct request *request, enum bucket_document which,
                                 const struct xml_element *root) GFS_MUST_CHECK;
 /* The same for text. */
-enum s3_err bucket_get_text(struct request *request, const struct bucket *bucket,
-                            enum bucket_document which, const char **ret_text) GFS_MUST_CHECK;
-enum s3_err bucket_put_text(struct request *request, const struct bucket *bucket,
-                            enum bucket_document which, const char *text) GFS_MUST_CHECK;
+enum s3_err bucket_get_text(struct request *request, enum bucket_document which,
+                            const char **ret_text) GFS_MUST_CHECK;
+enum s3_err bucket_put_text(struct request *request, enum bucket_document which,
+                            const char *text) GFS_MUST_CHECK;
 
 /* The same for bytes. */
 enum s3_err bucket_get_value(struct request *request, const struct bucket *bucket,
                              enum bucket_document which, const char **ret_text,
                              size_t *ret_len_bytes) GFS_MUST_CHECK;
-enum s3_err bucket_put_value(struct request *request, const struct bucket *bucket,
-                             enum bucket_document which, const char *text,
+enum s3_err bucket_put_value(struct request *request, enum bucket_document which, const char *text,
                              size_t len_bytes) GFS_MUST_CHECK;
 
 /* The name of one enum bucket_block in XML, and the settings that such a document turns on. */

@@ -17,7 +17,7 @@ enum s3_err bucket_config_begin(struct request *request)
     if (err == S3_OK) {
         err = access_check_key(request, request->action, NULL, NULL);
     }
-    return err == S3_OK ? bucket_check_owner(request, request->bucket) : err;
+    return err == S3_OK ? bucket_check_owner(request) : err;
 }
 
 enum s3_err bucket_config_check_rule(struct request *request, const struct iam_policy *policy,
@@ -54,7 +54,7 @@ static enum s3_err without_content(struct request *request, enum s3_err err)
 enum s3_err bucket_config_remove(struct request *request, enum bucket_document which)
 {
     if (which != BUCKET_POLICY && which != BUCKET_PUBLIC_BLOCK && which != BUCKET_OWNERSHIP) {
-        return without_content(request, bucket_put_text(request, request->bucket, which, NULL));
+        return without_content(request, bucket_put_text(request, which, NULL));
     }
     struct bucket_access next = request->bucket->access;
     if (which == BUCKET_POLICY) {
@@ -110,7 +110,7 @@ static enum s3_err open_to_others(struct request *request, uint32_t mode, uint32
         char text[SHARING_TEXT_BYTES];
         sharing.other |= bits;
         sharing_format(&sharing, text);
-        err = bucket_put_text(request, bucket, BUCKET_SHARING, text);
+        err = bucket_put_text(request, BUCKET_SHARING, text);
     }
     return err == S3_OK ? change_mode(request, mode, mode | bits) : err;
 }
@@ -125,7 +125,7 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
         bucket->mode & ~(bucket_legacy_mode(&bucket->access) & ~bucket_legacy_mode(next));
     enum s3_err err = change_mode(request, bucket->mode, narrowed);
     if (err == S3_OK) {
-        err = bucket_put_text(request, bucket, which, text);
+        err = bucket_put_text(request, which, text);
     }
     uint32_t granted = bucket_legacy_mode(&bucket->access);
     uint32_t opened = (bucket_legacy_acl_mode(next) & ~bucket_legacy_acl_mode(&bucket->access)) |
@@ -207,7 +207,7 @@ static enum s3_err put_bucket_versioning(struct request *request)
         err = bucket_area(request, request->bucket, BUCKET_VERSIONS, true, &archive);
     }
     if (err == S3_OK) {
-        err = bucket_put_text(request, request->bucket, BUCKET_VERSIONING, status);
+        err = bucket_put_text(request, BUCKET_VERSIONING, status);
     }
     if (err == S3_OK) {
         gateways_outlast_caches();
@@ -223,8 +223,7 @@ enum s3_err bucket_config_set_tags(struct request *request, const struct xml_ele
 {
     const struct xml_element set = {.name = "TagSet", .text = "", .child = tags->child};
     const struct xml_element root = {.name = "Tagging", .text = "", .child = &set};
-    return bucket_put_document(request, request->bucket, BUCKET_TAGGING,
-                               tags->child != NULL ? &root : NULL);
+    return bucket_put_document(request, BUCKET_TAGGING, tags->child != NULL ? &root : NULL);
 }
 
 static enum s3_err put_bucket_tagging(struct request *request)

@@ -159,7 +159,7 @@ static enum s3_err answer_existing(struct request *request, const struct setting
     if (err != S3_OK && err != S3_ERR_NO_SUCH_BUCKET) {
         return err;
     }
-    if (err != S3_OK || bucket_check_owner(request, request->bucket) != S3_OK) {
+    if (err != S3_OK || bucket_check_owner(request) != S3_OK) {
         return request_fail(request, S3_ERR_BUCKET_ALREADY_EXISTS, "The name is taken.");
     }
     if (wants_lock(request) && !request->bucket->lock.is_enabled) {
@@ -183,10 +183,10 @@ static enum s3_err configure(struct request *request, const struct settings *set
     const char *ownership = bucket_ownership_name(settings->ownership);
     enum s3_err err = bucket_reload(request); /* which records that it is private */
     if (err == S3_OK && gateways_check_rule(request->gateway->fs, "") != GFS_ERR_UNSUPPORTED) {
-        err = bucket_put_text(request, request->bucket, BUCKET_PUBLISHER, "owner");
+        err = bucket_put_text(request, BUCKET_PUBLISHER, "owner");
     }
     if (err == S3_OK && ownership != NULL) {
-        err = bucket_put_text(request, request->bucket, BUCKET_OWNERSHIP, ownership);
+        err = bucket_put_text(request, BUCKET_OWNERSHIP, ownership);
     }
     if (err == S3_OK && settings->acl != NULL) {
         err = bucket_config_set_acl(request, settings->acl);

@@ -81,7 +81,7 @@ static enum s3_err put_bucket_encryption(struct request *request)
         err = check_cluster(request);
     }
     if (err == S3_OK) {
-        err = bucket_put_document(request, request->bucket, BUCKET_ENCRYPTION, request->xml);
+        err = bucket_put_document(request, BUCKET_ENCRYPTION, request->xml);
     }
     if (err == S3_OK) {
         gateways_outlast_caches();

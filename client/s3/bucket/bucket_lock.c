@@ -50,7 +50,7 @@ enum s3_err bucket_lock_new(struct request *request)
 {
     enum s3_err err = bucket_reload(request);
     if (err == S3_OK) {
-        err = bucket_put_text(request, request->bucket, BUCKET_VERSIONING, "Enabled");
+        err = bucket_put_text(request, BUCKET_VERSIONING, "Enabled");
     }
     const struct gfs_inode_attr lock = {.struct_size = sizeof(lock)};
     return err == S3_OK ? store(request, &lock) : err;

@@ -55,11 +55,11 @@ uint32_t bucket_shared_rights(const struct request *request, const struct bucket
     return sharing->is_found && rights != 0 ? S_IRWXO : rights;
 }
 
-enum s3_err bucket_check_owner(struct request *request, const struct bucket *bucket)
+enum s3_err bucket_check_owner(struct request *request)
 {
     const struct gfs_caller *caller = request->call.caller;
-    bool is_granted = caller != &request->principal.caller && caller->uid == bucket->uid;
-    return is_granted || bucket_is_owner(request, bucket)
+    bool is_granted = caller != &request->principal.caller && caller->uid == request->bucket->uid;
+    return is_granted || bucket_is_owner(request, request->bucket)
                ? S3_OK
                : request_fail(request, S3_ERR_ACCESS_DENIED,
                               "Only the bucket's owner may do that.");

@@ -74,7 +74,7 @@ static enum s3_err put_bucket_policy(struct request *request)
     }
     const char *text = policy->text + iam_mark_bytes(policy->text, policy->len_bytes);
     const char *stored = NULL;
-    err = bucket_get_text(request, request->bucket, BUCKET_POLICY, &stored);
+    err = bucket_get_text(request, BUCKET_POLICY, &stored);
     bool is_repeated = stored != NULL && strcmp(stored, text) == 0;
     if (err == S3_OK) {
         err = check_denied_users(request, parsed);
@@ -107,7 +107,7 @@ static enum s3_err send_policy(void *text, uint64_t offset, uint8_t *buf, size_t
 static enum s3_err get_bucket_policy(struct request *request)
 {
     const char *text = NULL;
-    enum s3_err err = bucket_get_text(request, request->bucket, BUCKET_POLICY, &text);
+    enum s3_err err = bucket_get_text(request, BUCKET_POLICY, &text);
     if (err != S3_OK || text == NULL) {
         return err != S3_OK ? err : S3_ERR_NO_SUCH_BUCKET_POLICY;
     }

@@ -215,7 +215,7 @@ static enum s3_err put_bucket_cors(struct request *request)
     if (count == 0 || count > RULES_MAX) {
         return request_fail(request, S3_ERR_MALFORMED_XML, "A bucket has 1 to 100 CORS rules.");
     }
-    return bucket_put_document(request, request->bucket, BUCKET_CORS, request->xml);
+    return bucket_put_document(request, BUCKET_CORS, request->xml);
 }
 
 BUCKET_CONFIG_PUT(put_bucket_cors, ROOT);

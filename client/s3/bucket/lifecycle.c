@@ -385,7 +385,7 @@ static enum s3_err put_transition_size(struct request *request)
                             SIZE_HEADER " is " SIZE_DEFAULT " or " SIZE_VARIES ".");
     }
     response_header(request, SIZE_HEADER, "%s", varies ? SIZE_VARIES : SIZE_DEFAULT);
-    return bucket_put_text(request, request->bucket, BUCKET_TRANSITION_SIZE, varies ? given : NULL);
+    return bucket_put_text(request, BUCKET_TRANSITION_SIZE, varies ? given : NULL);
 }
 
 static enum s3_err check_ids(struct request *request, const struct lifecycle *lifecycle)
@@ -431,9 +431,9 @@ static enum s3_err put_bucket_lifecycle(struct request *request)
     enum s3_err err = parse_rules(request, request->xml, &lifecycle);
     err = err == S3_OK ? check_ids(request, &lifecycle) : err;
     err = err == S3_OK ? put_transition_size(request) : err;
-    return err == S3_OK ? bucket_put_document(request, request->bucket, BUCKET_LIFECYCLE,
-                                              with_ids(request, request->xml))
-                        : err;
+    return err == S3_OK
+               ? bucket_put_document(request, BUCKET_LIFECYCLE, with_ids(request, request->xml))
+               : err;
 }
 
 static enum s3_err get_bucket_lifecycle(struct request *request)
@@ -441,7 +441,7 @@ static enum s3_err get_bucket_lifecycle(struct request *request)
     const char *size = NULL;
     enum s3_err err = lifecycle_resume(request);
     if (err == S3_OK) {
-        err = bucket_get_text(request, request->bucket, BUCKET_TRANSITION_SIZE, &size);
+        err = bucket_get_text(request, BUCKET_TRANSITION_SIZE, &size);
     }
     if (err != S3_OK) {
         return err;

@@ -37,7 +37,7 @@ static enum s3_err create_multipart_upload(struct request *request)
     char id[UPLOAD_ID_BYTES];
     enum s3_err err = object_meta_from_fields(request, &request->headers, meta);
     err = err == S3_OK ? parse_checksum_headers(request, meta) : err;
-    err = err == S3_OK ? upload_create(request, request->key, meta, id) : err;
+    err = err == S3_OK ? upload_create(request, meta, id) : err;
     if (err != S3_OK) {
         return err;
     }
@@ -102,9 +102,7 @@ static enum s3_err compute_digests(struct request *request, struct part_request 
                             checksum_info(state->checksum_type)->name, checksum_info(sent)->name);
     }
     enum s3_err err = payload_compute(request->payload, CHECKSUM_MD5);
-    return err == S3_OK && state->checksum_type != CHECKSUM_NONE
-               ? payload_compute(request->payload, state->checksum_type)
-               : err;
+    return err == S3_OK ? payload_compute(request->payload, state->checksum_type) : err;
 }
 
 static enum s3_err upload_part_begin(struct request *request)

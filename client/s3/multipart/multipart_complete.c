@@ -354,8 +354,8 @@ static enum s3_err assemble(struct completion *self)
 {
     uint64_t shared_bytes = 0;
     enum s3_err err =
-        object_create(self->request, self->upload->key, REQUEST_NO_LENGTH,
-                      self->staging_attr.chunk_size_bytes, &self->upload->meta.sse, &self->writer);
+        object_create(self->request, REQUEST_NO_LENGTH, self->staging_attr.chunk_size_bytes,
+                      &self->upload->meta.sse, &self->writer);
     err = err == S3_OK ? share_staging(self, &shared_bytes) : err;
     for (uint32_t i = 0; err == S3_OK && i < self->count; i++) {
         const struct listed_part *part = &self->parts[i];
@@ -413,7 +413,7 @@ static bool repeat_response(const struct completion *self)
     struct request *request = self->request;
     const char *id = request_query(request, "uploadId");
     struct object *object = NULL;
-    enum s3_err err = object_stat(request, request->key, NULL, &object);
+    enum s3_err err = object_stat(request, NULL, &object);
     request->response.headers.count = 0; /* those of a delete marker */
     if (err != S3_OK || id[0] == '\0' || strcmp(object->meta.upload_id, id) != 0 ||
         strcmp(object->meta.etag, self->etag) != 0) {

@@ -94,7 +94,7 @@ static enum gfs_err make_staging(struct request *request, uint64_t area, const c
     return err;
 }
 
-enum s3_err upload_create(struct request *request, const char *key, const struct object_meta *meta,
+enum s3_err upload_create(struct request *request, const struct object_meta *meta,
                           char ret_id[UPLOAD_ID_BYTES])
 {
     struct gfs *fs = request->gateway->fs;
@@ -105,7 +105,7 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     }
     char name[COMPOUND_KEY_BYTES];
     make_id(ret_id);
-    make_name(key, ret_id, name);
+    make_name(request->key, ret_id, name);
     struct gfs_xattr xattrs[] = {{.struct_size = sizeof(xattrs[0]), .name = OBJECT_UPLOAD_XATTR},
                                  {sizeof(xattrs[0]), ACL_GIVEN_XATTR, "1", 1}};
     object_meta_pack(request, meta, &xattrs[0].value, &xattrs[0].len_bytes);
@@ -118,7 +118,7 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
                                                 .xattr_count = has_acl ? 2 : 1};
     /* The parts lie outside the key's directories, so their mode must do what those do. */
     const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
-                                          .mode = object_mode_below(request, key),
+                                          .mode = object_mode_below(request, request->key),
                                           .parents = true,
                                           .no_first_chunk = true};
     const struct gfs_call keyed = versions_call(request);
@@ -143,7 +143,7 @@ enum s3_err upload_create(struct request *request, const char *key, const struct
     err = make_staging(request, area, ret_id, upload_file_mode(request, &attr), chunk_size_bytes,
                        &meta->sse);
     enum s3_err result = request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
-    if (result == S3_ERR_QUOTA_EXCEEDED && upload_remove(request, key, ret_id) != S3_OK) {
+    if (result == S3_ERR_QUOTA_EXCEEDED && upload_remove(request, request->key, ret_id) != S3_OK) {
         return S3_ERR_INTERNAL_ERROR;
     }
     return result;

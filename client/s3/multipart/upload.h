@@ -29,7 +29,7 @@ struct upload {
     struct object_meta meta;    /* of the checksum, only the type */
 };
 
-enum s3_err upload_create(struct request *request, const char *key, const struct object_meta *meta,
+enum s3_err upload_create(struct request *request, const struct object_meta *meta,
                           char ret_id[UPLOAD_ID_BYTES]) GFS_MUST_CHECK;
 /* For the files of its parts. They are as closed as its listed file. */
 uint32_t upload_file_mode(const struct request *request, const struct gfs_inode_attr *listed);

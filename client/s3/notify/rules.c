@@ -191,15 +191,14 @@ static enum s3_err put_bucket_notification_configuration(struct request *request
         webhooks[i] = rules.rules[i]->webhook;
     }
     if (err != S3_OK || rules.n_rules == 0) {
-        return err != S3_OK ? err
-                            : bucket_put_text(request, request->bucket, BUCKET_NOTIFICATION, NULL);
+        return err != S3_OK ? err : bucket_put_text(request, BUCKET_NOTIFICATION, NULL);
     }
     uint8_t *packed = request_alloc(request, NOTIFICATION_RULES_MAX_BYTES);
     size_t len_bytes = gfs__notification_rules__pack(&rules, packed);
     err = rules_enable(request, webhooks, rules.n_rules);
-    return err == S3_OK ? bucket_put_value(request, request->bucket, BUCKET_NOTIFICATION,
-                                           (const char *)packed, len_bytes)
-                        : err;
+    return err == S3_OK
+               ? bucket_put_value(request, BUCKET_NOTIFICATION, (const char *)packed, len_bytes)
+               : err;
 }
 
 static void write_filter_rule(FILE *out, const char *name, const char *value)

@@ -94,9 +94,7 @@ static enum s3_err write_page(struct page *page)
     page->out = response_xml(request, "ListBucketResult");
     xml_text(page->out, "Name", request->bucket->name);
     xml_number(page->out, "MaxKeys", page->max_keys);
-    if (page->query.delimiter != NULL) {
-        xml_key(page->out, "Delimiter", page->query.delimiter, page->url_encoded);
-    }
+    xml_key(page->out, "Delimiter", page->query.delimiter, page->url_encoded);
     xml_text(page->out, "EncodingType", page->url_encoded ? "url" : NULL);
     bool is_empty = page->max_keys == 0; /* the master still checks the permission */
     bool more = false;
@@ -192,9 +190,7 @@ static enum s3_err list_objects_v2(struct request *request)
             page.url_encoded);
     xml_number(page.out, "KeyCount", page.count);
     xml_text(page.out, "ContinuationToken", token);
-    if (start_after != NULL) {
-        xml_key(page.out, "StartAfter", start_after, page.url_encoded);
-    }
+    xml_key(page.out, "StartAfter", start_after, page.url_encoded);
     if (page.is_truncated) {
         char next[TEXT_BASE64_BYTES(GFS_OBJECT_KEY_MAX_BYTES)];
         text_base64((const uint8_t *)page.last, strlen(page.last), next);

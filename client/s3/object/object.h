@@ -10,16 +10,15 @@
 
 #define OBJECT_PUT_MAX_BYTES (5ULL << 30)
 
-/* ---- object_write.c: into request->bucket ---- */
+/* ---- object_write.c: at request->key ---- */
 
 struct object_writer; /* dropped when the request ends, unless it was committed */
 
 /* size_bytes may be REQUEST_NO_LENGTH. chunk_size_bytes: that of a file whose chunks it will share;
  * 0: there is none. Its goal is always that of its directory. sse: of the meta that is committed.
  */
-enum s3_err object_create(struct request *request, const char *key, uint64_t size_bytes,
-                          uint32_t chunk_size_bytes, const struct sse *sse,
-                          struct object_writer **ret_writer) GFS_MUST_CHECK;
+enum s3_err object_create(struct request *request, uint64_t size_bytes, uint32_t chunk_size_bytes,
+                          const struct sse *sse, struct object_writer **ret_writer) GFS_MUST_CHECK;
 /* A request_sink_fn that appends, up to OBJECT_PUT_MAX_BYTES. */
 enum s3_err object_append(void *writer, const uint8_t *data, size_t len_bytes) GFS_MUST_CHECK;
 struct gfs_file *object_file(struct object_writer *writer);
@@ -57,12 +56,12 @@ struct object {
     struct sse_layout layout;
 };
 
-/* A version in request->bucket; NULL: the current one. Both need permission to read the file, and
+/* A version of request->key; NULL: the current one. Both need permission to read the file, and
  * authorize request->action if that depends on the object. If it is a delete marker, the response
  * gets headers that say so. */
-enum s3_err object_stat(struct request *request, const char *key, const char *version,
+enum s3_err object_stat(struct request *request, const char *version,
                         struct object **ret_object) GFS_MUST_CHECK;
-enum s3_err object_open(struct request *request, const char *key, const char *version,
+enum s3_err object_open(struct request *request, const char *version,
                         struct object **ret_object) GFS_MUST_CHECK;
 /* Opens what x-amz-copy-source names, and checks the x-amz-copy-source-if-* headers. Adds
  * x-amz-copy-source-version-id to the response. */

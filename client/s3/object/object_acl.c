@@ -6,8 +6,7 @@
 static enum s3_err load(struct request *request, struct object **ret_object,
                         struct s3_acl **ret_acl)
 {
-    enum s3_err err =
-        object_stat(request, request->key, request_query(request, "versionId"), ret_object);
+    enum s3_err err = object_stat(request, request_query(request, "versionId"), ret_object);
     return err == S3_OK ? file_acl_load(request, request->bucket, &(*ret_object)->attr,
                                         S3_ERR_NO_SUCH_KEY, ret_acl)
                         : err;

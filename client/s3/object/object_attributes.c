@@ -96,7 +96,7 @@ static enum s3_err get_attributes(struct request *request)
     enum s3_err err = read_wanted(request, &wanted);
     err = err == S3_OK ? object_refuse_unsupported(request, &request->headers) : err;
     if (err == S3_OK) {
-        err = object_stat(request, request->key, request_query(request, "versionId"), &object);
+        err = object_stat(request, request_query(request, "versionId"), &object);
     }
     if (err == S3_OK) {
         err = object_unlock(request, SSE_READ, object);

@@ -160,8 +160,8 @@ static enum s3_err share_object(struct request *request, const struct object *so
                                 enum checksum_type computed, struct object_meta *inout_meta,
                                 struct object_writer **ret_writer)
 {
-    enum s3_err err = object_create(request, request->key, source->attr.size_bytes,
-                                    source->attr.chunk_size_bytes, &inout_meta->sse, ret_writer);
+    enum s3_err err = object_create(request, source->attr.size_bytes, source->attr.chunk_size_bytes,
+                                    &inout_meta->sse, ret_writer);
     return err == S3_OK ? fill(request, source, object_file(*ret_writer), computed, inout_meta)
                         : err;
 }
@@ -180,8 +180,7 @@ static enum s3_err rewrite_object(struct request *request, const struct object *
     inout_meta->checksum.type = computed != CHECKSUM_NONE ? computed : inout_meta->checksum.type;
     inout_meta->is_composite = false;
     inout_meta->part_count = 0;
-    enum s3_err err =
-        object_create(request, request->key, all.len_bytes, 0, &inout_meta->sse, ret_writer);
+    enum s3_err err = object_create(request, all.len_bytes, 0, &inout_meta->sse, ret_writer);
     if (err == S3_OK) {
         err = download_digested(request, source, all, object_append, *ret_writer, &md5,
                                 &inout_meta->checksum);

@@ -224,8 +224,8 @@ static enum s3_err get_object(struct request *request)
     struct object *object = NULL;
     enum s3_err err = check_request(request);
     if (err == S3_OK) {
-        err = is_head ? object_stat(request, request->key, version, &object)
-                      : object_open(request, request->key, version, &object);
+        err = is_head ? object_stat(request, version, &object)
+                      : object_open(request, version, &object);
     }
     if (err == S3_OK) {
         err = object_lock_end_grace(request, &object->attr);

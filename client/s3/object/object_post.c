@@ -106,9 +106,9 @@ static enum s3_err begin_file(void *arg, const struct fields *fields, const char
     err = err == S3_OK ? object_refuse_unsupported(request, &request->headers) : err;
     err = err == S3_OK ? object_meta_from_fields(request, form, &post->meta) : err;
     err = err == S3_OK ? begin_hashing(post) : err;
-    return err == S3_OK ? object_create(request, request->key, REQUEST_NO_LENGTH, 0,
-                                        &post->meta.sse, &post->writer)
-                        : err;
+    return err == S3_OK
+               ? object_create(request, REQUEST_NO_LENGTH, 0, &post->meta.sse, &post->writer)
+               : err;
 }
 
 static enum s3_err write_file(void *arg, const uint8_t *data, size_t len_bytes)

@@ -34,9 +34,7 @@ static enum s3_err put_begin(struct request *request)
     if (err == S3_OK) {
         err = payload_compute(request->payload, wanted_checksum(request));
     }
-    err = err == S3_OK
-              ? object_create(request, request->key, size_bytes, 0, &put->meta.sse, &put->writer)
-              : err;
+    err = err == S3_OK ? object_create(request, size_bytes, 0, &put->meta.sse, &put->writer) : err;
     if (err == S3_OK) {
         request->state = put;
         request->sink = object_append;

@@ -159,13 +159,13 @@ static enum s3_err find(struct request *request, const struct access_query *quer
     return err;
 }
 
-static enum s3_err find_target(struct request *request, const char *key, const char *version,
-                               bool opens, struct object **ret_object)
+static enum s3_err find_target(struct request *request, const char *version, bool opens,
+                               struct object **ret_object)
 {
     struct version marker = {0};
     const struct access_query query = {.action = request->action,
                                        .bucket = request->bucket,
-                                       .key = key,
+                                       .key = request->key,
                                        .version = version};
     enum s3_err err = find(request, &query, opens, ret_object, &marker);
     if (marker.exists) {
@@ -181,16 +181,14 @@ static enum s3_err find_target(struct request *request, const char *key, const c
     return err;
 }
 
-enum s3_err object_stat(struct request *request, const char *key, const char *version,
-                        struct object **ret_object)
+enum s3_err object_stat(struct request *request, const char *version, struct object **ret_object)
 {
-    return find_target(request, key, version, false, ret_object);
+    return find_target(request, version, false, ret_object);
 }
 
-enum s3_err object_open(struct request *request, const char *key, const char *version,
-                        struct object **ret_object)
+enum s3_err object_open(struct request *request, const char *version, struct object **ret_object)
 {
-    return find_target(request, key, version, true, ret_object);
+    return find_target(request, version, true, ret_object);
 }
 
 void object_send_version(struct request *request, const struct object *object, const char *header)
@@ -229,13 +227,7 @@ enum s3_err object_load_parts(struct request *request, struct object *object)
     return S3_OK;
 }
 
-struct copy_source {
-    const char *bucket;
-    const char *key;
-    const char *version;
-};
-
-static enum s3_err parse_copy_source(struct request *request, struct copy_source *ret_source)
+static enum s3_err parse_copy_source(struct request *request, struct access_query *inout_query)
 {
     static const char parameter[] = "?versionId=";
     const char *header = request_header(request, "x-amz-copy-source");
@@ -251,27 +243,21 @@ static enum s3_err parse_copy_source(struct request *request, struct copy_source
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,
                             "x-amz-copy-source must be BUCKET/KEY, encoded as in a URL.");
     }
-    *ret_source = (struct copy_source){.bucket = bucket, .version = version};
-    return request_parse_key(request, key, &ret_source->key);
+    inout_query->version = version;
+    enum s3_err err = request_parse_key(request, key, &inout_query->key);
+    return err == S3_OK ? bucket_find(request, bucket, &inout_query->bucket) : err;
 }
 
 enum s3_err object_open_copy_source(struct request *request, struct object **ret_object)
 {
-    struct copy_source source = {0};
-    const struct bucket *bucket = NULL;
+    struct access_query source = {.action = IAM_GET_OBJECT, .is_copy_source = true};
     struct object *object = NULL;
     struct version marker = {0};
     enum s3_err err = object_refuse_unsupported(request, &request->headers);
     err = err == S3_OK ? parse_copy_source(request, &source) : err;
-    err = err == S3_OK ? bucket_find(request, source.bucket, &bucket) : err;
     if (err == S3_OK) {
         const struct gfs_caller *writer = request->call.caller;
-        const struct access_query query = {.action = IAM_GET_OBJECT,
-                                           .bucket = bucket,
-                                           .key = source.key,
-                                           .version = source.version,
-                                           .is_copy_source = true};
-        err = find(request, &query, true, &object, &marker);
+        err = find(request, &source, true, &object, &marker);
         request->call.caller = writer;
     }
     if (err != S3_OK) {

@@ -11,7 +11,7 @@ static enum s3_err find(struct request *request, struct object **ret_object)
     enum s3_err err = bucket_lock_require(request);
     const char *version = request_query(request, "versionId");
     if (err == S3_OK) {
-        err = object_stat(request, request->key, version, ret_object);
+        err = object_stat(request, version, ret_object);
     }
     if (err != S3_OK || version != NULL || (*ret_object)->meta.version[0] == '\0') {
         return err;
@@ -19,7 +19,7 @@ static enum s3_err find(struct request *request, struct object **ret_object)
     /* The master may have kept a copy of the current version. Its locks belong on one file. */
     const struct gfs_caller *caller = request->call.caller;
     struct object *copy = NULL;
-    if (object_stat(request, request->key, (*ret_object)->meta.version, &copy) == S3_OK &&
+    if (object_stat(request, (*ret_object)->meta.version, &copy) == S3_OK &&
         copy->attr.is_retained) {
         *ret_object = copy;
     }

@@ -6,8 +6,7 @@
 static enum s3_err get_tagging(struct request *request)
 {
     struct object *object;
-    enum s3_err err =
-        object_stat(request, request->key, request_query(request, "versionId"), &object);
+    enum s3_err err = object_stat(request, request_query(request, "versionId"), &object);
     if (err != S3_OK) {
         return err;
     }
@@ -29,8 +28,7 @@ static enum s3_err get_tagging(struct request *request)
 static enum s3_err set_tags(struct request *request, const struct fields *tags)
 {
     struct object *object;
-    enum s3_err err =
-        object_stat(request, request->key, request_query(request, "versionId"), &object);
+    enum s3_err err = object_stat(request, request_query(request, "versionId"), &object);
     if (err != S3_OK) {
         return err;
     }

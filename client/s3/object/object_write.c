@@ -65,9 +65,8 @@ static enum s3_err write_file(void *arg, const uint8_t *data, size_t len_bytes)
                        S3_ERR_INTERNAL_ERROR);
 }
 
-enum s3_err object_create(struct request *request, const char *key, uint64_t size_bytes,
-                          uint32_t chunk_size_bytes, const struct sse *sse,
-                          struct object_writer **ret_writer)
+enum s3_err object_create(struct request *request, uint64_t size_bytes, uint32_t chunk_size_bytes,
+                          const struct sse *sse, struct object_writer **ret_writer)
 {
     struct object_writer *writer = request_alloc(request, sizeof(*writer));
     writer->request = request;
@@ -76,7 +75,8 @@ enum s3_err object_create(struct request *request, const char *key, uint64_t siz
     writer->attr.struct_size = sizeof(writer->attr);
     writer->encryptor =
         sse->key != NULL ? encryptor_new(request, sse, 0, write_file, writer) : NULL;
-    enum s3_err err = versions_init(&writer->versions, request, request->bucket, key, true);
+    enum s3_err err =
+        versions_init(&writer->versions, request, request->bucket, request->key, true);
     if (err == S3_OK && is_conditional(writer) && size_bytes >= EARLY_CHECK_BYTES) {
         err = check_early(writer);
     }
@@ -93,10 +93,11 @@ enum s3_err object_create(struct request *request, const char *key, uint64_t siz
     };
     const struct gfs_call call = versions_call(request);
     int flags = GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC | sse_open_flags(sse);
-    err = bucket_create_result(request,
-                               gfs_open_at(request->gateway->fs, request->bucket->inode, key, flags,
-                                           &new_file, &writer->file, &writer->attr, &call),
-                               S3_ERR_NO_SUCH_BUCKET);
+    err =
+        bucket_create_result(request,
+                             gfs_open_at(request->gateway->fs, request->bucket->inode, request->key,
+                                         flags, &new_file, &writer->file, &writer->attr, &call),
+                             S3_ERR_NO_SUCH_BUCKET);
     if (err == S3_OK) {
         request_defer(request, drop, writer);
         *ret_writer = writer;
