@@ -27,22 +27,19 @@ struct page {
 static void add_entry(void *arg, const struct gfs_object_entry *entry)
 {
     struct page *page = arg;
-    size_t key_bytes = strnlen(entry->key, sizeof(page->last) - 1);
-    memcpy(page->last, entry->key, key_bytes);
-    page->last[key_bytes] = '\0';
+    COPY_TEXT(page->last, entry->key);
     page->count++;
     if (entry->attr == NULL) {
         xml_common_prefix(page->prefixes, entry->key, page->url_encoded);
         return;
     }
-    char etag[OBJECT_ETAG_BYTES];
-    uint64_t size_bytes =
-        object_record_identify(entry->attr, entry->xattr, entry->xattr_bytes, etag, NULL);
+    const struct object_identity identity =
+        object_record_identity(entry->attr, entry->xattr, entry->xattr_bytes);
     xml_open(page->out, "Contents");
     xml_key(page->out, "Key", entry->key, page->url_encoded);
     xml_date(page->out, "LastModified", entry->attr->mtime_s * 1000);
-    fprintf(page->out, "<ETag>&quot;%s&quot;</ETag>", etag);
-    xml_number(page->out, "Size", size_bytes);
+    fprintf(page->out, "<ETag>&quot;%s&quot;</ETag>", identity.etag);
+    xml_number(page->out, "Size", identity.size_bytes);
     if (page->with_owner) {
         bucket_write_owner(page->request, page->out, "Owner", entry->attr->uid);
     }

@@ -209,25 +209,6 @@ static void take_encryption(const Gfs__S3ObjectRecord *msg, struct sse *sse)
         msg->encryption->part_count <= OBJECT_PARTS_MAX ? msg->encryption->part_count : 0;
 }
 
-static bool describes(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr *attr)
-{
-    const struct object_file file = file_of(attr);
-    return msg != NULL && object_is_recorded(msg, &file);
-}
-
-/* Returns the size of the object. */
-static uint64_t identify(const Gfs__S3ObjectRecord *msg, const struct gfs_inode_attr *attr,
-                         char ret_etag[OBJECT_ETAG_BYTES], struct version_id *ret_id)
-{
-    const struct object_file file = file_of(attr);
-    const struct object_identity identity = object_identify(msg, &file);
-    memcpy(ret_etag, identity.etag, sizeof(identity.etag));
-    if (ret_id != NULL) {
-        *ret_id = identity.id;
-    }
-    return identity.size_bytes;
-}
-
 struct object_identity object_record_identity(const struct gfs_inode_attr *attr, const void *record,
                                               size_t len_bytes)
 {
@@ -240,22 +221,11 @@ struct object_identity object_record_identity(const struct gfs_inode_attr *attr,
     return identity;
 }
 
-uint64_t object_record_identify(const struct gfs_inode_attr *attr, const void *record,
-                                size_t len_bytes, char ret_etag[OBJECT_ETAG_BYTES],
-                                struct version_id *ret_id)
-{
-    struct arena arena = {0};
-    const Gfs__S3ObjectRecord *msg =
-        unpack(&arena, &gfs__s3_object_record__descriptor, record, len_bytes);
-    uint64_t size_bytes = identify(msg, attr, ret_etag, ret_id);
-    arena_release(&arena);
-    return size_bytes;
-}
-
 void object_etag(const struct gfs_inode_attr *attr, const void *record, size_t len_bytes,
                  char ret_etag[OBJECT_ETAG_BYTES])
 {
-    object_record_identify(attr, record, len_bytes, ret_etag, NULL);
+    const struct object_identity identity = object_record_identity(attr, record, len_bytes);
+    memcpy(ret_etag, identity.etag, sizeof(identity.etag));
 }
 
 void object_record_unpack(struct arena *arena, const struct gfs_inode_attr *attr,
@@ -266,12 +236,12 @@ void object_record_unpack(struct arena *arena, const struct gfs_inode_attr *attr
     if (msg != NULL && msg->is_being_replaced) { /* its ETag and id belong to the archived copy */
         object_record_outdate(msg, msg->changed_ns);
     }
-    struct version_id id;
+    const struct object_file file = file_of(attr);
     *ret_meta = (struct object_meta){0};
     if (msg != NULL) {
         take_fields(msg, ret_meta);
     }
-    if (describes(msg, attr)) {
+    if (msg != NULL && object_is_recorded(msg, &file)) {
         take_contents(msg, ret_meta);
     }
     ret_meta->sse.on_disks = attr->is_encrypted;
@@ -281,12 +251,13 @@ void object_record_unpack(struct arena *arena, const struct gfs_inode_attr *attr
         ret_meta->sse.checksum = ret_meta->checksum;
         ret_meta->checksum = (struct checksum){0};
     }
-    identify(msg, attr, ret_meta->etag, &id);
-    if (!version_id_is_null(id)) {
-        version_id_format(id, ret_meta->version);
+    const struct object_identity identity = object_identify(msg, &file);
+    COPY_TEXT(ret_meta->etag, identity.etag);
+    if (!version_id_is_null(identity.id)) {
+        version_id_format(identity.id, ret_meta->version);
     }
     if (ret_id != NULL) {
-        *ret_id = id;
+        *ret_id = identity.id;
     }
 }
 

@@ -29,11 +29,7 @@ bool object_record_unpack_parts(struct arena *arena, const void *table, size_t l
 void object_record_unpack(struct arena *arena, const struct gfs_inode_attr *attr,
                           const void *record, size_t len_bytes, struct object_meta *ret_meta,
                           struct version_id *ret_id);
-/* Only the ETag and the version. ret_id may be NULL. Returns the size that clients see, which is
- * less than the file's with SSE-C. */
-uint64_t object_record_identify(const struct gfs_inode_attr *attr, const void *record,
-                                size_t len_bytes, char ret_etag[OBJECT_ETAG_BYTES],
-                                struct version_id *ret_id);
+/* Only the ETag, the version, and the size that clients see: less than the file's with SSE-C. */
 struct object_identity object_record_identity(const struct gfs_inode_attr *attr, const void *record,
                                               size_t len_bytes);
 /* The ETag of a listed file. */

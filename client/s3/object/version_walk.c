@@ -68,8 +68,11 @@ static void take_entry(void *arg, const struct gfs_object_entry *listed)
     cursor->last_name = arena_copy(&cursor->arena, key, strlen(key));
     if (listed->attr != NULL) {
         entry->attr = *listed->attr;
-        entry->size_bytes = object_record_identify(listed->attr, listed->xattr, listed->xattr_bytes,
-                                                   entry->etag, &entry->id);
+        const struct object_identity identity =
+            object_record_identity(listed->attr, listed->xattr, listed->xattr_bytes);
+        entry->size_bytes = identity.size_bytes;
+        entry->id = identity.id;
+        COPY_TEXT(entry->etag, identity.etag);
     }
     if (listed->xattr != NULL) {
         entry->record = arena_copy(&cursor->arena, listed->xattr, listed->xattr_bytes);

@@ -57,17 +57,14 @@ static enum gfs_err stat_version(const struct versions *versions, bool in_archiv
                                           &found, &version.attr, &call)
                        : gfs_stat_at(fs, bucket, versions->key, &version.attr, &call);
     if (err == GFS_OK && S_ISREG(version.attr.mode)) {
-        version.exists = true;
+        const struct object_identity identity =
+            object_record_identity(&version.attr, fetch.value, fetch.len_bytes);
+        /* The id of a file that is being replaced was the lost copy's. */
+        version.exists = in_archive_too || wanted == NULL || !identity.is_being_replaced;
         version.is_current = found.is_current;
-        version.size_bytes = object_record_identify(&version.attr, fetch.value, fetch.len_bytes,
-                                                    version.etag, &version.id);
-    }
-    if (version.exists && in_archive_too) {
-        version.id = (struct version_id){found.stamp, found.serial};
-    }
-    if (version.exists && !in_archive_too && wanted != NULL) { /* that id was the lost copy's */
-        version.exists =
-            !object_record_identity(&version.attr, fetch.value, fetch.len_bytes).is_being_replaced;
+        version.size_bytes = identity.size_bytes;
+        version.id = in_archive_too ? (struct version_id){found.stamp, found.serial} : identity.id;
+        COPY_TEXT(version.etag, identity.etag);
     }
     if (version_id_is_marker(version.id)) {
         version.etag[0] = '\0';
