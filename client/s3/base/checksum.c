@@ -129,13 +129,13 @@ void checksum_combine(struct checksum *inout_a, const struct checksum *b, uint64
 
 struct hasher *hasher_new(enum checksum_type type)
 {
-    assert(type > CHECKSUM_NONE && type < TYPE_COUNT);
+    assert(type < TYPE_COUNT);
     struct hasher *hasher = calloc(1, sizeof(*hasher));
     if (!hasher) {
         return NULL;
     }
     hasher->type = type;
-    if (checksum_is_crc(type)) {
+    if (type == CHECKSUM_NONE || checksum_is_crc(type)) {
         return hasher;
     }
     hasher->digest = digest_new(TYPES[type].digest);
@@ -148,7 +148,7 @@ struct hasher *hasher_new(enum checksum_type type)
 
 void hasher_update(struct hasher *hasher, const void *data, size_t len_bytes)
 {
-    if (len_bytes == 0) {
+    if (len_bytes == 0 || hasher->type == CHECKSUM_NONE) {
         return;
     }
     if (hasher->digest) {

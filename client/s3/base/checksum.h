@@ -50,7 +50,7 @@ bool checksum_equal(const struct checksum *a, const struct checksum *b);
 /* The CRC of A followed by B, from those of both. REQUIRES: they are CRCs of one type. */
 void checksum_combine(struct checksum *inout_a, const struct checksum *b, uint64_t b_len_bytes);
 
-struct hasher;
+struct hasher; /* one of the type NONE ignores its data */
 
 struct hasher *hasher_new(enum checksum_type type); /* NULL: out of memory */
 void hasher_update(struct hasher *hasher, const void *data, size_t len_bytes);

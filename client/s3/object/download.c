@@ -203,16 +203,14 @@ struct digesting {
     request_sink_fn *sink;
     void *arg;
     struct hasher *md5;
-    struct hasher *checksum; /* NULL: none is wanted */
+    struct hasher *checksum;
 };
 
 static enum s3_err digest_block(void *arg, const uint8_t *data, size_t len_bytes)
 {
     const struct digesting *self = arg;
     hasher_update(self->md5, data, len_bytes);
-    if (self->checksum != NULL) {
-        hasher_update(self->checksum, data, len_bytes);
-    }
+    hasher_update(self->checksum, data, len_bytes);
     return self->sink(self->arg, data, len_bytes);
 }
 
@@ -220,17 +218,13 @@ enum s3_err download_digested(struct request *request, const struct object *obje
                               struct range range, request_sink_fn *sink, void *arg,
                               struct checksum *ret_md5, struct checksum *inout_checksum)
 {
-    bool has_checksum = inout_checksum->type != CHECKSUM_NONE;
-    struct digesting self = {sink, arg, hasher_new(CHECKSUM_MD5),
-                             has_checksum ? hasher_new(inout_checksum->type) : NULL};
+    struct digesting self = {sink, arg, hasher_new(CHECKSUM_MD5), hasher_new(inout_checksum->type)};
     enum s3_err err = S3_ERR_SLOW_DOWN;
-    if (self.md5 != NULL && (self.checksum != NULL || !has_checksum)) {
+    if (self.md5 != NULL && self.checksum != NULL) {
         err = download_into(request, object, range, digest_block, &self);
     }
     if (err == S3_OK) {
         hasher_finish(self.md5, ret_md5);
-    }
-    if (err == S3_OK && has_checksum) {
         hasher_finish(self.checksum, inout_checksum);
     }
     hasher_free(self.md5);

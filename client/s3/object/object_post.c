@@ -20,7 +20,7 @@ struct post {
     struct object_meta meta; /* its checksum is the one that the client sent */
     struct object_writer *writer;
     struct hasher *md5;
-    struct hasher *checksum; /* NULL: the client sent none */
+    struct hasher *checksum; /* of the type NONE if the client sent none */
     uint64_t size_bytes;
 };
 
@@ -79,10 +79,8 @@ static enum s3_err begin_hashing(struct post *post)
     }
     request_defer(post->request, free_hashers, post);
     post->md5 = hasher_new(CHECKSUM_MD5);
-    post->checksum = sent->type != CHECKSUM_NONE ? hasher_new(sent->type) : NULL;
-    return post->md5 != NULL && (post->checksum != NULL || sent->type == CHECKSUM_NONE)
-               ? S3_OK
-               : S3_ERR_SLOW_DOWN;
+    post->checksum = hasher_new(sent->type);
+    return post->md5 != NULL && post->checksum != NULL ? S3_OK : S3_ERR_SLOW_DOWN;
 }
 
 static enum s3_err begin_file(void *arg, const struct fields *fields, const char *filename)
@@ -119,9 +117,7 @@ static enum s3_err write_file(void *arg, const uint8_t *data, size_t len_bytes)
         return S3_ERR_ENTITY_TOO_LARGE;
     }
     hasher_update(post->md5, data, len_bytes);
-    if (post->checksum != NULL) {
-        hasher_update(post->checksum, data, len_bytes);
-    }
+    hasher_update(post->checksum, data, len_bytes);
     return object_append(post->writer, data, len_bytes);
 }
 
@@ -159,9 +155,6 @@ static enum s3_err verify_digests(struct post *post)
     }
     if (md5 != NULL && !checksum_equal(&sent, &actual)) {
         return S3_ERR_BAD_DIGEST;
-    }
-    if (post->checksum == NULL) {
-        return S3_OK;
     }
     hasher_finish(post->checksum, &actual);
     return checksum_equal(&post->meta.checksum, &actual) ? S3_OK : S3_ERR_BAD_DIGEST;
