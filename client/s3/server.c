@@ -64,10 +64,7 @@ static enum MHD_Result add_header(void *arg, enum MHD_ValueKind kind, const char
 {
     struct dispatch *dispatch = arg;
     struct request *request = &dispatch->request;
-    char *lower = arena_copy(&request->arena, name, strlen(name));
-    for (char *at = lower; *at != '\0'; at++) {
-        *at = (char)tolower((unsigned char)*at);
-    }
+    char *lower = text_lower(arena_copy(&request->arena, name, strlen(name)));
     value = value != NULL ? value + strspn(value, " \t") : "";
     size_t len = strlen(value);
     while (len > 0 && isblank((unsigned char)value[len - 1])) {

@@ -1,6 +1,5 @@
 #include "authorization.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <time.h>
 
@@ -240,10 +239,7 @@ enum s3_err authorization_adopt_query(struct request *request)
         if (strncasecmp(field->name, "x-amz-", strlen("x-amz-")) != 0) {
             continue;
         }
-        char *name = request_printf(request, "%s", field->name);
-        for (char *at = name; *at != '\0'; at++) {
-            *at = (char)tolower((unsigned char)*at);
-        }
+        const char *name = text_lower(request_printf(request, "%s", field->name));
         /* Unlike a header, a parameter can hold what would break a response or a signed text. */
         if (name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~")] != '\0' ||
             strpbrk(field->value, "\r\n") != NULL) {

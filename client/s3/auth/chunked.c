@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/s3/base/s3_base.h"
+
 #define HEX_DIGITS      "0123456789abcdefABCDEF"
 #define SIZE_DIGITS_MAX 16U
 
@@ -50,9 +52,7 @@ static struct chunked_event parse_trailer(struct chunked *chunked)
         return event_of(CHUNKED_MALFORMED);
     }
     *value++ = '\0';
-    for (char *at = chunked->line; *at != '\0'; at++) {
-        *at = (char)tolower((unsigned char)*at);
-    }
+    text_lower(chunked->line);
     value += strspn(value, " \t");
     for (size_t len = strlen(value); len > 0 && isblank((unsigned char)value[len - 1]); len--) {
         value[len - 1] = '\0';

@@ -144,12 +144,6 @@ static bool is_ambiguous(const struct request *request)
     return false;
 }
 
-static const char *header_or_empty(const struct request *request, const char *name)
-{
-    const char *value = request_header(request, name);
-    return value != NULL ? value : "";
-}
-
 static enum s3_err verify_request(const struct request *request, const char *date, const char *path,
                                   const char *signature, const char *secret)
 {
@@ -159,8 +153,9 @@ static enum s3_err verify_request(const struct request *request, const char *dat
     if (out == NULL) {
         return S3_ERR_INTERNAL_ERROR;
     }
-    fprintf(out, "%s\n%s\n%s\n%s\n", request->method, header_or_empty(request, "content-md5"),
-            header_or_empty(request, "content-type"), date);
+    fprintf(out, "%s\n%s\n%s\n%s\n", request->method,
+            fields_get_or(&request->headers, "content-md5", ""),
+            fields_get_or(&request->headers, "content-type", ""), date);
     write_amz_headers(out, &request->headers);
     fputs(path, out);
     write_subresources(out, request);
@@ -228,7 +223,7 @@ enum s3_err sigv2_verify(struct request *request, const struct authorization *au
         return S3_ERR_SIGNATURE_DOES_NOT_MATCH;
     }
     const char *date = authorization->is_in_query ? request_query(request, "Expires")
-                                                  : header_or_empty(request, "date");
+                                                  : fields_get_or(&request->headers, "date", "");
     /* Beside x-amz-date, the specification leaves Date out, but boto signs it. */
     const char *dates[] = {date, ""};
     size_t date_count =

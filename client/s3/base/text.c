@@ -132,3 +132,11 @@ bool text_is_among(const char *text, const char *words)
     }
     return false;
 }
+
+char *text_lower(char *inout_text)
+{
+    for (char *at = inout_text; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    return inout_text;
+}

@@ -20,6 +20,7 @@ bool text_parse_base64(const char *text, uint8_t *ret_data, size_t max_bytes,
 bool text_parse_u64(const char *text, uint64_t *ret_value);
 bool text_is_utf8(const char *text);
 bool text_has_prefix(const char *text, const char *prefix);
+char *text_lower(char *inout_text); /* returns its argument */
 /* Whether it is one of the words, which have spaces between them. */
 bool text_is_among(const char *text, const char *words);
 

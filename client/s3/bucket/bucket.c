@@ -531,3 +531,12 @@ enum s3_err bucket_refresh(struct request *request)
     request->bucket = now;
     return S3_OK;
 }
+
+enum gfs_err bucket_try_listing(struct request *request, uint64_t dir)
+{
+    struct gfs_listing *listing = NULL;
+    enum gfs_err err =
+        gfs_list_at(request->gateway->fs, dir, "", NULL, 1, &listing, &request->call);
+    gfs_free(listing);
+    return err;
+}

@@ -82,6 +82,8 @@ void bucket_forget(const char *name);
 enum s3_err bucket_reload(struct request *request) GFS_MUST_CHECK;
 /* Finds request->bucket again, for a request that may have begun long ago. */
 enum s3_err bucket_refresh(struct request *request) GFS_MUST_CHECK;
+/* Whether the request may list the directory. Only the master knows what an ACL allows. */
+enum gfs_err bucket_try_listing(struct request *request, uint64_t dir) GFS_MUST_CHECK;
 char *bucket_path(struct request *request, const char *name);
 /* request_gfs for a call on the root or a name in it. Its messages name a wrong root. */
 enum s3_err bucket_root_result(struct request *request, enum gfs_err err,

@@ -248,10 +248,7 @@ static enum s3_err head_bucket(struct request *request)
     if (err != S3_OK || !request->gateway->has_credential) {
         return err;
     }
-    struct gfs_listing *listing = NULL;
-    enum gfs_err listed = gfs_list_at(request->gateway->fs, request->bucket->inode, "", NULL, 1,
-                                      &listing, &request->call);
-    gfs_free(listing);
+    enum gfs_err listed = bucket_try_listing(request, request->bucket->inode);
     return request_gfs(request, listed, S3_ERR_NO_SUCH_BUCKET);
 }
 

@@ -1,6 +1,5 @@
 #include "cors.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -37,15 +36,6 @@ static const char *find_pattern(const struct xml_element *rule, const char *name
         }
     }
     return NULL;
-}
-
-static const char *lower_case(struct request *request, const char *text)
-{
-    char *copy = request_printf(request, "%s", text);
-    for (char *at = copy; *at != '\0'; at++) {
-        *at = (char)tolower((unsigned char)*at);
-    }
-    return copy;
 }
 
 static bool allows_headers(const struct xml_element *rule, const char *list)
@@ -100,7 +90,7 @@ static bool apply_rules(struct request *request, const struct xml_element *root,
         }
         if (headers[0] != '\0') {
             response_header(request, "Access-Control-Allow-Headers", "%s",
-                            lower_case(request, headers));
+                            text_lower(request_printf(request, "%s", headers)));
         }
         add_list(request, "Access-Control-Allow-Methods", rule, "AllowedMethod");
         add_list(request, "Access-Control-Expose-Headers", rule, "ExposeHeader");

@@ -53,10 +53,7 @@ static bool may_list(struct page *page, const char *name, const struct gfs_inode
     if (!request->gateway->has_credential || is_owner) {
         return (bucket_rights(request, dir->mode, dir->uid, dir->gid) & S_IROTH) != 0;
     }
-    struct gfs_listing *listing = NULL; /* only the master knows what an ACL allows */
-    enum gfs_err err =
-        gfs_list_at(request->gateway->fs, dir->inode, "", NULL, 1, &listing, &request->call);
-    gfs_free(listing);
+    enum gfs_err err = bucket_try_listing(request, dir->inode);
     if (err != GFS_ERR_ACCESS) {
         page->err = request_gfs(request, err, S3_OK);
         page->is_done = page->err != S3_OK;

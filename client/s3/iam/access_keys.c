@@ -30,7 +30,7 @@ static void write_key(FILE *out, const char *element, const struct gfs_s3_key *k
 static enum s3_err read_user(struct request *request, const struct fields *parameters,
                              struct gfs_s3_key *inout_key)
 {
-    const char *user = action_text(parameters, "UserName", request->principal.user);
+    const char *user = fields_get_or(parameters, "UserName", request->principal.user);
     const char *uid = fields_get(parameters, "Uid"), *gids = fields_get(parameters, "Gids");
     struct auth_ids ids = {0};
     if (!auth_name_is_valid(user)) {
@@ -53,10 +53,10 @@ static enum s3_err read_user(struct request *request, const struct fields *param
 static enum s3_err read_scope(struct request *request, const struct fields *parameters,
                               struct gfs_s3_key *inout_key)
 {
-    const char *admin = action_text(parameters, "Admin", "false");
-    const char *access = action_text(parameters, "Access", auth_access_name(GFS_S3_READ_WRITE));
-    const char *bucket = action_text(parameters, "Bucket", ""),
-               *prefix = action_text(parameters, "Prefix", "");
+    const char *admin = fields_get_or(parameters, "Admin", "false");
+    const char *access = fields_get_or(parameters, "Access", auth_access_name(GFS_S3_READ_WRITE));
+    const char *bucket = fields_get_or(parameters, "Bucket", ""),
+               *prefix = fields_get_or(parameters, "Prefix", "");
     inout_key->is_admin = strcmp(admin, "true") == 0;
     if (!inout_key->is_admin && strcmp(admin, "false") != 0) {
         return request_fail(request, S3_ERR_VALIDATION_ERROR, "Admin is true or false.");
@@ -85,7 +85,7 @@ static enum s3_err read_name_and_end(struct request *request, const struct field
 {
     const char *end = fields_get(parameters, "Expiration");
     int64_t end_s = 0;
-    if (!COPY_TEXT(inout_key->label, action_text(parameters, "Name", "")) ||
+    if (!COPY_TEXT(inout_key->label, fields_get_or(parameters, "Name", "")) ||
         (end != NULL && (!text_parse_iso_date(end, &end_s) || end_s <= clock_wall_ms() / 1000))) {
         return request_fail(request, S3_ERR_VALIDATION_ERROR,
                             "Name has at most 64 bytes, and Expiration is a time in the future.");

@@ -44,9 +44,9 @@ static enum s3_err exchange(struct request *request, const Gfs__OidcProvider *pr
         .cancels = &request->gateway->is_stopping,
         .form =
             (const char *[]){"grant_type", "authorization_code", "client_id",
-                             provider->client_ids[0], "code", action_text(parameters, "Code", ""),
-                             "code_verifier", action_text(parameters, "CodeVerifier", ""),
-                             "redirect_uri", action_text(parameters, "RedirectUri", ""), NULL}};
+                             provider->client_ids[0], "code", fields_get_or(parameters, "Code", ""),
+                             "code_verifier", fields_get_or(parameters, "CodeVerifier", ""),
+                             "redirect_uri", fields_get_or(parameters, "RedirectUri", ""), NULL}};
     char error[FETCH_ERROR_BYTES] = "it has sent no ID token";
     cJSON *tokens = oidc_ask(&question, error);
     bool has_token = *oidc_text(tokens, "id_token") != '\0';
@@ -65,7 +65,7 @@ enum s3_err action_exchange_code(struct request *request, const struct fields *p
     Gfs__SignInReply *reply = NULL;
     enum s3_err err = fetch_providers(request, &reply);
     for (size_t i = 0; reply != NULL && i < reply->n_providers; i++) {
-        if (strcmp(reply->providers[i]->id + 1, action_text(parameters, "Provider", "")) == 0) {
+        if (strcmp(reply->providers[i]->id + 1, fields_get_or(parameters, "Provider", "")) == 0) {
             err = running++ < EXCHANGES_MAX
                       ? exchange(request, reply->providers[i]->provider, parameters, out)
                       : S3_ERR_SLOW_DOWN;
@@ -90,13 +90,13 @@ static void write_each(FILE *out, const char *element, char *const *names, size_
 enum s3_err action_list_accounts(struct request *request, const struct fields *parameters,
                                  FILE *out)
 {
-    const char *kind = action_text(parameters, "Kind", "user");
+    const char *kind = fields_get_or(parameters, "Kind", "user");
     if (strcmp(kind, "user") != 0 && strcmp(kind, "group") != 0 && strcmp(kind, "policy") != 0) {
         return request_fail(request, S3_ERR_VALIDATION_ERROR, "Kind is user, group or policy.");
     }
     Gfs__AccountsRequest msg = GFS__ACCOUNTS_REQUEST__INIT;
     Gfs__Accounts *page = NULL;
-    msg.after = request_printf(request, "%c%s", kind[0], action_text(parameters, "Marker", ""));
+    msg.after = request_printf(request, "%c%s", kind[0], fields_get_or(parameters, "Marker", ""));
     msg.admin_key = (char *)request->principal.access_key;
     enum gfs_err err = action_ask(request, GFS_MSG_ACCOUNTS, &msg.base, &page);
     if (err != GFS_OK) {
@@ -126,9 +126,9 @@ enum s3_err action_change_account(struct request *request, const struct fields *
                                   FILE *out)
 {
     Gfs__AccountChangeRequest msg = GFS__ACCOUNT_CHANGE_REQUEST__INIT;
-    msg.action = (char *)action_text(parameters, "Change", "");
-    msg.name = (char *)action_text(parameters, "Name", "");
-    msg.value = (char *)action_text(parameters, "Value", "");
+    msg.action = (char *)fields_get_or(parameters, "Change", "");
+    msg.name = (char *)fields_get_or(parameters, "Name", "");
+    msg.value = (char *)fields_get_or(parameters, "Value", "");
     msg.admin_key = (char *)request->principal.access_key;
     enum s3_err err = action_policy(request, parameters, "PolicyDocument", GFS_S3_POLICY_MAX_BYTES,
                                     &msg.document);

@@ -62,12 +62,6 @@ enum s3_err action_result(struct request *request, enum gfs_err err)
                : request_fail(request, result, "%s", newer_detail(err));
 }
 
-const char *action_text(const struct fields *parameters, const char *name, const char *otherwise)
-{
-    const char *value = fields_get(parameters, name);
-    return value != NULL ? value : otherwise;
-}
-
 enum gfs_err action_ask(struct request *request, enum gfs_msg type, const ProtobufCMessage *msg,
                         void *ret_reply)
 {

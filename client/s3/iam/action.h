@@ -21,7 +21,6 @@ enum s3_err action_result(struct request *request, enum gfs_err err) GFS_MUST_CH
 /* As newer_ask. The reply lives as long as the request. */
 enum gfs_err action_ask(struct request *request, enum gfs_msg type, const ProtobufCMessage *msg,
                         void *ret_reply) GFS_MUST_CHECK;
-const char *action_text(const struct fields *parameters, const char *name, const char *otherwise);
 
 /* *inout_value stays if the parameter is absent. */
 enum s3_err action_number(struct request *request, const struct fields *parameters,

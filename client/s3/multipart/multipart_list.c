@@ -121,12 +121,13 @@ static void add_upload(void *arg, const struct upload_entry *upload)
 
 static enum s3_err parse_listing(struct request *request, struct upload_page *ret_page)
 {
-    *ret_page = (struct upload_page){.request = request,
-                                     .prefix = request_query_key(request, "prefix"),
-                                     .delimiter = request_query_key(request, "delimiter"),
-                                     .key_marker = request_query_key(request, "key-marker"),
-                                     .id_marker = request_query_text(request, "upload-id-marker"),
-                                     .limit = PAGE_MAX};
+    *ret_page =
+        (struct upload_page){.request = request,
+                             .prefix = request_query_key(request, "prefix"),
+                             .delimiter = request_query_key(request, "delimiter"),
+                             .key_marker = request_query_key(request, "key-marker"),
+                             .id_marker = fields_get_or(&request->query, "upload-id-marker", ""),
+                             .limit = PAGE_MAX};
     if (strlen(ret_page->key_marker) > REQUEST_KEY_MAX_BYTES ||
         strlen(ret_page->id_marker) >= UPLOAD_ID_BYTES) {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT, "A marker is too long.");

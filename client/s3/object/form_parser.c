@@ -1,7 +1,6 @@
 #include "form_parser.h"
 
 #include <assert.h>
-#include <ctype.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -125,9 +124,7 @@ static enum s3_err begin_part(struct form_parser *parser, char *headers)
         values[0][0] == '\0') {
         return S3_ERR_MALFORMED_POST_REQUEST;
     }
-    for (char *at = values[0]; *at != '\0'; at++) {
-        *at = (char)tolower((unsigned char)*at);
-    }
+    text_lower(values[0]);
     if (strcmp(values[0], "file") == 0) {
         parser->state = FORM_FILE;
         parser->has_file = true;

@@ -68,15 +68,19 @@ static bool is_restorable(const struct request *request, const struct gfs_attr *
 static enum s3_err scan(struct request *request, const char *below, const char *prefix,
                         struct trash_listing **ret_listing)
 {
+    /* The master would give a stranger an empty list, after searching the whole trash. */
+    enum gfs_err err = bucket_try_listing(request, request->bucket->inode);
+    if (err != GFS_OK) {
+        return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    }
     struct trash_listing *listing = request_alloc(request, sizeof(*listing));
     request_defer(request, release_listing, listing);
     const char *top = bucket_path(request, request->bucket->name);
     size_t top_len = strlen(top);
     struct gfs_trash *trash = NULL;
-    enum gfs_err err =
-        gfs_trash_open_as(request->gateway->fs, request->call.caller,
-                          below[0] != '\0' ? request_printf(request, "%s/%s", top, below) : top,
-                          &trash);
+    err = gfs_trash_open_as(request->gateway->fs, request->call.caller,
+                            below[0] != '\0' ? request_printf(request, "%s/%s", top, below) : top,
+                            &trash);
     struct gfs_trash_entry entry;
     while (err == GFS_OK && (err = gfs_trash_next(trash, &entry)) == GFS_OK) {
         if (strncmp(entry.path, top, top_len) != 0 || entry.path[top_len] != '/') {
@@ -118,23 +122,10 @@ static void write_entry(FILE *out, const struct trashed *entry, const char *key)
     xml_close(out, "Entry");
 }
 
-/* The master would give a stranger an empty list, after searching the whole trash. */
-static enum s3_err check_may_list(struct request *request)
-{
-    struct gfs_listing *names = NULL;
-    enum gfs_err err = gfs_list_at(request->gateway->fs, request->bucket->inode, "", NULL, 1,
-                                   &names, &request->call);
-    gfs_free(names);
-    return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
-}
-
 static enum s3_err list_trash(struct request *request)
 {
     struct trash_listing *listing = NULL;
-    enum s3_err err = check_may_list(request);
-    if (err == S3_OK) {
-        err = scan(request, "", request_query_key(request, "prefix"), &listing);
-    }
+    enum s3_err err = scan(request, "", request_query_key(request, "prefix"), &listing);
     if (err != S3_OK) {
         return err;
     }
@@ -196,7 +187,7 @@ static enum s3_err undelete(struct request *request, const char *from, const cha
 
 static enum s3_err restore_from_trash(struct request *request)
 {
-    char *from = request_printf(request, "%s", request_query_text(request, "trashId"));
+    char *from = request_printf(request, "%s", fields_get_or(&request->query, "trashId", ""));
     char from_key[REQUEST_KEY_MAX_BYTES + 1];
     if (!text_decode_url(from, false) || !stored_path_key(from, from_key)) {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,
@@ -214,10 +205,7 @@ static enum s3_err restore_from_trash(struct request *request)
         return S3_ERR_ACCESS_DENIED;
     }
     struct trash_listing *listing = NULL;
-    enum s3_err err = check_may_list(request);
-    if (err == S3_OK) {
-        err = scan(request, from, "", &listing);
-    }
+    enum s3_err err = scan(request, from, "", &listing);
     if (err != S3_OK) {
         return err;
     }

@@ -84,7 +84,7 @@ static enum s3_err list_versions(struct request *request)
                                         .delimiter = request_query_key(request, "delimiter"),
                                         .key_marker = request_query_key(request, "key-marker"),
                                         .version_marker =
-                                            request_query_text(request, "version-id-marker"),
+                                            fields_get_or(&request->query, "version-id-marker", ""),
                                         .expected = (uint32_t)MIN(max_keys, PAGE_KEYS_MAX)};
     if (query.version_marker[0] != '\0' && query.key_marker[0] == '\0') {
         return request_fail(request, S3_ERR_INVALID_ARGUMENT,

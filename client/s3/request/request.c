@@ -124,6 +124,12 @@ const char *fields_get(const struct fields *fields, const char *name)
     return NULL;
 }
 
+const char *fields_get_or(const struct fields *fields, const char *name, const char *otherwise)
+{
+    const char *value = fields_get(fields, name);
+    return value != NULL ? value : otherwise;
+}
+
 bool fields_add(struct fields *fields, const char *name, const char *value)
 {
     if (fields->count == REQUEST_FIELDS_MAX) {
@@ -143,15 +149,9 @@ const char *request_query(const struct request *request, const char *name)
     return fields_get(&request->query, name);
 }
 
-const char *request_query_text(const struct request *request, const char *name)
-{
-    const char *value = request_query(request, name);
-    return value != NULL ? value : "";
-}
-
 const char *request_query_key(struct request *request, const char *name)
 {
-    const char *text = request_query_text(request, name);
+    const char *text = fields_get_or(&request->query, name, "");
     char *key = arena_copy(&request->arena, text, strlen(text));
     return key_unescape(key) ? key : text;
 }

@@ -156,13 +156,12 @@ void request_take_message(struct request *request, ProtobufCMessage *take_messag
 
 /* The first value of that name; NULL: there is none. */
 const char *fields_get(const struct fields *fields, const char *name);
+const char *fields_get_or(const struct fields *fields, const char *name, const char *otherwise);
 /* False: there are REQUEST_FIELDS_MAX already. The strings are borrowed. */
 bool fields_add(struct fields *fields, const char *name, const char *value);
 const char *request_header(const struct request *request, const char *lower_case_name);
 const char *request_query(const struct request *request, const char *name);
-/* The same, but "" if it is absent. */
-const char *request_query_text(const struct request *request, const char *name);
-/* The same for a prefix, delimiter or marker, which is unescaped like a key. */
+/* The same for a prefix, delimiter or marker, which is unescaped like a key; "": it is absent. */
 const char *request_query_key(struct request *request, const char *name);
 /* The encoding-type of a listing. */
 enum s3_err request_query_encoding(struct request *request, bool *ret_url_encoded) GFS_MUST_CHECK;

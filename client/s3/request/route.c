@@ -1,6 +1,5 @@
 #include "route.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "client/s3/base/s3_base.h"
@@ -71,8 +70,7 @@ static enum s3_err parse_query(struct request *request)
 /* The part of the Host header before one of the gateway's domains, the longest that fits. */
 static const char *bucket_of_host(struct request *request)
 {
-    const char *header = request_header(request, "host");
-    char *host = request_printf(request, "%s", header != NULL ? header : "");
+    char *host = request_printf(request, "%s", fields_get_or(&request->headers, "host", ""));
     size_t host_len = strcspn(host, ":");
     size_t best_len = 0;
     char *rest = request_printf(request, "%s", request->gateway->options.domain);
@@ -88,10 +86,7 @@ static const char *bucket_of_host(struct request *request)
         return NULL;
     }
     host[host_len - best_len - 1] = '\0';
-    for (char *at = host; *at != '\0'; at++) {
-        *at = (char)tolower((unsigned char)*at);
-    }
-    return host;
+    return text_lower(host);
 }
 
 /* Puts back the host that the client has signed. Many proxies keep Host, and repeat it without the
