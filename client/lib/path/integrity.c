@@ -9,7 +9,6 @@
 #include "client/lib/session/session.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
-#include "common/process/process.h"
 #include "master.pb-c.h"
 #include "path.h"
 
@@ -78,11 +77,20 @@ static bool back_off(struct gfs *fs, struct retry *retry, enum gfs_err err)
     return true;
 }
 
-/* The passes for one chunk's replicas, within the array from file_chunks. */
-static const struct token_pass *passes_of(const struct gfs_chunk_info *chunks, size_t index,
-                                          const struct token_pass *passes)
+/* Has one replica read and verify the whole chunk. */
+static enum gfs_err verify_replica(struct gfs *fs, const Gfs__ChunkInfo *chunk,
+                                   const Gfs__Replica *replica, bool wants_sha256,
+                                   struct server_wait *wait)
 {
-    return passes + (chunks[index].replicas - chunks[0].replicas);
+    struct token_pass pass;
+    attr_take_pass(replica, &pass);
+    Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
+    msg.handle = chunk->handle;
+    msg.version = chunk->version;
+    msg.verify = true;
+    msg.sha256 = wants_sha256;
+    msg.token = attr_give_token(&pass.token);
+    return call_server(fs, replica->addr, pass.host, GFS_MSG_DIGEST, &msg.base, wait);
 }
 
 /* ---- checksums ---------------------------------------------------------------------------------
@@ -119,24 +127,16 @@ static enum gfs_err digest_take(void *arg, const ProtobufCMessage *msg)
 
 /* Gets the digest from the first good replica that answers. CORRUPT only if `goal` replicas are
  * corrupt: an absent one may still be good. */
-static enum gfs_err chunk_digest(struct gfs *fs, const char *path,
-                                 const struct gfs_chunk_info *chunk,
-                                 const struct token_pass *passes, struct digest *ret_digest)
+static enum gfs_err chunk_digest(struct gfs *fs, const char *path, const Gfs__ChunkInfo *chunk,
+                                 struct digest *ret_digest)
 {
     struct server_wait wait = {.take = digest_take, .arg = ret_digest};
     enum gfs_err err = GFS_ERR_NO_REPLICA;
     uint32_t bad = 0;
-    for (uint32_t i = 0; i < chunk->replica_count; i++) {
-        Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
-        if (chunk->replicas[i].state != GFS_REPLICA_OK)
+    for (uint32_t i = 0; i < chunk->n_replicas; i++) {
+        if (chunk->replicas[i]->state != GFS__REPLICA_STATE__REPLICA_OK)
             continue;
-        msg.handle = chunk->handle;
-        msg.version = chunk->version;
-        msg.verify = true;
-        msg.sha256 = ret_digest->wants_sha256;
-        msg.token = attr_give_token(&passes[i].token);
-        err = call_server(fs, chunk->replicas[i].addr, passes[i].host, GFS_MSG_DIGEST, &msg.base,
-                          &wait);
+        err = verify_replica(fs, chunk, chunk->replicas[i], ret_digest->wants_sha256, &wait);
         if (err == GFS_OK)
             return GFS_OK;
         bad += err == GFS_ERR_CORRUPT;
@@ -234,11 +234,11 @@ static enum gfs_err sum_blocks(struct sum *sum, const struct digest *digest, uin
 }
 
 /* A new leader, or one that suspects busy servers, may list no replica for a moment. */
-static bool has_only_absent_replicas(const struct gfs_chunk_info *chunk)
+static bool has_only_absent_replicas(const Gfs__ChunkInfo *chunk)
 {
-    for (uint32_t i = 0; i < chunk->replica_count; i++) {
-        if (chunk->replicas[i].state == GFS_REPLICA_OK ||
-            chunk->replicas[i].state == GFS_REPLICA_CORRUPT) {
+    for (uint32_t i = 0; i < chunk->n_replicas; i++) {
+        if (chunk->replicas[i]->state == GFS__REPLICA_STATE__REPLICA_OK ||
+            chunk->replicas[i]->state == GFS__REPLICA_STATE__REPLICA_CORRUPT) {
             return false;
         }
     }
@@ -246,8 +246,7 @@ static bool has_only_absent_replicas(const struct gfs_chunk_info *chunk)
 }
 
 /* The first `committed` bytes of the chunk. */
-static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chunk,
-                              const struct token_pass *passes, uint32_t committed)
+static enum gfs_err sum_chunk(struct sum *sum, const Gfs__ChunkInfo *chunk, uint32_t committed)
 {
     struct digest digest = {.wants_sha256 = sum->fingerprint != NULL};
     enum gfs_err err = GFS_OK;
@@ -259,7 +258,7 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
         struct retry retry;
         retry_init(&retry, loop_now_ms(), sum->fs->opts.timeout_ms);
         do { /* NO_REPLICA is the master's verdict, which asking the same servers cannot change */
-            err = chunk_digest(sum->fs, sum->path, chunk, passes, &digest);
+            err = chunk_digest(sum->fs, sum->path, chunk, &digest);
         } while (err != GFS_ERR_NO_REPLICA && back_off(sum->fs, &retry, err));
     }
     if (err == GFS_OK && digest.length_bytes < committed)
@@ -272,25 +271,22 @@ static enum gfs_err sum_chunk(struct sum *sum, const struct gfs_chunk_info *chun
 }
 
 static enum gfs_err sum_file(struct sum *sum, const struct gfs_attr *attr,
-                             const struct gfs_chunk_info *chunks, const struct token_pass *passes,
-                             size_t count)
+                             const Gfs__ChunksReply *all)
 {
     enum gfs_err err = GFS_OK;
-    for (size_t i = 0; i < count && err == GFS_OK; i++) {
-        uint64_t start = (uint64_t)chunks[i].index * attr->chunk_size_bytes;
+    for (size_t i = 0; i < all->n_chunks && err == GFS_OK; i++) {
+        const Gfs__ChunkInfo *chunk = all->chunks[i];
+        uint64_t start = (uint64_t)chunk->index * attr->chunk_size_bytes;
         if (start >= attr->size_bytes) {
             break;
         }
         uint64_t span = attr->size_bytes - start;
         span = span < attr->chunk_size_bytes ? span : attr->chunk_size_bytes;
-        uint32_t committed = (uint32_t)MIN(span, chunks[i].length_bytes);
-        size_t first = i;
-        while (i + 1 < count && chunks[i + 1].index == chunks[i].index) {
-            i++; /* parts: no server has all of the chunk, so it is read */
-        }
+        uint32_t committed = (uint32_t)MIN(span, chunk->length);
+        /* No server has all of a chunk with parts, so it is read. */
+        bool has_parts = chunk->stripes != NULL && chunk->stripes->n_parts > 0;
         sum_zeros_to(sum, start);
-        err = i > first ? sum_read(sum, committed)
-                        : sum_chunk(sum, &chunks[i], passes_of(chunks, i, passes), committed);
+        err = has_parts ? sum_read(sum, committed) : sum_chunk(sum, chunk, committed);
     }
     sum_zeros_to(sum, attr->size_bytes);
     return err;
@@ -300,10 +296,8 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
 {
     struct sum *ret_sum = out;
     struct sum sum = {.fs = fs, .path = path, .fingerprint = ret_sum->fingerprint};
-    struct gfs_chunk_info *chunks = NULL;
-    struct token_pass *passes = NULL;
+    Gfs__ChunksReply *all = NULL;
     struct gfs_attr attr;
-    size_t count = 0;
     enum gfs_err err = gfs_open(fs, path, GFS_OPEN_READ, NULL, &sum.file);
     if (err != GFS_OK)
         return err;
@@ -312,11 +306,10 @@ static enum gfs_err sum_once(struct gfs *fs, const char *path, void *out)
     }
     err = gfs_fstat(sum.file, &attr);
     if (err == GFS_OK)
-        err = file_chunks(sum.file, &chunks, &passes, &count);
+        err = file_chunks(sum.file, &all);
     if (err == GFS_OK)
-        err = sum_file(&sum, &attr, chunks, passes, count);
-    gfs_free(chunks);
-    free(passes);
+        err = sum_file(&sum, &attr, all);
+    gfs__chunks_reply__free_unpacked(all, NULL);
     gfs_abandon(sum.file);
     ret_sum->crc = sum.crc;
     ret_sum->len_bytes = sum.len_bytes;
@@ -367,37 +360,30 @@ enum gfs_err gfs_fingerprint(struct gfs *fs, const char *path,
 /* ---- scrubbing ---------------------------------------------------------------------------------
  */
 
-static enum gfs_err scrub_chunk(struct gfs *fs, const char *path,
-                                const struct gfs_chunk_info *chunk, const struct token_pass *passes,
+static enum gfs_err scrub_chunk(struct gfs *fs, const char *path, const Gfs__ChunkInfo *chunk,
                                 uint64_t *replicas, uint64_t *bad)
 {
-    for (uint32_t i = 0; i < chunk->replica_count; i++) {
-        const struct gfs_replica *replica = &chunk->replicas[i];
+    for (uint32_t i = 0; chunk->handle != 0 && i < chunk->n_replicas; i++) {
+        const Gfs__Replica *replica = chunk->replicas[i];
         struct server_wait wait = {0};
-        Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
-        uint8_t server[GFS_UUID_BYTES];
-        if (replica->state == GFS_REPLICA_CORRUPT) {
+        if (replica->state == GFS__REPLICA_STATE__REPLICA_CORRUPT) {
             ++*bad; /* the master knows, and its repair has begun */
             ++*replicas;
         }
-        if (replica->state != GFS_REPLICA_OK)
+        if (replica->state != GFS__REPLICA_STATE__REPLICA_OK)
             continue;
-        msg.handle = chunk->handle;
-        msg.version = chunk->version;
-        msg.verify = true;
-        msg.token = attr_give_token(&passes[i].token);
         struct retry retry;
         enum gfs_err err;
         retry_init(&retry, loop_now_ms(), fs->opts.timeout_ms);
         do {
-            err = call_server(fs, replica->addr, passes[i].host, GFS_MSG_DIGEST, &msg.base, &wait);
+            err = verify_replica(fs, chunk, replica, false, &wait);
         } while (back_off(fs, &retry, err));
-        if (err == GFS_ERR_NO_CHUNK && chunk->length_bytes == 0)
+        if (err == GFS_ERR_NO_CHUNK && chunk->length == 0)
             continue; /* placed there, and nobody has written to it yet */
         if (err == GFS_ERR_CORRUPT) {
             ++*bad;
-            if (uuid_parse(replica->server, server))
-                fs_report_bad(fs, chunk->handle, chunk->version, server, err);
+            if (replica->server.len == GFS_UUID_BYTES)
+                fs_report_bad(fs, chunk->handle, chunk->version, replica->server.data, err);
         } else if (err != GFS_OK) {
             return failure_set(err, "scrub %s: chunk %u on %s: %s%s%s", path, chunk->index,
                                replica->addr, gfs_err_text(err), wait.detail[0] != '\0' ? ": " : "",
@@ -415,17 +401,24 @@ struct scrubbed {
 static enum gfs_err scrub_once(struct gfs *fs, const char *path, void *out)
 {
     struct scrubbed *scrubbed = out;
-    struct gfs_chunk_info *chunks = NULL;
-    struct token_pass *passes = NULL;
-    size_t count = 0;
+    Gfs__ChunksReply *all = NULL;
     *scrubbed = (struct scrubbed){0};
-    enum gfs_err err = file_chunks_at(fs, path, &chunks, &passes, &count);
-    for (size_t i = 0; i < count && err == GFS_OK; i++)
-        if (chunks[i].handle != 0)
-            err = scrub_chunk(fs, path, &chunks[i], passes_of(chunks, i, passes),
-                              &scrubbed->replicas, &scrubbed->bad);
-    gfs_free(chunks);
-    free(passes);
+    enum gfs_err err = file_chunks_at(fs, "chunks of", path, false, &all);
+    for (size_t i = 0; err == GFS_OK && i < all->n_chunks; i++) {
+        Gfs__ChunkInfo chunk = *all->chunks[i];
+        err = scrub_chunk(fs, path, &chunk, &scrubbed->replicas, &scrubbed->bad);
+        /* A part is scrubbed like a chunk with the same index and length. */
+        for (size_t k = 0; err == GFS_OK && chunk.stripes != NULL && k < chunk.stripes->n_parts;
+             k++) {
+            const Gfs__Part *part = chunk.stripes->parts[k];
+            chunk.handle = part->handle;
+            chunk.version = part->version;
+            chunk.replicas = part->replicas;
+            chunk.n_replicas = part->n_replicas;
+            err = scrub_chunk(fs, path, &chunk, &scrubbed->replicas, &scrubbed->bad);
+        }
+    }
+    gfs__chunks_reply__free_unpacked(all, NULL);
     return err;
 }
 
