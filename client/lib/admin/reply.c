@@ -12,10 +12,12 @@
 #include "access.pb-c.h"
 #include "admin.pb-c.h"
 #include "checked.h"
+#include "chunk.pb-c.h"
 #include "common/process/process.h"
 #include "gfs_coding.h"
 #include "gfs_tenant.h"
 #include "gfs_upgrade.h"
+#include "gfs_watch.h"
 #include "group.pb-c.h"
 #include "policy.pb-c.h"
 #include "rebuild.pb-c.h"
@@ -25,6 +27,7 @@
 #include "tenant.pb-c.h"
 #include "trash.pb-c.h"
 #include "upgrade.pb-c.h"
+#include "watch.pb-c.h"
 
 #define EARLY_FORMAT_MAX 2U /* of the releases that report VERSION_NUMBER_EARLY */
 #define UUID_TEXT_BYTES  37U

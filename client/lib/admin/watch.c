@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "blocked.h"
 #include "gfs_watch.h"
 #include "newer_call.h"
+#include "reply.h"
 
 #define WAIT_MS 2000U /* the most that the master holds a request */
 
@@ -80,18 +82,9 @@ enum gfs_err gfs_watch_next(struct gfs_watch *watch, bool waits, struct gfs_chan
         }
     }
     const Gfs__ChangeEvent *event = watch->page->events[watch->next++];
-    const struct gfs_change change = {.cursor = event->number,
-                                      .time_ms = event->time_ms,
-                                      .kind = (enum gfs_change_kind)event->kind,
-                                      .format = event->format,
-                                      .inode = event->inode,
-                                      .size_bytes = event->size,
-                                      .path = event->path,
-                                      .version = event->version,
-                                      .user = event->user,
-                                      .is_incomplete = event->is_incomplete};
-    memset(ret_change, 0, change_size);
-    memcpy(ret_change, &change, min_u64(change_size, sizeof(change)));
+    struct gfs_change change;
+    (void)reply_change(&change, &event->base); /* it only borrows */
+    copy_sized(ret_change, change_size, &change, sizeof(change));
     return GFS_OK;
 }
 

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "chunk.pb-c.h"
+#include "client/lib/admin/admin.h"
 #include "client/lib/session/session.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
@@ -434,27 +435,12 @@ enum gfs_err gfs_scrub_file(struct gfs *fs, const char *path, uint64_t *ret_repl
     return err;
 }
 
-static enum gfs_err scrub_take(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__ScrubReply *reply = (const Gfs__ScrubReply *)msg;
-    struct gfs_scrub *out = arg;
-    *out = (struct gfs_scrub){
-        .running = reply->running,
-        .chunks = reply->chunks,
-        .chunks_done = reply->chunks_done,
-        .bytes_done = reply->bytes_done,
-        .bad_chunks = reply->bad_chunks,
-        .passes = reply->passes,
-    };
-    return GFS_OK;
-}
-
 enum gfs_err gfs_scrub_server(struct gfs *fs, const char *server, bool start,
                               struct gfs_scrub *ret_scrub)
 {
     char addr[ADDR_TEXT_MAX_BYTES];
     struct gfs_scrub scrub;
-    struct server_wait wait = {.take = scrub_take, .arg = &scrub};
+    struct server_wait wait = {.take = reply_scrub, .arg = &scrub};
     Gfs__ScrubRequest msg = GFS__SCRUB_REQUEST__INIT;
     enum gfs_err err = addr_resolve(server, INTEGRITY_PORT, addr);
     if (err != GFS_OK)
