@@ -167,7 +167,7 @@ enum gfs_err account_get_key(struct gfs *fs, const char *access_key, struct gfs_
     const struct call call = {.type = GFS_MSG_ACCESS_KEY_GET,
                               .msg = &msg.base,
                               .what = "access key"};
-    enum gfs_err err = newer_call_copy(fs, &call, FEATURE, (ProtobufCMessage **)&reply);
+    enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
     if (err != GFS_OK) {
         return err;
     }
@@ -214,18 +214,17 @@ enum gfs_err gfs_s3_keys(struct gfs *fs, const char *admin_key, const char *afte
     msg.after = key.access_key; /* of the last one */
     enum gfs_err err = GFS_OK;
     for (bool more = true; err == GFS_OK && more;) {
-        ProtobufCMessage *copy = NULL;
-        err = newer_call_copy(fs, &call, admin_key != NULL ? NEWER_FEATURE : FEATURE, &copy);
+        Gfs__AccessKeysReply *reply = NULL;
+        err = newer_call_copy(fs, &call, admin_key != NULL ? NEWER_FEATURE : FEATURE, &reply);
         if (err != GFS_OK) {
             break;
         }
-        const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)copy;
         for (size_t i = 0; more && i < reply->n_keys; i++) {
             err = take_key(&key, &reply->keys[i]->base);
             more = err == GFS_OK && each(arg, &key);
         }
         more = more && reply->more && reply->n_keys > 0;
-        protobuf_c_message_free_unpacked(copy, NULL);
+        protobuf_c_message_free_unpacked(&reply->base, NULL);
         if (err != GFS_OK) {
             err = failure_set(err, "access keys: cannot read the master's reply");
         }

@@ -45,19 +45,18 @@ enum gfs_err gfs_list_locks(struct gfs *fs, gfs_lock_info_fn *each, void *arg)
                               .context = &context};
     enum gfs_err err = GFS_OK;
     for (bool more = true; more && err == GFS_OK;) {
-        ProtobufCMessage *copy = NULL;
-        err = newer_call_copy(fs, &call, "locks", &copy);
+        Gfs__LocksReply *reply = NULL;
+        err = newer_call_copy(fs, &call, "locks", &reply);
         if (err != GFS_OK) {
             return err;
         }
-        const Gfs__LocksReply *reply = (const Gfs__LocksReply *)copy;
         for (size_t i = 0; err == GFS_OK && i < reply->n_locks; i++) {
             err = show(reply->locks[i], each, arg);
         }
         more = reply->more && reply->n_locks > 0;
         msg.file = reply->file;
         msg.index = reply->index;
-        protobuf_c_message_free_unpacked(copy, NULL);
+        protobuf_c_message_free_unpacked(&reply->base, NULL);
     }
     return err;
 }

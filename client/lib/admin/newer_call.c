@@ -23,11 +23,11 @@ static enum gfs_err take_copy(void *arg, const ProtobufCMessage *msg)
 }
 
 enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char *feature,
-                             ProtobufCMessage **ret_reply)
+                             void *ret_reply)
 {
     struct call copying = *call;
-    copying.take = take_copy;
-    copying.arg = (void *)ret_reply;
+    copying.take = ret_reply != NULL ? take_copy : NULL;
+    copying.arg = ret_reply;
     return newer_call(fs, &copying, feature);
 }
 
@@ -35,8 +35,7 @@ enum gfs_err newer_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage
                        const char *feature, void *ret_reply)
 {
     const struct call call = {.type = type, .msg = msg, .what = feature};
-    return ret_reply != NULL ? newer_call_copy(fs, &call, feature, ret_reply)
-                             : newer_call(fs, &call, feature);
+    return newer_call_copy(fs, &call, feature, ret_reply);
 }
 
 const char *newer_detail(enum gfs_err err)

@@ -8,11 +8,12 @@
 enum gfs_err newer_call(struct gfs *fs, const struct call *call,
                         const char *feature) GFS_MUST_CHECK;
 /* The same without call->take. It returns a copy of the reply, so that the caller may block while
- * it reads that. Free it with protobuf_c_message_free_unpacked. */
+ * it reads that. Free it with protobuf_c_message_free_unpacked. ret_reply is the address of a
+ * pointer to the reply's type, or NULL. */
 enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char *feature,
-                             ProtobufCMessage **ret_reply) GFS_MUST_CHECK;
+                             void *ret_reply) GFS_MUST_CHECK;
 
-/* Either of the two. ret_reply is the address of a pointer to the reply's type, or NULL. */
+/* The same, with the feature in every error text. */
 enum gfs_err newer_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                        const char *feature, void *ret_reply) GFS_MUST_CHECK;
 /* Of the last error: only the master's explanation, if it gave one. */

@@ -17,13 +17,12 @@ enum gfs_err gfs_sessions(struct gfs *fs,
         return failure_set(GFS_ERR_INVAL, "sessions: the callback is missing");
     }
     while (more) {
-        ProtobufCMessage *copy = NULL;
+        Gfs__SessionsReply *reply = NULL;
         uint64_t before = msg.after;
-        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &copy);
+        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
         if (err != GFS_OK) {
             return err;
         }
-        const Gfs__SessionsReply *reply = (const Gfs__SessionsReply *)copy;
         for (size_t i = 0; i < reply->n_sessions; i++) {
             struct gfs_session_info info = {0};
             (void)reply_session(&info, &reply->sessions[i]->base); /* it only borrows */
@@ -31,7 +30,7 @@ enum gfs_err gfs_sessions(struct gfs *fs,
             msg.after = info.id;
         }
         more = reply->more && msg.after > before;
-        protobuf_c_message_free_unpacked(copy, NULL);
+        protobuf_c_message_free_unpacked(&reply->base, NULL);
     }
     return GFS_OK;
 }

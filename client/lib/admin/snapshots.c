@@ -39,17 +39,16 @@ enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
     msg.path = call_bytes(path);
     msg.below = below;
     do {
-        ProtobufCMessage *copy = NULL;
-        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &copy);
+        Gfs__SnapshotsListReply *reply = NULL;
+        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
         if (err != GFS_OK) {
             return err;
         }
-        const Gfs__SnapshotsListReply *reply = (const Gfs__SnapshotsListReply *)copy;
         for (size_t i = 0; i < reply->n_dirs; i++) {
             each(arg, reply->dirs[i]);
         }
         msg.after = reply->after;
-        protobuf_c_message_free_unpacked(copy, NULL);
+        protobuf_c_message_free_unpacked(&reply->base, NULL);
     } while (msg.after != 0);
     return GFS_OK;
 }

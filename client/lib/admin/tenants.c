@@ -28,16 +28,15 @@ enum gfs_err gfs_tenants(struct gfs *fs, bool limited,
 {
     Gfs__TenantsRequest msg = GFS__TENANTS_REQUEST__INIT;
     const struct call call = {.type = GFS_MSG_TENANTS, .msg = &msg.base, .what = "tenants"};
-    ProtobufCMessage *copy = NULL;
+    Gfs__TenantsReply *reply = NULL;
     if (each == NULL) {
         return failure_set(GFS_ERR_INVAL, "tenants: the callback is missing");
     }
     msg.limited = limited;
-    enum gfs_err err = newer_call_copy(fs, &call, "rate limits or load by tenant", &copy);
+    enum gfs_err err = newer_call_copy(fs, &call, "rate limits or load by tenant", &reply);
     if (err != GFS_OK) {
         return err;
     }
-    const Gfs__TenantsReply *reply = (const Gfs__TenantsReply *)copy;
     for (size_t i = 0; i < reply->n_tenants; i++) {
         if (reply->tenants[i]->kind < TENANT_KINDS) {
             struct gfs_tenant_load load = {0};
@@ -45,7 +44,7 @@ enum gfs_err gfs_tenants(struct gfs *fs, bool limited,
             each(arg, &load);
         }
     }
-    protobuf_c_message_free_unpacked(copy, NULL);
+    protobuf_c_message_free_unpacked(&reply->base, NULL);
     return GFS_OK;
 }
 
@@ -58,12 +57,11 @@ enum gfs_err gfs_quotas(struct gfs *fs,
         return failure_set(GFS_ERR_INVAL, "quotas: the callback is missing");
     }
     do {
-        ProtobufCMessage *copy = NULL;
-        enum gfs_err err = newer_call_copy(fs, &call, "list of quotas", &copy);
+        Gfs__QuotasReply *reply = NULL;
+        enum gfs_err err = newer_call_copy(fs, &call, "list of quotas", &reply);
         if (err != GFS_OK) {
             return err;
         }
-        const Gfs__QuotasReply *reply = (const Gfs__QuotasReply *)copy;
         for (size_t i = 0; i < reply->n_quotas; i++) {
             const Gfs__QuotaUse *use = reply->quotas[i];
             char path[GFS_PATH_MAX_BYTES + 1];
@@ -73,7 +71,7 @@ enum gfs_err gfs_quotas(struct gfs *fs,
                           .key = use->key, .limit = use->limit, .used = use->used, .from = path});
         }
         msg.from = reply->next;
-        protobuf_c_message_free_unpacked(copy, NULL);
+        protobuf_c_message_free_unpacked(&reply->base, NULL);
     } while (msg.from != 0);
     return GFS_OK;
 }

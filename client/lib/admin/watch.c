@@ -27,7 +27,7 @@ enum gfs_err watch_read(struct gfs *fs, const char *path, const Gfs__WatchReques
                               .what = "watch",
                               .path = path,
                               .budget_ms = fs->opts.timeout_ms + WAIT_MS};
-    return newer_call_copy(fs, &call, "events", (ProtobufCMessage **)ret_page);
+    return newer_call_copy(fs, &call, "events", ret_page);
 }
 
 static enum gfs_err read_page(struct gfs_watch *watch, bool waits)

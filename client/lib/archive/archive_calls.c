@@ -40,7 +40,7 @@ enum gfs_err archive_call_list(struct gfs *fs, const char *path, const Gfs__Arch
                               .msg = &msg->base,
                               .what = "list",
                               .path = path};
-    return newer_call_copy(fs, &call, FEATURE, (ProtobufCMessage **)ret_page);
+    return newer_call_copy(fs, &call, FEATURE, ret_page);
 }
 
 enum gfs_err archive_call_set(struct gfs *fs, const char *path, uint64_t inode,
@@ -101,15 +101,14 @@ enum gfs_err archive_call_keys(struct gfs *fs, const char *after, Gfs__AccessKey
     Gfs__AccessKeysRequest msg = GFS__ACCESS_KEYS_REQUEST__INIT;
     msg.after = (char *)after;
     const struct call call = {.type = GFS_MSG_ARCHIVE_KEYS, .msg = &msg.base, .what = "S3 keys"};
-    return newer_call_copy(fs, &call, FEATURE, (ProtobufCMessage **)ret_page);
+    return newer_call_copy(fs, &call, FEATURE, ret_page);
 }
 
 enum gfs_err archive_call_pair(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                                const char *path, void *ret_reply)
 {
     const struct call call = {.type = type, .msg = msg, .what = "replication", .path = path};
-    return ret_reply != NULL ? newer_call_copy(fs, &call, call.what, ret_reply)
-                             : newer_call(fs, &call, call.what);
+    return newer_call_copy(fs, &call, call.what, ret_reply);
 }
 
 enum gfs_err archive_call_change_pair(struct gfs *fs, const char *path,

@@ -80,9 +80,8 @@ Gfs__ChunksReply *archive_call_chunks(struct gfs *fs, uint64_t inode, uint32_t f
     msg.inode = inode;
     msg.first = first;
     msg.limit = limit;
-    const struct call call = {.type = GFS_MSG_CHUNKS, .msg = &msg.base, .what = "chunks"};
-    ProtobufCMessage *copy = NULL;
-    return newer_call_copy(fs, &call, "chunks", &copy) == GFS_OK ? (Gfs__ChunksReply *)copy : NULL;
+    Gfs__ChunksReply *reply = NULL;
+    return newer_ask(fs, GFS_MSG_CHUNKS, &msg.base, "chunks", &reply) == GFS_OK ? reply : NULL;
 }
 
 /* Each chunk is located anew, because hashing a large file outlasts its tokens. */

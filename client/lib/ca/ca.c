@@ -13,15 +13,7 @@ enum gfs_err ca_call(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *
                      Gfs__CaStatus **ret_status)
 {
     const struct call call = {.type = type, .msg = msg, .what = "ca"};
-    if (ret_status == NULL) {
-        return newer_call(fs, &call, FEATURE);
-    }
-    ProtobufCMessage *reply = NULL;
-    enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
-    if (err == GFS_OK) {
-        *ret_status = (Gfs__CaStatus *)reply;
-    }
-    return err;
+    return newer_call_copy(fs, &call, FEATURE, ret_status);
 }
 
 enum gfs_err ca_call_revoke(struct gfs *fs, enum gfs_msg type, const char *name)

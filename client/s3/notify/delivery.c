@@ -188,8 +188,8 @@ static bool pull(struct worker *worker)
                               .msg = &worker->pull.base,
                               .what = "webhooks",
                               .budget_ms = PAGE_MS};
-    return newer_call_copy(worker->delivery->gateway->fs, &call, call.what,
-                           (ProtobufCMessage **)&worker->page) == GFS_OK;
+    return newer_call_copy(worker->delivery->gateway->fs, &call, call.what, &worker->page) ==
+           GFS_OK;
 }
 
 static void *serve(void *arg)
