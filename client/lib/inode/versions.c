@@ -31,17 +31,6 @@ static enum gfs_err give(struct operation *op, enum gfs_err err)
     return attrs_give(op, err);
 }
 
-static struct version_op *version_op_new(struct gfs *fs, const char *what, uint32_t flags,
-                                         const struct gfs_call *call)
-{
-    struct version_op *self = operation_new(fs, sizeof(*self), what, flags, call);
-    if (self != NULL) {
-        self->op.context.features |= GFS_FEATURE_OBJECTS | GFS_FEATURE_VERSIONS;
-        self->op.after = give;
-    }
-    return self;
-}
-
 static struct version_name name_version(struct version_op *self, uint64_t bucket, const char *key,
                                         const struct gfs_version *wanted,
                                         struct gfs_version *ret_version)
@@ -50,6 +39,8 @@ static struct version_name name_version(struct version_op *self, uint64_t bucket
     struct gfs_version own;
     operation_check_output(op, ret_version);
     self->ret_version = ret_version;
+    op->context.features |= GFS_FEATURE_OBJECTS | GFS_FEATURE_VERSIONS;
+    op->after = give;
     op->options.flags |= GFS_CALL_OBJECT_KEY;
     struct version_name name = {.key = operation_path(op, bucket, key)};
     if (bucket == 0 || name.key.len == 0 || op->fs->opts.at_ms != 0) {
@@ -75,7 +66,8 @@ enum gfs_err gfs_version_stat(struct gfs *fs, uint64_t bucket, const char *key,
                               const struct gfs_version *wanted, struct gfs_version *ret_version,
                               struct gfs_inode_attr *ret_attr, const struct gfs_call *call)
 {
-    struct version_op *self = version_op_new(fs, "find a version of", OPERATION_FETCH, call);
+    struct version_op *self =
+        operation_new(fs, sizeof(*self), "find a version of", OPERATION_FETCH, call);
     if (self == NULL) {
         return operation_no_memory();
     }
@@ -106,7 +98,8 @@ enum gfs_err gfs_version_remove(struct gfs *fs, uint64_t bucket, const char *key
                                 const struct gfs_version *wanted, struct gfs_version *ret_version,
                                 const struct gfs_call *call)
 {
-    struct version_op *self = version_op_new(fs, "remove a version of", OPERATION_CONDITION, call);
+    struct version_op *self =
+        operation_new(fs, sizeof(*self), "remove a version of", OPERATION_CONDITION, call);
     if (self == NULL) {
         return operation_no_memory();
     }
