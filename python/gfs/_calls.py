@@ -62,6 +62,13 @@ class Handle:
             self._users += 1
         return self.pointer
 
+    def __enter__(self) -> int:
+        """The pointer, which stays valid for the block."""
+        return self.enter()
+
+    def __exit__(self, *exc: object) -> None:
+        self.leave()
+
     def __del__(self):
         self.close()
 
@@ -185,11 +192,8 @@ def check(code: int) -> None:
 def call(function: Callable, handle: Handle, *args: Any) -> None:
     """function(handle, *args); raises what went wrong."""
     def work() -> None:
-        pointer = handle.enter()
-        try:
+        with handle as pointer:
             check(function(pointer, *args))
-        finally:
-            handle.leave()
     interruptible(work, handle)
 
 

@@ -26,12 +26,24 @@ class Admin:
     _handle: Handle
 
     def _array(self, function: Any, cls: Any, *args: Any) -> list:
-        raise NotImplementedError
+        """Calls that give one allocation and a count."""
+        pointer, count = c_void_p(), c_size_t()
+        call(function, self._handle, *args, byref(pointer), byref(count))
+        try:
+            return take_array(cast(pointer, POINTER(cls.C)), count.value, cls)
+        finally:
+            lib.gfs_free(pointer)
 
     def _filled(self, function: Any, cls: Any, *args: Any) -> Any:
         """Calls that fill a struct of ours."""
         made = cls.C()
         call(function, self._handle, *args, byref(made))
+        return take(made, cls)
+
+    def _sized(self, function: Any, cls: Any, *args: Any) -> Any:
+        """Calls that also take its size."""
+        made = cls.C()
+        call(function, self._handle, *args, byref(made), sizeof(made))
         return take(made, cls)
 
     def _made(self, function: Any, cls: Any, *args: Any) -> Any:
@@ -77,19 +89,17 @@ class Admin:
 
     def repair_blocked(self) -> values.Blocked:
         """The missing replicas that no chunkserver can take, and why."""
-        status, blocked = c_void_p(), values.Blocked.C()
-        call(lib.gfs_repair_status_blocked, self._handle, byref(status), byref(blocked),
-             sizeof(blocked))
+        status = c_void_p()
+        blocked = self._sized(lib.gfs_repair_status_blocked, values.Blocked, byref(status))
         lib.gfs_free(status)
-        return take(blocked, values.Blocked)
+        return blocked
 
     def repair_limit(self) -> values.RepairLimit:
         """What keeps most copies from going faster."""
-        status, limit = c_void_p(), values.RepairLimit.C()
-        call(lib.gfs_repair_status_limit, self._handle, byref(status), None, 0, byref(limit),
-             sizeof(limit))
+        status = c_void_p()
+        limit = self._sized(lib.gfs_repair_status_limit, values.RepairLimit, byref(status), None, 0)
         lib.gfs_free(status)
-        return take(limit, values.RepairLimit)
+        return limit
 
     def server_hosts(self) -> dict[str, str]:
         """The machine of each chunkserver, by the server's id."""
@@ -97,22 +107,16 @@ class Admin:
 
     def host_counts(self) -> values.HostCounts:
         """How many machines are up and down, and how many chunks depend on a single one."""
-        counts = values.HostCounts.C()
-        call(lib.gfs_statfs_hosts, self._handle, byref(Statfs.C()), byref(counts), sizeof(counts))
-        return take(counts, values.HostCounts)
+        return self._sized(lib.gfs_statfs_hosts, values.HostCounts, byref(Statfs.C()))
 
     def cluster_status(self) -> values.ClusterStatus:
         """How much can be written, and what prevents writes."""
-        status = values.ClusterStatus.C()
-        call(lib.gfs_statfs_status, self._handle, byref(Statfs.C()), byref(status), sizeof(status))
-        return take(status, values.ClusterStatus)
+        return self._sized(lib.gfs_statfs_status, values.ClusterStatus, byref(Statfs.C()))
 
     # ---- erasure coding -----------------------------------------------------------------------------
     def coding_status(self) -> values.Coding:
         """The space saved, the progress of conversions, and why they are stalled."""
-        coding = values.Coding.C()
-        call(lib.gfs_statfs_coding, self._handle, byref(Statfs.C()), byref(coding), sizeof(coding))
-        return take(coding, values.Coding)
+        return self._sized(lib.gfs_statfs_coding, values.Coding, byref(Statfs.C()))
 
     def layouts(self, path: str) -> list[values.Layout]:
         """A file's chunks with their codes, replicas and parts."""
@@ -228,15 +232,12 @@ class Admin:
 
         def following() -> values.TrashEntry | None:
             entry = values.TrashEntry.C()
-            pointer = trash.enter()
-            try:
+            with trash as pointer:
                 code = lib.gfs_trash_next(pointer, byref(entry))
                 if code == NOT_FOUND:
                     return None
                 check(code)
                 return take(entry, values.TrashEntry)
-            finally:
-                trash.leave()
         try:
             while entry := interruptible(following, trash):
                 yield entry

@@ -6,14 +6,14 @@ import contextlib
 import dataclasses
 import io
 import os
-from ctypes import (POINTER, byref, c_bool, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint32,
-                    c_uint64, c_void_p, cast, create_string_buffer)
+from ctypes import (byref, c_bool, c_char_p, c_int, c_int64, c_uint8, c_uint32, c_uint64, c_void_p,
+                    create_string_buffer)
 from typing import Any, Iterable, Iterator
 
 from ._calls import NOT_FOUND, Handle, call, check, failure, interruptible, path_bytes
 from ._checks import Structure, in_range, without_nul
 from ._library import lib
-from ._struct import take, take_array, text
+from ._struct import take, text
 from .admin import Admin
 from .errors import GfsError
 from .file import Buffered, RawFile, open_file
@@ -105,20 +105,14 @@ class Client(Admin, Inodes):
     @property
     def note(self) -> str:
         """Which addresses of several masters are of no use, "" when all are."""
-        pointer = self._handle.enter()
-        try:
+        with self._handle as pointer:
             return text(lib.gfs_connect_note(pointer))
-        finally:
-            self._handle.leave()
 
     @property
     def shadow_age_ms(self) -> int:
         """With shadow_reads: how old the oldest answer of a master that follows was, 0: none did."""
-        pointer = self._handle.enter()
-        try:
+        with self._handle as pointer:
             return lib.gfs_shadow_age_ms(pointer)
-        finally:
-            self._handle.leave()
 
     # ---- files --------------------------------------------------------------------------------------
     def open(self, path: Path, mode: str = "r", buffering: int = -1, *, goal: int = 0,
@@ -208,9 +202,7 @@ class Client(Admin, Inodes):
         call(function, self._handle, path_bytes(path), *args)
 
     def stat(self, path: Path) -> Attr:
-        attr = Attr.C()
-        self._path_call(lib.gfs_stat, path, byref(attr))
-        return take(attr, Attr)
+        return self._filled(lib.gfs_stat, Attr, path_bytes(path))
 
     def exists(self, path: Path) -> bool:
         try:
@@ -219,37 +211,30 @@ class Client(Admin, Inodes):
         except (FileNotFoundError, NotADirectoryError):
             return False
 
-    def _many(self, function: Any, paths: Iterable[Path], given: Any) -> list:
-        names = [path_bytes(path) for path in paths]
+    def _many(self, function: Any, names: list[bytes], given: Any) -> list:
         codes = (c_int * len(names))()
         pointers = (c_char_p * len(names))(*names)
 
         def work() -> None:
-            pointer = self._handle.enter()
-            try:
-                code = function(pointer, pointers, len(names), given(len(names)), codes)
+            with self._handle as pointer:
+                code = function(pointer, pointers, len(names), given, codes)
                 if not any(codes):  # else each path's fate is there
                     check(code)
-            finally:
-                self._handle.leave()
         interruptible(work, self._handle)
         return [failure(code, f"{text(name)}: {text(lib.gfs_err_text(code))}") if code else None
                 for code, name in zip(codes, names)]
 
     def stat_many(self, paths: Iterable[Path]) -> list[Attr | GfsError]:
         """`stat` of many in one round trip; an error stands in the place of its path."""
-        attrs: list = []
-
-        def make(count: int) -> Any:
-            attrs.append((Attr.C * count)())
-            return attrs[0]
-        errors = self._many(lib.gfs_stat_many, paths, make)
-        return [error or take(attrs[0][i], Attr) for i, error in enumerate(errors)]
+        names = [path_bytes(path) for path in paths]
+        attrs = (Attr.C * len(names))()
+        errors = self._many(lib.gfs_stat_many, names, attrs)
+        return [error or take(attrs[i], Attr) for i, error in enumerate(errors)]
 
     def create_many(self, paths: Iterable[Path], *, goal: int = 0) -> list[GfsError | None]:
         """Makes many empty files in one round trip: for each None, or why not."""
         options = _CCreateOptions(goal=goal, mode=_new_mode(0o666))
-        return self._many(lib.gfs_create_many, paths, lambda count: byref(options))
+        return self._many(lib.gfs_create_many, [path_bytes(path) for path in paths], byref(options))
 
     def scandir(self, path: Path = "/") -> Iterator[Entry]:
         """A directory's entries in byte order of their names."""
@@ -259,16 +244,13 @@ class Client(Admin, Inodes):
 
         def page() -> list[Entry]:
             entry, entries = _CDirent(), []
-            pointer = handle.enter()
-            try:
+            with handle as pointer:
                 while len(entries) < PAGE:
                     code = lib.gfs_readdir(pointer, byref(entry))
                     if code == NOT_FOUND:
                         break
                     check(code)
                     entries.append(Entry(text(entry.name), take(entry.attr, Attr)))
-            finally:
-                handle.leave()
             return entries
         try:
             while entries := interruptible(page, handle):
@@ -347,9 +329,7 @@ class Client(Admin, Inodes):
     # ---- who may do what ----------------------------------------------------------------------------
     def whoami(self) -> Identity:
         """Whom the cluster takes us for."""
-        identity = Identity.C()
-        call(lib.gfs_whoami, self._handle, byref(identity))
-        return take(identity, Identity)
+        return self._filled(lib.gfs_whoami, Identity)
 
     def access(self, path: Path, uid: int | None = None, gids: tuple[int, ...] = ()) -> list[Right]:
         """What we may do with a path, and why not; for administrators, also what others may."""
@@ -375,15 +355,6 @@ class Client(Admin, Inodes):
         self._path_call(lib.gfs_fingerprint, path, digest, byref(c_uint64()))
         return bytes(digest)
 
-    def _array(self, function: Any, cls: Any, *args: Any) -> list:
-        """Calls that give one allocation and a count."""
-        pointer, count = c_void_p(), c_size_t()
-        call(function, self._handle, *args, byref(pointer), byref(count))
-        try:
-            return take_array(cast(pointer, POINTER(cls.C)), count.value, cls)
-        finally:
-            lib.gfs_free(pointer)
-
     def chunks(self, path: Path) -> list[Chunk]:
         """A file's chunks with their replicas: which server has what."""
         return self._array(lib.gfs_chunks, Chunk, path_bytes(path))
@@ -392,9 +363,7 @@ class Client(Admin, Inodes):
         return self._array(lib.gfs_servers, Server)
 
     def statfs(self) -> Statfs:
-        statfs = Statfs.C()
-        call(lib.gfs_statfs, self._handle, byref(statfs))
-        return take(statfs, Statfs)
+        return self._filled(lib.gfs_statfs, Statfs)
 
     def stats(self) -> Stats:
         """What this connection has asked for: requests by kind, with bytes and latencies; retries."""
@@ -402,9 +371,7 @@ class Client(Admin, Inodes):
 
     def scrub_server(self, server: str, start: bool = True) -> Scrub:
         """Starts a check of all that the chunkserver at "host:port" holds, or asks how it stands."""
-        scrub = Scrub.C()
-        self._path_call(lib.gfs_scrub_server, server, start, byref(scrub))
-        return take(scrub, Scrub)
+        return self._filled(lib.gfs_scrub_server, Scrub, path_bytes(server), start)
 
     def scrub_file(self, path: Path) -> tuple[int, int]:
         """Has every replica read and checked now: (replicas, bad ones, which are repaired)."""

@@ -76,13 +76,10 @@ class RawFile(io.RawIOBase):
 
         def work() -> Handle:
             file = c_void_p()
-            pointer = client.enter()
-            try:
+            with client as pointer:
                 check(_open_in_session(pointer, name, flags, options, file) if session else
                       lib.gfs_open(pointer, name, flags, byref(options) if options else None, byref(file)))
                 return Handle(file.value, lib.gfs_abandon, f"file {path}", client)
-            finally:
-                client.leave()
         self._handle = interruptible(work)
 
     def __repr__(self) -> str:
@@ -107,9 +104,8 @@ class RawFile(io.RawIOBase):
         self._handle.check_process()
         with self._lock:
             self._position = in_range(begin + offset, c_uint64, "position")
-            pointer = self._handle.enter()
-            lib.gfs_seek(pointer, self._position)
-            self._handle.leave()
+            with self._handle as pointer:
+                lib.gfs_seek(pointer, self._position)
         return self._position
 
     def tell(self) -> int:
@@ -250,11 +246,8 @@ class RawFile(io.RawIOBase):
     @property
     def record_max(self) -> int:
         """Bytes of the largest record that the file takes."""
-        pointer = self._handle.enter()
-        try:
+        with self._handle as pointer:
             return lib.gfs_record_max(pointer)
-        finally:
-            self._handle.leave()
 
     def records(self, offset: int = 0, follow: bool = False) -> Iterator[Record]:
         """The records from `offset` on: 0, what `append` returned, or a record's `end`. With

@@ -48,11 +48,8 @@ def _wait_for(handle: Handle, lock: structs.Lock, wait_ms: int) -> None:
 
     def work() -> None:
         try:
-            with contextlib.ExitStack() as stack:
-                options = structs.Call(cancel=token.enter())
-                stack.callback(token.leave)
-                file = handle.enter()
-                stack.callback(handle.leave)
+            with token as cancel, handle as file:
+                options = structs.Call(cancel=cancel)
                 check(lib.gfs_setlk(file, byref(lock), wait_ms, byref(options)))
         finally:
             ended.set()
