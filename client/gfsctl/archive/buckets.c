@@ -247,7 +247,7 @@ void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir)
     }
 }
 
-void buckets_keep_versioning(const struct run *run, const struct run_pair *dir)
+static void keep_versioning(const struct run *run, const struct run_pair *dir)
 {
     if (dir->target == NULL) {
         return;
@@ -260,4 +260,11 @@ void buckets_keep_versioning(const struct run *run, const struct run_pair *dir)
     if (status.len > 0 && (has_object_lock || (would_lose && !run->deletes))) {
         entry_set_xattr(dir->source, BUCKET_VERSIONING_XATTR, status.data, status.len);
     }
+}
+
+bool buckets_set_dir_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode)
+{
+    const struct ctl *ctl = run->target.ctl;
+    keep_versioning(run, dir);
+    return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
 }

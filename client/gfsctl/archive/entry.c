@@ -80,6 +80,13 @@ bool entry_looks_same(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b)
              x->mtime_extra_ns == y->mtime_extra_ns && x->mtime_sets == y->mtime_sets));
 }
 
+bool entry_is_name(ProtobufCBinaryData name)
+{
+    return name.len > 0 && memchr(name.data, '/', name.len) == NULL &&
+           memchr(name.data, '\0', name.len) == NULL &&
+           (name.len > 2 || memcmp(name.data, "..", name.len) != 0);
+}
+
 char *entry_text(ProtobufCBinaryData bytes)
 {
     return (char *)entry_bytes(bytes.data, bytes.len).data;

@@ -50,5 +50,7 @@ void entry_set_xattr(Gfs__ArchiveEntry *entry, const char *name, const void *val
 void entry_sort_xattrs(Gfs__ArchiveEntry *entry);
 /* An ETag and a version id that derive from the inode's number are written into its record. */
 void entry_fix_identity(Gfs__ArchiveEntry *entry);
+/* Another cluster or an archive must not lead a copy out of its directory. */
+bool entry_is_name(ProtobufCBinaryData name);
 
 #endif

@@ -153,13 +153,6 @@ Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl
     return head != NULL ? head : refuse(manifest, NULL);
 }
 
-static bool is_valid_name(ProtobufCBinaryData name)
-{
-    return name.len > 0 && name.len <= GFS_NAME_MAX_BYTES && !memchr(name.data, '/', name.len) &&
-           !memchr(name.data, '\0', name.len) &&
-           (name.len > 2 || memcmp(name.data, "..", name.len) != 0);
-}
-
 static bool is_valid_file(const Gfs__ArchiveEntry *file)
 {
     for (size_t i = 0; i < file->n_extents; i++) {
@@ -186,7 +179,8 @@ Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__A
     bool is_valid = listing != NULL;
     for (size_t i = 0; is_valid && i < listing->n_entries; i++) {
         const Gfs__ArchiveEntry *entry = listing->entries[i];
-        is_valid = entry->attrs != NULL && is_valid_name(entry->name) &&
+        is_valid = entry->attrs != NULL && entry_is_name(entry->name) &&
+                   entry->name.len <= GFS_NAME_MAX_BYTES &&
                    entry->content_id.len == ENTRY_ID_BYTES &&
                    (!entry_is_dir(entry) || entry->inode < dir->inode) &&
                    (!entry_is_file(entry) || is_valid_file(entry));

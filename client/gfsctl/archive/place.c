@@ -185,7 +185,7 @@ static bool write_in_place(const struct place *place)
     return is_done && data_check(ctl, place_set_attrs(place, pair->target->inode));
 }
 
-enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
+static enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
 {
     struct run *run = place->run;
     Gfs__ArchiveEntry *source = place->pair->source;
@@ -259,4 +259,20 @@ enum gfs_err place_remove(const struct place *place)
         return err;
     }
     return gfs_remove_at(fs, place->dir, ctl_basename(pair->to), GFS_REMOVE_TREE, &ARCHIVE_RESTORE);
+}
+
+void place_run_job(void *arg, unsigned worker, void *take_job)
+{
+    struct run *run = arg;
+    struct place_job *job = take_job;
+    uint64_t inode = 0;
+    if (!ctl_is_over(run->ctl)) {
+        enum tally_outcome outcome = place_file(&job->place, &inode);
+        run_count(run, outcome, job->place.pair->to);
+        if (outcome != TALLY_FAILED && job->copy != NULL) {
+            *job->copy = inode;
+        }
+    }
+    entry_free(job->fetched);
+    free(job);
 }

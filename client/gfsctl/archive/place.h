@@ -14,12 +14,20 @@ struct place {
     bool writes_in_place; /* it is tried first, so that readers of the target go on */
 };
 
-enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode);
 /* Makes it another name of this inode. */
 enum tally_outcome place_link(const struct place *place, uint64_t inode);
 /* Gives the inode the source's attributes. Only a standby loses a legal hold. Prints nothing. */
 enum gfs_err place_set_attrs(const struct place *place, uint64_t inode) GFS_MUST_CHECK;
 /* Into the trash, with all below it. Prints nothing. */
 enum gfs_err place_remove(const struct place *place) GFS_MUST_CHECK;
+
+struct place_job {
+    struct place place;
+    atomic_uint_least64_t *copy; /* NULL: it has one name */
+    Gfs__ArchiveEntry *fetched;  /* owned; may be NULL */
+};
+
+/* For tally_begin, with the run as `arg`. */
+void place_run_job(void *arg, unsigned worker, void *take_job);
 
 #endif

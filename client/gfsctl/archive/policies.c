@@ -4,6 +4,8 @@
 
 #include "gfs_limits.h"
 
+#define BIT(number) (UINT64_C(1) << (number))
+
 enum policy_number {
 #define POLICY(NAME, name, number, type, min, max, unit, help) NUMBER_##NAME = (number),
 #include "gfs_policy.tbl"
@@ -34,11 +36,9 @@ bool policies_retain(const Gfs__ArchiveEntry *dir)
     return find(dir, NUMBER_RETAIN_S) != NULL;
 }
 
-typedef bool stays_fn(enum policy_number number, const Gfs__PolicyChange *wanted,
-                      const Gfs__PolicyChange *now);
-
-/* Gives the source those of the target's policies that stay. Returns whether any differed. */
-static bool keep(const struct run_pair *dir, stays_fn *stays)
+/* Gives the source those of the target's policies whose bits are set. Returns whether any differed.
+ */
+static bool keep(const struct run_pair *dir, uint64_t staying)
 {
     Gfs__ArchiveEntry *source = dir->source;
     Gfs__PolicyChange **list = NULL;
@@ -47,7 +47,7 @@ static bool keep(const struct run_pair *dir, stays_fn *stays)
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         enum policy_number number = keys[i].number;
         const Gfs__PolicyChange *wanted = find(source, number), *now = find(dir->target, number);
-        if (stays(number, wanted, now)) {
+        if ((staying & BIT(number)) != 0) {
             differs |= wanted != NULL && now != NULL ? wanted->value != now->value : wanted != now;
             wanted = now;
         }
@@ -64,16 +64,9 @@ static bool keep(const struct run_pair *dir, stays_fn *stays)
     return differs;
 }
 
-static bool is_retention(enum policy_number number, const Gfs__PolicyChange *wanted,
-                         const Gfs__PolicyChange *now)
-{
-    return number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE ||
-           number == NUMBER_RETAIN_AFTER_S;
-}
-
 bool policies_keep_retention(const struct run_pair *dir)
 {
-    return keep(dir, is_retention);
+    return keep(dir, BIT(NUMBER_RETAIN_S) | BIT(NUMBER_RETAIN_MODE) | BIT(NUMBER_RETAIN_AFTER_S));
 }
 
 /* Codes cannot be compared without the servers, so the present one stays. */
@@ -94,35 +87,29 @@ static bool is_safer(enum policy_number number, const Gfs__PolicyChange *wanted,
            (number == NUMBER_LABEL && now->value == LABEL_ENCRYPTED);
 }
 
-static bool is_any(enum policy_number number, const Gfs__PolicyChange *wanted,
-                   const Gfs__PolicyChange *now)
+static uint64_t safer_in_target(const struct run_pair *dir)
 {
-    return true;
-}
-
-/* A backup keeps snapshots on a schedule of its own. */
-static bool is_own_schedule(enum policy_number number, const Gfs__PolicyChange *wanted,
-                            const Gfs__PolicyChange *now)
-{
-    return number == NUMBER_SNAPSHOTS;
-}
-
-static bool is_own_of_standby(enum policy_number number, const Gfs__PolicyChange *wanted,
-                              const Gfs__PolicyChange *now)
-{
-    return (GFS_PAIR_OWN_POLICIES >> number & 1U) != 0;
+    uint64_t safer = 0;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        enum policy_number number = keys[i].number;
+        if (is_safer(number, find(dir->source, number), find(dir->target, number))) {
+            safer |= BIT(number);
+        }
+    }
+    return safer;
 }
 
 void policies_keep_safety(const struct run *run, const struct run_pair *dir)
 {
     if (run->is_rollback && entry_is_dir(dir->target)) {
-        (void)keep(dir, is_any);
+        (void)keep(dir, UINT64_MAX);
     } else if (!run->is_restore) {
-        (void)keep(dir, run->round != NULL ? is_own_of_standby : is_own_schedule);
+        /* A backup keeps snapshots on a schedule of its own. */
+        (void)keep(dir, run->round != NULL ? GFS_PAIR_OWN_POLICIES : BIT(NUMBER_SNAPSHOTS));
     }
     /* Without --force the target is empty, and has only a new cluster's defaults. */
     if (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && entry_is_dir(dir->target) &&
-        keep(dir, is_safer)) {
+        keep(dir, safer_in_target(dir))) {
         (void)ctl_fail(run->ctl,
                        "warning: %s keeps its present goal, racks, code, label, trash or "
                        "retention, because the backup's could be less safe; change them with "

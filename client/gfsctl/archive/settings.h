@@ -13,8 +13,9 @@ void permissions_keep(struct run *run, const struct run_pair *pair);
 
 /* If the target is such a bucket, copies its settings to dir->source, and warns of differences. */
 void buckets_keep_settings(struct run *run, const struct run_pair *dir);
-/* Without its versioning a bucket would lose versions, which only --delete may cause. */
-void buckets_keep_versioning(const struct run *run, const struct run_pair *dir);
+/* Gives the inode the attributes of dir->source, but may keep its versioning: without that a bucket
+ * would lose versions, which only --delete may cause. */
+bool buckets_set_dir_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode);
 /* Warns if it is a bucket that its mode may have shared, and that the restore leaves private. */
 void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir);
 /* Amends the source of a restore, so that it opens no object that was closed since. */

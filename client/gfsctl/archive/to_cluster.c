@@ -31,27 +31,7 @@ struct walk {
     bool has_warned_of_retention;
 };
 
-struct job {
-    struct place place;
-    struct linked *linked; /* NULL: it has one name */
-};
-
 /* ---- files ---- */
-
-static void run_job(void *arg, unsigned worker, void *take_job)
-{
-    struct run *run = arg;
-    struct job *job = take_job;
-    uint64_t inode = 0;
-    if (!ctl_is_over(run->ctl)) {
-        enum tally_outcome outcome = place_file(&job->place, &inode);
-        run_count(run, outcome, job->place.pair->to);
-        if (outcome != TALLY_FAILED && job->linked != NULL) {
-            job->linked->inode = inode;
-        }
-    }
-    free(job);
-}
 
 /* Only a name in a bucket comes with the record that keeps the ETag. */
 static enum tally_outcome add_name(const struct place *place, struct linked *linked)
@@ -70,21 +50,22 @@ static void visit_file(struct walk *walk, const struct place *place)
 {
     struct run *run = walk->run;
     const Gfs__ArchiveEntry *source = place->pair->source, *target = place->pair->target;
-    struct job job = {.place = *place};
+    struct place_job job = {.place = *place};
     buckets_keep_restrictions(run, place->pair);
     permissions_keep(run, place->pair);
     if (source->has_links) {
-        job.linked = seen_record(&walk->sources, source->content_id.data, ENTRY_ID_BYTES,
-                                 sizeof *job.linked);
-        if (job.linked->is_known && job.linked->inode == 0) {
+        struct linked *linked =
+            seen_record(&walk->sources, source->content_id.data, ENTRY_ID_BYTES, sizeof *linked);
+        if (linked->is_known && linked->inode == 0) {
             jobs_wait(run->tally.jobs);
         }
-        job.linked->is_known = true;
-        if (job.linked->inode != 0) {
-            run_count(run, add_name(place, job.linked), place->pair->to);
+        linked->is_known = true;
+        if (linked->inode != 0) {
+            run_count(run, add_name(place, linked), place->pair->to);
             return;
         }
-        job.linked->is_object = entry_xattr(source, OBJECT_RECORD_XATTR).len > 0;
+        job.copy = &linked->inode;
+        linked->is_object = entry_xattr(source, OBJECT_RECORD_XATTR).len > 0;
     }
     if (target != NULL && target->has_links) {
         job.place.is_shared = seen_before(&walk->targets, &target->inode, sizeof target->inode);
@@ -139,13 +120,6 @@ static bool remove_target(struct walk *walk, const struct place *place)
     return err == GFS_OK;
 }
 
-static bool set_dir_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode)
-{
-    const struct ctl *ctl = run->target.ctl;
-    buckets_keep_versioning(run, dir);
-    return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
-}
-
 /* The attributes are set first, in case the run is interrupted, and again for the time. */
 static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t parent)
 {
@@ -174,11 +148,11 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     }
 
     bool is_done =
-        policies_copy(ctl, dir, true) && (is_same || set_dir_attrs(run, dir, attr.inode));
+        policies_copy(ctl, dir, true) && (is_same || buckets_set_dir_attrs(run, dir, attr.inode));
     uint64_t changes = run_changes(run);
     visit_entries(walk, dir, attr.inode);
-    return is_done &&
-           (changes == run_changes(run) || ctl_is_over(ctl) || set_dir_attrs(run, dir, attr.inode));
+    return is_done && (changes == run_changes(run) || ctl_is_over(ctl) ||
+                       buckets_set_dir_attrs(run, dir, attr.inode));
 }
 
 static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
@@ -296,7 +270,7 @@ static bool set_top(struct run *run, bool is_end)
     }
     return policies_copy(run->target.ctl, &top,
                          is_end || run->is_rollback || top.target->inode != TREE_ROOT_INODE) &&
-           set_dir_attrs(run, &top, top.target->inode);
+           buckets_set_dir_attrs(run, &top, top.target->inode);
 }
 
 static bool begin(struct walk *walk)
@@ -328,7 +302,7 @@ bool to_cluster_run(struct run *run)
     bool is_done = check_target(run) &&
                    (run->is_rollback || (cipher_check_cluster(run) && keys_load(run, &keys))) &&
                    (run->is_dry || begin(&walk)) &&
-                   tally_begin(&run->tally, run->ctl, run->source.path, run_job, run);
+                   tally_begin(&run->tally, run->ctl, run->source.path, place_run_job, run);
     if (is_done) {
         const struct run_pair top = run_top(run);
         buckets_warn_of_sharing(run, &top);

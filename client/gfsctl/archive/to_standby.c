@@ -31,12 +31,6 @@ struct walk {
     void *fetched;   /* directories of the target: a listing may still show their old names */
 };
 
-struct job {
-    struct place place;
-    atomic_uint_least64_t *copy; /* NULL: it has one name */
-    Gfs__ArchiveEntry *fetched;  /* owned; may be NULL */
-};
-
 static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode);
 
 static bool has_lock(const Gfs__ArchiveEntry *entry)
@@ -157,22 +151,6 @@ static bool is_copy_of_another(const struct walk *walk, const struct run_pair *p
 
 /* ---- files ---- */
 
-static void run_job(void *arg, unsigned worker, void *take_job)
-{
-    struct run *run = arg;
-    struct job *job = take_job;
-    uint64_t inode = 0;
-    if (!ctl_is_over(run->ctl)) {
-        enum tally_outcome outcome = place_file(&job->place, &inode);
-        run_count(run, outcome, job->place.pair->to);
-        if (outcome != TALLY_FAILED && job->copy != NULL) {
-            *job->copy = inode;
-        }
-    }
-    entry_free(job->fetched);
-    free(job);
-}
-
 static bool has_same_chunks(const struct run_pair *pair)
 {
     const struct baseline_node *base = pair->base;
@@ -233,8 +211,8 @@ static atomic_uint_least64_t *find_linked(struct walk *walk, const struct run_pa
 static void visit_file(struct walk *walk, const struct place *place, struct run_pair *pair)
 {
     struct run *run = walk->run;
-    struct job job = {.place = *place,
-                      .copy = pair->source->has_links ? find_linked(walk, pair) : NULL};
+    struct place_job job = {.place = *place,
+                            .copy = pair->source->has_links ? find_linked(walk, pair) : NULL};
     job.place.is_shared = is_copy_of_another(walk, pair);
     if (job.place.is_shared && !has_lock(pair->target) &&
         !check(walk, place, set_aside(walk, place, true))) {
@@ -271,13 +249,6 @@ static void visit_file(struct walk *walk, const struct place *place, struct run_
 
 /* ---- directories ---- */
 
-static bool set_attrs(const struct run *run, const struct run_pair *dir, uint64_t inode)
-{
-    const struct ctl *ctl = run->target.ctl;
-    buckets_keep_versioning(run, dir);
-    return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
-}
-
 /* The attributes are set first, so that it is never more open than its source, and again for the
  * time. */
 static bool update_dir(struct walk *walk, const struct run_pair *dir, uint64_t inode)
@@ -286,13 +257,13 @@ static bool update_dir(struct walk *walk, const struct run_pair *dir, uint64_t i
     bool is_same = dir->target != NULL && entry_equal(dir->source->attrs, dir->target->attrs);
     policies_keep_safety(run, dir);
     if (!policies_copy(run->target.ctl, dir, inode != TREE_ROOT_INODE) ||
-        (!is_same && !set_attrs(run, dir, inode))) {
+        (!is_same && !buckets_set_dir_attrs(run, dir, inode))) {
         return false;
     }
     uint64_t changes = run_changes(run);
     visit_entries(walk, dir, inode);
     return (changes == run_changes(run) && dir->base == NULL) || ctl_is_over(run->ctl) ||
-           set_attrs(run, dir, inode);
+           buckets_set_dir_attrs(run, dir, inode);
 }
 
 static void visit_dir(struct walk *walk, const struct place *place, struct run_pair *dir)
@@ -416,7 +387,8 @@ static bool finish_root(struct run *run)
     }
     const struct run_pair top = run_top(run);
     policies_keep_safety(run, &top);
-    return policies_copy(run->target.ctl, &top, true) && set_attrs(run, &top, TREE_ROOT_INODE);
+    return policies_copy(run->target.ctl, &top, true) &&
+           buckets_set_dir_attrs(run, &top, TREE_ROOT_INODE);
 }
 
 static bool walk_tree(struct walk *walk)
@@ -448,7 +420,7 @@ bool to_standby_run(struct run *run)
 {
     void *written = NULL;
     struct walk first = {.run = run, .written = &written, .visits_all = run->round->visits_all};
-    if (!tally_begin(&run->tally, run->ctl, run->source.path, run_job, run)) {
+    if (!tally_begin(&run->tally, run->ctl, run->source.path, place_run_job, run)) {
         return false;
     }
     bool is_done = walk_tree(&first);

@@ -105,14 +105,6 @@ static bool complete_entry(const struct tree *tree, const char *dir, Gfs__Archiv
     return !is_snapshot(tree) || !lacks_target || read_target(tree, dir, entry);
 }
 
-/* Another cluster must not lead a copy out of its directory. */
-static bool is_name(ProtobufCBinaryData name)
-{
-    return name.len > 0 && memchr(name.data, '/', name.len) == NULL &&
-           memchr(name.data, '\0', name.len) == NULL &&
-           (name.len > 2 || memcmp(name.data, "..", name.len) != 0);
-}
-
 static Gfs__ArchiveListing *check_page(struct tree *tree, const char *path,
                                        const Gfs__ArchiveListRequest *msg,
                                        Gfs__ArchiveListing *page)
@@ -124,7 +116,7 @@ static Gfs__ArchiveListing *check_page(struct tree *tree, const char *path,
     }
     for (size_t i = 0; is_done && i < page->n_entries; i++) {
         is_done = page->entries[i]->attrs != NULL &&
-                  (msg->itself || is_name(page->entries[i]->name)) &&
+                  (msg->itself || entry_is_name(page->entries[i]->name)) &&
                   complete_entry(tree, path, page->entries[i]);
     }
     if (!is_done) {
