@@ -430,14 +430,6 @@ static bool serve(struct mount *mount)
     return served;
 }
 
-static int remount(struct options *options)
-{
-    return generic_remount(&options->flags, options->mountpoint, options->is_helper,
-                           options->is_fake)
-               ? 0
-               : options->failure_status;
-}
-
 /* A successor first waits for its turn. Logs its failure. */
 static bool open_saved(struct mount *mount)
 {
@@ -501,7 +493,9 @@ static int run(struct mount *mount, char **argv)
         options->mountpoint = mountpoint; /* the daemon leaves its working directory */
     }
     if (options->is_remount) {
-        return remount(options);
+        bool is_done = generic_remount(&options->flags, options->mountpoint, options->is_helper,
+                                       options->is_fake);
+        return is_done ? 0 : options->failure_status;
     }
     if (!check_machine(options->mountpoint)) {
         return options->failure_status;

@@ -137,11 +137,11 @@ static const char *parse_masters(char *text)
     return text;
 }
 
-static uint64_t parse_memory(const char *text)
+static uint64_t parse_size(const char *text, uint64_t min_bytes, const char *refusal)
 {
     uint64_t bytes;
-    if (!value_parse_size(text, &bytes) || bytes < MEMORY_MIN_BYTES) {
-        refuse("memory must be a size of at least 2M, such as 256M or 1G, not", text);
+    if (!value_parse_size(text, &bytes) || bytes < min_bytes) {
+        refuse(refusal, text);
     }
     return bytes;
 }
@@ -152,15 +152,6 @@ static const char *parse_cache_dir(const char *text)
         refuse("cache_dir must be an absolute path, not", text);
     }
     return text;
-}
-
-static uint64_t parse_cache_size(const char *text)
-{
-    uint64_t bytes;
-    if (!value_parse_size(text, &bytes) || bytes < CACHE_MIN_BYTES) {
-        refuse("cache_size must be a size of at least 4M, such as " VALUE_SIZE_FORMS ", not", text);
-    }
-    return bytes;
 }
 
 static void parse_option(struct options *options, const char *name, char *value)
@@ -180,11 +171,16 @@ static void parse_option(struct options *options, const char *name, char *value)
     } else if (value != NULL && strcmp(name, "timeout") == 0) {
         options->timeout_ms = parse_timeout(value);
     } else if (value != NULL && strcmp(name, "memory") == 0) {
-        options->memory_bytes = parse_memory(value);
+        options->memory_bytes =
+            parse_size(value, MEMORY_MIN_BYTES,
+                       "memory must be a size of at least 2M, such as 256M or 1G, not");
     } else if (value != NULL && strcmp(name, "cache_dir") == 0) {
         options->cache_dir = parse_cache_dir(value);
     } else if (value != NULL && strcmp(name, "cache_size") == 0) {
-        options->cache_bytes = parse_cache_size(value);
+        options->cache_bytes =
+            parse_size(value, CACHE_MIN_BYTES,
+                       "cache_size must be a size of at least 4M, such as " VALUE_SIZE_FORMS
+                       ", not");
     } else if (value != NULL && strcmp(name, "idmap") == 0) {
         options->shows_cluster_ids = strcmp(value, "none") == 0;
         if (!options->shows_cluster_ids && strcmp(value, "user") != 0) {

@@ -178,7 +178,7 @@ static void note_stored(struct cache_disk *disk, int code)
 
 static void run_maintenance(struct job *job)
 {
-    struct cache_disk *disk = CONTAINER_OF(job, struct cache_disk, maintenance);
+    struct cache_disk *disk = container_of(job, struct cache_disk, maintenance);
     int code = open_dir(disk);
     if (code == 0) {
         code = cache_store_maintain(&disk->store);
@@ -199,7 +199,7 @@ static uint64_t cost_of(const struct block_range *range)
 
 static void run_write(struct job *job)
 {
-    struct request *request = CONTAINER_OF(job, struct request, job);
+    struct request *request = container_of(job, struct request, job);
     struct cache_disk *disk = request->disk;
     int code = open_dir(disk);
     if (code == 0) {
@@ -220,7 +220,7 @@ static void run_write(struct job *job)
 
 static void run_read(struct job *job)
 {
-    struct request *request = CONTAINER_OF(job, struct request, job);
+    struct request *request = container_of(job, struct request, job);
     struct cache_disk *disk = request->disk;
     int code = block_file_read(disk->dir, &request->range);
     pthread_mutex_lock(&disk->lock);

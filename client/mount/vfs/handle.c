@@ -117,7 +117,7 @@ static void dir_free(struct vfs *vfs, struct dir *dir)
 /* It may wait: closing releases the file's locks. */
 static void close_file(struct job *job)
 {
-    struct vfs_handle *handle = CONTAINER_OF(job, struct vfs_handle, close_job);
+    struct vfs_handle *handle = container_of(job, struct vfs_handle, close_job);
     struct vfs *vfs = handle->vfs;
     gfs_abandon(handle->file);
     pthread_mutex_lock(&vfs->lock);

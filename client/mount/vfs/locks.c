@@ -87,7 +87,7 @@ static void end_part(struct op *op)
 
 static void wait_ended(void *arg, enum gfs_err err)
 {
-    struct op *op = CONTAINER_OF(arg, struct op, extras);
+    struct op *op = container_of(arg, struct op, extras);
     struct vfs *vfs = op->vfs;
     err = check_granted(op, err);
     vfs_lock(vfs);

@@ -268,7 +268,7 @@ void op_worked(struct op *op, enum gfs_err err)
 
 static void run_job(struct job *job)
 {
-    struct op *op = CONTAINER_OF(job, struct op, job);
+    struct op *op = container_of(job, struct op, job);
     if (op->wants_lease) {
         inode_want_name_lease(op->vfs->fs, op->req->inode);
     }
