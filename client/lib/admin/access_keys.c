@@ -164,10 +164,8 @@ enum gfs_err account_get_key(struct gfs *fs, const char *access_key, struct gfs_
     assert(SIZED_IS_VALID(ret_key));
     msg.access_key = (char *)access_key;
     msg.knows_scopes = msg.knows_grants = true;
-    const struct call call = {.type = GFS_MSG_ACCESS_KEY_GET,
-                              .msg = &msg.base,
-                              .what = "access key"};
-    enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
+    enum gfs_err err =
+        newer_request(fs, GFS_MSG_ACCESS_KEY_GET, &msg.base, "access key", NULL, FEATURE, &reply);
     if (err != GFS_OK) {
         return err;
     }
@@ -188,13 +186,11 @@ enum gfs_err gfs_s3_key_remove(struct gfs *fs, const char *admin_key, const char
     }
     uint8_t id[GFS_UUID_BYTES];
     Gfs__AccessKeyDeleteRequest msg = GFS__ACCESS_KEY_DELETE_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_ACCESS_KEY_DELETE,
-                              .msg = &msg.base,
-                              .what = "access key"};
     msg.access_key = (char *)access_key;
     msg.admin_key = or_empty(admin_key);
     msg.op_id = fs_make_id(fs, id);
-    return newer_call(fs, &call, NEWER_FEATURE);
+    return newer_request(fs, GFS_MSG_ACCESS_KEY_DELETE, &msg.base, "access key", NULL,
+                         NEWER_FEATURE, NULL);
 }
 
 enum gfs_err gfs_s3_keys(struct gfs *fs, const char *admin_key, const char *after,
@@ -258,6 +254,16 @@ static size_t size_for(const struct gfs_access_key *key)
     return SIZED_IS_VALID(key) ? sizeof(struct gfs_s3_key) : 0;
 }
 
+static enum gfs_err give_converted(enum gfs_err err, struct gfs_s3_key *take_from,
+                                   struct gfs_access_key *ret_key)
+{
+    if (err == GFS_OK) {
+        convert(take_from, ret_key);
+    }
+    gfs_s3_key_release(take_from);
+    return err;
+}
+
 enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,
                                 const uint32_t *gids, size_t gid_count, const char *directory,
                                 struct gfs_access_key *ret_key)
@@ -273,24 +279,14 @@ enum gfs_err gfs_access_key_add(struct gfs *fs, const char *user, uint32_t uid,
     msg.uid = uid;
     msg.gids = (uint32_t *)gids;
     msg.n_gids = gid_count;
-    enum gfs_err err = send_add(fs, msg, &key);
-    if (err == GFS_OK) {
-        convert(&key, ret_key);
-    }
-    gfs_s3_key_release(&key);
-    return err;
+    return give_converted(send_add(fs, msg, &key), &key, ret_key);
 }
 
 enum gfs_err gfs_access_key_get(struct gfs *fs, const char *access_key,
                                 struct gfs_access_key *ret_key)
 {
     struct gfs_s3_key key = {.struct_size = size_for(ret_key)};
-    enum gfs_err err = get_key(fs, access_key, false, &key);
-    if (err == GFS_OK) {
-        convert(&key, ret_key);
-    }
-    gfs_s3_key_release(&key);
-    return err;
+    return give_converted(get_key(fs, access_key, false, &key), &key, ret_key);
 }
 
 enum gfs_err gfs_access_key_remove(struct gfs *fs, const char *access_key_or_user)
@@ -300,12 +296,10 @@ enum gfs_err gfs_access_key_remove(struct gfs *fs, const char *access_key_or_use
     }
     uint8_t id[GFS_UUID_BYTES];
     Gfs__AccessKeyRemoveRequest msg = GFS__ACCESS_KEY_REMOVE_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_ACCESS_KEY_REMOVE,
-                              .msg = &msg.base,
-                              .what = "access key"};
     msg.name = (char *)access_key_or_user;
     msg.op_id = fs_make_id(fs, id);
-    return newer_call(fs, &call, FEATURE);
+    return newer_request(fs, GFS_MSG_ACCESS_KEY_REMOVE, &msg.base, "access key", NULL, FEATURE,
+                         NULL);
 }
 
 struct listener {

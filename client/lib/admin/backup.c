@@ -92,27 +92,13 @@ enum gfs_err gfs_orphans(struct gfs *fs, bool give_up, struct gfs_orphans *ret_o
     return reply_ask(fs, GFS_MSG_ORPHANS, &msg.base, "orphans", NULL, reply_orphans, ret_orphans);
 }
 
-struct rollback_answer {
-    uint32_t state;
-    char text[GFS_ROLLBACK_TEXT_BYTES];
-};
-
-static enum gfs_err take_rollback(void *arg, const ProtobufCMessage *msg)
-{
-    const Gfs__StatfsReply *reply = (const Gfs__StatfsReply *)msg;
-    struct rollback_answer *answer = arg;
-    answer->state = reply->metadata_state;
-    snprintf(answer->text, sizeof(answer->text), "%s", reply->metadata_warning);
-    return GFS_OK;
-}
-
 /* The state comes with STATFS: a master of an older release drops a client that sends a request
  * which it does not know. */
-static enum gfs_err ask_rollback(struct gfs *fs, struct rollback_answer *ret_answer)
+static enum gfs_err ask_rollback(struct gfs *fs, struct reply_rollback *ret_answer)
 {
     Gfs__StatfsRequest msg = GFS__STATFS_REQUEST__INIT;
     enum gfs_err err =
-        reply_ask(fs, GFS_MSG_STATFS, &msg.base, "rollback", NULL, take_rollback, ret_answer);
+        reply_ask(fs, GFS_MSG_STATFS, &msg.base, "rollback", NULL, reply_rollback, ret_answer);
     if (err == GFS_OK && ret_answer->state == GFS__METADATA_STATE__METADATA_NOT_CHECKED) {
         return failure_set(GFS_ERR_VERSION, "the master's release does not check for rollbacks");
     }
@@ -124,7 +110,7 @@ enum gfs_err gfs_rollback(struct gfs *fs, bool accept, uint32_t *ret_state, char
 {
     Gfs__RollbackRequest msg = GFS__ROLLBACK_REQUEST__INIT;
     struct call call = {.type = GFS_MSG_ROLLBACK_ACCEPT, .msg = &msg.base, .what = "rollback"};
-    struct rollback_answer answer = {0};
+    struct reply_rollback answer = {0};
     enum gfs_err err = ask_rollback(fs, &answer);
     if (err == GFS_OK && accept && answer.state == GFS__METADATA_STATE__METADATA_OUTDATED) {
         err = call_master(fs, &call);

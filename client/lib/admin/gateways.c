@@ -26,7 +26,7 @@ enum gfs_err gateways_check_rule(struct gfs *fs, const char *rule)
 enum gfs_err gateways_find_user(struct gfs *fs, const char *name)
 {
     Gfs__AccessKeyUserRequest msg = GFS__ACCESS_KEY_USER_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_ACCESS_KEY_USER, .msg = &msg.base, .what = "user"};
     msg.name = (char *)name;
-    return newer_call(fs, &call, "lookup of users");
+    return newer_request(fs, GFS_MSG_ACCESS_KEY_USER, &msg.base, "user", NULL, "lookup of users",
+                         NULL);
 }

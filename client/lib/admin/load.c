@@ -15,7 +15,7 @@
 /* ---- whatif --------------------------------------------------------------------------------- */
 
 struct whatif_answer {
-    struct gfs_whatif *whatif;
+    struct gfs_whatif whatif;
     struct gfs_blocked blocked;
     uint8_t claims[1024]; /* for the next request */
     size_t claims_bytes;
@@ -73,7 +73,7 @@ static enum gfs_err whatif_take(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__WhatifReply *reply = (const Gfs__WhatifReply *)msg;
     struct whatif_answer *answer = arg;
-    struct gfs_whatif *whatif = answer->whatif;
+    struct gfs_whatif *whatif = &answer->whatif;
     if (reply->next == NULL)
         return GFS_ERR_PROTO;
     enum gfs_err err = whatif_servers(whatif, reply);
@@ -113,8 +113,7 @@ static enum gfs_err whatif_ask(struct gfs *fs, const char *what, const char *con
                                size_t count, struct gfs_whatif *ret_whatif,
                                struct whatif_answer *ret_answer)
 {
-    struct gfs_whatif whatif = {0};
-    struct whatif_answer answer = {.whatif = &whatif};
+    struct whatif_answer answer = {0};
     enum gfs_err err = GFS_OK;
     while (err == GFS_OK && !answer.done) {
         Gfs__CheckPlace place = GFS__CHECK_PLACE__INIT;
@@ -127,12 +126,11 @@ static enum gfs_err whatif_ask(struct gfs *fs, const char *what, const char *con
         err = reply_ask(fs, GFS_MSG_WHATIF, &msg.base, what, NULL, whatif_take, &answer);
     }
     if (err != GFS_OK) {
-        gfs_whatif_release(&whatif);
+        gfs_whatif_release(&answer.whatif);
         return err;
     }
-    *ret_whatif = whatif;
+    *ret_whatif = answer.whatif;
     *ret_answer = answer;
-    ret_answer->whatif = ret_whatif;
     return GFS_OK;
 }
 

@@ -15,16 +15,7 @@ static enum gfs_err show(const Gfs__LockInfo *from, gfs_lock_info_fn *each, void
     if (from->path.len > 0) {
         memcpy(path, from->path.data, from->path.len);
     }
-    const struct gfs_lock shown = {
-        .struct_size = sizeof(shown),
-        .type = (enum gfs_lock_type)lock->type,
-        .flock = lock->flock,
-        .start = lock->start,
-        .len_bytes = lock->end == UINT64_MAX ? 0 : lock->end - lock->start + 1,
-        .owner = lock->owner,
-        .pid = lock->pid,
-        .session = lock->session,
-    };
+    const struct gfs_lock shown = attr_take_lock(lock);
     const struct gfs_lock_info info = {.struct_size = sizeof(info),
                                        .lock = &shown,
                                        .inode = lock->inode,

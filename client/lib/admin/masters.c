@@ -12,22 +12,21 @@
 #define MASTERS_AGAIN_MS 100u
 #define MASTERS_ALONE_MS 2000u /* a group of one may list a new member a moment late */
 
-static enum gfs_err format_take(void *arg, const ProtobufCMessage *msg)
+static enum gfs_err ask_any_master(struct gfs *fs, call_take_fn *take, void *arg)
 {
-    *(uint32_t *)arg = MAX(((const Gfs__MastersReply *)msg)->format, 1);
-    return GFS_OK;
+    Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
+    const struct call call = {.type = GFS_MSG_MASTERS,
+                              .msg = &msg.base,
+                              .take = take,
+                              .arg = arg,
+                              .what = "masters",
+                              .any = true};
+    return call_master(fs, &call);
 }
 
 enum gfs_err gfs_metadata_format(struct gfs *fs, uint32_t *ret_format)
 {
-    Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
-    struct call call = {.type = GFS_MSG_MASTERS,
-                        .msg = &msg.base,
-                        .what = "masters",
-                        .take = format_take,
-                        .arg = ret_format,
-                        .any = true};
-    return call_master(fs, &call);
+    return ask_any_master(fs, reply_format, ret_format);
 }
 
 /* Older masters report a lag of 0 for one that did not answer. */
@@ -53,15 +52,8 @@ enum gfs_err gfs_masters(struct gfs *fs, struct gfs_master **ret_masters, size_t
 enum gfs_err gfs_masters_with_versions(struct gfs *fs, struct gfs_master **ret_masters,
                                        gfs_version_text **ret_versions, size_t *ret_count)
 {
-    Gfs__MastersRequest msg = GFS__MASTERS_REQUEST__INIT;
     struct reply_list list = {0};
-    struct call call = {.type = GFS_MSG_MASTERS,
-                        .msg = &msg.base,
-                        .take = reply_masters,
-                        .arg = &list,
-                        .what = "masters",
-                        .any = true};
-    enum gfs_err err = call_master(fs, &call);
+    enum gfs_err err = ask_any_master(fs, reply_masters, &list);
     if (err != GFS_OK)
         return err;
     correct_lags(list.items, list.count);

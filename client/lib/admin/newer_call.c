@@ -31,11 +31,17 @@ enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char
     return newer_call(fs, &copying, feature);
 }
 
+enum gfs_err newer_request(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                           const char *what, const char *path, const char *feature, void *ret_reply)
+{
+    const struct call call = {.type = type, .msg = msg, .what = what, .path = path};
+    return newer_call_copy(fs, &call, feature, ret_reply);
+}
+
 enum gfs_err newer_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                        const char *feature, void *ret_reply)
 {
-    const struct call call = {.type = type, .msg = msg, .what = feature};
-    return newer_call_copy(fs, &call, feature, ret_reply);
+    return newer_request(fs, type, msg, feature, NULL, feature, ret_reply);
 }
 
 const char *newer_detail(enum gfs_err err)

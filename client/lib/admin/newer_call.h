@@ -13,6 +13,10 @@ enum gfs_err newer_call(struct gfs *fs, const struct call *call,
 enum gfs_err newer_call_copy(struct gfs *fs, const struct call *call, const char *feature,
                              void *ret_reply) GFS_MUST_CHECK;
 
+/* The same, for a request that needs only these fields of struct call. */
+enum gfs_err newer_request(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
+                           const char *what, const char *path, const char *feature,
+                           void *ret_reply) GFS_MUST_CHECK;
 /* The same, with the feature in every error text. */
 enum gfs_err newer_ask(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                        const char *feature, void *ret_reply) GFS_MUST_CHECK;

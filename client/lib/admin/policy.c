@@ -119,16 +119,12 @@ static enum gfs_err policy_set(struct gfs *fs, const char *admin_key, const char
         msg.n_changes = count;
         msg.force = force;
         msg.op_id = fs_make_id(fs, id);
-        struct call call = {.type = GFS_MSG_POLICY_SET,
-                            .msg = &msg.base,
-                            .what = "set policy of",
-                            .path = path};
         if (admin_key != NULL) {
             msg.admin_key = (char *)admin_key;
-            call.type = GFS_MSG_QUOTA_SET;
-            err = newer_call(fs, &call, "admin keys");
+            err = newer_request(fs, GFS_MSG_QUOTA_SET, &msg.base, "set policy of", path,
+                                "admin keys", NULL);
         } else {
-            err = call_master(fs, &call);
+            err = reply_ask(fs, GFS_MSG_POLICY_SET, &msg.base, "set policy of", path, NULL, NULL);
         }
     }
     free(items);

@@ -24,6 +24,7 @@
 #include "repair.pb-c.h"
 #include "servers.pb-c.h"
 #include "session.pb-c.h"
+#include "status.pb-c.h"
 #include "tenant.pb-c.h"
 #include "trash.pb-c.h"
 #include "upgrade.pb-c.h"
@@ -153,6 +154,7 @@ static bool is_path_text(const ProtobufCBinaryData *text)
 /* ---- the table ---- */
 
 #define SET(member, value)     to->member = (value);
+#define VALUE(value)           *to = (value);
 #define SAME(member)           SET(member, from->member)
 #define SET_TEXT(member, text) COPY_TEXT(to->member, text);
 #define TEXT(member)           SET_TEXT(member, from->member)

@@ -21,6 +21,11 @@ struct reply_policy {
     bool goal_is_set;
 };
 
+struct reply_rollback {
+    uint32_t state;
+    char text[GFS_ROLLBACK_TEXT_BYTES];
+};
+
 struct reply_trash_page {
     size_t count;
     bool more;

@@ -11,7 +11,6 @@ enum gfs_err gfs_sessions(struct gfs *fs,
                           void *arg)
 {
     Gfs__SessionsRequest msg = GFS__SESSIONS_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_SESSIONS, .msg = &msg.base, .what = "sessions"};
     bool more = true;
     if (each == NULL) {
         return failure_set(GFS_ERR_INVAL, "sessions: the callback is missing");
@@ -19,7 +18,8 @@ enum gfs_err gfs_sessions(struct gfs *fs,
     while (more) {
         Gfs__SessionsReply *reply = NULL;
         uint64_t before = msg.after;
-        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
+        enum gfs_err err =
+            newer_request(fs, GFS_MSG_SESSIONS, &msg.base, "sessions", NULL, FEATURE, &reply);
         if (err != GFS_OK) {
             return err;
         }
@@ -39,8 +39,7 @@ enum gfs_err gfs_evict(struct gfs *fs, uint64_t session)
 {
     uint8_t id[GFS_UUID_BYTES];
     Gfs__EvictRequest msg = GFS__EVICT_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_EVICT, .msg = &msg.base, .what = "evict"};
     msg.session = session;
     msg.op_id = fs_make_id(fs, id);
-    return newer_call(fs, &call, FEATURE);
+    return newer_request(fs, GFS_MSG_EVICT, &msg.base, "evict", NULL, FEATURE, NULL);
 }

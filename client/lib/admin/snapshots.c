@@ -10,12 +10,11 @@ static enum gfs_err change(struct gfs *fs, enum gfs_msg type, const char *what, 
 {
     uint8_t id[FS_ID_BYTES];
     Gfs__SnapshotsChangeRequest msg = GFS__SNAPSHOTS_CHANGE_REQUEST__INIT;
-    const struct call call = {.type = type, .msg = &msg.base, .what = what, .path = path};
     msg.path = call_bytes(path);
     msg.name = call_bytes(name != NULL ? name : "");
     msg.if_due = name == NULL;
     msg.op_id = fs_make_id(fs, id);
-    return newer_call(fs, &call, FEATURE);
+    return newer_request(fs, type, &msg.base, what, path, FEATURE, NULL);
 }
 
 enum gfs_err snapshots_call_create(struct gfs *fs, const char *path, const char *name)
@@ -32,15 +31,12 @@ enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
                                  void (*each)(void *arg, const Gfs__SnapshotsOfDir *dir), void *arg)
 {
     Gfs__SnapshotsListRequest msg = GFS__SNAPSHOTS_LIST_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_SNAPSHOTS_LIST,
-                              .msg = &msg.base,
-                              .what = "list the snapshots of",
-                              .path = path};
     msg.path = call_bytes(path);
     msg.below = below;
     do {
         Gfs__SnapshotsListReply *reply = NULL;
-        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
+        enum gfs_err err = newer_request(fs, GFS_MSG_SNAPSHOTS_LIST, &msg.base,
+                                         "list the snapshots of", path, FEATURE, &reply);
         if (err != GFS_OK) {
             return err;
         }
@@ -57,16 +53,13 @@ enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, const uint64_
                                  snapshots_difference_fn *each, void *arg)
 {
     Gfs__SnapshotsDiffRequest msg = GFS__SNAPSHOTS_DIFF_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_SNAPSHOTS_DIFF,
-                              .msg = &msg.base,
-                              .what = "compare",
-                              .path = path};
     msg.from_inode = dirs[0];
     msg.to_inode = dirs[1];
     ProtobufCMessage *copy = NULL;
     for (bool more = true; more;) {
         ProtobufCMessage *last = copy; /* has msg.after */
-        enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &copy);
+        enum gfs_err err =
+            newer_request(fs, GFS_MSG_SNAPSHOTS_DIFF, &msg.base, "compare", path, FEATURE, &copy);
         protobuf_c_message_free_unpacked(last, NULL);
         if (err != GFS_OK) {
             return err;

@@ -23,8 +23,7 @@ static const void *fetch(struct gfs *fs, enum gfs_msg type, const ProtobufCMessa
                          enum gfs_err *ret_err)
 {
     ProtobufCMessage *reply = NULL;
-    const struct call call = {.type = type, .msg = msg, .what = "status"};
-    *ret_err = newer_call_copy(fs, &call, FEATURE, &reply);
+    *ret_err = newer_request(fs, type, msg, "status", NULL, FEATURE, &reply);
     return reply;
 }
 
@@ -139,19 +138,13 @@ void status_release(struct status *status)
     }
 }
 
-static enum gfs_err take_cleared(void *arg, const ProtobufCMessage *msg)
-{
-    *(uint32_t *)arg = ((const Gfs__FrontendClearReply *)msg)->cleared;
-    return GFS_OK;
-}
-
 enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared)
 {
     Gfs__FrontendClearRequest msg = GFS__FRONTEND_CLEAR_REQUEST__INIT;
     msg.id = id;
     const struct call call = {.type = GFS_MSG_FRONTEND_CLEAR,
                               .msg = &msg.base,
-                              .take = take_cleared,
+                              .take = reply_cleared,
                               .arg = ret_cleared,
                               .what = "clear",
                               .context = &NOT_TO_FIRST_RELEASE};

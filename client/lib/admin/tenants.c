@@ -11,29 +11,26 @@ enum gfs_err gfs_rate_limit_set(struct gfs *fs, enum gfs_tenant_kind kind, const
 {
     uint8_t id[FS_ID_BYTES];
     Gfs__RateLimitSetRequest msg = GFS__RATE_LIMIT_SET_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_RATE_LIMIT_SET,
-                              .msg = &msg.base,
-                              .what = "rate limit",
-                              .path = name};
     msg.kind = kind;
     msg.name = (char *)name;
     msg.requests_per_s = requests_per_s;
     msg.bytes_per_s = bytes_per_s;
     msg.op_id = fs_make_id(fs, id);
-    return newer_call(fs, &call, "rate limits");
+    return newer_request(fs, GFS_MSG_RATE_LIMIT_SET, &msg.base, "rate limit", name, "rate limits",
+                         NULL);
 }
 
 enum gfs_err gfs_tenants(struct gfs *fs, bool limited,
                          void (*each)(void *arg, const struct gfs_tenant_load *load), void *arg)
 {
     Gfs__TenantsRequest msg = GFS__TENANTS_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_TENANTS, .msg = &msg.base, .what = "tenants"};
     Gfs__TenantsReply *reply = NULL;
     if (each == NULL) {
         return failure_set(GFS_ERR_INVAL, "tenants: the callback is missing");
     }
     msg.limited = limited;
-    enum gfs_err err = newer_call_copy(fs, &call, "rate limits or load by tenant", &reply);
+    enum gfs_err err = newer_request(fs, GFS_MSG_TENANTS, &msg.base, "tenants", NULL,
+                                     "rate limits or load by tenant", &reply);
     if (err != GFS_OK) {
         return err;
     }
@@ -52,13 +49,13 @@ enum gfs_err gfs_quotas(struct gfs *fs,
                         void (*each)(void *arg, const struct gfs_policy_quota *quota), void *arg)
 {
     Gfs__QuotasRequest msg = GFS__QUOTAS_REQUEST__INIT;
-    const struct call call = {.type = GFS_MSG_QUOTAS, .msg = &msg.base, .what = "quotas"};
     if (each == NULL) {
         return failure_set(GFS_ERR_INVAL, "quotas: the callback is missing");
     }
     do {
         Gfs__QuotasReply *reply = NULL;
-        enum gfs_err err = newer_call_copy(fs, &call, "list of quotas", &reply);
+        enum gfs_err err =
+            newer_request(fs, GFS_MSG_QUOTAS, &msg.base, "quotas", NULL, "list of quotas", &reply);
         if (err != GFS_OK) {
             return err;
         }

@@ -5,11 +5,6 @@
 #include "reply.h"
 #include "trash.pb-c.h"
 
-static enum gfs_err undelete_take(void *arg, const ProtobufCMessage *msg)
-{
-    return attr_take(((const Gfs__UndeleteReply *)msg)->attr, arg);
-}
-
 /* *ret_context can be released after a failure too. */
 static enum gfs_err context_for(const struct gfs_caller *caller, struct context *ret_context)
 {
@@ -55,7 +50,7 @@ static enum gfs_err undelete(struct gfs *fs, const struct context *context, cons
     struct gfs_attr attr;
     struct call call = {.type = GFS_MSG_UNDELETE,
                         .msg = &msg.base,
-                        .take = undelete_take,
+                        .take = reply_undeleted,
                         .arg = &attr,
                         .what = "undelete",
                         .path = path,

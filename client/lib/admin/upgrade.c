@@ -6,10 +6,14 @@
 #include "upgrade.pb-c.h"
 
 static enum gfs_err call_upgrade(struct gfs *fs, enum gfs_msg type,
-                                 struct gfs_upgrade_status *ret_status)
+                                 struct gfs_upgrade_status *ret_status, size_t status_size)
 {
+    struct gfs_upgrade_status status = {0};
     Gfs__UpgradeRequest msg = GFS__UPGRADE_REQUEST__INIT;
-    enum gfs_err err = reply_ask(fs, type, &msg.base, "upgrade", NULL, reply_upgrade, ret_status);
+    enum gfs_err err = reply_ask(fs, type, &msg.base, "upgrade", NULL, reply_upgrade, &status);
+    if (err == GFS_OK) {
+        copy_sized(ret_status, status_size, &status, sizeof(status));
+    }
     if (err == GFS_ERR_VERSION) {
         return failure_set(GFS_ERR_UNSUPPORTED,
                            "the leading master runs an older release; upgrade it");
@@ -20,16 +24,10 @@ static enum gfs_err call_upgrade(struct gfs *fs, enum gfs_msg type,
 enum gfs_err gfs_upgrade_status(struct gfs *fs, struct gfs_upgrade_status *ret_status,
                                 size_t status_size)
 {
-    struct gfs_upgrade_status status = {0};
-    enum gfs_err err = call_upgrade(fs, GFS_MSG_UPGRADE, &status);
-    if (err == GFS_OK) {
-        copy_sized(ret_status, status_size, &status, sizeof(status));
-    }
-    return err;
+    return call_upgrade(fs, GFS_MSG_UPGRADE, ret_status, status_size);
 }
 
 enum gfs_err gfs_upgrade_finish(struct gfs *fs)
 {
-    struct gfs_upgrade_status status;
-    return call_upgrade(fs, GFS_MSG_UPGRADE_FINISH, &status);
+    return call_upgrade(fs, GFS_MSG_UPGRADE_FINISH, NULL, 0);
 }

@@ -22,11 +22,7 @@ enum gfs_err archive_call_snapshot(struct gfs *fs, const char *path, uint64_t *r
     msg.from = call_bytes(path);
     msg.op_id = fs_make_id(fs, id);
     msg.context = &context;
-    const struct call call = {.type = GFS_MSG_ARCHIVE_SNAPSHOT,
-                              .msg = &msg.base,
-                              .what = "snapshot",
-                              .path = path};
-    err = newer_call(fs, &call, FEATURE);
+    err = newer_request(fs, GFS_MSG_ARCHIVE_SNAPSHOT, &msg.base, "snapshot", path, FEATURE, NULL);
     if (err == GFS_OK) {
         *ret_snapshot = context.session;
     }
@@ -36,11 +32,7 @@ enum gfs_err archive_call_snapshot(struct gfs *fs, const char *path, uint64_t *r
 enum gfs_err archive_call_list(struct gfs *fs, const char *path, const Gfs__ArchiveListRequest *msg,
                                Gfs__ArchiveListing **ret_page)
 {
-    const struct call call = {.type = GFS_MSG_ARCHIVE_LIST,
-                              .msg = &msg->base,
-                              .what = "list",
-                              .path = path};
-    return newer_call_copy(fs, &call, FEATURE, ret_page);
+    return newer_request(fs, GFS_MSG_ARCHIVE_LIST, &msg->base, "list", path, FEATURE, ret_page);
 }
 
 enum gfs_err archive_call_set(struct gfs *fs, const char *path, uint64_t inode,
@@ -57,11 +49,8 @@ enum gfs_err archive_call_set(struct gfs *fs, const char *path, uint64_t inode,
     msg.attrs = (Gfs__ArchiveAttrs *)attrs;
     msg.op_id = fs_make_id(fs, id);
     msg.context = &context;
-    const struct call call = {.type = GFS_MSG_ARCHIVE_SET,
-                              .msg = &msg.base,
-                              .what = "set attributes of",
-                              .path = path};
-    return newer_call(fs, &call, FEATURE);
+    return newer_request(fs, GFS_MSG_ARCHIVE_SET, &msg.base, "set attributes of", path, FEATURE,
+                         NULL);
 }
 
 static enum gfs_err close_listed(struct gfs_file *file, bool syncs)
@@ -100,15 +89,13 @@ enum gfs_err archive_call_keys(struct gfs *fs, const char *after, Gfs__AccessKey
 {
     Gfs__AccessKeysRequest msg = GFS__ACCESS_KEYS_REQUEST__INIT;
     msg.after = (char *)after;
-    const struct call call = {.type = GFS_MSG_ARCHIVE_KEYS, .msg = &msg.base, .what = "S3 keys"};
-    return newer_call_copy(fs, &call, FEATURE, ret_page);
+    return newer_request(fs, GFS_MSG_ARCHIVE_KEYS, &msg.base, "S3 keys", NULL, FEATURE, ret_page);
 }
 
 enum gfs_err archive_call_pair(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                                const char *path, void *ret_reply)
 {
-    const struct call call = {.type = type, .msg = msg, .what = "replication", .path = path};
-    return newer_call_copy(fs, &call, call.what, ret_reply);
+    return newer_request(fs, type, msg, "replication", path, "replication", ret_reply);
 }
 
 enum gfs_err archive_call_change_pair(struct gfs *fs, const char *path,

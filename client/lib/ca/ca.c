@@ -12,8 +12,7 @@
 enum gfs_err ca_call(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *msg,
                      Gfs__CaStatus **ret_status)
 {
-    const struct call call = {.type = type, .msg = msg, .what = "ca"};
-    return newer_call_copy(fs, &call, FEATURE, ret_status);
+    return newer_request(fs, type, msg, "ca", NULL, FEATURE, ret_status);
 }
 
 enum gfs_err ca_call_revoke(struct gfs *fs, enum gfs_msg type, const char *name)

@@ -418,7 +418,7 @@ static enum gfs_err keep_error(struct direct *direct, enum gfs_err err)
 {
     if (err != GFS_OK && err != GFS_ERR_WOULD_BLOCK) {
         direct->err = err;
-        (void)snprintf(direct->text, sizeof(direct->text), "%s", failure_text());
+        (void)snprintf(direct->text, sizeof(direct->text), "%s", gfs_last_error());
         drop_all(direct);
     }
     return err;

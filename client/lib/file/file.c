@@ -365,7 +365,7 @@ static struct gfs_policy *file_policy(const struct gfs_file *file)
 static enum gfs_err file_over_quota(const struct gfs_file *file, uint64_t size_bytes)
 {
     char text[FAILURE_TEXT_MAX_BYTES];
-    snprintf(text, sizeof(text), "%s", failure_text());
+    snprintf(text, sizeof(text), "%s", gfs_last_error());
     struct gfs_policy *policy = file_policy(file);
     uint64_t least_bytes = size_bytes;
     for (size_t i = 0; policy != NULL && i < policy->quota_count; i++) {

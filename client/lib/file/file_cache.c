@@ -48,17 +48,13 @@ static enum gfs_err send_truncate(struct gfs *fs, const char *path, uint64_t ino
                                   const uint8_t *op_id, bool cuts_uncommitted)
 {
     uint8_t id[FS_ID_BYTES];
-    if (op_id != NULL) {
-        memcpy(id, op_id, sizeof(id));
-    } else {
-        fs_make_id(fs, id);
-    }
     Gfs__TruncateRequest msg = GFS__TRUNCATE_REQUEST__INIT;
     msg.inode = inode;
     msg.length = size_bytes;
     msg.cuts_uncommitted = cuts_uncommitted;
     msg.context = context_msg(context);
-    msg.op_id = (ProtobufCBinaryData){.len = sizeof(id), .data = id};
+    msg.op_id =
+        op_id != NULL ? (ProtobufCBinaryData){FS_ID_BYTES, (uint8_t *)op_id} : fs_make_id(fs, id);
     struct call call = {.type = GFS_MSG_TRUNCATE,
                         .msg = &msg.base,
                         .what = "truncate",

@@ -28,7 +28,7 @@ static void close_session(struct gfs *fs, uint64_t id, uint64_t *released, size_
 
 static void client_stop(struct fs_extension *extension)
 {
-    struct inode_client *client = CONTAINER_OF(extension, struct inode_client, extension);
+    struct inode_client *client = container_of(extension, struct inode_client, extension);
     pthread_mutex_lock(&client->lock);
     client->is_stopping = true;
     pthread_mutex_unlock(&client->lock);
@@ -62,7 +62,7 @@ static void client_stop(struct fs_extension *extension)
 
 static void client_free(struct fs_extension *extension)
 {
-    struct inode_client *client = CONTAINER_OF(extension, struct inode_client, extension);
+    struct inode_client *client = container_of(extension, struct inode_client, extension);
     keepalive_unref(client->session);
     pthread_cond_destroy(&client->drained);
     pthread_mutex_destroy(&client->lock);
@@ -97,7 +97,7 @@ struct inode_client *inode_client_of(struct gfs *fs)
         extension = atomic_load(&fs->inodes);
         pthread_mutex_unlock(&fs->lock);
     }
-    return extension != NULL ? CONTAINER_OF(extension, struct inode_client, extension) : NULL;
+    return extension != NULL ? container_of(extension, struct inode_client, extension) : NULL;
 }
 
 struct client_session *inode_client_session(struct inode_client *client)

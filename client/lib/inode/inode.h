@@ -26,8 +26,6 @@
 #include "renewal.h"
 #include "workers.h"
 
-#define CONTAINER_OF(pointer, type, field) ((type *)((char *)(pointer)-offsetof(type, field)))
-
 #define CLOSED_COMMIT_SLOTS  256U
 #define CARRIED_RELEASES_MAX 16U
 
@@ -255,7 +253,7 @@ static inline uint32_t inode_call_flags(const struct inode_client *client)
 /* NULL: the file does not belong to a session. */
 static inline struct descriptor *descriptor_of(struct gfs_file *file)
 {
-    return file->shares_cache ? CONTAINER_OF(file, struct descriptor, file) : NULL;
+    return file->shares_cache ? container_of(file, struct descriptor, file) : NULL;
 }
 
 static inline uint64_t inode_file_session(const struct gfs_file *file)

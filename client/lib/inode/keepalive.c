@@ -355,7 +355,7 @@ static void pump(struct client_session *session)
 
 static void on_timer(struct loop_timer *timer)
 {
-    struct client_session *session = CONTAINER_OF(timer, struct client_session, timer);
+    struct client_session *session = container_of(timer, struct client_session, timer);
     pthread_mutex_lock(&session->client->lock);
     session->refs++;
     pump_and_leave(session);
@@ -363,7 +363,7 @@ static void on_timer(struct loop_timer *timer)
 
 static void on_task(struct loop_task *task)
 {
-    struct client_session *session = CONTAINER_OF(task, struct client_session, task);
+    struct client_session *session = container_of(task, struct client_session, task);
     pthread_mutex_lock(&session->client->lock);
     session->is_posted = false;
     if (!session->has_timer && !session->has_ended) {

@@ -26,7 +26,7 @@ struct list_op {
     struct gfs_listing **ret_listing;
     /* what has come so far; the names belong to the op */
     struct listing_entry *entries;
-    size_t count;
+    size_t count, cap;
     bool more;
 };
 
@@ -48,19 +48,14 @@ static enum gfs_err page_take(void *arg, const ProtobufCMessage *msg)
     for (size_t i = 0; i < reply->n_entries; i++) {
         name_bytes += reply->entries[i]->name.len + 1;
     }
-    struct listing_entry *entries =
-        reallocarray(self->entries, self->count + reply->n_entries + 1, sizeof(*entries));
-    if (entries == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    self->entries = entries;
     char *names = operation_alloc(&self->op, name_bytes);
-    if (names == NULL) {
+    if (names == NULL ||
+        !ARRAY_RESERVE(self->entries, self->cap, self->count + reply->n_entries + 1)) {
         return GFS_ERR_NO_MEMORY;
     }
     for (size_t i = 0; i < reply->n_entries; i++) {
         const Gfs__DirEntry *from = reply->entries[i];
-        struct listing_entry *entry = &entries[self->count + i];
+        struct listing_entry *entry = &self->entries[self->count + i];
         if (!is_name(&from->name) || attr_take_inode(from->attr, &entry->attr) != GFS_OK) {
             return GFS_ERR_PROTO;
         }

@@ -89,21 +89,12 @@ static void request_init(struct lock_request *request, const struct descriptor *
 static enum gfs_err answer_take(void *arg, const ProtobufCMessage *msg)
 {
     const Gfs__LockReply *reply = (const Gfs__LockReply *)msg;
-    const Gfs__Lock *conflict = reply->conflict;
     struct lock_answer *answer = arg;
     *answer = (struct lock_answer){.is_granted = reply->granted,
                                    .retry_ms = reply->retry_ms,
                                    .view = answer->view};
-    if (conflict != NULL) {
-        answer->conflict = (struct gfs_lock){
-            .type = (enum gfs_lock_type)conflict->type,
-            .flock = conflict->flock,
-            .start = conflict->start,
-            .len_bytes = conflict->end == LOCK_LAST_END ? 0 : conflict->end - conflict->start + 1,
-            .owner = conflict->owner,
-            .pid = conflict->pid,
-            .session = conflict->session,
-        };
+    if (reply->conflict != NULL) {
+        answer->conflict = attr_take_lock(reply->conflict);
     }
     return lock_view_take(answer->view, reply);
 }
@@ -196,7 +187,7 @@ static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range
     enum gfs_err changes_err = is_of_mount ? GFS_OK : inode_sync_changes(file->fs);
     sync_err = changes_err != GFS_OK ? changes_err : sync_err;
     char text[FAILURE_TEXT_MAX_BYTES];
-    strcpy(text, failure_text());
+    strcpy(text, gfs_last_error());
 
     pthread_mutex_lock(&inode->turn);
     pthread_mutex_lock(&client_of(descriptor)->lock);

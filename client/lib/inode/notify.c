@@ -17,7 +17,7 @@ static const struct gfs_invalidation ALL = {.struct_size = sizeof(ALL), .data = 
 
 static void deliver_one(struct job *job)
 {
-    struct notice *notice = CONTAINER_OF(job, struct notice, job);
+    struct notice *notice = container_of(job, struct notice, job);
     struct inode_client *client = notice->client;
     pthread_mutex_lock(&client->lock);
     client->notice_count--;
@@ -31,7 +31,7 @@ static void deliver_one(struct job *job)
 
 static void deliver_all(struct job *job)
 {
-    struct inode_client *client = CONTAINER_OF(job, struct inode_client, all_job);
+    struct inode_client *client = container_of(job, struct inode_client, all_job);
     pthread_mutex_lock(&client->lock);
     client->is_all_queued = false;
     bool is_wanted = !client->is_stopping;

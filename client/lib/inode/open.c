@@ -51,7 +51,7 @@ static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
                                    : context_check(file->context, "close", file->path);
     }
     char text[FAILURE_TEXT_MAX_BYTES];
-    strcpy(text, failure_text());
+    strcpy(text, gfs_last_error());
     enum gfs_err unlock_err = locks_close(descriptor);
     if (unlock_err != GFS_OK && syncs && err == GFS_OK) {
         err = unlock_err;

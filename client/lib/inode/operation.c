@@ -495,14 +495,14 @@ static void end_round(struct operation *op, enum gfs_err err)
 
 static void answered_job(struct job *job)
 {
-    struct operation *op = CONTAINER_OF(job, struct operation, job);
+    struct operation *op = container_of(job, struct operation, job);
     enum gfs_err err = op->async.err;
     end_round(op, conclude(op, err == GFS_OK ? err : operation_failed(op, err, op->async.detail)));
 }
 
 static void on_answer(struct call_async *async)
 {
-    post(CONTAINER_OF(async, struct operation, async), answered_job);
+    post(container_of(async, struct operation, async), answered_job);
 }
 
 static bool sends_async(const struct operation *op)
@@ -519,7 +519,7 @@ static void send_async(struct operation *op)
 
 static void round_job(struct job *job)
 {
-    struct operation *op = CONTAINER_OF(job, struct operation, job);
+    struct operation *op = container_of(job, struct operation, job);
     if (!sends_async(op)) {
         end_round(op, run_round(op, find_session(op)));
         return;
@@ -544,12 +544,12 @@ void operation_resume(struct operation *op)
 static void pause_ended(struct loop_timer *timer)
 {
     loop_timer_release(timer);
-    operation_resume(CONTAINER_OF(timer, struct operation, pause_timer));
+    operation_resume(container_of(timer, struct operation, pause_timer));
 }
 
 static void pause_begin(struct loop_task *task)
 {
-    struct operation *op = CONTAINER_OF(task, struct operation, pause_task);
+    struct operation *op = container_of(task, struct operation, pause_task);
     if (loop_timer_init(&op->pause_timer, op->fs->loop, pause_ended) == GFS_OK) {
         loop_timer_arm(&op->pause_timer, OPERATION_PAUSE_MS);
     } else {

@@ -49,7 +49,7 @@ static enum gfs_err end_file(struct private_file *self, const Gfs__PublishReques
 
 static enum gfs_err private_close(struct gfs_file *file, bool syncs)
 {
-    struct private_file *self = CONTAINER_OF(file, struct private_file, file);
+    struct private_file *self = container_of(file, struct private_file, file);
     return end_file(self, syncs ? &self->publish : NULL, false, NULL);
 }
 
@@ -207,7 +207,7 @@ static enum gfs_err publish_file(struct gfs_file *file, const struct gfs_publish
     }
     struct operation *op = &self->op;
     op->call.path = (const char *)operation_bytes(op, file->path, strlen(file->path)).data;
-    self->file = CONTAINER_OF(file, struct private_file, file);
+    self->file = container_of(file, struct private_file, file);
     self->is_sync = operation_is_sync(call);
     self->msg = self->file->publish;
     Gfs__Condition *condition = operation_condition(op);

@@ -82,7 +82,7 @@ static enum gfs_err keep(struct client_session *session, uint64_t number, const 
 
 enum gfs_err replay_take_receipt(struct session_lease *lease, const struct buf *payload)
 {
-    struct client_session *session = CONTAINER_OF(lease, struct client_session, lease);
+    struct client_session *session = container_of(lease, struct client_session, lease);
     if (payload->len_bytes > GFS_RECEIPT_MAX_BYTES) {
         return GFS_ERR_PROTO;
     }

@@ -280,15 +280,12 @@ enum gfs_err inode_resume(struct gfs *fs, const struct inode_resume_args *args)
         memcpy(self.record->peer_id, fs->client_id, GFS_UUID_BYTES);
     }
     undo_requests(&self);
-    struct resumed *at = self.files;
-    HASH_CLEAR(hh, self.files);
-    for (struct resumed *next; at != NULL; at = next) {
-        next = at->hh.next;
+    for (struct resumed *at = self.files; at != NULL; at = at->hh.next) {
         if (!args->claim(args->arg, at->handle->saved->tag, at->file)) {
             gfs_abandon(at->file);
         }
-        free(at);
     }
+    HASH_FREE_ALL(self.files);
     pthread_mutex_lock(&self.client->lock);
     keepalive_unref(self.session);
     pthread_mutex_unlock(&self.client->lock);

@@ -12,14 +12,10 @@ struct version_op {
         Gfs__VersionLookupRequest lookup;
         Gfs__VersionRemoveRequest remove;
     };
+    ProtobufCBinaryData key;
     Gfs__Version wanted;
     struct gfs_version found;
     struct gfs_version *ret_version;
-};
-
-struct version_name {
-    ProtobufCBinaryData key;
-    Gfs__Version *version; /* NULL: none was given */
 };
 
 static enum gfs_err give(struct operation *op, enum gfs_err err)
@@ -31,9 +27,8 @@ static enum gfs_err give(struct operation *op, enum gfs_err err)
     return attrs_give(op, err);
 }
 
-static struct version_name name_version(struct version_op *self, uint64_t bucket, const char *key,
-                                        const struct gfs_version *wanted,
-                                        struct gfs_version *ret_version)
+static void name_version(struct version_op *self, uint64_t bucket, const char *key,
+                         const struct gfs_version *wanted, struct gfs_version *ret_version)
 {
     struct operation *op = &self->op;
     struct gfs_version own;
@@ -42,17 +37,15 @@ static struct version_name name_version(struct version_op *self, uint64_t bucket
     op->context.features |= GFS_FEATURE_OBJECTS | GFS_FEATURE_VERSIONS;
     op->after = give;
     op->options.flags |= GFS_CALL_OBJECT_KEY;
-    struct version_name name = {.key = operation_path(op, bucket, key)};
-    if (bucket == 0 || name.key.len == 0 || op->fs->opts.at_ms != 0) {
+    self->key = operation_path(op, bucket, key);
+    if (bucket == 0 || self->key.len == 0 || op->fs->opts.at_ms != 0) {
         operation_refuse(op, GFS_ERR_INVAL, "it needs a bucket and a key, and has no history");
     }
     if (wanted != NULL && operation_struct(op, wanted, &own)) {
         gfs__version__init(&self->wanted);
         self->wanted.stamp = own.stamp;
         self->wanted.serial = own.serial;
-        name.version = &self->wanted;
     }
-    return name;
 }
 
 static enum gfs_err take_lookup(void *arg, const ProtobufCMessage *msg)
@@ -73,11 +66,11 @@ enum gfs_err gfs_version_stat(struct gfs *fs, uint64_t bucket, const char *key,
     }
     struct operation *op = &self->op;
     struct gfs_xattr_fetch fetch;
-    const struct version_name name = name_version(self, bucket, key, wanted, ret_version);
+    name_version(self, bucket, key, wanted, ret_version);
     gfs__version_lookup_request__init(&self->lookup);
     self->lookup.bucket_inode = bucket;
-    self->lookup.key = name.key;
-    self->lookup.version = name.version;
+    self->lookup.key = self->key;
+    self->lookup.version = wanted != NULL ? &self->wanted : NULL;
     self->lookup.context = &op->context.msg;
     if (op->options.fetch != NULL && operation_struct(op, op->options.fetch, &fetch)) {
         self->lookup.xattr = xattrs_make_name(op, fetch.name);
@@ -104,14 +97,14 @@ enum gfs_err gfs_version_remove(struct gfs *fs, uint64_t bucket, const char *key
         return operation_no_memory();
     }
     struct operation *op = &self->op;
-    const struct version_name name = name_version(self, bucket, key, wanted, ret_version);
+    name_version(self, bucket, key, wanted, ret_version);
     if (op->options.if_base_xattr != NULL) {
         operation_refuse(op, GFS_ERR_INVAL, "it takes no if_base_xattr");
     }
     gfs__version_remove_request__init(&self->remove);
     self->remove.bucket_inode = bucket;
-    self->remove.key = name.key;
-    self->remove.version = name.version;
+    self->remove.key = self->key;
+    self->remove.version = wanted != NULL ? &self->wanted : NULL;
     self->remove.context = &op->context.msg;
     self->remove.condition = operation_condition(op);
     self->remove.op_id = operation_id(op);

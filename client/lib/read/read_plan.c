@@ -48,11 +48,8 @@ struct read_piece read_plan_cut(uint64_t offset, uint64_t end, uint32_t chunk_si
         .chunk_offset = (uint32_t)(offset % chunk_size_bytes),
     };
     uint64_t length = request_bytes - piece.chunk_offset % request_bytes;
-    if (length > chunk_size_bytes - piece.chunk_offset)
-        length = chunk_size_bytes - piece.chunk_offset;
-    if (length > end - offset)
-        length = end - offset;
-    piece.length_bytes = (uint32_t)length;
+    length = min_u64(length, chunk_size_bytes - piece.chunk_offset);
+    piece.length_bytes = (uint32_t)min_u64(length, end - offset);
     return piece;
 }
 

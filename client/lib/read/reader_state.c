@@ -25,13 +25,6 @@ void reader_release(struct reader *reader)
     pthread_mutex_destroy(&reader->lock);
 }
 
-static void reader_forget(struct reader *reader)
-{
-    pthread_mutex_lock(&reader->lock);
-    location_cache_release(&reader->cache);
-    pthread_mutex_unlock(&reader->lock);
-}
-
 void reader_note_commits(struct reader *reader, uint64_t commits)
 {
     pthread_mutex_lock(&reader->lock);
@@ -120,7 +113,9 @@ enum gfs_err reader_stat(struct reader *reader, struct gfs_attr *ret_attr)
 
 enum gfs_err reader_refresh(struct reader *reader, uint64_t offset)
 {
-    reader_forget(reader);
+    pthread_mutex_lock(&reader->lock);
+    location_cache_release(&reader->cache);
+    pthread_mutex_unlock(&reader->lock);
     return reader_fetch(reader, (uint32_t)(offset / reader->chunk_size_bytes),
                         READER_LOCATIONS_PAGE, NULL, NULL);
 }

@@ -195,3 +195,17 @@ void attr_give_version(const struct gfs_version *version, struct gfs_version *re
 {
     sized_give(version, sizeof(*version), ret_version);
 }
+
+struct gfs_lock attr_take_lock(const Gfs__Lock *lock)
+{
+    return (struct gfs_lock){
+        .struct_size = sizeof(struct gfs_lock),
+        .type = (enum gfs_lock_type)lock->type,
+        .flock = lock->flock,
+        .start = lock->start,
+        .len_bytes = lock->end == UINT64_MAX ? 0 : lock->end - lock->start + 1,
+        .owner = lock->owner,
+        .pid = lock->pid,
+        .session = lock->session,
+    };
+}

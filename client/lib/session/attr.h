@@ -4,6 +4,7 @@
 
 #include "common/token/token.h"
 #include "gfs_object.h"
+#include "lock.pb-c.h"
 #include "master.pb-c.h"
 
 /* PROTO when the message lacks them or makes no sense; *ret_attr is untouched then. */
@@ -37,5 +38,6 @@ enum gfs_err attr_take_version(const Gfs__Version *version,
                                struct gfs_version *ret_version) GFS_MUST_CHECK;
 /* To a caller's struct, which may be NULL. */
 void attr_give_version(const struct gfs_version *version, struct gfs_version *ret_version);
+struct gfs_lock attr_take_lock(const Gfs__Lock *lock);
 
 #endif

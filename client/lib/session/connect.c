@@ -29,18 +29,12 @@ static enum gfs_err options_fill(struct gfs_options *opts, const struct gfs_opti
 {
     if (given != NULL)
         *opts = *given;
-    if (opts->timeout_ms == 0)
-        opts->timeout_ms = 30000;
-    if (opts->write_window == 0)
-        opts->write_window = 4;
-    if (opts->read_window == 0)
-        opts->read_window = 4;
-    if (opts->request_bytes == 0)
-        opts->request_bytes = 1u << 20;
-    if (opts->server_timeout_ms == 0)
-        opts->server_timeout_ms = 5000;
-    if (opts->shadow_age_ms == 0)
-        opts->shadow_age_ms = FS_SHADOW_AGE_MS;
+    opts->timeout_ms = opts->timeout_ms ?: 30000;
+    opts->write_window = opts->write_window ?: 4;
+    opts->read_window = opts->read_window ?: 4;
+    opts->request_bytes = opts->request_bytes ?: 1u << 20;
+    opts->server_timeout_ms = opts->server_timeout_ms ?: 5000;
+    opts->shadow_age_ms = opts->shadow_age_ms ?: FS_SHADOW_AGE_MS;
     if (opts->shadow_reads && (opts->at_ms != 0 || opts->fresh_reads))
         return failure_set(GFS_ERR_INVAL,
                            "connect: shadow_reads cannot be combined with at_ms or fresh_reads");
@@ -182,7 +176,7 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
     uint32_t patience_ms = fs->opts.server_timeout_ms;
     const char *always_tls = getenv("GFS_ALWAYS_TLS");
     const struct rpc_limits limits = {
-        .silence_ms = patience_ms < FS_SILENCE_MS ? patience_ms : FS_SILENCE_MS,
+        .silence_ms = min_u64(patience_ms, FS_SILENCE_MS),
         .judges_masters = leader_is_list(&fs->leader),
         .calls = fs->stats,
         .local_sockets = always_tls == NULL || always_tls[0] == '\0',
@@ -241,8 +235,7 @@ static bool credential_is_renewing(struct gfs *fs, uint64_t version_before)
 static enum gfs_err masters_meet(struct gfs *fs, const char *list)
 {
     uint64_t version = credential_version(fs);
-    uint32_t budget_ms =
-        fs->opts.timeout_ms < FS_CONNECT_REFUSED_MS ? fs->opts.timeout_ms : FS_CONNECT_REFUSED_MS;
+    uint32_t budget_ms = min_u64(fs->opts.timeout_ms, FS_CONNECT_REFUSED_MS);
     enum gfs_err err = find_leader(fs, budget_ms);
     pthread_mutex_lock(&fs->leader.lock);
     bool may_be_slow = masters_may_be_slow(&fs->leader.masters);
@@ -269,8 +262,7 @@ static enum gfs_err master_ping(struct gfs *fs)
         .type = GFS_MSG_PING,
         .msg = &ping.base,
         .what = "connect",
-        .budget_ms =
-            fs->opts.timeout_ms < FS_CONNECT_FIRST_MS ? fs->opts.timeout_ms : FS_CONNECT_FIRST_MS,
+        .budget_ms = min_u64(fs->opts.timeout_ms, FS_CONNECT_FIRST_MS),
     };
     uint64_t version = credential_version(fs);
     enum gfs_err err = call_master(fs, &call);

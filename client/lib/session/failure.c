@@ -19,11 +19,6 @@ enum gfs_err failure_set(enum gfs_err err, const char *fmt, ...)
     return err;
 }
 
-const char *failure_text(void)
-{
-    return failure_line;
-}
-
 const char *gfs_last_error(void)
 {
     return failure_line;

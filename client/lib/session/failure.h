@@ -9,6 +9,5 @@
 /* Keeps one line for gfs_last_error (control bytes become '?') and returns err. */
 enum gfs_err failure_set(enum gfs_err err, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
-const char *failure_text(void);
 
 #endif

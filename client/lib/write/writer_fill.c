@@ -217,7 +217,7 @@ void writer_keep_error(struct writer *writer, enum gfs_err err)
     pthread_mutex_lock(&writer->lock);
     if (writer->window.err == GFS_OK && err != GFS_ERR_WOULD_BLOCK) {
         writer->window.err = err;
-        snprintf(writer->detail, sizeof(writer->detail), "%s", failure_text());
+        snprintf(writer->detail, sizeof(writer->detail), "%s", gfs_last_error());
     }
     pthread_mutex_unlock(&writer->lock);
 }

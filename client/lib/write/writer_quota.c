@@ -105,7 +105,7 @@ void writer_forget_refused(struct writer *writer, uint64_t size_bytes)
 void writer_discard_refused(struct writer *writer)
 {
     char text[FAILURE_TEXT_MAX_BYTES];
-    strcpy(text, failure_text());
+    strcpy(text, gfs_last_error());
     /* This gives the length. It also fails with an older master, which would ignore the flags. */
     Gfs__ReserveRequest nothing = GFS__RESERVE_REQUEST__INIT;
     struct writer_quota now = {0};
