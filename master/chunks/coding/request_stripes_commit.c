@@ -12,12 +12,7 @@ static uint32_t least_parts(const struct service *service, struct code code)
 
 static void replicated(struct op *take_op, enum gfs_err err)
 {
-    if (err != GFS_OK) {
-        op_fail(take_op, err, 0, take_op->detail);
-    } else {
-        op_answer_empty(take_op);
-        op_finish(take_op);
-    }
+    op_conclude(take_op, err, take_op->detail);
 }
 
 static void replicate(struct op *take_op, const struct request *request)

@@ -336,10 +336,10 @@ static struct reserved *find_own(const struct op *op, const struct request *requ
 static enum gfs_err apply_reserve(struct op *op, struct request *request)
 {
     const Gfs__StripesReserveRequest *msg = request->msg;
-    Gfs__StripesReserveReply *reply = op_make_reply(op, &gfs__stripes_reserve_reply__descriptor);
+    Gfs__StripesReserveReply *reply = op->reply;
     Gfs__Replica **servers =
         (Gfs__Replica **)op_make_list(op, &gfs__replica__descriptor, CODE_PARTS_MAX);
-    if (reply == NULL || servers == NULL) {
+    if (servers == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     struct reserved *reservation = find_own(op, request, msg->first);

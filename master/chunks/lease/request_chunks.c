@@ -172,8 +172,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (request->follower == NULL) {
         ns_anonymous_touch(request->ns, inode, ns_uptime_ms(request->ns));
     }
-    Gfs__ChunksReply *reply = op_make_reply(op, &gfs__chunks_reply__descriptor);
-    return reply != NULL ? service_list_chunks(op, request, msg, inode, reply) : GFS_ERR_NO_MEMORY;
+    return service_list_chunks(op, request, msg, inode, op->reply);
 }
 
 static void parse(struct request *request)

@@ -35,22 +35,20 @@ static enum gfs_err append_one(struct service *service, uint16_t slot,
 /* The primary learns of the commit before the records are acknowledged. */
 static void add_mark(struct op *op)
 {
-    Gfs__AppendedReply *reply = op_alloc(op, 1, sizeof(*reply));
+    Gfs__AppendedReply *reply = op->reply;
     struct lineage_mark *mark = op_alloc(op, 1, sizeof(*mark));
-    if (reply != NULL && mark != NULL) {
-        *reply = *(const Gfs__AppendedReply *)op->reply;
+    if (mark != NULL) {
         reply->mark = service_lineage_mark(op->service, mark);
-        op->reply = &reply->base;
     }
 }
 
 static void append_all(struct op *op, uint16_t slot, const Gfs__AppendedRequest *msg)
 {
     struct service *service = op->service;
-    Gfs__AppendedReply *reply = op_make_reply(op, &gfs__appended_reply__descriptor);
+    Gfs__AppendedReply *reply = op->reply;
     uint32_t *errors = op_alloc(op, msg->n_chunks + 1, sizeof(*errors));
     uint64_t *inodes = calloc(msg->n_chunks + 1, sizeof(*inodes));
-    if (reply == NULL || errors == NULL || inodes == NULL) {
+    if (errors == NULL || inodes == NULL) {
         free(inodes);
         op_fail(op, GFS_ERR_NO_MEMORY, 0, NULL);
         return;

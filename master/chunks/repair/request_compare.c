@@ -520,8 +520,8 @@ static void start(struct op *take_op, struct request *request)
     take_op->handle = msg->handle;
     const struct chunk *chunk = live_chunk(take_op);
     struct step *step = op_alloc(take_op, 1, sizeof(*step));
-    Gfs__CompareReply *reply = op_make_reply(take_op, &gfs__compare_reply__descriptor);
-    if (step == NULL || reply == NULL) {
+    Gfs__CompareReply *reply = take_op->reply;
+    if (step == NULL) {
         op_fail(take_op, GFS_ERR_NO_MEMORY, 0, NULL);
         return;
     }

@@ -90,32 +90,30 @@ static uint64_t fixed_rate(uint64_t rate)
 static enum gfs_err apply_repair(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__RepairReply *reply = op_make_reply(op, &gfs__repair_reply__descriptor);
-    if (reply != NULL) {
-        struct repair_view view;
-        struct repair_status status;
-        service_repair_view(service, &view);
-        repair_status(service_repair_core(service), &view, &status);
-        fill_classes(op, &status, reply);
-        fill_copies(op, &status, reply);
-        reply->awaited = status.awaited;
-        reply->lost = status.lost;
-        reply->blocked = service_blocked_copies(op, &status.shortages, NULL);
-        reply->rate = status.rate;
-        reply->limited_by = op_copy_text(op, repair_limit_name(status.limited_by));
-        reply->left_bytes = status.left_bytes;
-        reply->left_chunks = status.left_chunks;
-        reply->eta_known = status.eta_s != REPAIR_ETA_UNKNOWN;
-        reply->eta_s = reply->eta_known ? status.eta_s : 0;
-        reply->copies_done = status.totals.copies_done;
-        reply->copies_failed = status.totals.copies_failed;
-        reply->copies_dropped = status.totals.copies_dropped;
-        reply->trims_done = status.totals.trims_done;
-        reply->bytes_copied = status.totals.bytes_copied;
-        reply->source_rate = fixed_rate(view.limits.source_rate);
-        reply->target_rate = fixed_rate(view.limits.target_rate);
-        reply->cluster_rate = fixed_rate(view.limits.cluster_rate);
-    }
+    Gfs__RepairReply *reply = op->reply;
+    struct repair_view view;
+    struct repair_status status;
+    service_repair_view(service, &view);
+    repair_status(service_repair_core(service), &view, &status);
+    fill_classes(op, &status, reply);
+    fill_copies(op, &status, reply);
+    reply->awaited = status.awaited;
+    reply->lost = status.lost;
+    reply->blocked = service_blocked_copies(op, &status.shortages, NULL);
+    reply->rate = status.rate;
+    reply->limited_by = op_copy_text(op, repair_limit_name(status.limited_by));
+    reply->left_bytes = status.left_bytes;
+    reply->left_chunks = status.left_chunks;
+    reply->eta_known = status.eta_s != REPAIR_ETA_UNKNOWN;
+    reply->eta_s = reply->eta_known ? status.eta_s : 0;
+    reply->copies_done = status.totals.copies_done;
+    reply->copies_failed = status.totals.copies_failed;
+    reply->copies_dropped = status.totals.copies_dropped;
+    reply->trims_done = status.totals.trims_done;
+    reply->bytes_copied = status.totals.bytes_copied;
+    reply->source_rate = fixed_rate(view.limits.source_rate);
+    reply->target_rate = fixed_rate(view.limits.target_rate);
+    reply->cluster_rate = fixed_rate(view.limits.cluster_rate);
     return GFS_OK;
 }
 

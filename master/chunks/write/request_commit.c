@@ -68,10 +68,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__CommitRequest *msg = request->msg;
     struct inode *inode = request->file.inode;
-    Gfs__CommitReply *reply = op_make_reply(op, &gfs__commit_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__CommitReply *reply = op->reply;
     ns_anonymous_touch(request->ns, inode, ns_uptime_ms(request->ns));
     reply->change_before = ns_change(request->ns, inode);
     reply->is_early = msg->data_only && changes_only_times(op->service, inode, msg);

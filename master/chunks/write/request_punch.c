@@ -56,12 +56,7 @@ static enum gfs_err check(struct op *op, struct request *request)
 static void answer(struct op *op)
 {
     const struct punch *punch = op->state;
-    if (punch->err != GFS_OK) {
-        op_fail(op, punch->err, 0, NULL);
-        return;
-    }
-    op_answer_empty(op);
-    op_finish(op);
+    op_conclude(op, punch->err, NULL);
 }
 
 static void durable(struct journal_wait *wait, enum gfs_err err)

@@ -18,10 +18,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (open == NULL || open->inode != msg->inode || (open->access & OPEN_WRITE) == 0) {
         return op_refuse(op, GFS_ERR_BAD_HANDLE, "the file must be open for writing");
     }
-    Gfs__ReserveReply *reply = op_make_reply(op, &gfs__reserve_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__ReserveReply *reply = op->reply;
     const struct ns_reserve_args args = {.session = request->session->record.id,
                                          .handle = open->handle,
                                          .length_bytes = msg->length,

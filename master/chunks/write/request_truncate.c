@@ -30,13 +30,7 @@ static void parse(struct request *request)
 
 static void answer(struct op *op, enum gfs_err err)
 {
-    if (err != GFS_OK) {
-        op_fail(op, err, 0,
-                "the file is shorter, but no replica of its last chunk is truncated yet");
-        return;
-    }
-    op_answer_empty(op);
-    op_finish(op);
+    op_conclude(op, err, "the file is shorter, but no replica of its last chunk is truncated yet");
 }
 
 static void revoked(struct op *op)

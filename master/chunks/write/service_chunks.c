@@ -209,9 +209,9 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
         ask(op, grant->version);
         return;
     }
-    Gfs__LeaseReply *reply = op_make_reply(op, &gfs__lease_reply__descriptor);
+    Gfs__LeaseReply *reply = op->reply;
     Gfs__Lease *lease = op_make_lease(op, grant);
-    if (reply != NULL && lease != NULL) {
+    if (lease != NULL) {
         struct inode_attr attr;
         ns_attr(service_ns(service), inode, &attr);
         lease->length = chunk->length_bytes;

@@ -77,7 +77,7 @@ static void serve_orphans(struct service *service, struct rpc_request *take_requ
         return;
     }
     const struct ns_origin *origin = ns_origin(service_ns(service));
-    Gfs__OrphansReply *reply = op_make_reply(op, &gfs__orphans_reply__descriptor);
+    Gfs__OrphansReply *reply = op->reply;
     bool were_kept = origin->keeps_unknown || collect_unconfirmed_all(service_collect(service)) > 0;
     if (msg->give_up && origin->keeps_unknown) {
         enum gfs_err err = ns_give_up_unknown(service_ns(service), service_changes(service));
@@ -94,13 +94,11 @@ static void serve_orphans(struct service *service, struct rpc_request *take_requ
                           collect_quarantined(service_collect(service)));
         }
     }
-    if (reply != NULL) {
-        reply->kept = origin->keeps_unknown || service_is_outdated(service) ||
-                      collect_unconfirmed_all(service_collect(service)) > 0;
-        reply->replicas = collect_quarantined(service_collect(service));
-        reply->origin = origin->kind;
-        reply->as_of_ms = origin->as_of_ms;
-    }
+    reply->kept = origin->keeps_unknown || service_is_outdated(service) ||
+                  collect_unconfirmed_all(service_collect(service)) > 0;
+    reply->replicas = collect_quarantined(service_collect(service));
+    reply->origin = origin->kind;
+    reply->as_of_ms = origin->as_of_ms;
     if (msg->give_up) {
         op_commit(op);
     } else {
@@ -118,8 +116,8 @@ const struct request_type request_orphans = {
 
 static enum gfs_err apply_rebuild(struct op *op, struct request *request)
 {
-    Gfs__RebuildReply *reply = op_make_reply(op, &gfs__rebuild_reply__descriptor);
-    if (reply != NULL && service_parts(op->service)->inbox != NULL) {
+    Gfs__RebuildReply *reply = op->reply;
+    if (service_parts(op->service)->inbox != NULL) {
         service_tell_progress(op->service, reply);
     }
     return GFS_OK;

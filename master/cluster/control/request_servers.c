@@ -15,32 +15,30 @@
 static enum gfs_err apply_statfs(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__StatfsReply *reply = op_make_reply(op, &gfs__statfs_reply__descriptor);
-    if (reply != NULL) {
-        struct ns_counters counters;
-        service_count_replicas(service);
-        ns_counters(service_ns(service), &counters);
-        service_fill_status(op, reply);
-        service_histories_fill(service, reply->status);
-        reply->files = counters.files - counters.kept_files - counters.anonymous;
-        reply->directories = counters.directories - counters.kept_directories;
-        reply->trash_entries = counters.kept_entries;
-        reply->trash_files = counters.kept_files;
-        reply->trash_directories = counters.kept_directories;
-        reply->trash_bytes = counters.kept_bytes;
-        reply->chunks = counters.chunks - service_spare_count(service);
-        reply->servers_up = (uint32_t)service_registry(service)->up_count;
-        reply->servers_down = (uint32_t)(registry_known_count(service_registry(service)) -
-                                         service_registry(service)->up_count);
-        reply->under_replicated = service_replica_counts(service)->under_replicated;
-        reply->lost = service_replica_counts(service)->lost;
-        reply->on_one_host = service_replica_counts(service)->on_one_machine;
-        reply->unsafe_chunks = service_convert_status(service)->unsafe_chunks;
-        registry_count_machines(service_registry(service), &reply->hosts_up, &reply->hosts_down);
-        reply->memory_bytes = counters.memory_bytes;
-        reply->coding = service_coding_status(op);
-        service_lineage_fill(op, reply);
-    }
+    Gfs__StatfsReply *reply = op->reply;
+    struct ns_counters counters;
+    service_count_replicas(service);
+    ns_counters(service_ns(service), &counters);
+    service_fill_status(op, reply);
+    service_histories_fill(service, reply->status);
+    reply->files = counters.files - counters.kept_files - counters.anonymous;
+    reply->directories = counters.directories - counters.kept_directories;
+    reply->trash_entries = counters.kept_entries;
+    reply->trash_files = counters.kept_files;
+    reply->trash_directories = counters.kept_directories;
+    reply->trash_bytes = counters.kept_bytes;
+    reply->chunks = counters.chunks - service_spare_count(service);
+    reply->servers_up = (uint32_t)service_registry(service)->up_count;
+    reply->servers_down = (uint32_t)(registry_known_count(service_registry(service)) -
+                                     service_registry(service)->up_count);
+    reply->under_replicated = service_replica_counts(service)->under_replicated;
+    reply->lost = service_replica_counts(service)->lost;
+    reply->on_one_host = service_replica_counts(service)->on_one_machine;
+    reply->unsafe_chunks = service_convert_status(service)->unsafe_chunks;
+    registry_count_machines(service_registry(service), &reply->hosts_up, &reply->hosts_down);
+    reply->memory_bytes = counters.memory_bytes;
+    reply->coding = service_coding_status(op);
+    service_lineage_fill(op, reply);
     return GFS_OK;
 }
 
@@ -87,13 +85,13 @@ static enum gfs_err apply_servers(struct op *op, struct request *request)
     const struct registry *registry = service_registry(service);
     const struct registry_server **servers =
         op_alloc(op, registry->count, sizeof(struct registry_server *));
-    Gfs__ServersReply *reply = op_make_reply(op, &gfs__servers_reply__descriptor);
+    Gfs__ServersReply *reply = op->reply;
     size_t count = 0;
-    if (reply != NULL && servers != NULL) {
+    if (servers != NULL) {
         count = choose_servers(registry, msg, servers, reply);
     }
     Gfs__ServerInfo **infos = op_make_list(op, &gfs__server_info__descriptor, count);
-    if (reply != NULL && servers != NULL && infos != NULL) {
+    if (servers != NULL && infos != NULL) {
         for (size_t i = 0; i < count; i++) {
             service_fill_server(op, servers[i], infos[i]);
         }

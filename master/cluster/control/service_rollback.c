@@ -264,7 +264,6 @@ static void serve_rollback_accept(struct service *service, struct rpc_request *t
     }
     struct op *op = op_new(service, take_request);
     if (op != NULL) {
-        op_answer_empty(op);
         op_finish(op);
     }
 }

@@ -34,11 +34,9 @@ static struct registry_server *next_server(const struct op *op, size_t *inout_at
 
 static void fill_reply(struct op *op, const struct registry_server *server)
 {
-    Gfs__ServerReply *reply = op_make_reply(op, &gfs__server_reply__descriptor);
-    if (reply != NULL) {
-        reply->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
-        reply->addr = op_copy_text(op, server->addr);
-    }
+    Gfs__ServerReply *reply = op->reply;
+    reply->id = op_copy(op, server->uuid, GFS_UUID_BYTES);
+    reply->addr = op_copy_text(op, server->addr);
 }
 
 /* Logs and journals the server's new duty, if it changed. */

@@ -128,9 +128,9 @@ static void fsck_run(struct op *op, const struct inode *top, const Gfs__CheckPla
 {
     struct fsck fsck = {.op = op, .top = top};
     service_repair_view(op->service, &fsck.view);
-    fsck.reply = op_make_reply(op, &gfs__fsck_reply__descriptor);
+    fsck.reply = op->reply;
     Gfs__CheckPlace *next = op_make_message(op, &gfs__check_place__descriptor);
-    if (fsck.reply == NULL || next == NULL) {
+    if (next == NULL) {
         return;
     }
     fsck.reply->next = next;

@@ -160,32 +160,30 @@ static void fill_hot(struct op *op, Gfs__TopReply *reply)
 static enum gfs_err apply_top(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__TopReply *reply = op_make_reply(op, &gfs__top_reply__descriptor);
-    if (reply != NULL) {
-        struct journal_stat stat;
-        journal_stat(service_journal(service), &stat);
-        reply->uptime_ms = loop_now_ms() - module_servers(service)->started_ms;
-        char cluster_id[37];
-        uuid_format(service_parts(service)->cluster_id, cluster_id);
-        reply->cluster_id = (char *)op_copy(op, cluster_id, sizeof(cluster_id)).data;
-        reply->version = (char *)version_number();
-        reply->busy_us = module_top(service)->busy_us;
-        if (((const Gfs__TopRequest *)op->request->msg)->history) {
-            service_history_fill(op, reply);
-            fill_hot(op, reply);
-        } else {
-            fill_ops(op, reply);
-            fill_servers(op, reply);
-            fill_clients(op, reply);
-        }
-        reply->waiting = service_load(service).op_count;
-        reply->leases = lease_count(service_leases(service));
-        reply->journal_commits = stat.commits;
-        reply->journal_bytes = stat.bytes;
-        service_count_replicas(service);
-        reply->under_replicated = service_replica_counts(service)->under_replicated;
-        reply->lost = service_replica_counts(service)->lost;
+    Gfs__TopReply *reply = op->reply;
+    struct journal_stat stat;
+    journal_stat(service_journal(service), &stat);
+    reply->uptime_ms = loop_now_ms() - module_servers(service)->started_ms;
+    char cluster_id[37];
+    uuid_format(service_parts(service)->cluster_id, cluster_id);
+    reply->cluster_id = (char *)op_copy(op, cluster_id, sizeof(cluster_id)).data;
+    reply->version = (char *)version_number();
+    reply->busy_us = module_top(service)->busy_us;
+    if (((const Gfs__TopRequest *)op->request->msg)->history) {
+        service_history_fill(op, reply);
+        fill_hot(op, reply);
+    } else {
+        fill_ops(op, reply);
+        fill_servers(op, reply);
+        fill_clients(op, reply);
     }
+    reply->waiting = service_load(service).op_count;
+    reply->leases = lease_count(service_leases(service));
+    reply->journal_commits = stat.commits;
+    reply->journal_bytes = stat.bytes;
+    service_count_replicas(service);
+    reply->under_replicated = service_replica_counts(service)->under_replicated;
+    reply->lost = service_replica_counts(service)->lost;
     return GFS_OK;
 }
 

@@ -228,9 +228,9 @@ static enum gfs_err apply_whatif(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    whatif.reply = op_make_reply(op, &gfs__whatif_reply__descriptor);
+    whatif.reply = op->reply;
     Gfs__CheckPlace *next = op_make_message(op, &gfs__check_place__descriptor);
-    if (whatif.reply != NULL && next != NULL) {
+    if (next != NULL) {
         whatif.reply->next = next;
         whatif.reply->counts_risk = true;
         fill_servers(&whatif);

@@ -554,7 +554,6 @@ static enum gfs_err apply_why(struct op *op, struct request *request)
         return err;
     }
     fill_history(&why);
-    op->reply = &why.reply->base;
     return GFS_OK;
 }
 

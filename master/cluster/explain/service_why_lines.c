@@ -63,11 +63,7 @@ void why_verdict(struct why *why, const char *fmt, ...)
 
 bool why_init(struct why *why, struct op *op)
 {
-    *why = (struct why){.op = op};
-    why->reply = op_make_message(op, &gfs__why_reply__descriptor);
-    if (why->reply == NULL) {
-        return false;
-    }
+    *why = (struct why){.op = op, .reply = op->reply};
     why->reply->facts = op_alloc(op, WHY_LINES_MAX, sizeof(Gfs__WhyFact *));
     why->reply->planned = op_alloc(op, WHY_LINES_MAX, sizeof(char *));
     why->reply->blocked = op_alloc(op, WHY_LINES_MAX, sizeof(char *));

@@ -186,7 +186,6 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
     }
     service_event(op->service, EVENT_REPLICATION_ROLE, "path=\"%s\" role=%s",
                   service_pairs_path(op, draft->dir), draft->is_removed ? "none" : role);
-    op_answer_empty(op);
     return GFS_OK;
 }
 
@@ -202,7 +201,6 @@ static void start_change(struct op *op, struct request *request)
     if (err != GFS_OK) {
         failed(op, err, NULL);
     } else if (only_checks) {
-        op_answer_empty(op);
         op_finish(op);
     } else {
         start(op, (struct pair_op){.plan = plan_change,
@@ -258,10 +256,7 @@ static enum gfs_err answer_step(struct op *op, const struct pair_draft *draft)
 {
     const Gfs__ReplicationStepRequest *msg = (const void *)op->request->msg;
     struct pair *pair = service_pairs_find(op->service, msg->pair);
-    Gfs__PairInfo *reply = op_make_reply(op, &gfs__pair_info__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__PairInfo *reply = op->reply;
     pair->claimed_ms = loop_now_ms();
     if (msg->step == GFS__PAIR_STEP__STEP_REPORT) {
         COPY_TEXT(pair->error, msg->error);
@@ -320,10 +315,7 @@ static enum gfs_err answer_pull(struct op *op, const struct pair_draft *draft)
     const Gfs__ReplicationPullRequest *msg = (const void *)op->request->msg;
     struct pair *pair = service_pairs_find(op->service, draft->state.id);
     struct pair_op *state = op->state;
-    Gfs__ReplicationPullReply *reply = op_make_reply(op, &gfs__replication_pull_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__ReplicationPullReply *reply = op->reply;
     if (!msg->wants_offer) {
         COPY_TEXT(pair->peer_error, msg->error);
     }
@@ -356,10 +348,7 @@ const struct request_type request_replication_pull = {
 
 static enum gfs_err apply_list(struct op *op, struct request *request)
 {
-    Gfs__ReplicationListReply *reply = op_make_reply(op, &gfs__replication_list_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__ReplicationListReply *reply = op->reply;
     reply->n_pairs = service_pairs_list(op, !request_is_privileged(request), &reply->pairs);
     reply->interval_ms = service_options(op->service)->replication_interval_ms;
     reply->bytes_per_s = service_options(op->service)->replication_bytes_per_s;

@@ -58,9 +58,9 @@ const struct request_type request_account_change = {.parse = parse_change, .appl
 static enum gfs_err apply_import(struct op *op, struct request *request)
 {
     const Gfs__Accounts *msg = request->msg;
-    Gfs__Accounts *reply = op_make_reply(op, &gfs__accounts__descriptor);
+    Gfs__Accounts *reply = op->reply;
     struct signin_step step;
-    if (reply == NULL || (reply->accounts = op_alloc(op, PAGE_ACCOUNTS, sizeof(void *))) == NULL) {
+    if ((reply->accounts = op_alloc(op, PAGE_ACCOUNTS, sizeof(void *))) == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     enum gfs_err err =
@@ -169,10 +169,10 @@ static bool advance(const struct signin_step *step, bool as_stored,
 static enum gfs_err apply_list(struct op *op, struct request *request)
 {
     const Gfs__AccountsRequest *msg = request->msg;
-    Gfs__Accounts *reply = op_make_reply(op, &gfs__accounts__descriptor);
+    Gfs__Accounts *reply = op->reply;
     struct signin_step step;
     char id[ACCOUNT_ID_BYTES + 1];
-    if (reply == NULL || (reply->accounts = op_alloc(op, PAGE_ACCOUNTS, sizeof(void *))) == NULL) {
+    if ((reply->accounts = op_alloc(op, PAGE_ACCOUNTS, sizeof(void *))) == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     enum gfs_err err = request->peer_dir == NS_ROOT_INODE ? service_signin_begin(op, &step)

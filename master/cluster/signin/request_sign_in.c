@@ -30,10 +30,7 @@ static enum gfs_err apply_sign_in(struct op *op, struct request *request)
 {
     const Gfs__SignInRequest *msg = request->msg;
     const Gfs__Account *person = NULL;
-    Gfs__SignInReply *reply = op_make_reply(op, &gfs__sign_in_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__SignInReply *reply = op->reply;
     if (msg->id_token[0] == '\0') {
         reply->n_providers = list_providers(op, &reply->providers);
         return GFS_OK;
@@ -60,10 +57,8 @@ static enum gfs_err apply_login(struct op *op, struct request *request)
     enum gfs_err err = service_ca_begin(op, &call);
     err = err == GFS_OK ? issuer_check_proof(&call, msg->proof) : err;
     if (err == GFS_OK && msg->id_token[0] == '\0') {
-        Gfs__CaGrant *reply = op_make_reply(op, &gfs__ca_grant__descriptor);
-        if (reply != NULL) {
-            reply->n_providers = list_providers(op, &reply->providers);
-        }
+        Gfs__CaGrant *reply = op->reply;
+        reply->n_providers = list_providers(op, &reply->providers);
         return op->err;
     }
     err = err == GFS_OK ? service_signin_person(op, msg->id_token, &person, &issued.until_s) : err;

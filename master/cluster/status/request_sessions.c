@@ -32,10 +32,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__SessionsRequest *msg = request->msg;
     const struct sessions *table = service_sessions(op->service);
-    Gfs__SessionsReply *reply = op_make_reply(op, &gfs__sessions_reply__descriptor);
+    Gfs__SessionsReply *reply = op->reply;
     Gfs__SessionInfo **infos =
         (Gfs__SessionInfo **)op_make_list(op, &gfs__session_info__descriptor, SESSIONS_PAGE);
-    if (reply == NULL || infos == NULL) {
+    if (infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     const struct session *session = sessions_after(table, msg->after);

@@ -34,10 +34,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     const Gfs__StatusRequest *msg = request->msg;
     const struct service *service = op->service;
     const struct master_options *options = service_options(service);
-    Gfs__StatusReply *reply = op_make_reply(op, &gfs__status_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__StatusReply *reply = op->reply;
     const struct space space = topology_space(service_topology(service), service_registry(service));
     reply->now_s = service_wall_ms() / 1000;
     reply->is_starting = service_is_starting(service);
@@ -61,7 +58,8 @@ const struct request_type request_status = {.flags = REQUEST_STATUS, .apply = ap
 static const void *ask(struct op *op, enum gfs_msg type, const void *msg)
 {
     struct request request = {.msg = msg, .ns = service_ns(op->service)};
-    enum gfs_err err = request_type_of(type)->apply(op, &request);
+    op_make_reply(op, type);
+    enum gfs_err err = op->reply != NULL ? request_type_of(type)->apply(op, &request) : op->err;
     if (err != GFS_OK) {
         op->err = err;
     }

@@ -6,9 +6,9 @@
 static enum gfs_err apply_masters(struct op *op, struct request *request)
 {
     struct service *service = op->service;
-    Gfs__MastersReply *reply = op_make_reply(op, &gfs__masters_reply__descriptor);
+    Gfs__MastersReply *reply = op->reply;
     Gfs__MasterInfo **list = op_make_list(op, &gfs__master_info__descriptor, 1);
-    if (reply != NULL && list != NULL) {
+    if (list != NULL) {
         Gfs__MasterInfo *info = list[0];
         info->addr = (char *)rpc_conn_local_addr(op->request->conn);
         info->role = (char *)"leader";

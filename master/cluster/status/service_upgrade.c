@@ -84,10 +84,7 @@ static enum gfs_err find_obstacle(const struct service *service,
 static enum gfs_err apply_status(struct op *op, struct request *request)
 {
     char obstacle[RPC_DETAIL_MAX_BYTES];
-    Gfs__UpgradeReply *reply = op_make_reply(op, &gfs__upgrade_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__UpgradeReply *reply = op->reply;
     reply->is_finished = ns_upgrade_is_finished(request->ns);
     reply->format = ns_format_number(request->ns);
     reply->newest_format = RECORD_FORMAT;

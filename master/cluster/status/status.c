@@ -139,10 +139,7 @@ const struct request_type request_frontend_leave = {.flags = REQUEST_WHILE_OUTDA
 static enum gfs_err apply_clear(struct op *op, struct request *request)
 {
     const Gfs__FrontendClearRequest *msg = request->msg;
-    Gfs__FrontendClearReply *reply = op_make_reply(op, &gfs__frontend_clear_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__FrontendClearReply *reply = op->reply;
     reply->cleared = frontends_clear(&module_status(op->service)->frontends, msg->id,
                                      service_changes(op->service));
     return GFS_OK;

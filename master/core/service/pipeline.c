@@ -126,9 +126,6 @@ static void reply(struct op *take_op, const struct request *request, void (*end)
         request->then(take_op, request);
         return;
     }
-    if (take_op->reply == NULL) {
-        op_answer_empty(take_op);
-    }
     end(take_op);
 }
 

@@ -154,12 +154,10 @@ static enum gfs_err apply_events(struct op *op, struct request *request)
     const Gfs__EventsRequest *msg = request->msg;
     struct service *service = op->service;
     service_events_save(service);
-    Gfs__EventsReply *reply = op_make_reply(op, &gfs__events_reply__descriptor);
-    if (reply != NULL) {
-        bool last = msg->from == 0 && msg->last > 0;
-        fill_events(op, last ? events_last(service_events(service), msg->last) : msg->from,
-                    msg->limit < EVENTS_PAGE_MAX ? msg->limit : EVENTS_PAGE_MAX, reply);
-    }
+    Gfs__EventsReply *reply = op->reply;
+    bool last = msg->from == 0 && msg->last > 0;
+    fill_events(op, last ? events_last(service_events(service), msg->last) : msg->from,
+                msg->limit < EVENTS_PAGE_MAX ? msg->limit : EVENTS_PAGE_MAX, reply);
     return GFS_OK;
 }
 

@@ -8,10 +8,17 @@
 #include <time.h>
 #include <utlist.h>
 
+#include "msg_descriptors.h"
 #include "service_core.h"
 
 /* The most that a reply may take while it is put together. */
 #define REPLY_MEMORY_MAX_BYTES (8u << 20)
+
+/* So op_init cannot fail. The arena may lose 16 bytes to alignment. */
+#define GFS_MSG(name, number, request, reply, ...) \
+    static_assert(sizeof(Gfs__##reply) + 16 <= SERVICE_OP_FIRST_BYTES, "a reply fits its op");
+#include "gfs_msg.tbl"
+#undef GFS_MSG
 
 int64_t service_wall_ms(void)
 {
@@ -76,6 +83,9 @@ void op_init(struct op *op, const struct namespace *ns, struct rpc_request *take
     op->ns = ns;
     op->request = take_request;
     msg_arena_init(&op->arena, op->first, sizeof(op->first), REPLY_MEMORY_MAX_BYTES);
+    if (take_request != NULL) {
+        op_make_reply(op, take_request->type);
+    }
 }
 
 struct op *op_new(struct service *service, struct rpc_request *take_request)
@@ -393,6 +403,14 @@ void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *det
     op_finish(op);
 }
 
+void op_conclude(struct op *op, enum gfs_err err, const char *detail)
+{
+    if (err != GFS_OK) {
+        op_set_failure(op, err, 0, detail);
+    }
+    op_finish(op);
+}
+
 void op_name_paths(struct op *op, const struct request *request)
 {
     uint8_t whole[GFS_PATH_MAX_BYTES];
@@ -440,12 +458,6 @@ uint32_t service_peer_format(const struct rpc_conn *conn)
         return RECORD_FORMAT_4;
     }
     return (features & GFS_FEATURE_CODING) != 0 ? RECORD_FORMAT_CODING : RECORD_FORMAT_LINKS;
-}
-
-void op_answer_empty(struct op *op)
-{
-    static const Gfs__EmptyReply empty = GFS__EMPTY_REPLY__INIT;
-    op->reply = &empty.base;
 }
 
 bool op_has_xattrs(const struct namespace *ns, const struct inode *inode)
@@ -532,11 +544,12 @@ void *op_make_list(struct op *op, const ProtobufCMessageDescriptor *descriptor, 
     return list;
 }
 
-void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor)
+void op_make_reply(struct op *op, enum gfs_msg type)
 {
-    ProtobufCMessage *reply = op_make_message(op, descriptor);
-    if (reply != NULL) {
-        op->reply = reply;
-    }
-    return reply;
+    static const ProtobufCMessageDescriptor *const REPLIES[] = {
+#define GFS_MSG(name, number, request, reply, ...) [number] = GFS_DESCRIPTOR_##reply,
+#include "gfs_msg.tbl"
+#undef GFS_MSG
+    };
+    op->reply = op_make_message(op, REPLIES[type]);
 }

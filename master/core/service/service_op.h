@@ -116,9 +116,9 @@ struct op {
     struct rpc_request *request;
     struct journal_wait wait;
     struct lease_waiter waiter;
-    uint64_t since_us;             /* when the current wait began */
-    const ProtobufCMessage *reply; /* in the arena, as is all it points to */
-    enum gfs_err err;              /* if set, sent instead, with the next two */
+    uint64_t since_us; /* when the current wait began */
+    void *reply; /* of the request's type, at first empty; in the arena, as is all it points to */
+    enum gfs_err err; /* if set, sent instead, with the next two */
     uint32_t retry_ms;
     char detail[RPC_DETAIL_MAX_BYTES];
     bool committed;        /* the commit proves leadership: no need to confirm it */
@@ -158,6 +158,8 @@ void op_set_detail(struct op *op, const char *fmt, ...) __attribute__((format(pr
 /* For a stage: sets the cause and yields `err`. A macro, so that static analysis sees the error. */
 #define op_refuse(op, err, ...) (op_set_detail((op), __VA_ARGS__), (enum gfs_err)(err))
 void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
+/* op_finish after a success, else op_fail. */
+void op_conclude(struct op *op, enum gfs_err err, const char *detail);
 /* Gives the audit log the whole paths of a request that has relative ones or follows links. */
 void op_name_paths(struct op *op, const struct request *request);
 /* As op_fail, but leaves it to the caller to end the op. */
@@ -168,7 +170,6 @@ void op_spent(struct op *op, enum rpc_spent spent);
 void op_commit(struct op *op);
 /* The newest format of the release that a client or chunkserver runs; at least 2. */
 uint32_t service_peer_format(const struct rpc_conn *conn);
-void op_answer_empty(struct op *op);
 /* Sends an error without an op or a wait. The error must not depend on state not yet durable. */
 void service_refuse(struct rpc_request *take_request, enum gfs_err err, const char *detail);
 /* Sends an error that depends on the namespace, once that state is durable. */
@@ -186,8 +187,8 @@ bool op_has_xattrs(const struct namespace *ns, const struct inode *inode);
 void *op_make_message(struct op *op, const ProtobufCMessageDescriptor *descriptor);
 /* An array of pointers to `count` new messages, for a repeated field; NULL as from op_alloc. */
 void *op_make_list(struct op *op, const ProtobufCMessageDescriptor *descriptor, size_t count);
-/* As op_make_message, and the message becomes op->reply. */
-void *op_make_reply(struct op *op, const ProtobufCMessageDescriptor *descriptor);
+/* Sets op->reply, as op_init does for an op with a request; NULL as from op_alloc. */
+void op_make_reply(struct op *op, enum gfs_msg type);
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
 int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);

@@ -204,11 +204,9 @@ static void put_option(struct service *service, const struct config_option *opti
 
 static void fill_set_reply(struct op *op, const char *before, const char *value)
 {
-    Gfs__SetOptionReply *reply = op_make_reply(op, &gfs__set_option_reply__descriptor);
-    if (reply != NULL) {
-        reply->value = op_copy_text(op, value);
-        reply->before = op_copy_text(op, before);
-    }
+    Gfs__SetOptionReply *reply = op->reply;
+    reply->value = op_copy_text(op, value);
+    reply->before = op_copy_text(op, before);
 }
 
 /* Lists the options that can be set, for the error about one that cannot. */
@@ -333,9 +331,9 @@ static void fill_option(struct op *op, const struct config_option *option, Gfs__
 
 static enum gfs_err apply_options(struct op *op, struct request *request)
 {
-    Gfs__OptionsReply *reply = op_make_reply(op, &gfs__options_reply__descriptor);
+    Gfs__OptionsReply *reply = op->reply;
     Gfs__Option **infos = op_make_list(op, &gfs__option__descriptor, OPTIONS_COUNT);
-    if (reply != NULL && infos != NULL) {
+    if (infos != NULL) {
         for (size_t i = 0; i < OPTIONS_COUNT; i++) {
             fill_option(op, &OPTIONS[i], infos[i]);
         }

@@ -27,9 +27,8 @@ struct service_named service_named(const struct request *request);
 /* For a request that has just been applied. NULL: its client wants none. `named` may be NULL. */
 Gfs__NameChange *service_name_change(struct op *op, const struct request *request,
                                      const struct service_named *named);
-/* These make a NameReply. */
+/* Fills a NameReply. */
 enum gfs_err service_reply_name(struct op *op, const struct request *request,
                                 const struct service_named *named);
-enum gfs_err service_replay_name(struct op *op, struct request *request);
 
 #endif

@@ -42,14 +42,7 @@ Gfs__NameChange *service_name_change(struct op *op, const struct request *reques
 enum gfs_err service_reply_name(struct op *op, const struct request *request,
                                 const struct service_named *named)
 {
-    Gfs__NameReply *reply = op_make_reply(op, &gfs__name_reply__descriptor);
-    if (reply != NULL && named != NULL) {
-        reply->name_change = service_name_change(op, request, named);
-    }
+    Gfs__NameReply *reply = op->reply;
+    reply->name_change = service_name_change(op, request, named);
     return GFS_OK;
-}
-
-enum gfs_err service_replay_name(struct op *op, struct request *request)
-{
-    return service_reply_name(op, request, NULL);
 }

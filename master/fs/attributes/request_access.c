@@ -59,9 +59,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    Gfs__AccessReply *reply = op_make_reply(op, &gfs__access_reply__descriptor);
+    Gfs__AccessReply *reply = op->reply;
     Gfs__AccessRight **rights = op_make_list(op, &gfs__access_right__descriptor, count);
-    if (reply == NULL || rights == NULL) {
+    if (rights == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     if (user.ids == &ids) {

@@ -17,9 +17,9 @@ static void parse(struct request *request)
 static void set_reply(struct op *op, const struct request *request, const struct ns_bytes *names,
                       size_t count, struct ns_bytes value)
 {
-    Gfs__GetxattrReply *reply = op_make_reply(op, &gfs__getxattr_reply__descriptor);
+    Gfs__GetxattrReply *reply = op->reply;
     Gfs__Xattr **xattrs = op_make_list(op, &gfs__xattr__descriptor, count);
-    if (reply == NULL || xattrs == NULL) {
+    if (xattrs == NULL) {
         return;
     }
     for (size_t i = 0; i < count; i++) {

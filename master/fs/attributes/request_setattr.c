@@ -25,11 +25,9 @@ struct goal_work {
 /* inode: whose attributes to show, or NULL. */
 static void set_reply(struct op *op, uint64_t changed, const struct inode *inode)
 {
-    Gfs__SetattrReply *reply = op_make_reply(op, &gfs__setattr_reply__descriptor);
-    if (reply != NULL) {
-        reply->changed = changed;
-        reply->attr = inode != NULL ? op_make_attr(op, inode) : NULL;
-    }
+    Gfs__SetattrReply *reply = op->reply;
+    reply->changed = changed;
+    reply->attr = inode != NULL ? op_make_attr(op, inode) : NULL;
 }
 
 /* ---- goals --------------------------------------------------------------------------------- */
@@ -281,7 +279,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err == GFS_OK) {
         err = set_attributes(op, request);
     }
-    if (err == GFS_OK && op->reply != NULL) {
+    if (err == GFS_OK) {
         service_committed(request, msg->commit, commit);
         ((Gfs__SetattrReply *)op->reply)->commit = commit;
     }

@@ -76,9 +76,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
 /* A retry succeeds even if the inode is gone by then. */
 static enum gfs_err replay(struct op *op, struct request *request)
 {
-    if (service_reply_attr(op, request) != GFS_OK) {
-        op_make_reply(op, &gfs__attr_reply__descriptor);
-    }
+    enum gfs_err gone = service_reply_attr(op, request);
+    (void)gone;
     return GFS_OK;
 }
 

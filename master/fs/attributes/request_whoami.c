@@ -18,10 +18,7 @@ static void fill_gids(struct op *op, const struct auth_ids *ids, Gfs__WhoamiRepl
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const struct auth_subject *who = rpc_conn_subject(op->request->conn);
-    Gfs__WhoamiReply *reply = op_make_reply(op, &gfs__whoami_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__WhoamiReply *reply = op->reply;
     reply->name = (char *)rpc_conn_peer_user(op->request->conn);
     reply->is_proven = who != NULL;
     reply->may_all = request->user.ids == NULL;

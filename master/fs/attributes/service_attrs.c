@@ -221,8 +221,8 @@ enum gfs_err service_reply_attr(struct op *op, struct request *request)
 {
     struct inode *inode = NULL;
     enum gfs_err err = ns_inode(request->ns, request->result.inode, &inode);
-    Gfs__AttrReply *reply = err == GFS_OK ? op_make_reply(op, &gfs__attr_reply__descriptor) : NULL;
-    if (reply != NULL) {
+    if (err == GFS_OK) {
+        Gfs__AttrReply *reply = op->reply;
         reply->attr = op_make_attr(op, inode);
     }
     return err;

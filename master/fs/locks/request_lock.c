@@ -165,10 +165,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    Gfs__LockReply *reply = op_make_reply(op, &gfs__lock_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__LockReply *reply = op->reply;
     switch (msg->action) {
     case GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE:
         err = lock_table_acquire(table, &lock, loop_now_ms(), &conflict);

@@ -36,9 +36,9 @@ static void describe(struct op *op, const struct lock_entry *entry, Gfs__LockInf
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__LocksRequest *msg = request->msg;
-    Gfs__LocksReply *reply = op_make_reply(op, &gfs__locks_reply__descriptor);
+    Gfs__LocksReply *reply = op->reply;
     Gfs__LockInfo **infos = op_make_list(op, &gfs__lock_info__descriptor, PAGE_MAX);
-    if (reply == NULL || infos == NULL) {
+    if (infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     struct lock_position position = {msg->file, msg->index};

@@ -198,10 +198,7 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
     const Gfs__ArchiveListRequest *msg = (const void *)op->request->msg;
     const struct ns_entry *entries = page->entries;
     size_t count = page->count;
-    Gfs__ArchiveListing *reply = op_make_reply(op, &gfs__archive_listing__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__ArchiveListing *reply = op->reply;
     reply->cluster_id = op_copy(op, service_parts(op->service)->cluster_id, GFS_UUID_BYTES);
     reply->entries = (Gfs__ArchiveEntry **)op_alloc(op, count, sizeof(Gfs__ArchiveEntry *));
     size_t bytes = 0, chunks = 0;
@@ -251,9 +248,9 @@ static enum gfs_err reply_with_changes(struct op *op, const struct request *requ
     struct ns_view_page page;
     enum gfs_err err =
         ns_view_changes(request->ns, dir, ns_view_number(msg->until_inode), after, &page);
-    Gfs__ArchiveListing *reply = op_make_reply(op, &gfs__archive_listing__descriptor);
+    Gfs__ArchiveListing *reply = op->reply;
     ProtobufCBinaryData *names = op_alloc(op, NS_VIEW_PAGE, sizeof(*names));
-    if (err != GFS_OK || reply == NULL || names == NULL) {
+    if (err != GFS_OK || names == NULL) {
         return err != GFS_OK ? err : GFS_ERR_NO_MEMORY;
     }
     for (size_t i = 0; i < page.count; i++) {

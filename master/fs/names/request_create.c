@@ -108,18 +108,16 @@ static bool wants_first_chunk(const struct service *service, const struct reques
 /* Fails only for a temporary file, which is then freed. */
 static enum gfs_err set_reply(struct op *op, const struct request *request)
 {
-    Gfs__CreateReply *reply = op_make_reply(op, &gfs__create_reply__descriptor);
-    if (reply != NULL) {
-        reply->attr = op_make_attr(op, request->file.inode);
-        reply->created = request->result.created;
-        reply->room = reply->created ? find_room(op->ns, &request->paths[0].at) : 0;
-        const struct code code = direct_code(op->service, request);
-        if (code.data != 0) {
-            reply->stripes_code = code_number(code);
-            reply->stripes_min_bytes = (uint32_t)service_options(op->service)->code_min_bytes;
-        }
+    Gfs__CreateReply *reply = op->reply;
+    reply->attr = op_make_attr(op, request->file.inode);
+    reply->created = request->result.created;
+    reply->room = reply->created ? find_room(op->ns, &request->paths[0].at) : 0;
+    const struct code code = direct_code(op->service, request);
+    if (code.data != 0) {
+        reply->stripes_code = code_number(code);
+        reply->stripes_min_bytes = (uint32_t)service_options(op->service)->code_min_bytes;
     }
-    return reply != NULL && request->opens ? open_file(op, request, reply) : GFS_OK;
+    return request->opens ? open_file(op, request, reply) : GFS_OK;
 }
 
 /* Answers with the file as it is now. */
@@ -132,7 +130,7 @@ static enum gfs_err replay(struct op *op, struct request *request)
 static void add_lease(struct op *op, const struct lease_grant *grant)
 {
     if (op->err == GFS_OK) {
-        Gfs__CreateReply *reply = (Gfs__CreateReply *)op->reply;
+        Gfs__CreateReply *reply = op->reply;
         reply->lease = op_make_lease(op, grant);
         if (reply->lease != NULL) {
             reply->lease->chunk_size = reply->attr->chunk_size;
@@ -164,10 +162,8 @@ static void add_first_chunk(struct op *take_op, const struct request *request)
         err = service_fresh_prepare(service, inode, 0, NULL, 0, &fresh);
     }
     set_reply(take_op, request);
-    if (take_op->reply != NULL) {
-        ((Gfs__CreateReply *)take_op->reply)->name_change =
-            service_name_change(take_op, request, NULL);
-    }
+    Gfs__CreateReply *reply = take_op->reply;
+    reply->name_change = service_name_change(take_op, request, NULL);
     if (fresh == NULL || err != GFS_OK) {
         op_commit(take_op);
         return;

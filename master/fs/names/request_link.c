@@ -66,7 +66,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err == GFS_OK) {
         err = service_reply_attr(op, request);
     }
-    if (err == GFS_OK && op->reply != NULL) {
+    if (err == GFS_OK) {
         ((Gfs__AttrReply *)op->reply)->name_change = service_name_change(op, request, NULL);
     }
     return err;

@@ -82,11 +82,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     enum gfs_err err =
         service_find(op, request, request_address(msg->base_inode, msg->path, msg->follow),
                      msg->at_ms, &inode);
-    Gfs__LookupReply *reply =
-        err == GFS_OK ? op_make_reply(op, &gfs__lookup_reply__descriptor) : NULL;
-    if (reply == NULL) {
+    if (err != GFS_OK) {
         return err;
     }
+    Gfs__LookupReply *reply = op->reply;
     reply->attr = op_make_attr(op, inode);
     reply->age_ms = request->age_ms;
     reply->is_within = msg->within != 0 && ns_is_within(request->ns, inode, msg->within);

@@ -20,8 +20,8 @@ static void parse(struct request *request)
 static enum gfs_err set_reply(struct op *op, struct request *request)
 {
     struct inode *dir = NULL;
-    Gfs__MkdirReply *reply = op_make_reply(op, &gfs__mkdir_reply__descriptor);
-    if (reply != NULL && ns_inode(request->ns, request->result.inode, &dir) == GFS_OK) {
+    Gfs__MkdirReply *reply = op->reply;
+    if (ns_inode(request->ns, request->result.inode, &dir) == GFS_OK) {
         reply->attr = op_make_attr(op, dir);
     }
     return GFS_OK;
@@ -50,7 +50,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     request->result.inode = inode_id(dir);
     err = set_reply(op, request);
-    if (err == GFS_OK && op->reply != NULL) {
+    if (err == GFS_OK) {
         ((Gfs__MkdirReply *)op->reply)->name_change = service_name_change(op, request, NULL);
     }
     return err;

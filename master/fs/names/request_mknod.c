@@ -47,7 +47,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     request->result.inode = inode_id(inode);
     err = service_reply_attr(op, request);
-    if (err == GFS_OK && op->reply != NULL) {
+    if (err == GFS_OK) {
         ((Gfs__AttrReply *)op->reply)->name_change = service_name_change(op, request, NULL);
     }
     return err;

@@ -16,9 +16,9 @@ static void parse(struct request *request)
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__OpenRequest *msg = request->msg;
-    Gfs__OpenReply *reply = op_make_reply(op, &gfs__open_reply__descriptor);
+    Gfs__OpenReply *reply = op->reply;
     Gfs__Attr *attr = op_make_attr(op, request->file.inode);
-    if (reply == NULL || attr == NULL) {
+    if (attr == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     reply->attr = attr;

@@ -97,11 +97,11 @@ static enum gfs_err check(struct op *op, struct request *request)
 /* A retry gets no attributes if the file is gone by then. */
 static enum gfs_err set_reply(struct op *op, struct request *request)
 {
-    Gfs__PublishReply *reply = op_make_reply(op, &gfs__publish_reply__descriptor);
-    if (reply != NULL && request->file.inode != NULL) {
+    Gfs__PublishReply *reply = op->reply;
+    if (request->file.inode != NULL) {
         reply->attr = op_make_attr(op, request->file.inode);
     }
-    if (reply != NULL && ((const Gfs__PublishRequest *)request->msg)->as_version) {
+    if (((const Gfs__PublishRequest *)request->msg)->as_version) {
         reply->version =
             service_version_reply(op, request, object_serial(service_version_seed(request)));
     }

@@ -53,10 +53,10 @@ static Gfs__ReaddirReply *make_listing(struct op *op, const struct request *requ
                                        const struct ns_entry *entries, size_t count, bool more)
 {
     const Gfs__ReaddirRequest *msg = request->msg;
-    Gfs__ReaddirReply *reply = op_make_reply(op, &gfs__readdir_reply__descriptor);
+    Gfs__ReaddirReply *reply = op->reply;
     Gfs__DirEntry **items = op_make_list(op, &gfs__dir_entry__descriptor, count);
     Gfs__Attr *attrs = op_alloc(op, count, sizeof(*attrs));
-    if (reply == NULL || items == NULL || attrs == NULL) {
+    if (items == NULL || attrs == NULL) {
         return NULL;
     }
     for (size_t i = 0; i < count; i++) {

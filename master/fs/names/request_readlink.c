@@ -28,13 +28,11 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (ns_file_format(inode) != NS_FORMAT_LINK) {
         return op_refuse(op, GFS_ERR_INVAL, "not a symbolic link");
     }
-    Gfs__ReadlinkReply *reply = op_make_reply(op, &gfs__readlink_reply__descriptor);
-    if (reply != NULL) {
-        struct ns_bytes target = ns_link_target(request->ns, inode);
-        reply->attr = op_make_attr(op, inode);
-        reply->target = op_copy(op, target.data, target.len_bytes);
-        reply->age_ms = request->age_ms;
-    }
+    Gfs__ReadlinkReply *reply = op->reply;
+    struct ns_bytes target = ns_link_target(request->ns, inode);
+    reply->attr = op_make_attr(op, inode);
+    reply->target = op_copy(op, target.data, target.len_bytes);
+    reply->age_ms = request->age_ms;
     return GFS_OK;
 }
 

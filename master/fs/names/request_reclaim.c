@@ -47,10 +47,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
-    Gfs__ReclaimReply *reply = op_make_reply(op, &gfs__reclaim_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__ReclaimReply *reply = op->reply;
     reply->leader = session_leader(op->service);
     bool is_ours = msg->leader == 0 || msg->leader == reply->leader;
     return is_ours && session->state == SESSION_RECLAIMING ? reclaim(op, session, msg) : GFS_OK;

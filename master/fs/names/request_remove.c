@@ -38,6 +38,5 @@ const struct request_type request_remove = {
     .flags = REQUEST_UNLINKS | REQUEST_KEEPS_DATA,
     .parse = parse,
     .authorize_below = service_authorize_removal,
-    .replay = service_replay_name,
     .apply = apply,
 };

@@ -136,7 +136,6 @@ const struct request_type request_rename = {
     .flags = REQUEST_UNLINKS | REQUEST_KEEPS_DATA,
     .parse = parse,
     .authorize = authorize,
-    .replay = service_replay_name,
     .check = check,
     .apply = apply,
 };

@@ -54,9 +54,8 @@ static enum gfs_err set_reply(struct op *op, struct request *request)
 {
     struct inode *inode = NULL;
     enum gfs_err err = ns_inode(request->ns, request->result.inode, &inode);
-    Gfs__UndeleteReply *reply =
-        err == GFS_OK ? op_make_reply(op, &gfs__undelete_reply__descriptor) : NULL;
-    if (reply != NULL) {
+    if (err == GFS_OK) {
+        Gfs__UndeleteReply *reply = op->reply;
         reply->attr = op_make_attr(op, inode);
     }
     return err;

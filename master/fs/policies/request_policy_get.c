@@ -16,9 +16,9 @@ static void parse(struct request *request)
 
 static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode)
 {
-    Gfs__PolicyGetReply *reply = op_make_reply(op, &gfs__policy_get_reply__descriptor);
+    Gfs__PolicyGetReply *reply = op->reply;
     Gfs__PolicyValue **values = op_make_list(op, &gfs__policy_value__descriptor, POLICY_KEYS);
-    if (reply == NULL || values == NULL) {
+    if (values == NULL) {
         return NULL;
     }
     for (uint32_t key = 0; key < POLICY_KEYS; key++) {

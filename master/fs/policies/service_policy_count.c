@@ -29,11 +29,7 @@ static void count_end(struct policy_count *take_count, enum gfs_err err)
     service_work_end(op->service, &take_count->work);
     ns_walk_release(&take_count->walk);
     free(take_count);
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, NULL);
-    } else {
-        op_finish(op);
-    }
+    op_conclude(op, err, NULL);
 }
 
 static bool has_too_few_racks(const struct chunkmap *map, const struct chunk *chunk,
@@ -158,7 +154,7 @@ void service_policy_count(struct op *op, const struct request *request)
     count->work.stop = count_stop;
     count->work.only_reads = true;
     count->op = op;
-    count->reply = (Gfs__PolicyGetReply *)op->reply;
+    count->reply = op->reply;
     count->reply->faults = op_alloc(op, COUNT_FAULTS, sizeof(Gfs__PolicyFault *));
     if (count->reply->faults == NULL) {
         free(count);

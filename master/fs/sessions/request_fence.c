@@ -62,10 +62,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
-    Gfs__FenceReply *reply = op_make_reply(op, &gfs__fence_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__FenceReply *reply = op->reply;
     if (msg->predecessor.len == GFS_UUID_BYTES) {
         service_client_dismiss(op->service, request->rpc, msg->predecessor.data);
     }

@@ -61,22 +61,19 @@ static void answer(struct service *service, struct session *session,
     if (op == NULL) {
         return;
     }
-    Gfs__KeepaliveReply *reply = op_make_reply(op, &gfs__keepalive_reply__descriptor);
-    if (reply != NULL) {
-        struct invalidation_batch batch;
-        session_next_batch(session, &batch);
-        reply->sequence = batch.sequence;
-        reply->invalidate_all = batch.all;
-        reply->timeout_ms = session->record.timeout_ms;
-        reply->wall_ms = service_wall_ms();
-        reply->takes_releases = true;
-        reply->pace_ms = session_pace_ms(service);
-        if (session->replay != NULL) {
-            reply->durable =
-                replay_tell(session->replay, journal_durable(service_journal(service)));
-        }
-        fill_invalidations(op, &batch, reply);
+    Gfs__KeepaliveReply *reply = op->reply;
+    struct invalidation_batch batch;
+    session_next_batch(session, &batch);
+    reply->sequence = batch.sequence;
+    reply->invalidate_all = batch.all;
+    reply->timeout_ms = session->record.timeout_ms;
+    reply->wall_ms = service_wall_ms();
+    reply->takes_releases = true;
+    reply->pace_ms = session_pace_ms(service);
+    if (session->replay != NULL) {
+        reply->durable = replay_tell(session->replay, journal_durable(service_journal(service)));
     }
+    fill_invalidations(op, &batch, reply);
     op_finish_after(op, 0);
 }
 

@@ -33,10 +33,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
-    Gfs__NameLeaseReply *reply = op_make_reply(op, &gfs__name_lease_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__NameLeaseReply *reply = op->reply;
     /* Neither recalls leases: a snapshot gets its name at its end, and a replay must not wait. */
     if (!service_is_copying(service) && !service_awaits_replays(service)) {
         grant(service, session, msg, reply);

@@ -141,9 +141,9 @@ static enum gfs_err replay_all(struct op *op, const Gfs__ReplayRequest *msg)
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
-    Gfs__ReplayReply *reply = op_make_reply(op, &gfs__replay_reply__descriptor);
+    Gfs__ReplayReply *reply = op->reply;
     char *refusal = op_alloc(op, RPC_DETAIL_MAX_BYTES, 1);
-    if (reply == NULL || refusal == NULL) {
+    if (refusal == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     sessions_advance(service_sessions(service), loop_now_ms());
@@ -166,10 +166,7 @@ static enum gfs_err replay_all(struct op *op, const Gfs__ReplayRequest *msg)
 static void start_replay(struct op *take_op, struct request *request)
 {
     enum gfs_err err = replay_all(take_op, request->msg);
-    if (err != GFS_OK) {
-        op_set_failure(take_op, err, 0, take_op->detail);
-    }
-    op_finish(take_op);
+    op_conclude(take_op, err, take_op->detail);
 }
 
 const struct request_type request_replay = {.start = start_replay};
@@ -193,7 +190,6 @@ static void start_sync(struct op *take_op, struct request *request)
         op_fail(take_op, err, 0, why);
         return;
     }
-    op_make_reply(take_op, &gfs__sync_reply__descriptor);
     take_op->sending = complete_sync;
     op_finish(take_op);
 }

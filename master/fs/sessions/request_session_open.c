@@ -18,12 +18,10 @@ static enum gfs_err replay(struct op *op, struct request *request)
     if (session == NULL || session->state >= SESSION_ENDING) {
         return GFS_ERR_SESSION_EXPIRED;
     }
-    Gfs__SessionOpenReply *reply = op_make_reply(op, &gfs__session_open_reply__descriptor);
-    if (reply != NULL) {
-        reply->session = session->record.id;
-        reply->timeout_ms = session->record.timeout_ms;
-        reply->wall_ms = service_wall_ms();
-    }
+    Gfs__SessionOpenReply *reply = op->reply;
+    reply->session = session->record.id;
+    reply->timeout_ms = session->record.timeout_ms;
+    reply->wall_ms = service_wall_ms();
     return GFS_OK;
 }
 

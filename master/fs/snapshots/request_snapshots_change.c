@@ -55,7 +55,6 @@ static enum gfs_err step(struct op *op, struct ns_walk *walk, struct ns_snapshot
 
 static void done(struct op *op)
 {
-    op_answer_empty(op);
     (changes_empty(service_changes(op->service)) ? op_finish : op_commit)(op);
 }
 

@@ -49,9 +49,8 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     if (top->err != GFS_OK) {
         return top->err;
     }
-    Gfs__SnapshotsListReply *reply = op_make_reply(op, &gfs__snapshots_list_reply__descriptor);
-    if (reply == NULL ||
-        (reply->dirs = op_make_list(op, &gfs__snapshots_of_dir__descriptor, PAGE_DIRS)) == NULL) {
+    Gfs__SnapshotsListReply *reply = op->reply;
+    if ((reply->dirs = op_make_list(op, &gfs__snapshots_of_dir__descriptor, PAGE_DIRS)) == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     if (!msg->below) {
@@ -112,10 +111,10 @@ static enum gfs_err apply_diff(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    Gfs__SnapshotsDiffReply *reply = op_make_reply(op, &gfs__snapshots_diff_reply__descriptor);
+    Gfs__SnapshotsDiffReply *reply = op->reply;
     Gfs__SnapshotsDifference **list =
         op_make_list(op, &gfs__snapshots_difference__descriptor, page.count / 2);
-    if (reply == NULL || list == NULL) {
+    if (list == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     for (size_t i = 0; i < page.count / 2; i++) {

@@ -47,12 +47,6 @@ static bool was_done(const struct op *op)
     return op_find_done(op, msg->op_id, &result);
 }
 
-static void answer_done(struct op *op)
-{
-    op_answer_empty(op);
-    op_finish(op);
-}
-
 /* NULL: the snapshot gets no name. */
 static const struct ns_resolved *target_of(const struct request *request)
 {
@@ -65,7 +59,7 @@ static void finish_unnamed(struct service_snapshot *snapshot, uint64_t session)
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, "too many backups are running");
     } else {
-        answer_done(snapshot_let_go(snapshot));
+        op_finish(snapshot_let_go(snapshot));
     }
 }
 
@@ -80,7 +74,7 @@ static bool finish(struct service_snapshot *snapshot)
         return true;
     }
     if (was_done(snapshot->op)) {
-        answer_done(snapshot_let_go(snapshot));
+        op_finish(snapshot_let_go(snapshot));
         return true;
     }
     struct request request;
@@ -120,7 +114,6 @@ static bool finish(struct service_snapshot *snapshot)
                   (unsigned long long)snapshot->copy.inodes);
     struct op *op = snapshot_let_go(snapshot);
     service_name_added(service, to);
-    op_answer_empty(op);
     op_commit(op);
     return true;
 }
@@ -155,7 +148,7 @@ static bool begin_copying(struct service_snapshot *snapshot)
         return !snapshot->in_slice || run_hold(snapshot);
     }
     if (was_done(snapshot->op)) {
-        answer_done(snapshot_let_go(snapshot));
+        op_finish(snapshot_let_go(snapshot));
         return false;
     }
     if (snapshot->is_range) {
@@ -464,7 +457,7 @@ static void start_unnamed(struct op *op, struct request *request)
     } else if (request->session == NULL || msg->range_length != 0) {
         op_fail(op, GFS_ERR_INVAL, 0, "it needs a session, and takes no range");
     } else if (service_snapshot_of(op->service, msg->context->session) != NULL) {
-        answer_done(op);
+        op_finish(op);
     } else {
         start(op, request);
     }

@@ -74,7 +74,6 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
     struct opwindow_result result = {.kind = GFS_MSG_SNAPSHOT};
     op_record_done(snapshot->op, request.op_id, &result);
     struct op *op = snapshot_let_go(snapshot);
-    op_answer_empty(op);
     op_commit(op);
     service_wait_wake(service, request.file.id);
 }

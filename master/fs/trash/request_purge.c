@@ -43,13 +43,11 @@ static void purge_end(struct purge_work *take_purge, enum gfs_err err)
         fail_inside(op, &purge);
         return;
     }
-    Gfs__PurgeReply *reply = op_make_reply(op, &gfs__purge_reply__descriptor);
-    if (reply != NULL) {
-        reply->entries = purge.entries;
-        reply->files = purge.files;
-        reply->directories = purge.directories;
-        reply->bytes = purge.bytes;
-    }
+    Gfs__PurgeReply *reply = op->reply;
+    reply->entries = purge.entries;
+    reply->files = purge.files;
+    reply->directories = purge.directories;
+    reply->bytes = purge.bytes;
     op_finish(op);
 }
 

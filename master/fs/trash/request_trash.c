@@ -75,9 +75,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__TrashRequest *msg = request->msg;
     size_t max = msg->limit == 0 || msg->limit > TRASH_PAGE_MAX ? TRASH_PAGE_MAX : msg->limit;
-    Gfs__TrashReply *reply = op_make_reply(op, &gfs__trash_reply__descriptor);
+    Gfs__TrashReply *reply = op->reply;
     Gfs__TrashEntry **list = op_make_list(op, &gfs__trash_entry__descriptor, max);
-    if (reply != NULL && list != NULL) {
+    if (list != NULL) {
         fill_page(op, msg, reply, list, max);
     }
     return GFS_OK;

@@ -146,10 +146,8 @@ static void answer(struct service *service, struct rpc_request *take_request,
         op_fail(op, GFS_ERR_STALE_HANDLE, 0, NULL);
         return;
     }
-    Gfs__WaitReply *reply = op_make_reply(op, &gfs__wait_reply__descriptor);
-    if (reply != NULL) {
-        reply->attr = op_make_attr(op, inode);
-    }
+    Gfs__WaitReply *reply = op->reply;
+    reply->attr = op_make_attr(op, inode);
     op_finish(op);
 }
 

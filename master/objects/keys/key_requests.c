@@ -169,10 +169,7 @@ void key_requests_describe(struct op *op, const struct access_key *key, Gfs__Acc
 static enum gfs_err reply_with_key(struct op *op, const struct access_key *key, bool is_for_gateway)
 {
     struct key_secrets secrets;
-    Gfs__AccessKey *reply = op_make_reply(op, &gfs__access_key__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__AccessKey *reply = op->reply;
     key_requests_describe(op, key, reply);
     enum gfs_err err = key_secret_open(op, key->record, &secrets);
     if (err == GFS_OK && (is_for_gateway || !reply->imported)) {

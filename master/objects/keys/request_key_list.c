@@ -21,10 +21,10 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     if (paired != NULL && ns_path(op->ns, paired, top, GFS_PATH_MAX_BYTES) > GFS_PATH_MAX_BYTES) {
         return GFS_ERR_ACCESS;
     }
-    Gfs__AccessKeysReply *reply = op_make_reply(op, &gfs__access_keys_reply__descriptor);
+    Gfs__AccessKeysReply *reply = op->reply;
     Gfs__AccessKey **infos =
         (Gfs__AccessKey **)op_make_list(op, &gfs__access_key__descriptor, PAGE_KEYS);
-    if (reply == NULL || infos == NULL) {
+    if (infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     size_t at = key_table_after(op->service, msg->after), bytes = 0;
@@ -62,7 +62,7 @@ static enum gfs_err apply_archive(struct op *op, struct request *request)
     enum gfs_err err = request_is_privileged(request) || request->peer_dir != 0
                            ? apply_list(op, request)
                            : GFS_ERR_ACCESS;
-    const Gfs__AccessKeysReply *reply = (const Gfs__AccessKeysReply *)op->reply;
+    const Gfs__AccessKeysReply *reply = op->reply;
     for (size_t i = 0; err == GFS_OK && op->err == GFS_OK && i < reply->n_keys; i++) {
         Gfs__AccessKey *info = reply->keys[i];
         struct key_secrets secrets = {0};

@@ -54,11 +54,11 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct page page = {
         .op = op,
         .request = request,
-        .reply = op_make_reply(op, &gfs__list_objects_reply__descriptor),
+        .reply = op->reply,
         .limit = msg->limit > 0 && msg->limit < PAGE_ENTRIES_MAX ? msg->limit : PAGE_ENTRIES_MAX,
     };
     Gfs__ObjectEntry **entries = op_alloc(op, page.limit, sizeof(Gfs__ObjectEntry *));
-    if (page.reply == NULL || entries == NULL) {
+    if (entries == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     page.reply->entries = entries;

@@ -32,9 +32,9 @@ static void add_quota(void *arg, const struct inode *dir, enum limit limit, stru
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__QuotasRequest *msg = request->msg;
-    Gfs__QuotasReply *reply = op_make_reply(op, &gfs__quotas_reply__descriptor);
+    Gfs__QuotasReply *reply = op->reply;
     struct page *page = op_alloc(op, 1, sizeof(*page));
-    if (reply == NULL || page == NULL) {
+    if (page == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     page->op = op;

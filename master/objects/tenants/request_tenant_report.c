@@ -76,10 +76,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (msg->n_reports > TENANT_REPORTS_MAX) {
         return GFS_ERR_TOO_LARGE;
     }
-    Gfs__TenantReportReply *reply = op_make_reply(op, &gfs__tenant_report_reply__descriptor);
+    Gfs__TenantReportReply *reply = op->reply;
     void *pointers = op_alloc(op, msg->n_reports, sizeof(Gfs__TenantPace *));
     struct pace *paces = op_alloc(op, msg->n_reports, sizeof(*paces));
-    if (reply == NULL || pointers == NULL || paces == NULL) {
+    if (pointers == NULL || paces == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     reply->paces = (Gfs__TenantPace **)pointers;

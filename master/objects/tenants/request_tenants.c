@@ -26,10 +26,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return GFS_ERR_ACCESS;
     }
     const struct tenant_list list = tenant_table_list(op->service, msg->limited);
-    Gfs__TenantsReply *reply = op_make_reply(op, &gfs__tenants_reply__descriptor);
+    Gfs__TenantsReply *reply = op->reply;
     Gfs__TenantLoad **loads =
         (Gfs__TenantLoad **)op_make_list(op, &gfs__tenant_load__descriptor, list.count);
-    if (reply == NULL || loads == NULL) {
+    if (loads == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     reply->tenants = loads;

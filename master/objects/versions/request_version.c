@@ -57,9 +57,9 @@ static enum gfs_err apply_lookup(struct op *op, struct request *request)
     if (err != GFS_OK || version.file == NULL) {
         return err != GFS_OK ? err : GFS_ERR_NOT_FOUND;
     }
-    Gfs__LookupReply *reply = op_make_reply(op, &gfs__lookup_reply__descriptor);
+    Gfs__LookupReply *reply = op->reply;
     Gfs__Version *found = op_make_message(op, &gfs__version__descriptor);
-    if (reply == NULL || found == NULL) {
+    if (found == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
     found->stamp = version.id.stamp;
@@ -153,10 +153,7 @@ static enum gfs_err check_remove(struct op *op, struct request *request)
 static enum gfs_err set_reply(struct op *op, struct request *request)
 {
     const Gfs__VersionRemoveRequest *msg = request->msg;
-    Gfs__VersionReply *reply = op_make_reply(op, &gfs__version_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_OK;
-    }
+    Gfs__VersionReply *reply = op->reply;
     uint64_t serial = object_serial(service_version_seed(request)) | VERSION_ID_MARKER;
     reply->version = service_version_reply(op, request, serial);
     if (reply->version != NULL && msg->version != NULL) {

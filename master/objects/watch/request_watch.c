@@ -107,10 +107,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (!log->is_open || log->open_sequence > journal_durable(service_journal(op->service))) {
         return GFS_ERR_BUSY;
     }
-    Gfs__WatchReply *reply = op_make_reply(op, &gfs__watch_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__WatchReply *reply = op->reply;
     reply->top_bytes = (uint32_t)reader.path_bytes;
     reply->cursor = msg->cursor == GFS_WATCH_NOW      ? service_watch_durable(op->service)
                     : msg->cursor == GFS_WATCH_OLDEST ? log->floor

@@ -153,10 +153,7 @@ size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list)
 
 static enum gfs_err apply_list(struct op *op, struct request *request)
 {
-    Gfs__WebhooksReply *reply = op_make_reply(op, &gfs__webhooks_reply__descriptor);
-    if (reply == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
+    Gfs__WebhooksReply *reply = op->reply;
     reply->n_webhooks = service_webhooks_list(op, &reply->webhooks);
     for (size_t i = 0; i < reply->n_webhooks; i++) {
         Gfs__Webhook *info = reply->webhooks[i];
@@ -206,9 +203,9 @@ static enum gfs_err apply_pull(struct op *op, struct request *request)
     struct service_watch *watch = module_watch(op->service);
     const struct change_batch batch = service_watch_batch(op->service);
     struct webhook *webhook = NULL;
-    Gfs__WebhookPullReply *reply = op_make_reply(op, &gfs__webhook_pull_reply__descriptor);
-    enum gfs_err err = reply != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-    if (err == GFS_OK && key_requests_is_gateway(op) &&
+    Gfs__WebhookPullReply *reply = op->reply;
+    enum gfs_err err = GFS_OK;
+    if (key_requests_is_gateway(op) &&
         ns_confine_has_path(request->user.ids, msg->directory, strlen(msg->directory))) {
         err = webhooks_pull(&watch->webhooks, &watch->log, &batch, msg, &webhook);
     }
