@@ -52,11 +52,6 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
 
 const struct request_type request_ca_import = {.apply = apply_import};
 
-static void parse_rotate(struct request *request)
-{
-    request->op_id = ((const Gfs__CaRotateRequest *)request->msg)->op_id;
-}
-
 static enum gfs_err apply_rotate(struct op *op, struct request *request)
 {
     const Gfs__CaRotateRequest *msg = request->msg;
@@ -65,7 +60,7 @@ static enum gfs_err apply_rotate(struct op *op, struct request *request)
     return err == GFS_OK ? service_ca_rotate(op->service, &call.step, msg->force) : err;
 }
 
-const struct request_type request_ca_rotate = {.parse = parse_rotate, .apply = apply_rotate};
+const struct request_type request_ca_rotate = {.parse = request_parse_op_id, .apply = apply_rotate};
 
 /* ---- listings ---- */
 
@@ -138,11 +133,6 @@ static enum gfs_err apply_token_create(struct op *op, struct request *request)
 
 const struct request_type request_ca_token_create = {.apply = apply_token_create};
 
-static void parse_set_names(struct request *request)
-{
-    request->op_id = ((const Gfs__CaSetNamesRequest *)request->msg)->op_id;
-}
-
 static enum gfs_err apply_set_names(struct op *op, struct request *request)
 {
     struct issuer_call call;
@@ -150,15 +140,10 @@ static enum gfs_err apply_set_names(struct op *op, struct request *request)
     return err == GFS_OK ? ca_set_names(&call.step, request->msg) : err;
 }
 
-const struct request_type request_ca_set_names = {.parse = parse_set_names,
+const struct request_type request_ca_set_names = {.parse = request_parse_op_id,
                                                   .apply = apply_set_names};
 
 /* ---- CA_REVOKE, CA_TOKEN_REVOKE ---- */
-
-static void parse_revoke(struct request *request)
-{
-    request->op_id = ((const Gfs__CaRevokeRequest *)request->msg)->op_id;
-}
 
 /* A machine may have the name of a user who has only S3 keys. */
 static bool is_user(const struct ca *ca, const char *name)
@@ -250,5 +235,6 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_ca_revoke = {.parse = parse_revoke, .apply = apply_revoke};
-const struct request_type request_ca_token_revoke = {.parse = parse_revoke, .apply = apply_revoke};
+const struct request_type request_ca_revoke = {.parse = request_parse_op_id, .apply = apply_revoke};
+const struct request_type request_ca_token_revoke = {.parse = request_parse_op_id,
+                                                     .apply = apply_revoke};

@@ -34,11 +34,6 @@ static enum gfs_err begin_change(struct op *op, const char *admin_key, struct si
 
 /* ---- ACCOUNT_CHANGE, ACCOUNTS_IMPORT ---- */
 
-static void parse_change(struct request *request)
-{
-    request->op_id = ((const Gfs__AccountChangeRequest *)request->msg)->op_id;
-}
-
 static enum gfs_err apply_change(struct op *op, struct request *request)
 {
     const Gfs__AccountChangeRequest *msg = request->msg;
@@ -52,7 +47,8 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_account_change = {.parse = parse_change, .apply = apply_change};
+const struct request_type request_account_change = {.parse = request_parse_op_id,
+                                                    .apply = apply_change};
 
 /* The reply has those that were left out. */
 static enum gfs_err apply_import(struct op *op, struct request *request)

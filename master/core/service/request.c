@@ -118,6 +118,15 @@ void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns
     request_add_path_at(request, 0, text, GFS__FOLLOW__FOLLOW_NONE, access, effect);
 }
 
+void request_parse_op_id(struct request *request)
+{
+    const ProtobufCMessage *msg = request->msg;
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(msg->descriptor, "op_id");
+    assert(field != NULL && field->type == PROTOBUF_C_TYPE_BYTES);
+    request->op_id = *(const ProtobufCBinaryData *)((const char *)msg + field->offset);
+}
+
 bool request_path_is_free(const struct request_path *path)
 {
     uint32_t missing = ns_resolved_missing(&path->at);

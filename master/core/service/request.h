@@ -261,6 +261,8 @@ void request_add_path_at(struct request *request, uint64_t base_inode, ProtobufC
 /* The same for a path from the root, in which no link is followed. */
 void request_add_path(struct request *request, ProtobufCBinaryData text, enum ns_access_mode access,
                       enum request_effect effect);
+/* The `parse` of a request that has an op_id, but no targets. */
+void request_parse_op_id(struct request *request);
 /* Whether the name could be made now, with the directories of a key. */
 bool request_path_is_free(const struct request_path *path);
 /* Sets file.inode. STALE_HANDLE: it is gone, or it is removed and was to be written. */

@@ -8,6 +8,11 @@ void read_require(struct read_deps *deps, uint64_t sequence)
     deps->required = sequence > deps->required ? sequence : deps->required;
 }
 
+void read_require_all(struct read_deps *deps)
+{
+    read_require(deps, ns_pending_any(deps->ns));
+}
+
 bool service_is_read(enum gfs_msg type)
 {
     const struct request_type *row = request_type_of(type);

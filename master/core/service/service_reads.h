@@ -25,6 +25,8 @@ struct read_deps {
 };
 /* Makes the reply wait for this journal entry, as from ns_pending_*. */
 void read_require(struct read_deps *deps, uint64_t sequence);
+/* The `depends` of a reply that any change of the namespace may affect. */
+void read_require_all(struct read_deps *deps);
 
 /* True for requests that change no metadata. */
 bool service_is_read(enum gfs_msg type);

@@ -2,12 +2,6 @@
 
 #include "sessions_shell.h"
 
-static void parse(struct request *request)
-{
-    const Gfs__EvictRequest *msg = request->msg;
-    request->op_id = msg->op_id;
-}
-
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__EvictRequest *msg = request->msg;
@@ -26,4 +20,4 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_evict = {.parse = parse, .apply = apply};
+const struct request_type request_evict = {.parse = request_parse_op_id, .apply = apply};

@@ -70,11 +70,6 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-static void depends_on_all(struct read_deps *deps)
-{
-    read_require(deps, ns_pending_any(deps->ns));
-}
-
 static void depends_on_snapshots(struct read_deps *deps)
 {
     read_require(deps, ns_pending_snapshots(deps->ns));
@@ -133,5 +128,5 @@ const struct request_type request_snapshots_diff = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_READS_SNAPSHOTS,
     .parse = parse_diff,
     .apply = apply_diff,
-    .depends = depends_on_all,
+    .depends = read_require_all,
 };

@@ -430,12 +430,6 @@ static enum gfs_err remove_keys(struct op *op, const char *name, bool is_id, con
     return err;
 }
 
-static void parse_remove(struct request *request)
-{
-    const Gfs__AccessKeyRemoveRequest *msg = request->msg;
-    request->op_id = msg->op_id;
-}
-
 /* Imported keys are often named like their users. */
 static enum gfs_err apply_remove(struct op *op, struct request *request)
 {
@@ -452,15 +446,9 @@ static enum gfs_err apply_remove(struct op *op, struct request *request)
 }
 
 const struct request_type request_access_key_remove = {
-    .parse = parse_remove,
+    .parse = request_parse_op_id,
     .apply = apply_remove,
 };
-
-static void parse_delete(struct request *request)
-{
-    const Gfs__AccessKeyDeleteRequest *msg = request->msg;
-    request->op_id = msg->op_id;
-}
 
 static enum gfs_err apply_delete(struct op *op, struct request *request)
 {
@@ -478,7 +466,7 @@ static enum gfs_err apply_delete(struct op *op, struct request *request)
 }
 
 const struct request_type request_access_key_delete = {
-    .parse = parse_delete,
+    .parse = request_parse_op_id,
     .apply = apply_delete,
 };
 

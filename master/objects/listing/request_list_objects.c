@@ -80,15 +80,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return err == GFS_OK ? op->err : err;
 }
 
-/* A page also shows what is absent from any number of directories. */
-static void depends(struct read_deps *deps)
-{
-    read_require(deps, ns_pending_any(deps->ns));
-}
-
 const struct request_type request_list_objects = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_LISTS_LENGTHS,
     .parse = parse,
     .apply = apply,
-    .depends = depends,
+    /* A page also shows what is absent from any number of directories. */
+    .depends = read_require_all,
 };

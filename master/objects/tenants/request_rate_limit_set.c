@@ -8,12 +8,6 @@
 #include "tenant.pb-c.h"
 #include "tenant_table.h"
 
-static void parse(struct request *request)
-{
-    const Gfs__RateLimitSetRequest *msg = request->msg;
-    request->op_id = msg->op_id;
-}
-
 /* A limit outlives its key, and can then still be lifted. */
 static enum gfs_err identify(struct op *op, const Gfs__RateLimitSetRequest *msg,
                              struct tenant *ret_tenant)
@@ -73,4 +67,4 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_rate_limit_set = {.parse = parse, .apply = apply};
+const struct request_type request_rate_limit_set = {.parse = request_parse_op_id, .apply = apply};

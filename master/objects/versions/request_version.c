@@ -72,17 +72,12 @@ static enum gfs_err apply_lookup(struct op *op, struct request *request)
                : GFS_OK;
 }
 
-/* The reply also shows what is absent from the archive. */
-static void depends(struct read_deps *deps)
-{
-    read_require(deps, ns_pending_any(deps->ns));
-}
-
 const struct request_type request_version_lookup = {
     .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS,
     .parse = parse_lookup,
     .apply = apply_lookup,
-    .depends = depends,
+    /* The reply also shows what is absent from the archive. */
+    .depends = read_require_all,
 };
 
 /* ---- VERSION_REMOVE ---- */

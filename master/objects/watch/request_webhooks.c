@@ -82,11 +82,6 @@ static enum gfs_err add(struct op *op, const Gfs__WebhookChangeRequest *msg,
                : err;
 }
 
-static void parse_change(struct request *request)
-{
-    request->op_id = ((const Gfs__WebhookChangeRequest *)request->msg)->op_id;
-}
-
 static enum gfs_err apply_change(struct op *op, struct request *request)
 {
     const Gfs__WebhookChangeRequest *msg = request->msg;
@@ -114,7 +109,8 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
     return webhook_save(webhook, service_changes(op->service));
 }
 
-const struct request_type request_webhook_change = {.parse = parse_change, .apply = apply_change};
+const struct request_type request_webhook_change = {.parse = request_parse_op_id,
+                                                    .apply = apply_change};
 
 /* ---- WEBHOOKS ---- */
 
