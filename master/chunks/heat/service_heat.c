@@ -39,17 +39,9 @@ static void save(struct service *service)
         handles[i] = kept[i].handle;
         extras[i] = kept[i].extra;
     }
-    size_t bytes = gfs__heat_record__get_packed_size(&record);
     if (journal_full(service_journal(service)) ||
-        changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + sizeof(key) + bytes) !=
-            GFS_OK) {
+        record_store(service_changes(service), &key, sizeof(key), &record.base) != GFS_OK) {
         return; /* the next tick tries again */
-    }
-    if (record.n_handles == 0) {
-        changes_delete(service_changes(service), &key, sizeof(key));
-    } else {
-        gfs__heat_record__pack(&record,
-                               changes_put(service_changes(service), &key, sizeof(key), bytes));
     }
     service_save_as(service, service_changes(service), SAVE_ASIDE, NULL);
     module_heat(service)->is_unsaved = false;

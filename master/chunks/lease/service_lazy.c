@@ -91,26 +91,16 @@ static void put_list(struct service *service)
             versions[record.n_versions++] = lazy->chunks[i].version;
         }
     }
-    size_t bytes = gfs__appending_record__get_packed_size(&record);
-    if (changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + sizeof(LIST_KEY) + bytes) !=
+    if (record_store(service_changes(service), LIST_KEY, sizeof(LIST_KEY), &record.base) ==
         GFS_OK) {
-        return;
+        lazy->unsaved = false;
     }
-    if (record.n_handles == 0) {
-        changes_delete(service_changes(service), LIST_KEY, sizeof(LIST_KEY));
-    } else {
-        gfs__appending_record__pack(&record, changes_put(service_changes(service), LIST_KEY,
-                                                         sizeof(LIST_KEY), bytes));
-    }
-    lazy->unsaved = false;
 }
 
 static void save(struct service *service)
 {
     put_list(service);
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }
 
 /* ---- appends ------------------------------------------------------------------------------- */

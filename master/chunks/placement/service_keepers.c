@@ -50,7 +50,5 @@ void service_keepers_adopt(struct service *service, struct chunk *chunk)
         return;
     }
     service_keepers_begin(service, chunk);
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }

@@ -163,9 +163,7 @@ enum gfs_err service_ca_adopt(struct service *service, const struct change *reco
         }
     }
     ca_release(&later);
-    if (!changes_empty(step.changes)) {
-        service_save_as(service, step.changes, SAVE_NOW, NULL);
-    }
+    service_save_if_changed(service);
     return err == GFS_ERR_TOO_LARGE ? GFS_OK : err; /* a full table must not keep chunks unfound */
 }
 
@@ -195,9 +193,7 @@ static void service_ca_tick(struct service *service)
     bool has_advanced = service_ca_configure(service, &step) == GFS_OK &&
                         ca_advance(&step) == GFS_OK && ca_state(step.ca)->phase != phase;
     (void)rotate_if_due(service, &step); /* after a failure it tries again */
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
     if (has_advanced) {
         service_event(service, EVENT_CA_ROTATION, "phase=%s",
                       phase == GFS__CA_PHASE__CA_TRUST ? "reissue" : "done");

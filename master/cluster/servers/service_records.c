@@ -73,9 +73,7 @@ static void save(struct service *service, size_t first, size_t end)
             service_records_put(service, server);
         }
     }
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }
 
 void service_records_save(struct service *service)

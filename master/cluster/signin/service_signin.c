@@ -238,9 +238,7 @@ enum gfs_err service_signin_adopt(struct service *service, const struct change *
         service_upgrade_check(service, RECORD_FORMAT_4, "accounts", detail) == GFS_OK;
     enum gfs_err err = is_possible ? signin_merge(&step, later) : GFS_OK;
     gfs__account__free_unpacked(later, NULL);
-    if (!changes_empty(step.ca.changes)) {
-        service_save_as(service, step.ca.changes, SAVE_NOW, NULL);
-    }
+    service_save_if_changed(service);
     return err == GFS_ERR_NO_MEMORY ? err : GFS_OK;
 }
 

@@ -62,13 +62,6 @@ static bool is_gateway(const Gfs__Frontend *info)
     return info->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY;
 }
 
-static void append_changes(struct service *service)
-{
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
-}
-
 static void report_down(void *arg, const Gfs__Frontend *info)
 {
     service_event(arg, EVENT_FRONTEND_DOWN, "kind=%s ip=%s id=%016" PRIx64,
@@ -80,7 +73,7 @@ static void service_status_tick(struct service *service)
     if (!journal_full(service_journal(service))) { /* otherwise heartbeats are refused */
         frontends_tick(&module_status(service)->frontends, service_wall_ms() / 1000,
                        service_changes(service), report_down, service);
-        append_changes(service);
+        service_save_if_changed(service);
     }
 }
 
@@ -113,7 +106,7 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
     info.down_since_s = 0;
     enum gfs_err err = frontends_heartbeat(&module_status(service)->frontends, &info, msg->is_first,
                                            service_changes(service));
-    append_changes(service);
+    service_save_if_changed(service);
     if (err != GFS_OK) {
         service_refuse(take_request, err, NULL);
         return;
@@ -161,15 +154,11 @@ static enum gfs_err apply_backup_done(struct op *op, struct request *request)
     info.path = msg->path;
     info.time_s = request->now_ms / 1000;
     const uint8_t key[] = {RECORD_PREFIX(LAST_BACKUP), (uint8_t)msg->kind};
-    size_t bytes = gfs__backup_info__get_packed_size(&info);
-    struct changes *changes = service_changes(op->service);
-    enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + sizeof(key) + bytes);
-    if (err != GFS_OK) {
-        return err;
+    enum gfs_err err = record_store(service_changes(op->service), key, sizeof(key), &info.base);
+    if (err == GFS_OK) {
+        keep_backup(module_status(op->service), &info);
     }
-    gfs__backup_info__pack(&info, changes_put(changes, key, sizeof(key), bytes));
-    keep_backup(module_status(op->service), &info);
-    return GFS_OK;
+    return err;
 }
 
 const struct request_type request_backup_done = {.apply = apply_backup_done};

@@ -122,11 +122,16 @@ void service_save(struct service *service)
     service_save_as(service, &service->changes, SAVE_NOW, NULL);
 }
 
-void service_end_change(struct service *service)
+void service_save_if_changed(struct service *service)
 {
     if (!changes_empty(&service->changes)) {
         service_save(service);
     }
+}
+
+void service_end_change(struct service *service)
+{
+    service_save_if_changed(service);
     changes_clear(&service->changes);
 }
 

@@ -81,6 +81,7 @@ void service_save_as(struct service *service, struct changes *changes, enum serv
                      struct journal_wait *wait);
 /* The same for service_changes, now and without a wait. */
 void service_save(struct service *service);
+void service_save_if_changed(struct service *service);
 /* Saves them if there are any, and releases held room. Even a failed change may have left what
  * snapshots have saved for it. */
 void service_end_change(struct service *service);

@@ -15,3 +15,16 @@ void record_put(struct changes *changes, const void *key, size_t key_bytes,
     size_t bytes = pack_init(&pack, message);
     pack_write(&pack, changes_put(changes, key, key_bytes, bytes));
 }
+
+enum gfs_err record_store(struct changes *changes, const void *key, size_t key_bytes,
+                          const ProtobufCMessage *message)
+{
+    size_t bytes = protobuf_c_message_get_packed_size(message);
+    enum gfs_err err = changes_reserve(changes, CHANGES_HEAD_BYTES + key_bytes + bytes);
+    if (err == GFS_OK && bytes == 0) {
+        changes_delete(changes, key, key_bytes);
+    } else if (err == GFS_OK) {
+        record_put(changes, key, key_bytes, message);
+    }
+    return err;
+}

@@ -33,5 +33,8 @@ struct ProtobufCMessage;
 /* changes_put with a packed message as the value. Room must have been reserved. */
 void record_put(struct changes *changes, const void *key, size_t key_bytes,
                 const struct ProtobufCMessage *message);
+/* The same, but it reserves the room, and an empty message deletes the record. */
+enum gfs_err record_store(struct changes *changes, const void *key, size_t key_bytes,
+                          const struct ProtobufCMessage *message) GFS_MUST_CHECK;
 
 #endif

@@ -23,9 +23,7 @@ static void slice(struct service_work *work)
 {
     struct service *service = ((struct cut_work *)work)->service;
     enum gfs_err err = ns_cut_run(service_ns(service), service_wall_ms(), service_changes(service));
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
     if (err != GFS_OK || !ns_is_cutting(service_ns(service))) {
         stop(work); /* done, or out of memory: the next tick retries */
     }
@@ -76,9 +74,7 @@ static void sweep_goals(struct service *service)
         return;
     }
     ns_goal_sweep(service_ns(service), service_changes(service));
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }
 
 static void reap(struct service *service)
@@ -87,9 +83,7 @@ static void reap(struct service *service)
         return;
     }
     (void)ns_reap(service_ns(service), REAP_SLICE, service_wall_ms(), service_changes(service));
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }
 
 static void maintain(struct service *service)

@@ -130,9 +130,7 @@ static void service_trash_tick(struct service *service)
         make_space(service)) {
         begin_trimming(service);
     }
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }
 
 const struct master_module trash_module = {

@@ -83,9 +83,7 @@ static void slice(struct service_work *work)
     limit->is_resting = !more && changes_empty(service_changes(service));
     state->turn = limit->yield.limit + 1;
     service_evicted_count(&limit->evicted, service_ns(service), &before);
-    if (!changes_empty(service_changes(service))) {
-        service_save(service);
-    }
+    service_save_if_changed(service);
 }
 
 /* Begins the work if a limit is nearly used up. Call after each change. */
