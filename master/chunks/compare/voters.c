@@ -117,15 +117,10 @@ void voters_forget(struct voters *voters, uint64_t handle)
     drop(&voters->copied, find(voters->copied, handle));
 }
 
-static void clear(struct voters_chunk **table)
-{
-    HASH_FREE_ALL(*table);
-}
-
 void voters_release(struct voters *voters)
 {
-    clear(&voters->differing);
-    clear(&voters->copied);
+    HASH_FREE_ALL(voters->differing);
+    HASH_FREE_ALL(voters->copied);
 }
 
 bool voters_differ(const struct voters *voters, uint64_t handle)

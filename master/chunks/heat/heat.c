@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
+
 struct heat_teller {
     uint16_t server;
     uint32_t reads_s;
@@ -48,13 +50,10 @@ static void drop(struct heat *heat, struct heat_chunk *take_chunk)
 
 void heat_free(struct heat *heat)
 {
-    struct heat_chunk *chunk, *next;
     if (heat == NULL) {
         return;
     }
-    HASH_ITER (hh, heat->chunks, chunk, next) {
-        drop(heat, chunk);
-    }
+    HASH_FREE_ALL(heat->chunks);
     free(heat);
 }
 

@@ -18,10 +18,9 @@
 #include "lease.h"
 #include "lease_module.h"
 
-#define REMOVED_LOOK         2000u /* leases in one tick */
-#define REMOVED_SETTLES_MAX  64u   /* rounds at once */
-#define REMOVED_FIRST_LEASES 256u
-#define REMOVED_CHANGED_MAX  128u
+#define REMOVED_LOOK        2000u /* leases in one tick */
+#define REMOVED_SETTLES_MAX 64u   /* rounds at once */
+#define REMOVED_CHANGED_MAX 128u
 
 struct service_removed {
     uint64_t seen;     /* removals, when the leases were collected */
@@ -66,14 +65,9 @@ static void collect(struct service *service, struct service_removed *removed)
     removed->handles = NULL;
     removed->count = removed->next = 0;
     while (lease_next_granted(service_leases(service), &cursor, &grant)) {
-        if (removed->count == cap) {
-            cap = cap == 0 ? REMOVED_FIRST_LEASES : 2 * cap;
-            uint64_t *handles = realloc(removed->handles, cap * sizeof(*handles));
-            if (handles == NULL) {
-                removed->again = true; /* the rest at the next tick */
-                return;
-            }
-            removed->handles = handles;
+        if (!ARRAY_RESERVE(removed->handles, cap, removed->count + 1)) {
+            removed->again = true; /* the rest at the next tick */
+            return;
         }
         removed->handles[removed->count++] = grant.handle;
     }

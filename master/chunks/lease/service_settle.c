@@ -198,11 +198,8 @@ static void service_settle_tick(struct service *service)
 
 static void service_settle_free(struct service *service)
 {
-    struct service_settle *settle, *next;
     module_settle(service)->next = NULL;
-    HASH_ITER (hh, module_settle(service)->table, settle, next) {
-        forget(service, settle);
-    }
+    HASH_FREE_ALL(module_settle(service)->table);
 }
 
 /* The recovery of lengths may ask for rounds. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "ca_impl.h"
+#include "common/base/base.h"
 
 #define ID_MAX_BYTES  AUTH_NAME_BYTES
 #define KEY_MAX_BYTES (2U + ID_MAX_BYTES)
@@ -101,14 +102,8 @@ static bool is_whole(enum ca_kind kind, const void *record)
 static enum gfs_err insert(struct ca *ca, enum ca_kind kind, const uint8_t *value, size_t bytes)
 {
     struct ca_table *table = &ca->tables[kind];
-    if (table->count == table->capacity) {
-        size_t capacity = 2 * table->capacity + 2;
-        void **list = (void **)realloc((void *)table->list, capacity * sizeof(void *));
-        if (list == NULL) {
-            return GFS_ERR_NO_MEMORY;
-        }
-        table->list = list;
-        table->capacity = capacity;
+    if (!ARRAY_RESERVE(table->list, table->capacity, table->count + 1)) {
+        return GFS_ERR_NO_MEMORY;
     }
     void *record = protobuf_c_message_unpack(TABLES[kind].descriptor, NULL, bytes, value);
     if (!is_whole(kind, record)) {

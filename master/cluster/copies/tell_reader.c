@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "common/kv/kv.h"
 
 /* A scan grows by one TELL's worth per this many servers. A server's share then averages a quarter
@@ -121,14 +122,9 @@ static enum gfs_err find_takers(const struct tell_job *job, struct taker **ret_t
         Gfs__Fact *fact = &job->facts[i];
         uint16_t slots[TELL_SERVERS_MAX];
         size_t more = tell_servers_of(job->ring, fact->key.data, fact->key.len, slots);
-        if (count + more > max) {
-            max = 2 * max + more + job->fact_count * TELL_COPIES;
-            struct taker *larger = realloc(takers, max * sizeof(*takers));
-            if (larger == NULL) {
-                free(takers);
-                return GFS_ERR_NO_MEMORY;
-            }
-            takers = larger;
+        if (!ARRAY_RESERVE(takers, max, count + more)) {
+            free(takers);
+            return GFS_ERR_NO_MEMORY;
         }
         for (size_t j = 0; j < more; j++) {
             takers[count++] = (struct taker){fact, slots[j]};

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "master/core/tables/tables.h"
 #include "registry.h"
 
@@ -230,17 +231,8 @@ enum gfs_err collect_add(struct collect *collect, uint16_t slot, uint64_t handle
 {
     assert(slot < REGISTRY_SERVERS_MAX);
     struct due *due = &collect->due[slot];
-    if (due->count >= COLLECT_DUE_MAX) {
+    if (due->count >= COLLECT_DUE_MAX || !ARRAY_RESERVE(due->chunks, due->cap, due->count + 1)) {
         return GFS_ERR_BUSY;
-    }
-    if (due->count == due->cap) {
-        size_t cap = due->cap == 0 ? 64 : due->cap * 2;
-        struct due_chunk *chunks = realloc(due->chunks, cap * sizeof(*chunks));
-        if (chunks == NULL) {
-            return GFS_ERR_BUSY;
-        }
-        due->chunks = chunks;
-        due->cap = cap;
     }
     due->chunks[due->count++] = (struct due_chunk){handle, version, collect->stage};
     return GFS_OK;

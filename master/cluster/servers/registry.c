@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
+
 #define REGISTRY_RIVAL_GONE_MS    10000u /* after its last try */
 #define REGISTRY_HEARTBEATS_PER_S 400U
 
@@ -54,13 +56,8 @@ static enum gfs_err add_server(struct registry *registry, const uint8_t *uuid,
     if (registry->count == REGISTRY_SERVERS_MAX) {
         return GFS_ERR_TOO_LARGE;
     }
-    if ((registry->count & (registry->count - 1)) == 0) {
-        size_t cap = registry->count == 0 ? 1 : registry->count * 2;
-        void *grown = realloc(registry->servers, cap * sizeof(*registry->servers));
-        if (grown == NULL) {
-            return GFS_ERR_NO_MEMORY;
-        }
-        registry->servers = grown;
+    if (!ARRAY_RESERVE(registry->servers, registry->cap, registry->count + 1)) {
+        return GFS_ERR_NO_MEMORY;
     }
     struct registry_server *server = calloc(1, sizeof(*server));
     if (server == NULL) {

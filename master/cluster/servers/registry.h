@@ -126,7 +126,7 @@ struct registry {
     struct registry_server **servers; /* by slot */
     struct registry_server *by_uuid;
     struct registry_server *by_link, *by_addr; /* those that are up */
-    size_t count;
+    size_t count, cap;
     size_t up_count;
     size_t unbound_count; /* of those, without binds_producers */
     size_t forgotten_count;

@@ -13,6 +13,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/base/base.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 #include "save.h"
@@ -75,16 +76,9 @@ size_t ns_cut_room_bytes(uint32_t chunks)
 /* ---- files that are being cut -------------------------------------------------------------- */
 enum gfs_err ns_cutting_reserve(struct namespace *ns)
 {
-    if (ns->cutting_count < ns->cutting_cap) {
-        return GFS_OK;
-    }
-    size_t cap = ns->cutting_cap > 0 ? 2 * ns->cutting_cap : 16;
-    uint64_t *cutting = realloc(ns->cutting, cap * sizeof(*cutting));
-    if (cutting == NULL) {
+    if (!ARRAY_RESERVE(ns->cutting, ns->cutting_cap, ns->cutting_count + 1)) {
         return GFS_ERR_NO_MEMORY;
     }
-    ns->cutting = cutting;
-    ns->cutting_cap = cap;
     return GFS_OK;
 }
 

@@ -9,11 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "master/fs/inodes/internal.h"
 
 #define WALK_BATCH_FIRST   8u /* entries taken at once; more as long as it stays in a directory */
 #define WALK_BATCH_MAX     64u
-#define WALK_PATH_BYTES    256u
 #define WALK_NAME_OVERHEAD 2u /* its length, before and behind it */
 
 void ns_walk_init(struct ns_walk *walk, uint64_t top_id)
@@ -31,17 +31,7 @@ void ns_walk_release(struct ns_walk *walk)
 static enum gfs_err walk_reserve(struct ns_walk *walk)
 {
     size_t need = walk->path_bytes + GFS_NAME_MAX_BYTES + WALK_NAME_OVERHEAD;
-    if (need <= walk->path_cap) {
-        return GFS_OK;
-    }
-    size_t cap = 2 * need + WALK_PATH_BYTES;
-    uint8_t *path = realloc(walk->path, cap);
-    if (path == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    walk->path = path;
-    walk->path_cap = cap;
-    return GFS_OK;
+    return ARRAY_RESERVE(walk->path, walk->path_cap, need) ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
 static void walk_set(uint8_t *at, const struct path_name *name)

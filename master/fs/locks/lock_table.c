@@ -76,7 +76,8 @@ struct lock_table {
     struct waiter *waiters;
     struct waiter *reserved; /* in order of expiry */
     struct slot *slots;
-    uint32_t slot_count, slot_capacity, first_free;
+    size_t slot_capacity;
+    uint32_t slot_count, first_free;
     uint32_t range_count;
     uint64_t searches;
 };
@@ -95,14 +96,8 @@ static bool reserve_slot(struct lock_table *table)
     if (table->first_free != 0) {
         return true;
     }
-    if (table->slot_count == table->slot_capacity) {
-        uint32_t capacity = table->slot_capacity == 0 ? 64 : 2 * table->slot_capacity;
-        struct slot *slots = realloc(table->slots, capacity * sizeof(*slots));
-        if (slots == NULL) {
-            return false;
-        }
-        table->slots = slots;
-        table->slot_capacity = capacity;
+    if (!ARRAY_RESERVE(table->slots, table->slot_capacity, table->slot_count + 1)) {
+        return false;
     }
     table->slots[table->slot_count++] = (struct slot){0};
     table->first_free = table->slot_count;

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/base/base.h"
 #include "sessions_impl.h"
 
-#define FIRST_ITEMS 16U
 #define DELAYED_MAX (SESSION_BATCH_MAX / 2)
 
 static void set_ready(struct sessions *table, struct session *session, bool is_ready)
@@ -84,17 +84,7 @@ static bool reserve(const struct sessions *table, struct invalidation_queue *que
         table->counters.invalidations == SESSIONS_INVALIDATIONS_MAX) {
         return false;
     }
-    if (queue->count < queue->cap) {
-        return true;
-    }
-    uint32_t cap = queue->cap == 0 ? FIRST_ITEMS : 2 * queue->cap;
-    struct invalidation *items = realloc(queue->items, cap * sizeof(*items));
-    if (items == NULL) {
-        return false;
-    }
-    queue->items = items;
-    queue->cap = cap;
-    return true;
+    return ARRAY_RESERVE(queue->items, queue->cap, queue->count + 1);
 }
 
 /* True if the watch's last invalidation is unsent, and covers this one or can be made to. */

@@ -11,6 +11,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/base/base.h"
+
 #define NUMBER_KEY_BYTES (sizeof(KEY_PREFIX) + sizeof(uint64_t))
 #define MARK_KEY_BYTES   (NUMBER_KEY_BYTES + sizeof(uint64_t))
 #define RECORD_BYTES     (CHANGES_HEAD_BYTES + MARK_KEY_BYTES) /* of either kind */
@@ -42,16 +44,9 @@ static struct replay_mark *find_mark(const struct replay_session *session, uint6
 
 static enum gfs_err reserve_marks(struct replay_session *session, uint32_t count)
 {
-    if (session->mark_count + count <= session->mark_cap) {
-        return GFS_OK;
-    }
-    uint32_t cap = 2 * session->mark_count + count;
-    struct replay_mark *marks = reallocarray(session->marks, cap, sizeof(*marks));
-    if (marks == NULL) {
+    if (!ARRAY_RESERVE(session->marks, session->mark_cap, session->mark_count + count)) {
         return GFS_ERR_NO_MEMORY;
     }
-    session->marks = marks;
-    session->mark_cap = cap;
     return GFS_OK;
 }
 

@@ -39,7 +39,8 @@ struct replay_session {
     uint64_t told_number;     /* the last durable_number that was sent */
     uint64_t resume_sequence; /* no reply is early until this is durable; see replay_resume */
     struct replay_mark *marks;
-    uint32_t mark_count, mark_cap;
+    uint32_t mark_count;
+    size_t mark_cap;
     struct replay_entry entries[GFS_EARLY_CHANGES_MAX]; /* a ring of its pending ones */
     uint32_t first_entry, entry_count;
     struct replay_session *prev, *next;

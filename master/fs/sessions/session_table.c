@@ -3,9 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "sessions_impl.h"
-
-#define FIRST_SESSIONS 16U
 
 enum gfs_err sessions_new(uint64_t seed, const struct sessions_limits *limits,
                           struct sessions **ret_table)
@@ -155,21 +154,6 @@ bool sessions_in_grace(const struct sessions *table)
 
 /* ---- life of a session --------------------------------------------------------------------- */
 
-static bool reserve_slot(struct sessions *table)
-{
-    if (table->counters.sessions < table->cap) {
-        return true;
-    }
-    uint32_t cap = table->cap == 0 ? FIRST_SESSIONS : 2 * table->cap;
-    void *by_id = realloc((void *)table->by_id, cap * sizeof(struct session *));
-    if (by_id == NULL) {
-        return false;
-    }
-    table->by_id = (struct session **)by_id;
-    table->cap = cap;
-    return true;
-}
-
 /* Many machines may share a gateway's credential, as the nodes of Kubernetes do, so each address
  * has its own totals. The role shows only in `owner`, which hashes it with the name. */
 static uint64_t owner_id(const struct session_record *record)
@@ -192,7 +176,10 @@ static struct session_owner *find_owner(const struct sessions *table, uint64_t i
 static struct session *add(struct sessions *table, const struct session_record *record)
 {
     assert(record->id != 0 && sessions_find(table, record->id) == NULL);
-    struct session *session = reserve_slot(table) ? calloc(1, sizeof(*session)) : NULL;
+    if (!ARRAY_RESERVE(table->by_id, table->cap, table->counters.sessions + 1)) {
+        return NULL;
+    }
+    struct session *session = calloc(1, sizeof(*session));
     if (session == NULL) {
         return NULL;
     }

@@ -105,7 +105,8 @@ struct invalidation {
 /* Invalidations that a session has not acknowledged. */
 struct invalidation_queue {
     struct invalidation *items;
-    uint32_t count, cap;
+    uint32_t count;
+    size_t cap;
     uint32_t sent;     /* the first ones were in the reply numbered `sequence` */
     uint64_t dropped;  /* items that were ever before items[0] */
     uint64_t sequence; /* of the last reply that was not empty */

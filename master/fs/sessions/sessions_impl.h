@@ -59,7 +59,7 @@ struct sessions {
     uint64_t advanced_ms; /* the caller's time at the last advance; 0: none yet */
 
     struct session **by_id; /* sorted */
-    uint32_t cap;
+    size_t cap;
     struct session_owner *owners;
 
     struct slab files, watches, inodes;

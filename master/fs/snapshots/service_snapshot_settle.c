@@ -90,15 +90,9 @@ static bool wants_settling(const struct service_snapshot *snapshot, const struct
 
 static void add_todo(struct service_snapshot *snapshot, uint64_t handle)
 {
-    if (snapshot->todo_count == snapshot->todo_cap) {
-        size_t cap = snapshot->todo_cap == 0 ? 64 : 2 * snapshot->todo_cap;
-        uint64_t *todo = realloc(snapshot->todo, cap * sizeof(*todo));
-        if (todo == NULL) {
-            snapshot->no_memory = true;
-            return;
-        }
-        snapshot->todo = todo;
-        snapshot->todo_cap = cap;
+    if (!ARRAY_RESERVE(snapshot->todo, snapshot->todo_cap, snapshot->todo_count + 1)) {
+        snapshot->no_memory = true;
+        return;
     }
     snapshot->todo[snapshot->todo_count++] = handle;
 }

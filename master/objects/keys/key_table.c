@@ -78,14 +78,8 @@ static enum gfs_err insert(struct service *service, struct access_key key)
         keys->list[at - 1] = key;
         return GFS_OK;
     }
-    if (keys->count == keys->capacity) {
-        size_t capacity = 2 * keys->capacity + 16;
-        struct access_key *list = realloc(keys->list, capacity * sizeof(*list));
-        if (list == NULL) {
-            return GFS_ERR_NO_MEMORY;
-        }
-        keys->list = list;
-        keys->capacity = capacity;
+    if (!ARRAY_RESERVE(keys->list, keys->capacity, keys->count + 1)) {
+        return GFS_ERR_NO_MEMORY;
     }
     memmove(&keys->list[at + 1], &keys->list[at], (keys->count - at) * sizeof(key));
     keys->list[at] = key;

@@ -17,10 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "master/fs/inodes/internal.h"
 #include "master/fs/tree/tree.h"
-
-#define HEAP_FIRST_ITEMS 32U
 
 struct item {
     const struct dentry *dentry;
@@ -83,15 +82,9 @@ static bool precedes(const struct listing *listing, const struct item *a, const 
 
 static void push(struct listing *listing, const struct item *item)
 {
-    if (listing->count == listing->cap) {
-        size_t cap = listing->cap > 0 ? 2 * listing->cap : HEAP_FIRST_ITEMS;
-        struct item *heap = reallocarray(listing->heap, cap, sizeof(*heap));
-        if (heap == NULL) {
-            listing->err = GFS_ERR_NO_MEMORY;
-            return;
-        }
-        listing->heap = heap;
-        listing->cap = cap;
+    if (!ARRAY_RESERVE(listing->heap, listing->cap, listing->count + 1)) {
+        listing->err = GFS_ERR_NO_MEMORY;
+        return;
     }
     size_t at = listing->count++;
     for (; at > 0 && precedes(listing, item, &listing->heap[(at - 1) / 2]); at = (at - 1) / 2) {

@@ -133,9 +133,7 @@ static enum gfs_err load_limit(struct service *service, const struct change *sto
 
 static void service_tenants_free(struct service *service)
 {
-    while (module_tenants(service)->entries != NULL) {
-        forget(module_tenants(service), module_tenants(service)->entries);
-    }
+    HASH_FREE_ALL(module_tenants(service)->entries);
 }
 
 /* ---- load ---- */

@@ -73,9 +73,7 @@ void version_set_writer(struct service *service, uint64_t inode, const uint8_t *
 
 static void service_versions_free(struct service *service)
 {
-    while (module_version_writers(service)->table != NULL) {
-        free(take(service, module_version_writers(service)->table->key));
-    }
+    HASH_FREE_ALL(module_version_writers(service)->table);
 }
 
 const struct master_module version_writers_module = {
