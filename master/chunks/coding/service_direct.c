@@ -250,10 +250,7 @@ static bool place(struct service *service, const struct request *request,
                                   .reserve_percent = 100,
                                   .bytes = code_part_bytes(code, attr.chunk_size_bytes, code.data)};
     for (size_t i = 0; i < MIN(msg->n_failed, CODE_PARTS_MAX); i++) {
-        const struct registry_server *server =
-            msg->failed[i].len == GFS_UUID_BYTES
-                ? registry_find(service_registry(service), msg->failed[i].data)
-                : NULL;
+        const struct registry_server *server = service_find_server(service, msg->failed[i]);
         if (server != NULL) {
             failed[want.exclude_count++] = server->slot;
         }

@@ -254,17 +254,6 @@ void service_lazy_note_round(struct service *service, uint64_t handle, uint32_t 
     }
 }
 
-static bool all_have_reported(const struct service *service)
-{
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
-        const struct registry_server *server = service_registry(service)->servers[i];
-        if (!server->known && !server->forgotten) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Some replicas may have a record that was never acknowledged and that a missing one lacks. A round
  * decides that. With too few replicas for a round, those that are there have to do. */
 static bool is_decided(struct service *service, const struct lazy_chunk *entry,
@@ -274,7 +263,7 @@ static bool is_decided(struct service *service, const struct lazy_chunk *entry,
         return entry->is_certain;
     }
     if (entry->report_count == 0) {
-        return all_have_reported(service); /* the chunk is lost */
+        return !registry_has_unreported(service_registry(service)); /* the chunk is lost */
     }
     want_round(service, entry->handle);
     return !service_awaits_reports(service) &&

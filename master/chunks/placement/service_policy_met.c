@@ -26,15 +26,7 @@ static bool counts(const struct registry_server *server)
     return server->up && server->duty != REGISTRY_DRAINING;
 }
 
-static uint64_t count_servers(const struct service *service)
-{
-    uint64_t servers = 0;
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
-        servers += counts(service_registry(service)->servers[i]);
-    }
-    return servers;
-}
-
+/* Label 0: any. */
 static uint64_t count_labelled(const struct service *service, uint64_t label)
 {
     uint64_t servers = 0;
@@ -179,7 +171,7 @@ bool service_policy_unmet(const struct service *service, const struct inode *dir
     ns_use(service_ns(service), dir, &bytes, &inodes);
     switch (key) {
     case POLICY_GOAL:
-        return is_above(value, count_servers(service), "goal", "chunkservers are up", ret_text,
+        return is_above(value, count_labelled(service, 0), "goal", "chunkservers are up", ret_text,
                         text_bytes);
     case POLICY_RACKS:
         return is_above(value, count_racks(service), "racks", "racks have chunkservers that are up",

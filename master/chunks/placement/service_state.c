@@ -69,12 +69,10 @@ static void fill_why(const struct service *service, const struct registry_server
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "another server with this id, at %s, is refused; a copied --data?", server->rival);
     } else if (server->displaced) {
-        char id[37];
-        uuid_format(server->uuid, id);
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "an empty server at its address was refused: is its disk not mounted? If it is "
                  "lost for good: gfsctl forget %.8s",
-                 id);
+                 server->id);
     } else if (server->impossible_handle != 0) {
         snprintf(
             ret_why, SERVICE_WHY_BYTES,

@@ -111,16 +111,6 @@ static struct job *job_take(struct service *service, uint64_t key)
     return job;
 }
 
-static bool has_unreported_server(const struct registry *registry)
-{
-    for (size_t i = 0; i < registry->count; i++) {
-        if (!registry->servers[i]->known && !registry->servers[i]->forgotten) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void job_begin(const struct service *service, struct job *job, const struct chunk *chunk)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
@@ -139,8 +129,8 @@ static void job_begin(const struct service *service, struct job *job, const stru
         }
     }
     compare->lacks_replica =
-        compare->count == 0 ||
-        (compare->count < chunk_copies(chunk) && has_unreported_server(service_registry(service)));
+        compare->count == 0 || (compare->count < chunk_copies(chunk) &&
+                                registry_has_unreported(service_registry(service)));
 }
 
 static bool job_is_valid(const struct service *service, const struct job *job,

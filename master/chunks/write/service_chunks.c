@@ -375,10 +375,7 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
                                    .write_offset = msg->write_offset,
                                    .write_bytes = msg->write_length};
     for (size_t i = 0; i < msg->n_failed && asker_of(op)->exclude_count < LAYOUT_SERVERS_MAX; i++) {
-        const struct registry_server *server =
-            msg->failed[i].len == GFS_UUID_BYTES
-                ? registry_find(service_registry(service), msg->failed[i].data)
-                : NULL;
+        const struct registry_server *server = service_find_server(service, msg->failed[i]);
         if (server != NULL) {
             asker_of(op)->exclude[asker_of(op)->exclude_count++] = server->slot;
             service_suspect(service, server);
@@ -460,10 +457,7 @@ static enum gfs_err apply_report_bad(struct op *op, struct request *request)
     struct service *service = op->service;
     struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct chunk *chunk = chunkmap_find(map, msg->handle);
-    const struct registry_server *server =
-        msg->server.len == GFS_UUID_BYTES
-            ? registry_find(service_registry(service), msg->server.data)
-            : NULL;
+    const struct registry_server *server = service_find_server(service, msg->server);
     enum chunk_location_state state;
     enum gfs_err error = gfs_err_from_wire(msg->error);
     bool known = chunk != NULL && server != NULL && !chunk_released(chunk) &&

@@ -103,22 +103,19 @@ static void refuse_registration(struct rpc_request *take_request,
                                 const struct registry_server *holder, enum gfs_err err)
 {
     const Gfs__RegisterRequest *msg = (const void *)take_request->msg;
-    char text[37], detail[240] = "";
-    if (holder != NULL) {
-        uuid_format(holder->uuid, text);
-    }
+    char detail[240] = "";
     if (err == GFS_ERR_DUPLICATE_SERVER && holder != NULL) {
-        snprintf(detail, sizeof(detail), "%s is at %s, this one is at %s; a copied --data?", text,
-                 holder->addr, msg->addr);
+        snprintf(detail, sizeof(detail), "%s is at %s, this one is at %s; a copied --data?",
+                 holder->id, holder->addr, msg->addr);
     } else if (err == GFS_ERR_CREDENTIAL && holder != NULL) {
         snprintf(detail, sizeof(detail),
                  "%s is a chunkserver of %s: its directory requires a credential with that name",
-                 text, holder->host);
+                 holder->id, holder->host);
     } else if (err == GFS_ERR_ADDRESS_HELD && holder != NULL) {
         snprintf(detail, sizeof(detail),
                  "%s is known at %s, with chunks, and this one is new and empty: is its disk not "
                  "mounted? If it is lost for good: gfsctl forget %s, then start again",
-                 text, msg->addr, text);
+                 holder->id, msg->addr, holder->id);
     }
     rpc_reply_error(take_request, err, REFUSED_RETRY_MS, detail);
 }
@@ -126,14 +123,12 @@ static void refuse_registration(struct rpc_request *take_request,
 static void tell_refused(struct service *service, const struct registry_claim *claim,
                          const struct registry_server *holder, enum gfs_err err)
 {
-    char text[37], holder_text[37] = "";
+    char text[37];
     uuid_format(claim->uuid, text);
-    if (holder != NULL) {
-        uuid_format(holder->uuid, holder_text);
-    }
     service_event(service, EVENT_CHUNKSERVER_REFUSED,
                   "server=%s addr=%s holder=%s holder_server=%s err=%s", text, claim->addr,
-                  holder != NULL ? holder->addr : "", holder_text, gfs_err_name(err));
+                  holder != NULL ? holder->addr : "", holder != NULL ? holder->id : "",
+                  gfs_err_name(err));
 }
 
 static bool has_abandoned_term(const struct service *service, const struct rpc_request *request)
@@ -273,8 +268,6 @@ static void serve_register(struct service *service, struct rpc_request *take_req
         return;
     }
     struct registry_claim claim = service_register_claim(take_request);
-    char text[37];
-    uuid_format(msg->server_id.data, text);
     struct registry_server *server;
     void *old;
     const struct registry_server *known = registry_find(service_registry(service), claim.uuid);
@@ -308,11 +301,11 @@ static void serve_register(struct service *service, struct rpc_request *take_req
         rpc_conn_unref(old);
     }
     if (was_forgotten) {
-        service_event(service, EVENT_FORGOTTEN_SERVER_BACK, "server=%s addr=%s", text,
+        service_event(service, EVENT_FORGOTTEN_SERVER_BACK, "server=%s addr=%s", server->id,
                       server->addr);
     }
-    service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu", text,
-                  server->addr, server->rack, (unsigned long long)msg->chunk_count);
+    service_event(service, EVENT_CHUNKSERVER_UP, "server=%s addr=%s rack=\"%s\" chunks=%llu",
+                  server->id, server->addr, server->rack, (unsigned long long)msg->chunk_count);
     tell_disk(service, server, &(struct registry_load){0});
     module_lineage(service)->diverged[server->slot] |= verdict != LINEAGE_KNOWN;
     service_tell_server_up(service, server->slot);
@@ -328,9 +321,7 @@ const struct request_type request_register = {
 static void server_is_down(struct service *service, const struct registry_server *server,
                            const char *why)
 {
-    char text[37];
-    uuid_format(server->uuid, text);
-    service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", text,
+    service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", server->id,
                   server->addr, why);
     end_link(service, server);
     service_count_outdate(service);
@@ -437,11 +428,9 @@ static void look_whether_slow(struct service *service, struct registry_server *s
         .slow_after_ms = options->slow_after_s * 1000,
     };
     if (slow_look(service_registry(service), server, &limits, loop_now_ms())) {
-        char text[37];
-        uuid_format(server->uuid, text);
         service_event(service, server->slow ? EVENT_SERVER_SLOW : EVENT_SERVER_QUICK,
-                      "server=%s addr=%s read_us=%u commit_us=%u answer_ms=%u", text, server->addr,
-                      server->load.read_us, server->load.commit_us,
+                      "server=%s addr=%s read_us=%u commit_us=%u answer_ms=%u", server->id,
+                      server->addr, server->load.read_us, server->load.commit_us,
                       registry_answer_ms(server, loop_now_ms()));
     }
 }

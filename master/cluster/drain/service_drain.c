@@ -214,9 +214,8 @@ static void end_count(struct service *service)
         server->counting.shortage = shortage_worst(&module_drain(service)->shortages);
         bool all_known = server->known && !starting && (server->reported || !server->up);
         if (drain_counted(&server->drain, &server->counting, all_known, loop_now_ms())) {
-            char text[37];
-            uuid_format(server->uuid, text);
-            service_event(service, EVENT_SERVER_DRAINED, "server=%s addr=%s", text, server->addr);
+            service_event(service, EVENT_SERVER_DRAINED, "server=%s addr=%s", server->id,
+                          server->addr);
         }
     }
 }

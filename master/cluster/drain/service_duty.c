@@ -45,10 +45,8 @@ static void keep(struct service *service, struct registry_server *server)
     if (!server->unsaved) {
         return;
     }
-    char text[37];
-    uuid_format(server->uuid, text);
-    service_event(service, EVENT_SERVER_DUTY, "server=%s addr=%s duty=\"%s\"", text, server->addr,
-                  duty_text(server->duty));
+    service_event(service, EVENT_SERVER_DUTY, "server=%s addr=%s duty=\"%s\"", server->id,
+                  server->addr, duty_text(server->duty));
     service_records_put(service, server);
     service_save(service);
 }
@@ -280,9 +278,7 @@ static void do_forget(struct op *op)
         op_fail(op, err, 0, why);
         return;
     }
-    char text[37];
-    uuid_format(server->uuid, text);
-    service_event(service, EVENT_SERVER_FORGOTTEN, "server=%s addr=%s", text, server->addr);
+    service_event(service, EVENT_SERVER_FORGOTTEN, "server=%s addr=%s", server->id, server->addr);
     fill_reply(op, server);
     registry_forget(service_registry(service), server);
     if (service_registry(service)->forgotten_count <= REGISTRY_FORGOTTEN_MAX) {
@@ -345,9 +341,7 @@ static void service_duty_tick(struct service *service)
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         struct registry_server *server = service_registry(service)->servers[i];
         if (duty_tick(server, now_ms)) {
-            char text[37];
-            uuid_format(server->uuid, text);
-            service_event(service, EVENT_MAINTENANCE_OVER, "server=%s addr=%s state=%s", text,
+            service_event(service, EVENT_MAINTENANCE_OVER, "server=%s addr=%s state=%s", server->id,
                           server->addr, server->up ? "up" : "down");
         }
     }

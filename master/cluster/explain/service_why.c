@@ -71,7 +71,7 @@ static bool is_part_of(const struct why *why, uint64_t handle)
 static bool is_about(const struct why *why, const struct event *event)
 {
     const struct service *service = why->op->service;
-    char value[REGISTRY_ADDR_MAX_BYTES], uuid[37];
+    char value[REGISTRY_ADDR_MAX_BYTES];
     bool has_handle = value_of(event->text, "handle", value, sizeof(value));
     uint64_t handle = has_handle ? strtoull(value, NULL, 16) : 0;
     if (why->file != NULL) {
@@ -92,8 +92,8 @@ static bool is_about(const struct why *why, const struct event *event)
     if (why->server == NULL) {
         return false;
     }
-    uuid_format(why->server->uuid, uuid);
-    return (value_of(event->text, "server", value, sizeof(value)) && strcmp(value, uuid) == 0) ||
+    return (value_of(event->text, "server", value, sizeof(value)) &&
+            strcmp(value, why->server->id) == 0) ||
            (value_of(event->text, "addr", value, sizeof(value)) &&
             strcmp(value, why->server->addr) == 0);
 }
@@ -449,11 +449,9 @@ static void server_reasons(struct why *why, const struct registry_server *server
 
 static void why_server(struct why *why, const struct registry_server *server)
 {
-    char uuid[37];
-    uuid_format(server->uuid, uuid);
     why->server = server;
     why->reply->kind = (char *)(uintptr_t) "server";
-    why->reply->name = op_copy(why->op, uuid, strlen(uuid));
+    why->reply->name = op_copy(why->op, server->id, strlen(server->id));
     server_facts(why, server);
     server_reasons(why, server);
     if (!server->up) {

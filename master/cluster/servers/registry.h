@@ -96,6 +96,7 @@ struct registry_server {
     bool knows_coding;             /* likewise: it has GFS_FEATURE_CODING */
     bool down_saved;               /* its record says that it is down */
     uint8_t uuid[GFS_UUID_BYTES];
+    char id[37];                        /* the same as text */
     char host[REGISTRY_HOST_MAX_BYTES]; /* that its certificate names; "": it has none */
     uint32_t keeper; /* a number for the host, the same at every master; 0: it has none */
     char addr[REGISTRY_ADDR_MAX_BYTES];
@@ -206,6 +207,8 @@ bool registry_is_to_save(const struct registry_server *server);
 void registry_forget(struct registry *registry, struct registry_server *server);
 /* Without those that are forgotten. */
 size_t registry_known_count(const struct registry *registry);
+/* True if a server that is not forgotten has never completed a report. */
+bool registry_has_unreported(const struct registry *registry);
 /* Counts the machines with a server that is up, and those whose servers are all down. */
 void registry_count_machines(const struct registry *registry, uint32_t *ret_up, uint32_t *ret_down);
 /* UNKNOWN_SERVER when this link is not the server's own. */

@@ -4,30 +4,16 @@
 #include <string.h>
 #include <strings.h>
 
-#define NAME_ID_BYTES 37u /* of a UUID as text */
-
 /* Those that fit so far. */
 struct name_hits {
     struct registry_server *first;
     size_t count;
 };
 
-static void format_id(const struct registry_server *server, char ret_text[NAME_ID_BYTES])
-{
-    size_t used = 0;
-    for (size_t i = 0; i < GFS_UUID_BYTES; i++) {
-        bool dash = i == 4 || i == 6 || i == 8 || i == 10;
-        used += (size_t)snprintf(ret_text + used, NAME_ID_BYTES - used, "%s%02x", dash ? "-" : "",
-                                 server->uuid[i]);
-    }
-}
-
 static bool is_id_start(const struct registry_server *server, const char *name)
 {
-    char text[NAME_ID_BYTES];
     size_t len = strlen(name);
-    format_id(server, text);
-    return len > 0 && len < sizeof(text) && strncasecmp(text, name, len) == 0;
+    return len > 0 && len < sizeof(server->id) && strncasecmp(server->id, name, len) == 0;
 }
 
 static bool is_at(const struct registry_server *server, const char *name)
@@ -52,11 +38,9 @@ static void list_hits(const struct registry *registry, const char *name, bool by
         if (server->forgotten || !(by_addr ? is_at(server, name) : is_id_start(server, name))) {
             continue;
         }
-        char text[NAME_ID_BYTES];
-        format_id(server, text);
         size_t left = REGISTRY_NAME_DETAIL_BYTES - used;
-        int made = snprintf(ret_detail + used, left, "%s%s (%s, %s)", used > 0 ? ", " : "", text,
-                            server->addr, server->up ? "up" : "down");
+        int made = snprintf(ret_detail + used, left, "%s%s (%s, %s)", used > 0 ? ", " : "",
+                            server->id, server->addr, server->up ? "up" : "down");
         if (made < 0 || (size_t)made + 5 >= left) { /* room for what says that there are more */
             snprintf(ret_detail + used, left, "%s", used > 0 ? ", ..." : "...");
             return;

@@ -37,6 +37,13 @@ static inline struct registry *service_registry(const struct service *service)
     return &module_servers(service)->registry;
 }
 
+/* By an id from a message; NULL: it is unknown or malformed. */
+static inline struct registry_server *service_find_server(const struct service *service,
+                                                          ProtobufCBinaryData id)
+{
+    return id.len == GFS_UUID_BYTES ? registry_find(service_registry(service), id.data) : NULL;
+}
+
 static inline struct collect *service_collect(const struct service *service)
 {
     return module_servers(service)->collect;

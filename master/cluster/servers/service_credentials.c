@@ -14,10 +14,8 @@ static void note_fault(struct service *service, struct registry_server *server, 
     bool is_new = server->credential_fault[0] == '\0';
     snprintf(server->credential_fault, sizeof(server->credential_fault), "%s", fault);
     if (is_new) {
-        char id[37];
-        uuid_format(server->uuid, id);
         service_event(service, EVENT_CHUNKSERVER_CREDENTIAL_INVALID, "server=%s addr=%s why=\"%s\"",
-                      id, server->addr, fault);
+                      server->id, server->addr, fault);
     }
 }
 
