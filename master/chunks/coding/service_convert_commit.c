@@ -6,14 +6,6 @@
 #include "master/cluster/servers/servers_module.h"
 #include "service_convert.h"
 
-/* If memory runs out, a later report supplies the location. */
-static void locate(struct service *service, struct chunk *chunk, uint16_t slot,
-                   enum chunk_location_state state)
-{
-    enum gfs_err err = chunk_add_location(ns_chunkmap(service_ns(service)), chunk, slot, state);
-    (void)err;
-}
-
 static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
 {
     struct service *service = job->service;
@@ -46,12 +38,12 @@ static enum gfs_err commit_parts(struct service_job *job, struct chunk *chunk)
     for (uint32_t i = 0; i < plan->target_count; i++) {
         struct chunk *part = chunkmap_find(map, job->made + i);
         if (part->length_bytes > 0) {
-            locate(service, part, plan->targets[i], CHUNK_LOCATION_OK);
+            service_locate(service, part, plan->targets[i], CHUNK_LOCATION_OK);
             service_keepers_begin(service, part);
         }
     }
     for (uint32_t i = 0; i < chunk->location_count; i++) {
-        locate(service, chunk, chunk_location(map, chunk, i).server, CHUNK_LOCATION_STALE);
+        service_locate(service, chunk, chunk_location(map, chunk, i).server, CHUNK_LOCATION_STALE);
     }
     return GFS_OK;
 }
@@ -83,7 +75,7 @@ static enum gfs_err commit_overlay(struct service_job *job, struct inode *file)
     uint16_t members[LAYOUT_SERVERS_MAX];
     uint32_t count = convert_members(&job->core, members);
     for (uint32_t i = 0; i < count; i++) {
-        locate(service, overlay, members[i], CHUNK_LOCATION_OK);
+        service_locate(service, overlay, members[i], CHUNK_LOCATION_OK);
     }
     service_keepers_begin(service, overlay);
     /* Without memory the overlay stays empty, and the writer's next request fills it. */

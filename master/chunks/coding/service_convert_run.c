@@ -19,8 +19,7 @@ static struct chunkmap *map_of(const struct service_job *job)
 /* NULL: it is gone. */
 static struct chunk *live_chunk(const struct service_job *job)
 {
-    struct chunk *chunk = chunkmap_find(map_of(job), job->core.plan.origin.handle);
-    return chunk != NULL && !chunk_released(chunk) ? chunk : NULL;
+    return service_live_chunk(job->service, job->core.plan.origin.handle);
 }
 
 /* Whether the job may still commit. A lease that is asked for has not raised the version yet, and

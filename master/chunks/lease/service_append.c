@@ -15,10 +15,10 @@
 static enum gfs_err append_one(struct service *service, uint16_t slot,
                                const Gfs__AppendedChunk *told, uint64_t *ret_inode)
 {
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), told->handle);
+    struct chunk *chunk = service_live_chunk(service, told->handle);
     uint32_t version;
     uint16_t holder;
-    if (chunk == NULL || chunk_released(chunk)) {
+    if (chunk == NULL) {
         return GFS_ERR_STALE_HANDLE;
     }
     if (!lease_holder(service_leases(service), told->handle, &version, &holder) || holder != slot ||

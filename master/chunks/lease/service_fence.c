@@ -173,8 +173,8 @@ static void raise_versions(struct service *service, uint64_t now_ms)
     uint32_t rounds = 0;
     struct fenced_chunk *fenced, *next;
     DL_FOREACH_SAFE (module_fence(service)->chunks, fenced, next) {
-        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), fenced->handle);
-        if (chunk == NULL || chunk_released(chunk) || chunk->version != fenced->version) {
+        const struct chunk *chunk = service_live_chunk(service, fenced->handle);
+        if (chunk == NULL || chunk->version != fenced->version) {
             remove_chunk(module_fence(service), fenced);
         } else if (now_ms >= fenced->expires_ms) {
             service_settle_want(service, fenced->handle); /* a write may have ended halfway */

@@ -227,11 +227,8 @@ void service_lazy_note_report(struct service *service, const struct chunk *chunk
     if (entry->report_count == 0 || length_bytes < entry->shortest_bytes) {
         entry->shortest_bytes = length_bytes;
     }
-    bool is_new = entry->report_count < LAYOUT_SERVERS_MAX;
-    for (uint8_t i = 0; i < entry->report_count; i++) {
-        is_new = is_new && entry->reporters[i] != slot;
-    }
-    if (is_new) {
+    if (entry->report_count < LAYOUT_SERVERS_MAX &&
+        !lease_lists_slot(entry->reporters, entry->report_count, slot)) {
         entry->reporters[entry->report_count++] = slot;
     }
     entry->is_certain =

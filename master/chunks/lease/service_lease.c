@@ -206,9 +206,8 @@ static void do_grant(struct service *service, const struct lease_effect *effect)
                                             grant->handle, grant->version, 0};
         tokens[i - 1] = token_fill_make(service_parts(service)->mint, &wanted, rooms[i]);
     }
-    const struct chunk *chunk =
-        chunkmap_find(ns_chunkmap(service_ns(service)), effect->grant.handle);
-    if (chunk == NULL || chunk_released(chunk)) {
+    const struct chunk *chunk = service_live_chunk(service, effect->grant.handle);
+    if (chunk == NULL) {
         lease_drop(service_leases(service), grant->handle, GFS_ERR_STALE_HANDLE);
         return;
     }
@@ -323,9 +322,8 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
 
 static void do_place(struct service *service, const struct lease_effect *effect)
 {
-    const struct chunk *chunk =
-        chunkmap_find(ns_chunkmap(service_ns(service)), effect->grant.handle);
-    if (chunk == NULL || chunk_released(chunk)) {
+    const struct chunk *chunk = service_live_chunk(service, effect->grant.handle);
+    if (chunk == NULL) {
         lease_drop(service_leases(service), effect->grant.handle, GFS_ERR_STALE_HANDLE);
         return;
     }
@@ -430,10 +428,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
     service_raise_goal(service, inode, chunk);
     fresh->handle = chunk->handle;
     for (uint8_t i = 0; i < fresh->count; i++) {
-        /* If memory runs out, a later report supplies the location. */
-        enum gfs_err added = chunk_add_location(ns_chunkmap(service_ns(service)), chunk,
-                                                fresh->members[i], CHUNK_LOCATION_OK);
-        (void)added;
+        service_locate(service, chunk, fresh->members[i], CHUNK_LOCATION_OK);
         placement_note(service_registry(service), fresh->members[i]);
     }
     service_keepers_begin(service, chunk);

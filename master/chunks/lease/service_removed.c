@@ -42,15 +42,9 @@ struct removed_lease {
     const char *why;
 };
 
-static const struct inode *owner_of(const struct service *service, uint64_t handle)
-{
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
-    return chunk != NULL ? ns_chunk_owner(service_ns(service), chunk) : NULL;
-}
-
 bool service_removed_extends(const struct service *service, uint64_t handle)
 {
-    const struct inode *owner = owner_of(service, handle);
+    const struct inode *owner = service_chunk_owner(service, handle);
     return owner != NULL && !ns_is_removed(service_ns(service), owner) &&
            service_check_write(service, owner, NULL) == GFS_OK;
 }
@@ -198,7 +192,7 @@ static void service_removed_tick(struct service *service)
          removed->settling < REMOVED_SETTLES_MAX && !journal_full(service_journal(service));
          i++) {
         uint64_t handle = removed->handles[removed->next++];
-        const struct inode *owner = owner_of(service, handle);
+        const struct inode *owner = service_chunk_owner(service, handle);
         const char *why = owner != NULL ? why_over(service, owner) : NULL;
         uint32_t version;
         uint16_t primary;

@@ -133,10 +133,9 @@ static bool is_early(const struct service *service, const struct service_settle 
 static bool settle_chunk(struct service *service, struct service_settle *settle, bool awaited)
 {
     uint64_t handle = settle->handle;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    const struct chunk *chunk = service_live_chunk(service, handle);
     struct lease_chunk state;
-    if (chunk == NULL || chunk_released(chunk) ||
-        !chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
+    if (chunk == NULL || !chunk_has_replicas(ns_chunkmap(service_ns(service)), chunk)) {
         return true;
     }
     if (chunk_is_part(chunk) && service_good_replicas(service, chunk, SERVICE_NO_SLOT) == 0) {

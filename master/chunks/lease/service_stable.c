@@ -132,8 +132,7 @@ void service_stable_note_commit(struct service *service, uint64_t inode)
 
 void service_stable_note_grant(struct service *service, uint64_t handle)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
-    const struct inode *owner = chunk != NULL ? ns_chunk_owner(service_ns(service), chunk) : NULL;
+    const struct inode *owner = service_chunk_owner(service, handle);
     if (owner != NULL) {
         note_lease(service, inode_id(owner))->granted_ms = loop_now_ms();
     }

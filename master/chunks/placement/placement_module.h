@@ -28,6 +28,9 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply);
 /* Counts up-to-date replicas on servers that are up, except the one on but_slot. */
 uint32_t service_good_replicas(const struct service *service, const struct chunk *chunk,
                                uint16_t but_slot);
+/* Notes a replica. If the list is full or memory runs out, a later report supplies it. */
+void service_locate(struct service *service, struct chunk *chunk, uint16_t slot,
+                    enum chunk_location_state state);
 /* The state that clients are shown. */
 Gfs__ReplicaState service_replica_state(const struct registry *registry,
                                         const struct chunk_location *location);

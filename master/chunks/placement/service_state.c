@@ -266,6 +266,13 @@ uint32_t service_good_replicas(const struct service *service, const struct chunk
     return good;
 }
 
+void service_locate(struct service *service, struct chunk *chunk, uint16_t slot,
+                    enum chunk_location_state state)
+{
+    enum gfs_err err = chunk_add_location(ns_chunkmap(service_ns(service)), chunk, slot, state);
+    (void)err;
+}
+
 Gfs__ReplicaState service_replica_state(const struct registry *registry,
                                         const struct chunk_location *location)
 {

@@ -67,12 +67,6 @@ static bool is_background(const struct op *op)
     return op->request->peer_role == GFS_ROLE_CHUNKSERVER;
 }
 
-static const struct chunk *live_chunk(const struct op *op)
-{
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(op->service)), op->handle);
-    return chunk != NULL && !chunk_released(chunk) ? chunk : NULL;
-}
-
 static const char *addr_of(const struct service *service, const struct compare_replica *replica)
 {
     return registry_get(service_registry(service), replica->slot)->addr;
@@ -302,7 +296,7 @@ static void range_hashed(struct step *step)
 {
     struct service *service = step->op->service;
     struct compare *compare = &step->job->compare;
-    const struct chunk *chunk = live_chunk(step->op);
+    const struct chunk *chunk = service_live_chunk(service, step->op->handle);
     op_spent(step->op, RPC_SPENT_NETWORK);
     if (service_is_stopping(service) || chunk == NULL) {
         step_fail(step, service_is_stopping(service) ? GFS_ERR_STOPPING : GFS_ERR_STALE_HANDLE);
@@ -390,7 +384,7 @@ static void parts_verified(void *arg, enum gfs_err err, uint64_t stored_bytes)
     const struct step *step = arg;
     struct service *service = step->op->service;
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
-    const struct chunk *chunk = live_chunk(step->op);
+    const struct chunk *chunk = service_live_chunk(service, step->op->handle);
     if (service_is_stopping(service) || chunk == NULL) {
         step_fail(step, service_is_stopping(service) ? GFS_ERR_STOPPING : GFS_ERR_STALE_HANDLE);
         return;
@@ -508,7 +502,7 @@ static void start(struct op *take_op, struct request *request)
 {
     const Gfs__CompareRequest *msg = request->msg;
     take_op->handle = msg->handle;
-    const struct chunk *chunk = live_chunk(take_op);
+    const struct chunk *chunk = service_live_chunk(take_op->service, take_op->handle);
     struct step *step = op_alloc(take_op, 1, sizeof(*step));
     Gfs__CompareReply *reply = take_op->reply;
     if (step == NULL) {

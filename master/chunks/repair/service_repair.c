@@ -65,9 +65,7 @@ static void note_incoming(struct service *service, const struct slice_call *call
     if (state == CHUNK_LOCATION_OK || (call->rebuilds && state == CHUNK_LOCATION_CORRUPT)) {
         return;
     }
-    /* If memory runs out, a later report supplies the location. */
-    enum gfs_err err = chunk_add_location(map, chunk, call->target, CHUNK_LOCATION_INCOMING);
-    (void)err;
+    service_locate(service, chunk, call->target, CHUNK_LOCATION_INCOMING);
 }
 
 static void slice_outcome(struct service *service, const struct slice_call *call)
@@ -270,9 +268,9 @@ static void joined(struct op *op, enum gfs_err err, const struct lease_grant *gr
 
 static enum gfs_err begin_join(struct service *service, const struct repair_effect *effect)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), effect->handle);
+    const struct chunk *chunk = service_live_chunk(service, effect->handle);
     struct lease_chunk state;
-    if (chunk == NULL || chunk_released(chunk)) {
+    if (chunk == NULL) {
         return GFS_ERR_STALE_HANDLE;
     }
     service_lease_chunk(service, chunk, &effect->target, 1, &state);
@@ -320,9 +318,9 @@ static void trimmed(struct op *op, enum gfs_err err, const struct lease_grant *g
 
 static enum gfs_err begin_trim(struct service *service, const struct repair_effect *effect)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), effect->handle);
+    const struct chunk *chunk = service_live_chunk(service, effect->handle);
     struct lease_chunk state;
-    if (chunk == NULL || chunk_released(chunk)) {
+    if (chunk == NULL) {
         return GFS_ERR_STALE_HANDLE;
     }
     service_lease_chunk(service, chunk, &effect->target, 1, &state);

@@ -84,11 +84,8 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
     if (length->count == 0 || state->length < length->shortest_bytes) {
         length->shortest_bytes = state->length;
     }
-    bool is_new = length->count < LAYOUT_SERVERS_MAX;
-    for (uint16_t i = 0; i < length->count; i++) {
-        is_new = is_new && length->slots[i] != slot;
-    }
-    if (is_new) {
+    if (length->count < LAYOUT_SERVERS_MAX &&
+        !lease_lists_slot(length->slots, length->count, slot)) {
         length->slots[length->count++] = slot;
     }
 }

@@ -44,14 +44,6 @@ struct service_sweeps {
 
 /* ---- one replica --------------------------------------------------------------------------- */
 
-static void set_location(struct service *service, struct chunk *chunk, uint16_t slot,
-                         enum chunk_location_state state)
-{
-    /* Full or out of memory: the replica stays unlisted until it is reported again. */
-    enum gfs_err err = chunk_add_location(ns_chunkmap(service_ns(service)), chunk, slot, state);
-    (void)err;
-}
-
 static void believe(struct service *service, struct chunk *chunk, uint16_t slot, uint32_t version)
 {
     struct chunkmap *map = ns_chunkmap(service_ns(service));
@@ -71,10 +63,10 @@ static void believe(struct service *service, struct chunk *chunk, uint16_t slot,
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(map, chunk, i);
         if (location.state == CHUNK_LOCATION_OK) {
-            set_location(service, chunk, location.server, CHUNK_LOCATION_STALE);
+            service_locate(service, chunk, location.server, CHUNK_LOCATION_STALE);
         }
     }
-    set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+    service_locate(service, chunk, slot, CHUNK_LOCATION_OK);
 }
 
 void service_delete_replica(struct service *service, struct chunk *chunk, uint16_t slot)
@@ -100,7 +92,7 @@ static void judge_stale(struct service *service, struct chunk *chunk, uint16_t s
         !lease_is_live(service_leases(service), chunk->handle)) {
         service_delete_replica(service, chunk, slot);
     } else {
-        set_location(service, chunk, slot, CHUNK_LOCATION_STALE);
+        service_locate(service, chunk, slot, CHUNK_LOCATION_STALE);
     }
 }
 
@@ -265,7 +257,7 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
     enum report_verdict verdict = judge(service, slot, chunk, state);
     switch (verdict) {
     case REPORT_OK:
-        set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+        service_locate(service, chunk, slot, CHUNK_LOCATION_OK);
         service_keepers_adopt(service, chunk);
         service_lazy_note_report(service, chunk, slot, state->length);
         service_lengths_note(service, chunk, slot, state);
@@ -275,11 +267,11 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
         break;
     case REPORT_CORRUPT:
         tell_corrupt(service, chunk, slot);
-        set_location(service, chunk, slot, CHUNK_LOCATION_CORRUPT);
+        service_locate(service, chunk, slot, CHUNK_LOCATION_CORRUPT);
         break;
     case REPORT_INCOMING:
         if (!predates_commit(service, chunk, slot)) {
-            set_location(service, chunk, slot, CHUNK_LOCATION_INCOMING);
+            service_locate(service, chunk, slot, CHUNK_LOCATION_INCOMING);
         }
         break;
     case REPORT_BELIEVE:
@@ -289,7 +281,7 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
         }
         break;
     case REPORT_RELEASED:
-        set_location(service, chunk, slot, CHUNK_LOCATION_OK);
+        service_locate(service, chunk, slot, CHUNK_LOCATION_OK);
         break;
     case REPORT_UNKNOWN:
         if (!service_uses_chunk(service, state->handle)) {
@@ -317,18 +309,13 @@ static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState
 }
 
 /* An unsettled or corrupt replica needs a settle round. */
-static void apply_and_settle(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
+void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
 {
     enum report_verdict verdict = apply(service, slot, state);
     if (verdict == REPORT_CORRUPT ||
         (verdict == REPORT_OK && (state->unsettled || is_out_of_reach(service, state)))) {
         service_settle_want(service, state->handle);
     }
-}
-
-void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
-{
-    apply_and_settle(service, slot, state);
 }
 
 /* ---- a range of replicas --------------------------------------------------------------------- */
@@ -510,7 +497,7 @@ static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkRe
     bool all_located = true;
     for (size_t i = 0; i < msg->n_chunks; i++) {
         service_prefetch_reported(map, msg->chunks, msg->n_chunks, i);
-        apply_and_settle(service, slot, msg->chunks[i]);
+        service_apply_report(service, slot, msg->chunks[i]);
         all_located = all_located && is_located(map, msg->chunks[i]->handle, slot);
     }
     return all_located;

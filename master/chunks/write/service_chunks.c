@@ -34,10 +34,8 @@ static void ask(struct op *op, uint32_t failed_version);
 static void describe_no_servers(const struct service *service, const struct inode *inode,
                                 char ret_text[SHORTAGE_TEXT_BYTES])
 {
-    uint32_t copies = service_copies(service, inode);
-    uint32_t least = (uint32_t)service_options(service)->min_replicas;
     const struct placement_want want = {
-        .least = least < copies ? least : copies,
+        .least = service_least_members(service, service_copies(service, inode)),
         .label = ns_label(service_ns(service), inode),
     };
     shortage_describe_placement(service_registry(service), &want, ret_text);

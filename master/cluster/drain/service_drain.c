@@ -30,8 +30,7 @@ struct service_drain {
 static bool is_to_move(const struct service *service, const struct lease_grant *grant,
                        const struct lease_chunk *state)
 {
-    uint32_t least = (uint32_t)service_options(service)->min_replicas;
-    if (state->count == 0 || state->count < (least < state->copies ? least : state->copies)) {
+    if (state->count == 0 || state->count < service_least_members(service, state->copies)) {
         return false;
     }
     if (state->replicas[0] != grant->members[0] &&
@@ -39,10 +38,7 @@ static bool is_to_move(const struct service *service, const struct lease_grant *
         return true;
     }
     for (uint8_t i = 0; i < grant->count; i++) {
-        bool stays = false;
-        for (uint8_t j = 0; j < state->count; j++) {
-            stays = stays || state->replicas[j] == grant->members[i];
-        }
+        bool stays = lease_lists_slot(state->replicas, state->count, grant->members[i]);
         const struct registry_server *member =
             registry_get(service_registry(service), grant->members[i]);
         if (!stays && member->up && service_lease_shuns(member)) {
@@ -55,9 +51,9 @@ static bool is_to_move(const struct service *service, const struct lease_grant *
 /* The round fences off the holder's version; its client asks again and gets the new lease. */
 static void move_lease(struct service *service, uint64_t handle)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    const struct chunk *chunk = service_live_chunk(service, handle);
     struct lease_chunk state;
-    if (chunk == NULL || chunk_released(chunk)) {
+    if (chunk == NULL) {
         return;
     }
     service_lease_chunk(service, chunk, NULL, 0, &state);
@@ -90,8 +86,8 @@ static void look_at_leases(struct service *service)
         if (!lease_next_granted(service_leases(service), &cursor, &grant)) {
             break;
         }
-        const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), grant.handle);
-        if (chunk == NULL || chunk_released(chunk)) {
+        const struct chunk *chunk = service_live_chunk(service, grant.handle);
+        if (chunk == NULL) {
             continue;
         }
         count_open(service, &grant);

@@ -143,10 +143,7 @@ static void fill_hot(struct op *op, Gfs__TopReply *reply)
     Gfs__HotLoad **loads = op_make_list(op, &gfs__hot_load__descriptor, TOP_HOT_MAX);
     reply->hot = loads;
     for (size_t i = 0; loads != NULL && i < count; i++) {
-        const struct chunk *chunk =
-            chunkmap_find(ns_chunkmap(service_ns(op->service)), kept[i].handle);
-        const struct inode *owner =
-            chunk != NULL ? ns_chunk_owner(service_ns(op->service), chunk) : NULL;
+        const struct inode *owner = service_chunk_owner(op->service, kept[i].handle);
         if (owner == NULL || reply->n_hot == TOP_HOT_MAX) {
             continue;
         }

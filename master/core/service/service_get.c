@@ -12,6 +12,18 @@ struct namespace *service_ns(const struct service *service)
     return service->parts.ns;
 }
 
+struct chunk *service_live_chunk(const struct service *service, uint64_t handle)
+{
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    return chunk != NULL && !chunk_released(chunk) ? chunk : NULL;
+}
+
+const struct inode *service_chunk_owner(const struct service *service, uint64_t handle)
+{
+    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
+    return chunk != NULL ? ns_chunk_owner(service_ns(service), chunk) : NULL;
+}
+
 struct changes *service_changes(struct service *service)
 {
     return &service->changes;

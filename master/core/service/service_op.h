@@ -54,6 +54,11 @@ static inline struct loop *service_loop(const struct service *service)
     return service_parts(service)->loop;
 }
 
+/* NULL: it is unknown or released. */
+struct chunk *service_live_chunk(const struct service *service, uint64_t handle);
+/* ns_chunk_owner by a handle, which may be unknown. */
+const struct inode *service_chunk_owner(const struct service *service, uint64_t handle);
+
 /* The changes of the current request or tick; empty in between. */
 struct changes *service_changes(struct service *service) SERVICE_GETTER;
 uint64_t *service_random(struct service *service) SERVICE_GETTER;

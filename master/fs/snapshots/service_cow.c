@@ -143,10 +143,7 @@ static void replace(struct service_cow *cow, struct inode *inode)
     }
     for (uint8_t i = 0; i < cow->count; i++) {
         if (cow->replicas[i].err == GFS_OK) {
-            /* If memory runs out, a later report supplies the location. */
-            enum gfs_err added = chunk_add_location(ns_chunkmap(service_ns(service)), chunk,
-                                                    cow->replicas[i].slot, CHUNK_LOCATION_OK);
-            (void)added;
+            service_locate(service, chunk, cow->replicas[i].slot, CHUNK_LOCATION_OK);
         }
     }
     service_raise_goal(service, inode, chunk);
@@ -201,9 +198,7 @@ static void copies_ended(struct service_cow *cow)
         cow_try(cow);
         return;
     }
-    uint64_t least = service_options(service)->min_replicas;
-    least = least < chunk_copies(chunk) ? least : chunk_copies(chunk);
-    if (good == 0 || good < least) {
+    if (good == 0 || good < service_least_members(service, chunk_copies(chunk))) {
         end_cow(cow, GFS_ERR_NO_REPLICA);
         return;
     }

@@ -387,8 +387,8 @@ static bool awaits_registration(const struct service *service, const struct chun
 static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handle)
 {
     struct service *service = snapshot->service;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
-    if (chunk == NULL || chunk_released(chunk) || !wants_settling(snapshot, chunk)) {
+    const struct chunk *chunk = service_live_chunk(service, handle);
+    if (chunk == NULL || !wants_settling(snapshot, chunk)) {
         return GFS_OK;
     }
     struct lease_chunk state;
