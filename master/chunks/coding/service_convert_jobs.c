@@ -85,12 +85,11 @@ void job_answer(struct service_job *job, enum gfs_err err)
         ops = op->cow_next;
         op->cow_next = NULL;
         if (err != GFS_OK) {
-            (void)snprintf(op->detail, sizeof(op->detail),
-                           "chunk %016llx is erasure-coded and cannot be made writable now: %s",
-                           (unsigned long long)job->core.plan.origin.handle,
-                           err == GFS_ERR_NO_SERVERS
-                               ? "a chunkserver is full"
-                               : gfs_err_text(job->core.err != GFS_OK ? job->core.err : err));
+            op_set_detail(op, "chunk %016llx is erasure-coded and cannot be made writable now: %s",
+                          (unsigned long long)job->core.plan.origin.handle,
+                          err == GFS_ERR_NO_SERVERS
+                              ? "a chunkserver is full"
+                              : gfs_err_text(job->core.err != GFS_OK ? job->core.err : err));
         }
         op->copied(op, err);
     }

@@ -438,8 +438,8 @@ static void describe_refusal(struct op *op, const struct inode *file, const stru
         shortage_describe_placement(service_registry(service), &want, text);
     }
     bool has_cause = err == GFS_ERR_NO_SERVERS || err == GFS_ERR_NO_REPLICA;
-    (void)snprintf(op->detail, sizeof(op->detail), "coded chunk %016llx needs replicas%s%.200s",
-                   (unsigned long long)chunk->handle, has_cause ? ": " : "", has_cause ? text : "");
+    op_set_detail(op, "coded chunk %016llx needs replicas%s%.200s",
+                  (unsigned long long)chunk->handle, has_cause ? ": " : "", has_cause ? text : "");
 }
 
 static void begin_overlay(struct op *op, const struct inode *file, const struct chunk *chunk,

@@ -21,8 +21,8 @@ enum gfs_err service_check_data(struct op *op, const struct inode *inode, bool t
 {
     enum gfs_err err = ns_check_data(op->ns, inode, to_write);
     if (err != GFS_OK) {
-        snprintf(op->detail, sizeof(op->detail), "it is a %s, and has no data to %s",
-                 format_name(ns_file_format(inode)), to_write ? "write" : "read");
+        op_set_detail(op, "it is a %s, and has no data to %s", format_name(ns_file_format(inode)),
+                      to_write ? "write" : "read");
     }
     return err;
 }

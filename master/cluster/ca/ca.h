@@ -71,6 +71,9 @@ bool ca_awaits(const struct ca_step *step, const Gfs__CaCredential *credential);
 enum gfs_err ca_advance(const struct ca_step *step) GFS_MUST_CHECK;
 enum gfs_err ca_set_names(const struct ca_step *step,
                           const Gfs__CaSetNamesRequest *request) GFS_MUST_CHECK;
+/* Sets step->detail, and returns err. */
+enum gfs_err ca_refuse(const struct ca_step *step, enum gfs_err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* ---- ca_credentials.c ---- */
 void ca_token_id(const uint8_t *secret_hash, char ret_id[AUTH_TOKEN_ID_CHARS + 1]);

@@ -4,8 +4,6 @@
 
 #include "ca.h"
 
-enum gfs_err ca_refuse(const struct ca_step *step, enum gfs_err err, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
 /* It expired too long ago to be renewed. A master's never does, since it can extend its own. */
 bool ca_has_lapsed(const struct ca_step *step, const Gfs__CaCredential *credential);
 /* Records are dropped only here, when a table is full, so a wrong clock loses none. */

@@ -9,12 +9,6 @@
 #define PROOFS_PER_S 100U /* each takes the loop a few milliseconds */
 #define CANNOT_SIGN  "the leader cannot decrypt the CA's key: has its GFS MASTERS KEY changed?"
 
-static enum gfs_err refuse(const struct issuer_call *call, enum gfs_err err, const char *why)
-{
-    snprintf(call->step.detail, AUTH_DETAIL_BYTES, "%s", why);
-    return err;
-}
-
 enum gfs_err issuer_chain(struct issuer_call *call)
 {
     const Gfs__CaState *state = ca_state(&call->issuer->ca);
@@ -58,7 +52,7 @@ static enum gfs_err examine(const struct issuer_call *call, const Gfs__CaProof *
     const char *sender = rpc_conn_subject(call->request->conn)->name;
     if (proof == NULL ||
         !auth_ca_examine(ca_signer(&call->issuer->ca), proof, sender, ret_key_hash, ret_issued)) {
-        return refuse(call, GFS_ERR_ACCESS, "the request is not signed by a P-256 key");
+        return ca_refuse(&call->step, GFS_ERR_ACCESS, "the request is not signed by a P-256 key");
     }
     return GFS_OK;
 }
@@ -130,8 +124,8 @@ static enum gfs_err reply_with_grant(struct issuer_call *call,
             renewal.issuer = (Gfs__CaAuthority *)ca_signer(call->step.ca);
         }
     }
-    enum gfs_err err =
-        is_signed ? issuer_reply(call, &grant.base) : refuse(call, GFS_ERR_CREDENTIAL, CANNOT_SIGN);
+    enum gfs_err err = is_signed ? issuer_reply(call, &grant.base)
+                                 : ca_refuse(&call->step, GFS_ERR_CREDENTIAL, CANNOT_SIGN);
     explicit_bzero(masters_key, sizeof(masters_key));
     for (size_t i = 0; i < count; i++) {
         free(certificates[i].data);
@@ -163,7 +157,7 @@ enum gfs_err issuer_grant_once(struct issuer_call *call, struct auth_issued issu
     grant.n_certificates = 1;
     enum gfs_err err = certificate.len > 0 && add_trust(call->issuer, &grant)
                            ? issuer_reply(call, &grant.base)
-                           : refuse(call, GFS_ERR_CREDENTIAL, CANNOT_SIGN);
+                           : ca_refuse(&call->step, GFS_ERR_CREDENTIAL, CANNOT_SIGN);
     free(certificate.data);
     return err;
 }
@@ -247,9 +241,9 @@ enum gfs_err issuer_put_off_renewal(struct issuer_call *call)
     struct auth_issued issued = {0};
     enum gfs_err err = examine(call, msg->proof, key_hash, &issued);
     if (err == GFS_OK && issued.serial[0] != '\0' && issued.until_s <= call->step.now_s) {
-        return refuse(call, GFS_ERR_ACCESS,
-                      "the credential has expired, and the master is being rebuilt; join with a "
-                      "new token");
+        return ca_refuse(&call->step, GFS_ERR_ACCESS,
+                         "the credential has expired, and the master is being rebuilt; join with a "
+                         "new token");
     }
     return err == GFS_OK ? reply_up_to_date(call) : err;
 }

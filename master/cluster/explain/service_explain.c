@@ -119,13 +119,6 @@ bool explain_is_early(const struct service *service)
     return false;
 }
 
-ProtobufCBinaryData explain_path(struct op *op, const struct inode *inode)
-{
-    uint8_t path[GFS_PATH_MAX_BYTES];
-    size_t len = ns_path(service_ns(op->service), inode, path, sizeof(path));
-    return op_copy(op, path, len <= sizeof(path) ? len : 0);
-}
-
 /* Appends to checked->replicas, which has room. */
 static void add_replicas(struct op *op, const struct chunk *chunk, Gfs__CheckedChunk *checked)
 {
@@ -169,7 +162,7 @@ Gfs__CheckedChunk *explain_chunk(struct op *op, const struct inode *file, uint32
         return NULL;
     }
     if (file != NULL && !ns_is_removed(service_ns(op->service), file)) {
-        checked->path = explain_path(op, file);
+        checked->path = op_copy_path(op, file);
     }
     checked->index = index;
     checked->handle = chunk->handle;

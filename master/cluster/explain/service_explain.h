@@ -31,8 +31,6 @@ bool explain_is_early(const struct service *service);
 /* NULL: out of memory, and op->err is set. file may be NULL: the result then has no path. */
 Gfs__CheckedChunk *explain_chunk(struct op *op, const struct inode *file, uint32_t index,
                                  const struct chunk *chunk, const struct explain_health *health);
-/* The inode's path as ns_path gives it, in the op's memory; empty if it is too long. */
-ProtobufCBinaryData explain_path(struct op *op, const struct inode *inode);
 
 /* ---- service_recount.c ---- */
 /* Continues the recount with this id, joins the running one, or starts one. True: it has ended and

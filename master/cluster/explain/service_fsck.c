@@ -37,7 +37,7 @@ static ProtobufCBinaryData holder_of(struct op *op, const struct inode *file)
     struct path_name name;
     const struct inode *dir = history_holder(op->ns, file, &name);
     if (dir != NULL) {
-        const ProtobufCBinaryData path = explain_path(op, dir);
+        const ProtobufCBinaryData path = op_copy_path(op, dir);
         (void)snprintf(text, sizeof(text), "%.*s/" GFS_SNAPSHOTS_DIR "/%.*s", (int)path.len,
                        path.len > 1 ? (const char *)path.data : "", (int)name.len_bytes, name.data);
     }

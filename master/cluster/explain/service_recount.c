@@ -52,7 +52,7 @@ static void fill(struct op *op, const struct recount_found *found, Gfs__Miscount
     if (found->kind == RECOUNT_HOLDERS) {
         to->handle = found->id;
     } else if (ns_inode(service_ns(op->service), found->id, &dir) == GFS_OK) {
-        to->path = explain_path(op, dir);
+        to->path = op_copy_path(op, dir);
     }
 }
 

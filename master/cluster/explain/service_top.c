@@ -149,7 +149,7 @@ static void fill_hot(struct op *op, Gfs__TopReply *reply)
         }
         Gfs__HotLoad *load = loads[reply->n_hot++];
         load->handle = kept[i].handle;
-        load->path = explain_path(op, owner);
+        load->path = op_copy_path(op, owner);
         load->replicas_more = kept[i].extra;
     }
 }

@@ -32,7 +32,7 @@ static enum gfs_err mark_servers(struct whatif *whatif, const char *name)
     struct registry_selection selection;
     enum gfs_err err = registry_select(registry, name, &selection, detail);
     if (err != GFS_OK) {
-        snprintf(whatif->op->detail, sizeof(whatif->op->detail), "%.40s: %s", name, detail);
+        op_set_detail(whatif->op, "%.40s: %s", name, detail);
         return err;
     }
     const struct registry_server *server;
@@ -45,9 +45,8 @@ static enum gfs_err mark_servers(struct whatif *whatif, const char *name)
 static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *msg)
 {
     if (msg->n_down == 0 || msg->n_down > REGISTRY_SERVERS_MAX) {
-        snprintf(whatif->op->detail, sizeof(whatif->op->detail), "%s",
-                 msg->n_down == 0 ? "no server is named" : "too many servers are named");
-        return GFS_ERR_INVAL;
+        return op_refuse(whatif->op, GFS_ERR_INVAL, "%s",
+                         msg->n_down == 0 ? "no server is named" : "too many servers are named");
     }
     for (size_t i = 0; i < msg->n_down; i++) {
         enum gfs_err err = mark_servers(whatif, msg->down[i]);

@@ -335,7 +335,7 @@ static void why_path(struct why *why, const struct inode *inode)
 {
     struct inode_attr attr;
     ns_attr(service_ns(why->op->service), inode, &attr);
-    why->reply->name = explain_path(why->op, inode);
+    why->reply->name = op_copy_path(why->op, inode);
     why_fact(why, "inode", "%" PRIu64, attr.inode);
     why_fact(why, "goal", "%u", attr.goal);
     safety_fact(why, "must_survive", promised_by(why->op->service, inode));
@@ -533,8 +533,7 @@ static enum gfs_err explain_what(struct why *why, const struct request *request)
     } else if (err == GFS_OK) {
         why_server(why, registry_get(service_registry(service), selection.slot));
     } else if (err == GFS_ERR_NO_SUCH_SERVER && machine_of_argument(name) == NULL) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "no chunkserver, chunk handle or path matches \"%.40s\"", name);
+        op_set_detail(op, "no chunkserver, chunk handle or path matches \"%.40s\"", name);
     }
     return err;
 }

@@ -21,8 +21,6 @@ struct signin_step {
 };
 
 /* ---- signin_names.c ---- */
-enum gfs_err signin_refuse(const struct signin_step *step, enum gfs_err err, const char *format,
-                           ...) __attribute__((format(printf, 3, 4)));
 bool signin_is_reserved(const char *name);
 /* The ids that the user's credentials or keys have. False: there is no such user. */
 bool signin_find_user(const struct signin_step *step, const char *name, struct auth_ids *ret_ids);

@@ -7,7 +7,7 @@
 
 #define ALIAS_MAX_BYTES    512U
 #define PROVIDER_MAX_BYTES (160U << 10)
-#define INVALID(...)       signin_refuse(edit->step, GFS_ERR_INVAL, __VA_ARGS__)
+#define INVALID(...)       ca_refuse(&edit->step->ca, GFS_ERR_INVAL, __VA_ARGS__)
 
 struct edit {
     const struct signin_step *step;
@@ -344,11 +344,11 @@ enum gfs_err signin_change(const struct signin_step *step, const Gfs__AccountCha
             continue;
         }
         if (ACTIONS[i].kind == ACCOUNT_PROVIDER && msg->admin_key[0] != '\0') {
-            return signin_refuse(step, GFS_ERR_ACCESS, "a gateway cannot change providers");
+            return ca_refuse(&step->ca, GFS_ERR_ACCESS, "a gateway cannot change providers");
         }
         struct edit edit = {.step = step, .msg = msg, .is_on = ACTIONS[i].is_on};
         enum gfs_err err = open_account(&edit, ACTIONS[i].kind, msg->name, ACTIONS[i].creates);
         return err == GFS_OK ? ACTIONS[i].apply(&edit) : err;
     }
-    return signin_refuse(step, GFS_ERR_INVAL, "there is no such change");
+    return ca_refuse(&step->ca, GFS_ERR_INVAL, "there is no such change");
 }

@@ -8,16 +8,6 @@
 #define NUMBER_COUNT 147152576U
 #define POLICIES_MAX 1000U
 
-enum gfs_err signin_refuse(const struct signin_step *step, enum gfs_err err, const char *format,
-                           ...)
-{
-    va_list args;
-    va_start(args, format);
-    (void)vsnprintf(step->ca.detail, AUTH_DETAIL_BYTES, format, args);
-    va_end(args);
-    return err;
-}
-
 bool signin_is_reserved(const char *name)
 {
     return strcmp(name, AUTH_GROUP_ADMIN) == 0 || strcmp(name, "root") == 0 ||
@@ -86,8 +76,8 @@ static enum gfs_err check_room(const struct signin_step *step, const Gfs__Accoun
                   : kind == ACCOUNT_POLICY ? POLICIES_MAX
                                            : 0;
     if (old == NULL && step->accounts->count >= ACCOUNTS_MAX) {
-        return signin_refuse(step, GFS_ERR_TOO_LARGE,
-                             "a cluster has at most %u users, groups and policies", ACCOUNTS_MAX);
+        return ca_refuse(&step->ca, GFS_ERR_TOO_LARGE,
+                         "a cluster has at most %u users, groups and policies", ACCOUNTS_MAX);
     }
     if (most == 0 || account->is_removed || (old != NULL && !old->is_removed)) {
         return GFS_OK;
@@ -97,8 +87,8 @@ static enum gfs_err check_room(const struct signin_step *step, const Gfs__Accoun
         last = accounts_after(step->accounts, last->id);
     }
     return last == NULL ? GFS_OK
-                        : signin_refuse(step, GFS_ERR_TOO_LARGE, "a cluster has at most %zu %s",
-                                        most, kind == ACCOUNT_POLICY ? "policies" : "providers");
+                        : ca_refuse(&step->ca, GFS_ERR_TOO_LARGE, "a cluster has at most %zu %s",
+                                    most, kind == ACCOUNT_POLICY ? "policies" : "providers");
 }
 
 enum gfs_err signin_put(const struct signin_step *step, const Gfs__Account *account)

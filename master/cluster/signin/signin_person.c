@@ -193,7 +193,7 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
     enum gfs_err err =
         is_newest && (why == NULL || known != NULL) ? signin_put(step, &draft.person) : GFS_OK;
     if (why != NULL) {
-        return signin_refuse(step, GFS_ERR_ACCESS, "the token is refused: %s", why);
+        return ca_refuse(&step->ca, GFS_ERR_ACCESS, "the token is refused: %s", why);
     }
     *ret_person = accounts_by_alias(step->accounts, ACCOUNT_USER, draft.alias);
     return err;

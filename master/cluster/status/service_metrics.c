@@ -22,24 +22,25 @@ struct figures {
     const struct limit_use *limits;
 };
 
-static void limit_value(FILE *out, const char *name, enum limit limit, uint64_t value)
+static void labelled_value(FILE *out, const char *name, const char *key, const char *label,
+                           uint64_t value)
 {
     char labels[48];
-    snprintf(labels, sizeof(labels), "limit=\"%s\"", limit_name(limit));
+    snprintf(labels, sizeof(labels), "%s=\"%s\"", key, label);
     metrics_value(out, name, labels, (double)value);
 }
 
 static void each_limit_used(FILE *out, const char *name, const struct figures *from)
 {
     for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
-        limit_value(out, name, limit, from->limits[limit].used);
+        labelled_value(out, name, "limit", limit_name(limit), from->limits[limit].used);
     }
 }
 
 static void each_limit_max(FILE *out, const char *name, const struct figures *from)
 {
     for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
-        limit_value(out, name, limit, from->limits[limit].max);
+        labelled_value(out, name, "limit", limit_name(limit), from->limits[limit].max);
     }
 }
 
@@ -52,9 +53,7 @@ static void each_state(FILE *out, const char *name, const struct figures *from)
         counts[service_state_of(server)] += !server->forgotten;
     }
     for (size_t i = 0; i < SERVICE_STATES; i++) {
-        char labels[48];
-        snprintf(labels, sizeof(labels), "state=\"%s\"", service_states[i]);
-        metrics_value(out, name, labels, (double)counts[i]);
+        labelled_value(out, name, "state", service_states[i], counts[i]);
     }
 }
 
@@ -75,37 +74,31 @@ static void each_replica(FILE *out, const char *name, const struct figures *from
         [CHUNK_LOCATION_INCOMING] = "incoming",
     };
     for (size_t i = 0; i < CHUNK_LOCATION_STATES; i++) {
-        char labels[48];
-        snprintf(labels, sizeof(labels), "state=\"%s\"", names[i]);
-        metrics_value(out, name, labels,
-                      (double)service_replica_counts(from->service)->replicas[i]);
+        labelled_value(out, name, "state", names[i],
+                       service_replica_counts(from->service)->replicas[i]);
     }
 }
 
 static void each_class(FILE *out, const char *name, const struct figures *from)
 {
     for (int cls = 0; cls < REPAIR_CLASSES; cls++) {
-        char labels[48];
-        snprintf(labels, sizeof(labels), "class=\"%s\"", repair_class_name((enum repair_class)cls));
-        metrics_value(out, name, labels, (double)from->repair->queued[cls]);
+        labelled_value(out, name, "class", repair_class_name((enum repair_class)cls),
+                       from->repair->queued[cls]);
     }
 }
 
 static void each_repair_limit(FILE *out, const char *name, const struct figures *from)
 {
     for (enum repair_limit limit = REPAIR_LIMIT_NONE + 1; limit < REPAIR_LIMITS; limit++) {
-        char labels[48];
-        snprintf(labels, sizeof(labels), "by=\"%s\"", repair_limit_name(limit));
-        metrics_value(out, name, labels, from->repair->limited_by == limit);
+        labelled_value(out, name, "by", repair_limit_name(limit),
+                       from->repair->limited_by == limit);
     }
 }
 
 static void each_wait(FILE *out, const char *name, const uint64_t values[CONVERT_WAITS])
 {
     for (enum convert_wait wait = 0; wait < CONVERT_WAITS; wait++) {
-        char labels[48];
-        snprintf(labels, sizeof(labels), "reason=\"%s\"", convert_wait_name(wait));
-        metrics_value(out, name, labels, (double)values[wait]);
+        labelled_value(out, name, "reason", convert_wait_name(wait), values[wait]);
     }
 }
 

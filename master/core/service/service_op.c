@@ -147,6 +147,13 @@ char *op_copy_text(struct op *op, const char *text)
     return (char *)op_copy(op, text, strlen(text) + 1).data;
 }
 
+ProtobufCBinaryData op_copy_path(struct op *op, const struct inode *inode)
+{
+    uint8_t path[GFS_PATH_MAX_BYTES];
+    size_t len = ns_path(op->ns, inode, path, sizeof(path));
+    return op_copy(op, path, len <= sizeof(path) ? len : 0);
+}
+
 /* False if another master may be leader by now, so that what the op read may be stale. */
 static bool op_may_tell(const struct op *op)
 {
@@ -219,7 +226,7 @@ static void op_durable(struct journal_wait *wait, enum gfs_err err)
     op_spent(op, RPC_SPENT_SYNC);
     if (err != GFS_OK) {
         op->err = err;
-        snprintf(op->detail, sizeof(op->detail), "the master's journal failed");
+        op_set_detail(op, "the master's journal failed");
     }
     op_send(op);
 }
@@ -240,8 +247,8 @@ static void read_cut_short(struct op *op)
     if (op->needs.required > journal_durable(op->service->parts.journal)) {
         op->err = op->service->stopping ? GFS_ERR_STOPPING : GFS_ERR_BUSY;
         op->retry_ms = SERVICE_RETRY_MS;
-        snprintf(op->detail, sizeof(op->detail), "it has a pending change%s%s",
-                 service_journal_warning(op->service, warning) ? ", and " : "", warning);
+        op_set_detail(op, "it has a pending change%s%s",
+                      service_journal_warning(op->service, warning) ? ", and " : "", warning);
     }
     op_send(op);
 }
@@ -377,7 +384,7 @@ void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const ch
     if (err == GFS_ERR_QUOTA && detail == NULL) {
         ns_refusal_text(op->service->parts.ns, op->detail, sizeof(op->detail));
     } else if (detail != op->detail) {
-        snprintf(op->detail, sizeof(op->detail), "%s", detail != NULL ? detail : "");
+        op_set_detail(op, "%s", detail != NULL ? detail : "");
     }
     if (op->service != NULL) {
         FOR_MODULES_WITH (explain) {

@@ -200,6 +200,8 @@ int64_t service_wall_ms(void);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
 /* NULL as from op_alloc. */
 char *op_copy_text(struct op *op, const char *text);
+/* The inode's path as ns_path gives it, in the op's memory; empty if it is too long. */
+ProtobufCBinaryData op_copy_path(struct op *op, const struct inode *inode);
 
 /* ---- service_events.c ---- */
 /* Logs one line and stores it as an event: see include/gfs_events.tbl. */

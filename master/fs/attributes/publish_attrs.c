@@ -19,8 +19,7 @@ static enum gfs_err draft_target(struct op *op, const struct request *request,
     }
     enum gfs_err err = ns_check_target(service_bytes(msg->target));
     if (err == GFS_OK && length_bytes != 0 && length_bytes != msg->target.len) {
-        snprintf(op->detail, sizeof(op->detail), "a symbolic link contains its target or nothing");
-        err = GFS_ERR_INVAL;
+        err = op_refuse(op, GFS_ERR_INVAL, "a symbolic link contains its target or nothing");
     }
     if (err == GFS_OK) {
         ns_draft_rare(draft)->target = msg->target;
@@ -33,8 +32,7 @@ static enum gfs_err fill_draft(struct op *op, const struct request *request, str
     const Gfs__PublishRequest *msg = request->msg;
     enum gfs_err err = msg->target.len > 0 ? draft_target(op, request, draft) : GFS_OK;
     if (err == GFS_OK && msg->n_xattrs > NS_XATTR_NAMES_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "a file has at most %u attributes", NS_XATTRS_MAX);
-        err = GFS_ERR_ATTRS_FULL;
+        err = op_refuse(op, GFS_ERR_ATTRS_FULL, "a file has at most %u attributes", NS_XATTRS_MAX);
     }
     for (size_t i = 0; err == GFS_OK && i < msg->n_xattrs; i++) {
         const struct ns_xattr_edit edit = {

@@ -197,22 +197,20 @@ enum gfs_err service_draft_xattr(struct op *op, struct ns_draft *draft,
         }
     }
     enum gfs_err err = ns_draft_xattr(draft, edit);
-    const size_t cap = sizeof(op->detail);
     if (err == GFS_ERR_RANGE) {
-        snprintf(op->detail, cap, "an attribute's name has 1 to %u bytes", NS_XATTR_NAME_MAX_BYTES);
+        op_set_detail(op, "an attribute's name has 1 to %u bytes", NS_XATTR_NAME_MAX_BYTES);
     } else if (err == GFS_ERR_ATTR_TOO_LARGE) {
-        snprintf(op->detail, cap, "a value has at most %u bytes", NS_XATTR_VALUE_MAX_BYTES);
+        op_set_detail(op, "a value has at most %u bytes", NS_XATTR_VALUE_MAX_BYTES);
     } else if (err == GFS_ERR_ATTRS_FULL) {
-        snprintf(op->detail, cap,
-                 "a file has at most %u attributes of %u KiB in all, and an ACL %u named entries",
-                 NS_XATTRS_MAX, NS_XATTRS_MAX_BYTES >> 10, ACL_NAMED_MAX);
+        op_set_detail(
+            op, "a file has at most %u attributes of %u KiB in all, and an ACL %u named entries",
+            NS_XATTRS_MAX, NS_XATTRS_MAX_BYTES >> 10, ACL_NAMED_MAX);
     } else if (err == GFS_ERR_UNSUPPORTED) {
-        snprintf(
-            op->detail, cap,
-            "a name begins with user., trusted. or security., or is that of a POSIX ACL, which "
-            "a symbolic link cannot have");
+        op_set_detail(
+            op, "a name begins with user., trusted. or security., or is that of a POSIX ACL, which "
+                "a symbolic link cannot have");
     } else if (err == GFS_ERR_INVAL) {
-        snprintf(op->detail, cap, "the attribute's name, or the ACL, is malformed");
+        op_set_detail(op, "the attribute's name, or the ACL, is malformed");
     }
     return err;
 }

@@ -194,11 +194,12 @@ static enum gfs_err apply(struct op *op, struct request *request)
         reply->conflict = op_make_lock(op, lock.inode, &conflict);
     }
     if (err == GFS_ERR_NO_LOCKS) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "a limit on locks or waiters is reached: the session has %u of %u locked ranges, "
-                 "all sessions %u of %u, and a file may have %u; %s",
-                 lock_table_count(table, lock.range.owner.session), LOCK_SESSION_MAX,
-                 lock_table_total(table), LOCK_TABLE_MAX, LOCK_SET_MAX, limit_remedy(LIMIT_LOCKS));
+        op_set_detail(
+            op,
+            "a limit on locks or waiters is reached: the session has %u of %u locked ranges, "
+            "all sessions %u of %u, and a file may have %u; %s",
+            lock_table_count(table, lock.range.owner.session), LOCK_SESSION_MAX,
+            lock_table_total(table), LOCK_TABLE_MAX, LOCK_SET_MAX, limit_remedy(LIMIT_LOCKS));
     }
     if (err == GFS_ERR_INVAL) {
         return op_refuse(op, err, "a later request came first, or the ticket is for another lock");

@@ -266,10 +266,10 @@ static enum gfs_err check_encryption(struct op *op, const struct request *reques
     if (servers >= needed) {
         return GFS_OK;
     }
-    snprintf(op->detail, sizeof(op->detail),
-             "too few chunkservers encrypt their disks (%" PRIu64 ", and a write needs %" PRIu64
-             "); add chunkservers with --data-key",
-             servers, needed);
+    op_set_detail(op,
+                  "too few chunkservers encrypt their disks (%" PRIu64
+                  ", and a write needs %" PRIu64 "); add chunkservers with --data-key",
+                  servers, needed);
     return service_is_starting(service) ? GFS_ERR_STARTING : GFS_ERR_UNSUPPORTED;
 }
 

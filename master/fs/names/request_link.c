@@ -56,11 +56,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     enum gfs_err err = ns_link(request->ns, file, &request->paths[1].at, request->now_ms,
                                service_changes(op->service));
     if (err == GFS_ERR_PERM) {
-        snprintf(op->detail, sizeof(op->detail), "a directory cannot have a second name");
+        op_set_detail(op, "a directory cannot have a second name");
     } else if (err == GFS_ERR_TOO_MANY_LINKS) {
         err = service_yield_link(op->service, file);
-        snprintf(op->detail, sizeof(op->detail),
-                 "a file has at most %u names, those in the trash included", NS_LINKS_MAX);
+        op_set_detail(op, "a file has at most %u names, those in the trash included", NS_LINKS_MAX);
     }
     request->result.inode = inode_id(file);
     if (err == GFS_OK) {

@@ -91,10 +91,9 @@ static bool is_combination_unmet(struct op *op, const struct inode *dir,
                                          .racks = (uint32_t)after[POLICY_RACKS]};
     const struct safety_plan plan = safety_plan(service_registry(op->service), &policy);
     if (sets_racks && policy.label == LABEL_ENCRYPTED && plan.safety.racks < plan.promised.racks) {
-        (void)
-            snprintf(op->detail, sizeof(op->detail),
-                     "label=encrypted with racks=%u, and fewer racks have encrypting chunkservers",
-                     policy.racks);
+        op_set_detail(op,
+                      "label=encrypted with racks=%u, and fewer racks have encrypting chunkservers",
+                      policy.racks);
         return true;
     }
     return is_set && service_code_unmet(op->service, &policy, op->detail, sizeof(op->detail));

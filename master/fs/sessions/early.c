@@ -101,10 +101,11 @@ static bool early_admit(struct op *op, const struct request *request)
     DL_FOREACH (module_replay(service)->sessions, replay) {
         if (replay->mark_count > 0 && awaits_replay(service, replay) &&
             conflicts(request, replay)) {
-            snprintf(op->detail, sizeof(op->detail),
-                     "session %016llx has yet to replay its changes of the directory; see gfsctl "
-                     "sessions",
-                     (unsigned long long)replay->id);
+            op_set_detail(
+                op,
+                "session %016llx has yet to replay its changes of the directory; see gfsctl "
+                "sessions",
+                (unsigned long long)replay->id);
             op_fail(op, GFS_ERR_BUSY, 0, op->detail);
             return false;
         }

@@ -56,13 +56,13 @@ static enum gfs_err add_file(struct op *op, struct session *session, uint64_t ha
     if (err == GFS_OK && ns_inode(service_ns(service), id, &inode) == GFS_OK) {
         ns_hold(service_ns(service), inode);
     } else if (err == GFS_ERR_NO_FILES) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "the session has %u open files, all sessions %u; see the master's options "
-                 "session_open_files_max and open_files_max",
-                 session->open_count, sessions_counters(service_sessions(service))->open_files);
+        op_set_detail(op,
+                      "the session has %u open files, all sessions %u; see the master's options "
+                      "session_open_files_max and open_files_max",
+                      session->open_count,
+                      sessions_counters(service_sessions(service))->open_files);
     } else if (err == GFS_ERR_BAD_HANDLE) {
-        snprintf(op->detail, sizeof(op->detail), "handle %llu is 0, or has been used before",
-                 (unsigned long long)handle);
+        op_set_detail(op, "handle %llu is 0, or has been used before", (unsigned long long)handle);
     }
     return err;
 }
@@ -137,8 +137,8 @@ enum gfs_err session_reclaim_files(struct op *op, struct session *session,
             err = add_file(op, session, file->handle, file->inode,
                            open_access_of(file->read, file->write));
         } else if (err == GFS_ERR_ACCESS) {
-            snprintf(op->detail, sizeof(op->detail), "the proof of handle %llu is wrong",
-                     (unsigned long long)file->handle);
+            op_set_detail(op, "the proof of handle %llu is wrong",
+                          (unsigned long long)file->handle);
         }
     }
     auth_hmac_free(key);

@@ -64,9 +64,8 @@ enum gfs_err session_begin(struct op *op, const struct session_record *record)
         err = sessions_open(service_sessions(service), record, &of_user, &session);
     }
     if (err == GFS_ERR_BUSY) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "too many sessions; see gfsctl sessions and the master's option %s",
-                 of_user ? "user_sessions_max" : "sessions_max");
+        op_set_detail(op, "too many sessions; see gfsctl sessions and the master's option %s",
+                      of_user ? "user_sessions_max" : "sessions_max");
     }
     if (err != GFS_OK) {
         free(shell);

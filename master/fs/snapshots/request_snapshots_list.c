@@ -30,10 +30,8 @@ static size_t add_dir(struct op *op, const struct request *request, const struct
             infos[i]->held_bytes = service_histories_held_bytes(op->service, record->number);
         }
     }
-    uint8_t path[GFS_PATH_MAX_BYTES];
-    size_t path_bytes = ns_path(op->ns, dir, path, sizeof(path));
     Gfs__SnapshotsOfDir *entry = reply->dirs[reply->n_dirs++];
-    entry->path = op_copy(op, path, path_bytes <= sizeof(path) ? path_bytes : 0);
+    entry->path = op_copy_path(op, dir);
     entry->snapshots = infos;
     entry->n_snapshots = count;
     return count;

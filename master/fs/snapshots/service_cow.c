@@ -88,9 +88,8 @@ static void answer_ops(struct service_cow *cow, enum gfs_err err)
         ops = op->cow_next;
         op->cow_next = NULL;
         if (err != GFS_OK) {
-            snprintf(op->detail, sizeof(op->detail),
-                     "chunk %016llx is shared with a snapshot and cannot be copied now",
-                     (unsigned long long)cow->handle);
+            op_set_detail(op, "chunk %016llx is shared with a snapshot and cannot be copied now",
+                          (unsigned long long)cow->handle);
         }
         op->copied(op, err);
     }
@@ -399,7 +398,7 @@ void service_cow_begin(struct op *op, const struct chunk *chunk)
         cow = add_cow(service, &key);
     }
     if (cow == NULL || cow->op_count >= COW_OPS_MAX) {
-        snprintf(op->detail, sizeof(op->detail), "too many shared chunks are being copied");
+        op_set_detail(op, "too many shared chunks are being copied");
         op->copied(op, GFS_ERR_BUSY);
         return;
     }

@@ -24,8 +24,7 @@ static void fail_inside(struct op *op, const struct ns_purge *purge)
                  (unsigned long long)purge->entries,
                  purge->entries == 1 ? "entry was" : "entries were");
     }
-    snprintf(op->detail, sizeof(op->detail), "it is inside %s, removed as a whole; purge that%s",
-             purge->holder, others);
+    op_set_detail(op, "it is inside %s, removed as a whole; purge that%s", purge->holder, others);
     op_fail(op, GFS_ERR_INVAL, 0, op->detail);
 }
 

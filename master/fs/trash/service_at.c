@@ -84,7 +84,7 @@ enum gfs_err service_lookup_at(struct op *op, const struct ns_address *address, 
         err = check_dir_time(op, at_ms, trace.known_ms);
     }
     if (err == GFS_OK && found == GFS_ERR_UNSUPPORTED) {
-        snprintf(op->detail, sizeof(op->detail), "symbolic links are not followed in the past");
+        op_set_detail(op, "symbolic links are not followed in the past");
     }
     err = err != GFS_OK ? err : found;
     return err == GFS_OK && lists ? check_listing(op, &user, *ret_inode, at_ms) : err;

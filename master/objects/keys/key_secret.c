@@ -87,8 +87,7 @@ static enum gfs_err decrypt_secret(struct op *op, const Gfs__AccessKeyRecord *re
     enum gfs_err err = key_secret_derive(op, FOR_IMPORT, record->salt.data, key);
     if (err == GFS_OK &&
         !auth_decrypt(key, record->encrypted_secret.data, PADDED_BYTES, (uint8_t *)ret_secret)) {
-        snprintf(op->detail, sizeof(op->detail), "the access key's secret cannot be decrypted");
-        err = GFS_ERR_CORRUPT;
+        err = op_refuse(op, GFS_ERR_CORRUPT, "the access key's secret cannot be decrypted");
     }
     ret_secret[PADDED_BYTES] = '\0';
     explicit_bzero(key, sizeof(key));
@@ -117,9 +116,8 @@ enum gfs_err key_secret_open(struct op *op, const Gfs__AccessKeyRecord *record,
     uint8_t mac[AUTH_HMAC_BYTES];
     enum gfs_err err = key_secret_derive(op, FOR_SECRET, record->salt.data, mac);
     if (err == GFS_OK && memcmp(mac + GENERATED_BYTES, record->check.data, CHECK_BYTES) != 0) {
-        snprintf(op->detail, sizeof(op->detail),
-                 "the access key was made before the cluster got its present credentials");
-        err = GFS_ERR_NOT_FOUND;
+        err = op_refuse(op, GFS_ERR_NOT_FOUND,
+                        "the access key was made before the cluster got its present credentials");
     }
     if (err == GFS_OK && ret_secrets != NULL) {
         err = reveal(op, record, mac, ret_secrets);

@@ -55,8 +55,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
         err = tenant_table_set_limit(op->service, &tenant, per_s);
     }
     if (err == GFS_ERR_TOO_LARGE) {
-        snprintf(op->detail, sizeof(op->detail), "a cluster has at most %u rate limits",
-                 TENANT_LIMITS_MAX);
+        op_set_detail(op, "a cluster has at most %u rate limits", TENANT_LIMITS_MAX);
     }
     if (err == GFS_OK) {
         service_event(op->service, EVENT_RATE_LIMIT_SET,
