@@ -146,13 +146,6 @@ void tell_remove_server(struct tell *tell, uint16_t slot)
     }
 }
 
-void tell_doubt_server(struct tell *tell, uint16_t slot)
-{
-    if (tell_knows_server(tell, slot)) {
-        doubt(tell->servers[slot]);
-    }
-}
-
 const struct tell_ring *tell_ring(const struct tell *tell)
 {
     return &tell->ring;
@@ -408,7 +401,9 @@ bool tell_pass_has(const struct tell *tell, uint16_t slot)
 
 void tell_pass_drop(struct tell *tell, uint16_t slot)
 {
-    tell_doubt_server(tell, slot);
+    if (tell_knows_server(tell, slot)) {
+        doubt(tell->servers[slot]);
+    }
 }
 
 void tell_pass_ended(struct tell *tell, uint16_t slot)

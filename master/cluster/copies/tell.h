@@ -56,8 +56,6 @@ void tell_set_machine(struct tell *tell, uint16_t slot, uint32_t machine);
 void tell_remove_server(struct tell *tell, uint16_t slot);
 bool tell_knows_server(const struct tell *tell, uint16_t slot);
 const struct tell_ring *tell_ring(const struct tell *tell);
-/* Stops trusting the server's facts: it needs a pass. */
-void tell_doubt_server(struct tell *tell, uint16_t slot);
 /* The stamp of the last pass that has ended on it, 0: none that counts. */
 uint64_t tell_pass_of(const struct tell *tell, uint16_t slot);
 /* The server reports the stamp of its last complete pass; if ours differs, it needs a new pass. */

@@ -240,7 +240,7 @@ static enum gfs_err plan_step(struct op *op, struct pair_draft *ret_draft)
     }
     if (msg->step == GFS__PAIR_STEP__STEP_BEGIN && msg->offer != NULL) {
         return refuse_if(op,
-                         pair_begin(state, msg->offer, ns_next_inode(op->ns), service_wall_ms()));
+                         pair_begin(state, msg->offer, ns_inode_next(op->ns), service_wall_ms()));
     }
     if (msg->step == GFS__PAIR_STEP__STEP_COMMIT && msg->offer != NULL) {
         return refuse_if(op, pair_commit(state, msg));

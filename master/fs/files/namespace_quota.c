@@ -25,11 +25,6 @@ static bool quota_limit(const struct policy *policy, enum policy_key key, uint64
     return policy->set & 1u << key;
 }
 
-bool policy_is_quota(enum policy_key key)
-{
-    return key == POLICY_QUOTA_BYTES || key == POLICY_QUOTA_FILES;
-}
-
 /* Refuses `more` beyond the limit; less or nothing is always allowed. */
 static bool quota_passes(struct namespace *ns, const struct inode *dir, enum policy_key key,
                          uint64_t used, int64_t more)

@@ -137,7 +137,7 @@ uint64_t ns_handle_next(const struct namespace *ns);
 /* Claims a range of handles from `next` on. REQUIRES: next >= ns_handle_next. TOO_LARGE. */
 enum gfs_err ns_skip_handles(struct namespace *ns, uint64_t next,
                              struct changes *changes) GFS_MUST_CHECK;
-uint64_t ns_inode_next(const struct namespace *ns);
+uint64_t ns_inode_next(const struct namespace *ns); /* later inodes have at least this number */
 /* The same for inode numbers. Does nothing if there are too few above `next`. */
 enum gfs_err ns_skip_inodes(struct namespace *ns, uint64_t next,
                             struct changes *changes) GFS_MUST_CHECK;

@@ -53,7 +53,6 @@ bool policy_leaves_encryption(const struct namespace *ns, const struct inode *in
                               const struct inode *from, const struct inode *to);
 
 /* ---- quotas (namespace_quota.c) ------------------------------------------------------------ */
-bool policy_is_quota(enum policy_key key);
 struct quota_growth {
     int64_t bytes;
     int64_t inodes;

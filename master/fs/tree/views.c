@@ -32,11 +32,6 @@ bool ns_view_is_outdated(struct namespace *ns, uint64_t id)
            saved_inode(ns, &moment.span, id & NS_ID_MAX) != NULL;
 }
 
-uint64_t ns_next_inode(const struct namespace *ns)
-{
-    return ns->inode_ids.next;
-}
-
 /* ---- temporary inodes ---- */
 
 static enum gfs_err view_new(struct namespace *ns, const struct inode *source, uint64_t id,

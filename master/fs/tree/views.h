@@ -35,8 +35,6 @@ bool ns_view_exists(const struct namespace *ns, uint64_t id);
 uint64_t ns_view_by_name(const struct namespace *ns, uint64_t dir, struct path_name name);
 /* False: nothing at or below this directory of a snapshot has changed since. */
 bool ns_view_is_outdated(struct namespace *ns, uint64_t id);
-/* All inodes that are created from now on have at least this number. */
-uint64_t ns_next_inode(const struct namespace *ns);
 
 /* Releasing frees the views that were made since the mark. */
 uint32_t ns_views_mark(const struct namespace *ns);

@@ -56,10 +56,7 @@ void version_keep_id(struct service *service, struct inode *file,
                      const struct object_identity *before)
 {
     struct namespace *ns = service_ns(service);
-    struct ns_object object;
-    struct ns_version version;
-    if (before->is_being_replaced || before->size_bytes == 0 ||
-        !ns_next_version(ns, file, &(uint32_t){0}, &object, &version)) {
+    if (before->is_being_replaced || before->size_bytes == 0 || !ns_is_version(ns, file)) {
         return;
     }
     struct object_identity identity = ns_identify(ns, file);

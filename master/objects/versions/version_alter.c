@@ -8,13 +8,6 @@
 #define RETIME_AFTER_WRITE_MS 10000U
 #define REFUSED_AGAIN_MS      10000U
 
-static bool is_version(const struct namespace *ns, struct inode *file)
-{
-    struct ns_object object;
-    struct ns_version version;
-    return ns_next_version(ns, file, &(uint32_t){0}, &object, &version);
-}
-
 enum gfs_err guard_need_archive(struct guard *guard, const struct inode *file)
 {
     const struct namespace *ns = guard->request->ns;
@@ -213,7 +206,7 @@ enum gfs_err guard_alter(struct guard *guard, struct inode *file, enum alteratio
     if (err != GFS_OK) {
         return err;
     }
-    if (is_version(ns, file)) {
+    if (ns_is_version(ns, file)) {
         return alter_version(guard, file, how);
     }
     /* Also if the file is in the trash, from where it may return to its key. */
@@ -276,7 +269,7 @@ enum gfs_err guard_setxattr(struct guard *guard)
     const struct object_identity before = ns_identify(request->ns, file);
     const struct object_identity after = ns_identify_with(file, record);
     if ((after.is_recorded && !before.is_recorded && ends_leases(guard, file)) ||
-        !is_version(request->ns, file)) {
+        !ns_is_version(request->ns, file)) {
         return GFS_OK;
     }
     bool has_same_etag = strcmp(before.etag, after.etag) == 0;

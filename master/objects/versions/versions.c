@@ -216,6 +216,13 @@ bool ns_next_version(const struct namespace *ns, struct inode *file, uint32_t *i
     return false;
 }
 
+bool ns_is_version(const struct namespace *ns, struct inode *file)
+{
+    struct ns_object object;
+    struct ns_version version;
+    return ns_next_version(ns, file, &(uint32_t){0}, &object, &version);
+}
+
 bool ns_version_at(const struct namespace *ns, const struct ns_resolved *at,
                    struct ns_object *ret_object, struct ns_version *ret_version)
 {

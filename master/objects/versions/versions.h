@@ -46,6 +46,8 @@ struct inode *ns_versioned_bucket(const struct namespace *ns, const struct inode
 struct inode *ns_bucket_without_archive(const struct namespace *ns, const struct inode *file);
 /* Whether the directory is an archive, or is inside one. */
 bool ns_is_in_archive(const struct namespace *ns, const struct inode *dir);
+/* Whether ns_next_version finds any. */
+bool ns_is_version(const struct namespace *ns, struct inode *file);
 /* Iterates over the names of a file that are versions in such buckets. *inout_at starts at 0. */
 bool ns_next_version(const struct namespace *ns, struct inode *file, uint32_t *inout_at,
                      struct ns_object *ret_object, struct ns_version *ret_version);
