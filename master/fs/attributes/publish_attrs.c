@@ -44,22 +44,6 @@ static enum gfs_err fill_draft(struct op *op, const struct request *request, str
     return err == GFS_OK ? object_access_inherit(op, request, draft) : err;
 }
 
-static enum gfs_err draft_retention(struct op *op, struct request *request,
-                                    const Gfs__RetentionChange *change, struct ns_draft *draft)
-{
-    const Gfs__PublishRequest *msg = request->msg;
-    const struct inode *dir = request->paths[request->path_count - 1].at.dir;
-    if (change != NULL && msg->target.len > 0) {
-        return op_refuse(op, GFS_ERR_INVAL, "a symbolic link has no retention");
-    }
-    enum gfs_err err =
-        change != NULL ? retention_attrs_draft(op, request, change, dir, draft) : GFS_OK;
-    if (err == GFS_OK) {
-        ns_draft_published(draft, dir, msg->follow == GFS__FOLLOW__FOLLOW_KEY, request->now_ms);
-    }
-    return err;
-}
-
 enum gfs_err publish_attrs_prepare(struct op *op, struct request *request,
                                    struct publish_attrs *ret_attrs)
 {
@@ -82,7 +66,7 @@ enum gfs_err publish_attrs_prepare(struct op *op, struct request *request,
         err = fill_draft(op, request, draft);
     }
     if (err == GFS_OK) {
-        err = draft_retention(op, request, attributes->retention, draft);
+        err = retention_draft_publish(op, request, attributes->retention, draft);
     }
     if (err == GFS_OK && draft->args.rare != NULL) {
         err = request_need_format(op, request, RECORD_FORMAT_LINKS);

@@ -103,50 +103,6 @@ static enum gfs_err draft_xattrs(struct op *op, const Gfs__ArchiveAttrs *attrs,
     return err;
 }
 
-static enum gfs_err draft_retention(struct op *op, struct request *request,
-                                    const Gfs__ArchiveRetention *wanted, struct ns_draft *draft)
-{
-    static const Gfs__ArchiveRetention none = GFS__ARCHIVE_RETENTION__INIT;
-    const struct inode *dir = ns_parent(request->ns, draft->inode);
-    bool is_dir = ns_file_format(draft->inode) == NS_FORMAT_DIR;
-    if (wanted == NULL && (is_dir || draft->rare.retention == NULL)) {
-        return GFS_OK;
-    }
-    wanted = wanted != NULL ? wanted : &none;
-    Gfs__RetentionChange change = GFS__RETENTION_CHANGE__INIT;
-    change.set_object_lock = is_dir;
-    change.set_retention = change.set_legal_hold = !change.set_object_lock;
-    change.mode = wanted->mode;
-    change.until_ms = wanted->until_ms;
-    change.legal_hold = wanted->legal_hold;
-    change.days = wanted->days;
-    change.years = wanted->years;
-    change.now_ms = ((const Gfs__ArchiveSetRequest *)request->msg)->now_ms;
-    /* Compliance comes with a bypass of governance, which a period that is over must not use. */
-    if (wanted->mode == GFS_RETENTION_COMPLIANCE && draft->rare.retention != NULL &&
-        wanted->until_ms < draft->rare.retention->until_ms && wanted->until_ms <= request->now_ms) {
-        change.set_retention = false;
-    }
-    enum gfs_err err = retention_attrs_draft(op, request, &change, dir, draft);
-    if (err == GFS_ERR_RETAINED) { /* the stricter one stays */
-        op->detail[0] = '\0';
-        change.set_retention = false;
-        err = retention_attrs_draft(op, request, &change, dir, draft);
-    }
-    if (err != GFS_OK || change.set_object_lock || draft->rare.retention == NULL) {
-        return err;
-    }
-    draft->rare.retention->by_policy |= wanted->by_policy;
-    if (request->updates_standby) { /* the grace period begins once */
-        const Gfs__RetentionRecord *old = ns_rare(request->ns, draft->inode)->retention;
-        draft->rare.retention->has_grace = old != NULL ? old->has_grace : wanted->in_grace;
-        if (old != NULL && old->has_grace) {
-            draft->rare.retention->since_uptime_ms = old->since_uptime_ms;
-        }
-    }
-    return retention_attrs_end_leases(op, request, draft);
-}
-
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__ArchiveAttrs *attrs = ((const Gfs__ArchiveSetRequest *)request->msg)->attrs;
@@ -170,7 +126,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     ns_draft_init(&draft, request->ns, inode, &args);
     enum gfs_err err = draft_xattrs(op, attrs, &draft);
     if (err == GFS_OK) {
-        err = draft_retention(op, request, attrs->retention, &draft);
+        err = retention_draft_archived(op, request, attrs->retention, &draft);
     }
     if (err == GFS_OK && attrs->retention_due) {
         err = request_need_format(op, request, RECORD_FORMAT_CODING);

@@ -107,33 +107,6 @@ static void begin_goal(struct op *op, const struct request *request)
     service_work_begin(service, &goal->work);
 }
 
-/* ---- retention ----------------------------------------------------------------------------- */
-
-static enum gfs_err check_retention(struct op *op, const struct request *request)
-{
-    const Gfs__SetattrRequest *msg = request->msg;
-    const struct inode *inode = request->paths[0].at.inode;
-    if (msg->commit != NULL || msg->recursive || msg->set_goal) {
-        return op_refuse(op, GFS_ERR_INVAL, "a retention takes no commit, recursion or goal");
-    }
-    if (!ns_is_below(request->ns, inode, NS_ROOT_INODE)) {
-        return op_refuse(op, GFS_ERR_STALE_HANDLE, "a file without a name cannot be protected");
-    }
-    return GFS_OK;
-}
-
-static enum gfs_err draft_retention(struct op *op, struct request *request, struct ns_draft *draft)
-{
-    const Gfs__SetattrRequest *msg = request->msg;
-    const struct inode *inode = draft->inode;
-    enum gfs_err err =
-        retention_attrs_draft(op, request, msg->retention, ns_parent(request->ns, inode), draft);
-    if (err != GFS_OK || ns_file_format(inode) == NS_FORMAT_DIR || draft->rare.retention == NULL) {
-        return err;
-    }
-    return retention_attrs_end_leases(op, request, draft);
-}
-
 /* ---- the request --------------------------------------------------------------------------- */
 
 static bool follows_posix(const Gfs__SetattrRequest *msg)
@@ -229,7 +202,8 @@ static enum gfs_err check(struct op *op, struct request *request)
     if (at->err == GFS_OK && gives_file_defaults(op->service, at->inode, msg)) {
         return op_refuse(op, GFS_ERR_INVAL, "only directories can have default ACL entries");
     }
-    return at->err == GFS_OK && msg->retention != NULL ? check_retention(op, request) : at->err;
+    return at->err == GFS_OK && msg->retention != NULL ? retention_check_setattr(op, request)
+                                                       : at->err;
 }
 
 static enum gfs_err set_attributes(struct op *op, struct request *request)
@@ -240,7 +214,7 @@ static enum gfs_err set_attributes(struct op *op, struct request *request)
     struct ns_draft draft;
     enum gfs_err err = service_setattr_draft(request, inode, msg, &draft);
     if (err == GFS_OK && msg->retention != NULL) {
-        err = draft_retention(op, request, &draft);
+        err = retention_draft_setattr(op, request, &draft);
     }
     if (request->postponed) {
         ns_draft_release(&draft);

@@ -52,20 +52,6 @@ static void fill_policy(struct op *op, const struct ns_original *original, Gfs__
     }
 }
 
-static Gfs__ArchiveRetention *make_retention(struct op *op, const Gfs__RetentionRecord *record)
-{
-    Gfs__ArchiveRetention *retention = op_make_message(op, &gfs__archive_retention__descriptor);
-    if (retention != NULL) {
-        retention->mode = record->mode;
-        retention->until_ms = record->until_ms;
-        retention->legal_hold = record->legal_hold;
-        retention->by_policy = record->by_policy;
-        retention->days = record->days;
-        retention->years = record->years;
-    }
-    return retention;
-}
-
 /* A code from above the archived tree is not archived, so the goal must make up for it. */
 static uint32_t archived_goal(const struct op *op, const struct ns_snapshot *snapshot,
                               const struct inode *inode)
@@ -137,7 +123,8 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     attrs->mtime_sets = original.marks.mtime_sets;
     attrs->implied = original.marks.is_implied;
     attrs->retention_due = original.marks.is_retention_due;
-    attrs->retention = original.has_retention ? make_retention(op, &original.retention) : NULL;
+    attrs->retention =
+        original.has_retention ? retention_make_archived(op, &original.retention) : NULL;
     fill_xattrs(op, inode, attrs);
     if (original.policy_set != 0) {
         fill_policy(op, &original, entry);

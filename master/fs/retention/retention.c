@@ -315,6 +315,20 @@ void ns_draft_due(struct ns_draft *draft, int64_t now_ms)
     add_default(draft, &rules, true, now_ms);
 }
 
+enum gfs_err ns_retention_copy(struct namespace *ns, const struct inode *file, struct inode *copy,
+                               int64_t now_ms, struct changes *changes)
+{
+    if (!file->retained) {
+        return GFS_OK;
+    }
+    struct ns_draft draft;
+    ns_draft_init(&draft, ns, copy, &(struct ns_setattr_args){0});
+    ns_draft_rare(&draft)->retention = ns_rare(ns, file)->retention;
+    enum gfs_err err = ns_setattr(ns, copy, &draft.args, now_ms, changes);
+    ns_draft_release(&draft);
+    return err;
+}
+
 bool ns_is_in_uploads(const struct namespace *ns, const struct inode *dir)
 {
     while (dir != NULL && !retention_is_uploads_area(ns, dir)) {

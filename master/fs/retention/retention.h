@@ -68,6 +68,9 @@ void ns_draft_published(struct ns_draft *draft, const struct inode *dir, bool is
                         int64_t now_ms);
 /* The same for a file that is due. It is then due no more, even if no default applies. */
 void ns_draft_due(struct ns_draft *draft, int64_t now_ms);
+/* Gives the copy the retention and the legal hold of the file. */
+enum gfs_err ns_retention_copy(struct namespace *ns, const struct inode *file, struct inode *copy,
+                               int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
 
 /* ---- retention_sweep.c ---- */
 

@@ -114,9 +114,11 @@ static enum gfs_err draft_file(struct op *op, const struct request *request,
     return err;
 }
 
-enum gfs_err retention_attrs_draft(struct op *op, struct request *request,
-                                   const Gfs__RetentionChange *change, const struct inode *dir,
-                                   struct ns_draft *draft)
+/* Validates and authorizes the change, and adds it to the draft. `dir` is where the inode is, or is
+ * being published. The cause of an error is in op->detail. */
+static enum gfs_err retention_attrs_draft(struct op *op, struct request *request,
+                                          const Gfs__RetentionChange *change,
+                                          const struct inode *dir, struct ns_draft *draft)
 {
     if (change->mode > GFS_RETENTION_COMPLIANCE) {
         return op_refuse(op, GFS_ERR_INVAL, "unknown retention mode");
@@ -140,8 +142,10 @@ static void end_leases(struct op *take_op, const struct request *request)
     service_hold_begin(take_op, request->paths[0].at.inode, 0, &hold);
 }
 
-enum gfs_err retention_attrs_end_leases(struct op *op, struct request *request,
-                                        struct ns_draft *draft)
+/* A writer with a lease does not ask the master, so a file's leases end before it is protected.
+ * For the file at the first path. It may postpone the request. */
+static enum gfs_err retention_attrs_end_leases(struct op *op, struct request *request,
+                                               struct ns_draft *draft)
 {
     const struct inode *inode = draft->inode;
     if (request->updates_standby) { /* the date is the primary's */
@@ -157,4 +161,105 @@ enum gfs_err retention_attrs_end_leases(struct op *op, struct request *request,
         request->postponed = true;
     }
     return GFS_OK;
+}
+
+/* ---- the requests ---- */
+
+enum gfs_err retention_check_setattr(struct op *op, const struct request *request)
+{
+    const Gfs__SetattrRequest *msg = request->msg;
+    const struct inode *inode = request->paths[0].at.inode;
+    if (msg->commit != NULL || msg->recursive || msg->set_goal) {
+        return op_refuse(op, GFS_ERR_INVAL, "a retention takes no commit, recursion or goal");
+    }
+    if (!ns_is_below(request->ns, inode, NS_ROOT_INODE)) {
+        return op_refuse(op, GFS_ERR_STALE_HANDLE, "a file without a name cannot be protected");
+    }
+    return GFS_OK;
+}
+
+enum gfs_err retention_draft_setattr(struct op *op, struct request *request, struct ns_draft *draft)
+{
+    const Gfs__SetattrRequest *msg = request->msg;
+    const struct inode *inode = draft->inode;
+    enum gfs_err err =
+        retention_attrs_draft(op, request, msg->retention, ns_parent(request->ns, inode), draft);
+    if (err != GFS_OK || ns_file_format(inode) == NS_FORMAT_DIR || draft->rare.retention == NULL) {
+        return err;
+    }
+    return retention_attrs_end_leases(op, request, draft);
+}
+
+enum gfs_err retention_draft_publish(struct op *op, struct request *request,
+                                     const Gfs__RetentionChange *change, struct ns_draft *draft)
+{
+    const Gfs__PublishRequest *msg = request->msg;
+    const struct inode *dir = request->paths[request->path_count - 1].at.dir;
+    if (change != NULL && msg->target.len > 0) {
+        return op_refuse(op, GFS_ERR_INVAL, "a symbolic link has no retention");
+    }
+    enum gfs_err err =
+        change != NULL ? retention_attrs_draft(op, request, change, dir, draft) : GFS_OK;
+    if (err == GFS_OK) {
+        ns_draft_published(draft, dir, msg->follow == GFS__FOLLOW__FOLLOW_KEY, request->now_ms);
+    }
+    return err;
+}
+
+enum gfs_err retention_draft_archived(struct op *op, struct request *request,
+                                      const Gfs__ArchiveRetention *wanted, struct ns_draft *draft)
+{
+    static const Gfs__ArchiveRetention none = GFS__ARCHIVE_RETENTION__INIT;
+    const struct inode *dir = ns_parent(request->ns, draft->inode);
+    bool is_dir = ns_file_format(draft->inode) == NS_FORMAT_DIR;
+    if (wanted == NULL && (is_dir || draft->rare.retention == NULL)) {
+        return GFS_OK;
+    }
+    wanted = wanted != NULL ? wanted : &none;
+    Gfs__RetentionChange change = GFS__RETENTION_CHANGE__INIT;
+    change.set_object_lock = is_dir;
+    change.set_retention = change.set_legal_hold = !change.set_object_lock;
+    change.mode = wanted->mode;
+    change.until_ms = wanted->until_ms;
+    change.legal_hold = wanted->legal_hold;
+    change.days = wanted->days;
+    change.years = wanted->years;
+    change.now_ms = ((const Gfs__ArchiveSetRequest *)request->msg)->now_ms;
+    /* Compliance comes with a bypass of governance, which a period that is over must not use. */
+    if (wanted->mode == GFS_RETENTION_COMPLIANCE && draft->rare.retention != NULL &&
+        wanted->until_ms < draft->rare.retention->until_ms && wanted->until_ms <= request->now_ms) {
+        change.set_retention = false;
+    }
+    enum gfs_err err = retention_attrs_draft(op, request, &change, dir, draft);
+    if (err == GFS_ERR_RETAINED) { /* the stricter one stays */
+        op->detail[0] = '\0';
+        change.set_retention = false;
+        err = retention_attrs_draft(op, request, &change, dir, draft);
+    }
+    if (err != GFS_OK || change.set_object_lock || draft->rare.retention == NULL) {
+        return err;
+    }
+    draft->rare.retention->by_policy |= wanted->by_policy;
+    if (request->updates_standby) { /* the grace period begins once */
+        const Gfs__RetentionRecord *old = ns_rare(request->ns, draft->inode)->retention;
+        draft->rare.retention->has_grace = old != NULL ? old->has_grace : wanted->in_grace;
+        if (old != NULL && old->has_grace) {
+            draft->rare.retention->since_uptime_ms = old->since_uptime_ms;
+        }
+    }
+    return retention_attrs_end_leases(op, request, draft);
+}
+
+Gfs__ArchiveRetention *retention_make_archived(struct op *op, const Gfs__RetentionRecord *record)
+{
+    Gfs__ArchiveRetention *retention = op_make_message(op, &gfs__archive_retention__descriptor);
+    if (retention != NULL) {
+        retention->mode = record->mode;
+        retention->until_ms = record->until_ms;
+        retention->legal_hold = record->legal_hold;
+        retention->by_policy = record->by_policy;
+        retention->days = record->days;
+        retention->years = record->years;
+    }
+    return retention;
 }

@@ -253,17 +253,3 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
     }
     return err;
 }
-
-enum gfs_err ns_version_copy_lock(const struct ns_version_change *change, const struct inode *file,
-                                  struct inode *copy)
-{
-    if (!file->retained) {
-        return GFS_OK;
-    }
-    struct ns_draft draft;
-    ns_draft_init(&draft, change->ns, copy, &(struct ns_setattr_args){0});
-    ns_draft_rare(&draft)->retention = ns_rare(change->ns, file)->retention;
-    enum gfs_err err = ns_setattr(change->ns, copy, &draft.args, change->now_ms, change->changes);
-    ns_draft_release(&draft);
-    return err;
-}

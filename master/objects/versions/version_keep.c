@@ -75,7 +75,7 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
         err = ns_version_add_copy(&change, &version, copy);
         if (err == GFS_OK && ns_inode(op->ns, id, &added) == GFS_OK &&
             keep->keep.rule == NS_KEEP_IDS) {
-            err = ns_version_copy_lock(&change, file, added);
+            err = ns_retention_copy(change.ns, file, added, change.now_ms, change.changes);
         }
         service_save(service);
         if (added != NULL) {

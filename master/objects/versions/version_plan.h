@@ -109,9 +109,6 @@ bool ns_version_would_lose_id(const struct namespace *ns, const struct ns_object
 enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
                                  const struct ns_version *version,
                                  struct ns_snapshot *copy) GFS_MUST_CHECK;
-/* Gives the copy the retention and the legal hold of the file. */
-enum gfs_err ns_version_copy_lock(const struct ns_version_change *change, const struct inode *file,
-                                  struct inode *copy) GFS_MUST_CHECK;
 struct ns_begin {
     bool drops_etag; /* even if the present version is not archived */
     bool is_lease;   /* the change shows only with a later commit */
