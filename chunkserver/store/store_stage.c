@@ -60,24 +60,28 @@ static enum gfs_err room_check(struct store *store, const struct store_mutation 
     return GFS_OK;
 }
 
-static enum gfs_err stage_write(struct store *store, struct store_item *item)
+static enum gfs_err write_check(const struct store_mutation *mutation,
+                                const struct store_delta_chunk *chunk)
+{
+    if (!chunk->exists && !mutation->create) {
+        return GFS_ERR_NO_CHUNK;
+    }
+    if (chunk->exists && (chunk->entry.version != mutation->version ||
+                          (chunk->entry.flags & STORE_ENTRY_INCOMING))) {
+        return GFS_ERR_STALE_VERSION;
+    }
+    return chunk->entry.flags & STORE_ENTRY_CORRUPT ? GFS_ERR_CORRUPT : GFS_OK;
+}
+
+static enum gfs_err stage_write(struct store *store, struct store_item *item,
+                                const struct store_delta_chunk *chunk)
 {
     struct store_mutation *mutation = item->mutation;
-    struct store_delta_chunk *chunk;
-    enum gfs_err err = store_delta_chunk(&store->delta, mutation->handle, &chunk);
-    if (err != GFS_OK)
-        return err;
-    if (!chunk->exists && !mutation->create)
-        item->err = GFS_ERR_NO_CHUNK;
-    else if (chunk->exists && (chunk->entry.version != mutation->version ||
-                               (chunk->entry.flags & STORE_ENTRY_INCOMING)))
-        item->err = GFS_ERR_STALE_VERSION;
-    else if (chunk->entry.flags & STORE_ENTRY_CORRUPT)
-        item->err = GFS_ERR_CORRUPT;
+    item->err = write_check(mutation, chunk);
     if (item->err != GFS_OK)
         return GFS_OK;
     bool room;
-    err = room_check(store, mutation, &room);
+    enum gfs_err err = room_check(store, mutation, &room);
     if (err != GFS_OK)
         return err;
     if (!room) {
@@ -109,25 +113,15 @@ static enum gfs_err stage_write(struct store *store, struct store_item *item)
             return err;
         at += piece->length_bytes;
     }
-    store_chunk_from_entry(&chunk->entry, &mutation->result);
     return GFS_OK;
 }
 
-static enum gfs_err stage_seal(struct store *store, struct store_item *item)
+static enum gfs_err stage_seal(struct store *store, struct store_item *item,
+                               const struct store_delta_chunk *chunk)
 {
     struct store_mutation *mutation = item->mutation;
-    struct store_delta_chunk *chunk;
-    enum gfs_err err = store_delta_chunk(&store->delta, mutation->handle, &chunk);
-    if (err != GFS_OK)
-        return err;
-    if (!chunk->exists && !mutation->create)
-        item->err = GFS_ERR_NO_CHUNK;
-    else if (chunk->exists && (chunk->entry.version != mutation->version ||
-                               (chunk->entry.flags & STORE_ENTRY_INCOMING)))
-        item->err = GFS_ERR_STALE_VERSION;
-    else if (chunk->entry.flags & STORE_ENTRY_CORRUPT)
-        item->err = GFS_ERR_CORRUPT;
-    else if (mutation->length_bytes < chunk->entry.length_bytes)
+    item->err = write_check(mutation, chunk);
+    if (item->err == GFS_OK && mutation->length_bytes < chunk->entry.length_bytes)
         item->err = GFS_ERR_INVAL;
     if (item->err != GFS_OK)
         return GFS_OK;
@@ -135,10 +129,7 @@ static enum gfs_err stage_seal(struct store *store, struct store_item *item)
     record.version = mutation->version;
     record.serial = mutation->serial;
     record.chunk_length = mutation->length_bytes;
-    err = stage_record(store, &record, NULL);
-    if (err == GFS_OK)
-        store_chunk_from_entry(&chunk->entry, &mutation->result);
-    return err;
+    return stage_record(store, &record, NULL);
 }
 
 /* ---- repair ---------------------------------------------------------------------------------- */
@@ -158,26 +149,22 @@ static enum gfs_err stage_window(struct store *store, const struct store_mutatio
     return err;
 }
 
-static enum gfs_err repair_chunk(struct store *store, struct store_item *item,
-                                 struct store_delta_chunk **ret_chunk)
+static enum gfs_err repair_check(const struct store_mutation *mutation,
+                                 const struct store_delta_chunk *chunk)
 {
-    enum gfs_err err = store_delta_chunk(&store->delta, item->mutation->handle, ret_chunk);
-    if (err != GFS_OK)
-        return err;
-    if (!(*ret_chunk)->exists)
-        item->err = GFS_ERR_NO_CHUNK;
-    else if ((*ret_chunk)->entry.version != item->mutation->version)
-        item->err = GFS_ERR_STALE_VERSION;
-    return GFS_OK;
+    if (!chunk->exists) {
+        return GFS_ERR_NO_CHUNK;
+    }
+    return chunk->entry.version == mutation->version ? GFS_OK : GFS_ERR_STALE_VERSION;
 }
 
-static enum gfs_err stage_repair(struct store *store, struct store_item *item)
+static enum gfs_err stage_repair(struct store *store, struct store_item *item,
+                                 const struct store_delta_chunk *chunk)
 {
     struct store_mutation *mutation = item->mutation;
-    struct store_delta_chunk *chunk;
-    enum gfs_err err = repair_chunk(store, item, &chunk);
-    if (err != GFS_OK || item->err != GFS_OK)
-        return err;
+    item->err = repair_check(mutation, chunk);
+    if (item->err != GFS_OK)
+        return GFS_OK;
     uint32_t at = mutation->offset_bytes;
     for (size_t i = 0; i < mutation->piece_count; i++) {
         const struct store_piece *piece = &mutation->pieces[i];
@@ -187,43 +174,33 @@ static enum gfs_err stage_repair(struct store *store, struct store_item *item)
         record.offset_bytes = at;
         record.length_bytes = piece->length_bytes;
         record.data_crc = piece->crc;
-        err = stage_record(store, &record, piece->data);
+        enum gfs_err err = stage_record(store, &record, piece->data);
         if (err != GFS_OK)
             return err;
         at += piece->length_bytes;
     }
-    err = stage_window(store, mutation, chunk);
-    if (err == GFS_OK)
-        store_chunk_from_entry(&chunk->entry, &mutation->result);
-    return err;
+    return stage_window(store, mutation, chunk);
 }
 
-static enum gfs_err stage_adopt(struct store *store, struct store_item *item)
+static enum gfs_err stage_adopt(struct store *store, struct store_item *item,
+                                const struct store_delta_chunk *chunk)
 {
     struct store_mutation *mutation = item->mutation;
-    struct store_delta_chunk *chunk;
-    enum gfs_err err = repair_chunk(store, item, &chunk);
-    if (err != GFS_OK || item->err != GFS_OK)
-        return err;
+    item->err = repair_check(mutation, chunk);
+    if (item->err != GFS_OK)
+        return GFS_OK;
     struct store_record record = record_of(chunk, STORE_RECORD_TRUNCATE);
     record.flags = STORE_RECORD_WHOLE;
     record.serial = mutation->serial;
     record.chunk_length = mutation->length_bytes;
-    err = stage_record(store, &record, NULL);
-    if (err == GFS_OK)
-        err = stage_window(store, mutation, chunk);
-    if (err == GFS_OK)
-        store_chunk_from_entry(&chunk->entry, &mutation->result);
-    return err;
+    enum gfs_err err = stage_record(store, &record, NULL);
+    return err == GFS_OK ? stage_window(store, mutation, chunk) : err;
 }
 
-static enum gfs_err stage_set_version(struct store *store, struct store_item *item)
+static enum gfs_err stage_set_version(struct store *store, struct store_item *item,
+                                      const struct store_delta_chunk *chunk)
 {
     struct store_mutation *mutation = item->mutation;
-    struct store_delta_chunk *chunk;
-    enum gfs_err err = store_delta_chunk(&store->delta, mutation->handle, &chunk);
-    if (err != GFS_OK)
-        return err;
     uint32_t now = chunk->entry.version;
     bool older = mutation->join && now < mutation->version;
     if (!chunk->exists && !mutation->create)
@@ -244,11 +221,9 @@ static enum gfs_err stage_set_version(struct store *store, struct store_item *it
             record.family = mutation->family;
         if (mutation->join)
             record.flags |= STORE_RECORD_INCOMING;
-        err = stage_record(store, &record, NULL);
+        return stage_record(store, &record, NULL);
     }
-    if (err == GFS_OK)
-        store_chunk_from_entry(&chunk->entry, &mutation->result);
-    return err;
+    return GFS_OK;
 }
 
 static enum gfs_err stage_delete(struct store *store, struct store_item *item)
@@ -518,17 +493,15 @@ static enum gfs_err stage_receive_of(struct store *store, struct store_item *ite
     return stage_copy_parts(store, item, source, chunk);
 }
 
-static enum gfs_err stage_receive(struct store *store, struct store_item *item)
+static enum gfs_err stage_receive(struct store *store, struct store_item *item,
+                                  const struct store_delta_chunk *chunk)
 {
     struct store_mutation *mutation = item->mutation;
-    struct store_delta_chunk *chunk;
-    enum gfs_err err = store_delta_chunk(&store->delta, mutation->handle, &chunk);
-    if (err != GFS_OK)
-        return err;
     uint32_t flags = chunk->entry.flags;
     if (!chunk->exists && mutation->source != 0) {
-        err = stage_receive_of(store, item, chunk);
-    } else if (!chunk->exists || !(flags & STORE_ENTRY_INCOMING)) {
+        return stage_receive_of(store, item, chunk);
+    }
+    if (!chunk->exists || !(flags & STORE_ENTRY_INCOMING)) {
         struct store_record record = record_of(chunk, STORE_RECORD_STATE);
         record.flags |= STORE_RECORD_INCOMING;
         if (!chunk->exists) {
@@ -538,10 +511,24 @@ static enum gfs_err stage_receive(struct store *store, struct store_item *item)
             item->err = GFS_ERR_EXISTS;
         }
         if (item->err == GFS_OK)
-            err = stage_record(store, &record, NULL);
+            return stage_record(store, &record, NULL);
     }
-    if (err == GFS_OK && item->err == GFS_OK)
-        store_chunk_from_entry(&chunk->entry, &mutation->result);
+    return GFS_OK;
+}
+
+/* Stages a mutation of one chunk. Its result is the chunk's state afterwards. */
+static enum gfs_err stage_on_chunk(struct store *store, struct store_item *item,
+                                   enum gfs_err (*stage)(struct store *, struct store_item *,
+                                                         const struct store_delta_chunk *))
+{
+    struct store_delta_chunk *chunk;
+    enum gfs_err err = store_delta_chunk(&store->delta, item->mutation->handle, &chunk);
+    if (err == GFS_OK) {
+        err = stage(store, item, chunk);
+    }
+    if (err == GFS_OK && item->err == GFS_OK) {
+        store_chunk_from_entry(&chunk->entry, &item->mutation->result);
+    }
     return err;
 }
 
@@ -551,21 +538,21 @@ enum gfs_err store_stage_item(struct store *store, struct store_item *item)
     if (item->mutation != NULL) {
         switch (item->mutation->op) {
         case STORE_OP_WRITE:
-            return stage_write(store, item);
+            return stage_on_chunk(store, item, stage_write);
         case STORE_OP_SET_VERSION:
-            return stage_set_version(store, item);
+            return stage_on_chunk(store, item, stage_set_version);
         case STORE_OP_DELETE:
             return stage_delete(store, item);
         case STORE_OP_SEAL:
-            return stage_seal(store, item);
+            return stage_on_chunk(store, item, stage_seal);
         case STORE_OP_REPAIR:
-            return stage_repair(store, item);
+            return stage_on_chunk(store, item, stage_repair);
         case STORE_OP_ADOPT:
-            return stage_adopt(store, item);
+            return stage_on_chunk(store, item, stage_adopt);
         case STORE_OP_COPY:
             return stage_copy(store, item);
         case STORE_OP_RECEIVE:
-            return stage_receive(store, item);
+            return stage_on_chunk(store, item, stage_receive);
         }
         item->err = GFS_ERR_INVAL;
         return GFS_OK;
