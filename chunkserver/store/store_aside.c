@@ -22,14 +22,6 @@ static bool passes_for_good(struct store *store, uint64_t handle)
     return store_chunk_get(store, handle, &chunk) == GFS_OK && !chunk.corrupt;
 }
 
-static bool has_any(const struct store_db *db, const struct store_extent *extents, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (extents[i].seq >= db->first_seq && extents[i].seq <= db->upto_seq)
-            return true;
-    return false;
-}
-
 static enum gfs_err step_find(struct store *store, struct aside_walk *walk)
 {
     struct store_block_iter iter;
@@ -45,7 +37,9 @@ static enum gfs_err step_find(struct store *store, struct aside_walk *walk)
         if (err != GFS_OK)
             break;
         bool is_found = walk->found_count > 0 && walk->found[walk->found_count - 1] == walk->handle;
-        if (!is_found && has_any(walk->db, extents, count) && passes_for_good(store, walk->handle))
+        uint32_t bytes =
+            store_extents_bytes(extents, count, walk->db->first_seq, walk->db->upto_seq);
+        if (!is_found && bytes > 0 && passes_for_good(store, walk->handle))
             walk->found[walk->found_count++] = walk->handle;
     }
     store_block_iter_release(&iter);
@@ -81,9 +75,7 @@ static void db_give_up(struct store *store, struct store_db *db)
 
 void store_aside_watch(struct store *store)
 {
-    pthread_rwlock_rdlock(&store->publish);
-    struct store_set *set = store_log_pin(&store->log);
-    pthread_rwlock_unlock(&store->publish);
+    struct store_set *set = store_set_pin(store);
     store_log_tend(&store->log, set);
     for (size_t i = 0; i < set->count; i++)
         if (!store_db_is_usable(set->dbs[i]) && !set->dbs[i]->bad_before)

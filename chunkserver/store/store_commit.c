@@ -53,40 +53,26 @@ static bool batch_has_room(const struct store *store, enum store_plan plan, uint
 
 static void crowd_done(struct store_task *task, enum gfs_err err)
 {
-    free(task->data);
-    free(task->extents);
-    free(task);
+    store_task_free(task);
 }
 
 /* A task that rewrites the block, NULL when it cannot be read (the next reader will find that). */
 static struct store_task *crowd_task(struct store *store, const struct store_crowd *crowd)
 {
     const struct store_entry *entry = store_table_find(&store->table, crowd->handle);
-    struct store_task *task = calloc(1, sizeof(*task));
-    if (entry == NULL || task == NULL)
-        goto fail;
-    task->kind = STORE_TASK_REWRITE;
-    task->handle = crowd->handle;
-    task->block = crowd->block;
-    task->done = crowd_done;
     const struct store_extent *extents;
-    if (store_delta_block(&store->delta, crowd->handle, crowd->block, &extents,
-                          &task->extent_count) != GFS_OK ||
-        task->extent_count < 2)
-        goto fail;
-    task->extents = malloc(task->extent_count * sizeof(*extents));
-    if (task->extents == NULL)
-        goto fail;
-    memcpy(task->extents, extents, task->extent_count * sizeof(*extents));
-    if (store_block_assemble(store->log.set, entry->family, crowd->block, task->extents,
-                             task->extent_count, &task->data, &task->start_bytes,
-                             &task->length_bytes, &task->crc) != GFS_OK)
-        goto fail;
+    size_t count;
+    struct store_task *task;
+    if (entry == NULL ||
+        store_delta_block(&store->delta, crowd->handle, crowd->block, &extents, &count) != GFS_OK) {
+        return NULL;
+    }
+    if (count < 2 ||
+        store_rewrite_make(store->log.set, entry, crowd->block, extents, count, &task) != GFS_OK) {
+        return NULL;
+    }
+    task->done = crowd_done;
     return task;
-fail:
-    if (task != NULL)
-        crowd_done(task, GFS_ERR_CORRUPT);
-    return NULL;
 }
 
 /* ---- one commit ------------------------------------------------------------------------------ */

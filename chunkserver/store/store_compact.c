@@ -64,17 +64,6 @@ static bool compact_stopped(struct store_compact *compact)
 
 /* ---- tasks ----------------------------------------------------------------------------------- */
 
-static void task_free(struct store_task *task)
-{
-    if (task->kind == STORE_TASK_SHARE) {
-        store_share_free(task);
-        return;
-    }
-    free(task->data);
-    free(task->extents);
-    free(task);
-}
-
 static void task_done(struct store_task *task, enum gfs_err err)
 {
     struct store_compact *compact = task->arg;
@@ -86,7 +75,7 @@ static void task_done(struct store_task *task, enum gfs_err err)
     compact->inflight--;
     pthread_cond_signal(&compact->wake);
     pthread_mutex_unlock(&compact->lock);
-    task_free(task);
+    store_task_free(task);
 }
 
 /* Waits for the tasks in flight, then submits those that were gathered. */
@@ -143,7 +132,7 @@ static bool is_window_full(const struct store_compact *compact)
 static void task_send(struct store_compact *compact, struct store_task *take_task)
 {
     if (is_gathered(compact, take_task)) {
-        task_free(take_task);
+        store_task_free(take_task);
         return;
     }
     others_first(compact, take_task->length_bytes);
@@ -206,37 +195,18 @@ static enum gfs_err block_move(struct store_compact *compact, uint64_t handle, u
     enum gfs_err err = store_index_block(store->index, handle, block, extents, &count);
     if (err != GFS_OK)
         return store_index_unread(store, err);
-    bool here = false;
-    for (size_t i = 0; i < count; i++)
-        here = here || in_db(compact, extents[i].seq);
-    if (!here)
+    if (store_extents_bytes(extents, count, compact->plan.from_seq, compact->db->upto_seq) == 0)
         return GFS_OK;
-    struct store_task *task = calloc(1, sizeof(*task));
-    if (task == NULL)
-        return GFS_ERR_NO_MEMORY;
-    task->kind = STORE_TASK_REWRITE;
-    task->handle = handle;
-    task->block = block;
-    task->extent_count = count;
-    task->only_from_seq = only_from_seq(compact);
-    task->only_upto_seq = compact->db->upto_seq;
-    task->extents = malloc(count * sizeof(*extents));
-    if (task->extents == NULL) {
-        task_free(task);
-        return GFS_ERR_NO_MEMORY;
-    }
-    memcpy(task->extents, extents, count * sizeof(*extents));
-    pthread_rwlock_rdlock(&store->publish);
-    struct store_set *set = store_log_pin(&store->log);
-    pthread_rwlock_unlock(&store->publish);
-    err = store_block_assemble(set, entry.family, block, extents, count, &task->data,
-                               &task->start_bytes, &task->length_bytes, &task->crc);
+    struct store_task *task;
+    struct store_set *set = store_set_pin(store);
+    err = store_rewrite_make(set, &entry, block, extents, count, &task);
     store_set_unref(set);
     if (err == GFS_OK) {
+        task->only_from_seq = only_from_seq(compact);
+        task->only_upto_seq = compact->db->upto_seq;
         task_send(compact, task);
         return GFS_OK;
     }
-    task_free(task);
     if (err != GFS_ERR_CORRUPT)
         return err;
     if (!(entry.flags & STORE_ENTRY_CORRUPT))
@@ -256,7 +226,7 @@ static enum gfs_err handles_move(struct store_compact *compact, const struct sto
         store_share_make(compact->store, record, handles, count, from_seq, upto_seq, &alike, &task);
     if (err == GFS_OK && task != NULL && !alike) {
         /* Moves of the blocks' other records may be in flight: wait, then look again. */
-        store_share_free(task);
+        store_task_free(task);
         task = NULL;
         tasks_finish(compact);
         err = store_share_make(compact->store, record, handles, count, from_seq, upto_seq, &alike,

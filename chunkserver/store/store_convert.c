@@ -24,14 +24,6 @@ struct convert_rest {
     uint64_t need_bytes; /* of free space, for the largest of them */
 };
 
-static struct store_set *set_pin(struct store *store)
-{
-    pthread_rwlock_rdlock(&store->publish);
-    struct store_set *set = store_log_pin(&store->log);
-    pthread_rwlock_unlock(&store->publish);
-    return set;
-}
-
 static bool is_to_move(const struct store *store, const struct store_db *db, uint64_t from_seq)
 {
     return db->first_seq >= from_seq && store_db_is_usable(db) &&
@@ -158,7 +150,7 @@ static void note(struct store *store, const struct convert_rest *rest)
 /* The next one from *from_seq on. NOT_FOUND: that was the last. */
 static enum gfs_err next_move(struct store *store, uint64_t *from_seq)
 {
-    struct store_set *set = set_pin(store);
+    struct store_set *set = store_set_pin(store);
     const struct convert_rest rest = rest_count(store, set, *from_seq);
     size_t at = 0;
     note(store, &rest);

@@ -10,53 +10,40 @@
 #include "gfs_limits.h"
 #include "store_delta.h"
 
-struct store_append_key {
-    uint64_t handle;
-    uint64_t producer;
-    uint64_t sequence;
-};
+#define APPEND_KEY_BYTES offsetof(struct store_index_append, offset_bytes)
+_Static_assert(APPEND_KEY_BYTES == 3 * sizeof(uint64_t), "handle, producer and sequence");
 
 struct store_delta_append {
-    struct store_append_key key;
-    uint32_t offset_bytes;
-    uint32_t length_bytes;
+    struct store_index_append entry;
     bool gone;
     UT_hash_handle hh;
 };
 
-static enum gfs_err delta_append(struct store_delta *delta, const struct store_append_key *key,
-                                 struct store_delta_append **ret_append)
+static enum gfs_err append_set(struct store_delta *delta, struct store_index_append entry,
+                               bool gone)
 {
     struct store_delta_append *append;
-    HASH_FIND(hh, delta->appends, key, sizeof(*key), append);
+    HASH_FIND(hh, delta->appends, &entry, APPEND_KEY_BYTES, append);
     if (append == NULL) {
         append = calloc(1, sizeof(*append));
         if (append == NULL)
             return GFS_ERR_NO_MEMORY;
-        append->key = *key;
-        HASH_ADD(hh, delta->appends, key, sizeof(append->key), append);
+        append->entry = entry;
+        HASH_ADD(hh, delta->appends, entry, APPEND_KEY_BYTES, append);
     }
-    append->gone = false;
-    *ret_append = append;
+    append->entry = entry;
+    append->gone = gone;
     return GFS_OK;
 }
 
-static enum gfs_err append_put(struct store_delta *delta, const struct store_index_append *put)
+static enum gfs_err append_put(struct store_delta *delta, struct store_index_append entry)
 {
-    struct store_append_key key = {put->handle, put->producer, put->sequence};
-    struct store_delta_append *append;
-    enum gfs_err err = delta_append(delta, &key, &append);
-    if (err != GFS_OK)
+    enum gfs_err err = append_set(delta, entry, false);
+    if (err != GFS_OK || entry.sequence <= GFS_APPEND_WINDOW) {
         return err;
-    append->offset_bytes = put->offset_bytes;
-    append->length_bytes = put->length_bytes;
-    if (put->sequence <= GFS_APPEND_WINDOW)
-        return GFS_OK;
-    key.sequence -= GFS_APPEND_WINDOW;
-    err = delta_append(delta, &key, &append);
-    if (err == GFS_OK)
-        append->gone = true;
-    return err;
+    }
+    entry.sequence -= GFS_APPEND_WINDOW;
+    return append_set(delta, entry, true);
 }
 
 struct each_append {
@@ -69,11 +56,17 @@ struct each_append {
 static enum gfs_err append_gone(void *arg, const struct store_index_append *append)
 {
     struct each_append *each = arg;
-    struct store_append_key key = {append->handle, append->producer, append->sequence};
-    struct store_delta_append *found;
-    enum gfs_err err = delta_append(each->delta, &key, &found);
-    if (err == GFS_OK)
-        found->gone = true;
+    return append_set(each->delta, *append, true);
+}
+
+static enum gfs_err append_copy(const struct each_append *each, struct store_index_append entry)
+{
+    if (entry.offset_bytes >= each->upto_bytes) {
+        return GFS_OK;
+    }
+    entry.handle = each->to_handle;
+    enum gfs_err err = append_set(each->delta, entry, false);
+    each->delta->copies_window |= err == GFS_OK;
     return err;
 }
 
@@ -81,21 +74,9 @@ static enum gfs_err append_gone(void *arg, const struct store_index_append *appe
 static enum gfs_err append_copied(void *arg, const struct store_index_append *append)
 {
     struct each_append *each = arg;
-    struct store_append_key key = {append->handle, append->producer, append->sequence};
     struct store_delta_append *newer;
-    HASH_FIND(hh, each->delta->appends, &key, sizeof(key), newer);
-    if (newer != NULL || append->offset_bytes >= each->upto_bytes)
-        return GFS_OK;
-    struct store_index_append copy = *append;
-    copy.handle = each->to_handle;
-    key.handle = each->to_handle;
-    enum gfs_err err = delta_append(each->delta, &key, &newer);
-    if (err != GFS_OK)
-        return err;
-    each->delta->copies_window = true;
-    newer->offset_bytes = copy.offset_bytes;
-    newer->length_bytes = copy.length_bytes;
-    return GFS_OK;
+    HASH_FIND(hh, each->delta->appends, append, APPEND_KEY_BYTES, newer);
+    return newer == NULL ? append_copy(each, *append) : GFS_OK;
 }
 
 static enum gfs_err window_delete(struct store_delta *delta, uint64_t handle)
@@ -103,7 +84,7 @@ static enum gfs_err window_delete(struct store_delta *delta, uint64_t handle)
     struct each_append each = {.delta = delta};
     struct store_delta_append *append, *next;
     HASH_ITER (hh, delta->appends, append, next)
-        if (append->key.handle == handle)
+        if (append->entry.handle == handle)
             append->gone = true;
     return store_index_each_append(delta->index, handle, append_gone, &each);
 }
@@ -123,8 +104,8 @@ static enum gfs_err window_cut(struct store_delta *delta, uint64_t handle, uint3
     struct store_delta_append *append, *next;
     enum gfs_err err = store_index_each_append(delta->index, handle, append_cut, &each);
     HASH_ITER (hh, delta->appends, append, next)
-        if (append->key.handle == handle &&
-            (uint64_t)append->offset_bytes + append->length_bytes > length_bytes)
+        if (append->entry.handle == handle &&
+            (uint64_t)append->entry.offset_bytes + append->entry.length_bytes > length_bytes)
             append->gone = true;
     return err;
 }
@@ -135,21 +116,12 @@ static enum gfs_err window_copy(struct store_delta *delta, const struct store_re
     struct each_append each = {.delta = delta,
                                .to_handle = to_handle,
                                .upto_bytes = record->chunk_length};
-    struct store_delta_append *append, *next, *copy;
+    struct store_delta_append *append, *next;
     enum gfs_err err = store_index_each_append(delta->index, from_handle, append_copied, &each);
     HASH_ITER (hh, delta->appends, append, next) {
-        struct store_append_key key = append->key;
-        if (err != GFS_OK)
-            return err;
-        if (key.handle != from_handle || append->gone || append->offset_bytes >= each.upto_bytes)
-            continue;
-        key.handle = to_handle;
-        err = delta_append(delta, &key, &copy);
-        if (err != GFS_OK)
-            return err;
-        delta->copies_window = true;
-        copy->offset_bytes = append->offset_bytes;
-        copy->length_bytes = append->length_bytes;
+        if (err == GFS_OK && append->entry.handle == from_handle && !append->gone) {
+            err = append_copy(&each, append->entry);
+        }
     }
     return err;
 }
@@ -175,24 +147,17 @@ enum gfs_err store_delta_window(struct store_delta *delta, const struct store_re
                             ? record->length_bytes
                             : record->chunk_length - record->offset_bytes,
     };
-    return append_put(delta, &append);
+    return append_put(delta, append);
 }
 
 void store_delta_window_write(struct store_delta *delta)
 {
     struct store_delta_append *append, *next;
     HASH_ITER (hh, delta->appends, append, next) {
-        const struct store_index_append put = {
-            .handle = append->key.handle,
-            .producer = append->key.producer,
-            .sequence = append->key.sequence,
-            .offset_bytes = append->offset_bytes,
-            .length_bytes = append->length_bytes,
-        };
         if (append->gone)
-            store_index_delete_append(delta->batch, &put);
+            store_index_delete_append(delta->batch, &append->entry);
         else
-            store_index_put_append(delta->batch, &put);
+            store_index_put_append(delta->batch, &append->entry);
     }
 }
 

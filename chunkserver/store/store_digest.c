@@ -138,19 +138,6 @@ enum gfs_err store_digest(struct store *store, uint64_t handle, uint32_t min_ver
     return store_digest_by(store, &query, ret_digest);
 }
 
-static enum gfs_err find_extents(struct store_block_iter *iter, uint64_t handle, uint32_t block,
-                                 struct store_extent *ret_extents, size_t *ret_count)
-{
-    uint64_t at_handle = 0;
-    uint32_t at_block = 0;
-    store_block_iter_seek(iter, handle, block);
-    enum gfs_err err = store_block_iter_next(iter, &at_handle, &at_block, ret_extents, ret_count);
-    if (err != GFS_OK || at_handle != handle || at_block != block) {
-        *ret_count = 0;
-    }
-    return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
-}
-
 enum gfs_err store_shared_blocks(struct store *store, const uint64_t handles[2], uint32_t count,
                                  uint8_t *inout_bits)
 {
@@ -165,10 +152,9 @@ enum gfs_err store_shared_blocks(struct store *store, const uint64_t handles[2],
     for (uint32_t block = 0; err == GFS_OK && block < count; block++) {
         size_t counts[2] = {0};
         for (size_t i = 0; err == GFS_OK && i < 2; i++) {
-            err = find_extents(&iter, handles[i], block, extents[i], &counts[i]);
+            err = store_block_iter_find(&iter, handles[i], block, extents[i], &counts[i]);
         }
-        if (counts[0] == counts[1] &&
-            memcmp(extents[0], extents[1], counts[0] * sizeof(**extents)) == 0) {
+        if (store_extents_equal(extents[0], counts[0], extents[1], counts[1])) {
             inout_bits[block / 8] |= (uint8_t)(1U << block % 8);
         }
     }

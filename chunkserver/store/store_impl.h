@@ -291,6 +291,8 @@ enum gfs_err store_watermark_advance(struct store *store) GFS_MUST_CHECK;
 enum gfs_err store_space_refresh(struct store *store) GFS_MUST_CHECK;
 /* The store will soon be read-only, or is. */
 bool store_is_low(const struct store *store);
+/* A reference to the current databases. Takes the publish lock. */
+struct store_set *store_set_pin(struct store *store);
 /* Records that all writes up to upto_seq are on every replica, or were in doubt at the open. Keeper
  * only. */
 enum gfs_err store_settled_put(struct store *store, uint64_t upto_seq) GFS_MUST_CHECK;
@@ -366,7 +368,11 @@ enum gfs_err store_share_make(struct store *store, const struct store_record *re
                               struct store_task **ret_task) GFS_MUST_CHECK;
 /* Of the bytes that a staged SHARE wrote, at most so many are live in no chunk. */
 uint64_t store_share_overhead(const struct store_task *task);
-void store_share_free(struct store_task *task);
+/* Reads a block into a REWRITE task. Errors as for store_block_assemble. */
+enum gfs_err store_rewrite_make(const struct store_set *set, const struct store_entry *entry,
+                                uint32_t block, const struct store_extent *extents, size_t count,
+                                struct store_task **ret_task) GFS_MUST_CHECK;
+void store_task_free(struct store_task *task);
 
 /* store_merge.c: with opts.merge_extents, makes store->backlog and starts the merger. */
 enum gfs_err store_merger_start(struct store *store) GFS_MUST_CHECK;

@@ -126,28 +126,12 @@ static enum gfs_err relatives_list(struct store_merger *merger)
     return err;
 }
 
-/* Reads into merger->extents; a count of 0 if the block has none. */
-static enum gfs_err extents_read(struct store_merger *merger, struct store_block_iter *iter,
-                                 uint64_t handle, uint32_t block, size_t *ret_count)
-{
-    uint64_t at_handle = 0;
-    uint32_t at_block = 0;
-    size_t count = 0;
-    store_block_iter_seek(iter, handle, block);
-    enum gfs_err err = store_block_iter_next(iter, &at_handle, &at_block, merger->extents, &count);
-    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
-        return err;
-    }
-    *ret_count = err == GFS_OK && at_handle == handle && at_block == block ? count : 0;
-    return GFS_OK;
-}
-
 /* The data belongs to the store_merged. */
 static void task_free(struct store_task *task)
 {
     if (task != NULL) {
         task->data = NULL;
-        store_share_free(task);
+        store_task_free(task);
     }
 }
 
@@ -204,7 +188,8 @@ static enum gfs_err holders_find(struct store_merger *merger, struct store_block
         task->holders != NULL ? holder_add(task, merger->handle, merged) : GFS_ERR_NO_MEMORY;
     for (size_t i = 0; i < merger->relative_count && err == GFS_OK; i++) {
         size_t count = 0;
-        err = extents_read(merger, iter, merger->relatives[i], task->block, &count);
+        err =
+            store_block_iter_find(iter, merger->relatives[i], task->block, merger->extents, &count);
         if (err != GFS_OK) {
             break;
         }
@@ -222,7 +207,7 @@ static enum gfs_err block_assemble(struct store_merger *merger, const struct sto
                                    struct store_block_iter *iter, uint32_t block)
 {
     size_t count = 0;
-    enum gfs_err err = extents_read(merger, iter, merger->handle, block, &count);
+    enum gfs_err err = store_block_iter_find(iter, merger->handle, block, merger->extents, &count);
     if (err != GFS_OK ||
         !store_extents_are_fragmented(merger->extents, count, merger->store->opts.merge_extents)) {
         return err;

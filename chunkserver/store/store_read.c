@@ -288,9 +288,7 @@ static enum gfs_err read_new(uint32_t offset, uint32_t length, struct store_read
     struct store_read *read = calloc(1, sizeof(*read));
     if (read == NULL)
         return GFS_ERR_NO_MEMORY;
-    uint64_t first = offset >> GFS_BLOCK_SHIFT;
-    uint64_t last = ((uint64_t)offset + length - 1) >> GFS_BLOCK_SHIFT;
-    read->block_count = length == 0 ? 0 : (size_t)(last - first + 1);
+    read->block_count = block_crc_count(offset, length);
     read->pieces = calloc(read->block_count + 1, sizeof(*read->pieces));
     read->pins = calloc(read->block_count + 1, sizeof(*read->pins));
     read->buffers = calloc(read->block_count + 1, sizeof(*read->buffers));
@@ -443,17 +441,14 @@ enum gfs_err store_block_record(struct store *store, uint64_t handle, uint32_t b
     struct store_read moment = {0};
     struct store_block_iter iter = {0};
     struct store_chunk chunk;
-    uint64_t at_handle = 0;
-    uint32_t at_block = 0;
     struct store_record record = {0};
     bool whole = false;
     enum gfs_err err = moment_take(store, handle, &moment, &iter, &chunk);
     if (err != GFS_OK)
         goto out;
-    store_block_iter_seek(&iter, handle, block);
-    err = store_block_iter_next(&iter, &at_handle, &at_block, extents, &count);
-    if (err != GFS_OK || at_handle != handle || at_block != block || count != 1 ||
-        extents[0].start_bytes != 0 || extents[0].length_bytes != length_bytes)
+    err = store_block_iter_find(&iter, handle, block, extents, &count);
+    if (err != GFS_OK || count != 1 || extents[0].start_bytes != 0 ||
+        extents[0].length_bytes != length_bytes)
         goto out;
     err = store_log_read_head(moment.set, extents[0].seq, &record);
     whole = err == GFS_OK && record.kind == STORE_RECORD_WRITE && record.family == moment.family &&

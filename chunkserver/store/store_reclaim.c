@@ -277,9 +277,7 @@ bool store_reclaim_step(struct store *store, bool quiet)
     if (store_compact_destroy(store) == GFS_ERR_BUSY) {
         return false;
     }
-    pthread_rwlock_rdlock(&store->publish);
-    struct store_set *set = store_log_pin(&store->log);
-    pthread_rwlock_unlock(&store->publish);
+    struct store_set *set = store_set_pin(store);
     struct store_db *db = NULL;
     enum store_choice_what what = STORE_CHOICE_NONE;
     if (tails_truncate(store, set) && store_space_refresh(store) == GFS_OK) {

@@ -402,13 +402,6 @@ static void recover_undo(struct store *store)
     store->damage = (struct store_damage){0};
 }
 
-/* Damage in the data log is no error here: only the index makes recovery fail in this way. One that
- * could not be read for another reason stays as it is. */
-static bool index_is_bad(enum gfs_err err)
-{
-    return err == GFS_ERR_CORRUPT;
-}
-
 enum gfs_err store_recover(struct store *store)
 {
     char marker[STORE_PATH_MAX + 16];
@@ -420,7 +413,9 @@ enum gfs_err store_recover(struct store *store)
     err = recover_once(store, fresh);
     if (err != GFS_OK && store_index_is_lost(store->index))
         store_rebuild_mark(store);
-    if (!index_is_bad(err) || fresh)
+    /* Damage in the data log is no error here: only the index makes recovery fail as CORRUPT. One
+     * that could not be read for another reason stays as it is. */
+    if (err != GFS_ERR_CORRUPT || fresh)
         return err;
     recover_undo(store);
     return recover_once(store, true);

@@ -39,9 +39,7 @@ static enum gfs_err pending_flush(struct store_replay *replay)
     if (replay->pending == 0)
         return GFS_OK;
     store_index_put_replayed(store->delta.batch, last);
-    enum gfs_err err =
-        store_delta_write(&store->delta,
-                          last > replay->marks.applied_seq ? last : replay->marks.applied_seq);
+    enum gfs_err err = store_delta_write(&store->delta, max_u64(last, replay->marks.applied_seq));
     if (err == GFS_OK)
         err = store_delta_publish(&store->delta, &store->table);
     store_delta_clear(&store->delta, store->log.set);
@@ -150,8 +148,7 @@ static enum gfs_err end_is_known(const struct store_replay *replay, size_t at, b
 static enum gfs_err db_replay(struct store_replay *replay, size_t at)
 {
     struct store_db *db = replay->store->log.set->dbs[at];
-    uint64_t next = replay->marks.watermark_seq + 1;
-    next = next > db->first_seq ? next : db->first_seq;
+    uint64_t next = max_u64(replay->marks.watermark_seq + 1, db->first_seq);
     if (next > db->upto_seq)
         return GFS_OK;
     enum gfs_err err = GFS_OK;
@@ -255,9 +252,7 @@ enum gfs_err store_replay_run(struct store_replay *replay)
         return err;
 
     /* The log must reach at least as far as the index has seen. */
-    uint64_t known = replay->marks.applied_seq > replay->marks.watermark_seq
-                         ? replay->marks.applied_seq
-                         : replay->marks.watermark_seq;
+    uint64_t known = max_u64(replay->marks.applied_seq, replay->marks.watermark_seq);
     if (replay->last_seq == replay->marks.watermark_seq) {
         replay->last_seq = 0;
         if (set->count > 0)

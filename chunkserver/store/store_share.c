@@ -12,7 +12,7 @@
 
 #define STORE_MEMBERS_STEP 1024u /* chunks looked at with the table's lock held */
 
-void store_share_free(struct store_task *task)
+void store_task_free(struct store_task *task)
 {
     if (task == NULL)
         return;
@@ -21,8 +21,36 @@ void store_share_free(struct store_task *task)
         free(task->holders[i].map_bytes);
     }
     free(task->holders);
+    free(task->extents);
     free(task->data);
     free(task);
+}
+
+enum gfs_err store_rewrite_make(const struct store_set *set, const struct store_entry *entry,
+                                uint32_t block, const struct store_extent *extents, size_t count,
+                                struct store_task **ret_task)
+{
+    struct store_task *task = calloc(1, sizeof(*task));
+    if (task == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    task->kind = STORE_TASK_REWRITE;
+    task->handle = entry->handle;
+    task->block = block;
+    task->extent_count = count;
+    task->extents = malloc(count * sizeof(*extents));
+    enum gfs_err err = GFS_ERR_NO_MEMORY;
+    if (task->extents != NULL) {
+        memcpy(task->extents, extents, count * sizeof(*extents));
+        err = store_block_assemble(set, entry->family, block, extents, count, &task->data,
+                                   &task->start_bytes, &task->length_bytes, &task->crc);
+    }
+    if (err != GFS_OK) {
+        store_task_free(task);
+        return err;
+    }
+    *ret_task = task;
+    return GFS_OK;
 }
 
 uint64_t store_share_overhead(const struct store_task *task)
@@ -166,9 +194,7 @@ static struct store_extent after_replace(struct store_task *task, uint64_t seq)
 static enum gfs_err bytes_read(struct store *store, struct store_task *task, uint64_t family,
                                const struct store_extent *extents, size_t count)
 {
-    pthread_rwlock_rdlock(&store->publish);
-    struct store_set *set = store_log_pin(&store->log);
-    pthread_rwlock_unlock(&store->publish);
+    struct store_set *set = store_set_pin(store);
     enum gfs_err err = store_block_assemble(set, family, task->block, extents, count, &task->data,
                                             &task->start_bytes, &task->length_bytes, &task->crc);
     store_set_unref(set);
@@ -219,7 +245,7 @@ enum gfs_err store_share_make(struct store *store, const struct store_record *re
         task = NULL;
     }
 out:
-    store_share_free(task);
+    store_task_free(task);
     return err;
 }
 

@@ -124,9 +124,7 @@ enum gfs_err store_shared_count(struct store *store)
 {
     struct store_member *members = NULL;
     size_t count = 0;
-    pthread_rwlock_rdlock(&store->publish);
-    struct shared_count shared = {.store = store, .set = store_log_pin(&store->log)};
-    pthread_rwlock_unlock(&store->publish);
+    struct shared_count shared = {.store = store, .set = store_set_pin(store)};
     enum gfs_err err = store_members_collect(store, &members, &count);
     shared.over = calloc(shared.set->count + 1, sizeof(*shared.over));
     if (err == GFS_OK && shared.over == NULL)

@@ -484,6 +484,14 @@ enum gfs_err store_space_refresh(struct store *store)
     return GFS_OK;
 }
 
+struct store_set *store_set_pin(struct store *store)
+{
+    pthread_rwlock_rdlock(&store->publish);
+    struct store_set *set = store_log_pin(&store->log);
+    pthread_rwlock_unlock(&store->publish);
+    return set;
+}
+
 bool store_is_low(const struct store *store)
 {
     return store->free_bytes / 2 < store->opts.free_min_bytes;
