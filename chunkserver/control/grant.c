@@ -38,12 +38,11 @@ static bool passes_take(const Gfs__GrantLeaseRequest *msg,
     return true;
 }
 
-static void grant_end(struct grant *take_grant, struct window *take_window)
+static void grant_end(struct grant *take_grant)
 {
     struct chunkserver *cs = take_grant->cs;
     const Gfs__GrantLeaseRequest *msg = (const Gfs__GrantLeaseRequest *)take_grant->request->msg;
-    struct mutation_have have = {0};
-    struct store_chunk chunk;
+    const struct mutation_have have = cs_have(cs, msg->handle);
     struct token_pass passes[MUTATION_SECONDARIES_MAX];
     struct mutation_lease lease = {
         .handle = msg->handle,
@@ -57,31 +56,20 @@ static void grant_end(struct grant *take_grant, struct window *take_window)
     };
     enum gfs_err err = take_grant->err;
 
-    if (store_chunk_get(cs->store, msg->handle, &chunk) == GFS_OK) {
-        have.exists = true;
-        have.version = chunk.version;
-        have.length_bytes = chunk.length_bytes;
-        have.serial = chunk.serial;
-    }
     if (err == GFS_OK)
-        err = mutation_grant(cs->mutations, &lease, &have, take_window, loop_now_ms());
+        err = mutation_grant(cs->mutations, &lease, &have, take_grant->window, loop_now_ms());
     if (err != GFS_OK)
-        window_free(take_window);
+        window_free(take_grant->window);
     if (err == GFS_OK)
         err = cs_append_granted(cs, msg->handle, msg->version, msg->inode, msg->index);
     cs_mutations_drain(cs);
-    if (err != GFS_OK)
-        cs_reply_error(cs, take_grant->request, err, NULL);
-    else
-        cs_reply_empty(cs, take_grant->request);
+    cs_reply_status(cs, take_grant->request, err);
     free(take_grant);
 }
 
 static void window_loaded(struct loop_task *task)
 {
-    struct grant *grant = container_of(task, struct grant, task);
-
-    grant_end(grant, grant->window);
+    grant_end(container_of(task, struct grant, task));
 }
 
 /* Storage thread. */
@@ -118,7 +106,7 @@ void grant_serve(struct chunkserver *cs, struct rpc_request *take_request)
 
     if (msg->revoke) {
         mutation_revoke(cs->mutations, msg->handle, msg->version);
-        cs_reply_empty(cs, take_request);
+        cs_reply_status(cs, take_request, GFS_OK);
         return;
     }
     grant = calloc(1, sizeof *grant);
@@ -133,7 +121,7 @@ void grant_serve(struct chunkserver *cs, struct rpc_request *take_request)
     /* Only a repeated grant keeps its window: that of an older version goes with its session. */
     if (store_chunk_get(cs->store, msg->handle, &chunk) != GFS_OK || !chunk.appended ||
         mutation_leads(cs->mutations, msg->handle, msg->version, grant->received_ms)) {
-        grant_end(grant, NULL);
+        grant_end(grant);
         return;
     }
     grant->job.fn = window_load;
@@ -142,6 +130,6 @@ void grant_serve(struct chunkserver *cs, struct rpc_request *take_request)
     err = storepool_submit(cs->pool, &grant->job);
     if (err != GFS_OK) {
         grant->err = err;
-        grant_end(grant, NULL);
+        grant_end(grant);
     }
 }

@@ -23,9 +23,6 @@ struct order {
 struct delete_run {
     struct chunkserver *cs;
     struct rpc_request *request;
-    const uint64_t *handles;  /* in the request */
-    const uint32_t *versions; /* likewise */
-    size_t count;
     size_t next;
     size_t in_flight;
     enum gfs_err err;
@@ -126,10 +123,7 @@ uint64_t cs_lease_expiry_ms(uint64_t from_ms, uint32_t lease_ms, uint32_t margin
 
 static void delete_run_end(struct delete_run *run)
 {
-    if (run->err != GFS_OK)
-        cs_reply_error(run->cs, run->request, run->err, NULL);
-    else
-        cs_reply_empty(run->cs, run->request);
+    cs_reply_status(run->cs, run->request, run->err);
     free(run);
 }
 
@@ -139,10 +133,11 @@ static void delete_done(struct loop_task *task);
 static void delete_next(struct delete_run *run, struct order *order)
 {
     struct chunkserver *cs = run->cs;
+    const Gfs__DeleteChunksRequest *msg = (const Gfs__DeleteChunksRequest *)run->request->msg;
 
-    while (run->err == GFS_OK && run->next < run->count) {
-        uint64_t handle = run->handles[run->next];
-        uint32_t version = run->versions[run->next++];
+    while (run->err == GFS_OK && run->next < msg->n_handles) {
+        uint64_t handle = msg->handles[run->next];
+        uint32_t version = msg->versions[run->next++];
         struct store_chunk chunk;
         enum gfs_err err;
 
@@ -192,9 +187,6 @@ void delete_chunks_serve(struct chunkserver *cs, struct rpc_request *take_reques
     }
     run->cs = cs;
     run->request = take_request;
-    run->handles = msg->handles;
-    run->versions = msg->versions;
-    run->count = msg->n_handles;
     for (size_t i = 0; i < ORDERS_DELETES_AT_ONCE; i++) {
         run->orders[i].run = run;
         delete_next(run, &run->orders[i]);

@@ -187,17 +187,12 @@ void settle_serve(struct chunkserver *cs, struct rpc_request *take_request)
     }
     for (size_t i = 0; i < msg->n_chunks; i++) {
         const Gfs__SettledChunk *chunk = msg->chunks[i];
-        struct mutation_have have = {0};
-        struct store_chunk stored;
+        const struct mutation_have have = cs_have(cs, chunk->handle);
 
-        if (store_chunk_get(cs->store, chunk->handle, &stored) == GFS_OK) {
-            have.exists = true;
-            have.version = stored.version;
-        }
         mutation_settle(cs->mutations, chunk->handle, chunk->version, chunk->serial, &have,
                         loop_now_ms());
     }
-    cs_reply_empty(cs, take_request);
+    cs_reply_status(cs, take_request, GFS_OK);
     cs_settled(cs);
 }
 

@@ -107,12 +107,8 @@ static void origin_note(struct clone_origin *origin, uint32_t master_version,
     if (source->version != master_version || source->version != origin->version) {
         origin->version = 0;
     }
-    if (source->serial < origin->first_serial) {
-        origin->first_serial = source->serial;
-    }
-    if (source->serial > origin->last_serial) {
-        origin->last_serial = source->serial;
-    }
+    origin->first_serial = min_u64(origin->first_serial, source->serial);
+    origin->last_serial = max_u64(origin->last_serial, source->serial);
 }
 
 struct clone_origin clone_take_origin(struct chunkserver *cs, uint64_t handle)
@@ -157,9 +153,7 @@ static void clone_end(struct clone *take_clone)
 
     reply.bytes_copied = take_clone->pull.fetched_bytes;
     reply.blocks_total = (uint32_t)((length_bytes + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT);
-    reply.blocks_done = take_clone->place->block;
-    if (reply.blocks_done > reply.blocks_total)
-        reply.blocks_done = reply.blocks_total;
+    reply.blocks_done = min_u64(take_clone->place->block, reply.blocks_total);
     reply.done = reply.blocks_done == reply.blocks_total;
     cs_reply(take_clone->cs, take_clone->request, &reply.base, NULL);
     clone_free(take_clone);
@@ -170,21 +164,10 @@ static void source_ask(struct clone *clone, uint32_t first_block, uint32_t count
 {
     Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
 
-    msg.handle = clone->pull.handle;
-    msg.version = clone->pull.version;
-    msg.token = clone->pull.token;
     msg.first_block = first_block;
     msg.count = count;
     msg.holes = true;
-    msg.background = true;
-    rpc_client_call(clone->cs->control.client, clone->pull.source,
-                    &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
-                                            .host = clone->pull.source_host,
-                                            .msg = &msg.base,
-                                            .timeout_ms = PULL_CALL_MS,
-                                            .is_named_by_peer = true,
-                                            .done = done,
-                                            .arg = clone});
+    pull_ask_digest(&clone->pull, &msg, done, clone);
 }
 
 static void source_rechecked(void *arg, const struct rpc_answer *answer)

@@ -34,11 +34,6 @@ void digest_window_get(const uint8_t *at, struct store_append *ret_entry)
     ret_entry->length_bytes = le32_get(at + 20);
 }
 
-static void payload_free(void *arg)
-{
-    free(arg);
-}
-
 /* *ret_bytes is malloc'd; NULL when there is no window. */
 static enum gfs_err window_pack(struct chunkserver *cs, uint64_t handle, uint8_t **ret_bytes,
                                 size_t *ret_len)
@@ -71,7 +66,7 @@ static void digest_answer(struct chunkserver *cs, struct rpc_request *request,
     const Gfs__DigestRequest *msg = (const Gfs__DigestRequest *)request->msg;
     Gfs__DigestReply reply = GFS__DIGEST_REPLY__INIT;
     struct rpc_piece piece = {NULL, 0};
-    struct rpc_payload payload = {&piece, 1, payload_free, NULL};
+    struct rpc_payload payload = {&piece, 1, free, NULL};
     uint8_t *bytes = NULL;
     enum gfs_err err = GFS_OK;
 

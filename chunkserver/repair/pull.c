@@ -101,6 +101,28 @@ static enum gfs_err run_store(struct pull *pull)
 
 /* ---- what the source sends ---- */
 
+static void source_call(const struct pull *pull, enum gfs_msg type, const ProtobufCMessage *msg,
+                        rpc_done_fn *done, void *arg)
+{
+    rpc_client_call(pull->cs->control.client, pull->source,
+                    &(struct rpc_call_args){.type = type,
+                                            .host = pull->source_host,
+                                            .msg = msg,
+                                            .timeout_ms = PULL_CALL_MS,
+                                            .is_named_by_peer = true,
+                                            .done = done,
+                                            .arg = arg});
+}
+
+void pull_ask_digest(const struct pull *pull, Gfs__DigestRequest *msg, rpc_done_fn *done, void *arg)
+{
+    msg->handle = pull->handle;
+    msg->version = pull->version;
+    msg->token = pull->token;
+    msg->background = pull->background;
+    source_call(pull, GFS_MSG_DIGEST, &msg->base, done, arg);
+}
+
 /* The bytes must match the CRCs in this reply and, with stands_still, in the digest. */
 static enum gfs_err run_take(struct pull *pull, const struct rpc_answer *answer)
 {
@@ -165,14 +187,7 @@ static void run_fetch(struct pull *pull)
         msg.length += bytes;
         pull->run_blocks++;
     }
-    rpc_client_call(pull->cs->control.client, pull->source,
-                    &(struct rpc_call_args){.type = GFS_MSG_READ,
-                                            .host = pull->source_host,
-                                            .msg = &msg.base,
-                                            .timeout_ms = PULL_CALL_MS,
-                                            .is_named_by_peer = true,
-                                            .done = run_read,
-                                            .arg = pull});
+    source_call(pull, GFS_MSG_READ, &msg.base, run_read, pull);
 }
 
 /* ---- SHA-256, on both servers at once ---- */
@@ -245,11 +260,7 @@ static void run_hash(struct pull *pull)
     Gfs__DigestRequest msg = GFS__DIGEST_REQUEST__INIT;
     uint32_t left = pull->first_block + pull->count - pull->block;
 
-    msg.handle = pull->handle;
-    msg.version = pull->version;
-    msg.token = pull->token;
     msg.first_block = pull->block;
-    msg.background = pull->background;
     msg.sha256 = true;
     while (msg.count < PULL_HASH_BLOCKS && msg.count < left &&
            block_match(pull, pull->block + msg.count) == BLOCK_NEEDS_HASH) {
@@ -269,14 +280,7 @@ static void run_hash(struct pull *pull)
         pull->done(pull, err);
         return;
     }
-    rpc_client_call(pull->cs->control.client, pull->source,
-                    &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
-                                            .host = pull->source_host,
-                                            .msg = &msg.base,
-                                            .timeout_ms = PULL_CALL_MS,
-                                            .is_named_by_peer = true,
-                                            .done = source_hashed,
-                                            .arg = pull});
+    pull_ask_digest(pull, &msg, source_hashed, pull);
 }
 
 static void pull_step(struct pull *pull)
@@ -313,8 +317,7 @@ void pull_run(struct pull *pull)
 enum gfs_err pull_take(struct pull *pull, uint32_t first_block, uint32_t count,
                        const Gfs__DigestReply *reply)
 {
-    uint32_t blocks =
-        (uint32_t)(((uint64_t)reply->chunk_length + GFS_BLOCK_SIZE_BYTES - 1) >> GFS_BLOCK_SHIFT);
+    uint32_t blocks = (uint32_t)block_crc_count(0, reply->chunk_length);
     uint32_t left = first_block < blocks ? blocks - first_block : 0;
     uint32_t *crcs;
     uint8_t *holes = NULL;

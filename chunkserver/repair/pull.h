@@ -76,6 +76,9 @@ struct pull {
 enum gfs_err pull_take(struct pull *pull, uint32_t first_block, uint32_t count,
                        const Gfs__DigestReply *reply) GFS_MUST_CHECK;
 enum gfs_err pull_compare(struct pull *pull) GFS_MUST_CHECK;
+/* Sends the DIGEST to the source, with the pull's chunk, token and priority. */
+void pull_ask_digest(const struct pull *pull, Gfs__DigestRequest *msg, rpc_done_fn *done,
+                     void *arg);
 void pull_run(struct pull *pull);
 void pull_release(struct pull *pull);
 

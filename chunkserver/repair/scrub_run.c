@@ -62,12 +62,6 @@ static void scrub_go_on(struct cs_scrub *scrub)
 
 /* ---- what was found ---- */
 
-static void found_bad(struct cs_scrub *scrub, uint64_t handle, uint32_t block)
-{
-    log_event(LOG_WARN, "scrub_bad", "handle=%016llx block=%u", (unsigned long long)handle, block);
-    cs_chunk_bad(scrub->cs, handle);
-}
-
 static void checked(struct loop_task *task)
 {
     struct cs_scrub *scrub = container_of(task, struct cs_scrub, task);
@@ -80,8 +74,11 @@ static void checked(struct loop_task *task)
     scrub->busy = false;
     free(scrub->digest.crcs);
     scrub->digest.crcs = NULL;
-    if (scrub->err == GFS_ERR_CORRUPT)
-        found_bad(scrub, scrub->handle, scrub->digest.bad_block);
+    if (scrub->err == GFS_ERR_CORRUPT) {
+        log_event(LOG_WARN, "scrub_bad", "handle=%016llx block=%u",
+                  (unsigned long long)scrub->handle, scrub->digest.bad_block);
+        cs_chunk_bad(scrub->cs, scrub->handle);
+    }
     /* A step of the slow pass is done again when another one was asked for meanwhile. */
     if (scrub->asked == scrub->core.is_asked) {
         if (scrub->err == GFS_OK)

@@ -77,10 +77,8 @@ static void mutation_end(struct loop_task *task)
 {
     struct sync *sync = container_of(task, struct sync, step.task);
 
-    if (sync->step.err != GFS_OK)
+    if (sync->step.err != GFS_OK || sync->mutation.op == STORE_OP_ADOPT)
         sync_end(sync, sync->step.err);
-    else if (sync->mutation.op == STORE_OP_ADOPT)
-        sync_end(sync, GFS_OK);
     else
         sync_step(sync);
 }
@@ -100,10 +98,8 @@ static void sync_submit(struct sync *sync, enum store_op op)
 
 static void window_next(struct sync *sync)
 {
-    size_t count = sync->window_count - sync->window_next;
+    size_t count = min_u64(sync->window_count - sync->window_next, STORE_WINDOW_MAX);
 
-    if (count > STORE_WINDOW_MAX)
-        count = STORE_WINDOW_MAX;
     memset(&sync->mutation, 0, sizeof sync->mutation);
     sync->mutation.window = sync->window + sync->window_next;
     sync->mutation.window_count = count;
@@ -334,18 +330,8 @@ void sync_serve(struct chunkserver *cs, struct rpc_request *take_request)
                                .done = pulled};
     sync->origin = clone_take_origin(cs, in->handle);
     cs->sync_count++;
-    msg.handle = in->handle;
-    msg.version = in->version;
-    msg.token = in->token;
     msg.window = true;
     msg.holes = true;
     msg.unchanged_since = sync->origin.first_serial;
-    rpc_client_call(cs->control.client, in->source,
-                    &(struct rpc_call_args){.type = GFS_MSG_DIGEST,
-                                            .host = in->source_host,
-                                            .msg = &msg.base,
-                                            .timeout_ms = PULL_CALL_MS,
-                                            .is_named_by_peer = true,
-                                            .done = source_digest,
-                                            .arg = sync});
+    pull_ask_digest(&sync->pull, &msg, source_digest, sync);
 }

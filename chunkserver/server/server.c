@@ -107,11 +107,15 @@ void cs_reply(struct chunkserver *cs, struct rpc_request *take_request,
     atomic_fetch_sub(&cs->in_service, 1);
 }
 
-void cs_reply_empty(struct chunkserver *cs, struct rpc_request *take_request)
+void cs_reply_status(struct chunkserver *cs, struct rpc_request *take_request, enum gfs_err err)
 {
     Gfs__EmptyReply reply = GFS__EMPTY_REPLY__INIT;
 
-    cs_reply(cs, take_request, &reply.base, NULL);
+    if (err == GFS_OK) {
+        cs_reply(cs, take_request, &reply.base, NULL);
+    } else {
+        cs_reply_error(cs, take_request, err, NULL);
+    }
 }
 
 void cs_reply_error(struct chunkserver *cs, struct rpc_request *take_request, enum gfs_err err,
@@ -132,6 +136,19 @@ struct cs_net *cs_net_of(struct chunkserver *cs, const struct loop *loop)
 }
 
 /* ---- changes ---- */
+
+struct mutation_have cs_have(struct chunkserver *cs, uint64_t handle)
+{
+    struct store_chunk chunk;
+
+    if (store_chunk_get(cs->store, handle, &chunk) != GFS_OK) {
+        return (struct mutation_have){0};
+    }
+    return (struct mutation_have){.exists = true,
+                                  .version = chunk.version,
+                                  .length_bytes = chunk.length_bytes,
+                                  .serial = chunk.serial};
+}
 
 void cs_unsettled_note(struct chunkserver *cs)
 {

@@ -37,6 +37,7 @@ struct cs_compare;
 struct cs_facts;
 struct cs_scrub;
 struct mutation_core;
+struct mutation_have;
 struct pushbuf;
 struct read_job;
 struct store;
@@ -282,7 +283,8 @@ enum gfs_err cs_step_submit(struct chunkserver *cs, struct cs_step *step,
 /* Every request ends in one of these. */
 void cs_reply(struct chunkserver *cs, struct rpc_request *take_request,
               const ProtobufCMessage *reply, const struct rpc_payload *payload);
-void cs_reply_empty(struct chunkserver *cs, struct rpc_request *take_request);
+/* An empty reply for GFS_OK, else the error without a detail. */
+void cs_reply_status(struct chunkserver *cs, struct rpc_request *take_request, enum gfs_err err);
 void cs_reply_error(struct chunkserver *cs, struct rpc_request *take_request, enum gfs_err err,
                     const char *detail);
 /* cs_mark.c: the latest position in the master's history that this server was sent. */
@@ -294,6 +296,8 @@ void cs_mark_tick(struct chunkserver *cs);
 void cs_mark_drop(struct chunkserver *cs); /* blocks on the disk */
 /* The error of a master's answer; a success from another term becomes NOT_LEADER. */
 enum gfs_err cs_answer_err(const struct chunkserver *cs, const struct rpc_answer *answer);
+/* The chunk as the store has it. */
+struct mutation_have cs_have(struct chunkserver *cs, uint64_t handle);
 /* The cs_net that owns this loop. */
 struct cs_net *cs_net_of(struct chunkserver *cs, const struct loop *loop);
 /* Control thread. Before a mutation is given to the store: readers must be able to see that it is

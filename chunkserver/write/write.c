@@ -35,19 +35,6 @@ void write_refuse(struct write_op *take_write, enum gfs_err err, const char *det
     write_free(take_write);
 }
 
-void write_have(struct chunkserver *cs, uint64_t handle, struct mutation_have *ret_have)
-{
-    struct store_chunk chunk;
-
-    memset(ret_have, 0, sizeof *ret_have);
-    if (store_chunk_get(cs->store, handle, &chunk) != GFS_OK)
-        return;
-    ret_have->exists = true;
-    ret_have->version = chunk.version;
-    ret_have->length_bytes = chunk.length_bytes;
-    ret_have->serial = chunk.serial;
-}
-
 /* Committer thread. */
 static void write_local_done(struct store_mutation *mutation, enum gfs_err err)
 {
@@ -246,15 +233,13 @@ static void write_finish(struct chunkserver *cs, struct write_op *write)
         reply.serial = op->serial;
         reply.length = write->length_bytes;
         cs_reply(cs, write->request, &reply.base, NULL);
-    } else if (err == GFS_OK) {
-        cs_reply_empty(cs, write->request);
     } else if (err == GFS_ERR_REPLICA_FAILED) {
         char detail[RPC_DETAIL_MAX_BYTES];
 
         failed_detail(op, detail, sizeof detail);
         cs_reply_error(cs, write->request, err, detail);
     } else {
-        cs_reply_error(cs, write->request, err, NULL);
+        cs_reply_status(cs, write->request, err);
     }
     mutation_op_release(op);
     write_free(write);
@@ -503,7 +488,7 @@ void apply_serve(struct chunkserver *cs, struct rpc_request *take_request)
     write->op.seal = msg->seal;
     write->append = msg->append;
     write->more_follows = msg->more_follows;
-    write_have(cs, msg->handle, &have);
+    have = cs_have(cs, msg->handle);
     /* Before our first registration, the order is meant for the previous server at this address. */
     err = uuid_is_zero(cs->dir->cluster_id) ? GFS_ERR_NO_CHUNK : apply_data(write, msg);
     if (err == GFS_OK)

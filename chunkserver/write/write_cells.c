@@ -49,11 +49,7 @@ static void stored(struct store_mutation *mutation, enum gfs_err err)
     if (err == GFS_OK && write->build.adopts) {
         cs_chunk_changed(write->cs, mutation->handle);
     }
-    if (err == GFS_OK || err == GFS_ERR_EXISTS) {
-        cs_reply_empty(write->cs, write->request);
-    } else {
-        cs_reply_error(write->cs, write->request, err, NULL);
-    }
+    cs_reply_status(write->cs, write->request, err == GFS_ERR_EXISTS ? GFS_OK : err);
     free(write);
 }
 

@@ -70,8 +70,6 @@ void write_refuse(struct write_op *take_write, enum gfs_err err, const char *det
 void write_free(struct write_op *take_write);
 /* Call before replying: the client may push more data at once, and needs the room. */
 void write_unpin(struct write_op *write, bool written);
-/* The chunk as the store has it. */
-void write_have(struct chunkserver *cs, uint64_t handle, struct mutation_have *ret_have);
 
 /* write.c */
 void write_serve(struct chunkserver *cs, struct rpc_request *take_request);
