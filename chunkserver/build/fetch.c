@@ -67,10 +67,7 @@ static uint32_t call_timeout_ms(const struct fetch *fetch)
     uint64_t now_ms = loop_now_ms();
     uint64_t share_ms = fetch->deadline_ms > now_ms ? (fetch->deadline_ms - now_ms) / 3 : 0;
     uint32_t most_ms = fetch->background ? FETCH_BACKGROUND_MS : FETCH_FOREGROUND_MS;
-    if (share_ms < FETCH_MIN_MS) {
-        return FETCH_MIN_MS;
-    }
-    return share_ms < most_ms ? (uint32_t)share_ms : most_ms;
+    return (uint32_t)max_u64(FETCH_MIN_MS, min_u64(share_ms, most_ms));
 }
 
 static void call_send(struct fetch_call *call)

@@ -8,22 +8,15 @@
 enum gfs_err chain_failure(const char *next_addr, enum gfs_err err, const char *detail,
                            char *ret_detail, size_t detail_bytes)
 {
-    /* The next server is passing on a failure from further down the chain. */
-    if (err == GFS_ERR_REPLICA_FAILED) {
+    /* The next server is passing on a failure from further down the chain, or some server is
+     * temporarily full and the detail already names it. */
+    if (err == GFS_ERR_REPLICA_FAILED || (err == GFS_ERR_BUSY && detail[0])) {
         snprintf(ret_detail, detail_bytes, "%s", detail);
-        return err;
-    }
-    /* Temporarily full, there or further down; a detail, if any, already names the server. */
-    if (err == GFS_ERR_BUSY) {
-        if (detail[0])
-            snprintf(ret_detail, detail_bytes, "%s", detail);
-        else
-            snprintf(ret_detail, detail_bytes, "%s: %s", next_addr, gfs_err_name(err));
         return err;
     }
     snprintf(ret_detail, detail_bytes, "%s: %s%s%s", next_addr, gfs_err_name(err),
              detail[0] ? ": " : "", detail);
-    return GFS_ERR_REPLICA_FAILED;
+    return err == GFS_ERR_BUSY ? err : GFS_ERR_REPLICA_FAILED;
 }
 
 uint32_t chain_timeout_ms(uint64_t now_ms, uint64_t deadline_ms)

@@ -8,27 +8,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Splits numeric "ip:port" or "[ip]:port". */
-static bool split(const char *addr, char ret_host[ADDR_TEXT_MAX_BYTES], const char **ret_port)
-{
-    const char *colon = strrchr(addr, ':');
-    size_t len;
-
-    if (!colon)
-        return false;
-    len = (size_t)(colon - addr);
-    if (len >= 2 && addr[0] == '[' && colon[-1] == ']') {
-        addr++;
-        len -= 2;
-    }
-    if (len >= ADDR_TEXT_MAX_BYTES)
-        return false;
-    memcpy(ret_host, addr, len);
-    ret_host[len] = 0;
-    *ret_port = colon + 1;
-    return true;
-}
-
 /* A connected UDP socket sends nothing, but knows its own address. */
 static enum gfs_err local_host(const struct addrinfo *master, char *ret_host, size_t host_bytes)
 {
@@ -53,12 +32,12 @@ static enum gfs_err toward_master(const char *master_addr, int listen_port,
 {
     struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
     struct addrinfo *master = NULL;
-    char master_host[ADDR_TEXT_MAX_BYTES], host[NI_MAXHOST], text[NI_MAXHOST + 16];
-    const char *port;
+    char master_host[MACHINE_NAME_BYTES], host[NI_MAXHOST], text[NI_MAXHOST + 16];
+    const char *colon = strrchr(master_addr, ':');
     enum gfs_err err;
 
-    if (!split(master_addr, master_host, &port) ||
-        getaddrinfo(master_host, port, &hints, &master) != 0)
+    machine_name(NULL, master_addr, master_host);
+    if (!colon || getaddrinfo(master_host, colon + 1, &hints, &master) != 0)
         return GFS_ERR_INVAL;
     err = local_host(master, host, sizeof host);
     freeaddrinfo(master);

@@ -89,9 +89,7 @@ static void register_done(void *arg, const struct rpc_answer *answer)
     cs_keys_take(cs, reply->token_keys, reply->n_token_keys);
     shadow->registered = true;
     cs_report_begin(&shadow->report, reply->turn);
-    shadow->heartbeat_ms = reply->heartbeat_ms;
-    if (shadow->heartbeat_ms < CS_SHADOW_TICK_MS)
-        shadow->heartbeat_ms = CS_SHADOW_TICK_MS;
+    shadow->heartbeat_ms = max_u64(reply->heartbeat_ms, CS_SHADOW_TICK_MS);
 }
 
 static void report_done(void *arg, const struct rpc_answer *answer)

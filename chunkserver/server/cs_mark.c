@@ -44,23 +44,15 @@ struct cs_mark {
     int error;
 };
 
-static void put_crc(const struct mark_file *file, uint8_t ret_crc[MARK_CRC_BYTES])
+static uint32_t crc_of(const struct mark_file *file)
 {
-    uint32_t crc = crc32c(0, file->bytes + MARK_CRC_BYTES, file->len_bytes - MARK_CRC_BYTES);
-    for (size_t i = 0; i < MARK_CRC_BYTES; i++) {
-        ret_crc[i] = (uint8_t)(crc >> 8 * i);
-    }
+    return crc32c(0, file->bytes + MARK_CRC_BYTES, file->len_bytes - MARK_CRC_BYTES);
 }
 
 /* NULL: it is damaged, or there is no memory. */
 static Gfs__HistoryMark *unpack(const struct mark_file *file)
 {
-    uint8_t crc[MARK_CRC_BYTES];
-    if (file->len_bytes <= MARK_CRC_BYTES) {
-        return NULL;
-    }
-    put_crc(file, crc);
-    if (memcmp(crc, file->bytes, sizeof(crc)) != 0) {
+    if (file->len_bytes <= MARK_CRC_BYTES || le32_get(file->bytes) != crc_of(file)) {
         return NULL;
     }
     return gfs__history_mark__unpack(NULL, file->len_bytes - MARK_CRC_BYTES,
@@ -120,7 +112,7 @@ void cs_mark_take(struct chunkserver *cs, const Gfs__HistoryMark *sent)
         return;
     }
     file.len_bytes = MARK_CRC_BYTES + gfs__history_mark__pack(sent, file.bytes + MARK_CRC_BYTES);
-    put_crc(&file, file.bytes);
+    le32_put(file.bytes, crc_of(&file));
     Gfs__HistoryMark *copy = unpack(&file);
     if (copy == NULL) {
         return; /* the next heartbeat brings it again */

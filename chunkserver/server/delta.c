@@ -6,6 +6,8 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "common/base/base.h"
+
 struct delta_entry {
     uint64_t handle;
     bool taken;
@@ -19,24 +21,10 @@ void delta_init(struct delta *delta, size_t entries_max)
     delta->entries_max = entries_max;
 }
 
-static void entry_drop(struct delta *delta, struct delta_entry *entry)
-{
-    HASH_DEL(delta->by_handle, entry);
-    free(entry);
-}
-
-static void drop_all(struct delta *delta)
-{
-    struct delta_entry *entry, *next;
-
-    HASH_ITER (hh, delta->by_handle, entry, next)
-        entry_drop(delta, entry);
-    delta->taken = 0;
-}
-
 void delta_release(struct delta *delta)
 {
-    drop_all(delta);
+    HASH_FREE_ALL(delta->by_handle);
+    delta->taken = 0;
 }
 
 void delta_mark(struct delta *delta, uint64_t handle)
@@ -51,7 +39,7 @@ void delta_mark(struct delta *delta, uint64_t handle)
     if (HASH_COUNT(delta->by_handle) < delta->entries_max)
         entry = calloc(1, sizeof *entry);
     if (!entry) {
-        drop_all(delta);
+        delta_release(delta);
         delta->overflowed = true;
         return;
     }
@@ -86,8 +74,10 @@ static void end_take(struct delta *delta, bool acked)
             continue;
         left--;
         entry->taken = false;
-        if (acked && !entry->again)
-            entry_drop(delta, entry);
+        if (acked && !entry->again) {
+            HASH_DEL(delta->by_handle, entry);
+            free(entry);
+        }
     }
     delta->taken = 0;
 }
@@ -104,7 +94,7 @@ void delta_failed(struct delta *delta)
 
 void delta_clear(struct delta *delta)
 {
-    drop_all(delta);
+    delta_release(delta);
     delta->overflowed = false;
 }
 

@@ -16,8 +16,7 @@ struct storepool_queue {
 };
 
 struct storepool {
-    size_t thread_max; /* read-only after start */
-    size_t queue_max;
+    size_t queue_max; /* read-only after start */
     size_t per_key_max;
     size_t background_max;
     pthread_t threads[STOREPOOL_THREADS_MAX + STOREPOOL_BACKGROUND_MAX];
@@ -56,17 +55,17 @@ static struct storepool_job **ahead_next(struct storepool *pool)
     return at;
 }
 
-static struct storepool_job *ahead_take(struct storepool *pool)
+/* Unlinks the job at the link `at`; NULL: that is the end. */
+static struct storepool_job *queue_take(struct storepool_queue *queue, struct storepool_job **at)
 {
-    struct storepool_job **at = ahead_next(pool), *job = *at;
+    struct storepool_job *job = *at;
 
     if (!job)
         return NULL;
     *at = job->next;
     if (!*at)
-        pool->ahead.last = at;
-    pool->ahead.queued--;
-    pool->running[pool->running_count++] = job->key;
+        queue->last = at;
+    queue->queued--;
     return job;
 }
 
@@ -83,20 +82,6 @@ static void unlock_and_wake(struct storepool *pool)
     pthread_mutex_unlock(&pool->lock);
     if (wakes)
         pthread_cond_signal(&pool->wake);
-}
-
-static struct storepool_job *background_take(struct storepool *pool)
-{
-    struct storepool_queue *queue = &pool->background;
-    struct storepool_job *job = queue->first;
-
-    if (!job)
-        return NULL;
-    queue->first = job->next;
-    if (!queue->first)
-        queue->last = &queue->first;
-    queue->queued--;
-    return job;
 }
 
 static void key_done(struct storepool *pool, uint64_t key)
@@ -116,7 +101,7 @@ static void *ahead_run(void *arg)
     pthread_setname_np(pthread_self(), "gfs-store");
     pthread_mutex_lock(&pool->lock);
     for (;;) {
-        struct storepool_job *job = ahead_take(pool);
+        struct storepool_job *job = queue_take(&pool->ahead, ahead_next(pool));
         uint64_t key;
 
         if (!job) {
@@ -129,6 +114,7 @@ static void *ahead_run(void *arg)
             continue;
         }
         key = job->key;
+        pool->running[pool->running_count++] = key;
         bool watched = !job->unwatched;
         unlock_and_wake(pool);
         job->fn(job);
@@ -149,7 +135,7 @@ static void *background_run(void *arg)
     thread_background();
     pthread_mutex_lock(&pool->lock);
     for (;;) {
-        struct storepool_job *job = background_take(pool);
+        struct storepool_job *job = queue_take(&pool->background, &pool->background.first);
 
         if (!job) {
             if (pool->stopping)
@@ -177,7 +163,6 @@ enum gfs_err storepool_new(size_t thread_count, size_t queue_max, struct storepo
     pool = calloc(1, sizeof *pool);
     if (!pool)
         return GFS_ERR_NO_MEMORY;
-    pool->thread_max = thread_count;
     pool->queue_max = queue_max;
     pool->per_key_max = (thread_count + 1) / 2;
     pool->background_max = (thread_count + 3) / 4;

@@ -1,7 +1,6 @@
 #include "acl_xattr.h"
 
-#include <endian.h>
-#include <string.h>
+#include "byte_order.h"
 
 #define VERSION     2U
 #define HEAD_BYTES  4U
@@ -13,8 +12,7 @@
 static size_t put_entry(uint8_t *value, size_t at, unsigned tag, uint32_t id, unsigned rights)
 {
     uint64_t id_bits = (tag & NAMED) != 0 ? id : NO_ID;
-    uint64_t entry = htole64(id_bits << 32 | (rights & ACL_RIGHTS) << 16 | tag);
-    memcpy(value + at, &entry, ENTRY_BYTES);
+    le64_put(value + at, id_bits << 32 | (rights & ACL_RIGHTS) << 16 | tag);
     return at + ENTRY_BYTES;
 }
 
@@ -38,8 +36,7 @@ size_t acl_xattr_encode(const struct acl *acl, uint32_t mode, unsigned part,
         at = put_entry(ret_value, at, ACL_MASK, 0, mode >> 3);
         at = put_entry(ret_value, at, ACL_OTHER, 0, mode);
     }
-    const uint32_t version = htole32(VERSION);
-    memcpy(ret_value, &version, HEAD_BYTES);
+    le32_put(ret_value, VERSION);
     return at;
 }
 
@@ -50,9 +47,7 @@ static enum gfs_err decode_entries(const uint8_t *entries, size_t count, unsigne
     unsigned seen = 0;
     unsigned last = 0;
     for (size_t i = 0; i < count; i++) {
-        uint64_t entry = 0;
-        memcpy(&entry, entries + i * ENTRY_BYTES, ENTRY_BYTES);
-        entry = le64toh(entry);
+        uint64_t entry = le64_get(entries + i * ENTRY_BYTES);
         unsigned tag = entry & 0xffff;
         unsigned rights = entry >> 16 & 0xffff;
         bool is_named = (tag & NAMED) != 0;
@@ -73,11 +68,10 @@ enum gfs_err acl_xattr_decode(const uint8_t *value, size_t value_bytes, uint32_t
                               unsigned part, uint64_t ret_changes[ACL_XATTR_CHANGES_MAX],
                               size_t *ret_count)
 {
-    const uint32_t version = htole32(VERSION);
     if (value_bytes > 0 && value_bytes % ENTRY_BYTES != HEAD_BYTES) {
         return GFS_ERR_INVAL;
     }
-    if (value_bytes > 0 && memcmp(value, &version, HEAD_BYTES) != 0) {
+    if (value_bytes > 0 && le32_get(value) != VERSION) {
         return GFS_ERR_UNSUPPORTED;
     }
     size_t count = value_bytes / ENTRY_BYTES;
