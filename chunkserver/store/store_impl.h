@@ -329,6 +329,10 @@ enum gfs_err store_block_assemble(const struct store_set *set, uint64_t family, 
                                   const struct store_extent *extents, size_t count,
                                   uint8_t **ret_data, uint32_t *ret_start, uint32_t *ret_length,
                                   uint32_t *ret_crc) GFS_MUST_CHECK;
+/* Seeks to one block and reads its extents; none is a count of 0. */
+enum gfs_err store_block_iter_find(struct store_block_iter *iter, uint64_t handle, uint32_t block,
+                                   struct store_extent *ret_extents,
+                                   size_t *ret_count) GFS_MUST_CHECK;
 
 /* store_read.c: reads a snapshot of a chunk, block by block. any: even if it is corrupt or
  * incoming, and always from the log. CORRUPT does not mark the chunk. */

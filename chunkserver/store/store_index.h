@@ -86,10 +86,6 @@ void store_block_iter_seek(struct store_block_iter *iter, uint64_t handle, uint3
 enum gfs_err store_block_iter_next(struct store_block_iter *iter, uint64_t *ret_handle,
                                    uint32_t *ret_block, struct store_extent *ret_extents,
                                    size_t *ret_count) GFS_MUST_CHECK;
-/* Seeks to one block and reads its extents; none is a count of 0. */
-enum gfs_err store_block_iter_find(struct store_block_iter *iter, uint64_t handle, uint32_t block,
-                                   struct store_extent *ret_extents,
-                                   size_t *ret_count) GFS_MUST_CHECK;
 void store_block_iter_release(struct store_block_iter *iter);
 /* Extents of one block; none is a count of 0. */
 enum gfs_err store_index_block(struct store_index *index, uint64_t handle, uint32_t block,

@@ -433,6 +433,19 @@ enum gfs_err store_salvage(struct store *store, uint64_t handle, uint32_t min_ve
     return store_read_any(store, handle, min_version, true, offset_bytes, length_bytes, ret_read);
 }
 
+enum gfs_err store_block_iter_find(struct store_block_iter *iter, uint64_t handle, uint32_t block,
+                                   struct store_extent *ret_extents, size_t *ret_count)
+{
+    uint64_t at_handle = 0;
+    uint32_t at_block = 0;
+    store_block_iter_seek(iter, handle, block);
+    enum gfs_err err = store_block_iter_next(iter, &at_handle, &at_block, ret_extents, ret_count);
+    if (err != GFS_OK || at_handle != handle || at_block != block) {
+        *ret_count = 0;
+    }
+    return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+}
+
 enum gfs_err store_block_record(struct store *store, uint64_t handle, uint32_t block,
                                 uint32_t length_bytes, struct store_record *ret_record)
 {

@@ -103,21 +103,6 @@ void store_log_release(struct store_log *log)
     log->batch = log->flush.batch = (struct store_batch){0};
 }
 
-enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq)
-{
-    return store_log_dir_add_gone(log, first_seq);
-}
-
-enum gfs_err store_log_add_listed(struct store_log *log)
-{
-    return store_log_dir_add_listed(log);
-}
-
-enum gfs_err store_log_relist(struct store_log *log)
-{
-    return store_log_dir_relist(log);
-}
-
 enum gfs_err store_log_remove_empty(struct store_log *log)
 {
     enum gfs_err err = GFS_OK;

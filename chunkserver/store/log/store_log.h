@@ -24,6 +24,7 @@
 
 #include "gfs_err.h"
 #include "store_db.h"
+#include "store_log_dir.h"
 #include "store_record.h"
 
 /* The medium of that name, "leveldb" or "segment"; NULL for every other word. */
@@ -35,13 +36,6 @@ const char *store_log_medium_name(const struct store_log *log); /* of its new da
 enum gfs_err store_log_open(struct store_log *log, const char *path,
                             const struct store_log_options *opts) GFS_MUST_CHECK;
 void store_log_release(struct store_log *log);
-/* Adds a database that began at first_seq and whose directory is gone; it is treated like one that
- * failed to open. Call before store_log_start. */
-enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq) GFS_MUST_CHECK;
-/* Calls store_log_add_gone for every database that is listed (store_db_list) but absent. */
-enum gfs_err store_log_add_listed(struct store_log *log) GFS_MUST_CHECK;
-/* Lists exactly the usable databases; older versions listed none. Call before the threads start. */
-enum gfs_err store_log_relist(struct store_log *log) GFS_MUST_CHECK;
 /* Removes empty directories: a crash interrupted their creation, or their loss was accepted. Call
  * once, before store_log_start. */
 enum gfs_err store_log_remove_empty(struct store_log *log) GFS_MUST_CHECK;

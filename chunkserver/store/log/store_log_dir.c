@@ -112,7 +112,7 @@ static int set_order(const void *a, const void *b)
     return left->first_seq < right->first_seq ? -1 : left->first_seq > right->first_seq;
 }
 
-static enum gfs_err set_add(struct store_log *log, struct store_set **set, struct store_db *take_db)
+static enum gfs_err set_add(struct store_set **set, struct store_db *take_db)
 {
     size_t count = (*set)->count;
     struct store_set *grown = realloc(*set, sizeof(**set) + (count + 1) * sizeof((*set)->dbs[0]));
@@ -132,7 +132,7 @@ static void set_arrange(struct store_set *set)
         store_db_end_at(set->dbs[i], set->dbs[i + 1]->first_seq - 1);
 }
 
-enum gfs_err store_log_dir_add_gone(struct store_log *log, uint64_t first_seq)
+enum gfs_err store_log_add_gone(struct store_log *log, uint64_t first_seq)
 {
     struct store_db *db = db_new(log, first_seq, "");
     if (db == NULL)
@@ -141,7 +141,7 @@ enum gfs_err store_log_dir_add_gone(struct store_log *log, uint64_t first_seq)
     db->is_gone = true;
     db->aside = true;
     store_shelf_add(log->shelf, db);
-    enum gfs_err err = set_add(log, &log->set, db);
+    enum gfs_err err = set_add(&log->set, db);
     if (err == GFS_OK)
         set_arrange(log->set);
     return err;
@@ -169,9 +169,9 @@ static enum gfs_err absent_each(struct store_log *log,
     return err;
 }
 
-enum gfs_err store_log_dir_add_listed(struct store_log *log)
+enum gfs_err store_log_add_listed(struct store_log *log)
 {
-    return absent_each(log, store_log_dir_add_gone);
+    return absent_each(log, store_log_add_gone);
 }
 
 static enum gfs_err absent_unlist(struct store_log *log, uint64_t first_seq)
@@ -217,7 +217,7 @@ static enum gfs_err markers_read(const struct store_log *log, const struct store
     return err;
 }
 
-enum gfs_err store_log_dir_relist(struct store_log *log)
+enum gfs_err store_log_relist(struct store_log *log)
 {
     enum gfs_err err = absent_each(log, absent_unlist);
     if (err == GFS_OK)
@@ -255,7 +255,7 @@ static enum gfs_err entry_load(struct store_log *log, const char *name, struct s
         return GFS_ERR_BAD_FORMAT;
     }
     store_shelf_add(log->shelf, db);
-    return set_add(log, set, db);
+    return set_add(set, db);
 }
 
 /*
@@ -300,7 +300,7 @@ static enum gfs_err set_open(struct store_log *log, struct store_set *set)
             store_db_end_at(set->dbs[i - 1], db->upto_seq);
         set->count--;
         memmove(&set->dbs[i], &set->dbs[i + 1], (set->count - i) * sizeof(set->dbs[0]));
-        err = set_add(log, &log->empty, db);
+        err = set_add(&log->empty, db);
         if (err != GFS_OK)
             return err;
     }

@@ -31,8 +31,7 @@ void store_record_encode(const struct store_record *record, uint8_t ret_key[STOR
     be64_put(ret_key + AT_SEQ, record->seq);
     ret_key[AT_FORMAT] = STORE_RECORD_FORMAT;
     ret_key[AT_KIND] = (uint8_t)record->kind;
-    ret_key[AT_FLAGS] = (uint8_t)record->flags;
-    ret_key[AT_FLAGS + 1] = (uint8_t)(record->flags >> 8);
+    le16_put(ret_key + AT_FLAGS, (uint16_t)record->flags);
     le64_put(ret_key + AT_HANDLE, record->handle);
     le64_put(ret_key + AT_SERIAL, record->serial);
     le64_put(ret_key + AT_PREV_SEQ, record->prev_seq);
@@ -60,7 +59,7 @@ enum gfs_err store_record_decode(const void *key, size_t key_bytes, struct store
     struct store_record record = {
         .seq = be64_get(at + AT_SEQ),
         .kind = (enum store_record_kind)at[AT_KIND],
-        .flags = at[AT_FLAGS] | (uint32_t)at[AT_FLAGS + 1] << 8,
+        .flags = le16_get(at + AT_FLAGS),
         .handle = le64_get(at + AT_HANDLE),
         .serial = le64_get(at + AT_SERIAL),
         .prev_seq = le64_get(at + AT_PREV_SEQ),
