@@ -75,9 +75,7 @@ struct rpc_call *rpc_call_new(struct rpc_owner *owner, const char *addr,
     call->done = args->done;
     call->arg = args->arg;
     call->features = args->features;
-    call->host[0] = '\0';
-    if (args->host && args->host[0])
-        snprintf(call->host, sizeof(call->host), "%s", args->host);
+    COPY_TEXT(call->host, args->host ? args->host : "");
     call->is_detached = false;
     call->is_waiting = true;
     call->is_queued = false;

@@ -156,16 +156,17 @@ void rpc_conn_unref(struct rpc_conn *conn)
     free(conn);
 }
 
-void rpc_conn_fail(struct rpc_conn *conn, enum gfs_err err, const char *fmt, ...)
+enum gfs_err rpc_conn_fail(struct rpc_conn *conn, enum gfs_err err, const char *fmt, ...)
 {
     va_list args;
 
     if (conn->fail_detail[0])
-        return; /* the first reason is the one that counts */
+        return err; /* the first reason is the one that counts */
     conn->fail_err = err;
     va_start(args, fmt);
     vsnprintf(conn->fail_detail, sizeof(conn->fail_detail), fmt, args);
     va_end(args);
+    return err;
 }
 
 void rpc_conn_move(struct rpc_conn *conn)

@@ -246,7 +246,7 @@ enum gfs_err rpc_conn_send_control(struct rpc_conn *conn, enum gfs_msg type, uin
 /* Hands the connection to the loop moves_to, at the end of a turn; this thread must not touch it
  * afterwards. If its task is still queued on this loop, the move waits for the end of that turn. */
 void rpc_conn_leave(struct rpc_conn *conn);
-void rpc_conn_fail(struct rpc_conn *conn, enum gfs_err err, const char *fmt, ...)
+enum gfs_err rpc_conn_fail(struct rpc_conn *conn, enum gfs_err err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* rpc_io.c: socket, turns, timer. Loop thread. */

@@ -217,12 +217,10 @@ static enum gfs_err rpc_hello_check_ok(struct rpc_conn *conn, const Gfs__HelloOk
         return GFS_ERR_PROTO;
     err = rpc_secure_check(conn, (enum gfs_role)ok->role, detail);
     if (err) {
-        rpc_conn_fail(conn, err, "%s: %s", conn->peer_addr, detail);
-        return err;
+        return rpc_conn_fail(conn, err, "%s: %s", conn->peer_addr, detail);
     }
     if (rpc_hello_is_other_cluster(&identity, conn->peer_cluster, detail, sizeof(detail))) {
-        rpc_conn_fail(conn, GFS_ERR_OTHER_CLUSTER, "%s: %s", conn->peer_addr, detail);
-        return GFS_ERR_OTHER_CLUSTER;
+        return rpc_conn_fail(conn, GFS_ERR_OTHER_CLUSTER, "%s: %s", conn->peer_addr, detail);
     }
     err = rpc_hello_keep_subject(conn);
     if (!err) {

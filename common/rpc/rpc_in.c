@@ -101,10 +101,8 @@ enum gfs_err rpc_in_room(struct rpc_in *in, struct iovec ret_room[RPC_IN_ROOM_MA
 /* Moves what is staged of the payload to its place. */
 static void rpc_in_unstage_payload(struct rpc_in *in)
 {
-    size_t bytes = rpc_in_staged(in);
+    size_t bytes = min_u64(rpc_in_staged(in), in->payload_left_bytes);
 
-    if (bytes > in->payload_left_bytes)
-        bytes = in->payload_left_bytes;
     if (in->payload && bytes) {
         scatter_copy(in->scatter, in->payload, rpc_in_received(in), in->staging->data + in->begin,
                      bytes);

@@ -48,8 +48,7 @@ static enum gfs_err rpc_io_flush(struct rpc_conn *conn, uint64_t now_ms)
             return GFS_OK;
         }
         if (put < 0) {
-            rpc_conn_fail(conn, GFS_ERR_CONN, "%s: %s", conn->peer_addr, strerror(errno));
-            return GFS_ERR_CONN;
+            return rpc_conn_fail(conn, GFS_ERR_CONN, "%s: %s", conn->peer_addr, strerror(errno));
         }
         conn->active_ms = now_ms;
         conn->stalled_since_ms = 0;
@@ -117,9 +116,8 @@ static enum gfs_err rpc_io_received(struct rpc_conn *conn, ssize_t got)
         return GFS_OK;
     if (got < 0 && (errno == EAGAIN || errno == EINTR))
         return GFS_OK;
-    rpc_conn_fail(conn, GFS_ERR_CONN, "%s: %s", conn->peer_addr,
-                  got == 0 ? "the peer closed the connection" : strerror(errno));
-    return GFS_ERR_CONN;
+    return rpc_conn_fail(conn, GFS_ERR_CONN, "%s: %s", conn->peer_addr,
+                         got == 0 ? "the peer closed the connection" : strerror(errno));
 }
 
 /* The peer was refused: its bytes are thrown away until it ends, so that it gets to read why. */
@@ -217,8 +215,7 @@ static enum gfs_err rpc_io_set_events(struct rpc_conn *conn)
     if (rpc_io_set_event(conn->read_event, reads, &conn->is_reading) &&
         rpc_io_set_event(conn->write_event, writes, &conn->is_writing))
         return GFS_OK;
-    rpc_conn_fail(conn, GFS_ERR_CONN, "%s: cannot watch the socket", conn->peer_addr);
-    return GFS_ERR_CONN;
+    return rpc_conn_fail(conn, GFS_ERR_CONN, "%s: cannot watch the socket", conn->peer_addr);
 }
 
 static uint64_t rpc_io_sooner(uint64_t a_ms, uint64_t b_ms)
@@ -421,9 +418,8 @@ static enum gfs_err rpc_io_on_connected(struct rpc_conn *conn)
     if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0)
         error = errno;
     if (error) {
-        rpc_conn_fail(conn, GFS_ERR_CONN, "cannot connect to %s: %s", conn->peer_addr,
-                      strerror(error));
-        return GFS_ERR_CONN;
+        return rpc_conn_fail(conn, GFS_ERR_CONN, "cannot connect to %s: %s", conn->peer_addr,
+                             strerror(error));
     }
     return rpc_io_begin(conn);
 }
@@ -464,28 +460,22 @@ static enum gfs_err rpc_io_connect(struct rpc_conn *conn)
     socklen_t addr_len;
 
     if (!rpc_socket_parse(conn->peer_addr, &addr, &addr_len)) {
-        rpc_conn_fail(conn, GFS_ERR_INVAL, "%s is not an address", conn->peer_addr);
-        return GFS_ERR_INVAL;
+        return rpc_conn_fail(conn, GFS_ERR_INVAL, "%s is not an address", conn->peer_addr);
     }
     conn->fd = socket(addr.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (conn->fd < 0) {
-        rpc_conn_fail(conn, GFS_ERR_CONN, "cannot create a socket: %s", strerror(errno));
-        return GFS_ERR_CONN;
+        return rpc_conn_fail(conn, GFS_ERR_CONN, "cannot create a socket: %s", strerror(errno));
     }
     if (conn->keeps_below && (uint32_t)conn->fd >= conn->owner->limits.conn_below) {
-        rpc_conn_fail(conn, GFS_ERR_CONN, "cannot connect to %s: too many connections",
-                      conn->peer_addr);
-        return GFS_ERR_CONN;
+        return rpc_conn_fail(conn, GFS_ERR_CONN, "cannot connect to %s: too many connections",
+                             conn->peer_addr);
     }
     rpc_socket_tune(conn->fd, conn->owner->limits.congestion);
     conn->state = RPC_CONN_CONNECTING;
-    conn->state_until_ms =
-        loop_now_ms() +
-        (conn->hello_ms > RPC_IO_CONNECT_MIN_MS ? conn->hello_ms : RPC_IO_CONNECT_MIN_MS);
+    conn->state_until_ms = loop_now_ms() + max_u64(conn->hello_ms, RPC_IO_CONNECT_MIN_MS);
     if (connect(conn->fd, (struct sockaddr *)&addr, addr_len) < 0 && errno != EINPROGRESS) {
-        rpc_conn_fail(conn, GFS_ERR_CONN, "cannot connect to %s: %s", conn->peer_addr,
-                      strerror(errno));
-        return GFS_ERR_CONN;
+        return rpc_conn_fail(conn, GFS_ERR_CONN, "cannot connect to %s: %s", conn->peer_addr,
+                             strerror(errno));
     }
     return rpc_io_make_events(conn);
 }

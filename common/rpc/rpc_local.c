@@ -147,9 +147,8 @@ enum gfs_err rpc_local_on_answer(struct rpc_conn *conn, const Gfs__HelloOk *ok)
     }
     local->fd = fd;
     if (fd < 0 || !send_secret(fd, local->offer.client_secret)) {
-        rpc_conn_fail(conn, GFS_ERR_CONN, "%s: cannot continue on a Unix socket: %s",
-                      conn->peer_addr, strerror(errno));
-        return GFS_ERR_CONN;
+        return rpc_conn_fail(conn, GFS_ERR_CONN, "%s: cannot continue on a Unix socket: %s",
+                             conn->peer_addr, strerror(errno));
     }
     return replace_socket(conn);
 }

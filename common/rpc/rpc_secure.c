@@ -66,11 +66,10 @@ static bool is_in_clear(struct rpc_conn *conn)
 static enum gfs_err go_on_in_clear(struct rpc_conn *conn, bool *ret_done)
 {
     if (conn->is_outgoing) {
-        rpc_conn_fail(
+        return rpc_conn_fail(
             conn, GFS_ERR_CREDENTIAL,
             "%s runs without credentials: connect without one, or start it with --credential",
             conn->peer_addr);
-        return GFS_ERR_CREDENTIAL;
     }
     *ret_done = true;
     if (auth_switching(conn->owner->identity.auth) != AUTH_SWITCHING_NO) {
@@ -94,8 +93,7 @@ enum gfs_err rpc_secure_shake(struct rpc_conn *conn, bool *ret_done)
         return go_on_in_clear(conn, ret_done);
     err = auth_tls_shake(secure->tls, ret_done, detail);
     if (err) {
-        rpc_conn_fail(conn, err, "%s: %s", conn->peer_addr, detail);
-        return err;
+        return rpc_conn_fail(conn, err, "%s: %s", conn->peer_addr, detail);
     }
     if (!*ret_done)
         return GFS_OK;

@@ -159,8 +159,8 @@ static enum gfs_err rpc_silence_judge(struct rpc_conn *conn, uint64_t now_ms)
         return GFS_OK;
     }
     conn->was_silent = true;
-    rpc_conn_fail(conn, GFS_ERR_CONN, "%s does not answer, not even a ping", conn->peer_addr);
-    return GFS_ERR_CONN;
+    return rpc_conn_fail(conn, GFS_ERR_CONN, "%s does not answer, not even a ping",
+                         conn->peer_addr);
 }
 
 static void rpc_silence_report(const struct rpc_conn *conn)
