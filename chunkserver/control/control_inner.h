@@ -17,7 +17,8 @@ void cs_master_release(struct chunkserver *cs);
 bool cs_stamp_begin(struct chunkserver *cs, void (*then)(struct chunkserver *cs)) GFS_MUST_CHECK;
 /* cs_masters.c */
 enum gfs_err cs_masters_init(struct chunkserver *cs,
-                             const struct cs_masters_events *events) GFS_MUST_CHECK;
+                             void (*leads)(struct chunkserver *cs,
+                                           const char *addr)) GFS_MUST_CHECK;
 /* True: there is only one master, so the caller may register at once. */
 bool cs_masters_go(struct chunkserver *cs);
 void cs_masters_release(struct chunkserver *cs);

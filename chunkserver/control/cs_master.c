@@ -257,22 +257,6 @@ static void term_raise(struct chunkserver *cs, uint32_t term)
     loop_timer_arm(&cs->master.timer, CS_MASTER_RETRY_MAX_MS);
 }
 
-static void address_held(struct chunkserver *cs, const char *detail)
-{
-    log_event(LOG_ERROR, "address_held", "master=%s dir=\"%s\" detail=\"%s\"", cs->master_addr,
-              cs->dir->path, detail);
-    cs_give_up(cs);
-}
-
-static void forgotten(struct chunkserver *cs)
-{
-    log_event(LOG_ERROR, "forgotten",
-              "master=%s dir=\"%s\" hint=\"removed by gfsctl forget: start with --rejoin to offer "
-              "its replicas again\"",
-              cs->master_addr, cs->dir->path);
-    cs_give_up(cs);
-}
-
 /* The master is about to lead, and nothing can be written until we are registered with it. */
 static bool is_elected(const struct chunkserver *cs, enum gfs_err err)
 {
@@ -288,11 +272,17 @@ static void register_failed(struct chunkserver *cs, const char *addr,
         cs_masters_all_foreign(cs);
     }
     if (err == GFS_ERR_FORGOTTEN) {
-        forgotten(cs);
+        log_event(LOG_ERROR, "forgotten",
+                  "master=%s dir=\"%s\" hint=\"removed by gfsctl forget: start with --rejoin to "
+                  "offer its replicas again\"",
+                  cs->master_addr, cs->dir->path);
+        cs_give_up(cs);
         return;
     }
     if (err == GFS_ERR_ADDRESS_HELD) {
-        address_held(cs, answer->detail);
+        log_event(LOG_ERROR, "address_held", "master=%s dir=\"%s\" detail=\"%s\"", cs->master_addr,
+                  cs->dir->path, answer->detail);
+        cs_give_up(cs);
         return;
     }
     if (master->failures++ % 32 == 0)
@@ -538,7 +528,6 @@ static void master_timer(struct loop_timer *timer)
 
 enum gfs_err cs_master_init(struct chunkserver *cs)
 {
-    static const struct cs_masters_events events = {turn_to};
     enum gfs_err err = loop_timer_init(&cs->master.timer, cs->control.loop, master_timer);
 
     cs->master.heartbeat_ms = 1000;
@@ -549,7 +538,7 @@ enum gfs_err cs_master_init(struct chunkserver *cs)
     if (err == GFS_OK)
         err = cs_mark_load(cs);
     if (err == GFS_OK)
-        err = cs_masters_init(cs, &events);
+        err = cs_masters_init(cs, turn_to);
     return err == GFS_OK ? cs_shadow_init(cs) : err;
 }
 

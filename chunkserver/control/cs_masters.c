@@ -121,7 +121,7 @@ static void follow(struct chunkserver *cs)
         tell_old(cs);
     try_old_leader(cs);
     if (cs->masters.was_known && is_news)
-        cs->masters.events->leads(cs, masters_now(list));
+        cs->masters.leads(cs, masters_now(list));
 }
 
 /* The list has grown from one master to several. */
@@ -239,11 +239,12 @@ static void on_timer(struct loop_timer *timer)
     cs_masters_look(container_of(timer, struct chunkserver, masters.timer));
 }
 
-enum gfs_err cs_masters_init(struct chunkserver *cs, const struct cs_masters_events *events)
+enum gfs_err cs_masters_init(struct chunkserver *cs,
+                             void (*leads)(struct chunkserver *cs, const char *addr))
 {
     enum gfs_err err = loop_timer_init(&cs->masters.timer, cs->control.loop, on_timer);
 
-    cs->masters.events = events;
+    cs->masters.leads = leads;
     return err == GFS_OK ? cs_names_init(cs) : err;
 }
 

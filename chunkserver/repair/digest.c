@@ -171,11 +171,9 @@ static void digest_run(struct storepool_job *base)
     if (err == GFS_OK) {
         err = rights_check_version(rights_who(cs->options->auth, request), request,
                                    digest.chunk.version);
-        if (err == GFS_OK)
-            digest_answer(cs, request, &digest);
-        else
-            cs_reply_error(cs, request, err, NULL);
-        free(digest.crcs);
+    }
+    if (err == GFS_OK) {
+        digest_answer(cs, request, &digest);
     } else if (err == GFS_ERR_CORRUPT) {
         char detail[64];
 
@@ -185,6 +183,7 @@ static void digest_run(struct storepool_job *base)
     } else {
         cs_reply_error(cs, request, err, NULL);
     }
+    free(digest.crcs);
 }
 
 void digest_serve(struct chunkserver *cs, struct rpc_request *take_request)

@@ -69,7 +69,7 @@ static void checked(struct loop_task *task)
     uint64_t start = (uint64_t)scrub->block << GFS_BLOCK_SHIFT;
     uint64_t end = start + ((uint64_t)scrub->digest.count << GFS_BLOCK_SHIFT);
     uint64_t length = scrub->digest.chunk.length_bytes;
-    uint64_t bytes = (end < length ? end : length) - (start < length ? start : length);
+    uint64_t bytes = min_u64(end, length) - min_u64(start, length);
 
     scrub->busy = false;
     free(scrub->digest.crcs);

@@ -101,14 +101,9 @@ struct chunkserver;
 struct cs_mark;
 struct Gfs__HistoryMark;
 
-/* Callbacks for the masters' replies: cs_master.c. */
-struct cs_masters_events {
-    void (*leads)(struct chunkserver *cs, const char *addr);
-};
-
 /* The masters given, and which of them leads. Control thread only. cs_masters.c. */
 struct cs_masters {
-    const struct cs_masters_events *events;
+    void (*leads)(struct chunkserver *cs, const char *addr); /* called for a new leader */
     struct masters list;
     bool pinged[MASTERS_MAX];
     bool told[MASTERS_MAX]; /* logged as belonging to another cluster */

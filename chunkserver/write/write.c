@@ -170,10 +170,8 @@ static void write_send(struct chunkserver *cs, struct write_op *write)
     const struct mutation_group *group = write->op.group;
     struct buf *payload = write->op.seal ? NULL : write->request->payload;
     Gfs__ApplyRequest msg = GFS__APPLY_REQUEST__INIT;
-    uint32_t timeout_ms = cs_time_left_ms(write->request);
+    uint32_t timeout_ms = min_u64(cs_time_left_ms(write->request), cs->options->apply_timeout_ms);
 
-    if (timeout_ms > cs->options->apply_timeout_ms)
-        timeout_ms = (uint32_t)cs->options->apply_timeout_ms;
     apply_fill(write, &msg);
     for (uint32_t i = 0; i < group->count; i++) {
         struct rpc_call_args args = {.type = GFS_MSG_APPLY, .msg = &msg.base};
