@@ -29,12 +29,18 @@ static enum gfs_err options_fill(struct gfs_options *opts, const struct gfs_opti
 {
     if (given != NULL)
         *opts = *given;
-    opts->timeout_ms = opts->timeout_ms ?: 30000;
-    opts->write_window = opts->write_window ?: 4;
-    opts->read_window = opts->read_window ?: 4;
-    opts->request_bytes = opts->request_bytes ?: 1u << 20;
-    opts->server_timeout_ms = opts->server_timeout_ms ?: 5000;
-    opts->shadow_age_ms = opts->shadow_age_ms ?: FS_SHADOW_AGE_MS;
+    if (opts->timeout_ms == 0)
+        opts->timeout_ms = 30000;
+    if (opts->write_window == 0)
+        opts->write_window = 4;
+    if (opts->read_window == 0)
+        opts->read_window = 4;
+    if (opts->request_bytes == 0)
+        opts->request_bytes = 1u << 20;
+    if (opts->server_timeout_ms == 0)
+        opts->server_timeout_ms = 5000;
+    if (opts->shadow_age_ms == 0)
+        opts->shadow_age_ms = FS_SHADOW_AGE_MS;
     if (opts->shadow_reads && (opts->at_ms != 0 || opts->fresh_reads))
         return failure_set(GFS_ERR_INVAL,
                            "connect: shadow_reads cannot be combined with at_ms or fresh_reads");
