@@ -4,15 +4,17 @@ import os
 import subprocess
 import time
 
+import pytest
+
 from daemon import BIN
 from waiting import SLOW
 
-TIMEOUT_S = 3 * SLOW
-FILES = 20000  # the master copies 500 in one turn of its loop
-TURN_MS = 80 * SLOW
+FILES = 20000  # in one turn of its loop, the master scans 1000 or copies 500
 
 
-def test_a_slow_master_gets_more_time(make_cluster):
+@pytest.mark.parametrize("timeout_s, turn_ms", [(3 * SLOW, 80 * SLOW), (15, 350)],
+                         ids=["copy", "scan outlasts a lease"])
+def test_a_slow_master_gets_more_time(make_cluster, timeout_s, turn_ms):
     cluster = make_cluster(servers=0, master_options=["--lease-ms", "1000"])
     master = cluster.master
     master.kill()
@@ -25,11 +27,11 @@ def test_a_slow_master_gets_more_time(make_cluster):
     cluster.ok("mv", *names, "/tree/")
     master.kill()
     master.prefix = ["strace", "-D", "-o", os.devnull, "-e", "trace=/^epoll_p?wait",
-                     "-e", f"inject=/^epoll_p?wait:delay_enter={TURN_MS}ms"]
+                     "-e", f"inject=/^epoll_p?wait:delay_enter={turn_ms}ms"]
     master.start()
 
     began = time.monotonic()
-    done = cluster.ok("--timeout", TIMEOUT_S, "--progress", "always", "snapshot", "/tree", "/copy")
-    assert time.monotonic() - began > TIMEOUT_S and "files and directories copied" in done.err
+    done = cluster.ok("--timeout", timeout_s, "--progress", "always", "snapshot", "/tree", "/copy")
+    assert time.monotonic() - began > timeout_s and "files and directories copied" in done.err
     assert cluster.ok("ls", "/copy").text == cluster.ok("ls", "/tree").text
     master.kill()

@@ -230,6 +230,7 @@ bool snapshot_look_slice(struct service_snapshot *snapshot)
         return false;
     }
     snapshot->looked = !more;
+    snapshot_more_time(snapshot); /* the deadline is for leases, and a scan may take longer */
     return true;
 }
 
