@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/base/base.h"
 #include "segment_file.h"
@@ -31,6 +30,11 @@ struct segment_batch {
     bool lacks_memory;
     uint32_t places[SEGMENT_COUNT_MAX];
 };
+
+static size_t round_up(size_t bytes, size_t to)
+{
+    return (bytes + to - 1) / to * to;
+}
 
 /* Room for so many bytes in all. */
 static bool reserve(struct segment_batch *batch, size_t bytes)
@@ -82,7 +86,7 @@ void segment_batch_add(struct segment_batch *batch, const uint8_t key[STORE_RECO
     struct seal *seal = seal_installed();
     size_t record_bytes =
         STORE_RECORD_KEY_BYTES + value_bytes + (seal != NULL ? SEGMENT_SEALED_EXTRA_BYTES : 0);
-    size_t end = roundup(batch->used_bytes + record_bytes, 4);
+    size_t end = round_up(batch->used_bytes + record_bytes, 4);
     if (batch->count == SEGMENT_COUNT_MAX)
         batch->lacks_memory = true;
     if (batch->lacks_memory || !reserve(batch, end))
@@ -120,7 +124,7 @@ enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt, size_
 {
     const struct segment_head head = {.count = batch->count,
                                       .records_bytes = (uint32_t)batch->used_bytes};
-    size_t len = roundup(segment_head_pages_bytes(&head), align_bytes);
+    size_t len = round_up(segment_head_pages_bytes(&head), align_bytes);
     if (batch->lacks_memory || !reserve(batch, len))
         return GFS_ERR_NO_MEMORY;
     uint8_t *bytes = batch->bytes;
@@ -144,7 +148,7 @@ enum gfs_err segment_batch_end(struct segment_batch *batch, uint64_t salt, size_
 
 size_t segment_head_pages_bytes(const struct segment_head *head)
 {
-    return roundup((size_t)head->records_bytes + 4 * (size_t)head->count, SEGMENT_PAGE_BYTES);
+    return round_up((size_t)head->records_bytes + 4 * (size_t)head->count, SEGMENT_PAGE_BYTES);
 }
 
 enum gfs_err segment_head_decode(const uint8_t *bytes, uint64_t salt, struct segment_head *ret_head)
