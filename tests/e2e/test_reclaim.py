@@ -75,15 +75,17 @@ def test_a_removed_file_stays_readable_for_nobody_and_others_stay(make_cluster):
 
 
 def disk_bytes(server):
-    """What its directory takes on the disk."""
-    total = 0
+    """What its directory takes on the disk, without what the active segment has preallocated."""
+    total = preallocated = 0
     for folder, _, names in os.walk(server.data):
         for name in names:
             try:
-                total += os.lstat(os.path.join(folder, name)).st_blocks * 512
+                file = os.lstat(os.path.join(folder, name))
+                total += file.st_blocks * 512
+                preallocated = max(preallocated, file.st_blocks * 512 - file.st_size)
             except FileNotFoundError:
                 pass
-    return total
+    return total - min(preallocated, 8 * MIB)
 
 
 def test_at_rest_the_disk_holds_little_more_than_what_lives(make_cluster):
