@@ -237,12 +237,16 @@ def run_e2e_file(path, part, extra):
         tally.fail(f"{name}: not done after {E2E_TIMEOUT_S} s")
     if os.path.exists(report):
         read_report(report, tally)
-    elif code != PYTEST_NO_TESTS:
+    else:
         tally.fail(f"{name}: pytest ended with {code} and no report")
     left_out = re.search(r"(\d+) deselected", out)
+    is_all_skipped = code == PYTEST_NO_TESTS and (left_out or tally.skipped)
+    if code != 0 and not tally.failed and not is_all_skipped:
+        tally.fail(f"{name}: " + ("has no test" if code == PYTEST_NO_TESTS else f"pytest ended with {code}"))
     if left_out:
         tally.skipped += int(left_out[1])
-        print(f"skipped {name}: {left_out[1]} tests that need root (mounts): run them as root")
+        why = "that need root (mounts): run them as root" if os.geteuid() else "that were not selected"
+        print(f"skipped {name}: {left_out[1]} tests {why}")
     print(f"-- {name}: {tally.passed} passed, {tally.failed} failed, "
           f"{time.monotonic() - began:.0f} s, {tally.cpu_s:.1f} CPU s", flush=True)
     if tally.failed:
@@ -334,6 +338,9 @@ def main():
                         help="an argument more for pytest")
     parser.add_argument("suites", nargs="+", choices=sorted(SUITES))
     args = parser.parse_args()
+    for name in args.only:
+        if not os.path.exists(os.path.join(ROOT, "tests", "e2e", f"test_{name}.py")):
+            parser.error(f"there is no tests/e2e/test_{name}.py")
 
     began = time.monotonic()
     jobs = [(rank, suite, job) for suite in args.suites for rank, job in SUITES[suite](args)]

@@ -13,8 +13,8 @@ NO_SUITES = {
 
 
 def check(makefile: str, script: str) -> list[str]:
-    rules = re.findall(r"^([a-z][a-z0-9 -]*):(?!=)", makefile, re.M)
+    rules = re.findall(r"^([a-z][\w. -]*):(?!=)", makefile, re.M)
     targets = {target for rule in rules for target in rule.split()}
-    stages = re.findall(r"^ *(?:stage|beside) .*?\bmake ([a-z0-9-]+)", script, re.M)
+    stages = re.findall(r"^ *(?:stage|beside) .*?\bmake ([\w.-]+)", script, re.M)
     return [f".ci/run: no stage runs `make {target}`"
             for target in sorted(targets - NO_SUITES - set(stages))]

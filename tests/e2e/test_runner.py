@@ -7,12 +7,15 @@ import subprocess
 import sys
 import time
 
+import pytest
+
 from daemon import ROOT
 from waiting import Limit, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tools"))
 
 import run_tests  # noqa: E402
+import suites  # noqa: E402
 
 SAMPLES = '''
 import signal
@@ -60,6 +63,28 @@ def test_a_time_out_fails_and_shows_stacks(folder, monkeypatch, capsys):
     for pid in masters:
         assert "state T" in dumps[pid] and re.search(r"^#\d+ .* main \(", dumps[pid], re.M), said
     assert any("gfsctl --master" in dump for dump in dumps.values()), said
+
+
+@pytest.mark.parametrize("text", ["", "def test_interrupted():\n    raise KeyboardInterrupt\n"],
+                         ids=["empty", "interrupted"])
+def test_a_file_whose_tests_do_not_run_fails(folder, monkeypatch, text):
+    path = os.path.join(folder, "test_incomplete.py")
+    with open(path, "w") as out:
+        out.write(text)
+    monkeypatch.setenv("PYTHONPATH", os.path.dirname(__file__))
+    assert run_tests.run_e2e_file(path, "1/1", ["-p", "conftest", "--rootdir", folder]).failed == 1
+
+
+def test_an_unknown_file_is_refused():
+    done = subprocess.run([sys.executable, run_tests.__file__, "e2e", "--only", "nonsense"],
+                          capture_output=True, text=True)
+    assert done.returncode == 2 and "test_nonsense.py" in done.stderr
+
+
+@pytest.mark.parametrize("target", ["test-new", "test_new", "test-S3", "test-0.5"])
+def test_a_suite_needs_a_stage(target):
+    assert len(suites.check(f"{target}:\n", "")) == 1
+    assert not suites.check(f"{target}:\n", f"stage new /dev/null make {target}\n")
 
 
 def test_a_program_that_ignores_the_request_to_stop_is_killed(monkeypatch):
