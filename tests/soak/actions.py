@@ -472,8 +472,10 @@ def roll_back(cluster, rounds, source):
     rounds[-1].observe(cluster.clients[0])
 
 
-# faulty_max: how many other machines with disks may be faulty meanwhile
-Action = collections.namedtuple("Action", "run faulty_max feature", defaults=[0, None])
+# run(cluster, round, random source) raises Wrong if a check fails. In AFTER it gets all rounds.
+# faulty_max, in DURING: how many other machines with disks may be faulty meanwhile
+# feature: of features.OPTIONAL, without which it does not run
+Action = collections.namedtuple("Action", "run faulty_max feature", defaults=[1, None])
 NOTHING = Action(nothing, 2)
 CHORES = [
     Action(snapshot),
@@ -510,7 +512,7 @@ AFTER = [
     Action(roll_back),
 ]
 TABLES = CHORES, DURING, AFTER
-UPGRADE = NOTHING, Action(upgrade), Action(finish_upgrade)
+UPGRADE = NOTHING, Action(upgrade, 0), Action(finish_upgrade)
 
 
 def shuffled(table, source, features, only):

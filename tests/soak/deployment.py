@@ -63,9 +63,10 @@ class Cluster:
         self.standby = self.second_site = None
 
     def say(self, text):
-        self.timeline.append(f"{time.monotonic() - self.began:7.1f} {text}")
+        line = f"{time.monotonic() - self.began:7.1f} {text}"
+        self.timeline.append(line)
         with open(self.folder / "timeline", "a") as log:
-            print(time.strftime("%T"), self.timeline[-1], file=log)
+            print(time.strftime("%T"), line, file=log)
 
     def write_secret(self, name, text):
         path = self.folder / name

@@ -59,6 +59,8 @@ class Kill(Fault):
 
 
 class Freeze(Fault):
+    """SIGSTOP, and later SIGCONT."""
+
     seconds = (0.5, 8.0)
 
     def begin(self):
@@ -170,6 +172,8 @@ class Full(Fault):
 
 
 class FullState(Full):
+    """The same on the disk with the metadata and the credentials."""
+
     def choose_disk(self):
         return self.machine.state_disk
 

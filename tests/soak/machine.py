@@ -151,6 +151,10 @@ class Machine:
     def crashes(self):
         """A daemon may exit with a reason, such as a full disk, and is then started again."""
         ends = re.findall(r"^gfsctl: (.* ended \(killed by signal (?!9).*)$", self.messages(), re.M)
+        for log in self.folder / "machine.log", self.folder / "mount.log":
+            if log.exists():  # a mount has its own supervisor
+                ends += re.findall(r'^.* event=daemon_crashed .* why="signal (?!9).*$',
+                                   log.read_text(errors="replace"), re.M)
         stopped = [f"{proc.args[2]} has ended with {proc.poll()}" for proc in self.procs[:]
                    if proc.poll() not in (None, 1) and not self.fault and not self.is_reserved]
         return ends + stopped

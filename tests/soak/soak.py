@@ -9,6 +9,7 @@ import argparse
 import json
 import os
 import random
+import shlex
 import shutil
 import signal
 import subprocess
@@ -23,9 +24,9 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 
 import actions  # noqa: E402
 import checks  # noqa: E402
+import cleaner  # noqa: E402
 import faults  # noqa: E402
 from deployment import BUILD, ROOT, Cluster, install  # noqa: E402
-from disk import use_private_mounts  # noqa: E402
 from features import OPTIONAL, Features  # noqa: E402
 from model import Wrong  # noqa: E402
 from rounds import Round  # noqa: E402
@@ -131,7 +132,9 @@ class Soak:
         checks.wait_healthy(cluster)
         before = checks.usage(cluster)
         ends = cluster.began + self.args.minutes * 60
-        while self.passed == 0 or time.monotonic() + 2 * ROUND_S < ends:
+        wanted = set(self.args.action) - {"nothing"}
+        while (self.passed == 0 or time.monotonic() + 2 * ROUND_S < ends or
+               wanted - set(cluster.counts["actions"])):
             self.run_round(self.passed)
         self.rounds[0].observe(*cluster.clients)
         checks.check_resources_return(cluster, before)
@@ -143,11 +146,14 @@ class Soak:
     def report_failure(self):
         failure = sys.exc_info()[1]
         print("\n".join(self.cluster.timeline[-TIMELINE_LINES:]))
+        if isinstance(failure, TimedOut):
+            (self.cluster.folder / "stacks").write_text(failure.stacks)
         if isinstance(failure, (TimedOut, subprocess.TimeoutExpired)):
             failure = Wrong(5, traceback.format_exc())
         print(f"FAILED with SEED={self.args.seed}: "
               f"{failure if isinstance(failure, Wrong) else traceback.format_exc()}")
-        print(f"the timeline, the histories and the logs are in {self.cluster.folder}", flush=True)
+        print(f"the arguments were: {shlex.join(sys.argv[1:])}")
+        print(f"the timeline, histories, logs and stacks are in {self.cluster.folder}", flush=True)
 
     def close(self):
         for each in self.rounds:
@@ -165,16 +171,26 @@ class Soak:
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--minutes", type=float, default=5)
-    names = sorted({row.run.__name__ for table in actions.TABLES for row in table})
+    parser.add_argument("--minutes", type=float, default=5, help="at least one round runs")
+    needs = {row.run.__name__: row.feature for table in actions.TABLES for row in table}
+    if unknown := set(needs.values()) - {None, *OPTIONAL}:
+        parser.error(f"actions.py names unknown features: {', '.join(unknown)}")
     for flag, dest, choices, text in (
             ("--with", "wanted", OPTIONAL, "features that are on, whatever the seed draws"),
             ("--without", "without", OPTIONAL, "features that are off"),
-            ("--action", "action", names, "the operator does only these"),
-            ("--fault", "fault", ["none", *faults.KINDS], "only these faults happen")):
-        parser.add_argument(flag, dest=dest, nargs="+", choices=choices, default=[], help=text)
+            ("--action", "action", sorted(needs), "the operator does each of these, and no other"),
+            ("--fault", "fault", ["none", *faults.KINDS], "only these of faults.py happen")):
+        parser.add_argument(flag, dest=dest, nargs="+", choices=choices, default=[], metavar="NAME",
+                            help=f"{text}: %(choices)s")
     parser.add_argument("--results", metavar="FILE", help="write the counts here, as JSON")
-    return parser.parse_args()
+    args = parser.parse_args()
+    if not args.minutes >= 0:
+        parser.error("--minutes must be 0 or more")
+    for name in filter(needs.get, args.action):
+        if needs[name] in args.without:
+            parser.error(f"{name} needs the feature {needs[name]}")
+        args.wanted.append(needs[name])
+    return args
 
 
 def choose_directory():
@@ -188,7 +204,7 @@ def main():
     if os.geteuid() != 0:
         print("the soak test needs root, for network namespaces and mounts")
         return 2
-    use_private_mounts()
+    cleaning = cleaner.start()
     os.umask(0o022)
     for signo in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:  # the machines must not outlive it
         signal.signal(signo, signal.default_int_handler)
@@ -197,11 +213,16 @@ def main():
     soak, failed = Soak(folder, args), 0
     try:
         soak.run()
+    except KeyboardInterrupt:
+        failed = 1
+        print(f"interrupted; the logs are in {folder}")
     except Exception:
         failed = 1
         soak.report_failure()
     finally:
         soak.close()
+    cleaning.kill()
+    cleaning.wait()
     if not failed:
         shutil.rmtree(folder)
     if args.results:
