@@ -77,8 +77,8 @@ enum gfs_err place_set_attrs(const struct place *place, uint64_t inode)
 static enum gfs_err release_stale_hold(const struct place *place)
 {
     const Gfs__ArchiveEntry *target = place->pair->target;
-    if (!place->run->updates_standby || place->run->round != NULL || !has_hold(target) ||
-        target->has_links) {
+    if (!place->run->updates_standby || place->run->round != NULL || target == NULL ||
+        !has_hold(target) || target->has_links) {
         return GFS_OK;
     }
     return set_with_hold(place, *target->attrs, false);

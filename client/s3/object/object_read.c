@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -256,6 +257,7 @@ enum s3_err object_open_copy_source(struct request *request, struct object **ret
     enum s3_err err = object_refuse_unsupported(request, &request->headers);
     err = err == S3_OK ? parse_copy_source(request, &source) : err;
     if (err == S3_OK) {
+        assert(source.bucket != NULL);
         const struct gfs_caller *writer = request->call.caller;
         err = find(request, &source, true, &object, &marker);
         request->call.caller = writer;

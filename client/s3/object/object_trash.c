@@ -68,13 +68,14 @@ static bool is_restorable(const struct request *request, const struct gfs_attr *
 static enum s3_err scan(struct request *request, const char *below, const char *prefix,
                         struct trash_listing **ret_listing)
 {
+    struct trash_listing *listing = request_alloc(request, sizeof(*listing));
+    request_defer(request, release_listing, listing);
+    *ret_listing = listing;
     /* The master would give a stranger an empty list, after searching the whole trash. */
     enum gfs_err err = bucket_try_listing(request, request->bucket->inode);
     if (err != GFS_OK) {
         return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
     }
-    struct trash_listing *listing = request_alloc(request, sizeof(*listing));
-    request_defer(request, release_listing, listing);
     const char *top = bucket_path(request, request->bucket->name);
     size_t top_len = strlen(top);
     struct gfs_trash *trash = NULL;
@@ -99,7 +100,6 @@ static enum s3_err scan(struct request *request, const char *below, const char *
         }
     }
     gfs_trash_close(trash);
-    *ret_listing = listing;
     return err == GFS_ERR_NOT_FOUND ? S3_OK : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
 }
 
