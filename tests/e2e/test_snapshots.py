@@ -91,7 +91,8 @@ def test_a_mount_reads_a_snapshot_and_cannot_change_it(cluster, mount):
         os.pwrite(file.fileno(), b"afterwards", 0)
     assert sorted(os.listdir(live)) == ["f", "sub"] and os.listdir(old.parent) == ["s"]
     assert (old / "f").stat().st_ino != (live / "f").stat().st_ino
-    assert not os.access(old / "f", os.W_OK)
+    # Without credentials the kernel answers this itself, from the mode.
+    assert os.access(old / "f", os.W_OK) == bool(os.environ.get("INSECURE"))
     for change in ((old / "f").unlink, (old / "new").touch, (old / "new").mkdir, old.rmdir,
                    (old / "sub").rmdir, lambda: overwrite(old / "f", 0, b"x"),
                    lambda: os.truncate(old / "f", 0), lambda: (old / "f").rename(live / "g"),
