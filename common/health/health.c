@@ -222,7 +222,13 @@ static void check_data(const struct health_input *input, struct health *health)
     }
     set(health, HEALTH_CHUNKS_LOST, fs->lost, "");
     set(health, HEALTH_CHUNKS_DEGRADED, fs->under_replicated, "");
-    set(health, HEALTH_CHUNKS_UNSAFE, fs->unsafe_chunks, "");
+    bool keeps_orphans = fs->status != NULL && fs->status->keeps_orphans;
+    set(health, HEALTH_CHUNKS_UNSAFE, fs->unsafe_chunks,
+        keeps_orphans ? "stale replicas are kept since the recovery, and may block repair" : "");
+    if (keeps_orphans) {
+        advise(health, HEALTH_CHUNKS_UNSAFE, "gfsctl fsck, then ",
+               CHECKS[HEALTH_ORPHANS_KEPT].command);
+    }
     if (fs->coding != NULL) {
         set(health, HEALTH_CONVERSION_STALLED, fs->coding->stalled_chunks, fs->coding->advice);
         if (strcmp(fs->coding->reason, HEALTH_WAIT_METADATA) == 0) {

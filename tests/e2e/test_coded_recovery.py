@@ -1,5 +1,6 @@
 """Coded files outlive their master: a rebuild, an older backup, a rollback, a failover."""
 
+import json
 import os
 import shutil
 import sys
@@ -312,3 +313,32 @@ def test_a_label_binds_parts_and_overlays_under_credentials(make_cluster, author
     counts = {server["addr"]: server["chunks"] for server in cluster.server_list()}
     assert [counts[server.addr] for server in plain] == [0, 0]
     assert MARK not in found(cluster, plain)
+
+
+def test_status_says_what_keeps_a_part_from_its_rack_after_a_restore(make_cluster):
+    """The only server of that rack has a stale copy, which is kept like an orphan."""
+    cluster = make_cluster(servers=0, server_options=SERVER_FAST,
+                           master_options=[*coding.MASTER_OPTIONS, *FAST, "--repair-grace-s", "1"])
+    for rack in "aabc":
+        add_machines(cluster, 1, "--rack", rack)
+    cluster.wait_servers_up(4)
+    cluster.ok("mkdir", DIR)
+    set_code(cluster, "2+1")
+    put_coded(cluster, DATA, f"{DIR}/f", "2+1")
+    backup, late = backup_file(cluster), cluster.servers[3]
+    late.kill()
+    lose_master(cluster)
+    ended_well("--data", cluster.master.data, "--restore", backup)
+    cluster.master.start()
+
+    def advice():
+        problems = json.loads(cluster.ctl("--json", "status").text)["problems"]
+        return [each["next"] for each in problems if each["check"] == "chunks_unsafe"]
+
+    wait_until(advice, "a part is rebuilt in another rack")
+    late.start()
+    cluster.wait_servers_up(4)
+    wait_until(lambda: f"stale on {late.addr}" in cluster.ctl("fsck").text, "it has reported")
+    assert "gfsctl orphans give-up" in wait_until(advice, "status warns")[0]
+    cluster.ok("orphans", "give-up")
+    check(cluster, {f"{DIR}/f": DATA})
