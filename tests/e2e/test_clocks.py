@@ -80,6 +80,8 @@ def test_what_was_removed_in_the_future_expires_and_hides_no_history(make_cluste
     clock = Clock(cluster, "+365d")
     remove(cluster, "/short/f")
     clock.set("+0")
+    wait_event(cluster, "clock_stepped", "by_s=-315")
+    wait_until(lambda: not cluster.json("trash", "ls", "/short"), "the expiry")
     wait_until(lambda: cluster.chunk_total() == 0, "the space of the file")
     cluster.ok("ls", "--at", f"@{time.time():.3f}", "/short")
 
