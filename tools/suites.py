@@ -7,6 +7,8 @@ NO_SUITES = {
     "all", "deps", "unit", "fuzzers", "replayers", "tests", "sanitized", "tsan-mount", "packages",
     "image", "install", "uninstall", "clean", "help", "format", "docs", "abi", "kept-data",
     "demo", "mapreduce-demo", "cluster", "cluster-stop",
+    "print-SIM_COMPILE", "print-SIM_LINK", "print-SIM_OBJECTS",
+    "print-RAFT_SIM_LINK", "print-RAFT_SIM_OBJECTS",
     "sim", "test-unit",  # parts of `make test`
     "test-long",  # `.ci/run long` itself
 }
