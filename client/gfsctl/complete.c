@@ -232,7 +232,7 @@ static void print_word(void *arg, const char *word, const char *about)
     printf("%s\t%s\n", word, about);
 }
 
-enum ctl_exit complete_run(struct ctl *ctl)
+static enum ctl_exit complete_run(struct ctl *ctl)
 {
     struct ctl asked = {.master = ctl->master,
                         .cluster = ctl->cluster,
@@ -242,3 +242,11 @@ enum ctl_exit complete_run(struct ctl *ctl)
     gfs_disconnect(asked.fs);
     return CTL_OK;
 }
+
+COMMAND("complete", "-- WORD...", "print completions, for the scripts of bash, zsh and fish",
+        "WORD... is the command line after gfsctl, without quoting. The last word, which may be "
+        "empty, is the one to complete. Prints one candidate per line, followed by a tab and a "
+        "description. The line :files means that local files are candidates too.",
+        "gfsctl complete -- ls --re\n"
+        "gfsctl complete -- ls /films/",
+        (CTL_WITH(LOCAL)), 1, -1, ctl_no_check, complete_run, OTHER, 2);

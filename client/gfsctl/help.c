@@ -32,23 +32,13 @@ static const char *const help_groups[] = {
     [CTL_GROUP_OTHER] = "Other commands",
 };
 
-static int by_place(const void *one, const void *other)
-{
-    const struct ctl_command *a = one, *b = other;
-    return a->group != b->group ? (int)a->group - (int)b->group : a->place - b->place;
-}
-
 /* title: of the group that the command opens, or NULL if it continues one. */
 static void help_each_command(void (*fn)(const char *title, const struct ctl_command *command))
 {
-    size_t bytes = ctl_command_count * sizeof *ctl_commands;
-    struct ctl_command *sorted = memcpy(ctl_alloc(bytes), ctl_commands, bytes);
-    qsort(sorted, ctl_command_count, sizeof *sorted, by_place);
     for (size_t i = 0; i < ctl_command_count; i++) {
-        bool is_first = i == 0 || sorted[i].group != sorted[i - 1].group;
-        fn(is_first ? help_groups[sorted[i].group] : NULL, &sorted[i]);
+        bool is_first = i == 0 || ctl_commands[i].group != ctl_commands[i - 1].group;
+        fn(is_first ? help_groups[ctl_commands[i].group] : NULL, &ctl_commands[i]);
     }
-    free(sorted);
 }
 
 /* Every line of text with `prefix` before it. */
@@ -127,6 +117,9 @@ enum ctl_exit help_version(struct ctl *ctl)
     printf("gfsctl %s\n", version_with_commit());
     return CTL_OK;
 }
+
+COMMAND("version", "", "print the version of gfsctl", NULL, "gfsctl version", (CTL_WITH(LOCAL)), 0,
+        0, ctl_no_check, help_version, OTHER, 3);
 
 void help_program(void)
 {

@@ -9,5 +9,6 @@ void help_program(void);
 void help_command(const struct ctl_command *command);
 void help_topic(const struct topic *topic);
 void help_markdown(void);
+enum ctl_exit help_version(struct ctl *ctl);
 
 #endif

@@ -67,6 +67,7 @@ int main(int argc, char **argv)
         .out_is_terminal = isatty(STDOUT_FILENO),
         .given_up = &given_up,
     };
+    ctl_commands_init();
     accounts_use_cluster(&ctl);
     sink_install();
     signal(SIGPIPE, SIG_IGN); /* a closed connection must not kill us */

@@ -184,7 +184,7 @@ static enum ctl_exit run_prompt(struct shell *shell)
     return CTL_OK;
 }
 
-enum ctl_exit shell_run(struct ctl *ctl)
+static enum ctl_exit shell_run(struct ctl *ctl)
 {
     struct shell shell = {.ctl = ctl, .cwd = ctl_escape(ctl->cwd ? ctl->cwd : "/", false)};
     paths_squeeze(shell.cwd);
@@ -197,3 +197,14 @@ enum ctl_exit shell_run(struct ctl *ctl)
     free(shell.previous);
     return result;
 }
+
+COMMAND("shell", "", "run commands interactively, with history and completion",
+        "Type gfsctl commands without the word gfsctl; quoting works as in sh, but each command "
+        "takes one line. A line that ends with a backslash is refused, and ends a script. cd "
+        "[PATH|-] changes the working directory in the cluster, pwd prints it, and relative paths "
+        "start from it. Tab completes commands, options and paths, and the arrow keys recall "
+        "earlier lines. Ctrl-C interrupts the running command; exit or Ctrl-D leaves the shell. If "
+        "standard input is not a terminal, the exit status is that of the last command.",
+        "gfsctl shell\n"
+        "gfsctl --cluster home shell <commands",
+        (0), 0, 0, ctl_no_check, shell_run, OTHER, 1);

@@ -16,7 +16,7 @@
 /* ---- options ---- */
 
 /* Also unset, which has no value. */
-enum ctl_exit admin_set(struct ctl *ctl)
+static enum ctl_exit admin_set(struct ctl *ctl)
 {
     const char *value = ctl->arg_count > 1 ? ctl->args[1] : NULL;
     struct gfs_option_change change;
@@ -35,6 +35,18 @@ enum ctl_exit admin_set(struct ctl *ctl)
     }
     return CTL_OK;
 }
+
+COMMAND("unset", "OPTION", "reset an option to its value at the master's start", NULL,
+        "gfsctl unset collect_delay_s", (0), 1, 1, ctl_no_check, admin_set, ADMINISTER, 11);
+
+COMMAND("set", "OPTION VALUE", "change an option of the running master",
+        "The new value takes effect at once and survives restarts of the master. It overrides the "
+        "master's command line and configuration file until gfsctl unset. Values may have units; "
+        "see gfsctl help values.",
+        "gfsctl set collect_delay_s 1h\n"
+        "gfsctl set repair_target_rate 64MB/s\n"
+        "gfsctl set log_level debug",
+        (0), 2, 2, ctl_no_check, admin_set, ADMINISTER, 10);
 
 static const char *admin_source(enum gfs_option_source source)
 {
@@ -55,7 +67,7 @@ static void admin_option_json(struct out_list *list, const struct gfs_option *op
     out_list_add(list, object);
 }
 
-enum ctl_exit admin_options(struct ctl *ctl)
+static enum ctl_exit admin_options(struct ctl *ctl)
 {
     struct gfs_option *options;
     size_t count;
@@ -82,6 +94,13 @@ enum ctl_exit admin_options(struct ctl *ctl)
     gfs_free(options);
     return CTL_OK;
 }
+
+COMMAND("options", "", "list the master's options and their values",
+        "SOURCE is where a value comes from: default, start (the master's command line or file) or "
+        "set (gfsctl set). Options marked live can be changed while the master runs.",
+        "gfsctl options\n"
+        "gfsctl --json options | jq '.[] | select(.source == \"set\")'",
+        (0), 0, 0, ctl_no_check, admin_options, ADMINISTER, 9);
 
 /* ---- events ---- */
 
@@ -212,7 +231,7 @@ static enum ctl_exit admin_follow(struct ctl *ctl, uint64_t *from)
     }
 }
 
-enum ctl_exit admin_events(struct ctl *ctl)
+static enum ctl_exit admin_events(struct ctl *ctl)
 {
     bool follow = ctl_has(ctl, CTL_OPTION_FOLLOW);
     struct out_list list = {0};
@@ -237,3 +256,12 @@ enum ctl_exit admin_events(struct ctl *ctl)
         out_list_end(&list);
     return CTL_OK;
 }
+
+COMMAND("events", "[-f] [-n N]", "show the cluster's event log",
+        "Events include chunkservers going up or down, bad replicas, under-replicated chunks, "
+        "deletions and option changes. The log has a fixed size and survives restarts. Prints all "
+        "events, or the last N, oldest first; -f prints the last 10 and then new ones until "
+        "interrupted. --json prints an array, or with -f one object per line.",
+        "gfsctl events -n 20\n"
+        "gfsctl --json events -f | jq 'select(.level != \"info\")'",
+        (CTL_WITH(FOLLOW), CTL_WITH(LAST)), 0, 0, ctl_no_check, admin_events, MONITOR, 5);

@@ -156,7 +156,7 @@ static void df_human(const struct ctl *ctl, const struct df *df)
     rollback_show(ctl, NULL);
 }
 
-enum ctl_exit cluster_df(struct ctl *ctl)
+static enum ctl_exit cluster_df(struct ctl *ctl)
 {
     struct df df;
     enum gfs_err err = df_load(ctl, &df);
@@ -172,3 +172,10 @@ enum ctl_exit cluster_df(struct ctl *ctl)
     gfs_free(df.masters);
     return CTL_OK;
 }
+
+COMMAND(
+    "df", "[-h]", "show the cluster's space and health",
+    "Free space is what new replicas can take: it leaves out free_min, and chunkservers that are "
+    "down, full, failing, draining or in maintenance. Warnings name masters that are down, and say "
+    "why writes fail. With erasure coding it shows the space saved, and what is left to convert.",
+    "gfsctl df", (CTL_WITH(HUMAN)), 0, 0, ctl_no_check, cluster_df, MONITOR, 2);

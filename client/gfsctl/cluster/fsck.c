@@ -265,7 +265,7 @@ static void fsck_human(const struct fsck *fsck)
            OUT_COUNT(fsck->check.chunks, "chunk"), counts, OUT_COUNT(fsck->orphan_count, "orphan"));
 }
 
-enum ctl_exit fsck_run(struct ctl *ctl)
+static enum ctl_exit fsck_run(struct ctl *ctl)
 {
     struct fsck fsck = {.ctl = ctl};
     const char *path = ctl->arg_count > 0 ? ctl->args[0] : "/";
@@ -289,3 +289,15 @@ enum ctl_exit fsck_run(struct ctl *ctl)
     fsck_release(&fsck);
     return result;
 }
+
+COMMAND("fsck", "[PATH...]", "find damaged or misplaced chunks, and their files",
+        "Checks a file, or all files below a directory (default /). It reports chunks that are "
+        "under-replicated, over-replicated, lost or corrupt, chunks that could be spread over more "
+        "racks, machines or servers with their label, and chunks whose replicas differed at their "
+        "last comparison. A coded chunk is under-replicated if a part is missing, and lost if too "
+        "few are left to decode it. It also lists orphans: chunks that belong to no file and are "
+        "deleted after a delay. It changes nothing and reads no file data; gfsctl scrub does that. "
+        "The exit status is 0 if all files are healthy, else 1.",
+        "gfsctl fsck\n"
+        "gfsctl --json fsck /films | jq '.lost[].paths[]'",
+        (CTL_WITH(EACH), CTL_WITH(GLOB)), 0, -1, ctl_no_check, fsck_run, MONITOR, 7);

@@ -72,7 +72,7 @@ static void print_lock(void *arg, const struct gfs_lock_info *info)
     putchar('\n');
 }
 
-enum ctl_exit locks_run(struct ctl *ctl)
+static enum ctl_exit locks_run(struct ctl *ctl)
 {
     struct rows rows = {.ctl = ctl};
     enum gfs_err err = gfs_list_locks(ctl->fs, print_lock, &rows);
@@ -86,3 +86,11 @@ enum ctl_exit locks_run(struct ctl *ctl)
     }
     return CTL_OK;
 }
+
+COMMAND("locks", "", "list the file locks that clients hold or wait for",
+        "Prints each file's locks, then its waiters in order of arrival. KIND is flock, or posix "
+        "for a byte range. PID is a process on the client's machine, which gfsctl sessions names. "
+        "Evicting a session frees its locks.",
+        "gfsctl locks\n"
+        "gfsctl --json locks | jq -r '.[] | select(.state == \"waiting\").path'",
+        (0), 0, 0, ctl_no_check, locks_run, MONITOR, 11);

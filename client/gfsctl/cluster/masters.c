@@ -93,7 +93,7 @@ static enum ctl_exit masters_format(struct ctl *ctl)
 }
 
 /* ---- changes ------------------------------------------------------------------------------- */
-enum ctl_exit masters_check(struct ctl *ctl)
+static enum ctl_exit masters_check(struct ctl *ctl)
 {
     if (ctl->arg_count == 0) { /* any of them answers, so none has to lead */
         ctl->shadow_ms = 1;
@@ -142,7 +142,7 @@ enum gfs_err masters_remove(struct gfs *fs, const char *master)
     return err;
 }
 
-enum ctl_exit masters_run(struct ctl *ctl)
+static enum ctl_exit masters_run(struct ctl *ctl)
 {
     enum gfs_err err;
     const char *master = ctl->arg_count == 2 ? ctl->args[1] : NULL;
@@ -164,3 +164,18 @@ enum ctl_exit masters_run(struct ctl *ctl)
         return ctl_fail_gfs(ctl, err, NULL);
     return ctl->json ? masters_list(ctl) : CTL_OK; /* as they are now */
 }
+
+COMMAND(
+    "masters", "[add ADDR|remove ADDR|ID|transfer [ADDR|ID]|format]",
+    "list, add or remove masters, or transfer leadership",
+    "Prints one line per master; any of them can answer. INDEX is the last change in that master's "
+    "database, LAG the number of changes it is behind, and AGE_MS the time since its last message. "
+    "ROLE is leader, follower, candidate (in an election), learner (being added, without a vote), "
+    "new (in no group yet) or down (it does not answer). STATE is up, or what is wrong with it.\n\n"
+    "add adds a master that was started with a new --data, and returns when it has all metadata. "
+    "remove removes a master from the group. transfer makes another master the leader. format "
+    "prints the format of the metadata; above 1, older releases cannot read it.",
+    "gfsctl masters\n"
+    "gfsctl masters remove 10.0.0.3:7400\n"
+    "gfsctl --json masters | jq -r '.[] | select(.role == \"leader\").addr'",
+    (0), 0, 2, masters_check, masters_run, ADMINISTER, 6);

@@ -128,7 +128,7 @@ static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
     return is_ok ? CTL_OK : CTL_FAILED;
 }
 
-enum ctl_exit ok_to_stop_run(struct ctl *ctl)
+static enum ctl_exit ok_to_stop_run(struct ctl *ctl)
 {
     struct verdict verdict = {0};
     struct gfs_master *masters = NULL;
@@ -145,3 +145,13 @@ enum ctl_exit ok_to_stop_run(struct ctl *ctl)
     gfs_free(masters);
     return result;
 }
+
+COMMAND("ok-to-stop", "SERVER|host:NAME|rack:NAME...",
+        "check whether servers can be stopped without risk",
+        "Exits with 1 if a chunk could then not be read or written, if a chunk that awaits repair "
+        "would have no copy to spare, or if the masters would lose their majority. SERVER is a "
+        "chunkserver, or a master's address. A machine or rack includes the masters at its "
+        "chunkservers' IP addresses. Nothing is changed.",
+        "gfsctl ok-to-stop host:10.0.0.2\n"
+        "gfsctl ok-to-stop 10.0.0.2:7401",
+        (0), 1, CTL_DOWN_MAX, ctl_no_check, ok_to_stop_run, ADMINISTER, 1);

@@ -102,7 +102,7 @@ static enum ctl_exit backup_to_dir(const struct ctl *ctl, struct gfs_backup *bac
     return CTL_OK;
 }
 
-enum ctl_exit rebuild_backup(struct ctl *ctl)
+static enum ctl_exit rebuild_backup(struct ctl *ctl)
 {
     struct gfs_backup *backup;
     enum gfs_err err = gfs_backup_open(ctl->fs, &backup);
@@ -124,6 +124,15 @@ enum ctl_exit rebuild_backup(struct ctl *ctl)
     return result;
 }
 
+COMMAND(
+    "backup", "[--unencrypted] DIR|-", "write a backup of the master's metadata",
+    "The backup goes to a new file in DIR, whose name is printed, or to standard output. It holds "
+    "all metadata of directories, files and chunks as of one moment, but no file data. The master "
+    "keeps serving. A master with a data key encrypts it. Restore it with gfs-master --restore.",
+    "gfsctl backup /var/backups/gfs\n"
+    "gfsctl backup - | ssh other 'cat >gfs.backup'",
+    (CTL_WITH(UNENCRYPTED)), 1, 1, ctl_no_check, rebuild_backup, BACK_UP, 2);
+
 /* ---- orphans ------------------------------------------------------------------------------- */
 
 static const char *origin_text(uint32_t origin)
@@ -138,7 +147,7 @@ static const char *origin_text(uint32_t origin)
     }
 }
 
-enum ctl_exit rebuild_orphans(struct ctl *ctl)
+static enum ctl_exit rebuild_orphans(struct ctl *ctl)
 {
     struct gfs_orphans orphans;
     enum gfs_err err = gfs_orphans(ctl->fs, ctl->arg_count > 0, &orphans);
@@ -163,6 +172,14 @@ enum ctl_exit rebuild_orphans(struct ctl *ctl)
     return CTL_OK;
 }
 
+COMMAND("orphans", "[give-up]", "show or release chunks that belong to no file",
+        "A master that was restored from a backup or rebuilt does not know about newer files, so "
+        "it keeps chunks that belong to no file. Any master keeps such chunks if they are a large "
+        "share of a chunkserver's chunks. give-up lets the master delete them.",
+        "gfsctl orphans\n"
+        "gfsctl orphans give-up",
+        (0), 0, 1, ctl_check_action, rebuild_orphans, BACK_UP, 5);
+
 /* ---- rebuild ------------------------------------------------------------------------------- */
 
 static void rebuild_json(const struct gfs_rebuild *rebuild)
@@ -182,7 +199,7 @@ static void rebuild_json(const struct gfs_rebuild *rebuild)
     out_json(object);
 }
 
-enum ctl_exit rebuild_run(struct ctl *ctl)
+static enum ctl_exit rebuild_run(struct ctl *ctl)
 {
     struct gfs_rebuild rebuild;
     enum gfs_err err = gfs_rebuild(ctl->fs, ctl->arg_count > 0, &rebuild);
@@ -202,3 +219,12 @@ enum ctl_exit rebuild_run(struct ctl *ctl)
                rebuild.pass ? "; a full copy is in progress" : "");
     return CTL_OK;
 }
+
+COMMAND("rebuild", "[go]", "show the state of the metadata export, or of a rebuild",
+        "The master copies its metadata records to the chunkservers in the background. If its "
+        "directory is lost, gfs-master --rebuild-from-chunkservers creates a new one from these "
+        "copies. During a rebuild this command shows the progress, and go stops the wait for more "
+        "chunkservers.",
+        "gfsctl rebuild\n"
+        "gfsctl rebuild go",
+        (0), 0, 1, ctl_check_action, rebuild_run, BACK_UP, 3);

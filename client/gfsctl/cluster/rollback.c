@@ -47,7 +47,7 @@ void rollback_show(const struct ctl *ctl, cJSON *object)
     }
 }
 
-enum ctl_exit rollback_run(struct ctl *ctl)
+static enum ctl_exit rollback_run(struct ctl *ctl)
 {
     bool accept = ctl->arg_count > 0;
     struct status status;
@@ -74,3 +74,12 @@ enum ctl_exit rollback_run(struct ctl *ctl)
     }
     return status.state == GFS_METADATA_OUTDATED ? CTL_FAILED : CTL_OK;
 }
+
+COMMAND("rollback", "[accept]", "show whether the master's metadata is outdated, or accept that",
+        "A master that was started on an old copy of its directory is read-only and deletes "
+        "nothing; the exit status is then 1. Start it on the right directory if you still have "
+        "that. accept continues with the current metadata instead: the changes that it lacks are "
+        "lost, and chunks that belong to none of its files are kept as orphans.",
+        "gfsctl rollback\n"
+        "gfsctl rollback accept",
+        (0), 0, 1, ctl_check_action, rollback_run, BACK_UP, 4);

@@ -176,7 +176,7 @@ static bool is_listed(const struct ctl *ctl, const struct listing *all, size_t i
            (ctl->arg_count == 0 || is_in_group(ctl, all, index));
 }
 
-enum ctl_exit servers_check_list(struct ctl *ctl)
+static enum ctl_exit servers_check_list(struct ctl *ctl)
 {
     if (ctl->arg_count > 0 && group_of(ctl) == NULL) {
         return ctl_usage(ctl, "invalid filter '%s'; use host:NAME or rack:NAME", ctl->args[0]);
@@ -184,7 +184,7 @@ enum ctl_exit servers_check_list(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit servers_list(struct ctl *ctl)
+static enum ctl_exit servers_list(struct ctl *ctl)
 {
     struct listing all;
     struct out_list list = {0};
@@ -219,6 +219,13 @@ enum ctl_exit servers_list(struct ctl *ctl)
     listing_release(&all);
     return ctl->json ? CTL_OK : servers_warn(ctl);
 }
+
+COMMAND("servers", "[--problems] [host:NAME|rack:NAME]", "list the chunkservers",
+        "Includes servers that are down, until they are forgotten. If a server has a problem, the "
+        "line below it says which. The operand limits the list to one machine or rack.",
+        "gfsctl servers\n"
+        "gfsctl servers --problems",
+        (CTL_WITH(PROBLEMS)), 0, 1, servers_check_list, servers_list, MONITOR, 3);
 
 /* ---- duties -------------------------------------------------------------------------------- */
 
@@ -367,7 +374,7 @@ static enum ctl_exit servers_wait_drained(struct ctl *ctl, const struct gfs_serv
                          : ctl_fail(ctl, "%s: the drain was cancelled by another client", name);
 }
 
-enum ctl_exit servers_drain(struct ctl *ctl)
+static enum ctl_exit servers_drain(struct ctl *ctl)
 {
     struct gfs_server_ref ref;
     enum gfs_err err = ctl_has(ctl, CTL_OPTION_LESS_SAFE)
@@ -380,14 +387,29 @@ enum ctl_exit servers_drain(struct ctl *ctl)
     return servers_done(ctl, err, &ref, "draining");
 }
 
-enum ctl_exit servers_undrain(struct ctl *ctl)
+COMMAND("drain", "[--wait] [--force] SERVER", "move every replica off a chunkserver",
+        "The server gets no new chunks, and its replicas are copied to others. That continues over "
+        "restarts, until it is undrained or forgotten. gfsctl servers shows what is left, how long "
+        "it will take, and what blocks it. SERVER is an id, the unique beginning of an id, an "
+        "address, or host:NAME or rack:NAME for all its chunkservers. A drain that would crowd "
+        "files onto fewer machines or racks is refused unless --force is given.",
+        "gfsctl drain 10.0.0.2:7401\n"
+        "gfsctl drain host:10.0.0.2\n"
+        "gfsctl drain --wait 7c9e6679",
+        (CTL_WITH(WAIT), CTL_WITH(LESS_SAFE)), 1, 1, ctl_no_check, servers_drain, ADMINISTER, 2);
+
+static enum ctl_exit servers_undrain(struct ctl *ctl)
 {
     struct gfs_server_ref ref;
     enum gfs_err err = gfs_undrain(ctl->fs, ctl->args[0], &ref);
     return servers_done(ctl, err, &ref, "in service");
 }
 
-enum ctl_exit servers_check_maintenance(struct ctl *ctl)
+COMMAND("undrain", "SERVER", "return a drained chunkserver to service",
+        "Replicas that were moved are not moved back.", "gfsctl undrain 10.0.0.2:7401", (0), 1, 1,
+        ctl_no_check, servers_undrain, ADMINISTER, 3);
+
+static enum ctl_exit servers_check_maintenance(struct ctl *ctl)
 {
     bool has_for = ctl_has(ctl, CTL_OPTION_FOR), has_end = ctl_has(ctl, CTL_OPTION_END);
     if (has_for == has_end)
@@ -395,7 +417,7 @@ enum ctl_exit servers_check_maintenance(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit servers_maintenance(struct ctl *ctl)
+static enum ctl_exit servers_maintenance(struct ctl *ctl)
 {
     struct gfs_server_ref ref;
     if (ctl_has(ctl, CTL_OPTION_END)) {
@@ -407,9 +429,28 @@ enum ctl_exit servers_maintenance(struct ctl *ctl)
     return servers_done(ctl, err, &ref, "in maintenance");
 }
 
-enum ctl_exit servers_forget(struct ctl *ctl)
+COMMAND("maintenance", "--for TIME|--end [--force] SERVER",
+        "announce planned downtime of a chunkserver",
+        "During that time the server gets no new chunks, and its replicas are not copied "
+        "elsewhere. It ends by itself. If chunks would be left without a replica on a server that "
+        "is up and not in maintenance, the command is refused, unless --force is given. host:NAME "
+        "and rack:NAME mean all their chunkservers, except those that are being drained.",
+        "gfsctl maintenance --for 30m host:10.0.0.2\n"
+        "gfsctl maintenance --for 30m 10.0.0.2:7401\n"
+        "gfsctl maintenance --end 10.0.0.2:7401",
+        (CTL_WITH(FOR), CTL_WITH(END), CTL_WITH(MISSED)), 1, 1, servers_check_maintenance,
+        servers_maintenance, ADMINISTER, 4);
+
+static enum ctl_exit servers_forget(struct ctl *ctl)
 {
     struct gfs_server_ref ref;
     enum gfs_err err = gfs_forget(ctl->fs, ctl->args[0], ctl_has(ctl, CTL_OPTION_MISSED), &ref);
     return servers_done(ctl, err, &ref, "forgotten");
 }
+
+COMMAND("forget", "[--force] SERVER", "remove a lost chunkserver from the list",
+        "The server must be down. Its chunks are then re-replicated without further delay. If it "
+        "holds the only known replica of a chunk, the command is refused unless --force is given. "
+        "A forgotten server cannot register again unless it is started with --rejoin.",
+        "gfsctl forget 7c9e6679", (CTL_WITH(MISSED)), 1, 1, ctl_no_check, servers_forget,
+        ADMINISTER, 5);

@@ -51,7 +51,7 @@ static enum ctl_exit list_sessions(const struct ctl *ctl)
     return rows_end(&rows, gfs_sessions(ctl->fs, print_session, &rows), "no sessions");
 }
 
-enum ctl_exit sessions_check(struct ctl *ctl)
+static enum ctl_exit sessions_check(struct ctl *ctl)
 {
     enum ctl_exit result = ctl_check_action(ctl);
     if (result != CTL_OK || ctl->arg_count == 0) {
@@ -67,7 +67,7 @@ enum ctl_exit sessions_check(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit sessions_run(struct ctl *ctl)
+static enum ctl_exit sessions_run(struct ctl *ctl)
 {
     if (ctl->arg_count == 0) {
         return list_sessions(ctl);
@@ -81,3 +81,10 @@ enum ctl_exit sessions_run(struct ctl *ctl)
     }
     return ctl->json ? list_sessions(ctl) : CTL_OK;
 }
+
+COMMAND("sessions", "[evict ID]", "list the sessions of clients, or end one",
+        "A client has a session while it holds open files or locks. evict ends a session as if it "
+        "had expired: its writes are stopped, its locks pass on, and its open files return errors.",
+        "gfsctl sessions\n"
+        "gfsctl sessions evict 5f3a9c0e12b47d68",
+        (0), 0, 2, sessions_check, sessions_run, ADMINISTER, 8);

@@ -218,7 +218,7 @@ static enum ctl_exit top_show(struct ctl *ctl, const struct gfs_top *before,
     return err == GFS_OK ? out_finish(ctl) : ctl_fail_gfs(ctl, err, NULL);
 }
 
-enum ctl_exit top_run(struct ctl *ctl)
+static enum ctl_exit top_run(struct ctl *ctl)
 {
     struct gfs_top *before = NULL, *now = NULL;
     enum gfs_err err = gfs_top(ctl->fs, &before);
@@ -237,3 +237,12 @@ enum ctl_exit top_run(struct ctl *ctl)
     gfs_free(before);
     return err == GFS_OK ? result : ctl_fail_gfs(ctl, err, NULL);
 }
+
+COMMAND("top", "[--once]",
+        "show the current load by server, operation, client, user, key and bucket",
+        "Rates are those of the last second, and for users, access keys and buckets of the last "
+        "five. BUSY is the share of the master's metadata thread that an operation uses. Refreshed "
+        "every second until interrupted.",
+        "gfsctl top\n"
+        "gfsctl --json top --once | jq '.operations[0]'",
+        (CTL_WITH(ONCE)), 0, 0, ctl_no_check, top_run, MONITOR, 4);

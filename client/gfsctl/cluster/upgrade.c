@@ -227,7 +227,7 @@ static enum gfs_err visit_buckets(struct gfs *fs, bucket_fn *visit)
     return err;
 }
 
-enum ctl_exit upgrade_run(struct ctl *ctl)
+static enum ctl_exit upgrade_run(struct ctl *ctl)
 {
     if (ctl->arg_count > 0) {
         struct gfs_upgrade_status status;
@@ -265,3 +265,12 @@ enum ctl_exit upgrade_run(struct ctl *ctl)
     gfs_free(report.servers);
     return ctl_report(ctl, err);
 }
+
+COMMAND("upgrade", "[finish]", "show the daemons' versions, or finish an upgrade",
+        "An upgraded cluster keeps the previous release's formats, so that you can downgrade, and "
+        "refuses the features that need newer ones. finish switches them on, and cannot be undone. "
+        "It fails while a master, a chunkserver, a mount or an S3 gateway runs an older release. A "
+        "new cluster does not need it.",
+        "gfsctl upgrade\n"
+        "gfsctl upgrade finish",
+        (0), 0, 1, ctl_check_action, upgrade_run, ADMINISTER, 7);

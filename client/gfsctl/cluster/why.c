@@ -108,7 +108,7 @@ static void why_human(const struct ctl *ctl, const struct gfs_why *why, const st
         admin_event_human(ctl, &why->history[i], "    ");
 }
 
-enum ctl_exit why_run(struct ctl *ctl)
+static enum ctl_exit why_run(struct ctl *ctl)
 {
     struct gfs_why *why;
     enum gfs_err err = gfs_why(ctl->fs, ctl->args[0], &why);
@@ -125,6 +125,15 @@ enum ctl_exit why_run(struct ctl *ctl)
     gfs_free(why);
     return ctl_report(ctl, err);
 }
+
+COMMAND("why", "CHUNK|PATH|SERVER", "explain the state of a chunk, file or server",
+        "Prints its state, what is planned, what blocks that, and recent events. CHUNK is a handle "
+        "of 16 hex digits, as shown by gfsctl stat; SERVER is an id, the beginning of one, an "
+        "address, or host:NAME.",
+        "gfsctl why /films/movie.mkv\n"
+        "gfsctl why 0000000000000017\n"
+        "gfsctl why 10.0.0.2:7401",
+        (0), 1, 1, ctl_no_check, why_run, MONITOR, 9, .paths = CTL_PATHS_UNLESS_SERVER);
 
 /* ---- whatif ---- */
 
@@ -235,14 +244,14 @@ static void whatif_human(const struct ctl *ctl, const struct gfs_whatif *whatif,
     }
 }
 
-enum ctl_exit whatif_check(struct ctl *ctl)
+static enum ctl_exit whatif_check(struct ctl *ctl)
 {
     return ctl_has(ctl, CTL_OPTION_DOWN)
                ? CTL_OK
                : ctl_usage(ctl, "name the servers with --down SERVER|host:NAME|rack:NAME");
 }
 
-enum ctl_exit whatif_run(struct ctl *ctl)
+static enum ctl_exit whatif_run(struct ctl *ctl)
 {
     struct gfs_whatif whatif;
     struct gfs_blocked blocked;
@@ -257,3 +266,12 @@ enum ctl_exit whatif_run(struct ctl *ctl)
     gfs_whatif_release(&whatif);
     return CTL_OK;
 }
+
+COMMAND("whatif", "--down SERVER|host:NAME|rack:NAME [--down ...]",
+        "predict what happens if servers go down",
+        "Shows which chunks would be lost, could not be written, or would have one copy left, and "
+        "how long their repair would take, or what would block it. Nothing is changed.",
+        "gfsctl whatif --down host:10.0.0.2\n"
+        "gfsctl whatif --down 10.0.0.2:7401\n"
+        "gfsctl whatif --down rack:r1 --down 7c9e",
+        (CTL_WITH(DOWN)), 0, 0, whatif_check, whatif_run, MONITOR, 10);

@@ -19,11 +19,11 @@ const struct ctl_action *ctl_action_find(const struct ctl *ctl, const struct ctl
 
 /* Defines COMMAND_check and COMMAND_run. */
 #define CTL_ACTIONS_DEFINE(command, table)                               \
-    enum ctl_exit command##_check(struct ctl *ctl)                       \
+    static enum ctl_exit command##_check(struct ctl *ctl)                \
     {                                                                    \
         return ctl_action_find(ctl, table) != NULL ? CTL_OK : CTL_USAGE; \
     }                                                                    \
-    enum ctl_exit command##_run(struct ctl *ctl)                         \
+    static enum ctl_exit command##_run(struct ctl *ctl)                  \
     {                                                                    \
         const struct ctl_action *action = ctl_action_find(ctl, table);   \
         return action->run(ctl, action->argument);                       \

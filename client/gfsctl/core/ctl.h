@@ -105,13 +105,22 @@ struct ctl_command {
     enum ctl_paths paths;
 };
 
-#define COMMAND(name, usage, summary, text, examples, options, min, max, check, run, ...) \
-    enum ctl_exit check(struct ctl *ctl), run(struct ctl *ctl);
-#include "commands.tbl"
-#undef COMMAND
+/* Defines a command, beside its functions. `options` is a list in parentheses, and `.paths` may
+ * follow `nth`. The linker gathers all commands in one array, so they must not be padded. */
+#define CTL_UNWRAP(...) __VA_ARGS__
+#define COMMAND(name, usage, summary, text, examples, options, min, max, check, run, group, nth, \
+                ...)                                                                             \
+    static _Alignas(struct ctl_command) struct ctl_command command_##group##_##nth               \
+        __attribute__((used, section("ctl_commands"))) = {                                       \
+            name,       usage, summary, text, examples,          {CTL_UNWRAP options},           \
+            min,        max,   check,   run,  CTL_GROUP_##group, .place = (nth),                 \
+            __VA_ARGS__}
 
-extern const struct ctl_command ctl_commands[];
-extern const size_t ctl_command_count;
+extern struct ctl_command ctl_commands[] __asm__("__start_ctl_commands");
+extern size_t ctl_command_count;
+/* Counts the commands, and sorts them as --help lists them. */
+void ctl_commands_init(void);
+enum ctl_exit ctl_no_check(struct ctl *ctl);
 const struct ctl_command *ctl_command_find(const char *name);
 
 #define CTL_DOWN_MAX    256

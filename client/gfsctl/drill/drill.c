@@ -16,7 +16,7 @@ static const struct drill_act *drill_find(const char *name)
     return NULL;
 }
 
-enum ctl_exit drill_check(struct ctl *ctl)
+static enum ctl_exit drill_check(struct ctl *ctl)
 {
     bool alone = ctl->arg_count == 1 &&
                  (strcasecmp(ctl->args[0], "list") == 0 || strcmp(ctl->args[0], "all") == 0);
@@ -63,7 +63,7 @@ static enum ctl_exit drill_one(struct ctl *ctl, const struct drill_act *act, con
     return held && result == CTL_OK ? CTL_OK : CTL_FAILED;
 }
 
-enum ctl_exit drill_run(struct ctl *ctl)
+static enum ctl_exit drill_run(struct ctl *ctl)
 {
     char bin[CHILD_PATH_BYTES];
     struct out_list list = {0};
@@ -90,3 +90,14 @@ enum ctl_exit drill_run(struct ctl *ctl)
                        : ctl_fail(ctl, "%d of %d drills did not end as they should; see above",
                                   failed, played);
 }
+
+COMMAND("drill", "[--bin DIR] list|all|NAME...", "run failure drills on a temporary cluster",
+        "Each drill starts its own master and chunkservers on this machine, writes and reads "
+        "files, injects a failure and reports whether the cluster recovered as expected. It cleans "
+        "up afterwards and touches no other cluster. It needs about 200 MiB in $TMPDIR and at most "
+        "a minute, and no root privileges. Timeouts are shorter than in a real cluster: a server "
+        "is declared down within 2 s. The exit status is 0 only if all drills pass.",
+        "gfsctl drill list\n"
+        "gfsctl drill kill-server flip-bytes\n"
+        "gfsctl --json drill all | jq '.[] | {drill, held, took_ms}'",
+        (CTL_WITH(BIN), CTL_WITH(LOCAL)), 1, -1, drill_check, drill_run, MONITOR, 12);

@@ -141,7 +141,7 @@ static enum ctl_exit append_check_content(const struct append_run *run)
     return CTL_OK;
 }
 
-enum ctl_exit append_run(struct ctl *ctl)
+static enum ctl_exit append_run(struct ctl *ctl)
 {
     struct append_run run = {.ctl = ctl, .path = ctl->args[0]};
     const int flags = GFS_OPEN_READ | GFS_OPEN_WRITE;
@@ -166,3 +166,13 @@ enum ctl_exit append_run(struct ctl *ctl)
     err = gfs_close(run.file);
     return result == CTL_OK ? ctl_report(ctl, err) : result;
 }
+
+COMMAND("append", "[--lines] PATH", "append standard input to a file as a record",
+        "The record is appended as a whole and exactly once, at an offset that the service "
+        "chooses, whoever else appends to the file at the same time. It may have at most a quarter "
+        "of the file's chunk size. With --lines each line is a record and is appended as soon as "
+        "it is read. A missing file is created; a file of plain bytes is refused. --json prints "
+        "the offset of each record; tail and cat read records with --records.",
+        "date | gfsctl append /events\n"
+        "producer | gfsctl append --lines /events",
+        (CTL_WITH(LINES)), 1, 1, ctl_no_check, append_run, COPY, 7);

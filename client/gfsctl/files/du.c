@@ -211,7 +211,7 @@ static enum ctl_exit du_add_saved(const struct ctl *ctl, const char *path,
     return err == GFS_OK || err == GFS_ERR_ACCESS ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
 }
 
-enum ctl_exit du_check(struct ctl *ctl)
+static enum ctl_exit du_check(struct ctl *ctl)
 {
     if (ctl->depth > INT32_MAX)
         return ctl_usage(ctl, "--max-depth is larger than the depth of any path");
@@ -224,7 +224,7 @@ enum ctl_exit du_check(struct ctl *ctl)
                : CTL_OK;
 }
 
-enum ctl_exit du_run(struct ctl *ctl)
+static enum ctl_exit du_run(struct ctl *ctl)
 {
     const char *path = ctl->args[0];
     struct gfs_attr attr;
@@ -249,3 +249,16 @@ enum ctl_exit du_run(struct ctl *ctl)
     HASH_FREE_ALL(walk.users);
     return result;
 }
+
+COMMAND(
+    "du", "[-sh] [--max-depth N] [--by-user] [PATH...]", "show the total size of directory trees",
+    "PATH defaults to /, or to the working directory. Without options it prints a summary. With "
+    "-s, -h or -d it prints lines as du(1) does: the size (in bytes unless -h is given), a tab and "
+    "the path. These sizes exclude replicas; the member `stored` of --json includes them.",
+    "gfsctl du /films\n"
+    "gfsctl du -sh '/home/*'\n"
+    "gfsctl du --by-user /home\n"
+    "gfsctl du --max-depth 1 / | sort -n",
+    (CTL_WITH(SUM), CTL_WITH(HUMAN), CTL_WITH(DEPTH), CTL_WITH(BY_USER), CTL_WITH(EACH),
+     CTL_WITH(GLOB)),
+    0, -1, du_check, du_run, BROWSE, 5);

@@ -8,8 +8,6 @@
 #include "client/gfsctl/core/core.h"
 
 enum ctl_exit compare_run(struct ctl *ctl); /* scrub --compare */
-extern const char policy_help[];
-extern const char retention_help[];
 /* For stat. The text ends the line. */
 void retention_print(const struct gfs_inode_attr *attr);
 void retention_add_json(cJSON *object, const struct gfs_inode_attr *attr);

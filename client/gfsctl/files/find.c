@@ -27,7 +27,7 @@ static bool find_size(const struct ctl *ctl, struct find *ret_find)
     return value_parse_size(text + 1, &ret_find->size_bytes);
 }
 
-enum ctl_exit find_check(struct ctl *ctl)
+static enum ctl_exit find_check(struct ctl *ctl)
 {
     const char *size = ctl->values[CTL_OPTION_SIZE], *type = ctl->values[CTL_OPTION_TYPE];
     struct find find = {0};
@@ -98,7 +98,7 @@ static enum ctl_exit begin(void *arg, const char *path, const struct gfs_attr *a
     return is_over(find->ctl) ? CTL_FAILED : CTL_OK;
 }
 
-enum ctl_exit find_run(struct ctl *ctl)
+static enum ctl_exit find_run(struct ctl *ctl)
 {
     struct out_list list = {0};
     struct find find = {.ctl = ctl, .list = ctl->json ? &list : NULL};
@@ -111,3 +111,14 @@ enum ctl_exit find_run(struct ctl *ctl)
         out_list_end(&list);
     return find.result;
 }
+
+COMMAND("find", "[--name PATTERN] [--type TYPE] [--size +SIZE|-SIZE] [--newer TIME] [PATH...]",
+        "search a directory tree by name, size, type or time",
+        "Prints one path per line, each directory before its contents. A path must meet all "
+        "conditions. Options may have a single dash, as in find(1).",
+        "gfsctl find --name '*.log' --size +100M /logs\n"
+        "gfsctl find --type f --newer '1 day ago' /films\n"
+        "gfsctl find -0 --name '*.tmp' /logs | xargs -0r gfsctl rm",
+        (CTL_WITH(NAME), CTL_WITH(TYPE), CTL_WITH(SIZE), CTL_WITH(NEWER), CTL_WITH(PRINT0),
+         CTL_WITH(PRINT), CTL_WITH(AT), CTL_WITH(SHADOW)),
+        0, -1, find_check, find_run, BROWSE, 2);

@@ -62,7 +62,15 @@ static enum ctl_exit head_file(const struct ctl *ctl, struct gfs_file *file)
     return result;
 }
 
-enum ctl_exit head_run(struct ctl *ctl)
+static enum ctl_exit head_run(struct ctl *ctl)
 {
     return links_read_operand(ctl, head_file);
 }
+
+COMMAND("head", "[-n N|-c SIZE] [--at TIME] [--shadow[=SECONDS]] PATH...",
+        "print the beginning of files", "Prints the first 10 lines, unless -n or -c is given.",
+        "gfsctl head /logs/a\n"
+        "gfsctl head -c 1M /films/movie.mkv | file -",
+        (CTL_WITH(FIRST), CTL_WITH(BYTES), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(EACH),
+         CTL_WITH(GLOB)),
+        1, -1, ctl_no_check, head_run, COPY, 5);

@@ -31,7 +31,7 @@ static enum ctl_exit snapshot_target(const struct ctl *ctl, char **ret_target)
     return result;
 }
 
-enum ctl_exit integrity_snapshot(struct ctl *ctl)
+static enum ctl_exit integrity_snapshot(struct ctl *ctl)
 {
     char *target = NULL;
     if (snapshot_target(ctl, &target) != CTL_OK) {
@@ -48,6 +48,13 @@ enum ctl_exit integrity_snapshot(struct ctl *ctl)
         hint = "choose a TO that does not exist";
     return ctl_fail_gfs(ctl, err, hint);
 }
+
+COMMAND("snapshot", "FROM TO", "make a copy-on-write snapshot of a file or tree",
+        "TO must not exist, unless it ends in /: then it is a directory, created if needed, and "
+        "the snapshot goes into it. Both sides stay writable, and a chunk is copied only when one "
+        "side writes to it. For read-only snapshots, see gfsctl snapshots.",
+        "gfsctl snapshot /films /films.monday", (0), 2, 2, ctl_no_check, integrity_snapshot,
+        ORGANIZE, 5);
 
 /* ---- checksum ---- */
 
@@ -101,7 +108,7 @@ static enum ctl_exit print_sha256(const struct ctl *ctl, struct gfs_file *file)
     return CTL_OK;
 }
 
-enum ctl_exit integrity_checksum(struct ctl *ctl)
+static enum ctl_exit integrity_checksum(struct ctl *ctl)
 {
     const char *path = ctl->args[0];
     uint32_t crc;
@@ -120,6 +127,16 @@ enum ctl_exit integrity_checksum(struct ctl *ctl)
     return CTL_OK;
 }
 
+COMMAND("checksum", "[--sha256] PATH...", "print the CRC-32C and size of files, or their SHA-256",
+        "Combines the block checksums that the chunkservers keep, after they have verified them. "
+        "The file's data is not transferred. Equal CRCs do not prove that files are equal: a "
+        "record that ends with its own CRC-32C, as in disk images and databases, can change "
+        "without changing the CRC of its file. Use --sha256 to compare files.",
+        "gfsctl checksum /films/movie.mkv\n"
+        "gfsctl checksum --sha256 /films/movie.mkv",
+        (CTL_WITH(SHA256), CTL_WITH(EACH), CTL_WITH(GLOB)), 1, -1, ctl_no_check, integrity_checksum,
+        COPY, 8);
+
 /* ---- scrub ---- */
 
 /* Whether the text looks like a server id or a prefix of one. */
@@ -129,7 +146,7 @@ static bool scrub_is_id(const char *text)
     return len > 0 && len <= SCRUB_UUID_CHARS && strspn(text, "0123456789abcdefABCDEF-") == len;
 }
 
-enum ctl_exit integrity_check_scrub(struct ctl *ctl)
+static enum ctl_exit integrity_check_scrub(struct ctl *ctl)
 {
     if (ctl_has(ctl, CTL_OPTION_COMPARE)) {
         if (ctl->arg_count > 0 && *ctl->args[0] != '/') {
@@ -243,7 +260,7 @@ static enum ctl_exit scrub_file(struct ctl *ctl, const char *path)
     return scrub_found(ctl, path, bad, "replica");
 }
 
-enum ctl_exit integrity_scrub(struct ctl *ctl)
+static enum ctl_exit integrity_scrub(struct ctl *ctl)
 {
     if (ctl_has(ctl, CTL_OPTION_COMPARE)) {
         return compare_run(ctl);
@@ -251,3 +268,17 @@ enum ctl_exit integrity_scrub(struct ctl *ctl)
     const char *what = ctl->args[0];
     return *what == '/' ? scrub_file(ctl, what) : scrub_server(ctl, what);
 }
+
+COMMAND("scrub", "SERVER|PATH | --compare [PATH]", "verify checksums, or compare replicas, now",
+        "Checks all chunks of a chunkserver, or all replicas of a file. Bad replicas are repaired "
+        "from a good one. SERVER is an id, the unique beginning of an id, or an address. Exit "
+        "status 1 if something bad was found. Chunkservers also do this slowly in the background "
+        "(option scrub-rate).\n"
+        "With --compare, compares the replicas of every file below PATH (default: /), and repairs "
+        "those that a majority contradicts. Without a majority it changes nothing. Exit status 1 "
+        "if a difference remains, or if a replica could not be compared.",
+        "gfsctl scrub 10.0.0.2:7401\n"
+        "gfsctl scrub /films/movie.mkv\n"
+        "gfsctl scrub --compare",
+        (CTL_WITH(COMPARE)), 0, 1, integrity_check_scrub, integrity_scrub, MONITOR, 8,
+        .paths = CTL_PATHS_UNLESS_SERVER);

@@ -77,7 +77,7 @@ static char *find_place(const struct ctl *ctl)
     return ctl_escape(named, false);
 }
 
-enum ctl_exit link_check(struct ctl *ctl)
+static enum ctl_exit link_check(struct ctl *ctl)
 {
     for (int i = 0; i < ctl->arg_count - 1; i++) {
         if (!*ctl->args[i]) {
@@ -87,7 +87,7 @@ enum ctl_exit link_check(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit link_run(struct ctl *ctl)
+static enum ctl_exit link_run(struct ctl *ctl)
 {
     char *place = find_place(ctl);
     enum ctl_exit result = CTL_OK;
@@ -101,6 +101,15 @@ enum ctl_exit link_run(struct ctl *ctl)
     free(place);
     return result;
 }
+
+COMMAND("ln", "[-s] [-f] [-n] TARGET... PATH", "create hard or symbolic links",
+        "PATH becomes another name of the file TARGET, or with -s a symbolic link that holds the "
+        "text TARGET. If PATH is a directory, the links are made in it. All names of a file must "
+        "be under the same quota. -f replaces an existing name atomically.",
+        "gfsctl ln /films/movie.mkv /favourites/\n"
+        "gfsctl ln -sfn 2026 /films/latest",
+        (CTL_WITH(SYMBOLIC), CTL_WITH(FORCE), CTL_WITH(REPLACE_LINK)), 2, -1, link_check, link_run,
+        LINKS, 1);
 
 static char *read_link(const struct ctl *ctl, const char *path)
 {
@@ -118,7 +127,7 @@ static char *read_link(const struct ctl *ctl, const char *path)
     return links_target(ctl, path);
 }
 
-enum ctl_exit link_read(struct ctl *ctl)
+static enum ctl_exit link_read(struct ctl *ctl)
 {
     const char *path = ctl->args[0];
     char *target =
@@ -137,3 +146,9 @@ enum ctl_exit link_read(struct ctl *ctl)
     free(target);
     return CTL_OK;
 }
+
+COMMAND("readlink", "[-f] PATH...", "print the targets of symbolic links", NULL,
+        "gfsctl ln -s films /movies; gfsctl readlink /movies\n"
+        "gfsctl readlink -f /movies/movie.mkv",
+        (CTL_WITH(CANONICAL), CTL_WITH(EACH), CTL_WITH(GLOB)), 1, -1, ctl_no_check, link_read,
+        LINKS, 2);

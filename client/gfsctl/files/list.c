@@ -226,7 +226,7 @@ static void list_dirs(struct list *list, const bool *has_dirs)
             list->result = CTL_FAILED;
 }
 
-enum ctl_exit list_run(struct ctl *ctl)
+static enum ctl_exit list_run(struct ctl *ctl)
 {
     struct list list = {.ctl = ctl};
     bool *has_dirs = ctl_alloc((size_t)ctl->arg_count * sizeof *has_dirs);
@@ -246,3 +246,23 @@ enum ctl_exit list_run(struct ctl *ctl)
     free(list.dir);
     return list.result;
 }
+
+COMMAND(
+    "ls", "[-lahRdtSr1] [--color[=WHEN]] [--at TIME] [--shadow[=SECONDS]] [PATH...]",
+    "list directories",
+    "Prints one name per line, in byte order. PATH defaults to /, or to the working directory. -l "
+    "adds the type and permissions, goal, owner, group, size, modification time and link "
+    "target.\n\n"
+    "--at lists the names that existed at that time, as far back as the master's option trash_s. "
+    "Files that were removed, replaced or moved since then appear at their old paths, unless they "
+    "were purged or removed with --now. Sizes and times are the current ones, except for replaced "
+    "files; --json marks files that were modified since with `changed_since`.",
+    "gfsctl ls /\n"
+    "gfsctl ls -lR /films\n"
+    "gfsctl ls -lht /logs\n"
+    "gfsctl ls -d '/logs/2026-*'\n"
+    "gfsctl ls --at '2 hours ago' /films",
+    (CTL_WITH(LONG), CTL_WITH(HUMAN), CTL_WITH(RECURSIVE), CTL_WITH(ITSELF), CTL_WITH(BY_TIME),
+     CTL_WITH(BY_SIZE), CTL_WITH(REVERSE), CTL_WITH(ONE_A_LINE), CTL_WITH(ALL), CTL_WITH(COLOR),
+     CTL_WITH(AT), CTL_WITH(SHADOW)),
+    0, -1, ctl_no_check, list_run, BROWSE, 1);

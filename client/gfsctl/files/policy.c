@@ -44,7 +44,7 @@ static const char policy_names[] =
     ;
 
 #define POLICY(NAME, name, number, type, min, max, unit, help) " " #name " (" help ")"
-const char policy_help[] =
+static const char policy_help[] =
     "Keys that a directory does not set are inherited from the nearest parent that does. A policy "
     "applies to new files; existing files keep what they have (setgoal -R changes their goal). "
     "A change of code or label also converts or moves existing files, in the background. "
@@ -174,7 +174,7 @@ static bool policy_verb(const struct ctl *ctl, const char *verb)
     return !strcmp(ctl->args[0], verb);
 }
 
-enum ctl_exit policy_check(struct ctl *ctl)
+static enum ctl_exit policy_check(struct ctl *ctl)
 {
     struct gfs_policy_change change;
     enum ctl_exit result = CTL_OK;
@@ -374,7 +374,19 @@ static enum ctl_exit policy_show(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit policy_run(struct ctl *ctl)
+static enum ctl_exit policy_run(struct ctl *ctl)
 {
     return policy_verb(ctl, "set") ? policy_set(ctl) : policy_show(ctl);
 }
+
+COMMAND("policy", "get|set|explain PATH [KEY=VALUE...]",
+        "show or set a directory's replication, placement and quota policy", policy_help,
+        "gfsctl policy set /scratch goal=2 chunk_size=4M trash_s=12h\n"
+        "gfsctl policy set /scratch chunk_size=\n"
+        "gfsctl policy set /scratch quota_bytes=1.5TiB\n"
+        "gfsctl policy set /db label=ssd racks=2\n"
+        "gfsctl policy set /archive code=auto code_after_s=1d\n"
+        "gfsctl policy get /scratch\n"
+        "gfsctl policy explain /scratch/a",
+        (CTL_WITH(ANYWAY)), 2, -1, policy_check, policy_run, POLICIES, 2,
+        .paths = CTL_PATHS_SECOND);

@@ -63,7 +63,7 @@ static void print_quota(struct rows *rows, const struct quota *quota)
     printf(" %4.0f %%  %s\n", percent(quota), OUT_SAFE(quota->path));
 }
 
-enum ctl_exit quotas_run(struct ctl *ctl)
+static enum ctl_exit quotas_run(struct ctl *ctl)
 {
     struct rows rows = {.ctl = ctl};
     struct quota *list = NULL;
@@ -80,3 +80,10 @@ enum ctl_exit quotas_run(struct ctl *ctl)
     }
     return rows_end(&rows, err, "no quotas");
 }
+
+COMMAND("quotas", "", "list all quotas and their use, the fullest first",
+        "A quota belongs to a directory or bucket, and is set with gfsctl policy. Only "
+        "administrators may list them.",
+        "gfsctl quotas\n"
+        "gfsctl --json quotas | jq '.[] | select(.used > 0.9 * .limit)'",
+        (0), 0, 0, ctl_no_check, quotas_run, POLICIES, 3);

@@ -13,7 +13,7 @@
 #define PERIOD_MAX_MS (150ULL * 365 * 86400 * 1000)
 #define KEYS          "mode, for, until, legal_hold"
 
-const char retention_help[] =
+static const char retention_help[] =
     "A file with a retention or a legal hold cannot be changed, renamed or removed by any client. "
     "get shows both. set takes mode=governance|compliance|none, for=TIME or until=DATE, and "
     "legal_hold=on|off. Without a mode, a file keeps its mode or gets governance.\n\n"
@@ -99,7 +99,7 @@ static enum ctl_exit parse(const struct ctl *ctl, struct change *ret_change)
     return CTL_OK;
 }
 
-enum ctl_exit retention_check(struct ctl *ctl)
+static enum ctl_exit retention_check(struct ctl *ctl)
 {
     struct change change;
     return parse(ctl, &change);
@@ -204,7 +204,7 @@ static enum ctl_exit apply_below(const struct ctl *ctl, const struct change *cha
     return is_listed && !ctl_is_over(ctl) ? result : CTL_FAILED;
 }
 
-enum ctl_exit retention_run(struct ctl *ctl)
+static enum ctl_exit retention_run(struct ctl *ctl)
 {
     const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
     struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
@@ -220,3 +220,11 @@ enum ctl_exit retention_run(struct ctl *ctl)
                ? apply_below(ctl, &change, ctl->args[1])
                : apply(ctl, &change, ctl->args[1], &attr);
 }
+
+COMMAND("retention", "get|set [-R] [--bypass-governance] PATH [KEY=VALUE...]",
+        "show or set the retention and legal hold of files", retention_help,
+        "gfsctl retention set /films/movie.mkv for=30d\n"
+        "gfsctl retention get -R /films\n"
+        "gfsctl retention set -R --bypass-governance /films mode=none",
+        (CTL_WITH(RECURSIVE), CTL_WITH(BYPASS)), 2, -1, retention_check, retention_run, POLICIES, 5,
+        .paths = CTL_PATHS_SECOND);

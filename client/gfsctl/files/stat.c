@@ -209,7 +209,7 @@ static void stat_human(const struct ctl *ctl, const char *path, const struct gfs
     stat_human_chunks(attr, chunks);
 }
 
-enum ctl_exit stat_check(struct ctl *ctl)
+static enum ctl_exit stat_check(struct ctl *ctl)
 {
     char wrong = ctl->values[CTL_OPTION_FORMAT] ? format_wrong(ctl->values[CTL_OPTION_FORMAT]) : 0;
     return wrong ? ctl_usage(ctl, "--format: unknown directive %%%c", wrong) : CTL_OK;
@@ -223,7 +223,7 @@ static bool stat_is_closed(const struct ctl *ctl, const char *path)
     return entries_close(&entries) == GFS_ERR_ACCESS;
 }
 
-enum ctl_exit stat_run(struct ctl *ctl)
+static enum ctl_exit stat_run(struct ctl *ctl)
 {
     const char *path = ctl->args[0];
     struct gfs_attr attr;
@@ -251,3 +251,16 @@ enum ctl_exit stat_run(struct ctl *ctl)
     gfs_free(chunks.items);
     return CTL_OK;
 }
+
+COMMAND("stat", "[--format FORMAT] [--at TIME] [--shadow[=SECONDS]] PATH...",
+        "show a file's attributes, chunks and replicas",
+        "Prints the handle, version and length of each chunk, and the state and location of its "
+        "replicas or parts. FORMAT works as in stat(1): %n path, %s size, %F type, %a permissions, "
+        "%u owner, %g group, %i inode, %y modification time, %z change time, %Y and %Z the same in "
+        "seconds, %h number of hard links, %r goal, %c number of chunks, %B chunk size, %% a "
+        "percent sign.",
+        "gfsctl stat /films/movie.mkv\n"
+        "gfsctl stat --format '%s %n' '/films/*'\n"
+        "gfsctl --json stat /films/movie.mkv | jq '.chunks[].replicas[].addr'",
+        (CTL_WITH(FORMAT), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(EACH), CTL_WITH(GLOB)), 1, -1,
+        stat_check, stat_run, BROWSE, 4);

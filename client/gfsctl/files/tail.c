@@ -168,7 +168,7 @@ static enum ctl_exit tail_follow(struct tail *tail)
     return result;
 }
 
-enum ctl_exit tail_check(struct ctl *ctl)
+static enum ctl_exit tail_check(struct ctl *ctl)
 {
     if (ctl_has(ctl, CTL_OPTION_BYTES) &&
         (ctl_has(ctl, CTL_OPTION_RECORDS) || ctl_has(ctl, CTL_OPTION_LAST)))
@@ -212,7 +212,17 @@ static enum ctl_exit tail_file(const struct ctl *ctl, struct gfs_file *file)
     return result;
 }
 
-enum ctl_exit tail_run(struct ctl *ctl)
+static enum ctl_exit tail_run(struct ctl *ctl)
 {
     return links_read_operand(ctl, tail_file);
 }
+
+COMMAND("tail", "[-f] [--records] [-n N|-c SIZE] PATH...",
+        "print the end of files, or follow a growing file",
+        "Prints the last 10 lines, or with --records the last 10 records. -f then prints new data "
+        "as soon as every replica has it, and fails when the file is removed.",
+        "gfsctl tail -n 100 /logs/a\n"
+        "gfsctl tail -f --records /events | jq .",
+        (CTL_WITH(FOLLOW), CTL_WITH(RECORDS), CTL_WITH(LAST), CTL_WITH(BYTES), CTL_WITH(EACH),
+         CTL_WITH(GLOB)),
+        1, -1, tail_check, tail_run, COPY, 6);

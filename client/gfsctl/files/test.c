@@ -9,7 +9,7 @@ struct test {
     bool is_so;
 };
 
-enum ctl_exit test_check(struct ctl *ctl)
+static enum ctl_exit test_check(struct ctl *ctl)
 {
     int asked = ctl_has(ctl, CTL_OPTION_EXISTS) + ctl_has(ctl, CTL_OPTION_IS_DIR) +
                 ctl_has(ctl, CTL_OPTION_IS_FILE) + ctl_has(ctl, CTL_OPTION_IS_EMPTY) +
@@ -34,7 +34,7 @@ static enum ctl_exit test_path(void *arg, const char *path, const struct gfs_att
     return test->is_so ? CTL_FAILED : CTL_OK; /* one is enough */
 }
 
-enum ctl_exit test_run(struct ctl *ctl)
+static enum ctl_exit test_run(struct ctl *ctl)
 {
     struct test test = {.ctl = ctl};
     if (connect_open(ctl) != CTL_OK)
@@ -46,3 +46,13 @@ enum ctl_exit test_run(struct ctl *ctl)
     ctl_fail_gfs(ctl, err, NULL);
     return TEST_UNKNOWN;
 }
+
+COMMAND("test", "-e|-d|-f|-z|-L [--at TIME] [--shadow[=SECONDS]] PATH",
+        "check whether a path exists, for scripts",
+        "The exit status is 0 if the condition holds, 1 if it does not, and 2 on an error. For a "
+        "pattern, one matching path is enough.",
+        "gfsctl test -e /done && echo done\n"
+        "until gfsctl test -f '/results/part-*'; do sleep 10; done",
+        (CTL_WITH(EXISTS), CTL_WITH(IS_DIR), CTL_WITH(IS_FILE), CTL_WITH(IS_EMPTY),
+         CTL_WITH(IS_LINK), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(LOCAL)),
+        1, 1, test_check, test_run, BROWSE, 6);

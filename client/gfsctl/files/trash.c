@@ -11,7 +11,7 @@ static bool is_purge(const struct ctl *ctl)
     return !strcmp(ctl->args[0], "purge");
 }
 
-enum ctl_exit trash_check(struct ctl *ctl)
+static enum ctl_exit trash_check(struct ctl *ctl)
 {
     return is_purge(ctl) || !strcmp(ctl->args[0], "ls")
                ? CTL_OK
@@ -81,8 +81,18 @@ static enum ctl_exit trash_purge(struct ctl *ctl, const char *path)
     return CTL_OK;
 }
 
-enum ctl_exit trash_run(struct ctl *ctl)
+static enum ctl_exit trash_run(struct ctl *ctl)
 {
     const char *path = ctl->arg_count > 1 ? ctl->args[1] : "/";
     return is_purge(ctl) ? trash_purge(ctl, path) : trash_list(ctl, path);
 }
+
+COMMAND("trash", "ls|purge [PATH]", "list or empty the trash",
+        "ls prints each entry's removal time, size, number of files, client and path, oldest "
+        "first. purge deletes entries permanently. PATH limits both to entries at or below it. If "
+        "PATH is inside a directory that was removed as a whole, ls shows that directory, and "
+        "purge fails without deleting it.",
+        "gfsctl trash ls /films\n"
+        "gfsctl --json trash ls | jq '.[].path'\n"
+        "gfsctl trash purge",
+        (0), 1, 2, trash_check, trash_run, ORGANIZE, 9, .paths = CTL_PATHS_ALL_BUT_FIRST);

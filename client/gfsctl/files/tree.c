@@ -88,7 +88,7 @@ static enum ctl_exit tree_visit(struct tree_walk *walk, const char *dir_path, cJ
     return ctl_report(walk->ctl, entries_close(&entries)) == CTL_OK ? result : CTL_FAILED;
 }
 
-enum ctl_exit tree_tree(struct ctl *ctl)
+static enum ctl_exit tree_tree(struct ctl *ctl)
 {
     const char *path = ctl->args[0];
     struct tree_walk walk = {.ctl = ctl};
@@ -107,3 +107,6 @@ enum ctl_exit tree_tree(struct ctl *ctl)
     cJSON_Delete(top);
     return result;
 }
+
+COMMAND("tree", "PATH...", "print a directory tree", NULL, "gfsctl tree /films",
+        (CTL_WITH(EACH), CTL_WITH(GLOB)), 1, -1, ctl_no_check, tree_tree, BROWSE, 3);

@@ -164,7 +164,7 @@ static enum ctl_exit restore_all(struct undelete *job)
     return CTL_OK;
 }
 
-enum ctl_exit undelete_run(struct ctl *ctl)
+static enum ctl_exit undelete_run(struct ctl *ctl)
 {
     if (!ctl_has(ctl, CTL_OPTION_TREE)) {
         if (ctl_has(ctl, CTL_OPTION_SINCE)) {
@@ -182,3 +182,15 @@ enum ctl_exit undelete_run(struct ctl *ctl)
     free(job.pieces);
     return result;
 }
+
+COMMAND("undelete", "[-r [--since TIME]] [--to NEW] PATH",
+        "restore a removed or replaced file or directory",
+        "Restores the newest trash entry with that path, or the file inside a removed directory. "
+        "-r restores a directory with its contents, and also the newest entry of every unused path "
+        "below PATH, however old unless --since is given; it prints what it restored and what it "
+        "skipped. Missing parent directories are created. Existing files are never replaced: if "
+        "the name is in use, choose another with --to.",
+        "gfsctl rm /films/movie.mkv; gfsctl undelete /films/movie.mkv\n"
+        "gfsctl rm -r /films; gfsctl undelete -r --to /films.old /films",
+        (CTL_WITH(TREE), CTL_WITH(TO), CTL_WITH(SINCE)), 1, 1, ctl_no_check, undelete_run, ORGANIZE,
+        10);

@@ -210,7 +210,7 @@ static void report(const struct warmup *warmup)
            OUT_COUNT(warmup->files, "file"), OUT_SIZE(warmup->fetched_bytes));
 }
 
-enum ctl_exit warmup_run(struct ctl *ctl)
+static enum ctl_exit warmup_run(struct ctl *ctl)
 {
     struct warmup warmup = {.ctl = ctl};
     if (!tally_begin(&warmup.tally, ctl, ctl->args[0], warm_part, &warmup)) {
@@ -227,3 +227,10 @@ enum ctl_exit warmup_run(struct ctl *ctl)
     }
     return warmup.result;
 }
+
+COMMAND("warmup", "LOCAL...", "fetch files into the disk cache of a mount",
+        "LOCAL is a file or a directory tree in a mount with -o cache_dir. Symbolic links inside a "
+        "tree are not followed. It fails for files that cannot be cached, and stops before the "
+        "first file that would exceed cache_size. See docs/reference/mount.md.",
+        "gfsctl warmup /mnt/gfs/datasets/images", (CTL_WITH(LOCAL)), 1, -1, ctl_no_check,
+        warmup_run, COPY, 9);

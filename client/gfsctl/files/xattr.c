@@ -57,7 +57,7 @@ static bool compile_match(const struct ctl *ctl, regex_t *ret_regex)
            0;
 }
 
-enum ctl_exit xattr_check_get(struct ctl *ctl)
+static enum ctl_exit xattr_check_get(struct ctl *ctl)
 {
     enum xattr_encoding encoding;
     regex_t regex;
@@ -185,7 +185,7 @@ static enum ctl_exit dump_all(struct dump *dump)
     return result;
 }
 
-enum ctl_exit xattr_get(struct ctl *ctl)
+static enum ctl_exit xattr_get(struct ctl *ctl)
 {
     struct dump dump = {.ctl = ctl, .path = ctl->args[0], .array = ctl->json ? out_array() : NULL};
     char *name = typed_name(ctl) ? name_of(ctl) : NULL;
@@ -205,9 +205,19 @@ enum ctl_exit xattr_get(struct ctl *ctl)
     return result;
 }
 
+COMMAND("getfattr", "[-h] [-n NAME|-d] [-m REGEX] [-e ENCODING] [--only-values] PATH...",
+        "show extended attributes",
+        "Lists the names of the attributes, in the format of getfattr(1). With -n or -d it prints "
+        "values: as text in double quotes, or in base64 after 0s if they are not printable.",
+        "gfsctl getfattr -d /films/movie.mkv\n"
+        "gfsctl getfattr -d -m - -e hex /films",
+        (CTL_WITH(XATTR), CTL_WITH(DUMP), CTL_WITH(MATCH), CTL_WITH(ENCODING),
+         CTL_WITH(ONLY_VALUES), CTL_WITH(LINK_ITSELF), CTL_WITH(EACH), CTL_WITH(GLOB)),
+        1, -1, xattr_check_get, xattr_get, LINKS, 3);
+
 /* ---- setfattr ---- */
 
-enum ctl_exit xattr_check_set(struct ctl *ctl)
+static enum ctl_exit xattr_check_set(struct ctl *ctl)
 {
     size_t len = 0;
     if (ctl_has(ctl, CTL_OPTION_XATTR) == ctl_has(ctl, CTL_OPTION_REMOVE_XATTR)) {
@@ -228,7 +238,7 @@ enum ctl_exit xattr_check_set(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit xattr_set(struct ctl *ctl)
+static enum ctl_exit xattr_set(struct ctl *ctl)
 {
     const struct gfs_call call = call_of(ctl);
     size_t len = 0;
@@ -242,3 +252,14 @@ enum ctl_exit xattr_set(struct ctl *ctl)
     free(value);
     return result;
 }
+
+COMMAND("setfattr", "[-h] -n NAME [-v VALUE]|-x NAME PATH...",
+        "set or remove an extended attribute",
+        "VALUE is hexadecimal if it begins with 0x, base64 if it begins with 0s, and otherwise "
+        "text. Text may be in double quotes, and a backslash with three octal digits stands for a "
+        "byte. A value has at most 64 KiB.",
+        "gfsctl setfattr -n user.rating -v good /films/movie.mkv\n"
+        "gfsctl setfattr -x user.rating /films/movie.mkv",
+        (CTL_WITH(XATTR), CTL_WITH(VALUE), CTL_WITH(REMOVE_XATTR), CTL_WITH(LINK_ITSELF),
+         CTL_WITH(EACH)),
+        1, -1, xattr_check_set, xattr_set, LINKS, 4);

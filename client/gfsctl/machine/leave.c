@@ -219,7 +219,7 @@ static enum ctl_exit clear_directories(const struct plan *plan)
     return CTL_OK;
 }
 
-enum ctl_exit machine_leave(struct ctl *ctl)
+static enum ctl_exit machine_leave(struct ctl *ctl)
 {
     struct machine *machine = steps_new(ctl);
     enum ctl_exit result = plan_load(&machine->plan, ctl);
@@ -242,3 +242,16 @@ enum ctl_exit machine_leave(struct ctl *ctl)
     steps_free(machine);
     return result;
 }
+
+COMMAND("leave", "[--delete] [--force] [DIR]", "take this machine out of its cluster",
+        "Removes this machine's master and chunkservers from the cluster, revokes its credentials "
+        "and removes its units. Its data is moved to a directory left-DATE on each disk, so the "
+        "machine can join another cluster. A machine that runs in the foreground must be stopped "
+        "first, and needs its first DIR.\n\n"
+        "Without --force, it refuses while the machine holds replicas, has the only master of "
+        "other machines, or cannot reach the cluster.",
+        "gfsctl leave\n"
+        "gfsctl leave --delete data",
+        (CTL_WITH(DELETE_DATA), CTL_WITH(MACHINE_ANYWAY), CTL_WITH(STATE), CTL_WITH(BIN),
+         CTL_WITH(LOCAL)),
+        0, 1, ctl_no_check, machine_leave, SET_UP, 4);

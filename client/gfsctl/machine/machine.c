@@ -209,7 +209,7 @@ static enum ctl_exit set_up(struct ctl *ctl, enum action action, const struct jo
     return result;
 }
 
-enum ctl_exit machine_init(struct ctl *ctl)
+static enum ctl_exit machine_init(struct ctl *ctl)
 {
     struct join_token token;
     if (ctl->arg_count > 0 && join_token_parse(ctl->args[0], &token) == NULL) {
@@ -218,7 +218,20 @@ enum ctl_exit machine_init(struct ctl *ctl)
     return set_up(ctl, ACTION_INIT, NULL);
 }
 
-enum ctl_exit machine_recover(struct ctl *ctl)
+COMMAND("init", "[--install] [--s3 ADDR:PORT] [--mount DIR] DIR...",
+        "create a secure cluster, with this machine as its first",
+        "Creates the certificate authority, a master, a chunkserver for each DIR and an "
+        "administrator's credential, and prints the command for the other machines. Name one DIR "
+        "on each disk.\n\n"
+        "The daemons run in the foreground until Ctrl-C, or with --install under systemd. "
+        "Repeating the command continues with the same cluster, and adds any new DIR, gateway or "
+        "mount. See docs/guide/cluster.md.",
+        "gfsctl init --install /srv/disk1 /srv/disk2\n"
+        "gfsctl init --install --s3 0.0.0.0:7490 --mount /mnt/gfs /srv/disk1\n"
+        "gfsctl init --listen 10.0.0.1 --masters 5 data",
+        (MACHINE_OPTIONS, CTL_WITH(GROUP_SIZE)), 0, -1, ctl_no_check, machine_init, SET_UP, 2);
+
+static enum ctl_exit machine_recover(struct ctl *ctl)
 {
     struct join_token token;
     if (ctl->arg_count > 0 && join_token_parse(ctl->args[0], &token) == NULL) {
@@ -230,7 +243,23 @@ enum ctl_exit machine_recover(struct ctl *ctl)
     return set_up(ctl, ACTION_RECOVER, NULL);
 }
 
-enum ctl_exit machine_join(struct ctl *ctl)
+COMMAND("recover", "[--install] [--backup PATH] [--credential FILE] DIR...",
+        "start a cluster again after most or all of its masters were lost",
+        "Run it on one machine, which gets the cluster's only master, and prints the command for "
+        "the others. It uses this machine's metadata if there is any, and else collects it from "
+        "the chunkservers. A machine that has lost its state needs the saved credential of a "
+        "master. With a new --listen, it moves the cluster to new addresses.\n\n"
+        "It refuses while the cluster has a leader. Without --force, it neither replaces this "
+        "machine's metadata, nor goes on with metadata that lacks changes. See "
+        "docs/reference/disasters.md.",
+        "gfsctl recover --install\n"
+        "gfsctl recover --install --credential master.cred /srv/disk1\n"
+        "gfsctl recover --install --backup /var/backups",
+        (MACHINE_OPTIONS, CTL_WITH(GROUP_SIZE), CTL_WITH(BACKUP), CTL_WITH(REBUILD),
+         CTL_WITH(MACHINE_ANYWAY)),
+        0, -1, ctl_no_check, machine_recover, SET_UP, 5);
+
+static enum ctl_exit machine_join(struct ctl *ctl)
 {
     struct join_token token;
     for (int i = 0; i < ctl->arg_count; i++) {
@@ -257,3 +286,16 @@ enum ctl_exit machine_join(struct ctl *ctl)
     memmove(ctl->args, ctl->args + 1, (size_t)ctl->arg_count * sizeof *ctl->args);
     return set_up(ctl, ACTION_JOIN, &token);
 }
+
+COMMAND("join", "[--install] [--s3 ADDR:PORT] [--mount DIR] TOKEN DIR...",
+        "add this machine to a cluster",
+        "Gets this machine's credentials with the TOKEN of gfsctl init or gfsctl token create, and "
+        "adds a chunkserver for each DIR. The first two machines that use the token of init also "
+        "run a master. A TOKEN of - is read from standard input.\n\n"
+        "The daemons run as for init. A machine that has joined needs no TOKEN to start again or "
+        "to add a DIR, which must then begin with / or a dot. A new --listen moves the machine to "
+        "that address, and a new TOKEN replaces revoked credentials.",
+        "gfsctl join --install TOKEN /srv/disk1 /srv/disk2\n"
+        "gfsctl join --install --no-master --mount /mnt/gfs TOKEN\n"
+        "gfsctl join --install /srv/disk3",
+        (MACHINE_OPTIONS, CTL_WITH(NO_MASTER)), 0, -1, ctl_no_check, machine_join, SET_UP, 3);

@@ -8,7 +8,7 @@
 #include "roles.h"
 #include "service.h"
 
-const char replication_help[] =
+static const char replication_help[] =
     "A standby is a read-only copy of a directory, or of /, in a second cluster. It follows its "
     "primary within seconds. Without an action, this command lists them with their lag.\n\ntoken "
     "makes PATH a standby, and prints a token; --force accepts a PATH that has files. start pairs "
@@ -121,7 +121,7 @@ static const struct action *find_action(const struct ctl *ctl)
     return NULL;
 }
 
-enum ctl_exit replication_check(struct ctl *ctl)
+static enum ctl_exit replication_check(struct ctl *ctl)
 {
     const struct action *action = find_action(ctl);
     if (action == NULL) {
@@ -155,7 +155,7 @@ static enum ctl_exit run_action(const struct ctl *ctl, roles_fn *run,
     return result;
 }
 
-enum ctl_exit replication_run(struct ctl *ctl)
+static enum ctl_exit replication_run(struct ctl *ctl)
 {
     const struct action *action = find_action(ctl);
     const Gfs__ReplicationListRequest msg = GFS__REPLICATION_LIST_REQUEST__INIT;
@@ -176,3 +176,8 @@ enum ctl_exit replication_run(struct ctl *ctl)
     gfs__replication_list_reply__free_unpacked(list, NULL);
     return result;
 }
+
+COMMAND("replication", "[token|start|promote|demote|stop PATH [TOKEN] | serve]",
+        "keep a standby in a second cluster", replication_help, "gfsctl replication",
+        (CTL_WITH(LOCAL), CTL_WITH(MACHINE_ANYWAY), CTL_WITH(UNENCRYPTED)), 0, 3, replication_check,
+        replication_run, BACK_UP, 1, .paths = CTL_PATHS_SECOND);

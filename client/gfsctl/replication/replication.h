@@ -10,8 +10,6 @@
 #include "client/gfsctl/core/core.h"
 #include "replication.pb-c.h"
 
-extern const char replication_help[];
-
 /* One line, and the same as JSON. */
 void replication_print(const Gfs__PairInfo *pair);
 cJSON *replication_json(Gfs__PairInfo *const *pairs, size_t count);

@@ -495,7 +495,7 @@ static enum ctl_exit run_cluster(struct serve *serve)
     return result;
 }
 
-enum ctl_exit serve_run(struct ctl *ctl)
+static enum ctl_exit serve_run(struct ctl *ctl)
 {
     int masters = 0, servers = 0;
     if (parse_count(ctl, "--masters", CTL_OPTION_MASTERS, PORTS_MASTERS_MAX, &masters) != CTL_OK ||
@@ -522,3 +522,21 @@ enum ctl_exit serve_run(struct ctl *ctl)
     free(serve);
     return result;
 }
+
+COMMAND("serve", "[--listen ADDR:PORT] [--servers N] [--mount DIR] [--s3 ADDR:PORT] DIR...",
+        "run a complete cluster on this machine",
+        "Runs a master, three chunkservers and the status page in the foreground, with their data "
+        "and logs in DIR. With several DIRs, such as one on each disk, each gets one chunkserver. "
+        "A daemon that ends is restarted. Ctrl-C stops all of them, and the next start continues "
+        "with their data.\n\n"
+        "The daemons read DIR/master.conf, DIR/chunkserver.conf and DIR/s3.conf if these exist. "
+        "See docs/reference/serve.md.\n\n"
+        "With --s3, $GFS_S3_ACCESS_KEY and $GFS_S3_SECRET_KEY become an admin key.",
+        "gfsctl serve data\n"
+        "gfsctl serve --s3 127.0.0.1:7490 --bucket photos data\n"
+        "gfsctl serve --listen 127.0.0.1:0 --masters 3 --servers 4 trial\n"
+        "gfsctl serve /srv/disk1/gfs /srv/disk2/gfs /srv/disk3/gfs",
+        (CTL_WITH(LISTEN), CTL_WITH(SERVERS), CTL_WITH(MASTERS), CTL_WITH(INSECURE),
+         CTL_WITH(NO_RESTART), CTL_WITH(MOUNT), CTL_WITH(S3), CTL_WITH(BIN), CTL_WITH(NEW_BUCKET),
+         CTL_WITH(LOCAL)),
+        1, -1, ctl_no_check, serve_run, SET_UP, 1);

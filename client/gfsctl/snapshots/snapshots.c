@@ -10,7 +10,7 @@
 
 #define NAME_TRIES 100U
 
-const char snapshots_help[] =
+static const char snapshots_help[] =
     "A snapshot shows a directory as it was at one moment, in PATH/.snapshots/NAME. Taking one "
     "copies nothing. gfsctl policy set PATH snapshots=24h,7d,4w takes and expires them on a "
     "schedule.\n\n"
@@ -219,7 +219,7 @@ static const struct action *find_action(const struct ctl *ctl)
     return NULL;
 }
 
-enum ctl_exit snapshots_check(struct ctl *ctl)
+static enum ctl_exit snapshots_check(struct ctl *ctl)
 {
     const struct action *action = find_action(ctl);
     if (action == NULL) {
@@ -240,7 +240,7 @@ enum ctl_exit snapshots_check(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit snapshots_run(struct ctl *ctl)
+static enum ctl_exit snapshots_run(struct ctl *ctl)
 {
     const struct action *action = find_action(ctl);
     char *dir = ctl_strip(ctl->args[1]);
@@ -249,3 +249,13 @@ enum ctl_exit snapshots_run(struct ctl *ctl)
     free(dir);
     return result;
 }
+
+COMMAND("snapshots", "create|list|diff|remove|rollback [-R] [--dry-run] PATH [NAME...]",
+        "manage the read-only snapshots of a directory", snapshots_help,
+        "gfsctl snapshots create /home monday\n"
+        "gfsctl snapshots list -R /\n"
+        "gfsctl snapshots diff /home monday\n"
+        "gfsctl snapshots rollback /home monday\n"
+        "gfsctl snapshots remove /home monday",
+        (CTL_WITH(RECURSIVE), CTL_WITH(DRY_RUN)), 2, -1, snapshots_check, snapshots_run, ORGANIZE,
+        6, .paths = CTL_PATHS_SECOND);

@@ -4,8 +4,6 @@
 
 #include "client/gfsctl/core/core.h"
 
-extern const char snapshots_help[];
-
 /* A name with the time, on the heap. number: from 1, for further ones in the same second. */
 char *snapshots_dated_name(const char *prefix, unsigned number);
 /* Takes a snapshot with such a name, and returns that. NULL: it failed, and has said why. */

@@ -87,7 +87,7 @@ static enum ctl_exit show(struct ctl *ctl)
 }
 
 /* Connects by itself, because a cluster that does not answer also has a status. */
-enum ctl_exit status_run(struct ctl *ctl)
+static enum ctl_exit status_run(struct ctl *ctl)
 {
     if (ctl->arg_count > 0 && strcmp(ctl->args[0], "clear") != 0) {
         return ctl_usage(ctl, "unknown action '%s'; use clear, or gfsctl stat for a file",
@@ -95,3 +95,15 @@ enum ctl_exit status_run(struct ctl *ctl)
     }
     return ctl->arg_count > 0 ? clear(ctl) : show(ctl);
 }
+
+COMMAND("status", "[--details] | clear [ID]", "show whether the cluster is healthy, and what to do",
+        "Shows masters, chunkservers, gateways, mounts, writable space, degraded data, repair, "
+        "limits, credentials and the last backup. Each problem comes with the next command. The "
+        "exit status is 0 if the cluster is healthy, else 1; hints do not count. It waits 3 s for "
+        "a leader, unless --timeout is given.\n\n"
+        "A gateway or mount that ends without a clean stop is a problem until it starts again. "
+        "clear removes all of those from the list, or the one with this ID.",
+        "gfsctl status\n"
+        "gfsctl status --details\n"
+        "gfsctl status clear",
+        (CTL_WITH(DETAILS), CTL_WITH(LOCAL)), 0, 2, ctl_no_check, status_run, MONITOR, 1);

@@ -99,3 +99,15 @@ static const struct ctl_action ACTIONS[] = {
 };
 
 CTL_ACTIONS_DEFINE(oidc, ACTIONS)
+
+COMMAND("oidc", "[ls|add|rm|token] [NAME] [ISSUER]", "manage sign-in with OpenID Connect",
+        "add lets the people of a provider sign in to the console, to S3 and with gfsctl login "
+        "--oidc. Repeating it replaces all settings. A sign-in lasts 12 hours, or less with --for. "
+        "token prints what a first login needs to find and verify the cluster; it is no secret. rm "
+        "ends the provider's sign-ins, and keeps its people and their files.",
+        "gfsctl oidc add corp https://login.example.com --client-id gfs\n"
+        "gfsctl oidc ls",
+        (CTL_WITH(CLIENT_ID), CTL_WITH(NAME_CLAIM), CTL_WITH(GROUPS_CLAIM), CTL_WITH(POLICY_CLAIM),
+         CTL_WITH(UID_CLAIM), CTL_WITH(ADMIN_GROUP), CTL_WITH(REQUIRED_GROUP), CTL_WITH(SCOPES),
+         CTL_WITH(FOR), CTL_WITH(CA_FILE), CTL_WITH(KEYS_FILE), CTL_WITH(ROOT)),
+        0, 3, oidc_check, oidc_run, TEAMS, 3);

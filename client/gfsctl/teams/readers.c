@@ -9,7 +9,7 @@
 #include "client/gfsctl/serve/serve.h"
 #include "teams.h"
 
-enum ctl_exit readers_run(struct ctl *ctl)
+static enum ctl_exit readers_run(struct ctl *ctl)
 {
     char bin[CHILD_PATH_BYTES], masters[AUTH_PATH_BYTES], credential[AUTH_PATH_BYTES];
     if (child_find_bin(ctl, bin) != CTL_OK || child_check_program(ctl, bin, "gfs-s3") != CTL_OK ||
@@ -39,3 +39,12 @@ enum ctl_exit readers_run(struct ctl *ctl)
     free(program);
     return status == 0 ? CTL_OK : CTL_FAILED;
 }
+
+COMMAND("readers", "PATH [USER]", "show who can read a file, and why",
+        "Lists the users who can read PATH as a file or through S3. With USER it also says why "
+        "not. For a directory, reading means listing. Administrators can read everything, and only "
+        "they may ask. It needs the program gfs-s3, but no running gateway.",
+        "gfsctl readers /buckets/photos/cat.jpg\n"
+        "gfsctl readers /buckets/photos ann",
+        (CTL_WITH(ROOT), CTL_WITH(BIN)), 1, 2, ctl_no_check, readers_run, TEAMS, 4,
+        .paths = CTL_PATHS_FIRST);

@@ -159,6 +159,17 @@ static const struct ctl_action USER_ACTIONS[] = {
 
 CTL_ACTIONS_DEFINE(user, USER_ACTIONS)
 
+COMMAND(
+    "user", "[ls|add|disable|enable|attach|detach] [NAME] [POLICY...]", "manage users",
+    "ls lists the users, with their present groups and named policies. add makes a user, for "
+    "gfsctl s3 key add or gfsctl token create. disable refuses a user's credentials, keys and "
+    "sign-ins, and keeps the files. attach grants a named policy in S3; see gfsctl s3 policy ls.",
+    "gfsctl user add eve\n"
+    "gfsctl user attach eve readonly\n"
+    "gfsctl user disable eve\n"
+    "gfsctl user ls",
+    (0), 0, -1, user_check, user_run, TEAMS, 1);
+
 static const struct ctl_action GROUP_ACTIONS[] = {
     {"ls", "[NAME]", 0, 1, false, ACCOUNT_GROUP, teams_list},
     {"add", "NAME", 1, 1, true, ACCOUNT_GROUP, teams_change},
@@ -171,6 +182,16 @@ static const struct ctl_action GROUP_ACTIONS[] = {
 };
 
 CTL_ACTIONS_DEFINE(group, GROUP_ACTIONS)
+
+COMMAND("group", "[ls|add|rm|join|leave|attach|detach] [NAME] [USER|POLICY...]", "manage groups",
+        "join and leave change the members, who need no new credentials. People who sign in with a "
+        "provider are also members if their token names the group. ls NAME lists the members. "
+        "attach grants them a named policy in S3.",
+        "gfsctl group add editors\n"
+        "gfsctl group join editors ann bob\n"
+        "gfsctl group attach editors readwrite\n"
+        "gfsctl group ls editors",
+        (CTL_WITH(CLAIM)), 0, -1, group_check, group_run, TEAMS, 2);
 
 static enum ctl_exit add_policy(const struct ctl *ctl, int kind)
 {
@@ -201,12 +222,23 @@ static enum ctl_exit policy(struct ctl ctl, bool only_checks)
 }
 
 /* gfsctl s3, with the action policy. */
-enum ctl_exit teams_s3_check(struct ctl *ctl)
+static enum ctl_exit teams_s3_check(struct ctl *ctl)
 {
     return strcmp(ctl->args[0], "policy") == 0 ? policy(*ctl, true) : s3_keys_check(ctl);
 }
 
-enum ctl_exit teams_s3_run(struct ctl *ctl)
+static enum ctl_exit teams_s3_run(struct ctl *ctl)
 {
     return strcmp(ctl->args[0], "policy") == 0 ? policy(*ctl, false) : s3_keys_run(ctl);
 }
+
+COMMAND("s3", "key add|ls|rm [NAME] | policy add|ls|show|rm | share DIR",
+        "manage S3 keys and policies, and share buckets", s3_keys_help,
+        "gfsctl s3 key add ann\n"
+        "gfsctl s3 key add backup --uid 1200 --gids 1200,34\n"
+        "gfsctl s3 key add ann --bucket photos --prefix 2026/ --read-only\n"
+        "gfsctl s3 key add app --access-key app --secret-key-file app.secret\n"
+        "gfsctl s3 key ls\n"
+        "gfsctl s3 key rm ann\n"
+        "gfsctl s3 share /buckets/photos",
+        (S3_KEYS_ADD_OPTIONS, CTL_WITH(ACCESS_KEY)), 2, 4, teams_s3_check, teams_s3_run, USERS, 11);

@@ -95,7 +95,18 @@ static enum ctl_exit copy_tree(struct ctl *ctl)
     return result;
 }
 
-enum ctl_exit copy_run(struct ctl *ctl)
+static enum ctl_exit copy_run(struct ctl *ctl)
 {
     return ctl_has(ctl, CTL_OPTION_BELOW) ? copy_tree(ctl) : source_with_operand(ctl, copy_source);
 }
+
+COMMAND("cp", "[-r] FROM... TO", "copy files, or with -r directory trees, within the cluster",
+        "The copy has the chunk size and at least the goal of FROM, and appears when it is "
+        "complete. If TO is a directory, the copy is made in it. An existing file at TO is "
+        "replaced. A symbolic link is followed.\n\n"
+        "-r keeps everything that put -r keeps, and copies links as links. FROM/. names the "
+        "entries of FROM. gfsctl snapshot makes a new tree at once, without copying data.",
+        "gfsctl cp /etc/app.conf /backup/\n"
+        "gfsctl cp -r /films /archive/",
+        (CTL_WITH(BELOW), CTL_WITH(REPLACES), CTL_WITH(INTO), CTL_WITH(GLOB)), 2, -1, ctl_no_check,
+        copy_run, ORGANIZE, 3);

@@ -24,13 +24,19 @@ static enum ctl_exit cat_source(struct source *source)
     return result;
 }
 
-enum ctl_exit cat_run(struct ctl *ctl)
+static enum ctl_exit cat_run(struct ctl *ctl)
 {
     interrupt_install();
     return source_with_operand(ctl, cat_source);
 }
 
-enum ctl_exit get_check(struct ctl *ctl)
+COMMAND("cat", "[--records] [--at TIME] [--shadow[=SECONDS]] PATH...", "print files", NULL,
+        "gfsctl cat '/logs/2026-*' | wc -l\n"
+        "gfsctl cat --records /events | jq .",
+        (CTL_WITH(RECORDS), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(EACH), CTL_WITH(GLOB)), 1, -1,
+        ctl_no_check, cat_run, COPY, 4);
+
+static enum ctl_exit get_check(struct ctl *ctl)
 {
     if (!ctl_has(ctl, CTL_OPTION_RESUME))
         return CTL_OK;
@@ -110,8 +116,31 @@ static enum ctl_exit get_tree(struct ctl *ctl)
     return result;
 }
 
-enum ctl_exit get_run(struct ctl *ctl)
+static enum ctl_exit get_run(struct ctl *ctl)
 {
     interrupt_install();
     return ctl_has(ctl, CTL_OPTION_BELOW) ? get_tree(ctl) : source_with_operand(ctl, get_source);
 }
+
+COMMAND("get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
+        "download files, or with -r directory trees",
+        "LOCAL defaults to the current directory; - is standard output. If LOCAL is a directory, "
+        "the file keeps its name. A LOCAL that ends in / is created with its parents. The data is "
+        "written to a temporary file .NAME.gfsget.PID, which is synced and renamed, so LOCAL is "
+        "never partial. An existing file is replaced; if LOCAL itself is a symbolic link, a pipe "
+        "or a device, it is written to. A symbolic link in the cluster is followed.\n\n"
+        "--at fetches the file that had this name at that time. It fails if the file was modified "
+        "in place since then, because old data is kept only for replaced or removed files.\n\n"
+        "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
+        "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
+        "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and "
+        "time are skipped. It keeps everything that put -r keeps. --archive, for administrators, "
+        "copies from a snapshot, sends only changed blocks, and also keeps owners, policies, "
+        "quotas, retentions, bucket settings, object versions and S3 keys.",
+        "gfsctl get /films/movie.mkv\n"
+        "gfsctl get -r /backup/photos .\n"
+        "gfsctl get /backup/docs.tar - | tar t\n"
+        "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
+        (CTL_WITH(BELOW), CTL_WITH(RESUME), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(INTO),
+         CTL_WITH(GLOB)),
+        1, -1, get_check, get_run, COPY, 2, .paths = CTL_PATHS_ALL_BUT_LAST);

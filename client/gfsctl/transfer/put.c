@@ -8,7 +8,7 @@
 #include "put_file.h"
 #include "transfer.h"
 
-enum ctl_exit put_check(struct ctl *ctl)
+static enum ctl_exit put_check(struct ctl *ctl)
 {
     if (ctl_has(ctl, CTL_OPTION_PRINT_CRC) && ctl_has(ctl, CTL_OPTION_BELOW))
         return ctl_usage(ctl, "--print-crc is for files; leave out -r");
@@ -69,7 +69,7 @@ static enum ctl_exit put_tree(struct ctl *ctl)
     return result;
 }
 
-enum ctl_exit put_run(struct ctl *ctl)
+static enum ctl_exit put_run(struct ctl *ctl)
 {
     const char *local = ctl->args[0];
     struct source source;
@@ -90,3 +90,26 @@ enum ctl_exit put_run(struct ctl *ctl)
     source_close(&source);
     return result;
 }
+
+COMMAND(
+    "put",
+    "[-r] [--goal N] [--chunk-size BYTES] [--force] [--resume] [--print-crc] LOCAL...|- PATH",
+    "upload files, or with -r directory trees",
+    "LOCAL may be - for standard input, of any length. If PATH is a directory, the file keeps its "
+    "name. A PATH that ends in / is a directory, and is created with its parents. An existing file "
+    "is replaced only with --force. The file appears under its name when it is complete and on "
+    "stable storage of every replica; a put that fails or is killed leaves nothing there. If the "
+    "goal exceeds the number of servers, the file gets one replica on each.\n\n"
+    "With --resume the data is written to .NAME.gfspart first. That file remains if the put is "
+    "interrupted, and the next put --resume continues it after comparing digests.\n\n"
+    "-r copies files, empty directories, symbolic and hard links, special files, permissions, "
+    "ACLs, extended attributes and times. Unchanged files are skipped, so repeating the command "
+    "resumes it.",
+    "gfsctl put movie.mkv /films/\n"
+    "gfsctl put --force movie.mkv /films/\n"
+    "gfsctl put -r photos /backup/\n"
+    "gfsctl put --resume disk.img /backup/\n"
+    "tar c docs | gfsctl put --goal 2 - /backup/docs.tar",
+    (CTL_WITH(BELOW), CTL_WITH(GOAL), CTL_WITH(CHUNK_SIZE), CTL_WITH(FORCE), CTL_WITH(RESUME),
+     CTL_WITH(PRINT_CRC), CTL_WITH(INTO)),
+    2, -1, put_check, put_run, COPY, 1, .paths = CTL_PATHS_LAST);

@@ -283,7 +283,7 @@ static enum ctl_exit run_renew(const struct ctl *ctl)
     return err == GFS_OK ? CTL_OK : ctl_fail(ctl, "%s", detail);
 }
 
-enum ctl_exit ca_command_run(struct ctl *ctl)
+static enum ctl_exit ca_command_run(struct ctl *ctl)
 {
     static const struct {
         const char *name;
@@ -305,3 +305,18 @@ enum ctl_exit ca_command_run(struct ctl *ctl)
     return ctl_usage(ctl,
                      "use ca status, ls, revoke NAME, rotate [--force], import DIR or renew FILE");
 }
+
+COMMAND("ca", "status|ls|revoke|rotate|import|renew [NAME]",
+        "manage the cluster's certificate authority",
+        "ls lists the credentials. revoke NAME revokes those of a user or machine, or the one with "
+        "that serial number.\n\n"
+        "rotate replaces the certificate authority (CA) while the cluster runs, and waits until "
+        "the old one is retired. The rotation continues if this is interrupted; status shows what "
+        "it waits for. With --force, machines that are down catch up when they return, and "
+        "credentials that were issued by hand stop working.\n\n"
+        "import DIR hands a CA of gfsctl security init to the masters. After a restore, DIR may be "
+        "a master's credential. renew FILE renews a self-renewing credential now.",
+        "gfsctl ca ls\n"
+        "gfsctl ca revoke ann\n"
+        "gfsctl ca rotate",
+        (CTL_WITH(ROTATE_ANYWAY), CTL_WITH(LOCAL)), 1, 2, ctl_no_check, ca_command_run, USERS, 9);

@@ -105,7 +105,7 @@ static enum ctl_exit parse_changes(const struct ctl *ctl, struct facl_changes *r
     return result;
 }
 
-enum ctl_exit facl_check(struct ctl *ctl)
+static enum ctl_exit facl_check(struct ctl *ctl)
 {
     struct facl_changes changes;
     return parse_changes(ctl, &changes);
@@ -119,12 +119,25 @@ static enum gfs_err change_acl(struct ctl *ctl, const void *arg, const char *pat
                           ctl_has(ctl, CTL_OPTION_RECURSIVE), ret_changed);
 }
 
-enum ctl_exit facl_set(struct ctl *ctl)
+static enum ctl_exit facl_set(struct ctl *ctl)
 {
     struct facl_changes changes;
     enum ctl_exit result = parse_changes(ctl, &changes);
     return result == CTL_OK ? owner_change_each(ctl, change_acl, &changes) : result;
 }
+
+COMMAND("setfacl", "[-R] ENTRY,... PATH...", "change access control lists",
+        "ENTRY is user:NAME:PERMISSIONS or group:NAME:PERMISSIONS, such as u:ann:rw or "
+        "g:staff:r-x. The prefix d: makes it a default entry, which new files in the directory "
+        "inherit. An ENTRY without PERMISSIONS removes that entry, none removes all entries, and "
+        "d:none the default ones. NAME is a name as for chown, or a numeric id. Permissions are "
+        "enforced only in clusters that require credentials; see gfsctl help security.",
+        "gfsctl setfacl u:ann:rw /films/list\n"
+        "gfsctl setfacl -R g:staff:rx,d:g:staff:rx /films\n"
+        "gfsctl setfacl u:ann /films/list\n"
+        "gfsctl setfacl none /films/list",
+        (CTL_WITH(RECURSIVE)), 2, -1, facl_check, facl_set, USERS, 4,
+        .paths = CTL_PATHS_ALL_BUT_FIRST);
 
 /* ---- what is read -------------------------------------------------------------------------- */
 static void entry_texts(const struct gfs_acl_entry *entry, const char **ret_kind,
@@ -173,7 +186,7 @@ static void print_entries(const char *path, const struct gfs_attr *attr,
     }
 }
 
-enum ctl_exit facl_get(struct ctl *ctl)
+static enum ctl_exit facl_get(struct ctl *ctl)
 {
     struct out_list list = {0};
     for (int i = 0; i < ctl->arg_count; i++) {
@@ -206,3 +219,9 @@ enum ctl_exit facl_get(struct ctl *ctl)
         out_list_end(&list);
     return CTL_OK;
 }
+
+COMMAND("getfacl", "PATH...", "show access control lists",
+        "The format is that of getfacl(1). user:: is the owner, and the mask limits the "
+        "permissions of named users and of groups. New files and subdirectories inherit a "
+        "directory's default: entries.",
+        "gfsctl getfacl /films", (CTL_WITH(GLOB)), 1, -1, ctl_no_check, facl_get, USERS, 3);

@@ -172,7 +172,7 @@ static enum ctl_exit fetch(const struct ctl *ctl, const struct join_token *token
     return CTL_OK;
 }
 
-enum ctl_exit login_run(struct ctl *ctl)
+static enum ctl_exit login_run(struct ctl *ctl)
 {
     struct join_token token = {.role = AUTH_ROLE_USER};
     struct enrolment_file file = {0};
@@ -202,3 +202,19 @@ enum ctl_exit login_run(struct ctl *ctl)
     free(path);
     return result;
 }
+
+COMMAND(
+    "login", "TOKEN|- | --oidc [TOKEN]", "get a credential with a token, or sign in",
+    "Creates a private key, has the cluster certify it, and stores both with the masters' "
+    "addresses in ~/.gfs/credential. The credential renews itself whenever it is used. With -, the "
+    "token is read from standard input. Repeating a login does not use the token again.\n\n"
+    "With --oidc, you confirm a code at the cluster's identity provider, and the credential lasts "
+    "12 hours at most. Only the first such login needs a TOKEN, from gfsctl oidc token.\n\n"
+    "With --to and a machine's token, it fetches the credential of one daemon. If FILE is a "
+    "credential of gfsctl security issue, that one becomes self-renewing.",
+    "gfsctl login TOKEN\n"
+    "gfsctl login TOKEN --role chunkserver --name node4 --to chunkserver.cred",
+    (CTL_WITH(LOGIN_FILE), CTL_WITH(TOKEN_ROLE), CTL_WITH(LOGIN_NAME), CTL_WITH(CALLER_UIDS),
+     CTL_WITH(CALLER_GIDS), CTL_WITH(DIRECTORY), CTL_WITH(KEEP_ROOT), CTL_WITH(LOCAL),
+     CTL_WITH(OIDC), CTL_WITH(PROVIDER), CTL_WITH(ID_TOKEN)),
+    0, 1, ctl_no_check, login_run, USERS, 7);

@@ -97,7 +97,7 @@ void owner_mode_text(const struct gfs_attr *attr, char ret_text[OWNER_MODE_TEXT_
     ret_text[10] = '\0';
 }
 
-enum ctl_exit owner_check_mode(struct ctl *ctl)
+static enum ctl_exit owner_check_mode(struct ctl *ctl)
 {
     uint32_t mode, keep;
     return owner_parse_mode(ctl->args[0], 0, &mode, &keep)
@@ -142,13 +142,21 @@ static enum gfs_err change_mode(struct ctl *ctl, const void *arg, const char *pa
                            ctl_has(ctl, CTL_OPTION_RECURSIVE), ret_changed);
 }
 
-enum ctl_exit owner_chmod(struct ctl *ctl)
+static enum ctl_exit owner_chmod(struct ctl *ctl)
 {
     struct owner_change change = {0};
     /* Checked before. */
     (void)owner_parse_mode(ctl->args[0], ctl_umask(), &change.mode, &change.keep);
     return owner_change_each(ctl, change_mode, &change);
 }
+
+COMMAND("chmod", "[-R] MODE PATH...", "change permissions",
+        "MODE is octal or symbolic, as in chmod(1). Permissions are enforced only in clusters that "
+        "require credentials; see gfsctl help security.",
+        "gfsctl chmod 640 /etc/app.conf\n"
+        "gfsctl chmod -R u=rwX,go=rX /films",
+        (CTL_WITH(RECURSIVE)), 2, -1, owner_check_mode, owner_chmod, USERS, 1,
+        .paths = CTL_PATHS_ALL_BUT_FIRST);
 
 /* ---- owners ---- */
 
@@ -209,7 +217,7 @@ static enum ctl_exit parse_owner(const struct ctl *ctl, uint32_t *ret_uid, uint3
     return result;
 }
 
-enum ctl_exit owner_check(struct ctl *ctl)
+static enum ctl_exit owner_check(struct ctl *ctl)
 {
     uint32_t uid, gid;
     return parse_owner(ctl, &uid, &gid);
@@ -223,12 +231,21 @@ static enum gfs_err change_owner(struct ctl *ctl, const void *arg, const char *p
                          ctl_has(ctl, CTL_OPTION_RECURSIVE), ret_changed);
 }
 
-enum ctl_exit owner_chown(struct ctl *ctl)
+static enum ctl_exit owner_chown(struct ctl *ctl)
 {
     struct owner_change change = {0};
     enum ctl_exit result = parse_owner(ctl, &change.uid, &change.gid);
     return result == CTL_OK ? owner_change_each(ctl, change_owner, &change) : result;
 }
+
+COMMAND("chown", "[-R] OWNER[:GROUP]|:GROUP PATH...", "change the owner or group",
+        "A new file belongs to the user who created it. The cluster stores numeric ids; names are "
+        "looked up in the CA's names file (gfsctl help security), then on this machine. In a "
+        "cluster that requires credentials, only the group admin may change a file's owner.",
+        "gfsctl chown ann:staff /films/movie.mkv\n"
+        "gfsctl chown -R 1000 /home/ann",
+        (CTL_WITH(RECURSIVE)), 2, -1, owner_check, owner_chown, USERS, 2,
+        .paths = CTL_PATHS_ALL_BUT_FIRST);
 
 /* Caches the last lookup: listings repeat the same ids, and each lookup may query a directory
  * service. */

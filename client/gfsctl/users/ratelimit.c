@@ -73,7 +73,7 @@ static enum ctl_exit parse_change(const struct ctl *ctl, uint64_t per_s[RATE_UNI
     return result;
 }
 
-enum ctl_exit ratelimit_check(struct ctl *ctl)
+static enum ctl_exit ratelimit_check(struct ctl *ctl)
 {
     uint64_t per_s[RATE_UNITS];
     return is_listing(ctl) ? CTL_OK : parse_change(ctl, per_s);
@@ -96,7 +96,7 @@ static enum ctl_exit find_user(const struct ctl *ctl, const char *name, struct t
     return result;
 }
 
-enum ctl_exit ratelimit_run(struct ctl *ctl)
+static enum ctl_exit ratelimit_run(struct ctl *ctl)
 {
     if (is_listing(ctl)) {
         return tenants_list_limited(ctl);
@@ -123,3 +123,16 @@ enum ctl_exit ratelimit_run(struct ctl *ctl)
     }
     return ctl->json ? tenants_list_limited(ctl) : CTL_OK;
 }
+
+COMMAND(
+    "ratelimit", "[set|unset user|key NAME [requests=N] [bytes=RATE]]",
+    "list or set limits on requests and bytes a second",
+    "A limit slows a user or an S3 access key, over all clients, mounts and gateways together. A "
+    "user's limit includes the user's keys. bytes covers reads and writes together. set leaves the "
+    "other rate as it is, and the value none lifts one; unset lifts both. Without operands it "
+    "lists the limits with their current use. Only administrators may use this command.",
+    "gfsctl ratelimit set user ann requests=500 bytes=100M\n"
+    "gfsctl ratelimit set key backup-job bytes=20MB/s\n"
+    "gfsctl ratelimit unset user ann\n"
+    "gfsctl ratelimit",
+    (0), 0, 5, ratelimit_check, ratelimit_run, POLICIES, 4);

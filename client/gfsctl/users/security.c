@@ -278,7 +278,7 @@ static const struct security_verb verbs[] = {
     {{"renew"}, "DIR [NAME]", 1, 2, run_renew},
 };
 
-enum ctl_exit security_run(struct ctl *ctl)
+static enum ctl_exit security_run(struct ctl *ctl)
 {
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
         const struct security_verb *verb = &verbs[i];
@@ -298,3 +298,29 @@ enum ctl_exit security_run(struct ctl *ctl)
     return ctl_usage(ctl, "unknown action '%s'; use init, issue, user, list, revoke or renew",
                      ctl->args[0]);
 }
+
+COMMAND("security", "init|issue|user|list|revoke|renew DIR [NAME...]",
+        "create and manage credentials",
+        "DIR holds the cluster's certificate authority (CA). Anyone who can read it can "
+        "impersonate any user or server, so keep it off the cluster's machines.\n\n"
+        "init DIR [CLUSTER] creates the CA. issue DIR --role ROLE HOST... writes "
+        "DIR/ROLE-HOST.cred, and user add DIR NAME writes DIR/NAME.cred; both print the path. A "
+        "credential is valid for a year, or as long as --for says.\n\n"
+        "--uid and --gids set a user's numeric ids. They default to those of the account NAME on "
+        "this machine, or else to unused numbers. Each of --groups adds that group's id. DIR/names "
+        "lists all names and ids, and is not secret.\n\n"
+        "With --caller-uids and --directory, issue --role gateway writes a credential for a mount "
+        "or gateway that acts for other users inside that directory.\n\n"
+        "renew reissues all credentials, or those of NAME. revoke DIR NAME revokes the credentials "
+        "of NAME. It records that in the credentials of the masters and chunkservers, which you "
+        "must then copy to them again. If the masters hold the CA, as after gfsctl init, use "
+        "gfsctl token and gfsctl ca instead. See gfsctl help security.",
+        "gfsctl security init authority films\n"
+        "gfsctl security issue authority --role chunkserver node1 node2 node3\n"
+        "gfsctl security user add authority ann --groups admin\n"
+        "gfsctl security list authority\n"
+        "gfsctl security revoke authority ann",
+        (CTL_WITH(ROLE), CTL_WITH(GROUPS), CTL_WITH(UID), CTL_WITH(GIDS), CTL_WITH(CALLER_UIDS),
+         CTL_WITH(CALLER_GIDS), CTL_WITH(DIRECTORY), CTL_WITH(KEEP_ROOT), CTL_WITH(FOR),
+         CTL_WITH(LOCAL)),
+        2, -1, ctl_no_check, security_run, USERS, 10);

@@ -319,7 +319,7 @@ static enum ctl_exit run_revoke(const struct ctl *ctl)
     return ca_report(ctl, ca_call_revoke(ctl->fs, GFS_MSG_CA_TOKEN_REVOKE, given));
 }
 
-enum ctl_exit tokens_check(struct ctl *ctl)
+static enum ctl_exit tokens_check(struct ctl *ctl)
 {
     const char *verb = ctl->args[0];
     struct tokens_wanted wanted;
@@ -336,10 +336,25 @@ enum ctl_exit tokens_check(struct ctl *ctl)
                : ctl_usage(ctl, "only token create takes options");
 }
 
-enum ctl_exit tokens_run(struct ctl *ctl)
+static enum ctl_exit tokens_run(struct ctl *ctl)
 {
     if (strcmp(ctl->args[0], "create") == 0) {
         return run_create(ctl);
     }
     return ctl->arg_count == 2 ? run_revoke(ctl) : run_list(ctl);
 }
+
+COMMAND("token", "create [USER]|ls|revoke ID", "manage the tokens that admit machines and users",
+        "create prints a token for gfsctl join or gfsctl login. It is valid for one day and one "
+        "machine, unless --for and --uses say otherwise. Keep it secret until it is used.\n\n"
+        "The role master gives the credentials of a master, a chunkserver and gateways, and with "
+        "them control of the cluster. A gateway may act for any user, unless --caller-uids and "
+        "--directory limit its token. A user's ids are chosen as by gfsctl security user add.\n\n"
+        "revoke takes an id from ls, or the token. It does not revoke credentials; see gfsctl ca.",
+        "gfsctl token create ann --groups staff\n"
+        "gfsctl token create --role chunkserver --uses 10 --for 2h\n"
+        "gfsctl token ls",
+        (CTL_WITH(TOKEN_ROLE), CTL_WITH(FOR), CTL_WITH(USES), CTL_WITH(TOKEN_MASTERS),
+         CTL_WITH(GROUPS), CTL_WITH(UID), CTL_WITH(GIDS), CTL_WITH(CALLER_UIDS),
+         CTL_WITH(CALLER_GIDS), CTL_WITH(DIRECTORY), CTL_WITH(KEEP_ROOT)),
+        1, 2, tokens_check, tokens_run, USERS, 8);

@@ -20,7 +20,7 @@ static void print_json(const struct gfs_identity *identity)
     out_json(object);
 }
 
-enum ctl_exit whoami_run(struct ctl *ctl)
+static enum ctl_exit whoami_run(struct ctl *ctl)
 {
     struct gfs_identity identity;
     enum gfs_err err = gfs_whoami(ctl->fs, &identity);
@@ -46,6 +46,11 @@ enum ctl_exit whoami_run(struct ctl *ctl)
     connect_warn_of_end(ctl);
     return CTL_OK;
 }
+
+COMMAND("whoami", "", "show the user and groups that the cluster sees",
+        "The name and groups come from your credential. The numeric ids determine which files you "
+        "own. See gfsctl help security.",
+        "gfsctl whoami", (0), 0, 0, ctl_no_check, whoami_run, USERS, 6);
 
 /* ---- access -------------------------------------------------------------------------------- */
 
@@ -84,7 +89,7 @@ static void print_right(const struct ctl *ctl, const struct gfs_right *right, st
     out_list_add(list, object);
 }
 
-enum ctl_exit whoami_access(struct ctl *ctl)
+static enum ctl_exit whoami_access(struct ctl *ctl)
 {
     const char *user = ctl->arg_count > 1 ? ctl->args[1] : NULL;
     struct gfs_identity who;
@@ -104,3 +109,10 @@ enum ctl_exit whoami_access(struct ctl *ctl)
     gfs_free(rights);
     return CTL_OK;
 }
+
+COMMAND("access", "PATH [USER]", "explain a user's permissions on a path",
+        "USER is a name as for chown, or UID:GID,GID; the default is you. Only the group admin may "
+        "ask about other users.",
+        "gfsctl access /films/a.mkv\n"
+        "gfsctl access /films bob",
+        (0), 1, 2, ctl_no_check, whoami_access, USERS, 5, .paths = CTL_PATHS_FIRST);

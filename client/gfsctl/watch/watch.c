@@ -18,7 +18,7 @@ static bool parse_cursor(const struct ctl *ctl, uint64_t *ret_cursor)
            (value_parse_count(text, ret_cursor) && *ret_cursor > GFS_WATCH_OLDEST);
 }
 
-enum ctl_exit watch_check(struct ctl *ctl)
+static enum ctl_exit watch_check(struct ctl *ctl)
 {
     return parse_cursor(ctl, &(uint64_t){0})
                ? CTL_OK
@@ -51,7 +51,7 @@ static void print_change(const struct gfs_change *change)
     out_json(object);
 }
 
-enum ctl_exit watch_run(struct ctl *ctl)
+static enum ctl_exit watch_run(struct ctl *ctl)
 {
     bool follows = !ctl_has(ctl, CTL_OPTION_NO_FOLLOW), has_warned = false;
     struct gfs_watch *watch = NULL;
@@ -86,3 +86,11 @@ enum ctl_exit watch_run(struct ctl *ctl)
                             ? "watch from now, and list the directory again"
                             : NULL);
 }
+
+COMMAND("watch", "[--from CURSOR] PATH", "print each change below a directory",
+        "Prints one line of JSON for each change, through any interface, that you could see by "
+        "listing. The directory needs the policy events=on. To resume without a gap, pass the "
+        "cursor of the last line that you have processed. See docs/reference/watch.md.",
+        "gfsctl watch /films\n"
+        "gfsctl watch --no-follow /films | jq -r .path",
+        (CTL_WITH(FROM), CTL_WITH(NO_FOLLOW)), 1, 1, watch_check, watch_run, FOLLOW, 1);

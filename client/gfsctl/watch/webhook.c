@@ -95,3 +95,14 @@ static const struct ctl_action ACTIONS[] = {
 };
 
 CTL_ACTIONS_DEFINE(webhook, ACTIONS)
+
+COMMAND("webhook", "[ls|add|rm|skip|clear] [NAME] [URL]",
+        "manage the receivers of S3 notifications",
+        "add defines a URL, and prints the ARN for the notification rules of buckets. Repeating it "
+        "replaces the settings, and keeps the backlog. ls shows the backlog and the last error. "
+        "skip drops the oldest waiting event, for a receiver that refuses it. clear resets the "
+        "count of lost events. Only administrators may use this command.",
+        "gfsctl webhook add thumbnails http://127.0.0.1:8000/hook\n"
+        "gfsctl webhook ls",
+        (CTL_WITH(TOKEN_FILE), CTL_WITH(CA_FILE), CTL_WITH(ROOT)), 0, 3, webhook_check, webhook_run,
+        FOLLOW, 2);
