@@ -33,18 +33,6 @@ struct authority {
     char cluster[AUTH_NAME_BYTES];
 };
 
-static enum gfs_err fail(char *ret_detail, const char *path, const char *what)
-{
-    snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, what);
-    return GFS_ERR_LOCAL;
-}
-
-static enum gfs_err no_memory(char *ret_detail)
-{
-    snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
-    return GFS_ERR_NO_MEMORY;
-}
-
 /* ---- life ------------------------------------------------------------------------------------ */
 
 static void authority_release(struct authority *authority)
@@ -63,14 +51,15 @@ static enum gfs_err authority_read(struct authority *authority, char *ret_detail
 
     snprintf(path, sizeof(path), "%.*s/authority.pem", (int)PATH_DIR_MAX, authority->dir);
     if (stat(path, &st) < 0 && errno == ENOENT)
-        return fail(ret_detail, authority->dir,
-                    "no certificate authority here; create one with gfsctl security init");
+        return auth_fail(authority->dir,
+                         "no certificate authority here; create one with gfsctl security init",
+                         ret_detail);
     err = auth_pem_read(path, &authority->pem, ret_detail);
     if (err)
         return err;
     if (X509_NAME_get_text_by_NID(X509_get_subject_name(authority->pem.cert), NID_organizationName,
                                   authority->cluster, sizeof(authority->cluster)) <= 0)
-        return fail(ret_detail, path, "its certificate names no cluster (O=)");
+        return auth_fail(path, "its certificate names no cluster (O=)", ret_detail);
     return auth_issued_read(authority->dir, &authority->list, &authority->count, ret_detail);
 }
 
@@ -81,12 +70,12 @@ static enum gfs_err authority_open(const char *dir, struct authority *ret_author
     enum gfs_err err;
 
     if (strlen(dir) > PATH_DIR_MAX)
-        return fail(ret_detail, dir, strerror(ENAMETOOLONG));
+        return auth_fail(dir, strerror(ENAMETOOLONG), ret_detail);
     authority.lock_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (authority.lock_fd < 0)
-        return fail(ret_detail, dir, strerror(errno));
+        return auth_fail(dir, strerror(errno), ret_detail);
     err = flock(authority.lock_fd, LOCK_EX) == 0 ? authority_read(&authority, ret_detail)
-                                                 : fail(ret_detail, dir, strerror(errno));
+                                                 : auth_fail(dir, strerror(errno), ret_detail);
     if (err)
         authority_release(&authority);
     else
@@ -103,17 +92,18 @@ enum gfs_err auth_authority_make(const char *dir, const char *cluster,
     enum gfs_err err;
 
     if (!auth_name_is_valid(cluster))
-        return fail(ret_detail, cluster,
-                    "invalid name; use up to 64 letters, digits and . _ - @ :");
+        return auth_fail(cluster,
+                         "invalid name; use up to 64 letters, digits and . _ - @ :", ret_detail);
     if (strlen(dir) > PATH_DIR_MAX)
-        return fail(ret_detail, dir, strerror(ENAMETOOLONG));
+        return auth_fail(dir, strerror(ENAMETOOLONG), ret_detail);
     if (mkdir(dir, 0700) < 0 && errno != EEXIST)
-        return fail(ret_detail, dir, strerror(errno));
+        return auth_fail(dir, strerror(errno), ret_detail);
     snprintf(path, sizeof(path), "%s/authority.pem", dir);
     if (access(path, F_OK) == 0) {
-        fail(ret_detail, dir,
-             "a certificate authority exists already; replacing it would invalidate all "
-             "credentials");
+        auth_fail(dir,
+                  "a certificate authority exists already; replacing it would invalidate all "
+                  "credentials",
+                  ret_detail);
         return GFS_ERR_EXISTS;
     }
     strcpy(self.subject.cluster, cluster);
@@ -155,17 +145,20 @@ static bool is_like_a_daemon(const struct auth_subject *subject)
 enum gfs_err auth_subject_check(const struct auth_subject *subject, char *ret_detail)
 {
     if (!auth_name_is_valid(subject->name))
-        return fail(ret_detail, subject->name,
-                    "invalid name; use up to 64 letters, digits and . _ - @ :");
+        return auth_fail(subject->name,
+                         "invalid name; use up to 64 letters, digits and . _ - @ :", ret_detail);
     if (!auth_groups_are_valid(subject->groups))
-        return fail(ret_detail, subject->groups, "invalid groups; separate the names with commas");
+        return auth_fail(subject->groups, "invalid groups; separate the names with commas",
+                         ret_detail);
     if (!auth_delegation_is_valid(subject)) {
-        return fail(ret_detail, subject->name,
-                    "only a gateway can act for other users, and needs uids, gids and a directory");
+        return auth_fail(
+            subject->name,
+            "only a gateway can act for other users, and needs uids, gids and a directory",
+            ret_detail);
     }
     if (is_like_a_daemon(subject))
-        return fail(ret_detail, subject->name,
-                    "invalid user name: it could be mistaken for a daemon's");
+        return auth_fail(subject->name, "invalid user name: it could be mistaken for a daemon's",
+                         ret_detail);
     return GFS_OK;
 }
 
@@ -177,12 +170,12 @@ static enum gfs_err add_trust(const struct authority *authority, struct auth_pem
 
     if (!revoked || !sk_X509_CRL_push(pem->revoked, revoked)) {
         X509_CRL_free(revoked);
-        return no_memory(ret_detail);
+        return auth_no_memory(ret_detail);
     }
     if (sk_X509_num(pem->authority) > 0)
         return GFS_OK;
     if (!sk_X509_push(pem->authority, authority->pem.cert))
-        return no_memory(ret_detail);
+        return auth_no_memory(ret_detail);
     X509_up_ref(authority->pem.cert);
     return GFS_OK;
 }
@@ -197,12 +190,12 @@ static enum gfs_err add_masters_key(const struct authority *authority, struct au
     bool is_done;
 
     if (bytes <= 0)
-        return no_memory(ret_detail);
+        return auth_no_memory(ret_detail);
     pem->masters_key = OPENSSL_secure_malloc(AUTH_MASTERS_KEY_BYTES);
     is_done = pem->masters_key &&
               HMAC(EVP_sha256(), secret, bytes, purpose, sizeof(purpose), pem->masters_key, NULL);
     OPENSSL_clear_free(secret, (size_t)bytes);
-    return is_done ? GFS_OK : no_memory(ret_detail);
+    return is_done ? GFS_OK : auth_no_memory(ret_detail);
 }
 
 static enum gfs_err remember(struct authority *authority, const struct auth_issued *issued,
@@ -212,7 +205,7 @@ static enum gfs_err remember(struct authority *authority, const struct auth_issu
         realloc(authority->list, (authority->count + 1) * sizeof(*authority->list));
 
     if (!list)
-        return no_memory(ret_detail);
+        return auth_no_memory(ret_detail);
     authority->list = list;
     list[authority->count++] = *issued;
     return auth_issued_write(authority->dir, list, authority->count, ret_detail);
@@ -272,7 +265,7 @@ static enum gfs_err tell(const struct authority *authority, const struct auth_is
     cred_path(authority->dir, &issued->subject, path);
     if (strcmp(issued->subject.name, name) == 0)
         return unlink(path) == 0 || errno == ENOENT ? GFS_OK
-                                                    : fail(ret_detail, path, strerror(errno));
+                                                    : auth_fail(path, strerror(errno), ret_detail);
     if (access(path, F_OK) < 0)
         return GFS_OK;
     err = auth_pem_read(path, &pem, ret_detail);
@@ -315,7 +308,7 @@ enum gfs_err auth_revoke(const char *dir, const char *name, size_t *ret_count,
         return err;
     count = mark(&authority, name);
     if (count == 0) {
-        fail(ret_detail, name, "no valid credential has that name");
+        auth_fail(name, "no valid credential has that name", ret_detail);
         err = GFS_ERR_NOT_FOUND;
     } else {
         err = auth_issued_write(dir, authority.list, authority.count, ret_detail);
@@ -355,8 +348,8 @@ static enum gfs_err read_issuer(const char *path, struct auth_pem *ret_issuer, c
     if (pem.renewal == NULL || pem.renewal->issuer == NULL ||
         !auth_unwrap_key(pem.masters_key, pem.renewal->issuer, ret_issuer)) {
         auth_pem_release(ret_issuer);
-        err = fail(ret_detail, path,
-                   "neither a CA directory nor a master's self-renewing credential");
+        err = auth_fail(path, "neither a CA directory nor a master's self-renewing credential",
+                        ret_detail);
     }
     auth_pem_release(&pem);
     return err;

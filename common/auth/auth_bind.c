@@ -1,25 +1,21 @@
 /* auth_bind: ids that only one subject can claim. They are stored: do not change them. Floor 3. */
-#include <endian.h>
 #include <string.h>
 
-#include <openssl/sha.h>
-
 #include "auth.h"
+#include "common/base/base.h"
 
 bool auth_bind_id(const struct auth_subject *subject, uint64_t id, uint64_t *ret_bound)
 {
     uint8_t text[sizeof(id) + 1 + AUTH_NAME_BYTES];
-    uint8_t digest[SHA256_DIGEST_LENGTH];
+    uint8_t digest[AUTH_SHA256_BYTES];
     size_t name_bytes = strnlen(subject->name, AUTH_NAME_BYTES);
-    uint64_t value = htole64(id);
 
-    memcpy(text, &value, sizeof(value));
-    text[sizeof(value)] = (uint8_t)subject->role;
-    memcpy(text + sizeof(value) + 1, subject->name, name_bytes);
-    if (SHA256(text, sizeof(value) + 1 + name_bytes, digest) == NULL) {
+    le64_put(text, id);
+    text[sizeof(id)] = (uint8_t)subject->role;
+    memcpy(text + sizeof(id) + 1, subject->name, name_bytes);
+    if (!auth_sha256(text, sizeof(id) + 1 + name_bytes, digest)) {
         return false;
     }
-    memcpy(&value, digest, sizeof(value));
-    *ret_bound = value != 0 ? le64toh(value) : 1;
+    *ret_bound = max_u64(le64_get(digest), 1);
     return true;
 }

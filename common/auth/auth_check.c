@@ -128,7 +128,7 @@ enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *
                         char ret_detail[AUTH_DETAIL_BYTES])
 {
     X509_STORE_CTX *context = X509_STORE_CTX_new();
-    enum gfs_err err = GFS_ERR_NO_MEMORY;
+    enum gfs_err err;
 
     if (context && X509_STORE_CTX_init(context, store, cert, NULL) == 1 &&
         X509_STORE_CTX_set_purpose(context, purpose) == 1) {
@@ -142,7 +142,7 @@ enum gfs_err auth_check(X509_STORE *store, X509 *cert, int purpose, const char *
             explain(X509_V_ERR_CERT_HAS_EXPIRED, cert, whose, ret_detail);
         }
     } else {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
+        err = auth_no_memory(ret_detail);
     }
     X509_STORE_CTX_free(context);
     return err;

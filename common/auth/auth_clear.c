@@ -84,10 +84,9 @@ void auth_clear_free(struct auth_clear *clear)
 
 static bool tag_begin(struct clear_way *way)
 {
-    uint64_t number = htole64(way->number++);
     uint8_t nonce[12] = {0};
 
-    memcpy(nonce, &number, sizeof(number));
+    le64_put(nonce, way->number++);
     return EVP_CipherInit_ex(way->context, NULL, NULL, NULL, nonce, -1) == 1;
 }
 
@@ -140,12 +139,6 @@ static ssize_t receive_more(struct auth_clear *clear)
     return recv(clear->out->fd, clear->in + staged, CLEAR_IN_BYTES - staged, MSG_DONTWAIT);
 }
 
-/* Data length of the record at in_begin, whose header must have arrived. */
-static uint32_t length_of(const struct auth_clear *clear)
-{
-    return le32_get(clear->in + clear->in_begin);
-}
-
 /* 1: a verified record is ready. Otherwise like recv; EPROTO: the record is damaged or forged. */
 static ssize_t next_record(struct auth_clear *clear)
 {
@@ -154,7 +147,7 @@ static ssize_t next_record(struct auth_clear *clear)
         ssize_t got;
 
         if (staged >= CLEAR_HEAD_BYTES) {
-            uint32_t length = length_of(clear);
+            uint32_t length = le32_get(clear->in + clear->in_begin);
 
             if (length == 0 || length > CLEAR_DATA_BYTES) {
                 errno = EPROTO;
@@ -207,16 +200,13 @@ ssize_t auth_clear_read(struct auth_clear *clear, const struct iovec *iov, int c
 
     for (int i = 0; i < count; i++) {
         for (size_t at = 0; at < iov[i].iov_len;) {
-            size_t bytes = iov[i].iov_len - at;
-
             if (clear->checked_bytes == 0) {
                 ssize_t got = next_record(clear);
 
                 if (got <= 0)
                     return read_ended(clear, got, total);
             }
-            if (bytes > clear->checked_bytes)
-                bytes = clear->checked_bytes;
+            size_t bytes = min_u64(iov[i].iov_len - at, clear->checked_bytes);
             take(clear, (uint8_t *)iov[i].iov_base + at, bytes);
             at += bytes;
             total += bytes;
@@ -250,10 +240,7 @@ static int fill(const struct iovec *iov, int count, struct iovec *ret_pieces, si
     size_t total = 0;
 
     for (int i = 0; i < count && filled < CLEAR_PIECES_MAX && total < CLEAR_DATA_BYTES; i++) {
-        size_t bytes = iov[i].iov_len;
-
-        if (bytes > CLEAR_DATA_BYTES - total)
-            bytes = CLEAR_DATA_BYTES - total;
+        size_t bytes = min_u64(iov[i].iov_len, CLEAR_DATA_BYTES - total);
         if (bytes > 0)
             ret_pieces[filled++] = (struct iovec){iov[i].iov_base, bytes};
         total += bytes;

@@ -7,7 +7,7 @@
 
 #include "auth_int.h"
 
-static const char *parse_id(const char *text, uint32_t *ret_id)
+const char *auth_parse_id(const char *text, uint32_t *ret_id)
 {
     char *rest;
     if (*text < '0' || *text > '9') {
@@ -30,10 +30,10 @@ bool auth_ranges_add(const char *text, struct auth_ranges *inout_ranges)
             return false;
         }
         struct auth_range *range = &ranges.list[ranges.count++];
-        text = parse_id(text, &range->first);
+        text = auth_parse_id(text, &range->first);
         range->last = range->first;
         if (text != NULL && *text == '-') {
-            text = parse_id(text + 1, &range->last);
+            text = auth_parse_id(text + 1, &range->last);
         }
         if (text == NULL || (*text != ',' && *text != '\0') || range->last < range->first) {
             return false;

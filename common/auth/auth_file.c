@@ -30,12 +30,6 @@ struct auth_file {
     ProtobufCBinaryData certificate, signature;
 };
 
-static enum gfs_err fail(const char *path, const char *what, char *ret_detail)
-{
-    snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, what);
-    return GFS_ERR_LOCAL;
-}
-
 static bool is_pending(const struct auth_file *file)
 {
     return strcmp(file->path, file->source) != 0;
@@ -54,7 +48,7 @@ static enum gfs_err create_pending(const struct auth_file *file, char *ret_detai
     if (auth_pem_write(temporary, &pem, ret_detail) != GFS_OK ||
         (link(temporary, file->source) != 0 && errno != EEXIST) ||
         !whole_file_sync_name(file->source)) {
-        err = fail(file->path, strerror(errno), ret_detail);
+        err = auth_fail(file->path, strerror(errno), ret_detail);
     }
     unlink(temporary);
     auth_pem_release(&pem);
@@ -75,7 +69,7 @@ static enum gfs_err read_source(struct auth_file *file, char *ret_detail)
         file->fd = open(file->source, O_RDONLY | O_CLOEXEC);
     }
     if (file->fd < 0) {
-        return fail(file->source, strerror(errno), ret_detail);
+        return auth_fail(file->source, strerror(errno), ret_detail);
     }
     enum gfs_err err = auth_pem_read(file->source, &file->pem, ret_detail);
     if (err != GFS_OK) {
@@ -90,7 +84,7 @@ enum gfs_err auth_file_open_pending(const char *path, const char *suffix,
 {
     char resolved[AUTH_PATH_BYTES];
     if (strlen(path) >= sizeof(resolved)) {
-        return fail(path, strerror(ENAMETOOLONG), ret_detail);
+        return auth_fail(path, strerror(ENAMETOOLONG), ret_detail);
     }
     /* A mount reaches the directory that it covers only through a descriptor. */
     if (strncmp(path, "/proc/self/fd/", strlen("/proc/self/fd/")) != 0 &&
@@ -160,7 +154,7 @@ enum gfs_err auth_file_check_writable(const struct auth_file *file, char *ret_de
     memcpy(dir, file->path, sizeof(dir));
     if (fstat(file->fd, &st) != 0 || (st.st_mode & S_IWUSR) == 0 ||
         eaccess(file->source, W_OK) != 0 || eaccess(dirname(dir), W_OK) != 0) {
-        return fail(file->path, "the file or its directory is read-only", ret_detail);
+        return auth_fail(file->path, "the file or its directory is read-only", ret_detail);
     }
     return GFS_OK;
 }
@@ -217,14 +211,14 @@ static enum gfs_err replace(const struct auth_file *file, const struct auth_pem 
     auth_shelter_begin();
     if ((flock(file->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
         fstat(file->fd, &was) != 0 || stat(file->source, &is) != 0 || was.st_ino != is.st_ino) {
-        fail(file->path, "another process is renewing it", ret_detail);
+        auth_fail(file->path, "another process is renewing it", ret_detail);
         err = GFS_ERR_BUSY;
     } else if (auth_pem_write(temporary, pem, ret_detail) != GFS_OK ||
                !copy_owner(&was, temporary) || rename(temporary, file->path) != 0) {
-        err = fail(file->path, strerror(errno), ret_detail);
+        err = auth_fail(file->path, strerror(errno), ret_detail);
         unlink(temporary);
     } else if (!whole_file_sync_name(file->path)) {
-        err = fail(file->path, strerror(errno), ret_detail);
+        err = auth_fail(file->path, strerror(errno), ret_detail);
     } else if (is_pending(file)) {
         unlink(file->source);
     }
@@ -293,7 +287,7 @@ enum gfs_err auth_file_store(struct auth_file *file, const Gfs__CaGrant *grant, 
         renewal.issuer = NULL;
     }
     enum gfs_err err =
-        why == NULL ? replace(file, &pem, ret_detail) : fail(file->path, why, ret_detail);
+        why == NULL ? replace(file, &pem, ret_detail) : auth_fail(file->path, why, ret_detail);
     auth_pem_release(&granted);
     return err;
 }
@@ -311,8 +305,9 @@ enum gfs_err auth_file_extend(struct auth_file *file, char *ret_detail)
         issued.until_s = (int64_t)time(NULL) + (int64_t)renewal->lifetime_s;
         pem.cert = auth_make_cert(&issued, pem.key, &by);
     }
-    enum gfs_err err = pem.cert != NULL ? replace(file, &pem, ret_detail)
-                                        : fail(file->path, "it has no usable CA key", ret_detail);
+    enum gfs_err err = pem.cert != NULL
+                           ? replace(file, &pem, ret_detail)
+                           : auth_fail(file->path, "it has no usable CA key", ret_detail);
     X509_free(pem.cert);
     auth_pem_release(&by);
     return err;
@@ -339,7 +334,7 @@ enum gfs_err auth_file_derive(const struct auth_file *file, const char *name, co
     if (old == NULL || old->issuer == NULL ||
         !auth_unwrap_key(file->pem.masters_key, old->issuer, &by)) {
         auth_pem_release(&by);
-        fail(file->path, "it is not the self-renewing credential of a master", ret_detail);
+        auth_fail(file->path, "it is not the self-renewing credential of a master", ret_detail);
         return GFS_ERR_CREDENTIAL;
     }
     struct auth_issued issued = {.subject = file->subject,

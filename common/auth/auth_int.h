@@ -22,6 +22,18 @@ struct auth_pem {
     Gfs__CaRenewal *renewal; /* NULL: none */
 };
 
+static inline enum gfs_err auth_fail(const char *path, const char *what, char *ret_detail)
+{
+    snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, what);
+    return GFS_ERR_LOCAL;
+}
+
+static inline enum gfs_err auth_no_memory(char *ret_detail)
+{
+    snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
+    return GFS_ERR_NO_MEMORY;
+}
+
 /* ---- auth_pem.c ---- */
 /* Checks that nobody else may read it. */
 enum gfs_err auth_pem_read(const char *path, struct auth_pem *ret_pem,
@@ -39,6 +51,8 @@ void auth_shelter_begin(void);
 void auth_shelter_end(void);
 
 /* ---- auth_delegation.c ---- */
+/* Returns the text after the id; NULL: it is invalid. All bits set means "none" to the kernel. */
+const char *auth_parse_id(const char *text, uint32_t *ret_id);
 /* There is none, or it is complete and belongs to a gateway without ids and groups. */
 bool auth_delegation_is_valid(const struct auth_subject *subject);
 

@@ -83,8 +83,7 @@ enum gfs_err auth_issued_read(const char *dir, struct auth_issued **ret_list, si
     path_of(dir, path);
     file = fopen(path, "re");
     if (!file && errno != ENOENT) {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, strerror(errno));
-        return GFS_ERR_LOCAL;
+        return auth_fail(path, strerror(errno), ret_detail);
     }
     struct text_file text = {.stream = file, .buffer = buffer, .buffer_bytes = sizeof(buffer)};
     err = file ? read_lines(&text, &list, &count) : GFS_OK;
@@ -147,9 +146,8 @@ enum gfs_err auth_issued_write(const char *dir, const struct auth_issued *list, 
         fputc('\n', file);
     }
     if (!file || fclose(file) != 0) {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
         free(text);
-        return GFS_ERR_NO_MEMORY;
+        return auth_no_memory(ret_detail);
     }
     err = auth_file_write(path, text, bytes, ret_detail);
     free(text);

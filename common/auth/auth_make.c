@@ -101,8 +101,7 @@ enum gfs_err auth_make_pair(const struct auth_issued *issued, const struct auth_
         pem.cert = auth_make_cert(issued, pem.key, by);
     if (!pem.cert) {
         auth_pem_release(&pem);
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
-        return GFS_ERR_NO_MEMORY;
+        return auth_no_memory(ret_detail);
     }
     *ret_pem = pem;
     return GFS_OK;

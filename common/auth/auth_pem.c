@@ -20,14 +20,8 @@
 
 static enum gfs_err fail(char *ret_detail, const char *path, const char *what)
 {
-    snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, what);
+    auth_fail(path, what, ret_detail);
     return GFS_ERR_CREDENTIAL;
-}
-
-static enum gfs_err fail_local(char *ret_detail, const char *path)
-{
-    snprintf(ret_detail, AUTH_DETAIL_BYTES, "%.200s: %s", path, strerror(errno));
-    return GFS_ERR_LOCAL;
 }
 
 static enum gfs_err check_file(int fd, const char *path, char *ret_detail)
@@ -35,7 +29,7 @@ static enum gfs_err check_file(int fd, const char *path, char *ret_detail)
     struct stat st;
 
     if (fstat(fd, &st) < 0)
-        return fail_local(ret_detail, path);
+        return auth_fail(path, strerror(errno), ret_detail);
     if (!S_ISREG(st.st_mode))
         return fail(ret_detail, path, "not a file");
     if (!secret_file_is_private(&st)) {
@@ -172,7 +166,7 @@ static enum gfs_err read_credential(FILE *file, const char *path, struct auth_pe
     enum gfs_err err = GFS_OK;
 
     if (!text) {
-        return fail_local(ret_detail, path);
+        return auth_fail(path, strerror(errno), ret_detail);
     }
     bool is_text = copy_lines(file, text, bytes);
     FILE *copy = is_text ? fmemopen(text, strlen(text), "r") : NULL;
@@ -203,7 +197,7 @@ enum gfs_err auth_pem_read(const char *path, struct auth_pem *ret_pem,
     enum gfs_err err;
 
     if (!file)
-        return fail_local(ret_detail, path);
+        return auth_fail(path, strerror(errno), ret_detail);
     setvbuf(file, buffer, _IOFBF, sizeof(buffer));
     err = check_file(fileno(file), path, ret_detail);
     if (!err) {
@@ -236,14 +230,16 @@ void auth_pem_release(struct auth_pem *pem)
 enum gfs_err auth_file_write(const char *path, const void *data, size_t bytes,
                              char ret_detail[AUTH_DETAIL_BYTES])
 {
-    return whole_file_replace(path, 0600, data, bytes) ? GFS_OK : fail_local(ret_detail, path);
+    return whole_file_replace(path, 0600, data, bytes)
+               ? GFS_OK
+               : auth_fail(path, strerror(errno), ret_detail);
 }
 
 enum gfs_err auth_pem_write(const char *path, const struct auth_pem *pem,
                             char ret_detail[AUTH_DETAIL_BYTES])
 {
     BIO *bio = BIO_new(BIO_s_secmem());
-    enum gfs_err err = GFS_ERR_NO_MEMORY;
+    enum gfs_err err;
     char *data;
     long bytes;
     bool done = bio && PEM_write_bio_PrivateKey(bio, pem->key, NULL, NULL, 0, NULL, NULL) == 1 &&
@@ -263,7 +259,7 @@ enum gfs_err auth_pem_write(const char *path, const struct auth_pem *pem,
         bytes = BIO_get_mem_data(bio, &data);
         err = auth_file_write(path, data, (size_t)bytes, ret_detail);
     } else {
-        snprintf(ret_detail, AUTH_DETAIL_BYTES, "out of memory");
+        err = auth_no_memory(ret_detail);
     }
     BIO_free(bio);
     return err;

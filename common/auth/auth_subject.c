@@ -1,5 +1,4 @@
 /* auth_subject: who a certificate is for. Floor 3. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -84,19 +83,14 @@ bool auth_is_in_group(const struct auth_subject *subject, const char *group)
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-/* All bits set means "none" to the kernel. */
 static bool parse_id(const char *text, char end, uint32_t *ret_id)
 {
-    unsigned long id;
-    char *rest;
-
-    if (*text < '0' || *text > '9')
+    uint32_t id = 0;
+    const char *rest = auth_parse_id(text, &id);
+    if (rest == NULL || (*rest != '\0' && *rest != end)) {
         return false;
-    errno = 0;
-    id = strtoul(text, &rest, 10);
-    if (errno || (*rest && *rest != end) || id >= UINT32_MAX)
-        return false;
-    *ret_id = (uint32_t)id;
+    }
+    *ret_id = id;
     return true;
 }
 
