@@ -440,8 +440,8 @@ enum gfs_err kv_get(struct kv *kv, const void *key, size_t key_bytes, struct kv_
     if (err == GFS_OK)
         err = kv_get_stored(kv, stored.data, stored.len_bytes, &sealed);
     if (err == GFS_OK) {
-        err = kv_sealed_open(&kv->sealed, stored.data, stored.len_bytes, sealed.data,
-                             sealed.len_bytes, &value);
+        err = kv_sealed_open(&kv->sealed, key, key_bytes, stored.data, stored.len_bytes,
+                             sealed.data, sealed.len_bytes, &value);
         kv_value_release(&sealed);
     }
     kv_bytes_release(&stored);

@@ -140,8 +140,8 @@ const void *kv_iter_value(const struct kv_iter *iter, size_t *ret_bytes)
         err = kv_sealed_show(iter->sealed, stored, stored_bytes, &self->key);
     self->has_key = err == GFS_OK;
     if (iter->has_key && !iter->has_value)
-        err = kv_sealed_open_shown(iter->sealed, &iter->key, stored, stored_bytes, value,
-                                   value_bytes, &self->value);
+        err = kv_sealed_open(iter->sealed, iter->key.data, iter->key.len_bytes, stored,
+                             stored_bytes, value, value_bytes, &self->value);
     self->has_value = err == GFS_OK;
     return opened(self, err, &iter->value, ret_bytes);
 }

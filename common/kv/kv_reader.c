@@ -362,8 +362,8 @@ static bool run_decrypt(struct kv_run *run, struct kv_scan_record *record)
 {
     const struct kv_sealed *sealed = &run->reader->sealed;
     if (kv_sealed_show(sealed, record->key, record->key_bytes, &run->key) != GFS_OK ||
-        kv_sealed_open_shown(sealed, &run->key, record->key, record->key_bytes, record->value,
-                             record->value_bytes, &run->value) != GFS_OK) {
+        kv_sealed_open(sealed, run->key.data, run->key.len_bytes, record->key, record->key_bytes,
+                       record->value, record->value_bytes, &run->value) != GFS_OK) {
         return false;
     }
     memcpy(run->data + (record->value - run->data), run->value.data, run->value.len_bytes);

@@ -10,20 +10,15 @@
 #include <string.h>
 
 #include "kv.h"
+#include "kv_sealed.h"
 
 #define KV_SCAN_BATCHES     4u
 #define KV_SCAN_BATCH_BYTES (256u << 10)
 
+/* A batch has heads, each with its key and value behind it, without padding. */
 struct scan_head {
     uint32_t key_bytes;
     uint32_t value_bytes;
-};
-
-/* Heads, each with its key and value behind it, without padding. */
-struct scan_batch {
-    uint8_t *data;
-    size_t len_bytes;
-    size_t cap_bytes; /* more than usual after a longer record */
 };
 
 struct kv_scan {
@@ -37,7 +32,7 @@ struct kv_scan {
     /* under the lock. Batch n is in slot n % KV_SCAN_BATCHES; the caller's are [taken, filled). */
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    struct scan_batch batches[KV_SCAN_BATCHES];
+    struct kv_bytes batches[KV_SCAN_BATCHES];
     uint64_t filled;
     uint64_t taken;
     bool ended; /* nothing more is filled */
@@ -45,22 +40,8 @@ struct kv_scan {
     enum gfs_err err;
 };
 
-static bool batch_reserve(struct scan_batch *batch, size_t bytes)
-{
-    if (batch->cap_bytes - batch->len_bytes >= bytes)
-        return true;
-    if (batch->len_bytes > 0)
-        return false;
-    uint8_t *data = realloc(batch->data, bytes);
-    if (data == NULL)
-        return false;
-    batch->data = data;
-    batch->cap_bytes = bytes;
-    return true;
-}
-
 /* Fills an empty batch. True: there is more behind it. */
-static bool batch_fill(struct scan_batch *batch, struct kv_iter *iter, enum gfs_err *ret_err)
+static bool batch_fill(struct kv_bytes *batch, struct kv_iter *iter, enum gfs_err *ret_err)
 {
     enum gfs_err err = GFS_OK;
     bool more = false;
@@ -73,9 +54,11 @@ static bool batch_fill(struct scan_batch *batch, struct kv_iter *iter, enum gfs_
             err = GFS_ERR_CORRUPT;
             break;
         }
-        if (!batch_reserve(batch, sizeof(struct scan_head) + key_bytes + value_bytes)) {
-            more = batch->len_bytes > 0;
-            err = more ? GFS_OK : GFS_ERR_NO_MEMORY;
+        size_t bytes = sizeof(struct scan_head) + key_bytes + value_bytes;
+        /* Only an empty batch grows, for a longer record. */
+        more = batch->len_bytes > 0 && batch->cap_bytes - batch->len_bytes < bytes;
+        err = more ? GFS_OK : kv_bytes_reserve(batch, bytes);
+        if (more || err != GFS_OK) {
             break;
         }
         struct scan_head head = {(uint32_t)key_bytes, (uint32_t)value_bytes};
@@ -83,7 +66,7 @@ static bool batch_fill(struct scan_batch *batch, struct kv_iter *iter, enum gfs_
         memcpy(at, &head, sizeof(head));
         memcpy(at + sizeof(head), key, key_bytes);
         memcpy(at + sizeof(head) + key_bytes, value, value_bytes);
-        batch->len_bytes += sizeof(head) + key_bytes + value_bytes;
+        batch->len_bytes += bytes;
     }
     if (err == GFS_OK && !more)
         err = kv_iter_err(iter);
@@ -100,11 +83,11 @@ static void *scan_thread(void *arg)
             pthread_cond_wait(&scan->changed, &scan->lock);
         if (scan->stops)
             break;
-        struct scan_batch *batch = &scan->batches[scan->filled % KV_SCAN_BATCHES];
+        struct kv_bytes *batch = &scan->batches[scan->filled % KV_SCAN_BATCHES];
         pthread_mutex_unlock(&scan->lock);
         enum gfs_err err;
         /* Work on a copy: the caller keeps reading the next slot, in the same cache line. */
-        struct scan_batch own = *batch;
+        struct kv_bytes own = *batch;
         bool more = batch_fill(&own, scan->iter, &err);
         *batch = own;
         pthread_mutex_lock(&scan->lock);
@@ -127,7 +110,7 @@ enum gfs_err kv_scan_new(struct kv *kv, struct kv_scan **ret_scan)
     scan->iter = kv_iter_new(kv);
     bool made = scan->iter != NULL;
     for (size_t i = 0; made && i < KV_SCAN_BATCHES; i++)
-        made = batch_reserve(&scan->batches[i], KV_SCAN_BATCH_BYTES);
+        made = kv_bytes_reserve(&scan->batches[i], KV_SCAN_BATCH_BYTES) == GFS_OK;
     if (!made) {
         kv_scan_free(scan);
         return GFS_ERR_NO_MEMORY;
@@ -151,7 +134,7 @@ void kv_scan_free(struct kv_scan *scan)
     }
     kv_iter_free(scan->iter);
     for (size_t i = 0; i < KV_SCAN_BATCHES; i++)
-        free(scan->batches[i].data);
+        kv_bytes_release(&scan->batches[i]);
     pthread_cond_destroy(&scan->changed);
     pthread_mutex_destroy(&scan->lock);
     free(scan);
@@ -168,7 +151,7 @@ static bool next_batch(struct kv_scan *scan)
     while (scan->threaded && scan->taken == scan->filled && !scan->ended)
         pthread_cond_wait(&scan->changed, &scan->lock);
     if (!scan->threaded && scan->taken == scan->filled && !scan->ended) {
-        struct scan_batch *batch = &scan->batches[scan->filled++ % KV_SCAN_BATCHES];
+        struct kv_bytes *batch = &scan->batches[scan->filled++ % KV_SCAN_BATCHES];
         scan->ended = !batch_fill(batch, scan->iter, &scan->err);
     }
     scan->reads = scan->taken < scan->filled;
@@ -179,7 +162,7 @@ static bool next_batch(struct kv_scan *scan)
 
 bool kv_scan_next(struct kv_scan *scan, struct kv_scan_record *ret_record)
 {
-    const struct scan_batch *batch = &scan->batches[scan->taken % KV_SCAN_BATCHES];
+    const struct kv_bytes *batch = &scan->batches[scan->taken % KV_SCAN_BATCHES];
     while (!scan->reads || scan->at_bytes == batch->len_bytes) {
         if (!next_batch(scan))
             return false;

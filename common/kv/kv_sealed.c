@@ -6,7 +6,7 @@
 
 #include "common/seal/seal.h"
 
-static enum gfs_err bytes_reserve(struct kv_bytes *bytes, size_t cap_bytes)
+enum gfs_err kv_bytes_reserve(struct kv_bytes *bytes, size_t cap_bytes)
 {
     if (bytes->cap_bytes >= cap_bytes)
         return GFS_OK;
@@ -50,7 +50,7 @@ enum gfs_err kv_sealed_key(const struct kv_sealed *sealed, const void *key, size
     size_t clear = clear_bytes(sealed, key, key_bytes);
     const struct seal_place place = {key, clear};
     size_t hidden = clear < key_bytes ? SEAL_HIDDEN_BYTES : 0;
-    enum gfs_err err = bytes_reserve(ret_key, key_bytes + hidden + 1);
+    enum gfs_err err = kv_bytes_reserve(ret_key, key_bytes + hidden + 1);
     if (err != GFS_OK)
         return err;
     memcpy(ret_key->data, key, clear);
@@ -65,7 +65,7 @@ enum gfs_err kv_sealed_show(const struct kv_sealed *sealed, const void *stored, 
 {
     size_t clear = clear_bytes(sealed, stored, stored_bytes);
     const struct seal_place place = {stored, clear};
-    enum gfs_err err = bytes_reserve(ret_key, stored_bytes + 1);
+    enum gfs_err err = kv_bytes_reserve(ret_key, stored_bytes + 1);
     if (err != GFS_OK)
         return err;
     memcpy(ret_key->data, stored, clear);
@@ -78,28 +78,16 @@ enum gfs_err kv_sealed_show(const struct kv_sealed *sealed, const void *stored, 
     return err;
 }
 
-enum gfs_err kv_sealed_open_shown(const struct kv_sealed *sealed, const struct kv_bytes *key,
-                                  const void *stored, size_t stored_bytes, const void *value,
-                                  size_t value_bytes, struct kv_bytes *ret_value)
+enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *key, size_t key_bytes,
+                            const void *stored, size_t stored_bytes, const void *value,
+                            size_t value_bytes, struct kv_bytes *ret_value)
 {
     const struct seal_place place = {stored, stored_bytes};
-    enum gfs_err err = bytes_reserve(ret_value, value_bytes + 1);
+    enum gfs_err err = kv_bytes_reserve(ret_value, value_bytes + 1);
     if (err == GFS_OK)
-        err = seal_open_chunk(sealed->seal, handle_of(sealed, key->data, key->len_bytes), &place,
-                              value, value_bytes, ret_value->data);
+        err = seal_open_chunk(sealed->seal, handle_of(sealed, key, key_bytes), &place, value,
+                              value_bytes, ret_value->data);
     ret_value->len_bytes = err == GFS_OK ? value_bytes - SEAL_EXTRA_BYTES : 0;
-    return err;
-}
-
-enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
-                            const void *value, size_t value_bytes, struct kv_bytes *ret_value)
-{
-    struct kv_bytes key = {0};
-    enum gfs_err err = kv_sealed_show(sealed, stored, stored_bytes, &key);
-    if (err == GFS_OK)
-        err =
-            kv_sealed_open_shown(sealed, &key, stored, stored_bytes, value, value_bytes, ret_value);
-    kv_bytes_release(&key);
     return err;
 }
 
@@ -117,7 +105,7 @@ static void seal_put(void *arg, const char *key, size_t key_bytes, const char *v
     if (sealing->err == GFS_OK)
         sealing->err = kv_sealed_key(sealing->sealed, key, key_bytes, &sealing->key);
     if (sealing->err == GFS_OK)
-        sealing->err = bytes_reserve(&sealing->value, value_bytes + SEAL_EXTRA_BYTES);
+        sealing->err = kv_bytes_reserve(&sealing->value, value_bytes + SEAL_EXTRA_BYTES);
     if (sealing->err != GFS_OK)
         return;
     const struct seal_place place = {sealing->key.data, sealing->key.len_bytes};

@@ -21,6 +21,7 @@ struct kv_bytes {
     size_t len_bytes;
     size_t cap_bytes;
 };
+enum gfs_err kv_bytes_reserve(struct kv_bytes *bytes, size_t cap_bytes) GFS_MUST_CHECK;
 void kv_bytes_release(struct kv_bytes *bytes);
 
 /* Convert a key to its stored form, and back. */
@@ -28,14 +29,10 @@ enum gfs_err kv_sealed_key(const struct kv_sealed *sealed, const void *key, size
                            struct kv_bytes *ret_key) GFS_MUST_CHECK;
 enum gfs_err kv_sealed_show(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
                             struct kv_bytes *ret_key) GFS_MUST_CHECK;
-/* Decrypts the value stored under that key. */
-enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *stored, size_t stored_bytes,
-                            const void *value, size_t value_bytes,
-                            struct kv_bytes *ret_value) GFS_MUST_CHECK;
-/* Likewise, if the caller has decrypted the key already. */
-enum gfs_err kv_sealed_open_shown(const struct kv_sealed *sealed, const struct kv_bytes *key,
-                                  const void *stored, size_t stored_bytes, const void *value,
-                                  size_t value_bytes, struct kv_bytes *ret_value) GFS_MUST_CHECK;
+/* Decrypts the value of `key`, whose stored form is `stored`. */
+enum gfs_err kv_sealed_open(const struct kv_sealed *sealed, const void *key, size_t key_bytes,
+                            const void *stored, size_t stored_bytes, const void *value,
+                            size_t value_bytes, struct kv_bytes *ret_value) GFS_MUST_CHECK;
 /* *ret_batch: the same entries, sealed; the caller's. */
 enum gfs_err kv_sealed_batch(const struct kv_sealed *sealed, const leveldb_writebatch_t *batch,
                              leveldb_writebatch_t **ret_batch) GFS_MUST_CHECK;
