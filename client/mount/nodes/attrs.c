@@ -251,7 +251,7 @@ void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups)
     /* The kernel may mean a predecessor's lookups, and still have a recent reply to handle. */
     bool may_return =
         node->is_restored && nodes_kernel_ms(table) < node->cache.given_ms + NODE_WALK_MS;
-    node->lookups = node_max(node->lookups - node_min(lookups, node->lookups), may_return);
+    node->lookups = max_u64(node->lookups - min_u64(lookups, node->lookups), may_return);
     node_touch(table, node);
     /* The kernel will build the inode again from a reply that it has not handled, of any age. */
     if (node->lookups > 0) {

@@ -38,12 +38,7 @@ void nodes_free(struct node_table *table)
         free(node->target);
         free(node);
     }
-    struct node_packed *packed = table->packed;
-    HASH_CLEAR(hh, table->packed);
-    for (struct node_packed *next; packed != NULL; packed = next) {
-        next = packed->hh.next;
-        free(packed);
-    }
+    HASH_FREE_ALL(table->packed);
     free(table);
 }
 
@@ -229,7 +224,7 @@ static void put_away(struct node_table *table, struct node *node)
     } else if (node->due_ms != UINT64_MAX) {
         DL_APPEND(table->timed, node);
         node->list = &table->timed;
-        table->due_ms = node_min(table->due_ms, node->due_ms);
+        table->due_ms = min_u64(table->due_ms, node->due_ms);
     } else if (is_packable(node)) {
         DL_APPEND(table->idle, node);
         node->list = &table->idle;

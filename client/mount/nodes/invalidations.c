@@ -38,8 +38,8 @@ static void relist(struct node_table *table, struct node *node)
 static uint64_t stuck_ms(const struct node_invalidation *self)
 {
     uint64_t free_ms = self->wanted_offset != NODE_NO_PAGES ? self->not_before_ms : 0;
-    return node_min(node_max(self->listed_ms, free_ms) + ALL_DROPS_MS,
-                    self->listed_ms + NODE_WALK_MS);
+    return min_u64(max_u64(self->listed_ms, free_ms) + ALL_DROPS_MS,
+                   self->listed_ms + NODE_WALK_MS);
 }
 
 bool nodes_have_dropped(struct node_table *table, uint64_t ticket)
@@ -65,8 +65,8 @@ void node_want(struct node_table *table, struct node *node, bool attrs, int64_t 
     self->wants_attrs |= attrs;
     if (offset != NODE_NO_PAGES) {
         /* Every drop includes the page that may end with zeros. */
-        self->wanted_offset = (int64_t)node_min(node_min((uint64_t)offset, node->cache.size),
-                                                (uint64_t)self->wanted_offset);
+        self->wanted_offset = (int64_t)min_u64(min_u64((uint64_t)offset, node->cache.size),
+                                               (uint64_t)self->wanted_offset);
     }
     if (self->listed_at == 0) {
         relist(table, node);
@@ -124,7 +124,7 @@ static bool may_begin(struct node_table *table, struct node *node)
         return false;
     }
     /* However slow the cluster is, one reply must set the size. */
-    uint64_t since_ms = node_max(self->wanted_ms, self->ended_ms);
+    uint64_t since_ms = max_u64(self->wanted_ms, self->ended_ms);
     bool awaits_size = node_is_file(node) && !cache->has_size && !cache->is_size_given &&
                        node->running[NODE_QUERIES] > 0;
     bool is_refilled = node->repeated_reads > 0 && node->stalled_reads == 0;
@@ -153,7 +153,7 @@ static void end(struct node_table *table, struct node *node)
     if (self->offset != NODE_NO_PAGES) {
         node->cache.size_limit = node->cache.next_limit;
     }
-    node->cache.page_change = node_max(node->cache.page_change, self->change);
+    node->cache.page_change = max_u64(node->cache.page_change, self->change);
     relist(table, node);
     node_touch(table, node);
 }
@@ -219,7 +219,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
     self->ended_ms = node->cache.touched_ms = nodes_kernel_ms(table);
     node->cache.is_touched_anew = false;
     if (self->offset != NODE_NO_PAGES && !node->cache.is_unfilled_anew) {
-        uint64_t end = node_min(node->cache.unfilled_end, (uint64_t)self->offset);
+        uint64_t end = min_u64(node->cache.unfilled_end, (uint64_t)self->offset);
         node->cache.unfilled_end = end > node->cache.unfilled_from ? end : 0;
         node->cache.has_written_pages &= self->offset != 0;
     }
@@ -234,7 +234,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
     } else if (!was_cached && self->misses < MISSES_MAX) {
         node->cache.has_attrs = true;
         node->cache.attr_change = 0;
-        self->not_before_ms = nodes_kernel_ms(table) + node_min(self->misses, NODE_REPLY_MS);
+        self->not_before_ms = nodes_kernel_ms(table) + min_u64(self->misses, NODE_REPLY_MS);
         node_want(table, node, true, NODE_NO_PAGES);
     }
 }

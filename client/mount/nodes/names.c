@@ -228,7 +228,7 @@ static struct node_name *moved_name(struct node_table *table, const struct node 
             if (strcmp(stale->name, from) == 0) {
                 entry->inode = stale->inode;
                 entry->leads_on = stale->leads_on;
-                entry->given_ms = node_max(entry->given_ms, stale->given_ms);
+                entry->given_ms = max_u64(entry->given_ms, stale->given_ms);
                 note_lost(entry, stale->lost != NULL ? table->root : NULL);
             }
         }

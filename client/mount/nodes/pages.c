@@ -11,8 +11,8 @@
 
 static void limit_size(struct node_cache *cache, uint64_t size_bytes)
 {
-    cache->size_limit = node_min(cache->size_limit, size_bytes);
-    cache->next_limit = node_min(cache->next_limit, size_bytes);
+    cache->size_limit = min_u64(cache->size_limit, size_bytes);
+    cache->next_limit = min_u64(cache->next_limit, size_bytes);
 }
 
 static void set_size(struct node_table *table, struct node_cache *cache, uint64_t size_bytes)
@@ -24,9 +24,9 @@ static void set_size(struct node_table *table, struct node_cache *cache, uint64_
         cache->has_shrunk = true;
     }
     cache->size = size_bytes;
-    cache->size_max = node_max(cache->size_max, size_bytes);
-    cache->size_limit = node_max(cache->size_limit, size_bytes);
-    cache->next_limit = node_max(cache->next_limit, size_bytes);
+    cache->size_max = max_u64(cache->size_max, size_bytes);
+    cache->size_limit = max_u64(cache->size_limit, size_bytes);
+    cache->next_limit = max_u64(cache->next_limit, size_bytes);
 }
 
 /* The kernel ignores the replies to all requests that it has made before it handles this one. */
@@ -48,7 +48,7 @@ static void note_reply(struct node_table *table, struct node_cache *cache, uint3
 static bool is_own(const struct node *node, const struct node_task *task, uint64_t size_bytes)
 {
     return (node->writes > 0 || node->written_at > task->ticket) &&
-           size_bytes <= node_max(node->cache.size, node->write_end);
+           size_bytes <= max_u64(node->cache.size, node->write_end);
 }
 
 static bool is_fresh(const struct node_cache *cache, const struct node_task *task)
@@ -101,8 +101,8 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
     }
     if (!cache->has_size && !cache->is_size_given && !is_ignored(node, task)) {
         /* A hold that has run out lasts until the kernel has handled this reply. */
-        uint64_t end_ms = node_max(node->invalidation.wanted_ms + NODE_HOLD_MS,
-                                   nodes_kernel_ms(table) + NODE_REPLY_MS);
+        uint64_t end_ms = max_u64(node->invalidation.wanted_ms + NODE_HOLD_MS,
+                                  nodes_kernel_ms(table) + NODE_REPLY_MS);
         node->invalidation.wanted_ms = end_ms - NODE_HOLD_MS;
         cache->is_size_given = true;
     }
@@ -134,7 +134,7 @@ static bool would_spoil_drop(const struct node_table *table, const struct node *
 {
     return node->invalidation.is_running && node->invalidation.offset != NODE_NO_PAGES &&
            nodes_kernel_ms(table) < node->invalidation.began_ms + NODE_WALK_MS &&
-           node_max(size_bytes, node->attr.size_bytes) > node->cache.size_limit;
+           max_u64(size_bytes, node->attr.size_bytes) > node->cache.size_limit;
 }
 
 /* The drop waits for a moment at which the file has no resizers. */
@@ -226,7 +226,7 @@ bool node_revalidate(struct node_table *table, struct node_task *task,
         }
         return !has_attrs || node->invalidation.is_running;
     }
-    node->invalidation.wanted_change = node_max(node->invalidation.wanted_change, attr->change);
+    node->invalidation.wanted_change = max_u64(node->invalidation.wanted_change, attr->change);
     node_want(table, node, !has_attrs, 0);
     return true;
 }
@@ -280,8 +280,8 @@ void node_asked(struct node_table *table, struct node *node, uint32_t thread)
 static void note_unfilled(struct node_cache *cache, uint64_t offset, uint64_t end)
 {
     cache->unfilled_from =
-        cache->unfilled_end != 0 ? node_min(cache->unfilled_from, offset) : offset;
-    cache->unfilled_end = node_max(cache->unfilled_end, end);
+        cache->unfilled_end != 0 ? min_u64(cache->unfilled_from, offset) : offset;
+    cache->unfilled_end = max_u64(cache->unfilled_end, end);
     cache->is_unfilled_anew = true;
 }
 
@@ -308,7 +308,7 @@ static void unlock_pages(struct node_table *table, const struct node_task *task,
     nodes_replied(table, write->next_thread);
     write->next_ms = nodes_kernel_ms(table);
     if (write->is_next_dropped) {
-        write->refilled_page = node_min(write->refilled_page, offset / PAGE_MIN_BYTES);
+        write->refilled_page = min_u64(write->refilled_page, offset / PAGE_MIN_BYTES);
     }
 }
 
@@ -333,7 +333,7 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
     }
     /* The kernel may have ignored a reply with the smaller size. */
     bool is_repeated = is_unfilled(cache, offset);
-    uint64_t made_ms = is_repeated ? node_min(cache->refused_ms, task->began_ms) : task->began_ms;
+    uint64_t made_ms = is_repeated ? min_u64(cache->refused_ms, task->began_ms) : task->began_ms;
     const struct node_invalidation *drop = &task->node->invalidation;
     bool may_precede_drop = !is_repeated && drop->is_running && (uint64_t)drop->offset <= offset;
     bool is_smaller =
@@ -360,7 +360,7 @@ static bool is_crossed(const struct node *node, uint64_t offset)
 /* The kernel keeps its size until it has handled the reply with the smaller one. */
 static bool is_truncating(const struct node_table *table, const struct node *node)
 {
-    uint64_t replied_ms = node_max(node->cache.truncated_ms, node->cache.shrunk_ms);
+    uint64_t replied_ms = max_u64(node->cache.truncated_ms, node->cache.shrunk_ms);
     return node->truncations > 0 || nodes_kernel_ms(table) < replied_ms + NODE_REPLY_MS;
 }
 
@@ -444,7 +444,7 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
         if (result != NODE_READ_GOOD) {
             return result;
         }
-        cache->size = node_min(cache->size, got_end);
+        cache->size = min_u64(cache->size, got_end);
     }
     limit_size(cache, got_end);
     if (kind != NODE_READ_DIRECT) {
@@ -497,7 +497,7 @@ void node_begin_write(struct node_task *task, uint64_t end, bool fills_pages)
     task->is_writing = true;
     node->writes++;
     task->fills_pages = fills_pages;
-    node->write_end = node_max(node->write_end, end);
+    node->write_end = max_u64(node->write_end, end);
 }
 
 bool node_write_awaits_readers(const struct node_task *task)
@@ -533,7 +533,7 @@ bool node_wrote_directly(struct node_table *table, struct node_task *task, uint6
         cache->size_limit >= meant + len_bytes && node->resizers == NULL) {
         return false;
     }
-    node_want(table, task->node, false, (int64_t)node_min(offset, meant));
+    node_want(table, task->node, false, (int64_t)min_u64(offset, meant));
     return true;
 }
 
@@ -560,7 +560,7 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     if (--node->writes == 0) {
         node->write_end = 0;
     }
-    set_size(table, &node->cache, node_max(node->cache.size, end));
+    set_size(table, &node->cache, max_u64(node->cache.size, end));
     note_touch(table, &node->cache);
     if (task->keeps_attr) {
         nodes_stamp_version(table, node->inode, 0);

@@ -100,7 +100,7 @@ void node_mark_unsynced(struct node_table *table, struct node_handle *handle,
         /* libgfs buffers at least a block. */
         uint64_t added_bytes =
             task->memory_bytes - (sync->dirty_bytes > 0 ? GFS_BLOCK_SIZE_BYTES : 0);
-        added_bytes = node_min(added_bytes, FILE_MAX_BYTES - sync->dirty_bytes);
+        added_bytes = min_u64(added_bytes, FILE_MAX_BYTES - sync->dirty_bytes);
         sync->dirty_bytes += added_bytes;
         node_add_memory(table, node, (int64_t)added_bytes - (int64_t)task->memory_bytes);
         task->memory_bytes = 0;
@@ -109,7 +109,7 @@ void node_mark_unsynced(struct node_table *table, struct node_handle *handle,
         sync->latest_ms = table->now_ms + AGE_MS;
     }
     handle->is_unsynced = sync->is_wanted = true;
-    sync->due_ms = node_min(table->now_ms + PAUSE_MS, sync->latest_ms);
+    sync->due_ms = min_u64(table->now_ms + PAUSE_MS, sync->latest_ms);
     node_touch(table, node);
 }
 
@@ -119,7 +119,7 @@ void node_hold_append_lock(struct node_table *table, struct node_handle *handle)
     assert(handle->is_unsynced && handle->node->append_holder == NULL);
     handle->node->append_holder = handle;
     sync->latest_ms = table->now_ms + APPEND_AGE_MS;
-    sync->due_ms = node_min(sync->due_ms, sync->latest_ms);
+    sync->due_ms = min_u64(sync->due_ms, sync->latest_ms);
 }
 
 void node_close_early(struct node_table *table, struct node_handle *handle, bool locked)

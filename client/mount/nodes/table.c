@@ -42,7 +42,7 @@ void node_pack(struct node_table *table, struct node *take_node)
         .lookups = take_node->lookups,
         .copy = take_node->copy,
         .packed_at = table->clock,
-        .changed_at = node_max(take_node->learned_at, take_node->written_at),
+        .changed_at = max_u64(take_node->learned_at, take_node->written_at),
         .attr_ticket = take_node->attr_ticket,
         .no_xattrs_ticket = take_node->no_xattrs_ticket,
         .attr_change = cache->attr_change,
@@ -152,7 +152,7 @@ void node_touch(struct node_table *table, struct node *node)
 bool nodes_is_due(struct node_table *table, uint64_t due_ms)
 {
     if (due_ms > table->now_ms) {
-        table->due_ms = node_min(table->due_ms, due_ms);
+        table->due_ms = min_u64(table->due_ms, due_ms);
     }
     return due_ms <= table->now_ms;
 }
@@ -160,7 +160,7 @@ bool nodes_is_due(struct node_table *table, uint64_t due_ms)
 bool node_is_due(struct node_table *table, struct node *node, uint64_t due_ms)
 {
     if (due_ms > table->now_ms) {
-        node->due_ms = node_min(node->due_ms, due_ms);
+        node->due_ms = min_u64(node->due_ms, due_ms);
     }
     return due_ms <= table->now_ms;
 }
@@ -188,7 +188,7 @@ void nodes_stamp_version(struct node_table *table, uint64_t inode, uint64_t chan
     if (version->inode != inode) {
         *version = (struct node_version){.inode = inode, .since = table->stamps[index]};
     }
-    version->change = node_max(version->change, change);
+    version->change = max_u64(version->change, change);
     table->stamps[index] = ++table->clock;
 }
 

@@ -15,16 +15,6 @@
 #define NODE_STAMP_XATTRS "/"
 #define NODE_STAMP_NAMES  "" /* all names of a directory */
 
-static inline uint64_t node_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t node_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* table.c */
 struct node *node_find(struct node_table *table, uint64_t inode);
 struct node *node_add(struct node_table *table, uint64_t inode);
