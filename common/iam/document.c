@@ -1,7 +1,6 @@
 #include "document.h"
 
 #include <assert.h>
-#include <stdalign.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -9,14 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/base/base.h"
-
 _Static_assert(IAM_KEY_COUNT < 64, "a set of keys is a uint64_t");
-
-struct block {
-    struct block *next;
-    alignas(max_align_t) char data[];
-};
 
 const char *iam_action_name(enum iam_action action)
 {
@@ -55,11 +47,7 @@ void iam_policy_free(struct iam_policy *policy)
     if (policy == NULL || atomic_fetch_sub(&policy->references, 1) > 1) {
         return;
     }
-    while (policy->blocks != NULL) {
-        struct block *next = policy->blocks->next;
-        free(policy->blocks);
-        policy->blocks = next;
-    }
+    arena_release(&policy->arena);
     free(policy);
 }
 
@@ -80,15 +68,12 @@ bool iam_policy_uses(const struct iam_policy *policy, enum iam_key key)
 
 void *document_alloc(struct parse *parse, size_t bytes)
 {
-    struct block *block = need_memory(sizeof(*block) + bytes);
-    block->next = parse->policy->blocks;
-    parse->policy->blocks = block;
-    return memset(block->data, 0, bytes);
+    return arena_alloc(&parse->policy->arena, bytes);
 }
 
 char *document_copy(struct parse *parse, const char *text, size_t len_bytes)
 {
-    return memcpy(document_alloc(parse, len_bytes + 1), text, len_bytes);
+    return arena_copy(&parse->policy->arena, text, len_bytes);
 }
 
 /* Counts the names and strings in front of the item, and returns whether it was among these. */

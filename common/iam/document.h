@@ -4,11 +4,12 @@
 
 #include <cjson/cJSON.h>
 
+#include "common/base/base.h"
 #include "iam.h"
 
 struct iam_policy {
     _Atomic size_t references;
-    struct block *blocks; /* all of its memory */
+    struct arena arena; /* all of its memory */
     const struct statement *statements;
     size_t statement_count;
     uint64_t used_keys; /* IAM_KEY_BITs */
