@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "audit_value.h"
 #include "common/base/base.h"
@@ -188,11 +187,9 @@ static char *put_member(char *to, const struct member *member)
 
 static void make_line(const struct members *members, struct audit_line *ret_line)
 {
-    struct timespec now;
     char *to = ret_line->text;
 
-    clock_gettime(CLOCK_REALTIME, &now);
-    ret_line->time_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    ret_line->time_ms = clock_wall_ms();
     for (size_t i = 0; i < members->count; i++) {
         if (i > 0)
             *to++ = ',';

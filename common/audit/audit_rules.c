@@ -9,25 +9,13 @@ struct audit_rule {
     const char *only_without; /* no change if this flag is set; NULL: none */
 };
 
-#define NO                \
-    {                     \
-        false, NULL, NULL \
-    }
-#define CHANGE           \
-    {                    \
-        true, NULL, NULL \
-    }
-#define WITH(flag)        \
-    {                     \
-        true, #flag, NULL \
-    }
-#define WITHOUT(flag)     \
-    {                     \
-        true, NULL, #flag \
-    }
+#define NO            .is_change = false
+#define CHANGE        .is_change = true
+#define WITH(flag)    CHANGE, .only_with = #flag
+#define WITHOUT(flag) CHANGE, .only_without = #flag
 
 static const struct audit_rule rules[] = {
-#define GFS_MSG(label, number, request, reply, from, to, right, audit) [number] = audit,
+#define GFS_MSG(label, number, request, reply, from, to, right, audit) [number] = {audit},
 #include "gfs_msg.tbl"
 #undef GFS_MSG
 };

@@ -15,11 +15,6 @@ static enum gfs_err fail(enum gfs_err err, const char *why, char *ret_detail)
     return err;
 }
 
-static bool is_passing(enum gfs_err err)
-{
-    return gfs_err_class(err) == GFS_ERR_CLASS_RETRY;
-}
-
 static enum gfs_err check_chain(const struct exchange *exchange, struct master_call *call,
                                 size_t *ret_first)
 {
@@ -123,7 +118,7 @@ enum gfs_err exchange_run(const struct exchange *exchange, Gfs__CaGrant **ret_gr
         enum gfs_err err = exchange->link != NULL ? ask(exchange, exchange->link, exchange->masters,
                                                         ret_grant, ret_detail)
                                                   : ask_as_guest(exchange, ret_grant, ret_detail);
-        if (!is_passing(err) || loop_now_ms() >= until_ms) {
+        if (gfs_err_class(err) != GFS_ERR_CLASS_RETRY || loop_now_ms() >= until_ms) {
             return err;
         }
         nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000L}, NULL);

@@ -162,13 +162,12 @@ static void note_result(struct renewer *renewer, struct auth_schedule before, en
     if (err == GFS_OK && !was_in_vain) {
         renewer->pause_ms = 0;
     } else {
-        uint64_t max_ms = share_ms < PAUSE_MAX_MS ? share_ms : PAUSE_MAX_MS;
-        renewer->pause_ms = 2 * renewer->pause_ms + TICK_MS;
-        renewer->pause_ms = renewer->pause_ms < max_ms ? renewer->pause_ms : max_ms;
+        uint64_t max_ms = min_u64(share_ms, PAUSE_MAX_MS);
+        renewer->pause_ms = min_u64(2 * renewer->pause_ms + TICK_MS, max_ms);
     }
     renewer->next_ms = loop_now_ms() + renewer->pause_ms;
     if (err == GFS_OK && has_changed) {
-        renewer->next_extension_ms = loop_now_ms() + (share_ms < 60000 ? share_ms : 60000);
+        renewer->next_extension_ms = loop_now_ms() + min_u64(share_ms, 60000);
         report(renewer, GFS_OK, "the leader");
     } else if (err != GFS_OK && err != GFS_ERR_BUSY && err != renewer->last_err) {
         report(renewer, err, why);

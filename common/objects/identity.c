@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "sharing.h"
+
 #define NS_PER_S 1000000000ULL
 
 uint64_t object_mtime_ns(const struct object_file *file)
@@ -75,15 +77,10 @@ struct object_identity object_identify(const Gfs__S3ObjectRecord *record,
     return identity;
 }
 
-static bool is_named(ProtobufCBinaryData name, const char *text)
-{
-    return name.len == strlen(text) && memcmp(name.data, text, name.len) == 0;
-}
-
 bool object_record_is_encrypted(ProtobufCBinaryData name, ProtobufCBinaryData value)
 {
-    if (value.len == 0 ||
-        !(is_named(name, OBJECT_RECORD_XATTR) || is_named(name, OBJECT_UPLOAD_XATTR))) {
+    if (value.len == 0 || !(objects_text_is(name.data, name.len, OBJECT_RECORD_XATTR) ||
+                            objects_text_is(name.data, name.len, OBJECT_UPLOAD_XATTR))) {
         return false;
     }
     Gfs__S3ObjectRecord *record = gfs__s3_object_record__unpack(NULL, value.len, value.data);

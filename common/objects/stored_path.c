@@ -3,13 +3,9 @@
 #include <string.h>
 
 #include "gfs_object.h"
+#include "sharing.h"
 
 #define PREFIX_BYTES 5U
-
-static bool is_name(const char *name, size_t len, const char *wanted)
-{
-    return len == strlen(wanted) && strncmp(name, wanted, len) == 0;
-}
 
 bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 1])
 {
@@ -20,8 +16,8 @@ bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 
         bool is_file = strncmp(name, ".s3f-", PREFIX_BYTES) == 0;
         bool is_piece = strncmp(name, ".s3p-", PREFIX_BYTES) == 0;
         bool is_escaped = is_file || is_piece || strncmp(name, ".s3d-", PREFIX_BYTES) == 0;
-        if (len == 0 || is_name(name, len, ".") || is_name(name, len, "..") ||
-            (name == path && is_name(name, len, GFS_OBJECT_PRIVATE_DIR)) ||
+        if (len == 0 || objects_text_is(name, len, ".") || objects_text_is(name, len, "..") ||
+            (name == path && objects_text_is(name, len, GFS_OBJECT_PRIVATE_DIR)) ||
             (is_escaped && is_file != is_last)) {
             return false;
         }

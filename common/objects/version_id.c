@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/base.h"
+
 int version_id_compare(struct version_id a, struct version_id b)
 {
     if (a.stamp != b.stamp) {
@@ -26,15 +28,11 @@ void version_id_format_suffix(struct version_id id, char ret_text[VERSION_ID_TEX
 bool version_id_parse_suffix(const char *text, struct version_id *ret_id)
 {
     const size_t digits = VERSION_ID_TEXT_BYTES - 1;
-    if (strspn(text, "0123456789abcdef") != digits || text[digits] != '\0') {
+    uint8_t bytes[2 * sizeof(uint64_t)];
+    if (strspn(text, "0123456789abcdef") != digits || !text_parse_hex(text, bytes, sizeof(bytes))) {
         return false;
     }
-    uint64_t words[2] = {0};
-    for (size_t i = 0; i < digits; i++) {
-        uint64_t *word = &words[i / (digits / 2)];
-        *word = *word << 4 | (uint64_t)(text[i] <= '9' ? text[i] - '0' : text[i] - 'a' + 10);
-    }
-    *ret_id = (struct version_id){.stamp = ~words[0], .serial = ~words[1]};
+    *ret_id = (struct version_id){.stamp = ~be64_get(bytes), .serial = ~be64_get(bytes + 8)};
     return true;
 }
 
