@@ -6,7 +6,6 @@
 #include <strings.h>
 
 #include "client/gfsctl/core/core.h"
-#include "drills.h"
 
 static const struct drill_act *drill_find(const char *name)
 {

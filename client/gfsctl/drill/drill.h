@@ -1,6 +1,6 @@
 /*
- * drill: what a drill is. drill_acts.c has the table; drill.c runs them, each on a cluster of its
- * own.
+ * drill: the command that rehearses failures. drill_acts.c has the table of drills; drill.c runs
+ * them, each on a cluster of its own. Public header of client/gfsctl/drill.
  */
 #ifndef GFSCTL_DRILL_H
 #define GFSCTL_DRILL_H

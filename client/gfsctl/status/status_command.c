@@ -1,9 +1,8 @@
-#include "status_command.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/gfsctl/core/core.h"
 #include "status_print.h"
 
 #define STATUS_TIMEOUT_MS 3000U /* enough for an election */

@@ -1,4 +1,4 @@
-/* status_print: the output of gfsctl status. */
+/* status: the cluster's health on one screen. Public header of client/gfsctl/status. Layer 7. */
 #ifndef GFSCTL_STATUS_PRINT_H
 #define GFSCTL_STATUS_PRINT_H
 
