@@ -5,6 +5,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "idioms.h"
+
 #define DIGITS "0123456789"
 
 static int hex_digit(unsigned char digit)
@@ -32,6 +34,17 @@ bool text_parse_hex(const char *text, uint8_t *ret_data, size_t len_bytes)
         ret_data[i] = (uint8_t)byte;
     }
     return text[2 * len_bytes] == '\0';
+}
+
+void uuid_format(const uint8_t uuid[GFS_UUID_BYTES], char ret_text[37])
+{
+    for (size_t i = 0; i < GFS_UUID_BYTES; i++) {
+        if (i == 4 || i == 6 || i == 8 || i == 10) {
+            *ret_text++ = '-';
+        }
+        hex_encode(&uuid[i], 1, ret_text);
+        ret_text += 2;
+    }
 }
 
 void text_iso_date(int64_t time_ms, char ret_text[TEXT_DATE_BYTES])

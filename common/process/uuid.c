@@ -19,20 +19,6 @@ void uuid_make(uint8_t ret_uuid[GFS_UUID_BYTES])
     ret_uuid[8] = (uint8_t)((ret_uuid[8] & 0x3f) | 0x80);
 }
 
-void uuid_format(const uint8_t uuid[GFS_UUID_BYTES], char ret_text[37])
-{
-    static const char digits[] = "0123456789abcdef";
-    char *out = ret_text;
-
-    for (size_t i = 0; i < GFS_UUID_BYTES; i++) {
-        if (i == 4 || i == 6 || i == 8 || i == 10)
-            *out++ = '-';
-        *out++ = digits[uuid[i] >> 4];
-        *out++ = digits[uuid[i] & 15];
-    }
-    *out = '\0';
-}
-
 bool uuid_parse(const char *text, uint8_t ret_uuid[GFS_UUID_BYTES])
 {
     uint8_t uuid[GFS_UUID_BYTES];

@@ -1,4 +1,4 @@
-/* uuid: random identifiers (version 4) and their text form. Floor 4. */
+/* uuid: random identifiers (version 4); text_codec.h formats them. Floor 4. */
 #ifndef COMMON_UUID_H
 #define COMMON_UUID_H
 
@@ -8,7 +8,6 @@
 #include "gfs_limits.h"
 
 void uuid_make(uint8_t ret_uuid[GFS_UUID_BYTES]); /* random, version 4 */
-void uuid_format(const uint8_t uuid[GFS_UUID_BYTES], char ret_text[37]);
 bool uuid_parse(const char *text, uint8_t ret_uuid[GFS_UUID_BYTES]);
 bool uuid_is_zero(const uint8_t uuid[GFS_UUID_BYTES]);
 

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "common/base/base.h"
 #include "common/process/daemon.h"
 
 static char base[64], data[128], detail[256];

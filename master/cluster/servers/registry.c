@@ -50,16 +50,6 @@ bool registry_is_first_release(const struct registry_server *server)
     return server->up && server->data_log[0] == '\0'; /* all later ones name their backend */
 }
 
-static void set_id(struct registry_server *server)
-{
-    size_t used = 0;
-    for (size_t i = 0; i < GFS_UUID_BYTES; i++) {
-        bool dash = i == 4 || i == 6 || i == 8 || i == 10;
-        used += (size_t)snprintf(server->id + used, sizeof(server->id) - used, "%s%02x",
-                                 dash ? "-" : "", server->uuid[i]);
-    }
-}
-
 static enum gfs_err add_server(struct registry *registry, const uint8_t *uuid,
                                struct registry_server **ret_server)
 {
@@ -75,7 +65,7 @@ static enum gfs_err add_server(struct registry *registry, const uint8_t *uuid,
     }
     server->slot = (uint16_t)registry->count;
     memcpy(server->uuid, uuid, GFS_UUID_BYTES);
-    set_id(server);
+    uuid_format(uuid, server->id);
     HASH_ADD(by_uuid, registry->by_uuid, uuid, GFS_UUID_BYTES, server);
     registry->servers[registry->count++] = server;
     *ret_server = server;
