@@ -16,38 +16,26 @@
 #define REAP_CHUNKS 8u   /* as much work as one inode */
 #define REAP_STEPS  256u /* likewise, of link_refresh */
 
-void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
-                     struct changes *changes)
-{
-    if (!file->orphan && orphan_is_due(ns, file)) {
-        orphan_begin(ns, file, 0);
-    }
-    if (file->orphan) {
-        record_put_inode(ns, file, changes);
-        return;
-    }
-    if (file->has_table) {
-        ns_discard_tree(ns, file, changes);
-        inode_dentry(ns, file)->at_once = now_ms == CHUNK_AT_ONCE_MS;
-        return;
-    }
-    ns_release_chunk(ns, file, 0, now_ms, changes);
-    inode_chunks_cut(ns, file, 0);
-    record_delete_inode(ns, file, changes);
-    ns_drop_inode(ns, file);
-}
-
 void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes)
 {
-    if (!inode->is_dir) {
-        ns_discard_file(ns, inode, now_ms, changes);
-    } else if (inode->count > 0) {
+    if (!inode->orphan && orphan_is_due(ns, inode)) {
+        orphan_begin(ns, inode, 0);
+    }
+    if (inode->orphan) {
+        record_put_inode(ns, inode, changes);
+        return;
+    }
+    if (inode->has_table || ns_is_populated(inode)) {
         ns_discard_tree(ns, inode, changes);
         inode_dentry(ns, inode)->at_once = now_ms == CHUNK_AT_ONCE_MS;
-    } else {
-        record_delete_inode(ns, inode, changes);
-        ns_drop_inode(ns, inode);
+        return;
     }
+    if (!inode->is_dir) {
+        ns_release_chunk(ns, inode, 0, now_ms, changes);
+        inode_chunks_cut(ns, inode, 0);
+    }
+    record_delete_inode(ns, inode, changes);
+    ns_drop_inode(ns, inode);
 }
 
 void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes)
@@ -94,7 +82,7 @@ static uint32_t orphans_reap(struct namespace *ns, uint32_t max, int64_t now_ms,
         if (inode_dentry(ns, file)->kept) {
             record_put_inode(ns, file, changes);
         } else {
-            ns_discard_file(ns, file, now_ms, changes);
+            ns_discard(ns, file, now_ms, changes);
         }
     }
     return done;

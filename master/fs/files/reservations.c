@@ -1,9 +1,9 @@
 /* The table of reservations. Layer 5. */
 #include "reservations.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "master/fs/inodes/internal.h"
 
 /* The first item that is not before (inode, session). */
@@ -31,15 +31,9 @@ static bool is_at(const struct ns_reservations *table, uint32_t at, uint64_t ino
 
 static bool insert_empty(struct ns_reservations *table, uint32_t at)
 {
-    if (table->count == table->cap) {
-        uint32_t cap = table->cap > 0 ? 2 * table->cap : 16;
-        struct reservation *items =
-            cap <= NS_RESERVATIONS_MAX ? realloc(table->items, cap * sizeof(*items)) : NULL;
-        if (items == NULL) {
-            return false;
-        }
-        table->items = items;
-        table->cap = cap;
+    if (table->count == NS_RESERVATIONS_MAX ||
+        !ARRAY_RESERVE(table->items, table->cap, table->count + 1)) {
+        return false;
     }
     memmove(&table->items[at + 1], &table->items[at], (table->count - at) * sizeof(*table->items));
     table->items[at] = (struct reservation){0};

@@ -221,7 +221,8 @@ struct ns_refusal {
 /* See reservations.h. */
 struct ns_reservations {
     struct reservation *items; /* sorted by inode */
-    uint32_t count, cap;
+    uint32_t count;
+    size_t cap;
     uint64_t bytes; /* no quota is charged more */
 };
 
@@ -482,14 +483,11 @@ struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t ch
 /* Writes what names the chunk at this index. Room for RECORD_INODE + RECORD_SEGMENT. */
 void ns_put_place(struct namespace *ns, const struct inode *file, uint32_t chunk_index,
                   struct changes *changes);
-/* Releases a nameless file's chunk and drops it; with a table: hands it to the trash. An open file
- * stays as an orphan. Room for RECORD_INODE + RECORD_CHUNK. */
-void ns_discard_file(struct namespace *ns, struct inode *file, int64_t now_ms,
-                     struct changes *changes);
 /* To the trash, with all that is in it. Room for RECORD_INODE. */
 void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes);
-/* Discards a nameless inode by one of the two above; an empty directory goes at once. Room as for
- * ns_discard_file. now_ms may be CHUNK_AT_ONCE_MS. */
+/* Drops a nameless inode and releases its chunk. One with entries or a chunk table goes to the
+ * trash, and an open file stays as an orphan. Room for RECORD_INODE + RECORD_CHUNK. now_ms may be
+ * CHUNK_AT_ONCE_MS. */
 void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes);
 /* Frees a disconnected entry, and discards the inode with its last one. Room and now_ms as for
  * ns_discard. Returns the steps that link_refresh took. */

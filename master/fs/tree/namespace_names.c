@@ -338,7 +338,7 @@ enum gfs_err ns_abandon(struct namespace *ns, struct inode *inode, int64_t now_m
         return err;
     }
     ns_end_anonymous(ns, inode);
-    ns_discard_file(ns, inode, now_ms, changes);
+    ns_discard(ns, inode, now_ms, changes);
     return GFS_OK;
 }
 
