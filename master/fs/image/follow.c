@@ -31,12 +31,9 @@ static enum record_kind kind_of(const struct follow_key *key)
 /* ---- the last value of each key ------------------------------------------------------------ */
 static int compare_bytes(const struct follow_key *a, const struct follow_key *b)
 {
-    size_t bytes =
-        a->record.key_bytes < b->record.key_bytes ? a->record.key_bytes : b->record.key_bytes;
-    int order = memcmp(a->record.key, b->record.key, bytes);
-    return order != 0 ? order
-                      : (a->record.key_bytes > b->record.key_bytes) -
-                            (a->record.key_bytes < b->record.key_bytes);
+    const struct path_name one = {a->record.key, (uint32_t)a->record.key_bytes};
+    const struct path_name other = {b->record.key, (uint32_t)b->record.key_bytes};
+    return path_name_compare(&one, &other);
 }
 
 static int compare_keys(const void *a, const void *b)
@@ -381,7 +378,7 @@ static enum gfs_err put_key(struct follow *follow, const struct follow_key *key)
 static enum gfs_err drop_inode(struct follow *follow, const struct follow_key *key)
 {
     struct namespace *ns = follow->ns;
-    struct inode *inode = !key->put && is_numbered(key) ? inode_find(ns, number_of(key)) : NULL;
+    struct inode *inode = is_numbered(key) ? inode_find(ns, number_of(key)) : NULL;
     if (inode == NULL) {
         return GFS_OK;
     }
@@ -409,7 +406,7 @@ static enum gfs_err drop_inode(struct follow *follow, const struct follow_key *k
 static enum gfs_err detach_parts(struct follow *follow, const struct follow_key *key)
 {
     struct chunkmap *map = &follow->ns->chunkmap;
-    struct chunk *chunk = !key->put && is_numbered(key) ? chunkmap_find(map, number_of(key)) : NULL;
+    struct chunk *chunk = is_numbered(key) ? chunkmap_find(map, number_of(key)) : NULL;
     if (chunk != NULL) {
         image_detach_parts(&follow->image, chunk);
     }
@@ -419,7 +416,7 @@ static enum gfs_err detach_parts(struct follow *follow, const struct follow_key 
 static enum gfs_err drop_chunk(struct follow *follow, const struct follow_key *key)
 {
     struct chunkmap *map = &follow->ns->chunkmap;
-    struct chunk *chunk = !key->put && is_numbered(key) ? chunkmap_find(map, number_of(key)) : NULL;
+    struct chunk *chunk = is_numbered(key) ? chunkmap_find(map, number_of(key)) : NULL;
     if (chunk == NULL) {
         return GFS_OK;
     }
@@ -435,9 +432,6 @@ static enum gfs_err drop_chunk(struct follow *follow, const struct follow_key *k
 /* Its owner may be a file of the same batch, or its last holder, which has claimed it. */
 static enum gfs_err finish_chunk(struct follow *follow, const struct follow_key *key)
 {
-    if (!key->put) {
-        return GFS_OK;
-    }
     const Gfs__ChunkRecord *stored = image_read_chunk(&follow->image, &key->record);
     struct chunk *chunk = chunkmap_find(&follow->ns->chunkmap, number_of(key));
     uint32_t files = chunk->references;
@@ -456,9 +450,6 @@ static enum gfs_err finish_chunk(struct follow *follow, const struct follow_key 
 /* Its names are all there now, and so is the directory that an orphan is charged to. */
 static enum gfs_err finish_inode(struct follow *follow, const struct follow_key *key)
 {
-    if (!key->put) {
-        return GFS_OK;
-    }
     struct namespace *ns = follow->ns;
     const Gfs__InodeRecord *stored = image_read_inode(&follow->image, &key->record);
     struct inode *inode = inode_find(ns, number_of(key));
@@ -478,43 +469,32 @@ static enum gfs_err finish_inode(struct follow *follow, const struct follow_key 
 }
 
 /* ---- the whole ----------------------------------------------------------------------------- */
-static enum gfs_err each(struct follow *follow, enum record_kind kind, follow_fn *fn)
+enum follow_keys { KEYS_PUT = 1, KEYS_DELETED = 2, KEYS_ALL = KEYS_PUT | KEYS_DELETED };
+
+static const struct follow_pass {
+    enum record_kind kind; /* 0: any */
+    enum follow_keys keys;
+    follow_fn *fn;
+} PASSES[] = {
+    {RECORD_KIND_PAST, KEYS_ALL, past_leaves},
+    {RECORD_KIND_NAME, KEYS_ALL, name_leaves},
+    {0, KEYS_ALL, put_key},
+    {RECORD_KIND_INODE, KEYS_DELETED, drop_inode},
+    {RECORD_KIND_CHUNK, KEYS_DELETED, detach_parts},
+    {RECORD_KIND_CHUNK, KEYS_DELETED, drop_chunk},
+    {RECORD_KIND_CHUNK, KEYS_PUT, finish_chunk},
+    {RECORD_KIND_INODE, KEYS_PUT, finish_inode},
+};
+
+static enum gfs_err run_pass(struct follow *follow, const struct follow_pass *pass)
 {
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; err == GFS_OK && i < follow->count; i++) {
-        if (kind_of(&follow->keys[i]) == kind) {
-            err = fn(follow, &follow->keys[i]);
+        const struct follow_key *key = &follow->keys[i];
+        if ((pass->kind == 0 || kind_of(key) == pass->kind) &&
+            (pass->keys & (key->put ? KEYS_PUT : KEYS_DELETED)) != 0) {
+            err = pass->fn(follow, key);
         }
-    }
-    return err;
-}
-
-static enum gfs_err follow_run(struct follow *follow)
-{
-    enum gfs_err err = each(follow, RECORD_KIND_PAST, past_leaves);
-    if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_NAME, name_leaves);
-    }
-    for (size_t i = 0; err == GFS_OK && i < follow->count; i++) {
-        err = put_key(follow, &follow->keys[i]);
-    }
-    if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_INODE, drop_inode);
-    }
-    if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_CHUNK, detach_parts);
-    }
-    if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_CHUNK, drop_chunk);
-    }
-    if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_CHUNK, finish_chunk);
-    }
-    if (err == GFS_OK) {
-        err = each(follow, RECORD_KIND_INODE, finish_inode);
-    }
-    if (err == GFS_OK) {
-        link_sweep(follow->ns, follow->image.now_ms, NULL);
     }
     return err;
 }
@@ -525,8 +505,11 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
     struct follow follow = {.ns = ns};
     image_init(&follow.image, ns, window, now_ms, ret_detail);
     enum gfs_err err = follow_gather(&follow, changes);
+    for (size_t i = 0; err == GFS_OK && i < sizeof(PASSES) / sizeof(PASSES[0]); i++) {
+        err = run_pass(&follow, &PASSES[i]);
+    }
     if (err == GFS_OK) {
-        err = follow_run(&follow);
+        link_sweep(ns, now_ms, NULL);
     }
     free(follow.keys);
     return image_finish(&follow.image, err);

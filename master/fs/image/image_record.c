@@ -9,6 +9,8 @@
 #include "master/fs/inodes/internal.h"
 #include "scalars.h"
 
+#define SHOWN_KEY_BYTES 24U
+
 static void *image_alloc(void *arg, size_t bytes)
 {
     struct image *image = arg;
@@ -36,12 +38,9 @@ enum gfs_err image_damage(struct image *image, const struct image_record *record
 {
     size_t used = 0;
     if (record != NULL) {
-        used += (size_t)snprintf(image->detail, IMAGE_DETAIL_BYTES, "key ");
-        for (size_t i = 0; i < record->key_bytes && i < 24; i++) {
-            used += (size_t)snprintf(image->detail + used, IMAGE_DETAIL_BYTES - used, "%02x",
-                                     record->key[i]);
-        }
-        used += (size_t)snprintf(image->detail + used, IMAGE_DETAIL_BYTES - used, ": ");
+        char key[2 * SHOWN_KEY_BYTES + 1];
+        hex_encode(record->key, min_u64(record->key_bytes, SHOWN_KEY_BYTES), key);
+        used = (size_t)snprintf(image->detail, IMAGE_DETAIL_BYTES, "key %s: ", key);
     }
     va_list args;
     va_start(args, format);
