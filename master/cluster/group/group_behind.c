@@ -87,14 +87,8 @@ static void behind_ask(struct group *group, void (*told)(void *, const struct rp
     msg.keep = group->behind.index;
     msg.newest_format = RECORD_FORMAT;
     group->behind.kept_ms = loop_now_ms();
-    struct rpc_call_args args = {
-        .type = GFS_MSG_STATE_POINT,
-        .msg = &msg.base,
-        .timeout_ms = BEHIND_ASK_MS,
-        .done = told,
-        .arg = group,
-    };
-    rpc_client_call(group->client, group->behind.leader, &args);
+    group_call(group, group->behind.leader, GFS_MSG_STATE_POINT, &msg.base, BEHIND_ASK_MS, told,
+               group);
 }
 
 /* Only an index requested after the copy ended bounds its contents. Any leader can give it. */

@@ -43,6 +43,17 @@ static void change_refuse(struct rpc_request *take_request, enum gfs_err err, co
     rpc_reply_error(take_request, err, err == GFS_ERR_BUSY ? CHANGE_AGAIN_MS : 0, words);
 }
 
+static void change_end(struct change_op *take_op, enum gfs_err err, const char *words)
+{
+    static const Gfs__EmptyReply done = GFS__EMPTY_REPLY__INIT;
+    if (err == GFS_OK) {
+        rpc_reply(take_op->request, &done.base, NULL);
+    } else {
+        change_refuse(take_op->request, err, words);
+    }
+    free(take_op);
+}
+
 static const char *change_words(enum change_what what, enum gfs_err err)
 {
     switch (err) {
@@ -82,7 +93,6 @@ static bool change_missed_target(const struct change_op *op)
 
 static void change_done(void *arg, enum gfs_err err)
 {
-    static const Gfs__EmptyReply done = GFS__EMPTY_REPLY__INIT;
     struct change_op *op = arg;
     const Gfs__MastersChangeRequest *msg = (const void *)op->request->msg;
     if (err == GFS_ERR_CANNOT_MEET && loop_now_ms() < op->retry_until_ms &&
@@ -109,18 +119,7 @@ static void change_done(void *arg, enum gfs_err err)
               : msg->what == CHANGE_REMOVE ? "remove"
                                            : "transfer",
               (unsigned long long)op->id, op->addr, gfs_err_name(err));
-    if (err == GFS_OK) {
-        rpc_reply(op->request, &done.base, NULL);
-    } else {
-        change_refuse(op->request, err, change_words((enum change_what)msg->what, err));
-    }
-    free(op);
-}
-
-static void change_end(struct change_op *take_op, enum gfs_err err, const char *words)
-{
-    change_refuse(take_op->request, err, words);
-    free(take_op);
+    change_end(op, err, change_words((enum change_what)msg->what, err));
 }
 
 /* The member that the request names; NULL: none. */
@@ -154,14 +153,7 @@ static void change_invite(struct change_op *op, uint64_t group_id)
     Gfs__InviteRequest msg = GFS__INVITE_REQUEST__INIT;
     msg.group = group_id;
     msg.id = op->id;
-    struct rpc_call_args args = {
-        .type = GFS_MSG_INVITE,
-        .msg = &msg.base,
-        .timeout_ms = CHANGE_ANSWER_MS,
-        .done = change_invited,
-        .arg = op,
-    };
-    rpc_client_call(op->group->client, op->at, &args);
+    group_call(op->group, op->at, GFS_MSG_INVITE, &msg.base, CHANGE_ANSWER_MS, change_invited, op);
 }
 
 /* It has told who it is. */
@@ -226,21 +218,15 @@ static void change_placed(void *arg, const char *addr)
     }
     strcpy(op->at, addr);
     group_hello_fill(op->group, &text, &hello);
-    struct rpc_call_args args = {
-        .type = GFS_MSG_MASTER_HELLO,
-        .msg = &hello.base,
-        .timeout_ms = CHANGE_ANSWER_MS,
-        .done = change_met,
-        .arg = op,
-    };
-    rpc_client_call(op->group->client, op->at, &args);
+    group_call(op->group, op->at, GFS_MSG_MASTER_HELLO, &hello.base, CHANGE_ANSWER_MS, change_met,
+               op);
 }
 
 static void change_add(struct group *group, struct change_op *take_op)
 {
     enum gfs_err err = GFS_ERR_INVAL;
     if (addr_is_valid(take_op->addr) && strchr(take_op->addr, ':') != NULL) {
-        err = group_look_up(group, take_op->addr, change_placed, take_op);
+        err = group_look_up(group, take_op->addr, "", change_placed, take_op);
     }
     if (err != GFS_OK) {
         change_end(take_op, err, err == GFS_ERR_INVAL ? "the address is not HOST:PORT" : NULL);
@@ -249,15 +235,9 @@ static void change_add(struct group *group, struct change_op *take_op)
 
 static void invite_done(void *arg, enum gfs_err err)
 {
-    static const Gfs__EmptyReply done = GFS__EMPTY_REPLY__INIT;
     struct change_op *op = arg;
     op->group->forming = false;
-    if (err == GFS_OK) {
-        rpc_reply(op->request, &done.base, NULL);
-    } else {
-        change_refuse(op->request, err, "it cannot join the group");
-    }
-    free(op);
+    change_end(op, err, "it cannot join the group");
 }
 
 void group_invited(struct group *group, struct rpc_request *take_request)

@@ -100,14 +100,7 @@ static void ask(struct group *group, const char *addr, const Gfs__MasterHello *h
     }
     *call = (struct confirm_call){group, group->confirms.round};
     group->confirms.awaited++;
-    struct rpc_call_args args = {
-        .type = GFS_MSG_MASTER_HELLO,
-        .msg = &hello->base,
-        .timeout_ms = GROUP_HELLO_MS,
-        .done = confirm_done,
-        .arg = call,
-    };
-    rpc_client_call(group->client, addr, &args);
+    group_call(group, addr, GFS_MSG_MASTER_HELLO, &hello->base, GROUP_HELLO_MS, confirm_done, call);
 }
 
 static void begin_round(struct group *group)

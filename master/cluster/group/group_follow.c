@@ -10,7 +10,6 @@
  * start or since, is past anything ever applied; a database copied from another master records the
  * index at which it is consistent.
  */
-#include <stdlib.h>
 
 #include "common/process/process.h"
 #include "group_int.h"
@@ -89,24 +88,17 @@ static void see_age(struct group_follow *follow)
     }
 }
 
-struct follow_ask {
-    struct group *group;
-    uint64_t asked_ms;
-};
-
 static void ask_done(void *arg, const struct rpc_answer *answer)
 {
-    struct follow_ask *ask = arg;
-    struct group_follow *follow = &ask->group->follow;
+    struct group_follow *follow = arg;
     const Gfs__MasterHello *hello = (const Gfs__MasterHello *)answer->msg;
     follow->asking = false;
     /* Keep a pending target index, or a slow follower would never reach one. */
     if (answer->err == GFS_OK && hello->leads && follow->asked_index == 0) {
         follow->asked_index = hello->applied_index;
-        follow->asked_ms = ask->asked_ms;
+        follow->asked_ms = follow->asking_ms;
         see_age(follow);
     }
-    free(ask);
 }
 
 static void ask_leader(struct group *group)
@@ -114,22 +106,15 @@ static void ask_leader(struct group *group)
     const struct group_peer *peer = group_peer_at(group, group->leader.address);
     struct group_hello_text text;
     Gfs__MasterHello hello;
-    struct follow_ask *ask;
     if (group->led || !group->follow.begun || group->follow.asking || group->leader.id == 0 ||
-        peer == NULL || (ask = malloc(sizeof(*ask))) == NULL) {
+        peer == NULL) {
         return;
     }
-    *ask = (struct follow_ask){group, loop_now_ms()};
+    group->follow.asking_ms = loop_now_ms();
     group->follow.asking = true;
     group_hello_fill(group, &text, &hello);
-    struct rpc_call_args args = {
-        .type = GFS_MSG_MASTER_HELLO,
-        .msg = &hello.base,
-        .timeout_ms = GROUP_HELLO_MS,
-        .done = ask_done,
-        .arg = ask,
-    };
-    rpc_client_call(group->client, peer->addr, &args);
+    group_call(group, peer->addr, GFS_MSG_MASTER_HELLO, &hello.base, GROUP_HELLO_MS, ask_done,
+               &group->follow);
 }
 
 uint64_t group_as_of_ms(const void *arg)

@@ -1,12 +1,18 @@
 /* group_hello: the hellos that masters exchange, and how a new master acts on them. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/process/process.h"
 #include "group_int.h"
 
 #define SILENCE_MS (UINT64_C(3) * GROUP_HELLO_MS)
+
+static void get_cluster(struct group *group, uint8_t ret_id[GFS_UUID_BYTES])
+{
+    pthread_mutex_lock(&group->lock);
+    memcpy(ret_id, group->cluster_id, GFS_UUID_BYTES);
+    pthread_mutex_unlock(&group->lock);
+}
 
 void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__MasterHello *hello)
 {
@@ -18,9 +24,7 @@ void group_hello_fill(struct group *group, struct group_hello_text *text, Gfs__M
     hello->n_peers = members->count;
     hello->peers = text->peers;
     hello->addr = (char *)group->options.listen;
-    pthread_mutex_lock(&group->lock);
-    memcpy(text->cluster_id, group->cluster_id, GFS_UUID_BYTES);
-    pthread_mutex_unlock(&group->lock);
+    get_cluster(group, text->cluster_id);
     if (!uuid_is_zero(text->cluster_id)) {
         hello->cluster_id = (ProtobufCBinaryData){GFS_UUID_BYTES, text->cluster_id};
     }
@@ -59,18 +63,14 @@ static void cluster_task(struct loop_task *task)
 {
     struct group *group = container_of(task, struct group, cluster);
     uint8_t cluster_id[GFS_UUID_BYTES];
-    pthread_mutex_lock(&group->lock);
-    memcpy(cluster_id, group->cluster_id, GFS_UUID_BYTES);
-    pthread_mutex_unlock(&group->lock);
+    get_cluster(group, cluster_id);
     group->events.on_cluster(group->events.arg, cluster_id);
 }
 
 static void learn_cluster(struct group *group, const ProtobufCBinaryData *told)
 {
     uint8_t known[GFS_UUID_BYTES];
-    pthread_mutex_lock(&group->lock);
-    memcpy(known, group->cluster_id, GFS_UUID_BYTES);
-    pthread_mutex_unlock(&group->lock);
+    get_cluster(group, known);
     if (uuid_is_zero(known) && told->len == GFS_UUID_BYTES && !uuid_is_zero(told->data)) {
         group_set_cluster(group, told->data);
         group->cluster.fn = cluster_task;
@@ -145,33 +145,26 @@ void group_hello_answer(struct group *group, struct rpc_request *take_request)
     rpc_reply(take_request, &reply.base, NULL);
 }
 
-struct hello_call {
-    struct group *group;
-    struct group_peer *peer;
-};
-
 static void hello_done(void *arg, const struct rpc_answer *answer)
 {
-    struct hello_call *call = arg;
-    struct group_peer *peer = call->peer;
-    uint32_t at = members_find(&call->group->form.members, peer->name);
+    struct group_peer *peer = arg;
+    uint32_t at = members_find(&peer->group->form.members, peer->name);
     peer->hello_out = false;
     if (answer->err == GFS_ERR_CREDENTIAL) {
         credential_log_refusal(peer->name, answer->detail);
     }
     peer->answers = answer->err == GFS_OK &&
                     strcmp(((const Gfs__MasterHello *)answer->msg)->addr, peer->name) == 0;
-    if (at < call->group->form.members.count && call->group->node != NULL) {
-        struct form_said *said = &call->group->form.said[at];
+    if (at < peer->group->form.members.count && peer->group->node != NULL) {
+        struct form_said *said = &peer->group->form.said[at];
         if (answer->err == GFS_OK) {
-            note_said(call->group, at, (const Gfs__MasterHello *)answer->msg);
+            note_said(peer->group, at, (const Gfs__MasterHello *)answer->msg);
         } else if (answer->err != GFS_ERR_CONN && answer->err != GFS_ERR_TIMEOUT) {
             snprintf(said->problem, sizeof(said->problem), "%.90s",
                      answer->detail[0] != '\0' ? answer->detail : gfs_err_text(answer->err));
         }
     }
     group_peer_release(peer);
-    free(call);
 }
 
 static void hello_send(struct group *group)
@@ -181,22 +174,13 @@ static void hello_send(struct group *group)
     group_hello_fill(group, &text, &hello);
     for (uint32_t i = 0; i < group->form.members.count; i++) {
         struct group_peer *peer = group->peers[i];
-        struct hello_call *call;
-        if (i == group->form.members.self || peer->hello_out || peer->addr[0] == '\0' ||
-            (call = malloc(sizeof(*call))) == NULL) {
+        if (i == group->form.members.self || peer->hello_out || peer->addr[0] == '\0') {
             continue;
         }
-        *call = (struct hello_call){group, peer};
         group_peer_hold(peer);
         peer->hello_out = true;
-        struct rpc_call_args args = {
-            .type = GFS_MSG_MASTER_HELLO,
-            .msg = &hello.base,
-            .timeout_ms = GROUP_HELLO_MS,
-            .done = hello_done,
-            .arg = call,
-        };
-        rpc_client_call(group->client, peer->addr, &args);
+        group_call(group, peer->addr, GFS_MSG_MASTER_HELLO, &hello.base, GROUP_HELLO_MS, hello_done,
+                   peer);
     }
 }
 
@@ -302,9 +286,7 @@ void group_hello_tick(struct group *group, uint64_t now_ms)
     struct raft_node_stat stat;
     uint8_t cluster_id[GFS_UUID_BYTES];
     raft_node_stat(group->node, &stat);
-    pthread_mutex_lock(&group->lock);
-    memcpy(cluster_id, group->cluster_id, GFS_UUID_BYTES);
-    pthread_mutex_unlock(&group->lock);
+    get_cluster(group, cluster_id);
     /* A master that knows its group and cluster still says hello now and then, for those that do
      * not. */
     bool eager = stat.group_id == 0 || uuid_is_zero(cluster_id);

@@ -25,6 +25,7 @@
 
 /* Another master and our traffic with it; calls in flight hold references. The raft loop. */
 struct group_peer {
+    struct group *group;
     uint32_t refs;
     char name[ADDR_TEXT_MAX_BYTES]; /* as the group has it */
     char addr[ADDR_TEXT_MAX_BYTES]; /* numeric; "": its name is not known (yet) */
@@ -62,6 +63,7 @@ struct group_follow {
     uint64_t asked_index; /* 0: nothing is waited for */
     uint64_t asked_ms;
     bool asking;
+    uint64_t asking_ms;        /* since when */
     bool yields;               /* to a warmer follower, in elections */
     _Atomic uint64_t as_of_ms; /* any thread */
 };
@@ -167,10 +169,10 @@ struct group_peer *group_peer_at(struct group *group, const char *name);
 struct group_peer *group_peer_reach(struct group *group, const char *name);
 void group_peer_hold(struct group_peer *peer);
 void group_peer_release(struct group_peer *peer);
-/* done: the raft loop, later; addr: numeric, "" when it is not known. NO_MEMORY. */
+/* done: the raft loop, later; addr: numeric, or last_addr when it is not known. NO_MEMORY. */
 typedef void group_named(void *arg, const char *addr);
-enum gfs_err group_look_up(struct group *group, const char *name, group_named *done,
-                           void *arg) GFS_MUST_CHECK;
+enum gfs_err group_look_up(struct group *group, const char *name, const char *last_addr,
+                           group_named *done, void *arg) GFS_MUST_CHECK;
 
 /* ---- group_process.c ---- */
 uint64_t group_id_new(void);
@@ -178,6 +180,9 @@ uint64_t group_id_new(void);
 void group_tell_anew(struct group *group);
 
 /* ---- group_net.c ---- */
+/* Sends a request without a payload to the master at this numeric address. */
+void group_call(struct group *group, const char *addr, enum gfs_msg type,
+                const ProtobufCMessage *msg, uint32_t timeout_ms, rpc_done_fn *done, void *arg);
 void group_send(void *arg, uint64_t peer, const char *address, const void *bytes, size_t len_bytes);
 void group_receive(struct group *group, struct rpc_request *take_request);
 

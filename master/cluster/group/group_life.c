@@ -7,11 +7,6 @@
 #include "common/process/process.h"
 #include "group_int.h"
 
-static struct group *group_of_timer(struct loop_timer *timer)
-{
-    return container_of(timer, struct group, tick);
-}
-
 /* ---- roles --------------------------------------------------------------------------------- */
 
 static void lead_task(struct loop_task *task)
@@ -156,7 +151,7 @@ static void on_format(void *arg, uint32_t format)
 
 static void on_tick(struct loop_timer *timer)
 {
-    struct group *group = group_of_timer(timer);
+    struct group *group = container_of(timer, struct group, tick);
     uint64_t now_ms = loop_now_ms();
     struct raft_node_stat stat;
     char why[GROUP_WHY_BYTES] = "";

@@ -14,8 +14,15 @@
 #define GROUP_DROP_SILENT_MS  2000u
 _Static_assert(RAFT_NODE_SEND_MAX_BYTES <= GFS_PAYLOAD_MAX_BYTES, "a message is one payload");
 
+void group_call(struct group *group, const char *addr, enum gfs_msg type,
+                const ProtobufCMessage *msg, uint32_t timeout_ms, rpc_done_fn *done, void *arg)
+{
+    const struct rpc_call_args args = {
+        .type = type, .msg = msg, .timeout_ms = timeout_ms, .done = done, .arg = arg};
+    rpc_client_call(group->client, addr, &args);
+}
+
 struct group_out {
-    struct group *group;
     struct group_peer *peer;
     size_t len_bytes;
 };
@@ -37,7 +44,7 @@ static void out_done(void *arg, const struct rpc_answer *answer)
     } else if (answer->err == GFS_ERR_TIMEOUT && now_ms - peer->heard_ms > GROUP_DROP_SILENT_MS) {
         /* After a partition TCP backs off for long; a new connection is faster. */
         peer->heard_ms = now_ms;
-        rpc_client_drop(out->group->client, peer->addr);
+        rpc_client_drop(peer->group->client, peer->addr);
     }
     group_peer_release(peer);
     free(out);
@@ -53,7 +60,6 @@ static void out_send(struct group *group, struct group_peer *peer, const uint8_t
         buf_unref(buf);
         return;
     }
-    out->group = group;
     out->peer = peer;
     group_peer_hold(peer);
     out->len_bytes = len_bytes;

@@ -67,8 +67,8 @@ static void look_up_task(struct loop_task *task)
     loop_post(ask->group->loop, &ask->task);
 }
 
-static enum gfs_err look_up(struct group *group, const char *name, const char *last_addr,
-                            group_named *done, void *arg)
+enum gfs_err group_look_up(struct group *group, const char *name, const char *last_addr,
+                           group_named *done, void *arg)
 {
     struct look_up *ask = calloc(1, sizeof(*ask));
     if (ask == NULL) {
@@ -84,16 +84,12 @@ static enum gfs_err look_up(struct group *group, const char *name, const char *l
     return GFS_OK;
 }
 
-enum gfs_err group_look_up(struct group *group, const char *name, group_named *done, void *arg)
-{
-    return look_up(group, name, "", done, arg);
-}
-
 /* ---- one of them --------------------------------------------------------------------------- */
-static struct group_peer *peer_new(const char *name)
+static struct group_peer *peer_new(struct group *group, const char *name)
 {
     struct group_peer *peer = calloc(1, sizeof(*peer));
     if (peer != NULL) {
+        peer->group = group;
         peer->refs = 1;
         snprintf(peer->name, sizeof(peer->name), "%s", name);
     }
@@ -121,11 +117,6 @@ struct group_peer *group_peer_at(struct group *group, const char *name)
                : group->peers[at];
 }
 
-struct peer_ask {
-    struct group *group;
-    struct group_peer *peer;
-};
-
 static bool is_self(const struct group *group, const struct group_peer *peer)
 {
     return strcmp(peer->name, group->options.listen) == 0;
@@ -151,15 +142,13 @@ static void peer_move(struct group *group, struct group_peer *peer, const char *
 
 static void peer_named(void *arg, const char *addr)
 {
-    struct peer_ask *ask = arg;
-    struct group_peer *peer = ask->peer;
+    struct group_peer *peer = arg;
     peer->asked = false;
     peer->asked_ms = loop_now_ms();
-    if (ask->group->node != NULL && strcmp(addr, peer->addr) != 0) {
-        peer_move(ask->group, peer, addr);
+    if (peer->group->node != NULL && strcmp(addr, peer->addr) != 0) {
+        peer_move(peer->group, peer, addr);
     }
     group_peer_release(peer);
-    free(ask);
 }
 
 /* Unless its address is known to be right, or was asked for lately. */
@@ -173,18 +162,11 @@ static void peer_look_up(struct group *group, struct group_peer *peer, uint64_t 
     if (peer->asked_ms != 0 && now_ms < peer->asked_ms + pause_ms) {
         return;
     }
-    struct peer_ask *ask = malloc(sizeof(*ask));
     peer->asked_ms = now_ms;
-    if (ask == NULL) {
-        return;
+    if (group_look_up(group, peer->name, peer->addr, peer_named, peer) == GFS_OK) {
+        peer->asked = true;
+        group_peer_hold(peer);
     }
-    *ask = (struct peer_ask){group, peer};
-    if (look_up(group, peer->name, peer->addr, peer_named, ask) != GFS_OK) {
-        free(ask);
-        return;
-    }
-    peer->asked = true;
-    group_peer_hold(peer);
 }
 
 /* NULL: no memory. */
@@ -197,7 +179,7 @@ static struct group_peer *guest_at(struct group *group, const char *name)
     }
     struct group_peer **place = &group->guests[group->guest_next++ % MEMBERS_MAX];
     group_peer_release(*place);
-    *place = peer_new(name);
+    *place = peer_new(group, name);
     return *place;
 }
 
@@ -229,7 +211,7 @@ static bool peers_set(struct group *group, const struct members *next)
             said[i] = group->form.said[at];
             group_peer_hold(peers[i]);
         } else {
-            peers[i] = peer_new(next->addr[i]);
+            peers[i] = peer_new(group, next->addr[i]);
             done = peers[i] != NULL;
         }
     }

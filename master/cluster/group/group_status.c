@@ -44,7 +44,6 @@ struct status {
 struct status_call {
     struct status *status;
     uint32_t at;
-    uint64_t asked_ms;
 };
 
 static const char *status_state(const Gfs__MasterHello *hello)
@@ -144,16 +143,10 @@ static void status_ask(struct status *status, uint32_t at, const Gfs__MasterHell
                  "its host name cannot be resolved");
         return;
     }
-    *call = (struct status_call){status, at, loop_now_ms()};
+    *call = (struct status_call){status, at};
     status->awaited++;
-    struct rpc_call_args args = {
-        .type = GFS_MSG_MASTER_HELLO,
-        .msg = &hello->base,
-        .timeout_ms = STATUS_ASK_MS,
-        .done = status_told,
-        .arg = call,
-    };
-    rpc_client_call(group->client, peer->addr, &args);
+    group_call(group, peer->addr, GFS_MSG_MASTER_HELLO, &hello->base, STATUS_ASK_MS, status_told,
+               call);
 }
 
 /* Fills in what the log knows of a master, even a silent one. Age: since it was last heard; 0:
