@@ -346,8 +346,8 @@ GROUP_MUTANTS = [
      "    (void)master;\n}\n\nstatic void on_anew(void *arg)\n{\n"
      "    struct master *master = arg;\n    master->anew.fn = anew_task;\n"),
     ("the next leader begins with an epoch that was used", "master/cluster/group/replica.c",
-     "        return replica_keep_epoch(replica, whole.epoch);",
-     "        return whole.epoch > 1 ? GFS_OK : replica_keep_epoch(replica, whole.epoch);",
+     "        return state_keep_epoch(replica->data_dir, whole.epoch);",
+     "        return whole.epoch > 1 ? GFS_OK : state_keep_epoch(replica->data_dir, whole.epoch);",
      "master/master.c", "        least = lineage_last_epoch(master->lineage);\n", ""),
     ("a replica is cut before it is durable that the file is shorter",
      "master/chunks/lease/service_lease.c",

@@ -3,6 +3,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "common/base/base.h"
+
 #define PUT_KIND    1u
 #define DELETE_KIND 0u
 
@@ -35,14 +37,7 @@ size_t entry_cut_next(struct entry_cut *cut, uint8_t *ret_entry)
 void entry_put_epoch(uint32_t epoch, uint8_t ret_entry[ENTRY_EPOCH_BYTES])
 {
     ret_entry[0] = ENTRY_EPOCH;
-    for (unsigned i = 0; i < 4; i++) {
-        ret_entry[1 + i] = (uint8_t)(epoch >> 8 * i);
-    }
-}
-
-static uint32_t entry_u32(const uint8_t *data)
-{
-    return data[0] | (uint32_t)data[1] << 8 | (uint32_t)data[2] << 16 | (uint32_t)data[3] << 24;
+    le32_put(ret_entry + 1, epoch);
 }
 
 /* Validates the bytes, since changes_next trusts them. */
@@ -55,8 +50,8 @@ static bool entry_is_changes(const struct changes *changes)
         if (left < CHANGES_HEAD_BYTES || head[0] > PUT_KIND) {
             return false;
         }
-        size_t key_bytes = head[1] | (size_t)head[2] << 8;
-        size_t value_bytes = entry_u32(head + 3);
+        size_t key_bytes = le16_get(head + 1);
+        size_t value_bytes = le32_get(head + 3);
         left -= CHANGES_HEAD_BYTES;
         if (key_bytes == 0 || key_bytes > left || value_bytes > left - key_bytes ||
             (head[0] == DELETE_KIND && value_bytes > 0)) {
@@ -131,7 +126,7 @@ enum gfs_err entry_join_add(struct entry_join *join, uint64_t term, const void *
         if (size_bytes != ENTRY_EPOCH_BYTES) {
             return GFS_ERR_CORRUPT;
         }
-        *ret_whole = (struct entry_whole){.kind = ENTRY_EPOCH, .epoch = entry_u32(bytes + 1)};
+        *ret_whole = (struct entry_whole){.kind = ENTRY_EPOCH, .epoch = le32_get(bytes + 1)};
         return GFS_OK;
     default:
         return GFS_ERR_CORRUPT;

@@ -46,11 +46,8 @@ enum gfs_err group_begin_alone(const char *data_dir, const char *listen, uint32_
     if (err == GFS_OK) {
         err = saved_write(next, 1, 0);
     }
-    if (err == GFS_OK && rename(next, log) != 0) {
+    if (err == GFS_OK && (rename(next, log) != 0 || !whole_file_sync_name(log))) {
         err = GFS_ERR_LOCAL;
-    }
-    if (err == GFS_OK) {
-        err = state_sync_dir(data_dir);
     }
     if (err != GFS_OK && ret_detail[0] == '\0') {
         snprintf(ret_detail, GROUP_DETAIL_BYTES, "%.150s: %s", log,

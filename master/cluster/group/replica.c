@@ -13,6 +13,7 @@
 #include "master/core/journal/journal.h"
 #include "master/fs/tree/tree.h"
 #include "saved.h"
+#include "state.h"
 #include "store.pb-c.h"
 
 #define REPLICA_WORDS_BYTES 256
@@ -44,15 +45,6 @@ struct replica {
 };
 
 /* ---- the disk thread ----------------------------------------------------------------------- */
-static enum gfs_err replica_keep_epoch(struct replica *replica, uint32_t epoch)
-{
-    uint32_t kept = 0;
-    enum gfs_err err = epoch_read(replica->data_dir, &kept);
-    if (err == GFS_OK && kept < epoch) {
-        err = epoch_next(replica->data_dir, epoch - 1, &kept);
-    }
-    return err;
-}
 
 /* BAD_FORMAT: a later release wrote it. A damaged record is left for the load to report. */
 static enum gfs_err replica_see_super(struct replica *replica, const uint8_t *value,
@@ -100,7 +92,7 @@ static enum gfs_err replica_add(struct replica *replica, const struct raft_node_
         return err;
     }
     if (whole.kind == ENTRY_EPOCH) {
-        return replica_keep_epoch(replica, whole.epoch);
+        return state_keep_epoch(replica->data_dir, whole.epoch);
     }
     struct change change;
     size_t at = 0;
@@ -152,15 +144,12 @@ static enum gfs_err replica_apply_list(struct replica *replica)
         }
     }
     while (err == GFS_OK && (err = replica_write(replica, batch)) != GFS_OK) {
-        enum gfs_err last = replica_insist(replica, err);
-        if (last != GFS_OK) {
+        err = replica_insist(replica, err);
+        if (err != GFS_OK) {
             struct kv_text text;
             kv_last_text(replica->kv, &text);
             snprintf(replica->words, sizeof(replica->words), "the database: %.200s", text.text);
-            err = last;
-            break;
         }
-        err = GFS_OK;
     }
     kv_batch_free(batch);
     return err;
@@ -218,9 +207,7 @@ enum gfs_err replica_new(struct kv *kv, const char *data_dir, const char *dir, u
         err = loop_start(replica->disk);
     }
     if (err != GFS_OK) {
-        loop_free(replica->disk);
-        saved_free(replica->saved);
-        free(replica);
+        replica_free(replica);
         return err;
     }
     replica->ended = saved_index(replica->saved);

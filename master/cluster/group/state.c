@@ -21,22 +21,6 @@
 #define STATE_PATH_BYTES 4352u
 
 /* ---- DATA/meta.point ----------------------------------------------------------------------- */
-static uint8_t *state_put(uint8_t *at, uint64_t value, size_t bytes)
-{
-    for (size_t i = 0; i < bytes; i++) {
-        *at++ = (uint8_t)(value >> (8 * i));
-    }
-    return at;
-}
-
-static uint64_t state_get(const uint8_t **at, size_t bytes)
-{
-    uint64_t value = 0;
-    for (size_t i = 0; i < bytes; i++) {
-        value |= (uint64_t) * (*at)++ << (8 * i);
-    }
-    return value;
-}
 
 static void state_path(const char *data_dir, const char *name, char ret_path[STATE_PATH_BYTES])
 {
@@ -50,18 +34,18 @@ enum gfs_err state_decide(const char *data_dir, const struct state_point *point)
         return GFS_ERR_TOO_LARGE;
     }
     memcpy(bytes, STATE_MAGIC, 8);
-    uint8_t *at = state_put(bytes + 8, STATE_FORMAT, 4);
-    at = state_put(at, point->epoch, 4);
-    at = state_put(at, point->group, 8);
-    at = state_put(at, point->whole, 8);
-    at = state_put(at, point->log.index, 8);
-    at = state_put(at, point->log.term, 8);
-    at = state_put(at, point->log.members_index, 8);
-    at = state_put(at, point->log.members_bytes, 4);
-    memcpy(at, point->log.members, point->log.members_bytes);
-    at += point->log.members_bytes;
-    at = state_put(at, crc32c(0, bytes, (size_t)(at - bytes)), 4);
-    return saved_file(data_dir, "meta.point", bytes, (size_t)(at - bytes));
+    le32_put(bytes + 8, STATE_FORMAT);
+    le32_put(bytes + 12, point->epoch);
+    le64_put(bytes + 16, point->group);
+    le64_put(bytes + 24, point->whole);
+    le64_put(bytes + 32, point->log.index);
+    le64_put(bytes + 40, point->log.term);
+    le64_put(bytes + 48, point->log.members_index);
+    le32_put(bytes + 56, (uint32_t)point->log.members_bytes);
+    memcpy(bytes + STATE_HEAD_BYTES, point->log.members, point->log.members_bytes);
+    size_t crc_at = STATE_HEAD_BYTES + point->log.members_bytes;
+    le32_put(bytes + crc_at, crc32c(0, bytes, crc_at));
+    return saved_file(data_dir, "meta.point", bytes, crc_at + 4);
 }
 
 static enum gfs_err state_parse(const uint8_t *bytes, size_t len_bytes,
@@ -71,25 +55,24 @@ static enum gfs_err state_parse(const uint8_t *bytes, size_t len_bytes,
     if (len_bytes < STATE_HEAD_BYTES + 4 || memcmp(bytes, STATE_MAGIC, 8) != 0) {
         return GFS_ERR_CORRUPT;
     }
-    const uint8_t *at = bytes + len_bytes - 4;
-    if (state_get(&at, 4) != crc32c(0, bytes, len_bytes - 4)) {
+    if (le32_get(bytes + len_bytes - 4) != crc32c(0, bytes, len_bytes - 4)) {
         return GFS_ERR_CORRUPT;
     }
-    at = bytes + 8;
-    if (state_get(&at, 4) != STATE_FORMAT) {
+    if (le32_get(bytes + 8) != STATE_FORMAT) {
         return GFS_ERR_BAD_FORMAT;
     }
-    point.epoch = (uint32_t)state_get(&at, 4);
-    point.group = state_get(&at, 8);
-    point.whole = state_get(&at, 8);
-    point.log.index = state_get(&at, 8);
-    point.log.term = state_get(&at, 8);
-    point.log.members_index = state_get(&at, 8);
-    point.log.members_bytes = state_get(&at, 4);
+    point.epoch = le32_get(bytes + 12);
+    point.group = le64_get(bytes + 16);
+    point.whole = le64_get(bytes + 24);
+    point.log.index = le64_get(bytes + 32);
+    point.log.term = le64_get(bytes + 40);
+    point.log.members_index = le64_get(bytes + 48);
+    point.log.members_bytes = le32_get(bytes + 56);
     if (point.log.members_bytes != len_bytes - STATE_HEAD_BYTES - 4) {
         return GFS_ERR_CORRUPT;
     }
-    enum gfs_err err = raft_point_set_members(&point.log, at, point.log.members_bytes);
+    enum gfs_err err =
+        raft_point_set_members(&point.log, bytes + STATE_HEAD_BYTES, point.log.members_bytes);
     if (err == GFS_OK) {
         *ret_point = point;
     }
@@ -110,15 +93,6 @@ static enum gfs_err state_read(const char *path, struct state_point *ret_point)
 }
 
 /* ---- what was decided is done -------------------------------------------------------------- */
-enum gfs_err state_sync_dir(const char *data_dir)
-{
-    int fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool done = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done ? GFS_OK : GFS_ERR_LOCAL;
-}
 
 /* If meta.next is missing, the swap has been done already. */
 static enum gfs_err state_swap(const char *data_dir)
@@ -130,13 +104,13 @@ static enum gfs_err state_swap(const char *data_dir)
         return GFS_OK;
     }
     enum gfs_err err = backup_forget_copy(meta);
-    if (err == GFS_OK && rename(next, meta) != 0) {
+    if (err == GFS_OK && (rename(next, meta) != 0 || !whole_file_sync_name(meta))) {
         err = GFS_ERR_LOCAL;
     }
-    return err == GFS_OK ? state_sync_dir(data_dir) : err;
+    return err;
 }
 
-static enum gfs_err state_keep_epoch(const char *data_dir, uint32_t epoch)
+enum gfs_err state_keep_epoch(const char *data_dir, uint32_t epoch)
 {
     uint32_t kept = 0;
     enum gfs_err err = epoch_read(data_dir, &kept);
@@ -192,8 +166,8 @@ enum gfs_err state_finish(const char *data_dir, char ret_detail[STATE_DETAIL_BYT
         ret_detail[0] = '\0';
         err = backup_forget_copy(next); /* its own is newer */
     }
-    if (err == GFS_OK && unlink(path) != 0) {
+    if (err == GFS_OK && (unlink(path) != 0 || !whole_file_sync_name(path))) {
         err = GFS_ERR_LOCAL;
     }
-    return err == GFS_OK ? state_sync_dir(data_dir) : err;
+    return err;
 }

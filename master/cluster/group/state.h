@@ -38,8 +38,8 @@ enum gfs_err state_decide(const char *data_dir, const struct state_point *point)
 /* At a start, before anything of data_dir is open. Removes what a copy that broke off has left. */
 enum gfs_err state_finish(const char *data_dir, char ret_detail[STATE_DETAIL_BYTES]) GFS_MUST_CHECK;
 
-/* Makes renames in the directory durable. LOCAL: errno. */
-enum gfs_err state_sync_dir(const char *data_dir) GFS_MUST_CHECK;
+/* Raises DATA/EPOCH to this epoch, if it is lower. */
+enum gfs_err state_keep_epoch(const char *data_dir, uint32_t epoch) GFS_MUST_CHECK;
 
 /* The copying, on a thread of its own. */
 struct auth;
