@@ -276,13 +276,11 @@ MUTANTS = [
     ("an undelete repeated by the network is done twice", "master/fs/names/request_undelete.c",
      "    request->op_id = msg->op_id;\n", ""),
     ("a trim asks nobody for proof", "master/chunks/repair/service_repair.c",
-     "    if (state.count == 0 || state.count < state.copies) {\n"
-     "        return GFS_ERR_NO_REPLICA;\n    }\n"
-     "    state.least = state.count; "
-     "/* one that does not answer may be the only one on its machine */\n"
-     "    struct repair_round *round = round_new(service, effect, trimmed);",
-     "    service_delete_replica(service, (struct chunk *)chunk, effect->target);\n"
-     "    struct repair_round *round = round_new(service, effect, trimmed);"),
+     "        if (state.count == 0 || state.count < state.copies) {\n"
+     "            return GFS_ERR_NO_REPLICA;\n        }\n"
+     "        /* One that does not answer may be the only one on its machine. */\n"
+     "        state.least = state.count;",
+     "        service_delete_replica(service, (struct chunk *)chunk, effect->target);"),
     ("an operation repeated by the network is done twice", "master/core/service/pipeline.c",
      "request->op_id.len > 0 && op_find_done(",
      "request->op_id.len > 0 && type->replay != NULL && op_find_done("),

@@ -209,114 +209,67 @@ static void do_rebuild(struct service *service, const struct repair_effect *effe
 /* A round's waiter: an op without a request. */
 struct repair_round {
     struct op op;
-    uint64_t handle;
-    uint16_t slot; /* the server that joins or is dropped */
+    struct repair_effect effect; /* its target is the server that joins or is dropped */
 };
 
-static struct repair_round *round_new(struct service *service, const struct repair_effect *effect,
-                                      void (*leased)(struct op *op, enum gfs_err err,
-                                                     const struct lease_grant *grant))
-{
-    struct repair_round *round = calloc(1, sizeof(*round));
-    if (round != NULL) {
-        round->op.service = service;
-        round->op.leased = leased;
-        round->handle = effect->handle;
-        round->slot = effect->target;
-    }
-    return round;
-}
-
-/* A round with a grant at its end, so that the primary tells the others what is settled. */
-static enum gfs_err ask_round(struct service *service, const struct lease_chunk *state,
-                              struct repair_round *take_round)
-{
-    enum gfs_err err = lease_is_moving(service_leases(service), state->handle)
-                           ? GFS_ERR_BUSY
-                           : lease_ask(service_leases(service), state, state->version,
-                                       &take_round->op.waiter, loop_now_ms());
-    if (err != GFS_OK) {
-        free(take_round);
-    }
-    return err;
-}
-
-static void tell_joined(struct service *service, uint64_t handle, enum gfs_err err)
+static void round_outcome(struct service *service, const struct repair_effect *effect,
+                          enum gfs_err err)
 {
     struct repair_view view;
     service_repair_view(service, &view);
-    repair_joined(module_repair(service)->core, &view, handle, err);
+    if (effect->kind == REPAIR_EFFECT_JOIN) {
+        repair_joined(module_repair(service)->core, &view, effect->handle, err);
+    } else {
+        repair_trimmed(module_repair(service)->core, &view, effect->handle, err);
+    }
 }
 
-static void joined(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+static enum gfs_err joined(struct service *service, const struct repair_effect *effect,
+                           enum gfs_err err, const struct lease_grant *grant)
 {
-    struct repair_round *round = (struct repair_round *)op;
-    struct service *service = op->service;
-    if (err == GFS_OK && !lease_lists_slot(grant->members, grant->count, round->slot)) {
+    if (err == GFS_OK && !lease_lists_slot(grant->members, grant->count, effect->target)) {
         err = GFS_ERR_REPLICA_FAILED;
     }
     service_event(service, err == GFS_OK ? EVENT_REPLICA_JOINED : EVENT_COPY_FAILED,
-                  "handle=%016llx addr=%s version=%u err=%s", (unsigned long long)round->handle,
-                  registry_get(service_registry(service), round->slot)->addr, grant->version,
+                  "handle=%016llx addr=%s version=%u err=%s", (unsigned long long)effect->handle,
+                  registry_get(service_registry(service), effect->target)->addr, grant->version,
                   gfs_err_name(err));
-    tell_joined(service, round->handle, err);
-    free(round);
-    if (!service_is_stopping(service)) {
-        loop_timer_arm(&module_repair(service)->timer, 0);
-    }
-}
-
-static enum gfs_err begin_join(struct service *service, const struct repair_effect *effect)
-{
-    const struct chunk *chunk = service_live_chunk(service, effect->handle);
-    struct lease_chunk state;
-    if (chunk == NULL) {
-        return GFS_ERR_STALE_HANDLE;
-    }
-    service_lease_chunk(service, chunk, &effect->target, 1, &state);
-    if ((state.count == 0 && !effect->rebuilt) || state.count == LAYOUT_SERVERS_MAX) {
-        return GFS_ERR_NO_REPLICA;
-    }
-    state.least = effect->strict ? state.count + 1 : 0;
-    state.bad = state.join = effect->rebuilt ? 0 : (uint16_t)(1u << state.count);
-    state.replicas[state.count++] = effect->target;
-    struct repair_round *round = round_new(service, effect, joined);
-    if (round == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    return ask_round(service, &state, round);
-}
-
-static void tell_trimmed(struct service *service, uint64_t handle, enum gfs_err err)
-{
-    struct repair_view view;
-    service_repair_view(service, &view);
-    repair_trimmed(module_repair(service)->core, &view, handle, err);
+    return err;
 }
 
 /* The remaining replicas have the new version on disk; the surplus one has an older version. */
-static void trimmed(struct op *op, enum gfs_err err, const struct lease_grant *grant)
+static void trimmed(struct service *service, const struct repair_effect *effect)
+{
+    struct chunk *chunk = service_live_chunk(service, effect->handle);
+    enum chunk_location_state state;
+    if (chunk != NULL &&
+        chunk_find_location(ns_chunkmap(service_ns(service)), chunk, effect->target, &state) &&
+        state == CHUNK_LOCATION_STALE) {
+        service_event(service, EVENT_REPLICA_SUPERFLUOUS, "handle=%016llx addr=%s",
+                      (unsigned long long)effect->handle,
+                      registry_get(service_registry(service), effect->target)->addr);
+        service_delete_replica(service, chunk, effect->target);
+    }
+}
+
+static void round_ended(struct op *op, enum gfs_err err, const struct lease_grant *grant)
 {
     struct repair_round *round = (struct repair_round *)op;
     struct service *service = op->service;
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), round->handle);
-    enum chunk_location_state state;
-    if (err == GFS_OK && chunk != NULL && !chunk_released(chunk) &&
-        chunk_find_location(ns_chunkmap(service_ns(service)), chunk, round->slot, &state) &&
-        state == CHUNK_LOCATION_STALE) {
-        service_event(service, EVENT_REPLICA_SUPERFLUOUS, "handle=%016llx addr=%s",
-                      (unsigned long long)round->handle,
-                      registry_get(service_registry(service), round->slot)->addr);
-        service_delete_replica(service, chunk, round->slot);
+    if (round->effect.kind == REPAIR_EFFECT_JOIN) {
+        err = joined(service, &round->effect, err, grant);
+    } else if (err == GFS_OK) {
+        trimmed(service, &round->effect);
     }
-    tell_trimmed(service, round->handle, err);
+    round_outcome(service, &round->effect, err);
     free(round);
     if (!service_is_stopping(service)) {
         loop_timer_arm(&module_repair(service)->timer, 0);
     }
 }
 
-static enum gfs_err begin_trim(struct service *service, const struct repair_effect *effect)
+/* A round with a grant at its end, so that the primary tells the others what is settled. */
+static enum gfs_err begin_round(struct service *service, const struct repair_effect *effect)
 {
     const struct chunk *chunk = service_live_chunk(service, effect->handle);
     struct lease_chunk state;
@@ -324,15 +277,37 @@ static enum gfs_err begin_trim(struct service *service, const struct repair_effe
         return GFS_ERR_STALE_HANDLE;
     }
     service_lease_chunk(service, chunk, &effect->target, 1, &state);
-    if (state.count == 0 || state.count < state.copies) {
-        return GFS_ERR_NO_REPLICA;
+    if (effect->kind == REPAIR_EFFECT_JOIN) {
+        if ((state.count == 0 && !effect->rebuilt) || state.count == LAYOUT_SERVERS_MAX) {
+            return GFS_ERR_NO_REPLICA;
+        }
+        state.least = effect->strict ? state.count + 1 : 0;
+        state.bad = state.join = effect->rebuilt ? 0 : (uint16_t)(1u << state.count);
+        state.replicas[state.count++] = effect->target;
+    } else {
+        if (state.count == 0 || state.count < state.copies) {
+            return GFS_ERR_NO_REPLICA;
+        }
+        /* One that does not answer may be the only one on its machine. */
+        state.least = state.count;
     }
-    state.least = state.count; /* one that does not answer may be the only one on its machine */
-    struct repair_round *round = round_new(service, effect, trimmed);
+    if (lease_is_moving(service_leases(service), state.handle)) {
+        return GFS_ERR_BUSY;
+    }
+
+    struct repair_round *round = calloc(1, sizeof(*round));
     if (round == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    return ask_round(service, &state, round);
+    round->op.service = service;
+    round->op.leased = round_ended;
+    round->effect = *effect;
+    enum gfs_err err =
+        lease_ask(service_leases(service), &state, state.version, &round->op.waiter, loop_now_ms());
+    if (err != GFS_OK) {
+        free(round);
+    }
+    return err;
 }
 
 /* ---- turns --------------------------------------------------------------------------------- */
@@ -351,15 +326,10 @@ static void run_effect(struct service *service, const struct repair_effect *effe
         do_rebuild(service, effect);
         break;
     case REPAIR_EFFECT_JOIN:
-        err = stalled ? GFS_ERR_BUSY : begin_join(service, effect);
-        if (err != GFS_OK) {
-            tell_joined(service, effect->handle, err);
-        }
-        break;
     case REPAIR_EFFECT_TRIM:
-        err = stalled ? GFS_ERR_BUSY : begin_trim(service, effect);
+        err = stalled ? GFS_ERR_BUSY : begin_round(service, effect);
         if (err != GFS_OK) {
-            tell_trimmed(service, effect->handle, err);
+            round_outcome(service, effect, err);
         }
         break;
     }
