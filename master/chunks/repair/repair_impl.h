@@ -42,8 +42,7 @@ void repair_queue_back(struct repair_queue *queue, uint64_t handle);
 /* Nothing can be done for it now; it is ready again after REPAIR_PARK_S. */
 void repair_queue_park(struct repair_queue *queue, uint64_t handle, uint64_t now_ms);
 void repair_queue_unpark(struct repair_queue *queue, uint64_t now_ms);
-/* The ready ones of a class in order: 0 at the end. */
-uint32_t repair_queue_first(const struct repair_queue *queue, enum repair_class cls);
+/* The next one of its list: 0 at the end. */
 uint32_t repair_queue_next(const struct repair_queue *queue, uint32_t ref);
 uint64_t repair_queue_handle(const struct repair_queue *queue, uint32_t ref);
 
@@ -58,7 +57,6 @@ struct repair_bucket {
 uint64_t repair_bucket_debt_ms(const struct repair_bucket *bucket, uint64_t rate, uint64_t now_ms);
 /* When something may be taken: now_ms, or later. */
 uint64_t repair_bucket_due(struct repair_bucket *bucket, uint64_t rate, uint64_t now_ms);
-void repair_bucket_take(struct repair_bucket *bucket, int64_t bytes);
 
 #define REPAIR_METER_S 60u
 /* Bytes of the last minute. */

@@ -38,11 +38,6 @@ uint64_t repair_bucket_debt_ms(const struct repair_bucket *bucket, uint64_t rate
     return repair_bucket_due(&now, rate, now_ms) - now_ms;
 }
 
-void repair_bucket_take(struct repair_bucket *bucket, int64_t bytes)
-{
-    bucket->bytes -= bytes;
-}
-
 /* Clears what is older than a minute. */
 static void meter_move(struct repair_meter *meter, uint64_t now_s)
 {

@@ -208,11 +208,6 @@ void repair_queue_unpark(struct repair_queue *queue, uint64_t now_ms)
     }
 }
 
-uint32_t repair_queue_first(const struct repair_queue *queue, enum repair_class cls)
-{
-    return queue->ready[cls].first;
-}
-
 uint32_t repair_queue_next(const struct repair_queue *queue, uint32_t ref)
 {
     return at(queue, ref)->next;

@@ -107,17 +107,6 @@ static uint64_t lower_rate(uint64_t one, uint64_t other)
     return one == 0 || other == 0 ? max_u64(one, other) : min_u64(one, other);
 }
 
-enum { SOURCE, TARGET, CLUSTER, BUCKETS };
-
-static void rates_of(const struct repair_view *view, const struct repair_copy *copy,
-                     struct repair_rate ret_rates[BUCKETS])
-{
-    enum repair_class cls = (enum repair_class)copy->cls;
-    ret_rates[SOURCE] = repair_source_rate(view, registry_get(view->registry, copy->source), cls);
-    ret_rates[TARGET] = repair_target_rate(view, registry_get(view->registry, copy->target), cls);
-    ret_rates[CLUSTER] = cluster_rate(view, cls);
-}
-
 struct wait {
     uint64_t until_ms;
     enum repair_limit cause;
@@ -164,10 +153,10 @@ void repair_charge(struct repair *repair, const struct repair_transfer *transfer
                    int64_t source_bytes, int64_t target_bytes)
 {
     for (uint32_t i = 0; i < transfer->source_count; i++) {
-        repair_bucket_take(&repair->slots[transfer->sources[i]].source, source_bytes);
+        repair->slots[transfer->sources[i]].source.bytes -= source_bytes;
     }
-    repair_bucket_take(&repair->slots[transfer->target].target, target_bytes);
-    repair_bucket_take(&repair->cluster, source_bytes * transfer->source_count);
+    repair->slots[transfer->target].target.bytes -= target_bytes;
+    repair->cluster.bytes -= source_bytes * transfer->source_count;
 }
 
 uint64_t repair_admit(struct repair *repair, const struct repair_view *view,
@@ -183,11 +172,15 @@ uint64_t repair_admit(struct repair *repair, const struct repair_view *view,
 
 uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_copy *copy)
 {
-    struct repair_rate rates[BUCKETS];
+    enum repair_class cls = (enum repair_class)copy->cls;
+    const struct repair_rate rates[] = {
+        repair_source_rate(view, registry_get(view->registry, copy->source), cls),
+        repair_target_rate(view, registry_get(view->registry, copy->target), cls),
+        cluster_rate(view, cls),
+    };
     uint64_t large_bytes = copy->rebuilds ? MANY_BUILD_BYTES : MANY_CLONE_BYTES;
     uint64_t bytes = view->registry->up_count > MANY_SERVERS ? large_bytes : SLICE_MAX_BYTES;
-    rates_of(view, copy, rates);
-    for (size_t i = 0; i < BUCKETS; i++) {
+    for (size_t i = 0; i < sizeof(rates) / sizeof(rates[0]); i++) {
         uint64_t min_bytes =
             rates[i].cause == REPAIR_LIMIT_CLIENTS ? SLICE_BULK_BYTES : SLICE_MIN_BYTES;
         if (rates[i].bytes != 0) {

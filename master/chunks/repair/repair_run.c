@@ -195,24 +195,15 @@ static bool start_copy(struct repair *repair, const struct repair_view *view,
         .began_ms = view->now_ms,
     };
     enum repair_plan plan = plan_copy(repair, view, chunk, &copy);
-    switch (plan) {
-    case REPAIR_PLAN_BUSY:
-        return false;
-    case REPAIR_PLAN_NONE:
-        if (cls == REPAIR_BALANCE) {
-            repair_queue_set(&repair->queue, chunk->handle, REPAIR_WHOLE);
-        } else {
-            repair_queue_park(&repair->queue, chunk->handle, view->now_ms);
-        }
-        return false;
-    case REPAIR_PLAN_OK:
-        break;
+    if (plan == REPAIR_PLAN_NONE && cls == REPAIR_BALANCE) {
+        repair_queue_set(&repair->queue, chunk->handle, REPAIR_WHOLE);
+    } else if (plan == REPAIR_PLAN_NONE) {
+        repair_queue_park(&repair->queue, chunk->handle, view->now_ms);
     }
-    if (!repair_copies_add(repair, &copy)) {
+    if (plan != REPAIR_PLAN_OK || !repair_copies_add(repair, &copy)) {
         return false;
     }
     occupy(repair, &copy);
-    repair_queue_set(&repair->queue, chunk->handle, REPAIR_WHOLE);
     return true;
 }
 
@@ -226,11 +217,7 @@ static bool start_trim(struct repair *repair, const struct repair_view *view,
         .state = REPAIR_TRIMMING,
         .began_ms = view->now_ms,
     };
-    if (!repair_copies_add(repair, &trim)) {
-        return false;
-    }
-    repair_queue_set(&repair->queue, chunk->handle, REPAIR_WHOLE);
-    return true;
+    return repair_copies_add(repair, &trim);
 }
 
 static bool is_full(const struct repair *repair, const struct repair_view *view, bool of_copies)
@@ -269,7 +256,11 @@ static enum start start_chunk(struct repair *repair, const struct repair_view *v
     }
     bool started =
         copies ? start_copy(repair, view, chunk, &verdict) : start_trim(repair, view, chunk);
-    return started ? START_DONE : START_WAITS;
+    if (!started) {
+        return START_WAITS;
+    }
+    repair_queue_set(&repair->queue, handle, REPAIR_WHOLE);
+    return START_DONE;
 }
 
 /* Starts what can be started of a class. In a large cluster a few chunks with busy servers would
@@ -279,7 +270,7 @@ static void start_class(struct repair *repair, const struct repair_view *view,
                         enum repair_class cls)
 {
     bool is_large = view->topology != NULL;
-    uint32_t ref = repair_queue_first(&repair->queue, cls);
+    uint32_t ref = repair->queue.ready[cls].first;
     uint32_t left = min_u64(repair->queue.ready[cls].count, is_large ? UINT32_MAX : LOOK_AHEAD);
     for (uint32_t waiting = 0; left > 0 && waiting < LOOK_FURTHER && repair->work < START_WORK_MAX;
          left--) {
