@@ -134,9 +134,7 @@ COMMAND("get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|
         "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
         "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
         "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and "
-        "time are skipped. It keeps everything that put -r keeps. --archive, for administrators, "
-        "copies from a snapshot, sends only changed blocks, and also keeps owners, policies, "
-        "quotas, retentions, bucket settings, object versions and S3 keys.",
+        "time are skipped. It keeps everything that put -r keeps.",
         "gfsctl get /films/movie.mkv\n"
         "gfsctl get -r /backup/photos .\n"
         "gfsctl get /backup/docs.tar - | tar t\n"
