@@ -21,9 +21,11 @@ void ctl_commands_init(void)
 
 const struct ctl_command *ctl_command_find(const char *name)
 {
-    for (size_t i = 0; i < ctl_command_count; i++)
-        if (!strcmp(ctl_commands[i].name, name))
+    for (size_t i = 0; i < ctl_command_count; i++) {
+        if (!strcmp(ctl_commands[i].name, name)) {
             return &ctl_commands[i];
+        }
+    }
     return NULL;
 }
 
