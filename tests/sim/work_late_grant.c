@@ -2,13 +2,14 @@
  * A scene (work_scene.c): a delayed grant of a chunk's old version takes effect while the new
  * version is being stored. The server has no session then, so nothing fences it. The grant of the
  * new version finds a lease, and must still load the chunk's appends: else a retried append is
- * stored twice.
+ * stored twice. Then a delayed order to delete the old version arrives, and must change nothing.
  */
 #include <string.h>
 
 #include "chunkserver/chunkserver.h"
 #include "chunkserver/mutation/mutation_impl.h"
 #include "chunkserver/store/store.h"
+#include "control.pb-c.h"
 #include "master/chunks/lease/lease_impl.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/cluster/servers/servers_module.h"
@@ -126,6 +127,44 @@ static void check_primary(void)
     }
 }
 
+static void on_deleted(void *arg, const struct rpc_answer *answer)
+{
+    const struct sim_node *node = arg;
+    const struct chunkserver *cs = sim_chunkserver_of(node);
+    struct store_chunk stored;
+
+    if (answer->err == GFS_OK && cs != NULL &&
+        (!session_of(node->number) || store_chunk_get(cs->store, late.handle, &stored) != GFS_OK)) {
+        sim_fail("%s gave up %016llx for an order to delete an older version", node->name,
+                 (unsigned long long)late.handle);
+    }
+}
+
+static void delete_late(void *arg)
+{
+    struct service *service = sim_service_of(sim_master());
+    Gfs__DeleteChunksRequest msg = GFS__DELETE_CHUNKS_REQUEST__INIT;
+
+    msg.n_handles = msg.n_versions = 1;
+    msg.handles = &late.handle;
+    msg.versions = &late.version;
+    for (uint32_t server = 0; server < sim->server_count; server++) {
+        if (!session_of(server) || !is_next_primary(server)) {
+            continue;
+        }
+        struct sim_node *node = sim_server(server);
+        const struct registry_server *known =
+            registry_find(service_registry(service), node->server_id);
+        const struct rpc_call_args args = {.type = GFS_MSG_DELETE_CHUNKS,
+                                           .msg = &msg.base,
+                                           .done = on_deleted,
+                                           .arg = node};
+        if (known->link != NULL) {
+            rpc_call(known->link, &args);
+        }
+    }
+}
+
 void work_late_grant_play(struct gfs *fs)
 {
     struct gfs_create_options create = work_create_options();
@@ -142,6 +181,8 @@ void work_late_grant_play(struct gfs *fs)
         }
         if (late.err == GFS_OK) {
             check_primary();
+            sim_after(sim_master(), 0, "late deletion", delete_late, NULL);
+            sim_sleep_us(LATE_IDLE_US);
         }
     }
     gfs_abandon(late.file);
