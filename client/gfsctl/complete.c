@@ -1,5 +1,6 @@
 #include "complete.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,7 +34,7 @@ static void offer_name(void *arg, const char *name)
     offer(arg, name, "");
 }
 
-/* "ls|purge [PATH]" */
+/* "auto|always|never" */
 static void offer_alternatives(const struct complete *complete, const char *text)
 {
     char word[32];
@@ -42,6 +43,29 @@ static void offer_alternatives(const struct complete *complete, const char *text
         snprintf(word, sizeof word, "%.*s", (int)len, text);
         offer(complete, word, "");
         text += len + (text[len] == '|');
+    }
+}
+
+/* Offers the lower-case words of a usage such as "key add|ls [NAME] | share DIR": the actions, or
+ * the words that follow the action `first`. */
+static void offer_actions(const struct complete *complete, const char *usage, const char *first)
+{
+    bool is_second = false, has_first = false;
+    for (const char *at = usage; *at != '\0'; at += *at != '\0') {
+        size_t len = strcspn(at, " |[]");
+        char word[32];
+        snprintf(word, sizeof word, "%.*s", (int)len, at);
+        at += len;
+        if (islower((unsigned char)*word) && strpbrk(word, ":=") == NULL) {
+            if (is_second ? has_first : first == NULL) {
+                offer(complete, word, "");
+            }
+            has_first |= !is_second && first != NULL && strcmp(word, first) == 0;
+            is_second |= *at == ' ' && islower((unsigned char)at[1]);
+        }
+        if (strncmp(at, " | ", 3) == 0) {
+            is_second = has_first = false;
+        }
     }
 }
 
@@ -151,16 +175,14 @@ static void offer_url(const struct complete *complete)
     free(master);
 }
 
-static bool complete_operand(struct complete *complete, int number)
+static bool complete_operand(struct complete *complete, int number, const char *first)
 {
     const char *usage = complete->ctl->command->usage;
     const struct ctl_command *command = complete->ctl->command;
     const char *word = complete->word;
     bool has_local = strstr(usage, "LOCAL") || strstr(usage, "SOURCE") || strstr(usage, "DIR");
-    if (number == 0)
-        offer_alternatives(complete, usage);
-    if (number == 1 && !strncmp(usage, "key ", 4)) {
-        offer_alternatives(complete, usage + 4);
+    if (number <= 1) {
+        offer_actions(complete, usage, first);
     }
     if (strstr(usage, "SERVER"))
         offer_servers(complete);
@@ -193,6 +215,7 @@ bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn 
 {
     struct complete complete = {ctl, words[count - 1], fn, arg};
     const struct args_option *option = NULL;
+    const char *first = NULL; /* of the operands */
     int operands = 0;
     for (int i = 0; i < count - 1; i++) {
         const struct args_option *before = option;
@@ -207,6 +230,9 @@ bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn 
             ctl->cwd = words[i];
         if (before || words[i][0] == '-')
             continue;
+        if (ctl->command && operands == 0) {
+            first = words[i];
+        }
         if (ctl->command)
             operands++;
         else if (!strcmp(words[i], "help"))
@@ -221,7 +247,7 @@ bool complete(struct ctl *ctl, const char *const *words, int count, complete_fn 
     else if (!ctl->command)
         offer_commands(&complete);
     else
-        return complete_operand(&complete, operands);
+        return complete_operand(&complete, operands, first);
     return false;
 }
 

@@ -111,6 +111,19 @@ def test_a_url_chooses_the_cluster_only_for_its_own_path(make_cluster):
     assert ours.ok("complete", "--", "ls", f"{url}/a").lines == [f"{url}/a\t"]
 
 
+def test_completion_offers_every_action(make_cluster):
+    cluster = make_cluster(servers=0)
+    for typed, actions in {
+        "s3": "key policy share", "s3 key": "add ls rm", "s3 policy": "add ls show rm",
+        "s3 share": "", "token": "create ls revoke", "masters": "add remove transfer format",
+        "masters add": "", "ratelimit": "set unset", "ratelimit set": "user key",
+        "status": "clear", "upgrade": "finish", "oidc": "ls add rm token", "drill": "list all",
+        "replication": "token start promote demote stop serve", "servers": "", "head": "",
+    }.items():
+        offered = cluster.ok("complete", "--", *typed.split(), "").text.split()
+        assert [word for word in offered if word != ":files"] == actions.split(), typed
+
+
 def test_a_configuration_file_as_people_write_it(make_cluster, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / "conf").write_bytes(
