@@ -101,6 +101,18 @@ def test_a_rollback_keeps_locked_files(cluster):
     assert cluster.ok("ls", "/").lines == ["d"]
 
 
+def test_a_rollback_names_each_locked_file_that_it_leaves(cluster):
+    fill(cluster, "old")
+    cluster.ok("snapshots", "create", "/d", "s")
+    fill(cluster, "a", "b", "sub/c")
+    cluster.ok("retention", "set", "-R", "/d/sub", "for=1h")
+    for name in "ab":
+        cluster.ok("retention", "set", f"/d/{name}", "for=1h")
+    warnings = cluster.ctl("snapshots", "rollback", "/d", "s").err.splitlines()
+    assert sorted(line.split()[-1] for line in warnings if "protected" in line) == [
+        "/d/a", "/d/b", "/d/sub/c"]
+
+
 def test_a_bucket_gets_its_versions_back(site, s3, bucket):
     def versions():
         return [(one["Key"], one["VersionId"], one["ETag"], one["IsLatest"])

@@ -105,7 +105,7 @@ static bool remove_target(struct walk *walk, const struct place *place)
         err = place_remove(place);
     }
     if (err == GFS_ERR_RETAINED && pair->source == NULL) {
-        if (!walk->has_warned_of_retention) {
+        if (!walk->has_warned_of_retention || (run->is_rollback && entry_is_file(pair->target))) {
             (void)ctl_fail(run->ctl, "warning: protected files are not removed: %s", pair->to);
         }
         walk->has_warned_of_retention = true;
