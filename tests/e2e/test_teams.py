@@ -111,6 +111,15 @@ def test_keys_expire_and_users_are_disabled(site):
     site.ok("user", "enable", user)
     assert (site.run_as(user, "ls", "/").code, code_of(s3.list_buckets)) == (0, "OK")
     becomes("InvalidAccessKeyId", site.gateway.client(key).list_buckets)
+    assert [one["usable"] for one in site.json("s3", "key", "ls")
+            if one["access_key"] == key["access_key"]] == [False]
+
+
+def test_temporary_credentials_announce_the_end_of_their_key(site):
+    user, _ = site.user()
+    key = site.json("s3", "key", "add", user, "--expires", "1h")
+    session = site.gateway.client(key, service="sts").get_session_token()["Credentials"]
+    assert session["Expiration"].timestamp() == int(key["expires"])
 
 
 def test_mistakes_are_refused(site):

@@ -50,7 +50,8 @@ static cJSON *json_of(const struct gfs_s3_key *key)
     if (key->expires_ms != 0) {
         out_add_seconds(object, "expires", key->expires_ms);
     }
-    cJSON_AddBoolToObject(object, "usable", key->is_usable);
+    bool has_expired = key->expires_ms != 0 && key->expires_ms <= clock_wall_ms();
+    cJSON_AddBoolToObject(object, "usable", key->is_usable && !has_expired);
     cJSON_AddBoolToObject(object, "imported", key->is_imported);
     cJSON_AddBoolToObject(object, "admin", key->is_admin);
     out_add_text(object, "access", auth_access_name(key->access));

@@ -26,6 +26,9 @@ static enum s3_err issue(struct request *request, const struct fields *parameter
         return request_fail(request, S3_ERR_NOT_IMPLEMENTED,
                             "Temporary credentials need a newer master.");
     }
+    if (parent->expires_ms != 0 && parent->expires_ms / 1000 < until_s) {
+        until_s = parent->expires_ms / 1000;
+    }
     uint8_t random[GFS_UUID_BYTES];
     char nonce[TEXT_HEX_BYTES(sizeof(random))];
     uuid_make(random);
