@@ -1,6 +1,7 @@
 """gfs-mount with credentials: personal mounts, and shared ones that act for each calling user."""
 
 import os
+import signal
 import stat
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -11,7 +12,7 @@ from authority import credentials
 from cluster import MIB, random_bytes
 from daemon import BIN
 from mounts import Mount, is_mounted, read, write
-from waiting import SLOW
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse
 
@@ -274,3 +275,21 @@ def test_a_file_that_another_user_replaces_stays_readable(share, before):
         finally:
             ok(writing, BOB, "touch done")
     assert reads.result().returncode == 0 and "Permission denied" not in reads.result().stderr
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="it acts as another user")
+def test_the_first_caller_is_admitted_across_a_restart(share):
+    mount = share()
+    mount.may_crash = True
+    os.statvfs(mount.path)  # the daemon is ready, and the kernel lacks the root's mode
+    root = os.open(mount.path, os.O_PATH)
+    os.kill(mount.daemon_pid(), signal.SIGSTOP)
+    with subprocess.Popen(["env", "-C", f"/proc/self/fd/{root}", "true"], pass_fds=[root],
+                          user=ANN, group=ANN) as caller:
+        try:
+            wait_until(lambda: read(f"/proc/{caller.pid}/stat").split()[1:3] == [b"(env)", b"S"],
+                       "it waits for the daemon")
+        finally:
+            os.kill(mount.daemon_pid(), signal.SIGKILL)
+    os.close(root)
+    assert caller.returncode == 0

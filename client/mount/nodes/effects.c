@@ -121,6 +121,12 @@ void nodes_restore(struct node_table *table, struct saved *saved)
         }
     }
     table->saved = saved;
+    /* If nobody has used the mount, an invalidation would only spoil the first caller's query of
+     * the root's mode. Release 0.4.0 saves no attributes, so it may have given that mode. */
+    if (table->root->attr_copy == NULL && saved_next(saved, SAVED_INODE, NULL) == NULL &&
+        saved_next(saved, SAVED_HAS_RETRY_STATES, NULL) != NULL) {
+        table->root->cache.has_attrs = false;
+    }
 }
 
 static void invalidate_contents(struct node_table *table, struct node *node)
