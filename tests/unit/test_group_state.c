@@ -220,6 +220,54 @@ static void test_an_address_that_others_cannot_use_makes_no_group(void **state)
     assert_false(group_was_here(fixture->dir));
 }
 
+static void ignore_lead(void *arg, uint32_t term)
+{
+}
+
+static void ignore_news(void *arg, struct group_news *news)
+{
+}
+
+static void ignore_standing(void *arg, const struct rpc_standing *standing)
+{
+}
+
+/* A master that stops answers its last changes after group_end, and asks this for each. */
+static void test_a_group_that_has_ended_does_not_lead(void **state)
+{
+    struct fixture *fixture = *state;
+    char detail[GROUP_DETAIL_BYTES], path[128];
+    struct group *group = NULL;
+    const _Atomic uint32_t reported_servers = 0;
+    const struct group_events events = {.on_lead = ignore_lead,
+                                        .on_news = ignore_news,
+                                        .on_standing = ignore_standing};
+    struct group_options options = {
+        .data_dir = fixture->dir,
+        .listen = "127.0.0.1:1",
+        .peers = "",
+        .join = "",
+        .election_ms = 1000,
+        .log_entries = 100,
+        .reported_servers = &reported_servers,
+    };
+    (void)snprintf(path, sizeof(path), "%s/meta", fixture->dir);
+    assert_int_equal(kv_open(path, &(struct kv_options){.create = true}, &options.kv, NULL),
+                     GFS_OK);
+    assert_int_equal(loop_new("test", &options.loop), GFS_OK);
+    assert_int_equal(group_begin_alone(fixture->dir, options.listen, 7, detail), GFS_OK);
+    assert_int_equal(group_new(&options, &events, &group, detail), GFS_OK);
+    assert_int_equal(group_start(group), GFS_OK);
+    group_stop(group);
+    group_end(group);
+    assert_false(group_leads(group));
+    while (loop_drain(options.loop) || group_drain(group)) {
+    }
+    loop_free(options.loop);
+    group_free(group);
+    kv_close(options.kv);
+}
+
 static void count_copied(void *arg)
 {
     ++*(int *)arg;
@@ -264,6 +312,7 @@ int main(void)
             test_a_single_master_has_a_log_that_begins_behind_its_database, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_address_that_others_cannot_use_makes_no_group,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_group_that_has_ended_does_not_lead, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_copy_that_is_freed_under_way_tells_nothing, setup,
                                         teardown),
     };

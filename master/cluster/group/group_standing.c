@@ -46,5 +46,5 @@ void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BY
 bool group_leads(const void *arg)
 {
     const struct group *group = arg;
-    return loop_now_ms() < raft_node_leads_until_ms(group->node);
+    return group->node != NULL && loop_now_ms() < raft_node_leads_until_ms(group->node);
 }
