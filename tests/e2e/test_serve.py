@@ -160,7 +160,8 @@ def test_children_are_restarted_and_do_not_outlive_the_parent(serve, data):
         old = pids(data)[name]
         os.kill(old, signal.SIGKILL)
         wait_until(lambda: read_pid(data, name) not in (None, old), f"{name} runs again")
-        assert f"{name} ended (killed by signal 9); restarting it" in one.err.read_text()
+        said = f"{name} ended (killed by signal 9); restarting it"
+        wait_until(lambda: said in one.err.read_text(), said)
     one.ctl("put", "-", "/after", stdin="after")
     wait_until(lambda: one.json("df")["servers_up"] == 3, "all are back")
 

@@ -182,8 +182,11 @@ class Cluster:
     def s3(self, *request):
         """One request with ann's key."""
         def send():
-            with self.clients[0].host.entered():
-                status, _, body = S3(self.keys["ann"]).send(*request)
+            try:
+                with self.clients[0].host.entered():
+                    status, _, body = S3(self.keys["ann"]).send(*request)
+            except OSError:  # a fault has hit the gateway
+                return False
             assert status < 300 or status >= 500 or b"InvalidAccessKeyId" in body, (request, body)
             return status < 300
         self.wait_for(send, f"S3 accepts {request[:2]}")
