@@ -1,9 +1,10 @@
 """An archive stays usable when it is damaged or copied, and only a real one counts as a backup."""
 
+import stat
 import subprocess
 from pathlib import Path
 
-from test_archive import DATA, local, sites  # noqa: F401
+from test_archive import DATA, local, route, sites  # noqa: F401
 from waiting import wait_until
 
 
@@ -23,6 +24,19 @@ def test_a_damaged_manifest_costs_only_what_both_copies_have_lost(local):  # noq
     done = a.ctl("mirror", "-a", local.local, f"gfs:{top}-rest")
     assert done.code == 1 and "first: its entries are not restored" in done.err, done
     assert a.fs.read(f"{top}-rest/second/in-second") == b"data"
+
+
+def test_links_without_a_valid_target_do_not_fail_a_restore(route):  # noqa: F811
+    """A program can leave one half made, and a rebuild of the metadata can lose a target."""
+    broken = {"empty": b"", "zeros": bytes(5), "long": b"x" * 4096, "longer": b"x" * 5000}
+    for name, target in {**broken, "good": b"x" * 4095}.items():
+        route.a.fs.write(f"{route.top}/{name}", target, permissions=stat.S_IFLNK | 0o777)
+    for _ in range(2):
+        done = route.a.ok(*route.command)
+        if not route.is_direct:
+            done = route.b.ok("mirror", "-a", "--force", route.local, f"gfs:{route.top}")
+        assert all(f"/{name} is not copied" in done.err for name in broken), done
+        assert route.b.fs.listdir(route.top) == ["good"]
 
 
 def test_a_restore_blocks_a_backup_into_its_own_directory_only(local):  # noqa: F811

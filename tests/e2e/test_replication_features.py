@@ -5,6 +5,7 @@ import json
 import os
 import random
 import sqlite3
+import stat
 import subprocess
 import sys
 import threading
@@ -14,6 +15,7 @@ from contextlib import closing, suppress
 import pytest
 from botocore.exceptions import ClientError
 
+from archives import gfs
 from cluster import MIB, random_bytes
 from pairs import WAIT_S, Pair, Side, assert_equal, two_sides
 from test_replication import pair  # noqa: F401
@@ -124,6 +126,15 @@ def test_locked_files_follow_what_the_primary_allows(pair):
     pair.b.serve()
     pair.check()
     assert locks(pair.a) == locks(pair.b)
+
+
+def test_a_link_without_a_target_holds_nothing_up(pair):
+    with gfs.connect(pair.a.master.addr, credential=pair.a.admin) as fs:
+        fs.write(pair / "link", b"", permissions=stat.S_IFLNK | 0o777)
+    pair.a.put_bytes(b"data", pair / "file")
+    pair.start()
+    pair.a.ok("mv", pair / "link", pair / "moved")
+    assert os.listdir(pair.sync().b.files(pair.top)) == ["file"]
 
 
 def test_lifecycle_rules_apply_only_after_a_promotion(pair):

@@ -185,6 +185,14 @@ static bool write_in_place(const struct place *place)
     return is_done && data_check(ctl, place_set_attrs(place, pair->target->inode));
 }
 
+/* Possible for a link that was made with GFS_MODE_LINK, or has come through a rebuild. */
+static bool lacks_valid_target(const Gfs__ArchiveEntry *entry)
+{
+    return S_ISLNK(entry->attrs->mode) &&
+           (entry->target.len == 0 || entry->target.len >= GFS_PATH_MAX_BYTES ||
+            entry->target.data[0] == '\0');
+}
+
 static enum tally_outcome place_file(const struct place *place, uint64_t *ret_inode)
 {
     struct run *run = place->run;
@@ -199,6 +207,12 @@ static enum tally_outcome place_file(const struct place *place, uint64_t *ret_in
         bool is_restored = run->is_rollback && !entry_equal(source->attrs, target->attrs);
         enum tally_outcome outcome = is_restored ? TALLY_COPIED : TALLY_UNCHANGED;
         return run->is_dry || update_attrs(place) ? outcome : TALLY_FAILED;
+    }
+    if (lacks_valid_target(source)) {
+        (void)ctl_fail(run->ctl,
+                       "warning: the symbolic link %s is not copied: it has no valid target",
+                       place->pair->from);
+        return TALLY_UNCHANGED;
     }
     if (!marks_check_target(run, place->pair)) {
         return TALLY_FAILED;
