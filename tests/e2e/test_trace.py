@@ -51,9 +51,9 @@ def test_a_trace_is_a_table_for_people(make_cluster):
     lines = done.err.splitlines()
     assert re.fullmatch(r"trace [0-9a-f]{16}, in ms", lines[0]) and "request" in lines[1]
     rows = [LINE.match(line) for line in lines[2:-1]]
-    # A ping may be among them.
+    # Requests that timers send may be among them.
     assert all(rows) and re.fullmatch("5[0-9] requests; the slowest 5 of each kind are shown", lines[-1])
-    began = [float(row[1]) for row in rows if not row[8] and row[9] != "PING"]
+    began = [float(row[1]) for row in rows if not row[8] and row[9] not in ("PING", "OPS_ACK", "TENANT_REPORT")]
     assert len(began) == 5 and began == sorted(began)
     assert cluster.ok("ls", "/").err == ""
 
