@@ -480,7 +480,8 @@ test-threads: $(E2E_DEPS)
 	    $(ONLY:%=--only %) $(APART:%=--skip %)
 test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
 	@$(submake) all
-	@GFS_ALWAYS_TLS= BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e $(DATA_TESTS:%=--only %)
+	@GFS_ALWAYS_TLS= BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e \
+	    $(addprefix --only ,$(filter-out $(PYTHON_SKIPS),$(DATA_TESTS)))
 .PHONY: test-peers
 test-peers: $(BUILD)/.deps-build $(BUILD)/.deps-python $(BUILD)/.deps-providers
 	@$(submake) all

@@ -64,7 +64,8 @@ def check_cppcheck():
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
-    files = lint_new.changed(files)
+    if os.environ.get("LINT_SINCE"):  # one analyser for each file: clang-tidy has the new ones
+        files = sorted(set(lint_new.changed(files)) - set(lint_new.added()))
 
     def check(path):
         text = "\n".join(lines_of(path))
