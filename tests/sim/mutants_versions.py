@@ -20,7 +20,7 @@ VERSIONS_MUTANTS = [
     ("versions: a truncation continues its client's last version", ALTER,
      "writer->writes && how != TRUNCATES", "writer->writes"),
     ("versions: a clock that goes back reorders them", VERSIONS,
-     "ns_min(stamp > least ? stamp : least, VERSION_STAMP_MAX)", "stamp"),
+     "min_u64(stamp > least ? stamp : least, VERSION_STAMP_MAX)", "stamp"),
     ("versions: removing a delete marker brings nothing back",
      "master/objects/versions/version_plan.c",
      "(is_current || was_marker) && holds_data(&next)", "is_current && holds_data(&next)"),

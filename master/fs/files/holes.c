@@ -11,7 +11,7 @@
 uint32_t ns_punch_count(const struct inode *file, uint32_t first, uint32_t count)
 {
     uint64_t end = (file->length_bytes + (1ULL << file->chunk_shift) - 1) >> file->chunk_shift;
-    return first < end ? (uint32_t)ns_min(count, end - first) : 0;
+    return first < end ? (uint32_t)min_u64(count, end - first) : 0;
 }
 
 enum gfs_err ns_punch(struct namespace *ns, struct inode *file, uint32_t first, uint32_t count,

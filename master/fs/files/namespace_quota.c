@@ -149,7 +149,7 @@ enum gfs_err ns_quota_reserve(struct namespace *ns, const struct inode *file,
         return err;
     }
     uint64_t growth = args->length_bytes - file->length_bytes;
-    uint64_t extra = ns_min(args->extra_bytes, length_max - args->length_bytes);
+    uint64_t extra = min_u64(args->extra_bytes, length_max - args->length_bytes);
     for (const struct inode *dir = charged_dir(ns, file); dir != NULL;
          dir = inode_parent(ns, dir)) {
         uint64_t limit;
@@ -157,7 +157,7 @@ enum gfs_err ns_quota_reserve(struct namespace *ns, const struct inode *file,
             quota_limit(policy_at(ns, dir), POLICY_QUOTA_BYTES, &limit)) {
             uint64_t used = dir_use_at(ns, dir)->bytes + growth +
                             reserved_below(ns, dir, file, growth + extra * QUOTA_EXTRA_SHARE);
-            extra = ns_min(extra, (limit - ns_min(used, limit)) / QUOTA_EXTRA_SHARE);
+            extra = min_u64(extra, (limit - min_u64(used, limit)) / QUOTA_EXTRA_SHARE);
         }
     }
     const struct reservation made = {.inode = file->id,

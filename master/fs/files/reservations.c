@@ -76,7 +76,7 @@ uint64_t reservation_of(const struct namespace *ns, const struct inode *file)
         const struct reservation *item = &table->items[at];
         if (item->length_bytes > file->length_bytes) {
             uint64_t left_bytes =
-                ns_min(item->length_bytes - file->length_bytes, item->growth_bytes);
+                min_u64(item->length_bytes - file->length_bytes, item->growth_bytes);
             bytes = left_bytes > bytes ? left_bytes : bytes;
         }
     }

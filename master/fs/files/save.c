@@ -145,7 +145,7 @@ static enum gfs_err share_segment(struct saver *saver, const struct inode *file,
                                   uint32_t first)
 {
     struct namespace *ns = saver->ns;
-    uint32_t end = (uint32_t)ns_min(first - first % NS_SEGMENT + NS_SEGMENT, file->count);
+    uint32_t end = (uint32_t)min_u64(first - first % NS_SEGMENT + NS_SEGMENT, file->count);
     enum gfs_err err =
         changes_reserve(saver->changes, (end - first) * (size_t)RECORD_CHUNK_MAX_BYTES +
                                             RECORD_SEGMENT_MAX_BYTES + RECORD_INODE_MAX_BYTES);

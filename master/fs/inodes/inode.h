@@ -322,10 +322,6 @@ struct namespace
     uint32_t acl_count; /* owners that have an ACL */
 };
 
-static inline uint64_t ns_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 static inline struct inode *inode_at(const struct namespace *ns, uint32_t ref)
 {
     return ref != 0 ? slab_at(&ns->inodes, ref) : NULL;

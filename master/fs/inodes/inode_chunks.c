@@ -156,7 +156,7 @@ uint64_t ns_stored_bytes(const struct namespace *ns, const struct inode *inode)
         return 0;
     }
     if (!inode->has_table) {
-        return ns_min(length_of(ns, inode->first), inode->length_bytes);
+        return min_u64(length_of(ns, inode->first), inode->length_bytes);
     }
     struct chunk_table *table = slab_at(&ns->tables, inode->first);
     if (table->epoch != ns->stored_epoch) {
@@ -169,7 +169,7 @@ uint64_t ns_stored_bytes(const struct namespace *ns, const struct inode *inode)
             }
         }
     }
-    return ns_min(table->stored_bytes, inode->length_bytes); /* it may be `cutting` */
+    return min_u64(table->stored_bytes, inode->length_bytes); /* it may be `cutting` */
 }
 
 void inode_chunks_cut(struct namespace *ns, struct inode *file, uint32_t count)

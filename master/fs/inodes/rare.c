@@ -142,7 +142,7 @@ static void add_retention(struct namespace *ns, struct inode *inode,
     }
     rare_set_retained(ns, inode, true);
     state->changes++;
-    state->expire_uptime_ms = ns_min(state->expire_uptime_ms, record->end_uptime_ms);
+    state->expire_uptime_ms = min_u64(state->expire_uptime_ms, record->end_uptime_ms);
     /* The saved uptime may be older, and a rebuild has none. The retention would last too long. */
     if (ns->uptime_ms < (int64_t)record->since_uptime_ms) {
         ns->uptime_ms = (int64_t)record->since_uptime_ms;

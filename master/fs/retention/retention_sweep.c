@@ -18,9 +18,9 @@ static void expire_file(struct namespace *ns, struct inode *file, int64_t now_ms
         uint64_t end_ms = record->end_uptime_ms;
         if (end_ms <= (uint64_t)ns->uptime_ms) {
             end_ms = (uint64_t)ns->uptime_ms +
-                     ns_min((uint64_t)(record->until_ms - now_ms), WALL_CHECK_MS);
+                     min_u64((uint64_t)(record->until_ms - now_ms), WALL_CHECK_MS);
         }
-        ns->retention.expire_uptime_ms = ns_min(ns->retention.expire_uptime_ms, end_ms);
+        ns->retention.expire_uptime_ms = min_u64(ns->retention.expire_uptime_ms, end_ms);
     }
 }
 

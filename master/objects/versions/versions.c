@@ -399,6 +399,6 @@ enum gfs_err ns_version_find(const struct namespace *ns, const struct ns_object 
 uint64_t ns_version_stamp(const struct ns_version *newest, int64_t now_ms)
 {
     uint64_t stamp = now_ms > 0 ? (uint64_t)now_ms * NS_NS_PER_MS : 1;
-    uint64_t least = newest->file != NULL ? ns_min(newest->id.stamp, VERSION_STAMP_MAX) + 2 : 0;
-    return ns_min(stamp > least ? stamp : least, VERSION_STAMP_MAX);
+    uint64_t least = newest->file != NULL ? min_u64(newest->id.stamp, VERSION_STAMP_MAX) + 2 : 0;
+    return min_u64(stamp > least ? stamp : least, VERSION_STAMP_MAX);
 }
