@@ -79,6 +79,31 @@ static void test_twins_and_other_users_stay(void **state)
     }
 }
 
+/* Returns how many went down. */
+static unsigned keep_alive(uint64_t id)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < 2 * TIMEOUT_S; i++) {
+        assert_int_equal(beat(id, "ann", false), GFS_OK);
+        count += tick(1, NOW_S);
+    }
+    return count;
+}
+
+static void test_a_late_heartbeat_of_a_replaced_process_raises_no_alarm(void **state)
+{
+    for (int is_first = 0; is_first < 2; is_first++) {
+        assert_int_equal(beat(2, "ann", true), GFS_OK);
+        assert_int_equal(beat(1, "ann", is_first), GFS_OK);
+        assert_int_equal(beat(1, "ann", is_first), GFS_OK);
+        assert_int_equal(keep_alive(2), 0);
+        assert_int_equal(HASH_COUNT(table.by_id), 1);
+    }
+    assert_int_equal(beat(3, "bob", true), GFS_OK);
+    assert_int_equal(keep_alive(2), 1);
+    assert_int_equal(keep_alive(4), 1); /* a twin that did run */
+}
+
 static void test_a_machine_that_returns_at_a_new_address_replaces_its_entry(void **state)
 {
     static const struct {
@@ -168,6 +193,8 @@ int main(void)
         cmocka_unit_test_teardown(test_silence_is_counted_in_ticks, release),
         cmocka_unit_test_teardown(test_twins_and_other_users_stay, release),
         cmocka_unit_test_teardown(test_a_machine_that_returns_at_a_new_address_replaces_its_entry,
+                                  release),
+        cmocka_unit_test_teardown(test_a_late_heartbeat_of_a_replaced_process_raises_no_alarm,
                                   release),
         cmocka_unit_test_teardown(test_one_user_cannot_fill_the_table, release),
         cmocka_unit_test(test_health_of_credentials_and_versions),

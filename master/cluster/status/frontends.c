@@ -134,6 +134,9 @@ enum gfs_err frontends_heartbeat(struct frontends *frontends, const Gfs__Fronten
     if (known != NULL && known->user[0] != '\0' && strcmp(known->user, heard.user) != 0) {
         return GFS_ERR_ACCESS;
     }
+    if (known != NULL && known->silent_s > 0) {
+        known->has_lasted = true;
+    }
     if (known != NULL && is_unchanged(known, &heard)) {
         assign(known, info);
         return GFS_OK;
@@ -179,6 +182,19 @@ uint32_t frontends_clear(struct frontends *frontends, uint64_t id, struct change
     return cleared;
 }
 
+/* The last heartbeats of a process can arrive after the first one of its successor. */
+static bool has_successor(const struct frontends *frontends, const struct frontend *silent)
+{
+    for (const struct frontend *at = frontends->by_id; at != NULL && !silent->has_lasted;
+         at = at->hh.next) {
+        if (at->has_lasted && at->info.down_since_s == 0 && is_same_place(at, silent) &&
+            strcmp(at->ip, silent->ip) == 0 && strcmp(at->user, silent->user) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void frontends_tick(struct frontends *frontends, int64_t now_s, struct changes *changes,
                     void (*went_down)(void *arg, const Gfs__Frontend *info), void *arg)
 {
@@ -189,8 +205,11 @@ void frontends_tick(struct frontends *frontends, int64_t now_s, struct changes *
             if (now_s - at->info.down_since_s > FRONTENDS_KEEP_S) {
                 (void)drop(frontends, at, changes);
             }
-        } else if (++at->silent_s > at->info.timeout_s &&
-                   changes_reserve(changes, RECORD_MAX_BYTES) == GFS_OK) {
+        } else if (++at->silent_s <= at->info.timeout_s) {
+            continue;
+        } else if (has_successor(frontends, at)) {
+            (void)drop(frontends, at, changes);
+        } else if (changes_reserve(changes, RECORD_MAX_BYTES) == GFS_OK) {
             at->info.down_since_s = now_s - at->silent_s;
             save(at, changes);
             went_down(arg, &at->info);

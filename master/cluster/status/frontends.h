@@ -24,6 +24,7 @@
 struct frontend {
     Gfs__Frontend info; /* its texts point to those below */
     uint32_t silent_s;
+    bool has_lasted; /* this leader has heard it again after a tick */
     char host[68], name[200], version[48], ip[64], user[68];
     UT_hash_handle hh;
 };
