@@ -65,6 +65,29 @@ def test_a_server_that_has_not_registered_may_hold_chunks(make_cluster):
     cluster.ok("drain", "--force", "host:a3")
 
 
+def test_a_stopped_server_stays_drained_when_the_master_restarts(make_cluster):
+    def restart_master():
+        cluster.ok("chmod", "600", "/f")  # all before it is durable
+        cluster.master.restart()
+        cluster.wait_servers_up(3)
+        cluster.put_bytes(b"x", "/f", "--force")
+
+    def wait_for(state):
+        wait_until(lambda: state in cluster.ok("--json", "servers").text, state)
+
+    cluster = start(make_cluster, ["a1", "a2", "a3", "a4"])
+    cluster.put_bytes(b"x", "/f")
+    cluster.ok("drain", "--wait", "host:a4")
+    cluster.servers[3].kill()
+    for _ in range(2):
+        restart_master()
+        wait_for("drained: nothing is left")
+    cluster.ok("undrain", "host:a4")
+    cluster.ok("drain", "--force", "host:a4")
+    restart_master()
+    wait_for("draining: it is down, and has not registered")
+
+
 def test_a_drain_is_refused_if_the_policies_are_too_many_to_check(make_cluster):
     cluster = start(make_cluster, ["a1", "a2", "a3", "a4"])
     with gfs.connect(cluster.master.addr) as fs:

@@ -208,10 +208,18 @@ static void end_count(struct service *service)
         }
         server->counting.open = server->drain_open;
         server->counting.shortage = shortage_worst(&module_drain(service)->shortages);
-        bool all_known = server->known && !starting && (server->reported || !server->up);
-        if (drain_counted(&server->drain, &server->counting, all_known, loop_now_ms())) {
+        struct drain *drain = &server->drain;
+        bool was_finished = drain_is_finished(drain);
+        drain->was_drained &= !server->up;
+        bool all_known =
+            (server->known || drain->was_drained) && !starting && (server->reported || !server->up);
+        if (drain_counted(drain, &server->counting, all_known, loop_now_ms())) {
             service_event(service, EVENT_SERVER_DRAINED, "server=%s addr=%s", server->id,
                           server->addr);
+        }
+        if (drain_is_finished(drain) != was_finished) {
+            server->unsaved = true;
+            service_records_save_one(service, server);
         }
     }
 }

@@ -24,12 +24,18 @@ struct drain_count {
 };
 
 struct drain {
-    bool counted; /* since it began */
-    bool drained; /* nothing is left */
+    bool counted;     /* since it began */
+    bool drained;     /* nothing is left */
+    bool was_drained; /* under an earlier leader, and it has not been up since */
     struct drain_count left;
     uint64_t counted_ms;
     uint64_t moved, moved_ms; /* the pace: so much work in so long */
 };
+
+static inline bool drain_is_finished(const struct drain *drain)
+{
+    return drain->drained || drain->was_drained;
+}
 
 void drain_begin(struct drain *drain);
 /* all_known: the server has no chunks left to report. True: the drain has just finished. */

@@ -288,6 +288,7 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     set_labels(server, record->labels);
     (void)set_machine(registry, server, record->machine);
     server->duty = record->duty;
+    server->drain.was_drained = record->drained;
     server->behind = record->behind;
     server->missed_deletions = record->missed_deletions;
     server->credential_until_s = record->credential_until_s;

@@ -190,6 +190,7 @@ struct registry_record {
     uint64_t down_since_ms;
     bool forgotten;
     bool behind;
+    bool drained;
     uint64_t missed_deletions;
     int64_t credential_until_s;
 };
