@@ -62,8 +62,10 @@ static void check_deleted(struct check_chunk *chunk, uint32_t server)
     struct namespace *ns = sim_namespace_of(sim_master());
     const struct chunk *live = ns ? chunkmap_find(ns_chunkmap(ns), chunk->handle) : NULL;
     uint32_t version = chunk->versions[server];
+    uint32_t old_goal = chunk->old_goal[server];
 
     chunk->there[server] = false;
+    chunk->old_goal[server] = 0;
     chunk->deletable[server] = 0;
     if (!live || chunk_released(live) || version < live->version || is_damaged(server) ||
         chunk->corrupt[server] || chunk->unjoined[server] ||
@@ -71,7 +73,9 @@ static void check_deleted(struct check_chunk *chunk, uint32_t server)
         return;
     if (live->version == 1 && live->length_bytes == 0 && version > 1 && chunk->empty[server])
         return; /* made by a first round that failed; the others may not have made theirs yet */
-    if (copies_of(chunk, live->version) < live->copies)
+    /* A higher goal cannot call back a deletion that is under way. */
+    uint32_t goal = old_goal != 0 && old_goal < live->copies ? old_goal : live->copies;
+    if (copies_of(chunk, live->version) < goal)
         sim_fail("%s has deleted %016llx, a good replica at version %u of a chunk of goal %u",
                  sim_server(server)->name, (unsigned long long)chunk->handle, version,
                  live->copies);

@@ -20,6 +20,7 @@ struct check_chunk {
     uint32_t versions[SIM_SERVERS_MAX];  /* on that server's disk, as last seen */
     uint32_t deletable[SIM_SERVERS_MAX]; /* up to this version, by an order under way */
     bool corrupt[SIM_SERVERS_MAX];       /* or a copy in the making */
+    uint32_t old_goal[SIM_SERVERS_MAX];  /* when its deletion was decided; 0: it was not */
     bool empty[SIM_SERVERS_MAX];
     bool incoming[SIM_SERVERS_MAX]; /* a copy in the making, which may begin anew */
     bool unjoined[SIM_SERVERS_MAX]; /* a rebuilt part: complete, but in no round yet */

@@ -8,6 +8,7 @@
 #include "master/chunks/repair/repair_impl.h"
 #include "master/chunks/repair/repair_module.h"
 #include "master/chunks/replicas/replicas.h"
+#include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
 #include "sim_disk.h"
 
@@ -173,6 +174,12 @@ void __wrap_service_delete_replica(struct service *service, struct chunk *chunk,
         state == CHUNK_LOCATION_OK) {
         sim_fail("a replica of %016llx is deleted while it counts as good",
                  (unsigned long long)chunk->handle);
+    }
+    const uint8_t *id = registry_get(service_registry(service), slot)->uuid;
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        if (memcmp(sim_server(i)->server_id, id, GFS_UUID_BYTES) == 0) {
+            check_chunk_of(chunk->handle)->old_goal[i] = chunk_copies(chunk);
+        }
     }
     __real_service_delete_replica(service, chunk, slot);
 }
