@@ -162,6 +162,25 @@ void __wrap_collect_unknown(struct collect *collect, uint16_t slot, uint64_t han
         sim_fail("the orphan %016llx is deleted without quarantine", (unsigned long long)handle);
 }
 
+typeof(collect_add) __real_collect_add, __wrap_collect_add;
+
+enum gfs_err __wrap_collect_add(struct collect *collect, uint16_t slot, uint64_t handle,
+                                uint32_t version)
+{
+    struct service *service = sim_service_of(sim_master());
+    const struct chunk *chunk = service != NULL && service_collect(service) == collect
+                                    ? chunkmap_find(ns_chunkmap(service_ns(service)), handle)
+                                    : NULL;
+
+    for (uint32_t i = 0; chunk != NULL && i < sim->server_count; i++) {
+        const uint8_t *id = registry_get(service_registry(service), slot)->uuid;
+        if (memcmp(sim_server(i)->server_id, id, GFS_UUID_BYTES) == 0) {
+            check_chunk_of(handle)->old_goal[i] = chunk_copies(chunk);
+        }
+    }
+    return __real_collect_add(collect, slot, handle, version);
+}
+
 typeof(service_delete_replica) __real_service_delete_replica, __wrap_service_delete_replica;
 
 /* Promise: a good replica is deleted only after a round, in which the others have answered. */
@@ -174,12 +193,6 @@ void __wrap_service_delete_replica(struct service *service, struct chunk *chunk,
         state == CHUNK_LOCATION_OK) {
         sim_fail("a replica of %016llx is deleted while it counts as good",
                  (unsigned long long)chunk->handle);
-    }
-    const uint8_t *id = registry_get(service_registry(service), slot)->uuid;
-    for (uint32_t i = 0; i < sim->server_count; i++) {
-        if (memcmp(sim_server(i)->server_id, id, GFS_UUID_BYTES) == 0) {
-            check_chunk_of(chunk->handle)->old_goal[i] = chunk_copies(chunk);
-        }
     }
     __real_service_delete_replica(service, chunk, slot);
 }
