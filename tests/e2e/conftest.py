@@ -31,6 +31,8 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # Whoever runs the tests may have a credential, for a cluster of his own.
 os.environ["GFS_CREDENTIAL"] = os.environ["GFS_NAMES"] = ""
 os.environ["OPENSSL_CONF"] = OPENSSL_CONF
+# With this set, pytest diffs unequal values in full, which takes a quarter of an hour for 4 MiB.
+os.environ.pop("CI", None)
 # The servers of most tests stand for other machines.
 os.environ.setdefault("GFS_ALWAYS_TLS", "1")
 
