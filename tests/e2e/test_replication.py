@@ -12,6 +12,7 @@ import pytest
 from cluster import MIB, random_bytes
 from daemon import freeze
 from pairs import WAIT_S, Pair, two_sides
+from test_python import gfs
 from test_snapshots import change_at_random, overwrite
 from waiting import wait_until
 
@@ -113,6 +114,22 @@ def test_large_sparse_files_follow_writes_truncations_and_kills(pair):
             pair.b.kill_services()
             pair.b.serve()
         assert pair.sync().b.get_bytes(pair / "f") == path.read_bytes()
+
+
+def test_a_write_that_a_round_found_uncommitted_arrives_with_the_next(pair):
+    old, new = random_bytes(4 * MIB), b"n" * 4 * MIB
+    pair.a.put_bytes(old, pair / "f", "--chunk-size", "4M")
+    path = pair.start().a.files(pair / "f")
+    pair.b.kill_services()
+    os.truncate(path, 1000)
+    os.truncate(path, len(old))
+    with (gfs.connect(pair.a.master.addr, credential=pair.a.admin) as fs,
+          fs.open(pair / "f", "r+b", 0) as file):
+        file.write(new)
+        wait_until(lambda: pair.a.get_bytes(pair / "f")[:9] == new[:9], "the replicas have it")
+        pair.b.serve()
+        assert pair.sync().b.get_bytes(pair / "f") == new[:1000].ljust(len(new), b"\0")
+    assert pair.sync().b.get_bytes(pair / "f") == new
 
 
 def test_changes_during_an_outage_arrive_whatever_their_kind(pair):

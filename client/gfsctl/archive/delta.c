@@ -222,6 +222,10 @@ static bool visit_chunk(struct delta *delta, struct gfs_extent extent)
         delta->from_end <= delta->to_end) {
         return true;
     }
+    if (has_old_chunk) {
+        /* The snapshot's replicas may hold uncommitted blocks, which were not sent. */
+        count = MIN(count, chunks[SOURCE_THEN]->length / BLOCK_BYTES);
+    }
     if (count < ARCHIVE_LANES) {
         count = 0;
     } else if (!visit_blocks(delta, has_old_chunk ? chunks : NULL, count)) {
