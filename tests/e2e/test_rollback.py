@@ -1,5 +1,6 @@
 """The master's directory goes back in time: a wrong mount, or a snapshot of a virtual machine."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -8,9 +9,11 @@ import urllib.request
 
 import pytest
 
-from cluster import random_bytes
+from cluster import MIB, random_bytes
 from daemon import with_clock
 from masters import GroupCluster, in_use
+from test_python import gfs
+from test_rebuild import lose_master, rebuild, wait_told
 from waiting import wait_until
 
 QUICK = ["--collect-quarantine-s", "1", "--collect-delay-s", "0", "--startup-wait-ms", "300"]
@@ -406,3 +409,30 @@ def test_deletion_goes_on_without_a_dead_server_after_the_wait(cluster):
     assert state(cluster) == "unconfirmed"
     cluster.ok("set", "rollback_wait_s", "0")
     wait_until(lambda: logged(cluster.master, "chunks_deleted") == 2, "the replicas deleted")
+
+
+@pytest.mark.parametrize("recoveries", ["restore", "rebuild", "rebuild restore"])
+def test_a_recovery_does_not_append_what_a_writer_never_committed(cluster, tmp_path, recoveries):
+    def open_log(stack):
+        fs = stack.enter_context(gfs.connect(cluster.master.addr))
+        return stack.enter_context(fs.open("/log", "r+b", 0))
+
+    cluster.put_bytes(b"one", "/log", "--chunk-size", "4M")
+    cluster.ok("append", "/records", stdin=b"one")
+    with contextlib.ExitStack() as stack:
+        open_log(stack).write(b"x" * MIB)
+        wait_until(lambda: cluster.get_bytes("/log") == b"xxx", "the replicas have the write")
+        cluster.master.restart()  # ends the lease
+        with open_log(stack) as log:
+            log.write(b"onetwo")
+        for recovery in recoveries.split():
+            if recovery == "restore":
+                cluster.ok("backup", tmp_path)
+                cluster.ok("append", "/records", stdin=b"two")
+                restore(cluster, str(tmp_path))
+                wait_until(lambda: records(cluster, "/records") == ["one", "two"], "later appends")
+            else:
+                wait_told(cluster)
+                lose_master(cluster)
+                rebuild(cluster)
+            assert cluster.get_bytes("/log") == b"onetwo"

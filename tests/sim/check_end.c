@@ -382,7 +382,10 @@ static void check_chunk_replicas(struct service *service, const struct chunk *ch
             check_two(&layout.striping, &replicas[0], &replicas[i]);
         /* An index made anew knows of appends, and not of writes any more; and the window of a copy
          * made again by a replay may know of more of the source's, which nobody asks it of. */
-        if (!is_of_log(service_ns(service), chunk) || chunk->extended || chunk->truncating)
+        const struct chunkmap *map = ns_chunkmap(service_ns(service));
+        bool is_original = chunk_family(map, chunk) == chunk->handle &&
+                           chunk_codings(map, chunk) == 0 && layout.first_part == 0;
+        if (!is_of_log(service_ns(service), chunk) || !is_original || chunk->truncating)
             continue;
         check_windows(&replicas[0], &replicas[i]);
         check_windows(&replicas[i], &replicas[0]);

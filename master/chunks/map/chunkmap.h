@@ -51,7 +51,7 @@ struct chunk {
     };
     uint32_t references : 21; /* files that hold it; 0: released; above 1: a snapshot shares it */
     uint32_t encrypted : 1;   /* made under LABEL_ENCRYPTED; stays set in any file */
-    uint32_t extended : 1;    /* it has a struct extension: it was copied or coded */
+    uint32_t extended : 1;    /* it has a struct extension */
     uint32_t size_shift : 4;  /* log2 of the chunk size, minus CHUNK_SIZE_SHIFT_MIN */
     uint32_t copies : 5;      /* read it with chunk_copies or chunk_layout */
     /* Slab reference of the inode that holds it, 0: not known. Known as long as only the file it
@@ -190,6 +190,11 @@ struct chunk *stripe_set_part(const struct chunkmap *map, const struct stripe_se
                               uint32_t index);
 /* Makes the chunk the holder of its stripe set, unless one is known. */
 void chunkmap_claim_parts(struct chunkmap *map, const struct chunk *chunk);
+/* The replicas' length at the last round, if they had uncommitted bytes then; otherwise 0. A
+ * recovery does not grow the chunk to this length, because their writer may have died. */
+uint32_t chunk_uncommitted_end(const struct chunkmap *map, const struct chunk *chunk);
+enum gfs_err chunk_set_uncommitted_end(struct chunkmap *map, struct chunk *chunk,
+                                       uint32_t end_bytes) GFS_MUST_CHECK;
 /* Lease.codings. */
 uint16_t chunk_codings(const struct chunkmap *map, const struct chunk *chunk);
 /* The original chunk that this one descends from by copies; its own handle if it is no copy. */

@@ -1,6 +1,6 @@
 /*
- * extension: what only copied and coded chunks have, by handle. Fields in struct chunk would cost
- * every file. Layer 5, pure.
+ * extension: what only some chunks have, such as copied and coded ones, by handle. Fields in struct
+ * chunk would cost every file. Layer 5, pure.
  */
 #ifndef MASTER_EXTENSION_H
 #define MASTER_EXTENSION_H
@@ -19,6 +19,7 @@ struct extension {
     uint32_t next;       /* the index's */
     uint32_t stripe_set; /* slab reference; 0: none */
     uint32_t coded_bytes;
+    uint32_t uncommitted_end;
     uint16_t codings; /* Lease.codings */
     bool has_overlay;
 };

@@ -92,6 +92,25 @@ void chunkmap_set_codings(struct chunkmap *map, struct chunk *chunk, uint16_t co
     }
 }
 
+uint32_t chunk_uncommitted_end(const struct chunkmap *map, const struct chunk *chunk)
+{
+    return chunk->extended ? extension_of(map, chunk)->uncommitted_end : 0;
+}
+
+enum gfs_err chunk_set_uncommitted_end(struct chunkmap *map, struct chunk *chunk,
+                                       uint32_t end_bytes)
+{
+    if (end_bytes == chunk_uncommitted_end(map, chunk)) {
+        return GFS_OK;
+    }
+    assert(!chunk_is_part(chunk));
+    enum gfs_err err = extensions_reserve(&map->extensions);
+    if (err == GFS_OK) {
+        extend(map, chunk)->uncommitted_end = end_bytes;
+    }
+    return err;
+}
+
 enum gfs_err chunkmap_reserve_parts(struct chunkmap *map)
 {
     if (slab_reserve(&map->chunks, CODE_PARTS_MAX + 1) != GFS_OK ||

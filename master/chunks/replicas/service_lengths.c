@@ -2,7 +2,7 @@
  * After a restore or an accepted rollback, replicas may be longer than the metadata says: records
  * were appended after the backup. An acknowledged record is on every replica of the chunk's
  * version, so the chunk grows to the length of the shortest one. What only some replicas have was
- * never acknowledged.
+ * never acknowledged. Nor does it grow by bytes that the backup knows to be uncommitted.
  *
  * The length is committed when `goal` replicas have been reported, or when the master has stopped
  * waiting for reports.
@@ -81,8 +81,11 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
         length->version = chunk->version;
         length->count = 0;
     }
-    if (length->count == 0 || state->length < length->shortest_bytes) {
-        length->shortest_bytes = state->length;
+    bool is_uncommitted =
+        state->length == chunk_uncommitted_end(ns_chunkmap(service_ns(service)), chunk);
+    uint32_t length_bytes = is_uncommitted ? chunk->length_bytes : state->length;
+    if (length->count == 0 || length_bytes < length->shortest_bytes) {
+        length->shortest_bytes = length_bytes;
     }
     if (length->count < LAYOUT_SERVERS_MAX &&
         !lease_lists_slot(length->slots, length->count, slot)) {

@@ -119,6 +119,7 @@ enum gfs_err rebuild_chunks_told(struct rebuild_chunks *chunks, const struct reb
     chunk->length_bytes = told->length_bytes;
     chunk->goal = told->goal;
     chunk->cuts = told->cuts;
+    chunk->uncommitted_end = told->uncommitted_end;
     chunk->family = told->family;
     chunk->truncating = told->truncating;
     chunk->encrypted = told->encrypted;
@@ -160,7 +161,8 @@ static void resolve_length(struct rebuild_chunk *chunk)
         chunk->length_bytes = chunk->most_bytes;
         chunk->truncating = true;
         chunk->cuts = (chunk->cuts + GFS_CUTS_LOSS) & UINT16_MAX;
-    } else if (is_held(chunk) && chunk->agreed_bytes > chunk->length_bytes) {
+    } else if (is_held(chunk) && chunk->agreed_bytes > chunk->length_bytes &&
+               chunk->agreed_bytes != chunk->uncommitted_end) {
         chunk->length_bytes = chunk->agreed_bytes;
     }
 }

@@ -46,6 +46,7 @@ struct rebuild_chunk {
     uint32_t length_bytes;
     uint32_t goal;
     uint32_t cuts;
+    uint32_t uncommitted_end;
     uint64_t family;
     bool truncating;
     bool encrypted;

@@ -63,6 +63,7 @@ static enum gfs_err scan_chunk(struct rebuild_writer *writer, const struct rebui
         .length_bytes = record->length,
         .goal = record->goal,
         .cuts = (record->cuts + (record->cut_loses ? GFS_CUTS_LOSS : 0)) & UINT16_MAX,
+        .uncommitted_end = record->uncommitted_end,
         .family = record->family,
         .truncating = record->truncating,
         .encrypted = record->encrypted,

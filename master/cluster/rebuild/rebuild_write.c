@@ -185,6 +185,7 @@ static enum gfs_err write_chunk(struct rebuild_writer *writer, const struct rebu
     record.truncating = chunk->truncating;
     record.encrypted = chunk->encrypted;
     record.cuts = chunk->cuts;
+    record.uncommitted_end = chunk->uncommitted_end;
     record.family = chunk->family;
     record.is_part = chunk->is_part;
     record.first_part = chunk->layout.first_part;

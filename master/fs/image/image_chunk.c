@@ -100,6 +100,10 @@ enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
     chunk->truncating = stored->truncating;
     chunk->cut_loses = stored->cut_loses;
     chunk->cuts = (uint16_t)stored->cuts;
+    err = chunk_set_uncommitted_end(map, chunk, stored->uncommitted_end);
+    if (err != GFS_OK) {
+        return err;
+    }
     bool has_layout = chunk->extended || stored->first_part != 0 || stored->codings != 0;
     return has_layout ? fill_layout(image, chunk, stored) : GFS_OK;
 }

@@ -55,6 +55,7 @@ static void record_set_extension(const struct chunkmap *map, const struct chunk 
     record->filled_high = segments_high(layout.striping.filled);
     record->has_overlay = layout.striping.has_overlay;
     record->hole_blocks = layout.hole_blocks;
+    record->uncommitted_end = chunk_uncommitted_end(map, chunk);
     record->codings = chunk_codings(map, chunk);
 }
 
