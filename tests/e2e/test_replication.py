@@ -9,10 +9,10 @@ import subprocess
 
 import pytest
 
+from archives import gfs
 from cluster import MIB, random_bytes
 from daemon import freeze
 from pairs import WAIT_S, Pair, two_sides
-from test_python import gfs
 from test_snapshots import change_at_random, overwrite
 from waiting import wait_until
 

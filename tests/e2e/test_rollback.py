@@ -9,10 +9,10 @@ import urllib.request
 
 import pytest
 
+from archives import gfs
 from cluster import MIB, random_bytes
 from daemon import with_clock
 from masters import GroupCluster, in_use
-from test_python import gfs
 from test_rebuild import lose_master, rebuild, wait_told
 from waiting import wait_until
 
