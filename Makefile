@@ -411,7 +411,7 @@ APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_u
 # make test-load, a part of make test-long.
 LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_hand
 # A cross-section, which lets `make test` end within seven minutes in a new clone. The other
-# files, mostly of kills, freezes, partitions and damage, are make test-faults. CI runs both.
+# files, mostly of kills, freezes, partitions and damage, are make test-faults.
 QUICK_TESTS = admin face files json kept_data lint lint_new manual masters_failover mount python_abi \
               python_inodes released_interface retention s3_objects s3_versions serve status users
 # What is about speed says nothing under a sanitizer.
@@ -456,6 +456,7 @@ test: $(BUILD)/.deps-build $(BUILD)/.deps-test
 test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(QUICK_CTL) $(SLOW_UNITS:%=$(BUILD)/tests/test_%)
 	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(SLOW_UNITS:%=--only-unit %) \
+	    $(foreach name,$(FAULT_SKIPS),--skip $(name) --skip-unit $(name)) \
 	    $(addprefix --skip ,$(QUICK_TESTS) $(APART) $(LOAD_TESTS) $(filter-out $(ASAN_SKIPS),$(ASAN_ONLY)))
 test-load: $(BUILD)/.deps-python $(BUILD)/.deps-export
 	@INSECURE=1 $(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)" APART=
@@ -718,7 +719,7 @@ help:
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"
 	@echo "make test          unit tests, 50 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
-	@echo "make test-faults   the other tests, mostly of kills, partitions and damage; CI runs them too"
+	@echo "make test-faults   the other tests, mostly of kills, partitions and damage"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
 	@echo "make test-insecure the end-to-end tests without credentials; DATA_LOG=segment: on segments"

@@ -64,8 +64,7 @@ def check_cppcheck():
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
-    if os.environ.get("LINT_SINCE"):  # one analyser for each file: clang-tidy has the new ones
-        files = sorted(set(lint_new.changed(files)) - set(lint_new.added()))
+    files = lint_new.changed(files, os.environ.get("CPPCHECK_SINCE"))
 
     def check(path):
         text = "\n".join(lines_of(path))

@@ -33,9 +33,9 @@ def base() -> str:
         return git("rev-list", "--max-parents=0", "HEAD")[-1]
 
 
-def changed(paths: list[str]) -> list[str]:
+def changed(paths: list[str], since: str | None = None) -> list[str]:
     """A file that was only moved, or whose headers were, has not changed."""
-    if since := os.environ.get("LINT_SINCE"):
+    if since := since or os.environ.get("LINT_SINCE"):
         patch = git("diff", "--find-renames", "-l0", "--unified=0", "-I^#include", "--no-prefix",
                     "--merge-base", since)
         differing = {line.removeprefix("+++ ") for line in patch if line.startswith("+++ ")}
