@@ -382,7 +382,6 @@ static void check_chunk_replicas(struct service *service, const struct chunk *ch
             check_two(&layout.striping, &replicas[0], &replicas[i]);
         /* An index made anew knows of appends, and not of writes any more; and the window of a copy
          * made again by a replay may know of more of the source's, which nobody asks it of. */
-        const struct chunkmap *map = ns_chunkmap(service_ns(service));
         bool is_original = chunk_family(map, chunk) == chunk->handle &&
                            chunk_codings(map, chunk) == 0 && layout.first_part == 0;
         if (!is_of_log(service_ns(service), chunk) || !is_original || chunk->truncating)
