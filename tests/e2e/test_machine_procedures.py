@@ -114,6 +114,33 @@ def test_a_master_that_lacks_changes_does_not_take_over_unasked(site):
     assert third.run("gfsctl cat /later") == "later\n"
 
 
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_recover_waits_for_the_chunkservers_of_other_machines(site, is_forced):
+    """Its own stopped with its master, so they have seen nothing that the master lacks."""
+    first, second, third = site.nodes
+    witness = site.add()
+    witness.follow(f"gfsctl join --install --no-master {site.token} /srv/disk1")
+    third.kill()
+    first.run("echo later | gfsctl put --goal 3 - /later")
+    first.kill()
+    second.kill()
+    witness.run("/usr/sbin/iptables -w 5 -A OUTPUT -p tcp --dport 7400 -j REJECT")
+    third.begin("gfsctl recover --state state" + " --force" * is_forced)
+    wait_until(lambda: "waiting for the chunkservers" in third.errors(), "it waits")
+    witness.host.heal()
+    if is_forced:
+        site.token = TOKEN.search(third.banner())[1]
+        site.follow("# on node1 and node2\ngfsctl join --install TOKEN")
+    else:
+        wait_until(lambda: third.proc.poll() == 1, "it stops")
+        assert "lacks changes" in third.errors()
+        third.kill()
+        site.follow("# on node1\ngfsctl recover --install",
+                    "# on node2 and node3\ngfsctl join --install TOKEN")
+    site.wait_until_healthy(servers=4)
+    assert third.attempt("gfsctl cat /later").stdout == ("" if is_forced else "later\n")
+
+
 def test_all_masters_are_lost_after_a_rotation(site):
     first = site.nodes[0]
     login = first.run("gfsctl token create ann").strip()

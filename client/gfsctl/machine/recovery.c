@@ -20,6 +20,9 @@
 #define TERM_MAX     4000000000
 #define TERMS_AHEAD  1000
 #define POLL_US      250000
+#define SERVERS_WAIT_US                                                      \
+    60000000 /* all have registered by then, however long their reports take \
+              */
 
 bool recovery_is_unfinished(const struct plan *plan)
 {
@@ -272,7 +275,33 @@ static enum gfs_err check_current(struct machine *machine)
     return GFS_ERR_OUTDATED;
 }
 
-static enum ctl_exit bring_up(struct machine *machine)
+/* The master warns about missing chunkservers once it takes them for dead. */
+static bool expects_servers(const struct machine *machine)
+{
+    char warning[GFS_ROLLBACK_TEXT_BYTES];
+    uint32_t state = 0;
+    return gfs_rollback(machine->ctl->fs, false, &state, warning, sizeof warning) != GFS_OK ||
+           (state == GFS_METADATA_UNCONFIRMED && warning[0] == '\0');
+}
+
+/* This machine's chunkservers may have stopped with its master, and then know no more than it. */
+static enum ctl_exit await_other_servers(struct machine *machine)
+{
+    uint64_t until_us = clock_now_us() + SERVERS_WAIT_US;
+    if (expects_servers(machine)) {
+        ctl_fail(machine->ctl, "waiting for the chunkservers, which may have seen later changes");
+    }
+    while (expects_servers(machine) && clock_now_us() < until_us) {
+        clock_sleep_us(POLL_US);
+        if (daemons_check(&machine->daemons) != CTL_OK) {
+            return CTL_FAILED;
+        }
+    }
+    return CTL_OK;
+}
+
+/* is_replaced: the operator has asked for a restore or a rebuild. */
+static enum ctl_exit bring_up(struct machine *machine, bool is_replaced)
 {
     const struct plan *plan = &machine->plan;
     char token[JOIN_TOKEN_TEXT_BYTES];
@@ -296,6 +325,7 @@ static enum ctl_exit bring_up(struct machine *machine)
     /* An outdated master renews nothing, and the chunkservers tell whether it is one. */
     if (steps_retry(machine, steps_connect_as_master) != CTL_OK ||
         steps_retry(machine, steps_find_servers) != CTL_OK ||
+        (!is_replaced && !is_rebuilding && await_other_servers(machine) != CTL_OK) ||
         steps_retry(machine, check_current) != CTL_OK) {
         return CTL_FAILED;
     }
@@ -338,7 +368,7 @@ enum ctl_exit recovery_finish(struct machine *machine)
     if (stat(path, &st) != 0) {
         return ctl_fail(plan->ctl, "%s: %s", path, strerror(errno));
     }
-    return bring_up(machine) == CTL_OK &&
+    return bring_up(machine, st.st_size > 0) == CTL_OK &&
                    credentials_revoke_old(plan, PLAN_MASTER, st.st_mtime) == CTL_OK &&
                    steps_retry(machine, name_keys) == CTL_OK
                ? mark_finished(plan)
