@@ -228,6 +228,32 @@ static void parts_spread_to_new_machines_and_come_to_rest(void **state)
     rig_end(&rig);
 }
 
+/* The emptiest server of the rack or machine that can take a part may have a sibling. */
+static void parts_spread_whichever_servers_are_emptiest(void **state)
+{
+    static const struct {
+        uint32_t machines, disks, racks, machine_max, rack_max;
+        uint16_t slots[6];
+    } CASES[] = {{7, 1, 3, 1, 2, {0, 3, 6, 1, 2, 5}},
+                 {7, 2, 3, 1, 2, {0, 6, 12, 2, 4, 10}},
+                 {3, 18, 1, 2, 6, {0, 1, 2, 18, 36, 37}}};
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        uint32_t count = CASES[i].machines * CASES[i].disks;
+        for (uint32_t emptiest = 0; emptiest < count; emptiest++) {
+            struct rig rig;
+            rig_begin(&rig, 0);
+            add_machines(&rig, CASES[i].machines, CASES[i].disks, CASES[i].racks);
+            for (uint32_t rank = 0; rank < count; rank++) {
+                server_at(&rig, (emptiest + rank) % count)->load.used_bytes = rank;
+            }
+            const struct chunk *chunk = add_coded(&rig, 10, CASES[i].slots);
+            assert_true(run_to_rest(&rig) > 0);
+            expect_spread(&rig, chunk, CASES[i].machine_max, CASES[i].rack_max);
+            rig_end(&rig);
+        }
+    }
+}
+
 static void no_part_moves_while_another_is_missing(void **state)
 {
     struct rig rig;
@@ -317,6 +343,7 @@ int main(void)
         cmocka_unit_test(the_fewest_spare_parts_come_first_and_all_sources_pay),
         cmocka_unit_test(no_machine_gets_more_than_m_parts),
         cmocka_unit_test(parts_spread_to_new_machines_and_come_to_rest),
+        cmocka_unit_test(parts_spread_whichever_servers_are_emptiest),
         cmocka_unit_test(no_part_moves_while_another_is_missing),
         cmocka_unit_test(a_corrupt_part_is_rebuilt_in_place_if_no_other_server_may_take_it),
         cmocka_unit_test(a_rebuilt_part_joins_although_a_source_is_down),

@@ -53,14 +53,55 @@ void repair_count_parts(const struct repair_view *view, const struct chunk *chun
     }
 }
 
-static bool has_cheaper_server(const struct repair_view *view, const struct repair_sample *sample,
-                               const struct chunk *part, const struct repair_parts *parts,
-                               struct spread_policy policy, uint32_t cost)
+/* A part that may be better off on another server. */
+struct move {
+    const struct repair_view *view;
+    const struct chunk *part;
+    const struct repair_parts *parts;
+    const struct registry_server *from;
+    struct spread_policy policy;
+    uint32_t cost; /* of staying */
+};
+
+static bool is_cheaper(const struct move *move, const struct registry_server *server)
+{
+    uint32_t cost = part_cost(&move->parts->servers, move->parts->code, move->policy, server);
+    return cost < move->cost && cost < PART_BARRED && !server->slow &&
+           repair_has_room(server, move->part);
+}
+
+static bool has_cheaper_server(const struct move *move, const struct repair_sample *sample)
 {
     for (uint32_t i = 0; i < sample->count; i++) {
-        const struct registry_server *server = view->registry->servers[sample->slots[i]];
-        uint32_t then = part_cost(&parts->servers, parts->code, policy, server);
-        if (then < cost && then < PART_BARRED && !server->slow && repair_has_room(server, part)) {
+        if (is_cheaper(move, move->view->registry->servers[sample->slots[i]])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+typedef uint32_t uses_fn(const struct spread *spread, const struct registry_server *server);
+
+/* The sample has one server of each rack or machine, which a sibling may have taken. All servers
+ * are searched only if such a domain has fewer parts, so an evenly spread chunk costs no search. */
+static bool has_cheaper_domain(const struct move *move, const struct repair_sample *sample,
+                               uses_fn *uses)
+{
+    const struct registry *registry = move->view->registry;
+    const struct spread *siblings = &move->parts->servers;
+    uint32_t own_uses = uses(siblings, move->from);
+    if (own_uses > 0 && has_cheaper_server(move, sample)) {
+        return true;
+    }
+    bool is_uneven = false;
+    for (uint32_t i = 0; own_uses > 1 && !is_uneven && i < sample->count; i++) {
+        uint32_t other_uses = uses(siblings, registry->servers[sample->slots[i]]);
+        is_uneven = other_uses > 0 && other_uses < own_uses;
+    }
+    for (size_t i = 0; is_uneven && i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        if (repair_is_up(move->view, server) && registry_takes_chunks(server) &&
+            is_cheaper(move, server)) {
             return true;
         }
     }
@@ -71,29 +112,29 @@ enum repair_misplaced repair_part_misplaced(const struct repair_view *view,
                                             const struct chunk *part,
                                             const struct repair_health *health)
 {
-    const struct repair_parts *parts = &health->parts;
     if (health->staying.count != 1) {
         return REPAIR_WELL_PLACED;
     }
-    const struct registry_server *server = health->staying.servers[0];
-    const struct spread_policy policy = repair_policy_of(view, part);
-    const struct repair_pool *pool = repair_pool_of(view, policy.label);
-    const struct repair_pool *any = repair_pool_of(view, spread_strict_label(policy.label));
-    uint32_t cost = part_cost(&parts->servers, parts->code, policy, server);
-    bool is_off_label = !registry_has_label(server, policy.label);
-    if ((cost >= PART_BARRED || is_off_label) &&
-        (has_cheaper_server(view, &pool->emptiest, part, parts, policy, cost) ||
-         has_cheaper_server(view, &pool->machines, part, parts, policy, cost))) {
+    struct move move = {.view = view,
+                        .part = part,
+                        .parts = &health->parts,
+                        .from = health->staying.servers[0],
+                        .policy = repair_policy_of(view, part)};
+    move.cost = part_cost(&move.parts->servers, move.parts->code, move.policy, move.from);
+    const struct repair_pool *pool = repair_pool_of(view, move.policy.label);
+    const struct repair_pool *any = repair_pool_of(view, spread_strict_label(move.policy.label));
+    bool is_off_label = !registry_has_label(move.from, move.policy.label);
+    if ((move.cost >= PART_BARRED || is_off_label) &&
+        (has_cheaper_server(&move, &pool->emptiest) ||
+         has_cheaper_server(&move, &pool->machines))) {
         return is_off_label ? REPAIR_MISPLACED_LABEL : REPAIR_MISPLACED_MACHINES;
     }
-    if (spread_machine_uses(&parts->servers, server) > 0 &&
-        (has_cheaper_server(view, &pool->machines, part, parts, policy, cost) ||
-         (any != pool && has_cheaper_server(view, &any->machines, part, parts, policy, cost)))) {
+    if (has_cheaper_domain(&move, &pool->machines, spread_machine_uses) ||
+        (any != pool && has_cheaper_domain(&move, &any->machines, spread_machine_uses))) {
         return REPAIR_MISPLACED_MACHINES;
     }
-    if (spread_rack_uses(&parts->servers, server) > 0 &&
-        (has_cheaper_server(view, &pool->racks, part, parts, policy, cost) ||
-         (any != pool && has_cheaper_server(view, &any->racks, part, parts, policy, cost)))) {
+    if (has_cheaper_domain(&move, &pool->racks, spread_rack_uses) ||
+        (any != pool && has_cheaper_domain(&move, &any->racks, spread_rack_uses))) {
         return REPAIR_MISPLACED_RACKS;
     }
     return REPAIR_WELL_PLACED;
