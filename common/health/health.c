@@ -224,7 +224,7 @@ static void check_data(const struct health_input *input, struct health *health)
     set(health, HEALTH_CHUNKS_DEGRADED, fs->under_replicated, "");
     bool keeps_orphans = fs->status != NULL && fs->status->keeps_orphans;
     set(health, HEALTH_CHUNKS_UNSAFE, fs->unsafe_chunks,
-        keeps_orphans ? "stale replicas are kept since the recovery, and may block repair" : "");
+        keeps_orphans ? "no chunk changes its code until the recovery's orphans are given up" : "");
     if (keeps_orphans) {
         advise(health, HEALTH_CHUNKS_UNSAFE, "gfsctl fsck, then ",
                CHECKS[HEALTH_ORPHANS_KEPT].command);

@@ -315,7 +315,7 @@ def test_a_label_binds_parts_and_overlays_under_credentials(make_cluster, author
     assert MARK not in found(cluster, plain)
 
 
-def test_status_says_what_keeps_a_part_from_its_rack_after_a_restore(make_cluster):
+def test_a_part_returns_to_its_rack_after_a_restore(make_cluster):
     """The only server of that rack has a stale copy, which is kept like an orphan."""
     cluster = make_cluster(servers=0, server_options=SERVER_FAST,
                            master_options=[*coding.MASTER_OPTIONS, *FAST, "--repair-grace-s", "1"])
@@ -338,7 +338,11 @@ def test_status_says_what_keeps_a_part_from_its_rack_after_a_restore(make_cluste
     wait_until(advice, "a part is rebuilt in another rack")
     late.start()
     cluster.wait_servers_up(4)
-    wait_until(lambda: f"stale on {late.addr}" in cluster.ctl("fsck").text, "it has reported")
+    check(cluster, {f"{DIR}/f": DATA})
+    wait_until(lambda: not advice(), "a part has moved back")
+
+    set_code(cluster, "2+2")  # a conversion, unlike a move, waits for the operator
     assert "gfsctl orphans give-up" in wait_until(advice, "status warns")[0]
     cluster.ok("orphans", "give-up")
+    wait_coded(cluster, f"{DIR}/f", "2+2")
     check(cluster, {f"{DIR}/f": DATA})
