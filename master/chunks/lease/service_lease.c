@@ -294,12 +294,11 @@ static enum gfs_err journal_version(struct service *service, const struct lease_
     service_lazy_note_round(service, grant->handle, grant->version, grant->agreed_bytes);
     bool is_longer =
         !effect->cut && !chunk_is_part(chunk) && grant->agreed_bytes > chunk->length_bytes;
-    if (chunk_set_uncommitted_end(map, chunk, is_longer ? grant->agreed_bytes : 0) != GFS_OK) {
-        return GFS_ERR_NO_MEMORY;
-    }
     struct version_wait *version =
         service_keepers_reserve(service, chunk) ? malloc(sizeof(*version)) : NULL;
-    if (version == NULL) {
+    if (version == NULL ||
+        chunk_set_uncommitted_end(map, chunk, is_longer ? grant->agreed_bytes : 0) != GFS_OK) {
+        free(version);
         return GFS_ERR_NO_MEMORY;
     }
     enum gfs_err err = !effect->cut
