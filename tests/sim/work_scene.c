@@ -241,16 +241,22 @@ static void on_kill(void *arg)
     sim_boot(arg);
 }
 
+static uint32_t find_holders(uint64_t handle, uint32_t ret_holders[SIM_SERVERS_MAX])
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < sim->server_count; i++) {
+        if (replica_on(i, handle).version != 0) {
+            ret_holders[count++] = i;
+        }
+    }
+    return count;
+}
+
 static void play_partial_write(void)
 {
     uint64_t handle = first_handle();
-    uint32_t holders[SIM_SERVERS_MAX], count = 0;
-    for (uint32_t i = 0; i < sim->server_count; i++) {
-        if (replica_on(i, handle).version != 0) {
-            holders[count++] = i;
-        }
-    }
-    if (count < 2) {
+    uint32_t holders[SIM_SERVERS_MAX];
+    if (find_holders(handle, holders) < 2) {
         return;
     }
     struct sim_node *node = sim_server(holders[0]);
@@ -269,6 +275,75 @@ static void play_partial_write(void)
                  (unsigned long long)handle, sim_server(holders[1])->name);
     }
     wait_beside();
+}
+
+/* ---- a client reads during a write that one replica lacks ---- */
+
+static void read_during_partial_write(struct gfs_file *reader)
+{
+    uint64_t handle = first_handle();
+    uint32_t holders[SIM_SERVERS_MAX];
+    char byte;
+    size_t len;
+    if (gfs_pread(reader, SCENE_BYTES - 1, &byte, 1, &len) != GFS_OK ||
+        find_holders(handle, holders) < 2) {
+        return;
+    }
+    sim_server(holders[1])->disk->stall_until_us = sim->now_us + 10 * SCENE_STEP_US;
+    uint64_t until_us = begin_stalled(write_main);
+    if (gfs_pread(reader, 0, &byte, 1, &len) == GFS_OK && byte == 'b' && sim->now_us < until_us) {
+        const struct store_chunk ahead = replica_on(holders[0], handle);
+        const struct store_chunk behind = replica_on(holders[1], handle);
+        if (ahead.version == behind.version && ahead.serial > behind.serial) {
+            sim_fail("a read of %s shows a write that %s lacks", SCENE_PATH,
+                     sim_server(holders[1])->name);
+        }
+    }
+    wait_beside();
+}
+
+static void play_unsettled_read(void)
+{
+    const struct gfs_options options = {.timeout_ms = WORK_TIMEOUT_MS};
+    struct gfs *fs = NULL;
+    struct gfs_file *reader = NULL;
+    if (gfs_connect(sim_masters(), &options, &fs) == GFS_OK &&
+        gfs_open(fs, SCENE_PATH, GFS_OPEN_READ, NULL, &reader) == GFS_OK) {
+        read_during_partial_write(reader);
+    }
+    gfs_abandon(reader);
+    gfs_disconnect(fs);
+}
+
+/* ---- a copy is made during a write, and grows over it after the masters have restarted ---- */
+
+static void play_uncommitted_in_copy(void)
+{
+    const char *path = SCENE_COPY "-grown";
+    /* The second write makes the library send the first. */
+    if (gfs_pwrite(scene.file, SCENE_BYTES, "b", 1) != GFS_OK ||
+        gfs_pwrite(scene.file, 0, "b", 1) != GFS_OK) {
+        return;
+    }
+    sim_sleep_us(SCENE_STEP_US);
+    struct gfs_attr attr;
+    if (gfs_snapshot(scene.fs, SCENE_PATH, path) != GFS_OK || gfs_sync(scene.file) != GFS_OK ||
+        gfs_stat(scene.fs, path, &attr) != GFS_OK || attr.size_bytes != SCENE_BYTES) {
+        return;
+    }
+    for (uint32_t i = 0; i < sim->master_count; i++) {
+        sim_after(NULL, 0, "kill", on_kill, sim_master_at(i));
+    }
+    sim_sleep_us(SCENE_STEP_US);
+    struct gfs_file *copy = NULL;
+    char byte = 0;
+    size_t len;
+    if (gfs_open(scene.fs, path, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &copy) == GFS_OK &&
+        gfs_pwrite(copy, SCENE_BYTES + 1, "c", 1) == GFS_OK && gfs_sync(copy) == GFS_OK &&
+        gfs_pread(copy, SCENE_BYTES, &byte, 1, &len) == GFS_OK && byte != 0) {
+        sim_fail("a hole in %s has a byte that was written to %s", path, SCENE_PATH);
+    }
+    gfs_abandon(copy);
 }
 
 /* ---- the masters' clocks jump while a file is in the trash ---- */
@@ -330,7 +405,8 @@ static void play_lost_copy(void)
 /* These leave the cluster unsettled, so no other scene follows. */
 static void play_last(void)
 {
-    static void (*const plays[])(void) = {play_partial_write, play_clock_step, play_lost_copy};
+    static void (*const plays[])(void) = {play_partial_write, play_clock_step, play_lost_copy,
+                                          play_unsettled_read, play_uncommitted_in_copy};
     scene.file = NULL;
     if (gfs_open(scene.fs, SCENE_PATH, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &scene.file) ==
             GFS_OK &&
