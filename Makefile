@@ -299,6 +299,9 @@ UNIT_O := $(call obj,$(UNIT_SRC))
 $(UNIT_O): | $(BUILD)/.deps-test
 # A test runs once, so compiling it with -O2 costs more time than it saves.
 $(UNIT_O): private CFLAGS += $(if $(filter -O2,$(OPT)),-Og)
+# So does inlining the checks of AddressSanitizer.
+$(UNIT_O): private CFLAGS += $(if $(and $(findstring address,$(SANITIZE)),$(findstring gcc,$(CC))),\
+                             --param asan-instrumentation-with-call-threshold=0)
 
 # Under a sanitizer, unoptimized vector code is many times slower.
 $(call obj,client/s3/base/digest_vector.c): private CFLAGS += $(if $(SANITIZE),-O2)

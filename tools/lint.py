@@ -64,7 +64,7 @@ def check_cppcheck():
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
-    files = lint_new.changed(files, os.environ.get("CPPCHECK_SINCE"))
+    files = lint_new.changed(files, os.environ.get("ANALYZE_SINCE"))
 
     def check(path):
         text = "\n".join(lines_of(path))

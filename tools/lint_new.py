@@ -1,7 +1,8 @@
 """clang-tidy, flake8, shellcheck, mypy, eslint and tsc, for the files added after commit BASE.
 
 Older files are exempt. Tests are linted too, but need no type annotations. With LINT_SINCE=COMMIT
-only the files that differ from that commit are checked.
+only the files that differ from that commit are checked. ANALYZE_SINCE=COMMIT does the same for
+clang-tidy's static analyzer alone.
 """
 
 import functools
@@ -81,6 +82,12 @@ def batches(paths: list[str]) -> list[list[str]]:
     return [paths[at:at + BATCH_FILES] for at in range(0, len(paths), BATCH_FILES)]
 
 
+def tidy_runs(sources: list[str]) -> list[list[str]]:
+    analyzed = changed(sources, os.environ.get("ANALYZE_SINCE"))
+    others = [path for path in sources if path not in analyzed]
+    return batches(analyzed) + [["--checks=-clang-analyzer-*", *paths] for paths in batches(others)]
+
+
 def check_clang_tidy() -> list[str]:
     """New headers are checked through the new source files that include them."""
     sources = [path for path in added() if path.endswith(".c")]
@@ -93,8 +100,8 @@ def check_clang_tidy() -> list[str]:
     flags += ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={ANALYZER_NODES}"]
     options = ["--quiet", f"--header-filter=({headers or '^'})$"]
     with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
-        outputs = pool.map(lambda paths: findings(["clang-tidy", *options, *paths, "--", *flags]),
-                           batches(sources))
+        outputs = pool.map(lambda args: findings(["clang-tidy", *options, *args, "--", *flags]),
+                           tidy_runs(sources))
         return [line for lines in outputs
                 for line in [line for line in lines if ": error: " in line] or lines]
 

@@ -97,6 +97,7 @@ def environment():
     """Sanitizers end a program at the first finding, with a code that no test expects."""
     env = dict(os.environ, BUILD=BUILD)
     env.pop("PYTHONDONTWRITEBYTECODE", None)  # or each pytest process compiles the harness again
+    env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # the tests use none, and the search is slow
     supp = os.path.join(ROOT, "tests", "tsan.supp")
     env.setdefault("ASAN_OPTIONS", "detect_leaks=1:abort_on_error=0:exitcode=99")
     env.setdefault("UBSAN_OPTIONS", "print_stacktrace=1:halt_on_error=1:exitcode=99")
