@@ -231,10 +231,15 @@ static void lease_copied(struct op *op, enum gfs_err err)
     enum gfs_err gone = ns_inode_live(service_ns(op->service), op->inode, &inode);
     const struct chunk *chunk =
         gone == GFS_OK ? ns_chunk_at(service_ns(op->service), inode, op->index) : NULL;
-    if (err == GFS_ERR_NO_REPLICA && chunk != NULL && chunk->length_bytes == 0) {
-        ask_without_replicas(op, inode, chunk);
-    } else if (err != GFS_OK) {
+    bool is_replaceable = err == GFS_ERR_NO_REPLICA && chunk != NULL && chunk->length_bytes == 0;
+    /* A request that ended the file's leases meanwhile could not see this one. */
+    if (err == GFS_OK || is_replaceable) {
+        err = pipeline_check_again(op);
+    }
+    if (err != GFS_OK) {
         op_fail(op, err, 0, op->detail);
+    } else if (is_replaceable) {
+        ask_without_replicas(op, inode, chunk);
     } else {
         ask(op, 0);
     }

@@ -416,6 +416,24 @@ enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode)
     return identify(op->service, &request, &why);
 }
 
+static enum gfs_err check_again(struct op *op, struct request *ret_request, const char **ret_why)
+{
+    struct service *service = op->service;
+    request_init(ret_request, service->parts.ns, op->request);
+    enum gfs_err err = identify(service, ret_request, ret_why);
+    FOR_MODULES_WITH (may_resume) {
+        err = err == GFS_OK && !module->may_resume(service, ret_request) ? GFS_ERR_BUSY : err;
+    }
+    return err;
+}
+
+enum gfs_err pipeline_check_again(struct op *op)
+{
+    struct request request;
+    const char *why = NULL;
+    return check_again(op, &request, &why);
+}
+
 void pipeline_resume(struct op *take_op)
 {
     struct request request;
@@ -425,11 +443,7 @@ void pipeline_resume(struct op *take_op)
     }
     struct service *service = take_op->service;
     const char *why = NULL;
-    request_init(&request, service->parts.ns, take_op->request);
-    enum gfs_err err = identify(service, &request, &why);
-    FOR_MODULES_WITH (may_resume) {
-        err = err == GFS_OK && !module->may_resume(service, &request) ? GFS_ERR_BUSY : err;
-    }
+    enum gfs_err err = check_again(take_op, &request, &why);
     if (err != GFS_OK) {
         op_fail(take_op, err, 0, why);
         return;

@@ -35,6 +35,9 @@ void pipeline_continue(struct service *service, struct rpc_request *take_request
 /* For a change of this inode that has waited: its directory may have become a standby, or its
  * sender may have lost its claim on one. */
 enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode) GFS_MUST_CHECK;
+/* For a handler that goes on by itself after other requests may have changed its file. BUSY: the
+ * client must send it again. */
+enum gfs_err pipeline_check_again(struct op *op) GFS_MUST_CHECK;
 /* Runs a postponed request again, from deduplication on. */
 void pipeline_resume(struct op *take_op);
 /* Checks, applies and journals a change that an earlier leader has acknowledged, without a reply.
