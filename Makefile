@@ -94,9 +94,9 @@ MASTER_O  := $(filter-out $(WEB_O),$(call obj,master/master.c master/master_end.
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
 CLIENT_O  := $(call obj,$(call rooms,client/lib))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))
-MOUNT_O   := $(call obj,$(wildcard client/mount/*.c))
+MOUNT_O   := $(call obj,$(wildcard client/mount/*.c client/mount/kernel/*.c))
 # The part of the mount that knows no FUSE, which the simulator and unit tests run too.
-VFS_O     := $(call obj,$(call rooms,client/mount))
+VFS_O     := $(filter-out $(MOUNT_O),$(call obj,$(call rooms,client/mount)))
 CSI_O     := $(call obj,$(wildcard client/csi/*.c))
 S3_O      := $(call obj,$(filter-out %/main.c,$(wildcard client/s3/*.c client/s3/*/*.c)))
 BENCH_O   := $(call obj,$(wildcard bench/*.c))
@@ -322,7 +322,7 @@ $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)
 RAFT_SIM_O := $(call obj,$(wildcard tests/raft/raft_sim*.c))
 RAFT_CORE_O := $(call obj,$(wildcard master/cluster/raft/raft_co*.c master/cluster/raft/raft_lib*.c) \
                master/cluster/raft/raft_wire.c) \
-               $(BUILD)/proto/raft.pb-c.o $(call obj,common/base/err.c common/base/need.c)
+               $(BUILD)/proto/raft.pb-c.o $(call obj,common/base/err.c common/base/data/need.c)
 raft_sim_link = $(CC) $(CFLAGS) $(LDFLAGS) -o $(1) $(2) $(PKG_LIBS) $(RAFT_LIBS)
 $(BUILD)/tests/test_raft_sim: $(RAFT_SIM_O)
 $(BUILD)/tests/raft_sim: $(call obj,tests/raft/main.c) $(RAFT_SIM_O) $(RAFT_CORE_O)

@@ -5,8 +5,8 @@
 #ifndef CHUNKSERVER_STORE_BACKLOG_H
 #define CHUNKSERVER_STORE_BACKLOG_H
 
+#include "chunkserver/store/index/index.h"
 #include "gfs_limits.h"
-#include "store_delta.h"
 #include "store_merged.h"
 
 /* Blocks in memory at a time: a chunk of the default size. */

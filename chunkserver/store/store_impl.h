@@ -14,16 +14,14 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "chunkserver/store/index/index.h"
 #include "chunkserver/store/log/store_log.h"
 #include "common/metrics/metrics.h"
 #include "store.h"
 #include "store_backlog.h"
 #include "store_choice.h"
-#include "store_delta.h"
-#include "store_index.h"
 #include "store_plan.h"
 #include "store_reserve.h"
-#include "store_table.h"
 
 #define STORE_INDEX_NAME "index"
 /* If this file exists, the next open rebuilds the index. */

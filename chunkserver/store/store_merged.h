@@ -10,8 +10,8 @@
 
 #include <stdatomic.h>
 
+#include "chunkserver/store/index/index.h"
 #include "store.h"
-#include "store_index.h"
 
 struct store_merged {
     atomic_uint refs;

@@ -7,6 +7,7 @@
 
 #include "args.h"
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/base/base.h"
 #include "path_operands.h"
 #include "topics.h"

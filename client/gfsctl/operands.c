@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 
 /* Each operand is held back until the next one or the end, to know whether there are several. */
 struct operands {

@@ -9,8 +9,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "client/mount/kernel/kernel.h"
 #include "common/loop/loop.h"
-#include "signals.h"
 
 #define ANCESTORS_MAX   256U
 #define READER_CPU_MS   2U /* in which a thread gets from a page to the size */

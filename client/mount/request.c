@@ -10,13 +10,11 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "client/mount/kernel/kernel.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
-#include "device.h"
-#include "signals.h"
 #include "supervised.h"
-#include "transfer.h"
 
 #define LONG_WAIT_US 1000000U
 

@@ -15,12 +15,11 @@
 #include <unistd.h>
 
 #include "channel.h"
+#include "client/mount/kernel/kernel.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
-#include "device.h"
 #include "supervisor.h"
-#include "transfer.h"
 
 /* Global, because a process has one supervisor. */
 static struct {

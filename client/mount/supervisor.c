@@ -19,9 +19,9 @@
 #include "background.h"
 #include "channel.h"
 #include "child.h"
+#include "client/mount/kernel/kernel.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
-#include "device.h"
 #include "upgrade.h"
 
 #define TICK_MS          250

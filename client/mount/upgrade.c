@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "channel.h"
+#include "client/mount/kernel/kernel.h"
 #include "common/process/process.h"
-#include "device.h"
 
 #define UNMAPPED_UID 65534U /* stands for every user outside a user namespace */
 #define BACKLOG      8

@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "client/lib/inode/inode.h"
+#include "client/mount/kernel/kernel.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "monitor.h"
 #include "request.h"
-#include "signals.h"
 #include "supervised.h"
 
 #define TICK_MS         200U

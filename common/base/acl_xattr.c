@@ -1,6 +1,6 @@
 #include "acl_xattr.h"
 
-#include "byte_order.h"
+#include "common/base/data/data.h"
 
 #define VERSION     2U
 #define HEAD_BYTES  4U

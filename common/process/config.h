@@ -7,7 +7,7 @@
  * makes its struct from it and a `struct config_option` array. On the command line underscores are
  * dashes (--lease-ms 15000 or --lease-ms=15000); in --config FILE a line is `lease_ms = 15000`,
  * see config_file.h. Command line wins over file wins over default. BOOL takes, on the command
- * line, also nothing (= true). Values are parsed by common/base/value.h, and the unit column
+ * line, also nothing (= true). Values are parsed by common/base/text/value.h, and the unit column
  * selects how: S, MS, US, NS   a duration, stored in that unit DIR, FILE       a local path, which
  * may begin with ~ ITEM,...        a list, which may have blanks around its commas A SIZE whose
  * name ends in _rate may end in /s.

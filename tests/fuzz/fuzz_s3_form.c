@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/s3/object/form_parser.h"
-#include "client/s3/object/form_policy.h"
+#include "client/s3/form/form_parser.h"
+#include "client/s3/form/form_policy.h"
 #include "common/base/crc.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes);

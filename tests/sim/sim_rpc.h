@@ -11,7 +11,7 @@
 #ifndef TESTS_SIM_SIM_RPC_H
 #define TESTS_SIM_SIM_RPC_H
 
-#include "common/base/addr.h"
+#include "common/base/os/addr.h"
 #include "common/rpc/rpc_table.h"
 #include "sim_int.h"
 

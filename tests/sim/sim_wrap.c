@@ -12,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/base/addr.h"
+#include "common/base/os/addr.h"
 #include "common/process/daemon.h"
 #include "common/process/log.h"
 #include "master/chunks/lease/lease.h"

@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "chunk.pb-c.h"
-#include "common/base/addr.h"
 #include "common/base/block_crc.h"
+#include "common/base/os/addr.h"
 #include "common/rpc/rpc.h"
 #include "gfs.h"
 #include "master.pb-c.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "common/base/addr.h"
+#include "common/base/os/addr.h"
 
 static void forms_are_understood(void **state)
 {

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "common/base/buf.h"
+#include "common/base/data/buf.h"
 
 static void holds_what_was_asked_for(void **state)
 {

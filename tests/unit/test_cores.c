@@ -12,8 +12,8 @@
 #include <cmocka.h>
 
 #include "chunkserver/server/cs_options.h"
-#include "common/base/cores.h"
-#include "common/base/ram.h"
+#include "common/base/os/cores.h"
+#include "common/base/os/ram.h"
 #include "master/core/service/service.h"
 
 #define V2 "30 20 0:26 / v2 rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "common/base/label.h"
+#include "common/base/text/label.h"
 
 static void words_are_numbers_and_back(void **state)
 {

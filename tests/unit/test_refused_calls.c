@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-#include "common/base/addr.h"
+#include "common/base/os/addr.h"
 #include "common/process/uuid.h"
 #include "rpc_rig.h"
 

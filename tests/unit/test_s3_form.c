@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "client/s3/object/form_parser.h"
+#include "client/s3/form/form_parser.h"
 
 #define TYPE        "multipart/form-data; boundary=XX"
 #define PART(name)  "--XX\r\nContent-Disposition: form-data; name=" name "\r\n\r\n"

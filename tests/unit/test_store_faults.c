@@ -7,7 +7,7 @@
 #include <sys/mount.h>
 #include <sys/resource.h>
 
-#include "chunkserver/store/store_index.h"
+#include "chunkserver/store/index/store_index.h"
 
 #define CHUNKS      6
 #define CHUNK_BYTES 500000u

@@ -8,11 +8,11 @@
 
 #include <cmocka.h>
 
+#include "chunkserver/store/index/store_index.h"
+#include "chunkserver/store/index/store_map.h"
+#include "chunkserver/store/index/store_table.h"
 #include "chunkserver/store/log/store_record.h"
 #include "chunkserver/store/store_choice.h"
-#include "chunkserver/store/store_index.h"
-#include "chunkserver/store/store_map.h"
-#include "chunkserver/store/store_table.h"
 #include "gfs_limits.h"
 
 static void records_come_back_and_no_flipped_bit_passes(void **state)

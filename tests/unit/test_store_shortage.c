@@ -3,8 +3,8 @@
 
 #include <sys/resource.h>
 
-#include "chunkserver/store/store_index.h"
-#include "chunkserver/store/store_table.h"
+#include "chunkserver/store/index/store_index.h"
+#include "chunkserver/store/index/store_table.h"
 
 #define CHUNKS       20
 #define CHUNK_BYTES  300000u

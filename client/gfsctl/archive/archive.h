@@ -8,8 +8,8 @@
 #ifndef GFSCTL_ARCHIVE_H
 #define GFSCTL_ARCHIVE_H
 
+#include "client/gfsctl/archive_tree/archive_tree.h"
 #include "client/gfsctl/core/core.h"
-#include "reserved.h"
 #include "round.h"
 
 struct archive_operand {

@@ -6,7 +6,7 @@
 #ifndef GFSCTL_ARCHIVE_BASELINE_H
 #define GFSCTL_ARCHIVE_BASELINE_H
 
-#include "tree.h"
+#include "client/gfsctl/archive_tree/archive_tree.h"
 
 enum baseline_side { BASELINE_SOURCE, BASELINE_TARGET, BASELINE_SIDES };
 

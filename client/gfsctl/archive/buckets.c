@@ -4,9 +4,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "client/gfsctl/archive_tree/archive_tree.h"
 #include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
-#include "reserved.h"
 
 static bool is_setting(const char *name)
 {

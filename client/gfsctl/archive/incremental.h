@@ -8,7 +8,7 @@
 #ifndef GFSCTL_ARCHIVE_INCREMENTAL_H
 #define GFSCTL_ARCHIVE_INCREMENTAL_H
 
-#include "tree.h"
+#include "client/gfsctl/archive_tree/archive_tree.h"
 
 struct incremental {
     char *prefix; /* of the names of this archive's snapshots */

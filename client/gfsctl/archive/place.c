@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/objects/objects.h"
 #include "delta.h"
 #include "gfs_object.h"

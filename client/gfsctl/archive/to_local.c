@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "cipher.h"
+#include "client/gfsctl/archive_tree/archive_tree.h"
 #include "contents.h"
 #include "keys.h"
-#include "reserved.h"
 #include "view.h"
 
 struct backup {

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "reserved.h"
+#include "client/gfsctl/archive_tree/archive_tree.h"
 
 struct view {
     const struct tree *archive;

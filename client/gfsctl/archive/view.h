@@ -5,7 +5,7 @@
 #ifndef GFSCTL_ARCHIVE_VIEW_H
 #define GFSCTL_ARCHIVE_VIEW_H
 
-#include "tree.h"
+#include "client/gfsctl/archive_tree/archive_tree.h"
 
 /* Whether a name in a directory of the archive is never one of the tree. */
 bool view_is_reserved(const char *name, bool is_top);

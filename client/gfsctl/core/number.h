@@ -1,5 +1,5 @@
-/* number: the numeric operands and option values of gfsctl. common/base/value.h has the syntax.
- * label names the value in the error line, which is printed unless CTL_OK is returned. */
+/* number: the numeric operands and option values of gfsctl. common/base/text/value.h has the
+ * syntax. label names the value in the error line, which is printed unless CTL_OK is returned. */
 #ifndef GFSCTL_NUMBER_H
 #define GFSCTL_NUMBER_H
 

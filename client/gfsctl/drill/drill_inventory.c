@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/auth/auth.h"
 
 static enum gfs_err print_digest(FILE *out, const char *label, const void *data, size_t len_bytes)

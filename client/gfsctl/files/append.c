@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 
 #define APPEND_READ_BYTES 65536u

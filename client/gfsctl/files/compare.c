@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/gfsctl/lookup/lookup.h"
 #include "client/gfsctl/tree/tree.h"
 #include "files.h"
 #include "gfs_coding.h"

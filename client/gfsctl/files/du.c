@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "client/gfsctl/lookup/lookup.h"
 #include "client/gfsctl/tree/tree.h"
 #include "client/gfsctl/users/users.h"
 #include "client/lib/admin/admin.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/base/base.h"
 #include "files.h"
 

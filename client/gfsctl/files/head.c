@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 
 #define HEAD_DEFAULT     10

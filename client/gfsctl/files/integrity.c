@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/auth/auth.h"
 #include "files.h"
 

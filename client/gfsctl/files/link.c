@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 
 static enum gfs_err make_link(const struct ctl *ctl, const char *target, const char *path)

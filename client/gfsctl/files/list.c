@@ -11,6 +11,7 @@
 #include <sys/sysmacros.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "client/gfsctl/users/users.h"
 #include "files.h"
 

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/when/when.h"

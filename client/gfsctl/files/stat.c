@@ -5,6 +5,7 @@
 #include <sys/sysmacros.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 #include "gfs_coding.h"
 

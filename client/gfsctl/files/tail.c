@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 #include "gfs_limits.h"
 

@@ -1,5 +1,6 @@
 /* test: a question whose answer is the exit status. */
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 
 #define TEST_UNKNOWN CTL_USAGE /* as test(1) has it: 2 is neither yes nor no */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "files.h"
 #include "gfs_limits.h"
 

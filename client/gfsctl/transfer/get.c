@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "get_file.h"
 #include "merge.h"
 #include "transfer.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/gfsctl/archive/archive.h"
+#include "client/gfsctl/lookup/lookup.h"
 #include "gfs_object.h"
 
 static bool is_news(const struct copies *copies, enum warning warning)

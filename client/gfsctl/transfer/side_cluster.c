@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/gfsctl/lookup/lookup.h"
 #include "common/base/base.h"
 #include "put_file.h"
 #include "side.h"

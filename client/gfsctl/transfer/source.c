@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/gfsctl/lookup/lookup.h"
 #include "client/gfsctl/tree/tree.h"
 #include "common/base/base.h"
 #include "file_time.h"

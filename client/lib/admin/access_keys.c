@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "account_calls.h"
+#include "client/lib/reply/reply_module.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "gateways.h"
 #include "gfs_object.h"
-#include "newer_call.h"
 
 #define FEATURE       "access keys"
 #define NEWER_FEATURE "imported keys, admin keys or keys with a scope"

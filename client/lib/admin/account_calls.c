@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "newer_call.h"
+#include "client/lib/reply/reply_module.h"
 
 enum gfs_err account_change(struct gfs *fs, Gfs__AccountChangeRequest msg)
 {

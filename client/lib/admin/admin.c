@@ -1,6 +1,6 @@
 /* Calls of gfs.h on the cluster itself: options of the master, events. */
 #include "admin.pb-c.h"
-#include "reply.h"
+#include "client/lib/reply/reply_module.h"
 
 #define ADMIN_PAGE 1000u
 

@@ -6,11 +6,9 @@
 #define CLIENT_ADMIN_H
 
 #include "account_calls.h"
-#include "blocked.h"
+#include "client/lib/reply/reply_module.h"
 #include "gateways.h"
 #include "heartbeat.h"
-#include "newer_call.h"
-#include "reply.h"
 #include "snapshots.h"
 #include "status.h"
 #include "watch.h"

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 
 #include "admin.h"
+#include "client/lib/reply/reply_module.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "master.pb-c.h"
 #include "rebuild.pb-c.h"
-#include "reply.h"
 
 struct gfs_backup {
     struct gfs *fs;

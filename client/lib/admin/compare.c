@@ -1,9 +1,8 @@
 /* gfs_compare_chunk: steps the master's comparison of a chunk's replicas to its end. */
 #include <stdio.h>
 
-#include "blocked.h"
+#include "client/lib/reply/reply_module.h"
 #include "common/base/base.h"
-#include "newer_call.h"
 #include "repair.pb-c.h"
 
 #define COMPARE_TRIES 8U /* of a chunk that keeps changing */

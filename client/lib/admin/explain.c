@@ -1,6 +1,6 @@
 /* Calls of gfs.h that explain: what is wrong, why, what if. */
+#include "client/lib/reply/reply_module.h"
 #include "explain.pb-c.h"
-#include "reply.h"
 
 /* ---- fsck ----------------------------------------------------------------------------------- */
 

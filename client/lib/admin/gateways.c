@@ -1,10 +1,10 @@
 #include "gateways.h"
 
 #include "access_key.pb-c.h"
+#include "client/lib/reply/reply_module.h"
 #include "common/loop/loop.h"
 #include "common/objects/objects.h"
 #include "common/process/process.h"
-#include "newer_call.h"
 
 void gateways_outlast_caches(void)
 {

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "access.pb-c.h"
-#include "reply.h"
+#include "client/lib/reply/reply_module.h"
 
 static enum gfs_err identity_take(void *arg, const ProtobufCMessage *msg)
 {

@@ -4,10 +4,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "blocked.h"
-#include "checked.h"
+#include "client/lib/reply/reply_module.h"
 #include "explain.pb-c.h"
-#include "reply.h"
 #include "whatif.h"
 
 #define LOAD_EXAMPLES_MAX 1000u

@@ -1,9 +1,9 @@
 /* gfs_list_locks: the locks of all clients, page by page. */
 #include <string.h>
 
+#include "client/lib/reply/reply_module.h"
 #include "gfs_inode.h"
 #include "lock.pb-c.h"
-#include "newer_call.h"
 
 static enum gfs_err show(const Gfs__LockInfo *from, gfs_lock_info_fn *each, void *arg)
 {

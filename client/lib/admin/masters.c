@@ -3,11 +3,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/lib/reply/reply_module.h"
 #include "common/loop/loop.h"
 #include "gfs_inode.h"
 #include "gfs_upgrade.h"
 #include "group.pb-c.h"
-#include "reply.h"
 
 #define MASTERS_AGAIN_MS 100u
 #define MASTERS_ALONE_MS 2000u /* a group of one may list a new member a moment late */

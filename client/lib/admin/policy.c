@@ -4,11 +4,10 @@
 
 #include "admin.h"
 #include "client/lib/inode/inode.h"
+#include "client/lib/reply/reply_module.h"
 #include "common/coding/coding.h"
 #include "gfs_object.h"
-#include "newer_call.h"
 #include "policy.pb-c.h"
-#include "reply.h"
 
 struct policy_key {
     uint32_t number;

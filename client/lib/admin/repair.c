@@ -1,9 +1,8 @@
 /* The call of gfs.h for the status of re-replication. */
 #include <stdlib.h>
 
-#include "blocked.h"
+#include "client/lib/reply/reply_module.h"
 #include "repair.pb-c.h"
-#include "reply.h"
 
 struct repair_answer {
     struct gfs_repair *repair;

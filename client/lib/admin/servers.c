@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/reply/reply_module.h"
 #include "gfs_upgrade.h"
 #include "master.pb-c.h"
-#include "reply.h"
 #include "servers.pb-c.h"
 
 /* ---- listing ------------------------------------------------------------------------------- */

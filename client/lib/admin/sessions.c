@@ -1,7 +1,6 @@
 /* Calls of gfs_inode.h for administrators: the sessions of all clients. */
+#include "client/lib/reply/reply_module.h"
 #include "gfs_inode.h"
-#include "newer_call.h"
-#include "reply.h"
 #include "session.pb-c.h"
 
 #define FEATURE "sessions"

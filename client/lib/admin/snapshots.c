@@ -1,7 +1,6 @@
 #include "snapshots.h"
 
-#include "newer_call.h"
-#include "reply.h"
+#include "client/lib/reply/reply_module.h"
 
 #define FEATURE "read-only snapshots"
 

@@ -1,9 +1,8 @@
 /* The calls of gfs.h for the cluster's capacity and health. Layer 6. */
 
-#include "blocked.h"
+#include "client/lib/reply/reply_module.h"
 #include "gfs_coding.h"
 #include "master.pb-c.h"
-#include "reply.h"
 
 struct statfs_answer {
     struct gfs_statfs *statfs;

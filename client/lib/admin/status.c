@@ -4,9 +4,8 @@
 #include <sys/param.h>
 
 #include "ca.pb-c.h"
+#include "client/lib/reply/reply_module.h"
 #include "common/pack/pack.h"
-#include "newer_call.h"
-#include "reply.h"
 
 #define FEATURE   "list of gateways and mounts"
 #define RECORD_MS 5000U

@@ -1,9 +1,8 @@
 /* The calls of gfs_tenant.h. */
 #include <stdio.h>
 
+#include "client/lib/reply/reply_module.h"
 #include "gfs_tenant.h"
-#include "newer_call.h"
-#include "reply.h"
 #include "tenant.pb-c.h"
 
 enum gfs_err gfs_rate_limit_set(struct gfs *fs, enum gfs_tenant_kind kind, const char *name,

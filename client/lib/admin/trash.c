@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "reply.h"
+#include "client/lib/reply/reply_module.h"
 #include "trash.pb-c.h"
 
 /* *ret_context can be released after a failure too. */

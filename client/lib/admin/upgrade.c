@@ -1,8 +1,7 @@
 /* The state of an upgrade, and finishing it. */
 
-#include "blocked.h"
+#include "client/lib/reply/reply_module.h"
 #include "gfs_upgrade.h"
-#include "reply.h"
 #include "upgrade.pb-c.h"
 
 static enum gfs_err call_upgrade(struct gfs *fs, enum gfs_msg type,

@@ -4,10 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "blocked.h"
+#include "client/lib/reply/reply_module.h"
 #include "gfs_watch.h"
-#include "newer_call.h"
-#include "reply.h"
 
 #define WAIT_MS 2000U /* the most that the master holds a request */
 

@@ -102,7 +102,7 @@ struct registry_server {
     char addr[REGISTRY_ADDR_MAX_BYTES];
     char rack[REGISTRY_RACK_MAX_BYTES];
     char machine[MACHINE_NAME_BYTES]; /* its --host, else the host part of addr */
-    uint64_t labels[LABEL_LIST_MAX];  /* common/base/label.h */
+    uint64_t labels[LABEL_LIST_MAX];  /* common/base/text/label.h */
     uint32_t label_count;
     char label_text[LABEL_LIST_BYTES];
     char data_log[16];

@@ -5,10 +5,9 @@
 
 #include "client/s3/auth/s3_auth.h"
 #include "client/s3/base/s3_base.h"
+#include "client/s3/object/s3_object.h"
 #include "client/s3/request/s3_request.h"
-#include "form_parser.h"
-#include "form_policy.h"
-#include "object.h"
+#include "s3_form.h"
 
 #define FILENAME_VARIABLE "${filename}"
 

@@ -1,4 +1,5 @@
-/* workers: threads that run jobs which may block. They are started as needed. Floor 6. */
+/* workers: threads that run jobs which may block. They are started as needed. Floor 6.
+ * Public header of client/lib/workers. */
 #ifndef CLIENT_INODE_WORKERS_H
 #define CLIENT_INODE_WORKERS_H
 

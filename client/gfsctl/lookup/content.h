@@ -2,7 +2,7 @@
 #ifndef GFSCTL_CONTENT_H
 #define GFSCTL_CONTENT_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 enum content {
     CONTENT_EMPTY, /* nothing, or only whole chunks of padding */

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/gfsctl/core/core.h"
 #include "entries.h"
-#include "interrupt.h"
 
 struct glob {
     const struct ctl *ctl;

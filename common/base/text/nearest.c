@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "idioms.h"
+#include "common/base/data/data.h"
 
 #define NEAREST_BYTES_MAX 48u
 

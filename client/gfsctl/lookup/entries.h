@@ -2,7 +2,7 @@
 #ifndef GFSCTL_ENTRIES_H
 #define GFSCTL_ENTRIES_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 struct entries {
     const char *dir_path; /* borrowed */

@@ -2,7 +2,7 @@
 #ifndef GFSCTL_LINKS_H
 #define GFSCTL_LINKS_H
 
-#include "out.h"
+#include "client/gfsctl/core/core.h"
 
 /* For the calls of gfs_inode.h, where they have to see paths as those of gfs.h do. */
 extern const struct gfs_call links_not_followed;

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "idioms.h"
+#include "common/base/data/data.h"
 
 #define DIGITS "0123456789"
 

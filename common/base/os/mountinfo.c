@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "escape.h"
+#include "common/base/text/text.h"
 
 /* ID PARENT DEVICE ROOT POINT OPTIONS [TAG ...] - TYPE SOURCE OPTIONS */
 bool mountinfo_parse(char *line, struct mountinfo *ret_mount)

@@ -4,7 +4,7 @@
 #ifndef GFSCTL_GLOB_H
 #define GFSCTL_GLOB_H
 
-#include "ctl.h"
+#include "client/gfsctl/core/core.h"
 
 /* attr: the match's attributes. Returning CTL_FAILED stops the search without failing it. */
 typedef enum ctl_exit glob_fn(void *arg, const char *path, const struct gfs_attr *attr);
