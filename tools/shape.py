@@ -1,4 +1,4 @@
-"""The check that the master keeps its shape: see docs/internals/master.md."""
+"""The check that modules stay small, and the master keeps its shape (docs/internals/master.md)."""
 
 import collections
 import os
@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 import floors
+import rooms
 
 CORE = "master/core/service/"
 FOLDER_FILES_MAX = 40
@@ -48,9 +49,10 @@ def check_lines(code: dict[str, str]) -> Iterator[str]:
 
 def check(root: str, paths: list[str]) -> list[str]:
     """One line for each finding."""
-    paths = [path for path in paths if path.startswith("master/")]
-    sizes = collections.Counter(os.path.dirname(path) for path in paths)
-    code = {path: code_of(root, path) for path in paths if path.endswith((".c", ".h"))}
+    sizes = collections.Counter(os.path.dirname(path) for path in paths
+                                if path.startswith(rooms.ROOTS))
+    code = {path: code_of(root, path) for path in paths
+            if path.startswith("master/") and path.endswith((".c", ".h"))}
     return [*check_lines(code),
             *(f"{folder}: {count} files, at most {FOLDER_FILES_MAX}"
               for folder, count in sizes.items() if count > FOLDER_FILES_MAX)]

@@ -96,6 +96,12 @@ def test_a_crowded_folder_of_the_master_is_found(folder):
     assert shape.check(folder, paths[1:]) == []
 
 
+@pytest.mark.parametrize("module", ["common/a", "chunkserver/a/b", "client/mount"])
+def test_a_crowded_folder_of_another_program_is_found(folder, module):
+    paths = write(folder, {f"{module}/{number}.c": "" for number in range(41)})
+    assert shape.check(folder, paths) == [f"{module}: 41 files, at most 40"]
+
+
 @pytest.mark.parametrize("user, is_found", [
     ("master/fs/tree/new.c", False), ("master/fs/trash/service_new.c", True),
     ("master/chunks/repair/new.c", True)])
