@@ -20,9 +20,8 @@
 #define TERM_MAX     4000000000
 #define TERMS_AHEAD  1000
 #define POLL_US      250000
-#define SERVERS_WAIT_US                                                      \
-    60000000 /* all have registered by then, however long their reports take \
-              */
+/* All have registered by then, however long their reports take. */
+#define SERVERS_WAIT_US 60000000
 
 bool recovery_is_unfinished(const struct plan *plan)
 {
