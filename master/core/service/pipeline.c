@@ -431,7 +431,8 @@ enum gfs_err pipeline_check_again(struct op *op)
 {
     struct request request;
     const char *why = NULL;
-    return check_again(op, &request, &why);
+    enum gfs_err err = check_again(op, &request, &why);
+    return err != GFS_OK && why != NULL ? op_refuse(op, err, "%s", why) : err;
 }
 
 void pipeline_resume(struct op *take_op)
