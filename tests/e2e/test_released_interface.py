@@ -95,7 +95,7 @@ def test_the_least_size_of_a_struct_is_that_of_its_first_release(folder):
         first.update(released_header(release, os.path.join(folder, release)).structs)
     assert "gfs_call" in rows
     assert rows == {name: re.search(r"(\w+)(\[[^;]*)?; *$", first[name])[1] for name in rows}
-    for path in glob.glob(os.path.join(ROOT, "client/*/*.[ch]")):
+    for path in glob.glob(os.path.join(ROOT, "client/**/*.[ch]"), recursive=True):
         with open(path) as file:
             assert not re.search(r"struct_size\s+([<>]=?|[!=]=)\s+sizeof", file.read()), path
 
