@@ -90,8 +90,9 @@ enum request_write {
 struct request_change {
     enum request_source source;
     enum request_taken if_taken;
-    bool restores_tree; /* REQUEST_RESTORED: with all below it, to another path */
-    bool only_dir;      /* it removes nothing but an empty directory */
+    bool restores_tree;       /* REQUEST_RESTORED: with all below it, to another path */
+    bool only_dir;            /* it removes nothing but an empty directory */
+    uint64_t published_bytes; /* REQUEST_PUBLISHED: the length that it commits first */
 
     enum request_write write;
     bool overwrites;      /* it may destroy bytes of replicas in place, */

@@ -213,6 +213,13 @@ enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode, uin
     return quota_check(ns, charged_dir(ns, inode), NULL, &growth);
 }
 
+enum gfs_err ns_quota_check_gain(struct namespace *ns, struct ns_gain gain)
+{
+    const struct quota_growth growth = {.bytes = (int64_t)min_u64(gain.bytes, INT64_MAX),
+                                        .inodes = (int64_t)gain.inodes};
+    return quota_check(ns, inode_find(ns, gain.dir), inode_find(ns, gain.from), &growth);
+}
+
 void ns_use(const struct namespace *ns, const struct inode *inode, uint64_t *ret_bytes,
             uint64_t *ret_inodes)
 {

@@ -86,6 +86,12 @@ bool ns_has_files(const struct namespace *ns, const struct inode *dir);
 /* Could the directory, or the file, get so many bytes more? QUOTA. */
 enum gfs_err ns_quota_check(struct namespace *ns, const struct inode *inode,
                             uint64_t bytes) GFS_MUST_CHECK;
+/* What a directory and its ancestors are about to gain, except those that contain `from`. */
+struct ns_gain {
+    uint64_t dir, from; /* inode numbers; 0: none */
+    uint64_t bytes, inodes;
+};
+enum gfs_err ns_quota_check_gain(struct namespace *ns, struct ns_gain gain) GFS_MUST_CHECK;
 /* How much the directory, or the file, may still get: the least that any quota leaves. false: there
  * is no quota. */
 bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_key key,

@@ -36,6 +36,7 @@ static void parse(struct request *request)
     request->op_id = msg->op_id;
     request->condition = msg->condition;
     request->change.source = REQUEST_PUBLISHED;
+    request->change.published_bytes = msg->commit != NULL ? msg->commit->length : 0;
     request->change.if_taken = msg->replace ? REQUEST_REPLACES_IT : REQUEST_FAILS;
     request->change.adds_version = msg->as_version;
 }

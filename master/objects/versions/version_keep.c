@@ -49,11 +49,15 @@ static enum gfs_err fix_identity(struct service *service, struct inode *file)
 static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapshot *copy)
 {
     struct service *service = op->service;
-    const struct version_keep *keep = op->state;
+    struct version_keep *keep = op->state;
     struct ns_object object;
     struct ns_version version;
     enum gfs_err err = ns_version_unkept(op->ns, file, keep->keep, &object, &version);
     if (err != GFS_OK || version.file == NULL) {
+        return err;
+    }
+    err = ns_quota_check_gain(service_ns(service), keep->gain);
+    if (err != GFS_OK) {
         return err;
     }
     bool keeps_id = keep->keep.rule == NS_KEEP_IDS && ns_version_would_lose_id(op->ns, &object);
@@ -79,6 +83,7 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
         }
         service_save(service);
         if (added != NULL) {
+            keep->gain = (struct ns_gain){0};
             service_retain_closed(service, added);
         }
     }

@@ -57,8 +57,9 @@ enum gfs_err version_order(struct service *service, const struct ns_object *obje
 
 struct version_keep {
     struct ns_keep keep;
-    bool only_leases; /* nothing is copied */
-    bool frees_space; /* the request removes what is copied, so quotas do not apply */
+    bool only_leases;    /* nothing is copied */
+    bool frees_space;    /* the request removes what is copied, so quotas apply only to `gain` */
+    struct ns_gain gain; /* from the copies and the request together */
     struct versions_kept kept;
 };
 /* Copies the unkept versions at or below `top` into their archives, and then resumes the request.
