@@ -227,6 +227,19 @@ def test_a_gateway_with_an_outdated_setting_loses_no_version(site, s3, bucket, b
         (False, True), (True, False)]
 
 
+def test_a_page_may_end_with_a_restored_version(site, s3, versioned, folder):
+    def put():
+        return s3.put_object(Bucket=versioned, Key="k", Body=b"x")["VersionId"]
+
+    url, ids = f"gfs:/buckets/{versioned}", [put(), put()]
+    site.cluster.ok("mirror", "--archive", url, f"{folder}/archive")
+    ids += [put(), put()]
+    site.cluster.ok("mirror", "--archive", "--force", f"{folder}/archive", url)
+    for count in 1, 2, 3, 4:
+        assert listed(s3, versioned, MaxKeys=count)[0] == [
+            ("k", ids[number], number == 1) for number in (1, 3, 2, 0)]
+
+
 def test_deleting_each_page_empties_the_bucket(s3, versioned):
     for key in "aaaaabbb":
         s3.put_object(Bucket=versioned, Key=key)

@@ -168,7 +168,10 @@ static enum s3_err resume_key(struct version_walk *walk, const char *key, const 
     err = err == S3_OK ? versions_result(&versions, versions_current(&versions, &walk->current))
                        : err;
     const struct version *current = &walk->current;
-    bool has_position = found.exists ? !found.is_current : !version_id_is_null(id);
+    /* A restored version comes first, but may have a copy further down in the archive. */
+    bool is_first =
+        found.is_current || (current->exists && version_id_compare(current->id, found.id) == 0);
+    bool has_position = found.exists ? !is_first : !version_id_is_null(id);
     char suffix[VERSION_ID_TEXT_BYTES] = "";
     if (has_position) {
         version_id_format_suffix(found.exists ? found.id : id, suffix);
