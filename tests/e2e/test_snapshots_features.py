@@ -113,6 +113,18 @@ def test_a_rollback_names_each_locked_file_that_it_leaves(cluster):
         "/d/a", "/d/b", "/d/sub/c"]
 
 
+def test_a_dry_rollback_lists_no_locked_file_as_removed(cluster):
+    fill(cluster, "old")
+    cluster.ok("snapshots", "create", "/d", "s")
+    cluster.ok("mkdir", "/d/new")
+    fill(cluster, "held", "new/locked", "new/free")
+    cluster.ok("retention", "set", "/d/held", "legal_hold=on")
+    cluster.ok("retention", "set", "/d/new/locked", "for=1h")
+    dry = cluster.ctl("snapshots", "rollback", "--dry-run", "/d", "s")
+    assert [line.split()[-1] for line in dry.lines if "/d/" in line] == ["/d/new/free"]
+    assert "/d/held" in dry.err and "/d/new/locked" in dry.err
+
+
 def test_a_bucket_gets_its_versions_back(site, s3, bucket):
     def versions():
         return [(one["Key"], one["VersionId"], one["ETag"], one["IsLatest"])

@@ -260,8 +260,10 @@ enum gfs_err place_remove(const struct place *place)
 {
     struct gfs *fs = place->run->target.ctl->fs;
     const struct run_pair *pair = place->pair;
-    if (place->run->is_dry) {
-        return GFS_OK;
+    if (place->run->is_dry) { /* an object would become a version, and a standby releases holds */
+        bool stays = pair->target->is_protected && pair->source == NULL &&
+                     pair->target->bucket == 0 && !place->run->updates_standby;
+        return stays ? GFS_ERR_RETAINED : GFS_OK;
     }
     if (pair->target->bucket != 0) {
         bool is_removed =

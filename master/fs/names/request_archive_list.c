@@ -198,8 +198,10 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         entry->attrs = attrs;
         entry->name = op_copy(op, entries[i].name.data, entries[i].name.len_bytes);
         fill_entry(op, snapshot, entries[i].inode, entry);
-        if (snapshot == NULL && !ns_is_view(entries[i].inode) &&
-            ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
+        bool is_live = snapshot == NULL && !ns_is_view(entries[i].inode);
+        entry->is_protected = is_live && ns_retention_check(op->ns, entries[i].inode,
+                                                            service_wall_ms(), false) != GFS_OK;
+        if (is_live && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
             chunks += fill_state(op, entries[i].inode, entry);
         }
         if (msg->with_hashes && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
