@@ -141,9 +141,9 @@ class Site:
         for node in nodes:
             shutil.rmtree(node.folder / "state")
 
-    def begin_rebuild(self):
+    def begin_rebuild(self, options=""):
         recover, join, _ = blocks(DISASTERS, "All masters are lost")
-        [first] = self.begin(recover)
+        [first] = self.begin(recover.rstrip() + options)
         wait_until(lambda: "rebuild go" in first.errors() or first.proc.poll(), "the token", 60)
         self.token = TOKEN.search(first.errors())[1]
         others = self.begin(join)

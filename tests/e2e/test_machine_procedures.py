@@ -141,6 +141,65 @@ def test_recover_waits_for_the_chunkservers_of_other_machines(site, is_forced):
     assert third.attempt("gfsctl cat /later").stdout == ("" if is_forced else "later\n")
 
 
+def test_a_refused_recovery_yields_to_masters_that_return(site):
+    first, second, third = site.nodes
+    witness = site.add()
+    witness.follow(f"gfsctl join --install --no-master {site.token} /srv/disk1")
+    third.kill()
+    first.run("echo later | gfsctl put --goal 3 - /later")
+    first.kill()
+    second.kill()
+    witness.run("/usr/sbin/iptables -w 5 -A OUTPUT -p tcp --dport 7400 -j REJECT")
+    third.begin("gfsctl recover --state state")
+    wait_until(lambda: "waiting for the chunkservers" in third.errors(), "its own has joined it")
+    witness.host.heal()
+    wait_until(lambda: third.proc.poll() == 1, "it stops")
+    third.kill()
+    witness.stop()  # it may have taken the new term too, and would make them read-only sooner
+    site.follow("# on node1 and node2\ngfsctl join --install")
+    for command in ("join", "recover", "recover --force", "recover --rebuild"):
+        assert "has a leader" in refused(third, command + " --state state")
+    token = first.run("gfsctl token create --role master").strip()
+    assert "masters remove" in refused(third, f"join --state state {token}")
+    remove, join = blocks(DISASTERS, "The others return after all")
+    site.token = site.type(remove).split()[-1]
+    site.follow(join)
+    assert first.attempt("gfsctl rollback").returncode == 1
+    first.run("gfsctl rollback accept")
+    witness.follow("gfsctl join --install")
+    site.wait_until_healthy(servers=4)
+    assert third.run("gfsctl cat /later") == "later\n"
+
+
+@pytest.mark.parametrize("keeps_them", [False, True])
+def test_a_machine_joins_while_another_reveals_later_changes(site, keeps_them):
+    first, second, third = site.nodes
+    third.kill()
+    first.run("echo later | gfsctl put - /later")
+    site.wait_for_copies()
+    first.kill()
+    second.kill()
+    site.follow("# on node3\ngfsctl recover --install")
+    iptables = "/usr/sbin/iptables -w 5"
+    second.run(f"{iptables} -A INPUT ! -i lo -p tcp --dport 7400 -j REJECT")
+    site.begin("# on node2\ngfsctl join --install TOKEN")
+    wait_until(lambda: second.run(f"{iptables} -xnvL INPUT 1").split()[0] != "0", "a call", 60)
+    site.follow("# on node1\ngfsctl join --install TOKEN")
+    assert first.attempt("gfsctl rollback").returncode == 1
+    second.host.heal()
+    wait_until(lambda: "still waiting" in second.errors(), "it stays up", 60)
+    if keeps_them:
+        for node in site.nodes:
+            node.kill()
+        site.begin_rebuild(" --rebuild --force")
+        site.finish_rebuild()
+    else:
+        first.run("gfsctl rollback accept")
+        second.banner()
+    site.check()
+    assert first.attempt("gfsctl cat /later").stdout == "later\n" * keeps_them
+
+
 def test_all_masters_are_lost_after_a_rotation(site):
     first = site.nodes[0]
     login = first.run("gfsctl token create ann").strip()

@@ -334,6 +334,14 @@ enum ctl_exit credentials_complete(const struct plan *plan)
     if (access(dir, F_OK) == 0 && !LOCAL_FILES_RUN(plan->ctl, "rm", "-r", dir)) {
         return CTL_FAILED;
     }
+    /* The token may have been used during a rebuild, which could not tell yet. */
+    char detail[AUTH_DETAIL_BYTES];
+    bool is_unknown =
+        plan->has_master_token && plan_has_credential(plan, PLAN_ADMIN) &&
+        renewal_run(plan->credentials[PLAN_ADMIN], "", timeout_of(plan), detail) == GFS_ERR_ACCESS;
+    if (is_unknown && discard(plan, PLAN_ADMIN) != CTL_OK) {
+        return CTL_FAILED;
+    }
     if (plan_has_credential(plan, PLAN_ADMIN)) {
         return CTL_OK;
     }

@@ -189,8 +189,10 @@ static enum ctl_exit put_away(const struct ctl *ctl, const char *dir, const char
 static enum ctl_exit clear_directories(const struct plan *plan)
 {
     static const char *const of_disk[] = {"chunkserver", PLAN_NAME_FILE, NULL};
-    static const char *const of_state[] = {"master",      "token",       RECOVERY_FILE,
-                                           "credentials", SETTINGS_FILE, NULL};
+    static const char *const of_state[] = {"master",      "token",
+                                           RECOVERY_FILE, RECOVERY_OLD_GROUP_FILE,
+                                           "credentials", SETTINGS_FILE,
+                                           NULL};
     const struct ctl *ctl = plan->ctl;
     char name[LOCAL_FILES_NAME_BYTES];
     local_files_dated_name("left", name);

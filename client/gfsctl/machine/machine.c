@@ -197,6 +197,9 @@ static enum ctl_exit set_up(struct ctl *ctl, enum action action, const struct jo
     }
     struct machine *machine = steps_new(ctl);
     enum ctl_exit result = plan_open(&machine->plan, ctl, token != NULL ? token->masters : NULL);
+    if (result == CTL_OK && token == NULL && recovery_is_unfinished(&machine->plan)) {
+        result = recovery_check_still_needed(&machine->plan);
+    }
     if (result == CTL_OK) {
         result = action == ACTION_INIT      ? create_cluster(&machine->plan)
                  : action == ACTION_RECOVER ? recovery_begin(machine)

@@ -125,6 +125,18 @@ enum ctl_exit membership_prepare(struct machine *machine)
     return CTL_OK;
 }
 
+/* The group may need this master for the majority that accepts outdated metadata. */
+static enum gfs_err wait_if_outdated(struct machine *machine, enum gfs_err err)
+{
+    if (err != GFS_ERR_OUTDATED) {
+        return err;
+    }
+    snprintf(machine->why, sizeof machine->why,
+             "the cluster is read-only, because its masters lack changes that the chunkservers "
+             "have seen; see docs/reference/disasters.md");
+    return GFS_ERR_BUSY;
+}
+
 static enum gfs_err add_master(struct machine *machine)
 {
     enum gfs_err err = gfs_master_add(machine->ctl->fs, plan_get(&machine->plan, SETTING_LISTEN));
@@ -132,7 +144,7 @@ static enum gfs_err add_master(struct machine *machine)
      * renewed credential yet. */
     bool may_pass = err == GFS_ERR_INVAL &&
                     (machine->follows_rebuild || strstr(gfs_last_error(), MASTERS_ABSENT));
-    return steps_note(machine, may_pass ? GFS_ERR_BUSY : err);
+    return wait_if_outdated(machine, steps_note(machine, may_pass ? GFS_ERR_BUSY : err));
 }
 
 /* The credentials were issued before this master was added. Daemons that start with them must know
@@ -146,7 +158,7 @@ static enum gfs_err learn_group(struct machine *machine)
         }
         enum gfs_err err = renewal_run(credential, "", STEPS_CALL_MS, machine->why);
         if (err != GFS_OK) {
-            return err;
+            return wait_if_outdated(machine, err);
         }
         if (!enrolment_masters(credential, machine->masters) ||
             !connect_is_same_cluster(machine->masters, plan_get(&machine->plan, SETTING_LISTEN))) {

@@ -28,7 +28,60 @@ bool recovery_is_unfinished(const struct plan *plan)
     return local_files_exist(plan->layout.home, RECOVERY_FILE);
 }
 
+static enum ctl_exit remove_state(const struct plan *plan, const char *name)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", plan->layout.home, name);
+    return (unlink(path) == 0 || errno == ENOENT) && whole_file_sync_name(path)
+               ? CTL_OK
+               : ctl_fail(plan->ctl, "cannot remove %s: %s", path, strerror(errno));
+}
+
 /* ---- before the master starts ---- */
+/* The new credential lists only this machine. */
+static enum ctl_exit remember_old_group(const struct plan *plan, const char *credential)
+{
+    char path[PATH_MAX], masters[AUTH_MASTERS_BYTES];
+    snprintf(path, sizeof path, "%s/" RECOVERY_OLD_GROUP_FILE, plan->layout.home);
+    return !recovery_is_unfinished(plan) && enrolment_masters(credential, masters)
+               ? local_files_write(plan->ctl, path, 0644, masters)
+               : CTL_OK;
+}
+
+/* A renewal would ask too, but would change the credential. */
+static bool has_leader(const struct plan *plan, const char *masters)
+{
+    const struct gfs_options options = {.timeout_ms = STEPS_CALL_MS,
+                                        .credential = plan->credentials[PLAN_MASTER]};
+    char text[GFS_ROLLBACK_TEXT_BYTES];
+    struct gfs *fs = NULL;
+    uint32_t state = 0;
+    bool answers = gfs_connect(masters, &options, &fs) == GFS_OK &&
+                   gfs_rollback(fs, false, &state, text, sizeof text) == GFS_OK;
+    gfs_disconnect(fs);
+    return answers;
+}
+
+enum ctl_exit recovery_check_still_needed(const struct plan *plan)
+{
+    char path[PATH_MAX], masters[AUTH_MASTERS_BYTES];
+    snprintf(path, sizeof path, "%s/" RECOVERY_OLD_GROUP_FILE, plan->layout.home);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return errno == ENOENT ? CTL_OK : ctl_fail(plan->ctl, "%s: %s", path, strerror(errno));
+    }
+    bool is_known = fgets(masters, sizeof masters, file) != NULL;
+    fclose(file);
+    if (daemons_stop_units(plan) != CTL_OK) { /* its own master must not answer */
+        return CTL_FAILED;
+    }
+    if (is_known && has_leader(plan, masters)) {
+        return ctl_fail(plan->ctl, "the cluster has a leader again, so this recovery cannot go on; "
+                                   "join with a new token, as docs/reference/disasters.md shows");
+    }
+    return CTL_OK;
+}
+
 static bool has_metadata(const struct plan *plan)
 {
     return local_files_exist(plan->layout.home, "master/meta");
@@ -158,7 +211,8 @@ static enum ctl_exit begin(struct machine *machine)
         return CTL_FAILED;
     }
     remember_group_size(plan, credential);
-    return prepare_data(machine) == CTL_OK && plan_save(plan) == CTL_OK
+    return prepare_data(machine) == CTL_OK && plan_save(plan) == CTL_OK &&
+                   remember_old_group(plan, credential) == CTL_OK
                ? credentials_start_over(plan, credential)
                : CTL_FAILED;
 }
@@ -247,6 +301,9 @@ enum ctl_exit recovery_await_rebuild(struct machine *machine)
 static enum ctl_exit lead_rebuild(struct machine *machine, const char *token)
 {
     const struct plan *plan = &machine->plan;
+    if (remove_state(plan, RECOVERY_OLD_GROUP_FILE) != CTL_OK) {
+        return CTL_FAILED;
+    }
     fprintf(stderr,
             "The master is collecting its metadata from the chunkservers. On each other machine "
             "that has disks, run:\n  gfsctl join %s%s DIR...\nWhen all are back, run here:\n"
@@ -333,11 +390,8 @@ static enum ctl_exit bring_up(struct machine *machine, bool is_replaced)
 
 static enum ctl_exit mark_finished(const struct plan *plan)
 {
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/" RECOVERY_FILE, plan->layout.home);
-    return unlink(path) == 0 && whole_file_sync_name(path)
-               ? CTL_OK
-               : ctl_fail(plan->ctl, "cannot remove %s: %s", path, strerror(errno));
+    return remove_state(plan, RECOVERY_OLD_GROUP_FILE) == CTL_OK ? remove_state(plan, RECOVERY_FILE)
+                                                                 : CTL_FAILED;
 }
 
 static bool name_key(void *ctl, const struct gfs_s3_key *key)
@@ -376,8 +430,16 @@ enum ctl_exit recovery_finish(struct machine *machine)
 
 enum ctl_exit recovery_give_up(struct plan *plan, const struct join_token *token)
 {
-    if (connect_is_same_cluster(token->masters, plan_get(plan, SETTING_LISTEN))) {
-        return ctl_fail(plan->ctl, "that token is for the other machines; repeat gfsctl recover");
+    const char *listen = plan_get(plan, SETTING_LISTEN);
+    if (connect_is_same_cluster(token->masters, listen)) {
+        return masters_count(token->masters) == 1
+                   ? ctl_fail(plan->ctl,
+                              "that token is for the other machines; repeat gfsctl recover")
+                   : ctl_fail(plan->ctl,
+                              "gfsctl recover has taken this master out of that group; there, run "
+                              "gfsctl masters remove %s and gfsctl ca revoke %s, and create "
+                              "another token",
+                              listen, plan->name);
     }
     if (daemons_stop_units(plan) != CTL_OK || credentials_join(plan, token) != CTL_OK ||
         daemons_set_master_aside(plan) != CTL_OK) {

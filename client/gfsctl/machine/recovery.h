@@ -12,8 +12,11 @@
 #include "common/enrolment/enrolment.h"
 #include "steps.h"
 
-#define RECOVERY_FILE "recovering"
+#define RECOVERY_FILE           "recovering"
+#define RECOVERY_OLD_GROUP_FILE "old-masters" /* their addresses, until other machines may join */
 
+/* Fails if the masters that an unfinished recovery replaces have a leader again. */
+enum ctl_exit recovery_check_still_needed(const struct plan *plan);
 /* Prepares the master's credential and directory. */
 enum ctl_exit recovery_begin(struct machine *machine);
 bool recovery_is_unfinished(const struct plan *plan);
