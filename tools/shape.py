@@ -21,6 +21,8 @@ CONFINED = [
       "master/chunks/coding/service_", "master/chunks/coding/coding_module.h",
       "master/cluster/rebuild/", "master/core/tables/lease_types.h"),
      "only the readers of policy know the goal; ask the chunk's layout"),
+    (r"\bretention_note_\w+\(", ("master/fs/inodes/", "master/fs/tree/arrival.c"),
+     "all policies learn of a change together, from ns_arrive or ns_stamp_write"),
 ]
 TYPE_TEST = re.compile(r"(?:[=!]= *|\bcase )GFS_MSG_(\w+)|\bGFS_MSG_(\w+) *[=!]=")
 HANDLER = re.compile(r"^const struct request_type request_(\w+) =", re.M)

@@ -83,6 +83,8 @@ def write(folder, files):
     ("master/fs/locks/new.c", "call->type == GFS_MSG_SET_VERSION", None),
     ("master/chunks/repair/new.c", "uint32_t goal;", "ask the chunk's layout"),
     ("master/chunks/repair/new.c", "reply->goal = 1;", None),
+    ("master/fs/tree/new.c", "retention_note_name(ns, inode, NULL, dir);", "ns_arrive"),
+    ("master/fs/tree/new.c", "ns_arrive(ns, inode, dir);", None),
 ])
 def test_a_way_around_the_masters_core_is_found(folder, path, text, finding):
     handler = "const struct request_type request_mkdir = {0};\nbool b = type == GFS_MSG_MKDIR;"

@@ -41,8 +41,7 @@ enum gfs_err ns_punch(struct namespace *ns, struct inode *file, uint32_t first, 
     if (file->count > 0 && inode_chunk_held(ns, file, file->count - 1) == 0) {
         inode_chunks_cut(ns, file, file->count - 1);
     }
-    ns_stamp(ns, file, NS_STAMP_DATA, now_ms);
-    retention_note_write(ns, file);
+    ns_stamp_write(ns, file, 0, now_ms);
     record_put_inode(ns, file, changes);
     return GFS_OK;
 }

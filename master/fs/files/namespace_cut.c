@@ -200,8 +200,7 @@ static enum gfs_err set_length(struct namespace *ns, struct inode *inode, uint64
     if (later && !inode->cutting) {
         ns_cutting_add(ns, inode);
     }
-    ns_stamp(ns, inode, NS_STAMP_DATA, now_ms);
-    retention_note_write(ns, inode);
+    ns_stamp_write(ns, inode, 0, now_ms);
     record_put_inode(ns, inode, changes);
     *ret_cut = cut;
     return GFS_OK;

@@ -69,8 +69,8 @@ enum ns_stamp {
 };
 /* Sets these times to now. The caller writes the inode's record. REQUIRES: NS_STAMP_CTIME. */
 void ns_stamp(struct namespace *ns, struct inode *inode, unsigned times, int64_t now_ms);
-/* NS_STAMP_DATA for a commit. The mtime becomes the writer's time of its last write, unless that is
- * 0, is implausible, or is older than another change of the data. */
+/* NS_STAMP_DATA for every change of a file's bytes. The mtime becomes the writer's time of its last
+ * write, unless that is 0, is implausible, or is older than another change of the data. */
 void ns_stamp_write(struct namespace *ns, struct inode *inode, int64_t written_ns, int64_t now_ms);
 
 #endif

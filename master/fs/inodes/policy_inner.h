@@ -40,15 +40,8 @@ uint32_t policy_chunk_size_bytes(const struct namespace *ns, const struct inode 
 /* What a file that has no name yet is to remember: see ns_label. */
 uint16_t policy_placement_at(struct namespace *ns, const struct inode *dir);
 
-/* ---- goals (namespace_goal.c) -------------------------------------------------------------- */
+/* ---- goals (arrival.c) --------------------------------------------------------------------- */
 void goal_set_due(struct namespace *ns, struct inode *dir, bool is_due);
-/* The inode comes from one directory (NULL: none) into another, where it replaces `there` (NULL:
- * nothing). It gets the higher goal of either, and the encryption that `there` requires. The caller
- * records the inode. */
-void goal_note_name(struct namespace *ns, struct inode *inode, const struct inode *from,
-                    const struct inode *to, const struct inode *there);
-/* The same for an inode whose previous directory is not known. */
-void goal_note_arrival(struct namespace *ns, struct inode *inode, const struct inode *to);
 bool policy_leaves_encryption(const struct namespace *ns, const struct inode *inode,
                               const struct inode *from, const struct inode *to);
 

@@ -28,6 +28,7 @@
 #include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
+#include "master/fs/tree/tree.h"
 #include "snapshot_links.h"
 #include "snapshot_rare.h"
 
@@ -501,8 +502,7 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
     link_sweep_request(ns, copy);
     ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, copy, now_ms);
-    retention_note_name(ns, copy, NULL, to->dir);
-    goal_note_name(ns, copy, from != NULL ? inode_parent(ns, from) : NULL, to->dir, NULL);
+    ns_arrive_copied(ns, copy, from != NULL ? inode_parent(ns, from) : NULL, to->dir);
     entries_insert(ns, to->dir, &to->name, inode_dentry(ns, copy));
     record_put_inode(ns, copy, changes);
     record_put_name(ns, inode_dentry(ns, copy), changes);

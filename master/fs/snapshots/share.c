@@ -117,8 +117,7 @@ enum gfs_err ns_share(struct namespace *ns, const struct ns_share *share, int64_
     if (err == GFS_OK) {
         share_chunks(ns, share, changes);
         ns_set_length(ns, to, length_bytes);
-        ns_stamp(ns, to, NS_STAMP_DATA, now_ms);
-        retention_note_write(ns, to);
+        ns_stamp_write(ns, to, 0, now_ms);
         record_put_inode(ns, to, changes);
     }
     return err;

@@ -1,6 +1,7 @@
 /* Further names of a file, and the exchange of two names. See links.h. */
 #include <assert.h>
 
+#include "arrival.h"
 #include "master/fs/files/files.h"
 #include "master/fs/inodes/internal.h"
 
@@ -63,8 +64,7 @@ static enum gfs_err name_tmpfile(struct namespace *ns, struct inode *file,
     }
     if (err == GFS_OK) {
         orphan_end(ns, file);
-        retention_note_name(ns, file, NULL, to->dir);
-        goal_note_arrival(ns, file, to->dir);
+        ns_arrive(ns, file, to->dir);
         ns_give_name(ns, inode_dentry(ns, file), to->dir, &to->name, now_ms, changes);
     }
     return err;
@@ -89,8 +89,7 @@ enum gfs_err ns_link(struct namespace *ns, struct inode *file, const struct ns_r
         err = ns_reserve_link(ns, file, to->name.len_bytes, changes, &room);
     }
     if (err == GFS_OK) {
-        retention_note_name(ns, file, inode_parent(ns, file), to->dir);
-        goal_note_name(ns, file, inode_parent(ns, file), to->dir, NULL);
+        ns_arrive_from(ns, file, inode_parent(ns, file), to->dir, NULL);
         ns_give_name(ns, ns_add_link(ns, file, room, changes), to->dir, &to->name, now_ms, changes);
         (void)link_refresh(ns, file);
     }
@@ -152,10 +151,8 @@ enum gfs_err ns_exchange(struct namespace *ns, const struct ns_resolved *a,
     struct dentry *b_dentry = entries_lookup(ns, b->dir, &b->name);
     ns_take_name(ns, a_dentry, &a_memo, false, now_ms, changes);
     ns_take_name(ns, b_dentry, &b_memo, false, now_ms, changes);
-    retention_note_name(ns, a->inode, a->dir, b->dir);
-    retention_note_name(ns, b->inode, b->dir, a->dir);
-    goal_note_name(ns, a->inode, a->dir, b->dir, NULL);
-    goal_note_name(ns, b->inode, b->dir, a->dir, NULL);
+    ns_arrive_from(ns, a->inode, a->dir, b->dir, NULL);
+    ns_arrive_from(ns, b->inode, b->dir, a->dir, NULL);
     ns_give_name(ns, a_dentry, b->dir, &b->name, now_ms, changes);
     ns_give_name(ns, b_dentry, a->dir, &a->name, now_ms, changes);
     return GFS_OK;

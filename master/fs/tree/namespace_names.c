@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "arrival.h"
 #include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
@@ -310,16 +311,13 @@ enum gfs_err ns_publish_instead(struct namespace *ns, struct inode *inode,
     if (err != GFS_OK) {
         return err;
     }
+    ns_arrive_published(ns, inode, parent, there);
     if (there != NULL) {
-        inode->goal_is_set = there->goal_is_set && inode->goal == there->goal;
         ns_displace(ns, at, &memo, now_ms, changes);
     }
     ns_end_anonymous(ns, inode);
     ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, inode, now_ms);
-    if (!inode->retained) {
-        retention_note_name(ns, inode, NULL, parent);
-    }
     entries_insert(ns, parent, &at->name, inode_dentry(ns, inode));
     record_put_inode(ns, inode, changes);
     record_put_name(ns, inode_dentry(ns, inode), changes);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "access.h"
+#include "arrival.h"
 #include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
@@ -506,8 +507,7 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
     }
     struct dentry *dentry = take_out(ns, past, inode, from, &memo, now_ms, changes);
     if (args->to != NULL) {
-        retention_note_name(ns, inode, NULL, parent);
-        goal_note_arrival(ns, inode, parent);
+        ns_arrive(ns, inode, parent);
     }
     ns_give_name(ns, dentry, parent, &to->last, now_ms, changes);
     (void)link_refresh(ns, inode);

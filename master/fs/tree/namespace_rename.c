@@ -1,4 +1,5 @@
 /* Moves a name, and perhaps leaves a whiteout. Nothing fails after the first change. Layer 5. */
+#include "arrival.h"
 #include "master/fs/files/files.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
@@ -33,7 +34,6 @@ static void ns_move(struct namespace *ns, struct dentry *dentry, struct ns_memo 
 {
     struct inode *from_dir = inode_at(ns, dentry->parent);
     ns_take_name(ns, dentry, take_memo, false, now_ms, changes);
-    retention_note_name(ns, dentry_inode(ns, dentry), from_dir, to_dir);
     ns_give_name(ns, dentry, to_dir, to_name, now_ms, changes);
     if (from_dir != to_dir) {
         ns_dir_changed(ns, from_dir, now_ms, changes);
@@ -150,7 +150,7 @@ enum gfs_err ns_rename_whiteout(struct namespace *ns, const struct ns_resolved *
         ns_memo_release(&replaced);
         return err;
     }
-    goal_note_name(ns, inode, from->dir, to_dir, there);
+    ns_arrive_from(ns, inode, from->dir, to_dir, there);
     if (there != NULL) {
         ns_displace(ns, to, &replaced, now_ms, changes);
     }

@@ -6,6 +6,7 @@
 #define MASTER_FS_TREE_H
 
 #include "access.h"
+#include "arrival.h"
 #include "key_names.h"
 #include "keys.h"
 #include "master/fs/files/files.h"

@@ -1,0 +1,25 @@
+/*
+ * arrival: what an inode takes from the directory in which it gets a name. Part of tree.h. Layer 5,
+ * pure.
+ *
+ * A change that names an existing inode calls one of these, and then writes the inode's record. A
+ * policy that applies to such inodes reacts here.
+ */
+#ifndef MASTER_FS_TREE_ARRIVAL_H
+#define MASTER_FS_TREE_ARRIVAL_H
+
+#include "master/fs/inodes/inodes.h"
+
+/* It is moved or linked from another directory, and replaces `there` (NULL: nothing). */
+void ns_arrive_from(struct namespace *ns, struct inode *inode, const struct inode *from,
+                    const struct inode *to, const struct inode *there);
+/* Its previous directory is not known. */
+void ns_arrive(struct namespace *ns, struct inode *inode, const struct inode *to);
+/* It is a new copy of an inode in `from` (NULL: none). */
+void ns_arrive_copied(struct namespace *ns, struct inode *copy, const struct inode *from,
+                      const struct inode *to);
+/* It is an anonymous file, which was made with its goal, and replaces `there` (NULL: nothing). */
+void ns_arrive_published(struct namespace *ns, struct inode *file, const struct inode *to,
+                         const struct inode *there);
+
+#endif
