@@ -1,11 +1,12 @@
 """An archive stays usable when it is damaged or copied, and only a real one counts as a backup."""
 
+import os
 import stat
 import subprocess
 from pathlib import Path
 
 from test_archive import DATA, local, route, sites  # noqa: F401
-from waiting import wait_until
+from waiting import SLOW, wait_until
 
 
 def test_a_damaged_manifest_costs_only_what_both_copies_have_lost(local):  # noqa: F811
@@ -62,3 +63,18 @@ def test_a_copy_within_the_cluster_is_no_backup(local):  # noqa: F811
     before = recorded()
     a.ok("mirror", "-a", f"gfs:{local.top}", f"gfs:{local.top}-inside")
     assert recorded() == before
+
+
+def test_a_target_that_cannot_be_listed_is_not_taken_for_empty(local):  # noqa: F811
+    local.a.fs.write(f"{local.top}/f", b"of the cluster")
+    local.local.mkdir()
+    own = Path(local.local, "f")
+    own.write_bytes(b"the only copy")
+    strace = ["strace", "-o", os.devnull, "-P", local.local, "-e", "trace=getdents64",
+              "-e", "inject=getdents64:error=EIO:when=1"]
+    options = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # it cannot run traced
+    done = subprocess.run([*strace, *local.a.ctl_argv(*local.command)], capture_output=True,
+                          env={**os.environ, "ASAN_OPTIONS": options}, timeout=60 * SLOW)
+    assert own.read_bytes() == b"the only copy"
+    assert done.returncode == 1 and b"Input/output error" in done.stderr, done
+    assert os.listdir(local.local) == ["f"]

@@ -14,6 +14,7 @@
 
 #include "cipher.h"
 #include "client/gfsctl/archive_tree/archive_tree.h"
+#include "common/base/base.h"
 #include "contents.h"
 #include "keys.h"
 #include "view.h"
@@ -184,14 +185,20 @@ static bool is_unused(const struct tree *target)
     if (dir == NULL) {
         return errno == ENOENT || data_give_up(target->ctl, target->path);
     }
-    bool is_empty = true;
-    for (const struct dirent *entry; is_empty && (entry = readdir(dir)) != NULL;) {
-        is_empty = view_is_reserved(entry->d_name, true);
+    const char *name = NULL;
+    enum gfs_err err;
+    do {
+        err = dir_next(dir, &name);
+    } while (err == GFS_OK && name != NULL && view_is_reserved(name, true));
+    if (err != GFS_OK) {
+        (void)data_give_up(target->ctl, target->path);
+    } else if (name != NULL) {
+        (void)ctl_fail(target->ctl,
+                       "%s: has files, and is not an archive; choose an empty directory",
+                       target->path);
     }
     closedir(dir);
-    return is_empty ||
-           ctl_fail(target->ctl, "%s: has files, and is not an archive; choose an empty directory",
-                    target->path) == CTL_OK;
+    return err == GFS_OK && name == NULL;
 }
 
 static bool make_dir(const struct tree *target, const char *path)
