@@ -8,6 +8,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "common/base/base.h"
+#include "common/cmdline/cmdline.h"
 #include "common/loop/loop.h"
 #include "common/when/when.h"
 #include "gfs_limits.h"
@@ -37,12 +38,6 @@ const struct args_option args_globals[ARGS_GLOBAL_COUNT] = {
     [ARGS_MARKDOWN] = {0, "help-markdown", NULL, NULL},
 };
 
-struct args_cursor {
-    int argc;
-    char **argv;
-    int next;
-};
-
 static enum ctl_exit args_set_chunk_size(struct ctl *ctl, const char *text)
 {
     uint64_t bytes = 0;
@@ -51,25 +46,17 @@ static enum ctl_exit args_set_chunk_size(struct ctl *ctl, const char *text)
     return result;
 }
 
-static enum ctl_exit args_add_down(struct ctl *ctl, const char *text)
+/* For an option that may be repeated. what: its value, as in "a server". */
+static enum ctl_exit args_append(const struct ctl *ctl, const char *label, const char *what,
+                                 const char *text, const char **list, int *count, int max)
 {
-    if (!*text)
-        return ctl_usage(ctl, "--down needs a server");
-    if (ctl->down_count == CTL_DOWN_MAX)
-        return ctl_usage(ctl, "--down: at most %d times", CTL_DOWN_MAX);
-    ctl->down[ctl->down_count++] = text;
-    return CTL_OK;
-}
-
-static enum ctl_exit args_add_bucket(struct ctl *ctl, const char *name)
-{
-    if (name[0] == '\0') {
-        return ctl_usage(ctl, "--bucket needs a name");
+    if (text[0] == '\0') {
+        return ctl_usage(ctl, "%s needs %s", label, what);
     }
-    if (ctl->bucket_count == CTL_BUCKETS_MAX) {
-        return ctl_usage(ctl, "--bucket: at most %d times", CTL_BUCKETS_MAX);
+    if (*count == max) {
+        return ctl_usage(ctl, "%s: at most %d times", label, max);
     }
-    ctl->buckets[ctl->bucket_count++] = name;
+    list[(*count)++] = text;
     return CTL_OK;
 }
 
@@ -127,78 +114,56 @@ static enum ctl_exit args_set_moment(struct ctl *ctl, enum ctl_option option, co
     return CTL_OK;
 }
 
-/* The value of option `name`: after '=', or the next word. NULL: there is none. */
-static const char *args_value(struct args_cursor *cursor, const char *inline_value)
-{
-    if (inline_value)
-        return inline_value;
-    return cursor->next < cursor->argc ? cursor->argv[cursor->next++] : NULL;
-}
-
-static enum ctl_exit args_set_global(struct ctl *ctl, enum args_global which, const char *value)
-{
-    if (which == ARGS_TIMEOUT)
-        return args_set_seconds(ctl, "--timeout", value, &ctl->timeout_ms);
-    if (which == ARGS_PROGRESS)
-        return args_set_when(ctl, "progress", value, &ctl->progress);
-    *(which == ARGS_CLUSTER      ? &ctl->cluster
-      : which == ARGS_CREDENTIAL ? &ctl->credential
-      : which == ARGS_CWD        ? &ctl->cwd
-                                 : &ctl->master) = value;
-    return CTL_OK;
-}
-
-/* *ret_known says whether the word was a global option. */
-static enum ctl_exit args_global(struct ctl *ctl, struct args_cursor *cursor, const char *name,
-                                 size_t name_len, const char *inline_value, bool *ret_known)
+static enum ctl_exit args_global(struct ctl *ctl, struct cmdline *line, enum args_global which)
 {
     bool *const flags[ARGS_GLOBAL_COUNT] = {[ARGS_JSON] = &ctl->json,
                                             [ARGS_TRACE] = &ctl->trace,
                                             [ARGS_HELP] = &ctl->help,
                                             [ARGS_VERSION] = &ctl->version,
                                             [ARGS_MARKDOWN] = &ctl->markdown};
-    unsigned which = 0;
-    while (which < ARGS_GLOBAL_COUNT && (strlen(args_globals[which].name) != name_len ||
-                                         memcmp(args_globals[which].name, name, name_len)))
-        which++;
-    *ret_known = which < ARGS_GLOBAL_COUNT;
-    if (!*ret_known)
-        return CTL_OK;
+    const char **const texts[ARGS_GLOBAL_COUNT] = {[ARGS_MASTER] = &ctl->master,
+                                                   [ARGS_CLUSTER] = &ctl->cluster,
+                                                   [ARGS_CREDENTIAL] = &ctl->credential,
+                                                   [ARGS_CWD] = &ctl->cwd};
     if (flags[which]) {
         *flags[which] = true;
-        return inline_value ? ctl_usage(ctl, "--%s takes no value", args_globals[which].name)
-                            : CTL_OK;
+        return line->attached ? ctl_usage(ctl, "--%s takes no value", args_globals[which].name)
+                              : CTL_OK;
     }
-    const char *value = args_value(cursor, inline_value);
+    const char *value = cmdline_value(line);
     if (!value || !*value)
         return ctl_usage(ctl, "--%s needs a value", args_globals[which].name);
-    return args_set_global(ctl, which, value);
+    if (which == ARGS_TIMEOUT)
+        return args_set_seconds(ctl, "--timeout", value, &ctl->timeout_ms);
+    if (which == ARGS_PROGRESS)
+        return args_set_when(ctl, "progress", value, &ctl->progress);
+    *texts[which] = value;
+    return CTL_OK;
 }
 
 /* The next word is its value only if it is a duration. Without one, libgfs has the default. */
-static enum ctl_exit args_set_shadow(struct ctl *ctl, struct args_cursor *cursor,
-                                     const char *inline_value)
+static enum ctl_exit args_set_shadow(struct ctl *ctl, struct cmdline *line)
 {
-    const char *next = cursor->next < cursor->argc ? cursor->argv[cursor->next] : "";
+    const char *next = line->following ? line->following : "";
     uint64_t ns;
     bool is_number = isdigit((unsigned char)*next) && !next[strspn(next, "0123456789.")];
-    if (!inline_value && !is_number && !value_parse_duration(next, 0, &ns))
+    if (!line->attached && !is_number && !value_parse_duration(next, 0, &ns))
         return CTL_OK;
-    return args_set_seconds(ctl, "--shadow", args_value(cursor, inline_value), &ctl->shadow_ms);
+    return args_set_seconds(ctl, "--shadow", cmdline_value(line), &ctl->shadow_ms);
 }
 
-static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum ctl_option option,
-                               const char *inline_value)
+static enum ctl_exit args_take(struct ctl *ctl, struct cmdline *line, enum ctl_option option)
 {
     const struct args_option *text = &args_options[option];
+    const char *attached = line->attached;
     ctl->options[option] = true;
     if (!text->value)
-        return inline_value ? ctl_usage(ctl, "--%s takes no value", text->name) : CTL_OK;
+        return attached ? ctl_usage(ctl, "--%s takes no value", text->name) : CTL_OK;
     if (option == CTL_OPTION_SHADOW)
-        return args_set_shadow(ctl, cursor, inline_value);
+        return args_set_shadow(ctl, line);
     if (option == CTL_OPTION_COLOR)
-        return args_set_when(ctl, text->name, inline_value ? inline_value : "always", &ctl->color);
-    const char *value = args_value(cursor, inline_value);
+        return args_set_when(ctl, text->name, attached ? attached : "always", &ctl->color);
+    const char *value = cmdline_value(line);
     if (!value)
         return ctl_usage(ctl, "--%s needs a value", text->name);
     if (option == CTL_OPTION_PREFIX && ctl->values[option] != NULL) {
@@ -215,9 +180,11 @@ static enum ctl_exit args_take(struct ctl *ctl, struct args_cursor *cursor, enum
     if (option == CTL_OPTION_AT || option == CTL_OPTION_NEWER || option == CTL_OPTION_SINCE)
         return args_set_moment(ctl, option, value);
     if (option == CTL_OPTION_DOWN)
-        return args_add_down(ctl, value);
+        return args_append(ctl, "--down", "a server", value, ctl->down, &ctl->down_count,
+                           CTL_DOWN_MAX);
     if (option == CTL_OPTION_BUCKET || option == CTL_OPTION_NEW_BUCKET) {
-        return args_add_bucket(ctl, value);
+        return args_append(ctl, "--bucket", "a name", value, ctl->buckets, &ctl->bucket_count,
+                           CTL_BUCKETS_MAX);
     }
     if (option == CTL_OPTION_CHUNK_SIZE)
         return args_set_chunk_size(ctl, value);
@@ -231,11 +198,11 @@ static bool args_allowed(const struct ctl *ctl, enum ctl_option option)
 }
 
 /* CTL_OPTION_COUNT: the command has none of that name. */
-static int args_find_name(const struct ctl *ctl, const char *name, size_t len)
+static int args_find_name(const struct ctl *ctl, const struct cmdline *line)
 {
     int i = 0;
-    while (i < CTL_OPTION_COUNT && !(args_allowed(ctl, i) && strlen(args_options[i].name) == len &&
-                                     !memcmp(args_options[i].name, name, len)))
+    while (i < CTL_OPTION_COUNT &&
+           !(args_allowed(ctl, i) && cmdline_is(line, args_options[i].name)))
         i++;
     return i;
 }
@@ -297,59 +264,55 @@ static enum ctl_exit args_unknown(const struct ctl *ctl, const char *dashes, con
                      advice);
 }
 
-static enum ctl_exit args_long(struct ctl *ctl, struct args_cursor *cursor, const char *name)
+static enum ctl_exit args_long(struct ctl *ctl, struct cmdline *line)
 {
-    size_t len = strcspn(name, "=");
-    const char *inline_value = name[len] ? name + len + 1 : NULL;
-    bool known;
-    enum ctl_exit result = args_global(ctl, cursor, name, len, inline_value, &known);
-    if (known)
-        return result;
-    int i = args_find_name(ctl, name, len);
-    return i < CTL_OPTION_COUNT ? args_take(ctl, cursor, i, inline_value)
-                                : args_unknown(ctl, "--", name, len);
-}
-
-/* "-5" of head and tail, and "-name" as find(1) has it. *ret_known says whether it was one. */
-static enum ctl_exit args_old_style(struct ctl *ctl, struct args_cursor *cursor, const char *name,
-                                    bool *ret_known)
-{
-    size_t len = strlen(name);
-    int number = args_allowed(ctl, CTL_OPTION_FIRST) ? CTL_OPTION_FIRST : CTL_OPTION_LAST;
-    *ret_known = true;
-    if (strspn(name, "0123456789") == len && args_allowed(ctl, number))
-        return args_take(ctl, cursor, number, name);
-    if (len > 1 && args_find_letter(ctl, *name) == CTL_OPTION_COUNT) {
-        int i = args_find_name(ctl, name, len);
-        if (i < CTL_OPTION_COUNT)
-            return args_take(ctl, cursor, i, NULL);
-        if ((ctl->command && habits_hint(ctl->command->name, name, len)) ||
-            (len > 3 && args_meant(ctl, name, len)))
-            return args_unknown(ctl, "-", name, len);
+    for (int which = 0; which < ARGS_GLOBAL_COUNT; which++) {
+        if (cmdline_is(line, args_globals[which].name)) {
+            return args_global(ctl, line, which);
+        }
     }
-    *ret_known = false;
-    return CTL_OK;
+    int i = args_find_name(ctl, line);
+    return i < CTL_OPTION_COUNT ? args_take(ctl, line, i)
+                                : args_unknown(ctl, "--", line->name, line->name_len);
 }
 
 /* "-lR", "-n5", "-fn 5" */
-static enum ctl_exit args_letters(struct ctl *ctl, struct args_cursor *cursor, const char *word)
+static enum ctl_exit args_letters(struct ctl *ctl, struct cmdline *line)
 {
-    bool known;
-    enum ctl_exit result = args_old_style(ctl, cursor, word + 1, &known);
-    if (known)
-        return result;
-    for (const char *letter = word + 1; *letter; letter++) {
+    for (const char *letter = line->name; *letter; letter++) {
         int i = args_find_letter(ctl, *letter);
+        line->attached = letter[1] ? letter + 1 : NULL;
         if (*letter == 'h' && i == CTL_OPTION_COUNT)
             ctl->help = true;
         else if (i == CTL_OPTION_COUNT)
             return args_unknown(ctl, "-", letter, 1);
         else if (args_options[i].value)
-            return args_take(ctl, cursor, i, letter[1] ? letter + 1 : NULL);
+            return args_take(ctl, line, i);
         else
             ctl->options[i] = true;
     }
     return CTL_OK;
+}
+
+/* "-5" of head and tail, "-name" as find(1) has it, or else letters. */
+static enum ctl_exit args_short(struct ctl *ctl, struct cmdline *line)
+{
+    const char *name = line->name;
+    size_t len = line->name_len;
+    int number = args_allowed(ctl, CTL_OPTION_FIRST) ? CTL_OPTION_FIRST : CTL_OPTION_LAST;
+    if (strspn(name, "0123456789") == len && args_allowed(ctl, number)) {
+        line->attached = name;
+        return args_take(ctl, line, number);
+    }
+    if (len > 1 && args_find_letter(ctl, *name) == CTL_OPTION_COUNT) {
+        int i = args_find_name(ctl, line);
+        if (i < CTL_OPTION_COUNT)
+            return args_take(ctl, line, i);
+        if ((ctl->command && habits_hint(ctl->command->name, name, len)) ||
+            (len > 3 && args_meant(ctl, name, len)))
+            return args_unknown(ctl, "-", name, len);
+    }
+    return args_letters(ctl, line);
 }
 
 static enum ctl_exit args_operand(struct ctl *ctl, const char *word)
@@ -381,20 +344,19 @@ static enum ctl_exit args_operand(struct ctl *ctl, const char *word)
 
 enum ctl_exit args_parse(struct ctl *ctl, int argc, char **argv)
 {
-    struct args_cursor cursor = {argc, argv, 1};
+    struct cmdline line = {.argc = argc, .argv = argv};
     enum ctl_exit result = CTL_OK;
     bool options_over = false;
     ctl->args = ctl_alloc((size_t)(argc + 1) * sizeof *ctl->args);
-    while (cursor.next < argc && result == CTL_OK) {
-        const char *word = argv[cursor.next++];
+    for (const char *word; result == CTL_OK && (word = cmdline_next(&line)) != NULL;) {
         if (options_over || word[0] != '-' || !word[1])
             result = args_operand(ctl, word);
         else if (!strcmp(word, "--"))
             options_over = true;
         else if (word[1] == '-')
-            result = args_long(ctl, &cursor, word + 2);
+            result = args_long(ctl, &line);
         else
-            result = args_letters(ctl, &cursor, word);
+            result = args_short(ctl, &line);
     }
     if (result != CTL_OK || ctl->help || ctl->version || ctl->markdown)
         return result;

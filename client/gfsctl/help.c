@@ -6,11 +6,11 @@
 
 #include "args.h"
 #include "common/base/base.h"
+#include "common/cmdline/cmdline.h"
 #include "topics.h"
 
-#define HELP_WIDTH         78
-#define HELP_OPTION_COLUMN 27
-#define HELP_OPTION_WIDTH  100
+static const struct cmdline_layout help_prose = {.width = 78};
+static const struct cmdline_layout help_options = {.indent = 27, .gap = 1, .width = 100};
 
 static const char help_exits[] =
     "Exit status: 0 success; 1 failure, explained in one line on stderr; 2 wrong usage.\n"
@@ -51,28 +51,6 @@ static void help_lines(const char *text, const char *prefix)
     }
 }
 
-/* Paragraphs, broken between words. The cursor is at column `indent`, where further lines begin. */
-static void help_wrap(const char *text, size_t indent, size_t width)
-{
-    size_t column = indent;
-    for (const char *word = text; *word;) {
-        size_t len = strcspn(word, " \n");
-        if (column > indent && column + 1 + len > width) {
-            printf("\n%*s", (int)indent, "");
-            column = indent;
-        }
-        column += (size_t)printf("%s%.*s", column > indent ? " " : "", (int)len, word);
-        word += len;
-        for (; *word == ' ' || *word == '\n'; word++) {
-            if (*word == '\n') {
-                printf("\n%*s", (int)indent, "");
-                column = indent;
-            }
-        }
-    }
-    putchar('\n');
-}
-
 /* "-l, --long", "--goal N" */
 static void help_option_name(const struct args_option *option, const char *indent, char *ret_text,
                              size_t text_bytes)
@@ -89,13 +67,7 @@ static void help_option(const struct args_option *option)
 {
     char name[48];
     help_option_name(option, "    ", name, sizeof name);
-    int used = printf("  %s", name);
-    if (used >= HELP_OPTION_COLUMN) {
-        putchar('\n');
-        used = 0;
-    }
-    printf("%*s", HELP_OPTION_COLUMN - used, "");
-    help_wrap(option->help, HELP_OPTION_COLUMN, HELP_OPTION_WIDTH);
+    cmdline_print(&help_options, name, option->help, NULL);
 }
 
 static void help_global_options(void)
@@ -145,7 +117,7 @@ static void help_summary(const struct ctl_command *command)
 {
     printf("%c%s.\n", command->summary[0] - 'a' + 'A', command->summary + 1);
     if (command->text)
-        help_wrap(command->text, 0, HELP_WIDTH);
+        cmdline_print(&help_prose, NULL, command->text, NULL);
 }
 
 void help_command(const struct ctl_command *command)
@@ -185,7 +157,7 @@ void help_markdown(void)
     for (size_t i = 0; i < topics_count; i++) {
         printf("### `gfsctl help %s`\n\n%c%s.\n", topics[i].name, topics[i].summary[0] - 'a' + 'A',
                topics[i].summary + 1);
-        help_wrap(topics[i].text, 0, HELP_WIDTH);
+        cmdline_print(&help_prose, NULL, topics[i].text, NULL);
         puts(*topics[i].examples ? "\n```" : "");
         help_lines(topics[i].examples, "");
         puts(*topics[i].examples ? "```\n" : "");
@@ -198,10 +170,10 @@ void help_topic(const struct topic *topic)
     if (command != NULL && topic->examples[0] == '\0') { /* a short topic follows its namesake */
         help_command(command);
         puts("\nFor all commands:");
-        help_wrap(topic->text, 0, HELP_WIDTH);
+        cmdline_print(&help_prose, NULL, topic->text, NULL);
         return;
     }
-    help_wrap(topic->text, 0, HELP_WIDTH);
+    cmdline_print(&help_prose, NULL, topic->text, NULL);
     puts("");
     help_lines(topic->examples, "  ");
     if (command != NULL) {

@@ -4,39 +4,10 @@
 #include <string.h>
 
 #include "common/base/base.h"
+#include "common/cmdline/cmdline.h"
 #include "config_int.h"
 
-#define WIDTH  80
-#define INDENT 30
-
-/* Returns the next column. A word is never split. */
-static int print_word(int column, const char *word, int len)
-{
-    if (column > INDENT && column + 1 + len > WIDTH) {
-        putchar('\n');
-        column = 0;
-    }
-    return column + printf("%*s%.*s", column < INDENT ? INDENT - column : 1, "", len, word);
-}
-
-/* `values` may be NULL. */
-static void print_entry(const char *usage, const char *help, const char *values)
-{
-    int column = printf("  %s", usage);
-    if (column + 2 > INDENT) {
-        putchar('\n');
-        column = 0;
-    }
-    while (*help != '\0') {
-        size_t len = strcspn(help, " ");
-        column = print_word(column, help, (int)len);
-        help += len + strspn(help + len, " ");
-    }
-    if (values != NULL) {
-        print_word(column, values, (int)strlen(values));
-    }
-    putchar('\n');
-}
+static const struct cmdline_layout LAYOUT = {.indent = 30, .gap = 2, .width = 80};
 
 static void print_option(const struct config_option *option)
 {
@@ -53,7 +24,7 @@ static void print_option(const struct config_option *option)
     config_range(option, range);
     snprintf(values, sizeof(values), "(%s%s%s%s%s)", label, value, range[0] != '\0' ? ", " : "",
              range, option->live ? ", live" : "");
-    print_entry(usage, option->help, values);
+    cmdline_print(&LAYOUT, usage, option->help, values);
 }
 
 /* NULL: it is in none. */
@@ -98,11 +69,11 @@ void config_print_help(const struct config_program *program)
     }
     printf("\n%soptions:\n", program->group_count > 0 ? "other " : "");
     print_group(program, NULL);
-    print_entry("--config FILE", "read options from FILE, lines `name = value`", NULL);
-    print_entry("--check-config", "check the configuration, print the effective values, and exit",
-                NULL);
-    print_entry("--help", "print this help and exit", NULL);
-    print_entry("--version", "print the version and exit", NULL);
+    cmdline_print(&LAYOUT, "--config FILE", "read options from FILE, lines `name = value`", NULL);
+    cmdline_print(&LAYOUT, "--check-config",
+                  "check the configuration, print the effective values, and exit", NULL);
+    cmdline_print(&LAYOUT, "--help", "print this help and exit", NULL);
+    cmdline_print(&LAYOUT, "--version", "print the version and exit", NULL);
     printf("\nThe command line wins over the file. Write sizes as " VALUE_SIZE_FORMS
            ",\nand durations (S, MS) as " VALUE_DURATION_FORMS " or as a number in that unit.\n");
     if (has_live(program)) {

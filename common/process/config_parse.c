@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/cmdline/cmdline.h"
 #include "config_file.h"
 #include "config_value.h"
 
@@ -197,75 +198,47 @@ static bool config_parse_file(struct config_parse *parse, const char *path)
     return ok;
 }
 
-/* What the command line's argument at *at says: name and value, *at moved past them. */
-struct config_arg {
-    const char *name; /* without dashes */
-    size_t name_len;
-    const char *value; /* NULL: none */
-    const struct config_option *option;
-    bool is_config;
-};
-
-static bool config_next_arg(const struct config_parse *parse, int argc, char **argv, int *at,
-                            struct config_arg *ret_arg)
+/* files: the round that reads the files of --config, and sets no other option. */
+static bool config_parse_arg(struct config_parse *parse, struct cmdline *line, bool files)
 {
-    const char *text = argv[(*at)++], *equals;
-    bool dummy;
+    const struct config_option *option = config_find(parse->program, line->name, line->name_len);
+    bool is_config = cmdline_is(line, "config"), dummy;
+    char reason[CONFIG_REASON_BYTES];
 
-    if (strncmp(text, "--", 2) != 0 || text[2] == '\0') {
-        config_complain(parse, "unexpected argument %s", text);
+    if (!option && !is_config) {
+        config_unknown(parse, "", "--", line->name, line->name_len);
         return false;
     }
-    memset(ret_arg, 0, sizeof(*ret_arg));
-    ret_arg->name = text + 2;
-    equals = strchr(text, '=');
-    ret_arg->name_len = equals ? (size_t)(equals - text - 2) : strlen(text + 2);
-    ret_arg->is_config = ret_arg->name_len == 6 && strncmp(ret_arg->name, "config", 6) == 0;
-    ret_arg->option = config_find(parse->program, ret_arg->name, ret_arg->name_len);
-    if (!ret_arg->option && !ret_arg->is_config) {
-        config_unknown(parse, "", "--", ret_arg->name, ret_arg->name_len);
+    bool is_flag = option && option->type == CONFIG_BOOL && !line->attached;
+    bool has_value = !is_flag || (line->following && value_parse_bool(line->following, &dummy));
+    const char *value = has_value ? cmdline_value(line) : "true";
+    if (!value) {
+        config_complain(parse, "option --%s needs a value", line->name);
         return false;
     }
-    if (equals) {
-        ret_arg->value = equals + 1;
-    } else if (ret_arg->option && ret_arg->option->type == CONFIG_BOOL) {
-        ret_arg->value = "true";
-        if (*at < argc && value_parse_bool(argv[*at], &dummy))
-            ret_arg->value = argv[(*at)++];
-    } else if (*at < argc) {
-        ret_arg->value = argv[(*at)++];
-    } else {
-        config_complain(parse, "option --%s needs a value", ret_arg->name);
+    if (files || is_config) {
+        return files && is_config ? config_parse_file(parse, value) : true;
+    }
+    if (!config_value_set(parse->values, option, value, reason)) {
+        config_complain(parse, "--%.*s: \"%s\" %s", (int)line->name_len, line->name, value, reason);
         return false;
     }
+    parse->given[option - parse->program->options] = true;
     return true;
 }
 
 static bool config_parse_args(struct config_parse *parse, int argc, char **argv, bool files)
 {
-    char reason[CONFIG_REASON_BYTES];
-    struct config_arg arg;
+    struct cmdline line = {.argc = argc, .argv = argv};
 
-    for (int at = 1; at < argc;) {
-        if (strcmp(argv[at], CONFIG_CHECK) == 0) {
-            at++;
-            continue;
-        }
-        if (!config_next_arg(parse, argc, argv, &at, &arg))
-            return false;
-        if (files) {
-            if (arg.is_config && !config_parse_file(parse, arg.value))
-                return false;
-            continue;
-        }
-        if (arg.is_config)
-            continue;
-        if (!config_value_set(parse->values, arg.option, arg.value, reason)) {
-            config_complain(parse, "--%.*s: \"%s\" %s", (int)arg.name_len, arg.name, arg.value,
-                            reason);
+    for (const char *word; (word = cmdline_next(&line)) != NULL;) {
+        if (strncmp(word, "--", 2) != 0 || word[2] == '\0') {
+            config_complain(parse, "unexpected argument %s", word);
             return false;
         }
-        parse->given[arg.option - parse->program->options] = true;
+        if (strcmp(word, CONFIG_CHECK) != 0 && !config_parse_arg(parse, &line, files)) {
+            return false;
+        }
     }
     return true;
 }
