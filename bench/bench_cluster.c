@@ -16,6 +16,7 @@
 
 #include "bench_report.h"
 #include "common/auth/auth.h"
+#include "common/subprocess/subprocess.h"
 #include "gfs.h"
 
 #define BENCH_CLUSTER_START_S 30
@@ -65,13 +66,11 @@ static bool bench_cluster_spawn(struct bench_daemon *daemon, const char *const *
     if (pipe2(fds, O_CLOEXEC) < 0)
         return bench_fail("pipe: %s", strerror(errno));
     pid_t parent = getpid();
-    daemon->pid = fork();
+    daemon->pid = subprocess_fork(fds[0], fds[1]);
     if (daemon->pid == 0)
         bench_cluster_exec(argv, fds[1], log_path, parent);
-    close(fds[1]);
     if (daemon->pid < 0) {
         daemon->pid = 0;
-        close(fds[0]);
         return bench_fail("fork: %s", strerror(errno));
     }
     bool ok = bench_cluster_await_line(fds[0], daemon->addr);

@@ -21,6 +21,7 @@
 #include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/mounts/mounts.h"
+#include "common/subprocess/subprocess.h"
 #include "mounter_wire.h"
 
 #define THREADS_MAX      1024
@@ -78,7 +79,7 @@ static bool spawn(int program, const char *const *argv, struct process *ret_proc
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return false;
     }
-    pid_t pid = fork();
+    pid_t pid = subprocess_fork(ends[0], ends[1]);
     if (pid == 0) {
         sigset_t none;
         sigemptyset(&none);
@@ -88,9 +89,7 @@ static bool spawn(int program, const char *const *argv, struct process *ret_proc
         fexecve(program, (char *const *)argv, environ);
         _exit(EXIT_CANNOT_EXEC);
     }
-    close(ends[1]);
     if (pid < 0) {
-        close(ends[0]);
         return false;
     }
     *ret_process = (struct process){.pid = pid, .output = ends[0]};

@@ -2,7 +2,6 @@
  * shell: runs each command in its own gfsctl process, so that the shell survives any failure. The
  * shell's connection is for cd and completion, and shows at once whether there is a cluster.
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
@@ -13,13 +12,12 @@
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/subprocess/subprocess.h"
 #include "shell_input.h"
 #include "shell_words.h"
 
 #define SHELL_LINE_BYTES  (1u << 20)
 #define SHELL_GLOBALS_MAX 11 /* words before each command */
-
-extern char **environ;
 
 struct shell {
     struct ctl *ctl; /* its cwd is the one below */
@@ -28,7 +26,7 @@ struct shell {
 };
 
 /* The options that the shell itself was given, for its commands. */
-static int add_globals(const struct shell *shell, char **argv)
+static int add_globals(const struct shell *shell, const char **argv)
 {
     const struct ctl *ctl = shell->ctl;
     const struct {
@@ -44,15 +42,15 @@ static int add_globals(const struct shell *shell, char **argv)
     int count = 0;
     for (size_t i = 0; i < sizeof given / sizeof *given; i++) {
         if (given[i].value)
-            argv[count++] = (char *)(uintptr_t)given[i].option;
+            argv[count++] = given[i].option;
         if (given[i].value && *given[i].value)
-            argv[count++] = (char *)(uintptr_t)given[i].value;
+            argv[count++] = given[i].value;
     }
     return count;
 }
 
 /* Ctrl-C ends the command. In a script, a command must not consume the remaining input. */
-static int spawn(char **argv, pid_t *ret_pid)
+static int run_child(const char *const *argv, int *ret_status)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attr;
@@ -70,7 +68,7 @@ static int spawn(char **argv, pid_t *ret_pid)
             error =
                 posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
         if (!error)
-            error = posix_spawn(ret_pid, "/proc/self/exe", &files, &attr, argv, environ);
+            error = subprocess_run("/proc/self/exe", argv, &files, &attr, ret_status);
         posix_spawn_file_actions_destroy(&files);
     }
     posix_spawnattr_destroy(&attr);
@@ -79,16 +77,13 @@ static int spawn(char **argv, pid_t *ret_pid)
 
 static enum ctl_exit run_words(const struct shell *shell, const struct shell_words *words)
 {
-    char *argv[1 + SHELL_GLOBALS_MAX + SHELL_WORDS_MAX + 1] = {(char *)(uintptr_t) "gfsctl"};
+    const char *argv[1 + SHELL_GLOBALS_MAX + SHELL_WORDS_MAX + 1] = {"gfsctl"};
     int count = 1 + add_globals(shell, argv + 1), status = 0;
-    pid_t pid;
     memcpy(argv + count, words->words, (size_t)(words->count + 1) * sizeof *argv);
     fflush(stdout);
-    int error = spawn(argv, &pid);
+    int error = run_child(argv, &status);
     if (error)
         return ctl_fail(shell->ctl, "%s: %s", words->words[0], strerror(error));
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        ;
     if (WIFSIGNALED(status))
         putchar('\n');
     return WIFEXITED(status) ? (enum ctl_exit)WEXITSTATUS(status) : CTL_FAILED;

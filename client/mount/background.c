@@ -13,6 +13,7 @@
 #include <fuse3/fuse_log.h>
 
 #include "common/process/process.h"
+#include "common/subprocess/subprocess.h"
 #include "system_log.h"
 
 #define MESSAGE_BYTES 1024
@@ -26,12 +27,11 @@ static struct {
 int background_fork(const struct options *options)
 {
     int ends[2];
-    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? subprocess_fork(ends[0], ends[1]) : -1;
     if (child < 0) {
         log_plain("gfs-mount: cannot start the daemon: %s", strerror(errno));
         exit(options->failure_status);
     }
-    close(ends[child == 0 ? 0 : 1]);
     if (child == 0) {
         return ends[1];
     }

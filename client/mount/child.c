@@ -14,6 +14,7 @@
 #include "channel.h"
 #include "common/base/base.h"
 #include "common/loop/loop.h"
+#include "common/subprocess/subprocess.h"
 
 #define EXIT_WAIT_MS     1000U
 #define LAST_WAIT_MS     20000U /* for the exit status of one that was not killed */
@@ -23,12 +24,8 @@
 
 static pid_t fork_with(int ends[2], struct child *ret_child)
 {
-    pid_t pid = fork();
-    int code = errno;
-    close(ends[pid == 0 ? 0 : 1]);
+    pid_t pid = subprocess_fork(ends[0], ends[1]);
     if (pid < 0) {
-        close(ends[0]);
-        errno = code;
         return pid;
     }
     *ret_child = CHILD_NONE;

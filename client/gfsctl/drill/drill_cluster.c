@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
@@ -75,7 +74,7 @@ enum ctl_exit drill_run_once(struct drill_cluster *cluster, int i, const char *c
     if (result != CTL_OK)
         return result;
     child_wait(daemon);
-    if (WIFEXITED(daemon->status) && WEXITSTATUS(daemon->status) == 0)
+    if (daemon->status == 0)
         return CTL_OK;
     char line[CHILD_LINE_BYTES];
     child_describe_end(daemon, line);

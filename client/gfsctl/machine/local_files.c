@@ -1,14 +1,13 @@
 #include "local_files.h"
 
 #include <errno.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
+#include "common/subprocess/subprocess.h"
 
 bool local_files_exist(const char *dir, const char *name)
 {
@@ -73,12 +72,10 @@ void local_files_dated_name(const char *prefix, char ret_name[LOCAL_FILES_NAME_B
 
 bool local_files_run(const struct ctl *ctl, const char *const *argv)
 {
-    pid_t pid = 0;
-    int status = 0;
-    int error = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)argv, environ);
+    int status = 1;
+    int error = subprocess_run(argv[0], argv, NULL, NULL, &status);
     if (error != 0) {
         ctl_fail(ctl, "cannot run %s: %s", argv[0], strerror(error));
-        return false;
     }
-    return waitpid(pid, &status, 0) == pid && status == 0;
+    return status == 0;
 }

@@ -11,6 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/subprocess/subprocess.h"
+
 #define CHILD_FILE_BYTES     (CHILD_PATH_BYTES + CHILD_NAME_BYTES)
 #define CHILD_LOG_TAIL_BYTES 8192
 #define CHILD_EXEC_FAILED    127
@@ -176,15 +178,9 @@ bool child_find_console(const struct child *child, char ret_url[CHILD_LINE_BYTES
 
 static void collect(struct child *child, int flags)
 {
-    while (child->pid != 0) {
-        pid_t pid = waitpid(child->pid, &child->status, flags);
-        if (pid == 0) {
-            return;
-        }
-        if (pid > 0 || errno != EINTR) {
-            close(child->output_fd);
-            child->pid = 0;
-        }
+    if (child->pid != 0 && TEMP_FAILURE_RETRY(waitpid(child->pid, &child->status, flags)) != 0) {
+        close(child->output_fd);
+        child->pid = 0;
     }
 }
 
@@ -263,16 +259,13 @@ const char *child_guard_start(struct child_guard *guard, bool closes_files,
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return "pipe";
     }
-    pid_t pid = fork();
+    pid_t pid = subprocess_fork(ends[1], ends[0]);
     if (pid == 0) {
-        close(ends[1]);
         wait_for_parent(ends[0], closes_files);
         clean_up(path);
         _exit(0);
     }
-    close(ends[0]);
     if (pid < 0) {
-        close(ends[1]);
         return "fork";
     }
     *guard = (struct child_guard){.pid = pid, .fd = ends[1]};

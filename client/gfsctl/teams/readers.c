@@ -1,12 +1,10 @@
 /* gfsctl readers runs gfs-s3, so that the answer comes from the code that decides requests.
  * Layer 7. */
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "client/gfsctl/serve/serve.h"
+#include "common/subprocess/subprocess.h"
 #include "teams.h"
 
 static enum ctl_exit readers_run(struct ctl *ctl)
@@ -27,12 +25,9 @@ static enum ctl_exit readers_run(struct ctl *ctl)
                           ctl->arg_count > 1 ? ctl->args[1] : "",
                           ctl->json ? "json" : "text",
                           NULL};
-    pid_t pid = 0;
-    int status = 1, error = posix_spawn(&pid, program, NULL, NULL, (char **)argv, environ);
+    int status = 1, error = subprocess_run(program, argv, NULL, NULL, &status);
     if (error != 0) {
         (void)ctl_fail(ctl, "%s: %s", program, strerror(error));
-    } else {
-        waitpid(pid, &status, 0);
     }
     free(root);
     free(path);

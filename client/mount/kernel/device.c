@@ -6,17 +6,16 @@
 #include <fuse3/fuse_lowlevel.h>
 #include <linux/fuse.h>
 #include <poll.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/loop/loop.h"
 #include "common/mounts/mounts.h"
 #include "common/process/process.h"
+#include "common/subprocess/subprocess.h"
 
 /* Of protocol 7.40, which Debian 12's header lacks. */
 #define NOTIFY_RESEND     7
@@ -76,13 +75,11 @@ bool device_mount(struct device *device, const char *mountpoint, const char *opt
 }
 
 /* libfuse knows only the original path. */
-static void unmount_moved(char *point)
+static void unmount_moved(const char *point)
 {
-    char *const argv[] = {(char[]){"fusermount3"}, (char[]){"-uqz"}, point, NULL};
-    pid_t pid;
-    if (umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) != 0 &&
-        posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ) == 0) {
-        waitpid(pid, NULL, 0);
+    const char *const argv[] = {"fusermount3", "-uqz", point, NULL};
+    if (umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) != 0) {
+        subprocess_run(argv[0], argv, NULL, NULL, NULL);
     }
 }
 
