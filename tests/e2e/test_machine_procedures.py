@@ -174,6 +174,9 @@ def test_a_refused_recovery_yields_to_masters_that_return(site):
 @pytest.mark.parametrize("keeps_them", [False, True])
 def test_a_machine_joins_while_another_reveals_later_changes(site, keeps_them):
     first, second, third = site.nodes
+    # A leader that outlived node3 would count the copies for its chunkserver as pending.
+    third.run(f"gfsctl masters transfer {third.ip}:7400")
+    site.wait_until_healthy()
     third.kill()
     first.run("echo later | gfsctl put - /later")
     site.wait_for_copies()
