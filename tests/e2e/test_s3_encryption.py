@@ -20,6 +20,7 @@ from test_encryption import new_key
 from test_s3_forms import post, signed
 from test_s3_lifecycle import expire, rule, set_rules
 from test_s3_multipart import Upload
+from test_s3_versions_mount import mounted  # noqa: F401
 
 GATEWAY_OPTIONS = ("--log-level", "debug", "--part-wait-ms", "0", "--lifecycle-interval-ms", "0")
 HEADER = "x-amz-server-side-encryption"
@@ -271,6 +272,16 @@ def test_coding_uses_no_plain_disk(site, s3, bucket, encrypting):
         s3.put_object(Bucket=bucket, Key=key, Body=PART, **mode)
     assert holders(site, f"/buckets/{bucket}/plain") == set()
     assert [set(each) for each in site.cluster.replicas(f"/buckets/{bucket}/k")] == [encrypting] * 2
+
+
+@pytest.mark.root
+def test_the_default_of_a_bucket_covers_mknod(site, s3, bucket, encrypting, mounted):  # noqa: F811
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=DEFAULT)
+    path = f"/buckets/{bucket}/k"
+    os.mknod(mounted / path[1:], 0o644)
+    Path(mounted / path[1:]).write_bytes(b"secret")
+    assert mode_of(s3.head_object(Bucket=bucket, Key="k")) == ("AES256", None)
+    assert holders(site, path) == encrypting
 
 
 def test_a_copy_shares_no_chunk_that_only_a_label_covers(site, s3, bucket, encrypting):

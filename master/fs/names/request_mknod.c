@@ -36,6 +36,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
         .gid = msg->gid,
         .rdev = msg->rdev,
         .target = service_bytes(msg->target),
+        .encrypted = msg->format == NS_FORMAT_REGULAR &&
+                     object_access_encrypts(request->ns, request->paths[0].at.dir),
     };
     request_new_owner(request, &args.uid, &args.gid);
     args.mode = ns_allowed_mode(&request->user, args.gid, msg->mode);

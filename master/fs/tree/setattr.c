@@ -258,6 +258,7 @@ enum gfs_err ns_mknod(struct namespace *ns, const struct ns_resolved *at,
         .uid = args->uid,
         .gid = args->gid,
         .exclusive = true,
+        .encrypted = args->encrypted,
     };
     Gfs__RareRecord record = GFS__RARE_RECORD__INIT;
     record.target = (ProtobufCBinaryData){args->target.len_bytes, (uint8_t *)args->target.data};

@@ -38,6 +38,7 @@ struct ns_mknod_args {
     uint32_t gid;
     uint64_t rdev;          /* ignored unless it is a device */
     struct ns_bytes target; /* of a link; else empty */
+    bool encrypted;         /* as in ns_create_args */
 };
 /* Makes an inode without data under a free name. PERM: a directory. Otherwise as ns_create and
  * ns_check_target. */
