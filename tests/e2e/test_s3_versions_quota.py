@@ -1,8 +1,13 @@
 """The versions that replacements and moves leave behind count against quotas."""
 
+import ctypes
+import errno
+
 import pytest
 
 from gateways import error_of
+from test_s3_versions_mount import mounted  # noqa: F401
+from turns_model import AT_FDCWD, LIBC, RENAME_EXCHANGE
 from versions import history, set_versioning
 
 
@@ -72,3 +77,22 @@ def test_a_move_out_of_a_bucket_needs_room_only_above_both_places(site, bucket, 
     cluster.ok("policy", "set", team, "quota_bytes=3000")
     cluster.ok("mv", f"{team}/b/{name}", team)
     assert used(cluster, team) == 3000
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("name", ["k", "dir"])
+def test_an_exchange_needs_room_for_what_comes_in(site, mounted, top, name, order):  # noqa: F811
+    cluster, outside = site.cluster, top.removeprefix("/buckets")
+    cluster.ok("mkdir", outside, f"{outside}/dir", f"{top}/dir")
+    for path in f"{outside}/k", f"{outside}/dir/k", f"{top}/dir/k":
+        cluster.put_bytes(bytes(1000), path)
+    one, another = [(mounted / f"{each[1:]}/{name}").encode() for each in (top, outside)][::order]
+
+    def exchange():
+        failed = LIBC.renameat2(AT_FDCWD, one, AT_FDCWD, another, RENAME_EXCHANGE)
+        return ctypes.get_errno() if failed else 0
+    cluster.ok("policy", "set", top, "quota_bytes=2999")
+    assert exchange() == errno.EDQUOT and used(cluster, top) == 2000
+    cluster.ok("policy", "set", top, "quota_bytes=3000")
+    assert exchange() == 0 and used(cluster, top) == 3000

@@ -38,38 +38,6 @@ static enum gfs_err guard_create(struct guard *guard)
                                                         : GFS_OK;
 }
 
-/* What moves out of a bucket counts twice in the directories above both places. */
-static struct ns_gain gain_by_move(const struct namespace *ns, const struct inode *moved,
-                                   const struct inode *bucket, const struct inode *to)
-{
-    while (to != NULL && !ns_is_below(ns, bucket, inode_id(to))) {
-        to = ns_parent(ns, to);
-    }
-    struct ns_gain gain = {.dir = to != NULL ? inode_id(to) : 0};
-    ns_use(ns, moved, &gain.bytes, &gain.inodes);
-    gain.inodes++;
-    return gain;
-}
-
-/* The replaced file stays as a version, so the bucket gains all of the new one. */
-static struct ns_gain gain_by_replacement(const struct request *request, const struct inode *bucket)
-{
-    const struct ns_resolved *first = &request->paths[0].at;
-    struct inode *file = request->change.source == REQUEST_MOVED ? first->inode : NULL;
-    struct ns_gain gain = {0};
-    if (request->change.source == REQUEST_NO_NAME || request_restores(request) ||
-        (file == NULL && ns_inode_live(request->ns, request->file.id, &file) != GFS_OK)) {
-        return gain;
-    }
-    gain.dir = inode_id(bucket);
-    /* The first of two paths is the file's old name, or holds the parts that it is made of. */
-    gain.from = request->path_count > 1 && first->dir != NULL ? inode_id(first->dir) : 0;
-    ns_use(request->ns, file, &gain.bytes, &gain.inodes);
-    gain.bytes = max_u64(gain.bytes, request->change.published_bytes);
-    gain.inodes++;
-    return gain;
-}
-
 /* The file or the tree at this path loses its key, and gets one in `to` unless that is NULL. */
 static enum gfs_err leave(struct guard *guard, const struct ns_resolved *at, const struct inode *to)
 {
@@ -82,8 +50,7 @@ static enum gfs_err leave(struct guard *guard, const struct ns_resolved *at, con
     bool stays = to != NULL && ns_versioned_bucket(ns, to) == bucket;
     guard->keep.keep = (struct ns_keep){.rule = stays ? NS_KEEP_KNOWN : NS_KEEP_DATA};
     guard->keep.frees_space = !stays;
-    guard->keep.gain = to == NULL ? gain_by_replacement(guard->request, bucket)
-                                  : gain_by_move(ns, at->inode, bucket, stays ? NULL : to);
+    guard->keep.gains = version_gains_by_leaving(guard->request, at, bucket, to);
     if (!ns_is_populated(at->inode)) {
         return guard_find_unkept(guard, at->inode);
     }
@@ -121,7 +88,7 @@ static enum gfs_err arrive(struct guard *guard, struct inode *file, const struct
     if (guard->unkept != NULL) {
         return GFS_OK;
     }
-    guard->keep.gain = (struct ns_gain){0};
+    guard->keep.gains = (struct version_gains){0};
     guard->keep.keep = (struct ns_keep){.rule = NS_KEEP_KNOWN};
     return guard_find_unkept(guard, file);
 }
@@ -232,7 +199,7 @@ static enum gfs_err guard_next_version(struct guard *guard)
         (has_links || !ns_identify(request->ns, current.file).is_recorded)) {
         guard->keep.keep = (struct ns_keep){.rule = NS_KEEP_ALL};
         guard->keep.frees_space = true;
-        guard->keep.gain = gain_by_replacement(request, object.bucket);
+        guard->keep.gains.replacement = version_gain_by_replacement(request, object.bucket);
         err = guard_find_unkept(guard, current.file);
     } else if (has_links || ns_version_would_lose_id(request->ns, &object)) {
         err = ns_version_next_stamp(request->ns, &object, false, service_wall_ms(), &stamp);

@@ -56,7 +56,10 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
     if (err != GFS_OK || version.file == NULL) {
         return err;
     }
-    err = ns_quota_check_gain(service_ns(service), keep->gain);
+    err = ns_quota_check_gain(service_ns(service), keep->gains.move);
+    if (err == GFS_OK) {
+        err = ns_quota_check_gain(service_ns(service), keep->gains.replacement);
+    }
     if (err != GFS_OK) {
         return err;
     }
@@ -83,7 +86,7 @@ static enum gfs_err add_copy(struct op *op, struct inode *file, struct ns_snapsh
         }
         service_save(service);
         if (added != NULL) {
-            keep->gain = (struct ns_gain){0};
+            keep->gains = (struct version_gains){0};
             service_retain_closed(service, added);
         }
     }

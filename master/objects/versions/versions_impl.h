@@ -53,13 +53,27 @@ enum gfs_err version_make_archive(struct service *service,
 enum gfs_err version_order(struct service *service, const struct ns_object *object,
                            bool is_new) GFS_MUST_CHECK;
 
+/* ---- version_gain.c ---- */
+
+struct version_gains {
+    struct ns_gain move;        /* of the directories above both places */
+    struct ns_gain replacement; /* of the bucket */
+};
+struct ns_gain version_gain_by_replacement(const struct request *request,
+                                           const struct inode *bucket);
+/* The inode at this path of the request loses its key, and gets a name in `to` unless that is NULL.
+ */
+struct version_gains version_gains_by_leaving(const struct request *request,
+                                              const struct ns_resolved *at,
+                                              const struct inode *bucket, const struct inode *to);
+
 /* ---- version_keep.c ---- */
 
 struct version_keep {
     struct ns_keep keep;
-    bool only_leases;    /* nothing is copied */
-    bool frees_space;    /* the request removes what is copied, so quotas apply only to `gain` */
-    struct ns_gain gain; /* from the copies and the request together */
+    bool only_leases; /* nothing is copied */
+    bool frees_space; /* the request removes what is copied, so quotas apply only to `gains` */
+    struct version_gains gains; /* from the copies and the request together */
     struct versions_kept kept;
 };
 /* Copies the unkept versions at or below `top` into their archives, and then resumes the request.
