@@ -59,6 +59,16 @@ void service_name_added(struct service *service, const struct ns_resolved *befor
     }
 }
 
+bool service_keeps_file(const struct service *service, struct inode *file)
+{
+    FOR_MODULES_WITH (keeps_file) {
+        if (module->keeps_file(service->parts.ns, file)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 size_t service_added_inodes(const struct service *service, const struct ns_resolved *before,
                             struct inode *ret_inodes[2])
 {

@@ -1,6 +1,7 @@
 /*
  * Opens that wait for the data of a file that a mount has closed early (decision 84). That mount
- * holds the file's close lock until the data is committed.
+ * holds the file's close lock until the data is committed. A request that takes the name of a file
+ * whose contents are kept waits too, even if it is that mount's own.
  *
  * A request goes on at the first release, even if the lock has been taken again by then, so a file
  * that is rewritten all the time cannot starve its readers. If the release takes long, the request
@@ -46,12 +47,11 @@ static uint64_t opened_file(const struct request *request)
     return inode != NULL ? inode_id(inode) : 0;
 }
 
-/* The lock counts only if its holder may write, since it blocks more than other locks. */
-static bool is_closing(const struct close_waits *waits, const struct request *request,
-                       uint64_t inode)
+/* The lock counts only if its holder may write, since it blocks more than other locks. That of the
+ * session `asker` does not count. */
+static bool is_closing(const struct close_waits *waits, uint64_t asker, uint64_t inode)
 {
     const struct service *service = waits->service;
-    uint64_t asker = request->session != NULL ? request->session->record.id : 0;
     const struct lock_request test = {
         .inode = inode,
         .range = {.owner = {.session = asker, .id = GFS_LOCK_OWNER_CLOSE, .flock = true},
@@ -63,6 +63,35 @@ static bool is_closing(const struct close_waits *waits, const struct request *re
            service_session_writes(service,
                                   sessions_find(service_sessions(service), held.owner.session),
                                   inode);
+}
+
+static bool takes_name(const struct request *request, uint32_t index)
+{
+    const struct request_change *change = &request->change;
+    enum request_effect effect = request->paths[index].effect;
+    bool is_last = index == request->path_count - 1;
+    bool replaces =
+        change->if_taken == REQUEST_REPLACES_IT || change->if_taken == REQUEST_EXCHANGES_IT;
+    return effect == REQUEST_REMOVES_NAME || (effect == REQUEST_ADDS_NAME && replaces) ||
+           (is_last && change->adds_version);
+}
+
+/* The file whose close the request waits for; 0: none. */
+static uint64_t awaited_file(const struct close_waits *waits, const struct request *request)
+{
+    uint64_t opened = opened_file(request);
+    uint64_t asker = request->session != NULL ? request->session->record.id : 0;
+    if (opened != 0 && is_closing(waits, asker, opened)) {
+        return opened;
+    }
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        struct inode *file = request->paths[i].at.inode;
+        if (file != NULL && takes_name(request, i) && is_closing(waits, 0, inode_id(file)) &&
+            service_keeps_file(waits->service, file)) {
+            return inode_id(file);
+        }
+    }
+    return 0;
 }
 
 static void arm(struct close_waits *waits)
@@ -79,8 +108,8 @@ static void arm(struct close_waits *waits)
 
 bool close_waits_admit(struct close_waits *waits, const struct request *request)
 {
-    uint64_t inode = opened_file(request);
-    if (inode == 0 || !is_closing(waits, request, inode)) {
+    uint64_t inode = awaited_file(waits, request);
+    if (inode == 0) {
         return true;
     }
     struct rpc_request *rpc = request->rpc;

@@ -557,5 +557,6 @@ const struct master_module versions_module = {
     .identify = identify,
     .guard = guard_request,
     .may_resume = may_resume,
+    .keeps_file = ns_is_version,
     .file_fenced = version_keep_id,
 };
