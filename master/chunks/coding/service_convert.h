@@ -109,6 +109,7 @@ struct planner {
         bool is_in_trash, is_hot;
     } file;
     struct target target; /* of the last verdict */
+    uint32_t marked;      /* chunks and parts that target_require_encryption has changed */
     struct safety_cache plans, other_plans;
     struct {
         bool is_known;
@@ -134,6 +135,9 @@ struct target target_of(struct planner *planner, const struct chunk *chunk);
 bool target_is_foreign(const struct planner *planner, const struct chunk *chunk);
 /* Gives the chunk the goal of planner->target, if the metadata may change now. */
 void target_set_goal(const struct planner *planner, const struct chunk *chunk);
+/* Marks the chunk as `encrypted` if it would not follow the planner's file to encrypting servers
+ * otherwise, and if the metadata may change now. REQUIRES: the file has LABEL_ENCRYPTED. */
+void target_require_encryption(struct planner *planner, const struct chunk *chunk);
 
 /* ---- service_convert_run.c ---- */
 /* Carries out the effects that are due. It may end the job. The caller runs the lease effects. */

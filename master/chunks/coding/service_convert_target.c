@@ -175,6 +175,43 @@ void target_set_goal(const struct planner *planner, const struct chunk *chunk)
     }
 }
 
+/* ---- encryption ---------------------------------------------------------------------------- */
+
+/* Repair knows only a chunk's mark and its owner, which may be another file, or unknown. Parts have
+ * their own mark, and the owner of any one chunk that has them. */
+static bool is_known_as_encrypted(const struct planner *planner, const struct chunk *chunk)
+{
+    const struct namespace *ns = service_ns(planner->service);
+    /* This only saves a search of the owner's policies for each chunk. */
+    if (ns_says_label(ns) && ns_chunk_owner(ns, chunk) == planner->file.inode) {
+        return true;
+    }
+    return service_chunk_label(ns, chunk) == LABEL_ENCRYPTED;
+}
+
+void target_require_encryption(struct planner *planner, const struct chunk *chunk)
+{
+    struct service *service = planner->service;
+    const struct stripe_set *set = chunk_stripe_set(planner->view.map, chunk);
+    if (is_known_as_encrypted(planner, chunk) &&
+        (set == NULL ||
+         is_known_as_encrypted(planner, stripe_set_part(planner->view.map, set, 0)))) {
+        return;
+    }
+    /* The mark is permanent and binds the other files too. With too few encrypting servers it would
+     * stop their repair, even after the policy is removed. */
+    if (service_is_outdated(service) || journal_full(service_journal(service)) ||
+        !repair_fits_encrypted_disks(&planner->view, chunk)) {
+        return;
+    }
+    struct namespace *ns = service_ns(service);
+    struct chunk *changed = chunkmap_find(ns_chunkmap(ns), chunk->handle);
+    if (ns_chunk_require_encryption(ns, changed, service_changes(service)) == GFS_OK) {
+        planner->marked += 1 + (set != NULL ? code_parts(set->code) : 0);
+        service_save(service);
+    }
+}
+
 void service_convert_policies_changed(struct service *service)
 {
     module_convert(service)->policy_changes++;

@@ -9,6 +9,7 @@
 
 #define WALK_MS         100U
 #define WALK_SLICE      4000U
+#define MARKS_SLICE     1000U /* records */
 #define STALLED_MS      10000U
 #define RUNNING_MIN     2U
 #define RUNNING_MAX     64U
@@ -29,33 +30,47 @@ static bool walk(struct service *service, struct ns_check *place, ns_check_fn *v
 }
 
 /* ---- counting ------------------------------------------------------------------------------ */
+static bool is_unsafe(const struct planner *planner, const struct chunk *chunk)
+{
+    bool needs_encryption = planner->file.policy.label == LABEL_ENCRYPTED;
+    if (planner->file.is_in_trash && !needs_encryption) {
+        return false;
+    }
+    struct repair_health health;
+    repair_health(&planner->view, chunk, &health);
+    if (needs_encryption && repair_is_on_plain_disks(chunk, &health)) {
+        return true;
+    }
+    return !planner->file.is_in_trash &&
+           repair_is_unsafe(&planner->view, chunk, &health, planner->file.plan.promised);
+}
+
 static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
                         const struct chunk *chunk)
 {
     struct planner *planner = arg;
     struct service_converts *converts = module_convert(planner->service);
+    if (planner->marked >= MARKS_SLICE) {
+        return false;
+    }
     chunkmap_claim_parts(ns_chunkmap(service_ns(planner->service)), chunk);
     const struct convert_verdict verdict = planner_judge(planner, file, chunk);
     if (verdict.kind != CONVERT_NOTHING) {
         converts->counted_chunks[verdict.wait]++;
         converts->counted_bytes[verdict.wait] += chunk->length_bytes;
     }
-    if (planner->file.is_in_trash && planner->target.stays) {
-        return true;
+    if (planner->file.policy.label == LABEL_ENCRYPTED) {
+        target_require_encryption(planner, chunk);
     }
+    bool keeps_goal = planner->file.is_in_trash && planner->target.stays;
     /* Replicas that are about to be coded are not copied first. */
     const struct layout layout = chunk_layout(planner->view.map, chunk);
     bool awaits_parts = verdict.kind == CONVERT_ENCODE && layout.first_part == 0;
-    if (layout.replicas > 0 && (!awaits_parts || planner->target.copies < chunk_copies(chunk))) {
+    if (!keeps_goal && layout.replicas > 0 &&
+        (!awaits_parts || planner->target.copies < chunk_copies(chunk))) {
         target_set_goal(planner, chunk);
     }
-    if (planner->file.is_in_trash) {
-        return true;
-    }
-    struct repair_health health;
-    repair_health(&planner->view, chunk, &health);
-    converts->counted_unsafe +=
-        repair_is_unsafe(&planner->view, chunk, &health, planner->file.plan.promised);
+    converts->counted_unsafe += is_unsafe(planner, chunk);
     return true;
 }
 

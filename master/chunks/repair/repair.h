@@ -172,6 +172,10 @@ struct safety repair_safety(const struct repair_view *view, const struct chunk *
 /* True if it has all its replicas and parts, and yet does not survive that. */
 bool repair_is_unsafe(const struct repair_view *view, const struct chunk *chunk,
                       const struct repair_health *health, struct safety wanted);
+/* Whether a good replica or a part of the chunk is on a server that does not encrypt. */
+bool repair_is_on_plain_disks(const struct chunk *chunk, const struct repair_health *health);
+/* Whether enough encrypting servers are in service for all of its replicas and parts. */
+bool repair_fits_encrypted_disks(const struct repair_view *view, const struct chunk *chunk);
 
 /* What a move of one replica, to a server that can take it now, would improve. */
 enum repair_misplaced {

@@ -93,6 +93,33 @@ bool repair_is_unsafe(const struct repair_view *view, const struct chunk *chunk,
            !safety_meets(repair_safety(view, chunk, health), wanted);
 }
 
+static bool has_plain_disk(const struct spread *spread)
+{
+    for (uint32_t i = 0; i < spread->count; i++) {
+        if (!registry_may_hold(spread->servers[i], LABEL_ENCRYPTED)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool repair_is_on_plain_disks(const struct chunk *chunk, const struct repair_health *health)
+{
+    return chunk->length_bytes > 0 &&
+           (has_plain_disk(&health->good) ||
+            (!chunk_is_part(chunk) && has_plain_disk(&health->parts.single)));
+}
+
+bool repair_fits_encrypted_disks(const struct repair_view *view, const struct chunk *chunk)
+{
+    const struct layout layout = chunk_layout(view->map, chunk);
+    const struct code code = layout.striping.code;
+    uint32_t servers = repair_pool_of(view, LABEL_ENCRYPTED)->in_service;
+    struct safety safety;
+    return servers >= layout.replicas && servers >= code_parts(code) &&
+           (code.data == 0 || safety_of_code(view->registry, code, LABEL_ENCRYPTED, 0, &safety));
+}
+
 /* ---- misplacement -------------------------------------------------------------------------- */
 
 static bool adds_domain(const struct spread *spread, const struct registry_server *server,

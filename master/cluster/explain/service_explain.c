@@ -90,7 +90,7 @@ static struct explain_health judge_chunk(const struct repair_view *view, const s
 }
 
 void explain_health(const struct repair_view *view, const struct chunk *chunk, struct safety wanted,
-                    struct explain_health *ret_health)
+                    uint64_t label, struct explain_health *ret_health)
 {
     struct repair_health health;
     repair_health(view, chunk, &health);
@@ -99,6 +99,13 @@ void explain_health(const struct repair_view *view, const struct chunk *chunk, s
         ret_health->safety = repair_safety(view, chunk, &health);
         ret_health->found |= found_bit(GFS__CHECK_FOUND__FOUND_UNSAFE,
                                        repair_is_unsafe(view, chunk, &health, wanted));
+    }
+    /* Unlike other misplacements, this is one even if no server could cure it. */
+    if (label == LABEL_ENCRYPTED && repair_is_on_plain_disks(chunk, &health)) {
+        ret_health->lacks_encryption = true;
+        ret_health->misplaced = REPAIR_MISPLACED_LABEL;
+        ret_health->found |= found_bit(GFS__CHECK_FOUND__FOUND_MISPLACED, true) |
+                             found_bit(GFS__CHECK_FOUND__FOUND_UNSAFE, true);
     }
 }
 

@@ -20,12 +20,14 @@ struct explain_health {
     uint32_t machines; /* likewise */
     uint32_t found;    /* bits by enum CheckFound */
     enum repair_misplaced misplaced;
-    struct safety safety; /* of the whole chunk; zeroed if it is lost or a part */
+    bool lacks_encryption; /* its file requires encrypted disks, and it is on others */
+    struct safety safety;  /* of the whole chunk; zeroed if it is lost or a part */
 };
 
-/* Turns repair_health into the findings that clients see. wanted: what its file must survive. */
+/* Turns repair_health into the findings that clients see. wanted: what its file must survive.
+ * label: of that file. */
 void explain_health(const struct repair_view *view, const struct chunk *chunk, struct safety wanted,
-                    struct explain_health *ret_health);
+                    uint64_t label, struct explain_health *ret_health);
 /* True if it is too early to judge chunks: chunkservers may still be about to report. */
 bool explain_is_early(const struct service *service);
 /* NULL: out of memory, and op->err is set. file may be NULL: the result then has no path. */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "master/chunks/coding/coding_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/repair/repair_module.h"
 #include "master/cluster/servers/servers_module.h"
@@ -60,9 +61,10 @@ static bool fsck_chunk(void *arg, const struct inode *file, uint32_t index,
     const struct safety_policy policy = service_safety_policy(fsck->op->service, file);
     explain_health(&fsck->view, chunk,
                    safety_plan_cached(&fsck->plans, fsck->view.registry, &policy)->promised,
-                   &health);
+                   policy.label, &health);
     bool is_kept = health.found != 0 && ns_is_kept(fsck->op->ns, file);
-    if (health.found == 0 || (is_kept && (health.found & GFS_FOUND_LOST) == 0)) {
+    bool is_grave = (health.found & GFS_FOUND_LOST) != 0 || health.lacks_encryption;
+    if (health.found == 0 || (is_kept && !is_grave)) {
         return true;
     }
     if (fsck->reply->n_found == FSCK_FOUND_MAX || fsck->bytes > FSCK_REPLY_BYTES) {
@@ -85,7 +87,8 @@ static bool fsck_files(struct fsck *fsck, const Gfs__CheckPlace *from)
     struct ns_check place = {.inode = from->inode, .chunk = from->chunk};
     place.with_trash = inode_id(fsck->top) == NS_ROOT_INODE &&
                        service_user(op->request).ids == NULL &&
-                       service_replica_counts(op->service)->lost > 0;
+                       (service_replica_counts(op->service)->lost > 0 ||
+                        service_convert_status(op->service)->unsafe_chunks > 0);
     fsck->reply->found = op_alloc(op, FSCK_FOUND_MAX, sizeof(Gfs__CheckedChunk *));
     if (fsck->reply->found == NULL) {
         return false;

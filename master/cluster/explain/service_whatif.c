@@ -100,7 +100,7 @@ static void add_example(struct whatif *whatif, const struct chunk *chunk,
     if (example == NULL) {
         return;
     }
-    explain_health(&whatif->now, chunk, (struct safety){0}, &health);
+    explain_health(&whatif->now, chunk, (struct safety){0}, 0, &health);
     health.found = 0;
     health.code = left.code;
     health.wanted = left.wanted;

@@ -172,7 +172,9 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
                     chunk_copies(chunk));
     } else if (health->misplaced == REPAIR_MISPLACED_LABEL) {
         why_verdict(why, "replicas are on chunkservers without its label, %s",
-                    service_chunk_label_word(service_ns(why->op->service), chunk));
+                    health->lacks_encryption
+                        ? LABEL_ENCRYPTED_WORD
+                        : service_chunk_label_word(service_ns(why->op->service), chunk));
     } else if (health->misplaced == REPAIR_MISPLACED_MACHINES) {
         why_verdict(why, "its replicas are on fewer machines (%u) than they could be",
                     health->machines);
@@ -190,6 +192,13 @@ static bool label_fact(struct why *why, const struct repair_view *view, const st
 {
     const struct namespace *ns = service_ns(why->op->service);
     uint64_t label = service_chunk_label(ns, chunk);
+    if (judged->lacks_encryption && !chunk_is_part(chunk) &&
+        !repair_fits_encrypted_disks(view, chunk)) {
+        why_blocked(why,
+                    "too few chunkservers encrypt to hold all its %s; add some with --data-key",
+                    judged->code.data > 0 ? "parts" : "replicas");
+        return true;
+    }
     if (label == 0 || judged->misplaced != REPAIR_WELL_PLACED) {
         return false;
     }
@@ -271,7 +280,8 @@ static void why_chunk(struct why *why, const struct chunk *chunk)
     struct explain_health health;
     struct repair_view view;
     service_repair_view(op->service, &view);
-    explain_health(&view, chunk, promised_by(op->service, file), &health);
+    explain_health(&view, chunk, promised_by(op->service, file),
+                   service_chunk_label(service_ns(op->service), chunk), &health);
     Gfs__CheckedChunk *checked = explain_chunk(op, file, 0, chunk, &health);
     if (checked != NULL) {
         why->reply->chunks[why->reply->n_chunks++] = checked;
@@ -296,6 +306,7 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
     bool has_label_fact = false;
     struct repair_view view;
     const struct safety promised = promised_by(op->service, file);
+    uint64_t label = ns_label(service_ns(op->service), file);
     struct safety least = {UINT8_MAX, UINT8_MAX, UINT8_MAX};
     service_repair_view(op->service, &view);
     for (uint32_t cost = 0; i < count && cost < WHY_LOOKS_MAX; i++, cost++) {
@@ -304,7 +315,7 @@ static uint32_t file_chunks(struct why *why, const struct inode *file, uint32_t 
         if (chunk == NULL) {
             continue;
         }
-        explain_health(&view, chunk, promised, &health);
+        explain_health(&view, chunk, promised, label, &health);
         least = chunk->length_bytes > 0 ? safety_least(least, health.safety) : least;
         cost += health.code.data > 0 ? EXPLAIN_CODED_COST : 0;
         has_label_fact = has_label_fact || label_fact(why, &view, chunk, &health);

@@ -129,3 +129,22 @@ enum gfs_err ns_chunk_decode(struct namespace *ns, struct chunk *chunk, struct c
     }
     return err;
 }
+
+enum gfs_err ns_chunk_require_encryption(struct namespace *ns, struct chunk *chunk,
+                                         struct changes *changes)
+{
+    const struct stripe_set *set = chunk_stripe_set(&ns->chunkmap, chunk);
+    uint32_t count = set != NULL ? code_parts(set->code) : 0;
+    enum gfs_err err = changes_reserve(changes, (count + 1) * (size_t)RECORD_CHUNK_MAX_BYTES);
+    if (err != GFS_OK) {
+        return err;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct chunk *part = stripe_set_part(&ns->chunkmap, set, i);
+        part->encrypted = 1;
+        record_put_chunk(ns, part, changes);
+    }
+    chunk->encrypted = 1;
+    record_put_chunk(ns, chunk, changes);
+    return GFS_OK;
+}

@@ -40,6 +40,9 @@ enum gfs_err ns_chunk_fill(struct namespace *ns, struct chunk *chunk, segment_se
 /* The replicas now hold all of the chunk. */
 enum gfs_err ns_chunk_decode(struct namespace *ns, struct chunk *chunk,
                              struct changes *changes) GFS_MUST_CHECK;
+/* Sets `encrypted` on the chunk and on its parts, if it has any. Any format will do. */
+enum gfs_err ns_chunk_require_encryption(struct namespace *ns, struct chunk *chunk,
+                                         struct changes *changes) GFS_MUST_CHECK;
 
 /* ---- within the module ---- */
 /* Gives parts to a chunk without any. Needs chunkmap_reserve_parts, and room for all their records.
