@@ -47,8 +47,8 @@ def fill(cluster):
     return data
 
 
-def found(cluster, daemons=None):
-    """Which of the two stand in files of the cluster."""
+def found(cluster, daemons=None, texts=(MARK, NAME.encode())):
+    """Which of the texts stand in files of the cluster."""
     everything = b""
     for daemon in daemons or cluster.daemons():
         for path, _, names in os.walk(daemon.data):
@@ -56,8 +56,8 @@ def found(cluster, daemons=None):
                 try:
                     everything += Path(path, name).read_bytes()
                 except FileNotFoundError:  # a log has become a table meanwhile
-                    return found(cluster, daemons)
-    return {what for what in (MARK, NAME.encode()) if what in everything}
+                    return found(cluster, daemons, texts)
+    return {what for what in texts if what in everything}
 
 
 @pytest.mark.parametrize("medium", ["leveldb", "segment"])

@@ -1,6 +1,7 @@
 #include "place.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "client/gfsctl/lookup/lookup.h"
@@ -145,11 +146,32 @@ static enum gfs_err move_in(const struct place *place, uint64_t base, const char
     return gfs_rename_at(fs, base, path, place->dir, ctl_basename(pair->to), 0, &ARCHIVE_RESTORE);
 }
 
+/* The copy is made in the staging directory, where the label of the target's does not apply. */
+static bool inherit_encryption(const struct place *place)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    Gfs__ArchiveEntry *source = place->pair->source;
+    if (!entry_is_file(source) || source->encrypted) {
+        return true;
+    }
+    struct gfs_policy *policy = NULL;
+    if (!data_check(ctl, gfs_policy_get_at(ctl->fs, place->dir, "", &policy, NULL))) {
+        return false;
+    }
+    for (size_t i = 0; i < policy->value_count; i++) {
+        const struct gfs_policy_value *one = &policy->values[i];
+        source->encrypted |= strcmp(one->key, "label") == 0 && one->value == LABEL_ENCRYPTED;
+    }
+    gfs_free(policy);
+    return true;
+}
+
 static bool replace(const struct place *place, uint64_t *ret_inode)
 {
     const struct ctl *ctl = place->run->target.ctl;
     const Gfs__ArchiveAttrs *attrs = place->pair->source->attrs;
-    char *path = staging_make(place->staging, place->pair, ret_inode);
+    char *path =
+        inherit_encryption(place) ? staging_make(place->staging, place->pair, ret_inode) : NULL;
     if (path == NULL) {
         return false;
     }

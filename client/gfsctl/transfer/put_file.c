@@ -266,8 +266,15 @@ enum ctl_exit put_store(struct source *source, const struct put_target *target)
 /* Sync interval: at most this much is resent after a crash. */
 #define PUT_RESUME_STEP_BYTES (256ull << 20)
 
-/* Positions the source after what the part already holds. A part that does not match is removed. */
-static enum ctl_exit put_find(struct source *source, const char *part)
+static bool requires_encryption(struct gfs *fs, const char *path)
+{
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+    return gfs_stat_inode(fs, path, NULL, &attr) == GFS_OK && attr.is_encrypted;
+}
+
+/* Positions the source after what the part already holds. A part that does not match, or lacks the
+ * encryption that is needed, is removed. */
+static enum ctl_exit put_find(struct source *source, const char *part, bool needs_encryption)
 {
     const struct ctl *ctl = source->ctl;
     struct gfs_attr attr;
@@ -278,6 +285,7 @@ static enum ctl_exit put_find(struct source *source, const char *part)
         return CTL_OK;
     }
     bool is_usable = err == GFS_OK && !GFS_IS_LINK(attr.mode) &&
+                     (!needs_encryption || requires_encryption(ctl->fs, part)) &&
                      gfs_fingerprint(ctl->fs, part, digest, &size) == GFS_OK &&
                      size <= source->size_bytes;
     if (is_usable && source_sum(source, size) != CTL_OK) {
@@ -331,13 +339,12 @@ enum ctl_exit put_resume(struct source *source, const struct put_target *target)
     char *part = part_path(target->path);
     struct gfs_file *file = NULL;
     source_use_sha256(source);
-    enum ctl_exit result = put_find(source, part);
+    bool needs_encryption = requires_encryption(source->ctl->fs, target->path);
+    enum ctl_exit result = put_find(source, part, needs_encryption);
     if (result == CTL_OK) {
-        struct gfs_inode_attr old = {.struct_size = sizeof old};
         struct gfs_attr begun;
         struct put_target first = *target;
-        first.is_encrypted = gfs_stat_inode(source->ctl->fs, target->path, NULL, &old) == GFS_OK &&
-                             old.is_encrypted && gfs_stat(source->ctl->fs, part, &begun) != GFS_OK;
+        first.is_encrypted = needs_encryption && gfs_stat(source->ctl->fs, part, &begun) != GFS_OK;
         result = put_open(source->ctl, &first, part, 0, &file);
     }
     if (result == CTL_OK) {

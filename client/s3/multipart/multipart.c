@@ -37,6 +37,7 @@ static enum s3_err create_multipart_upload(struct request *request)
     char id[UPLOAD_ID_BYTES];
     enum s3_err err = object_meta_from_fields(request, &request->headers, meta);
     err = err == S3_OK ? parse_checksum_headers(request, meta) : err;
+    err = err == S3_OK ? upload_inherit_encryption(request, &meta->sse) : err;
     err = err == S3_OK ? upload_create(request, meta, id) : err;
     if (err != S3_OK) {
         return err;

@@ -94,6 +94,47 @@ static enum gfs_err make_staging(struct request *request, uint64_t area, const c
     return err;
 }
 
+/* Only the master knows the directory of a key, which may be escaped or not exist yet. So this
+ * begins the object as a PUT would. */
+static enum s3_err probe_encryption(struct request *request, const char *key,
+                                    bool *ret_is_encrypted)
+{
+    const struct gfs_new_file new_file = {.struct_size = sizeof(new_file),
+                                          .mode = request->bucket->file_mode,
+                                          .parents = true,
+                                          .no_first_chunk = true};
+    const struct gfs_call keyed = versions_call(request);
+    struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+    struct gfs_file *file = NULL;
+    enum gfs_err err = gfs_open_at(request->gateway->fs, request->bucket->inode, key,
+                                   GFS_OPEN_WRITE | GFS_OPEN_CREATE | GFS_OPEN_ATOMIC, &new_file,
+                                   &file, &attr, &keyed);
+    enum s3_err result = request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+    gfs_abandon(file);
+    if (result == S3_OK) {
+        *ret_is_encrypted = attr.is_encrypted;
+    }
+    return result;
+}
+
+enum s3_err upload_inherit_encryption(struct request *request, struct sse *inout_sse)
+{
+    if (inout_sse->on_disks || strchr(request->key, '/') == NULL) {
+        return S3_OK;
+    }
+    bool key_requires = false;
+    bool bucket_requires = false;
+    enum s3_err err = probe_encryption(request, request->key, &key_requires);
+    /* The bucket's label covers the parts, even before an upgrade allows GFS_OPEN_ENCRYPTED. */
+    if (err == S3_OK && key_requires) {
+        err = probe_encryption(request, request->id, &bucket_requires);
+    }
+    if (err == S3_OK) {
+        inout_sse->on_disks = key_requires && !bucket_requires;
+    }
+    return err;
+}
+
 enum s3_err upload_create(struct request *request, const struct object_meta *meta,
                           char ret_id[UPLOAD_ID_BYTES])
 {

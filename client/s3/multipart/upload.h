@@ -29,6 +29,10 @@ struct upload {
     struct object_meta meta;    /* of the checksum, only the type */
 };
 
+/* Asks for encrypted disks if the key's directory requires them and the staging area does not.
+ * Gives the error of a PUT if that directory would refuse the object. */
+enum s3_err upload_inherit_encryption(struct request *request,
+                                      struct sse *inout_sse) GFS_MUST_CHECK;
 enum s3_err upload_create(struct request *request, const struct object_meta *meta,
                           char ret_id[UPLOAD_ID_BYTES]) GFS_MUST_CHECK;
 /* For the files of its parts. They are as closed as its listed file. */
