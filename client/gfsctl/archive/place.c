@@ -5,10 +5,14 @@
 #include <sys/param.h>
 
 #include "client/gfsctl/lookup/lookup.h"
+#include "common/loop/loop.h"
 #include "common/objects/objects.h"
 #include "delta.h"
 #include "gfs_object.h"
 #include "marks.h"
+
+/* In a dry run it stands for a new copy, to which the file's other names would be linked. */
+#define DRY_COPY_INODE UINT64_MAX
 
 static bool has_same_bytes(const struct run *run, const struct run_pair *pair)
 {
@@ -76,14 +80,72 @@ enum gfs_err place_set_attrs(const struct place *place, uint64_t inode)
 
 /* The source could change or remove the file only after its hold was released. Under another name
  * it may have a new one. */
+static bool has_stale_hold(const struct place *place)
+{
+    const Gfs__ArchiveEntry *target = place->pair->target;
+    return place->run->updates_standby && place->run->round == NULL && has_hold(target) &&
+           !target->has_links;
+}
+
 static enum gfs_err release_stale_hold(const struct place *place)
 {
     const Gfs__ArchiveEntry *target = place->pair->target;
-    if (!place->run->updates_standby || place->run->round != NULL || target == NULL ||
-        !has_hold(target) || target->has_links) {
-        return GFS_OK;
+    return target != NULL && has_stale_hold(place) ? set_with_hold(place, *target->attrs, false)
+                                                   : GFS_OK;
+}
+
+static bool has_running_retention(const Gfs__ArchiveEntry *file)
+{
+    const Gfs__ArchiveRetention *lock = file->attrs->retention;
+    return lock != NULL && lock->mode != GFS_RETENTION_NONE && lock->until_ms > clock_wall_ms();
+}
+
+/* For a dry run: whether the master would refuse to take the target's name away. A protected object
+ * would become an earlier version. */
+static bool would_be_refused(const struct place *place)
+{
+    const Gfs__ArchiveEntry *target = place->pair->target;
+    return target != NULL && target->is_protected && target->bucket == 0 &&
+           (!has_stale_hold(place) || has_running_retention(target));
+}
+
+/* On the heap. */
+static char *describe_protection(const Gfs__ArchiveEntry *entry)
+{
+    const Gfs__ArchiveRetention *lock = entry->attrs->retention;
+    if (entry_is_dir(entry)) {
+        return ctl_format("it has protected files below it");
     }
-    return set_with_hold(place, *target->attrs, false);
+    if (lock == NULL || !entry->is_protected) { /* locked since it was listed */
+        return ctl_format("it is %s", gfs_err_text(GFS_ERR_RETAINED));
+    }
+    if (lock->legal_hold && !has_running_retention(entry)) {
+        return ctl_format("it has a legal hold");
+    }
+    return ctl_format("it has %s%s retention until %s",
+                      lock->legal_hold ? "a legal hold, and " : "", retention_mode_name(lock->mode),
+                      OUT_TIME(lock->until_ms));
+}
+
+/* The library's text would name a partial file or an inode. */
+bool place_check(const struct place *place, enum gfs_err err)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    const struct run_pair *pair = place->pair;
+    if (err != GFS_ERR_RETAINED) {
+        return data_check(ctl, err);
+    }
+    char *cause = pair->target != NULL ? describe_protection(pair->target) : NULL;
+    (void)ctl_fail(ctl, "%s: not replaced: %s", pair->to,
+                   cause != NULL ? cause : gfs_err_text(err));
+    free(cause);
+    return false;
+}
+
+static enum tally_outcome predict_replacement(const struct place *place)
+{
+    return place_check(place, would_be_refused(place) ? GFS_ERR_RETAINED : GFS_OK) ? TALLY_COPIED
+                                                                                   : TALLY_FAILED;
 }
 
 /* Replication goes on without that name. */
@@ -181,10 +243,10 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
         *ret_inode = 0;
         return true;
     }
-    if (err == GFS_ERR_RETAINED) { /* its text names only the partial file */
-        return ctl_fail(ctl, "%s: not replaced: %s", place->pair->to, gfs_last_error()) == CTL_OK;
+    if (!place_check(place, err)) {
+        return false;
     }
-    if (err == GFS_OK && (attrs->retention != NULL || attrs->retention_due)) {
+    if (attrs->retention != NULL || attrs->retention_due) {
         err = archive_call_set(ctl->fs, place->pair->to, *ret_inode, attrs);
     }
     return data_check(ctl, err);
@@ -244,7 +306,21 @@ static enum tally_outcome place_file(const struct place *place, uint64_t *ret_in
         *ret_inode = target->inode;
         return TALLY_COPIED;
     }
-    return run->is_dry || replace(place, ret_inode) ? TALLY_COPIED : TALLY_FAILED;
+    if (run->is_dry) {
+        *ret_inode = DRY_COPY_INODE;
+        return predict_replacement(place);
+    }
+    return replace(place, ret_inode) ? TALLY_COPIED : TALLY_FAILED;
+}
+
+/* A protected file could not lose a temporary name, so the target is removed first. Replication has
+ * done that already. */
+static bool can_replace_atomically(const struct place *place, uint64_t inode)
+{
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+    return place->run->round != NULL ||
+           gfs_stat_at(place->run->target.ctl->fs, inode, "", &attr, NULL) != GFS_OK ||
+           !attr.is_retained;
 }
 
 enum tally_outcome place_link(const struct place *place, uint64_t inode)
@@ -258,15 +334,19 @@ enum tally_outcome place_link(const struct place *place, uint64_t inode)
         return TALLY_FAILED;
     }
     if (place->run->is_dry) {
-        return TALLY_COPIED;
+        return predict_replacement(place);
     }
-    char *path = pair->target ? links_temporary_name(pair->to) : ctl_escape(pair->to, false);
+    bool replaces = pair->target != NULL && can_replace_atomically(place, inode);
+    if (pair->target != NULL && !replaces && !place_check(place, place_remove(place))) {
+        return TALLY_FAILED;
+    }
+    char *path = replaces ? links_temporary_name(pair->to) : ctl_escape(pair->to, false);
     const char *name = ctl_basename(path);
     bool is_done =
         data_check(ctl, gfs_link_at(ctl->fs, inode, "", place->dir, name, NULL, &ARCHIVE_RESTORE));
-    enum gfs_err err = is_done && pair->target != NULL ? move_in(place, place->dir, name) : GFS_OK;
+    enum gfs_err err = is_done && replaces ? move_in(place, place->dir, name) : GFS_OK;
     bool stays = stays_locked(place, err);
-    if (stays || !data_check(ctl, err)) {
+    if (stays || !place_check(place, err)) {
         is_done = false;
         (void)data_check(ctl, gfs_remove_at(ctl->fs, place->dir, name, GFS_REMOVE_NOW,
                                             &ARCHIVE_RESTORE));
@@ -282,10 +362,8 @@ enum gfs_err place_remove(const struct place *place)
 {
     struct gfs *fs = place->run->target.ctl->fs;
     const struct run_pair *pair = place->pair;
-    if (place->run->is_dry) { /* an object would become a version, and a standby releases holds */
-        bool stays = pair->target->is_protected && pair->source == NULL &&
-                     pair->target->bucket == 0 && !place->run->updates_standby;
-        return stays ? GFS_ERR_RETAINED : GFS_OK;
+    if (place->run->is_dry) {
+        return would_be_refused(place) ? GFS_ERR_RETAINED : GFS_OK;
     }
     if (pair->target->bucket != 0) {
         bool is_removed =

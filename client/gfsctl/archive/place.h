@@ -20,6 +20,8 @@ enum tally_outcome place_link(const struct place *place, uint64_t inode);
 enum gfs_err place_set_attrs(const struct place *place, uint64_t inode) GFS_MUST_CHECK;
 /* Into the trash, with all below it. Prints nothing. */
 enum gfs_err place_remove(const struct place *place) GFS_MUST_CHECK;
+/* data_check for a call that was to replace the target. */
+bool place_check(const struct place *place, enum gfs_err err);
 
 struct place_job {
     struct place place;

@@ -29,6 +29,9 @@ struct walk {
     struct staging staging;
     void *sources, *targets; /* those with several names that the walk has seen */
     bool has_warned_of_retention;
+    /* They tell a dry run whether a directory would become empty. */
+    uint64_t protected_count; /* of the names that could not be removed */
+    uint64_t retired_bucket;  /* the last one in which a protected object became a version */
 };
 
 /* ---- files ---- */
@@ -85,6 +88,21 @@ static bool is_in_upload(const char *path)
     return upload != NULL && strchr(upload + strlen(UPLOAD), '/') != NULL;
 }
 
+/* Removes a directory with protected files entry by entry. */
+static enum gfs_err remove_entries(struct walk *walk, const struct place *place)
+{
+    const struct run_pair *pair = place->pair;
+    const struct run_pair alone = {pair->from, pair->to, .target = pair->target};
+    uint64_t protected_before = walk->protected_count;
+    visit_entries(walk, &alone, pair->target->inode);
+    if (!walk->run->is_dry) {
+        return place_remove(place);
+    }
+    bool stays =
+        walk->protected_count > protected_before || walk->retired_bucket == pair->target->inode;
+    return stays ? GFS_ERR_RETAINED : GFS_OK;
+}
+
 /* After a failure nothing else is removed: the target may have the only good copy. A rollback has
  * kept that in a snapshot. */
 static bool remove_target(struct walk *walk, const struct place *place)
@@ -100,9 +118,11 @@ static bool remove_target(struct walk *walk, const struct place *place)
     }
     enum gfs_err err = place_remove(place);
     if (err == GFS_ERR_RETAINED && entry_is_dir(pair->target)) {
-        const struct run_pair alone = {pair->from, pair->to, .target = pair->target};
-        visit_entries(walk, &alone, pair->target->inode);
-        err = place_remove(place);
+        err = remove_entries(walk, place);
+    }
+    walk->protected_count += err == GFS_ERR_RETAINED;
+    if (pair->target->bucket != 0) {
+        walk->retired_bucket = pair->target->bucket;
     }
     if (err == GFS_ERR_RETAINED && pair->source == NULL) {
         if (!walk->has_warned_of_retention || (run->is_rollback && entry_is_file(pair->target))) {
@@ -116,7 +136,7 @@ static bool remove_target(struct walk *walk, const struct place *place)
         run_count(run, TALLY_FAILED, pair->to);
         return false;
     }
-    run_count(run, data_check(run->target.ctl, err) ? TALLY_REMOVED : TALLY_FAILED, pair->to);
+    run_count(run, place_check(place, err) ? TALLY_REMOVED : TALLY_FAILED, pair->to);
     return err == GFS_OK;
 }
 
