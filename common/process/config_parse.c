@@ -198,6 +198,17 @@ static bool config_parse_file(struct config_parse *parse, const char *path)
     return ok;
 }
 
+/* Such a word shows that the value before it is missing, as after an empty shell variable. */
+static bool config_is_option(const struct config_parse *parse, const char *word)
+{
+    if (strncmp(word, "--", 2) != 0) {
+        return false;
+    }
+    const struct cmdline next = {.name = word + 2, .name_len = strcspn(word + 2, "=")};
+    return config_find(parse->program, next.name, next.name_len) != NULL ||
+           cmdline_is(&next, "config") || strcmp(word, CONFIG_CHECK) == 0;
+}
+
 /* files: the round that reads the files of --config, and sets no other option. */
 static bool config_parse_arg(struct config_parse *parse, struct cmdline *line, bool files)
 {
@@ -212,7 +223,7 @@ static bool config_parse_arg(struct config_parse *parse, struct cmdline *line, b
     bool is_flag = option && option->type == CONFIG_BOOL && !line->attached;
     bool has_value = !is_flag || (line->following && value_parse_bool(line->following, &dummy));
     const char *value = has_value ? cmdline_value(line) : "true";
-    if (!value) {
+    if (!value || (!line->attached && config_is_option(parse, value))) {
         config_complain(parse, "option --%s needs a value", line->name);
         return false;
     }
