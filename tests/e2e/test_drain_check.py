@@ -1,5 +1,9 @@
 """What drain, maintenance, whatif and ok-to-stop know before they let a server go."""
 
+import os
+import subprocess
+from pathlib import Path
+
 from test_python import gfs
 from waiting import wait_until
 
@@ -86,6 +90,28 @@ def test_a_stopped_server_stays_drained_when_the_master_restarts(make_cluster):
     cluster.ok("drain", "--force", "host:a4")
     restart_master()
     wait_for("draining: it is down, and has not registered")
+
+
+def test_a_drain_ends_only_once_its_end_is_durable(make_cluster):
+    def wait_drained():
+        wait_until(lambda: "drained: nothing" in cluster.ok("--json", "servers").text, "drained")
+
+    cluster = start(make_cluster, ["a1", "a2", "a3"])
+    cluster.put_bytes(b"x", "/f")
+    cluster.ok("drain", "--force", "host:a3")
+    [journal] = Path(cluster.master.data, "meta").glob("*.log")
+    slow_disk = ["strace", "-f", "-o", os.devnull, "-p", str(cluster.master.pid), "-P", journal,
+                 "-e", "trace=/write", "-e", "inject=/write:delay_enter=1500ms"]
+    with subprocess.Popen(slow_disk, stderr=subprocess.PIPE) as strace:
+        try:
+            assert b"attached" in strace.stderr.readline()
+            cluster.ok("setgoal", "2", "/f")
+            wait_drained()
+        finally:
+            cluster.master.kill()
+    cluster.servers[2].kill()
+    cluster.master.start()
+    wait_drained()
 
 
 def test_a_drain_is_refused_if_the_policies_are_too_many_to_check(make_cluster):

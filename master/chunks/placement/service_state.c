@@ -23,6 +23,8 @@ static void why_draining(const struct service *service, const struct registry_se
     if (drain->drained) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "drained: nothing is left, it can be stopped%s",
                  server->up ? "" : " and forgotten");
+    } else if (drain->is_empty) {
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for the master's journal");
     } else if (!drain->counted) {
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: counting its replicas");
     } else if (left->blocked > 0) {

@@ -198,6 +198,22 @@ static void count_chunk(struct service *service, const struct repair_view *view,
     }
 }
 
+/* The operator stops a drained server, and a later leader then knows only its record. True: that
+ * record is durable. */
+static bool save_state(struct service *service, struct registry_server *server, bool has_changed)
+{
+    const struct journal *journal = service_journal(service);
+    if (has_changed) {
+        server->drain.saved_sequence = UINT64_MAX;
+        server->unsaved = true;
+        service_records_save_one(service, server);
+    }
+    if (server->drain.saved_sequence == UINT64_MAX && !server->unsaved) {
+        server->drain.saved_sequence = journal_appended(journal);
+    }
+    return server->drain.saved_sequence <= journal_durable(journal);
+}
+
 static void end_count(struct service *service)
 {
     bool starting = service_is_starting(service);
@@ -213,13 +229,11 @@ static void end_count(struct service *service)
         drain->was_drained &= !server->up;
         bool all_known =
             (server->known || drain->was_drained) && !starting && (server->reported || !server->up);
-        if (drain_counted(drain, &server->counting, all_known, loop_now_ms())) {
+        drain->is_empty = all_known && server->counting.chunks == 0 && server->counting.open == 0;
+        bool is_saved = save_state(service, server, drain_is_finished(drain) != was_finished);
+        if (drain_counted(drain, &server->counting, all_known && is_saved, loop_now_ms())) {
             service_event(service, EVENT_SERVER_DRAINED, "server=%s addr=%s", server->id,
                           server->addr);
-        }
-        if (drain_is_finished(drain) != was_finished) {
-            server->unsaved = true;
-            service_records_save_one(service, server);
         }
     }
 }

@@ -24,9 +24,11 @@ struct drain_count {
 };
 
 struct drain {
-    bool counted;     /* since it began */
-    bool drained;     /* nothing is left */
-    bool was_drained; /* under an earlier leader, and it has not been up since */
+    bool counted;            /* since it began */
+    bool is_empty;           /* nothing is left */
+    bool drained;            /* and the server's record durably says so */
+    bool was_drained;        /* under an earlier leader, and it has not been up since */
+    uint64_t saved_sequence; /* the journal has that record by this entry; UINT64_MAX: not yet */
     struct drain_count left;
     uint64_t counted_ms;
     uint64_t moved, moved_ms; /* the pace: so much work in so long */
@@ -34,7 +36,7 @@ struct drain {
 
 static inline bool drain_is_finished(const struct drain *drain)
 {
-    return drain->drained || drain->was_drained;
+    return drain->is_empty || drain->was_drained;
 }
 
 void drain_begin(struct drain *drain);
