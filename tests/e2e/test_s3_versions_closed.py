@@ -1,12 +1,18 @@
 """A file that a mount has closed becomes a version, even if its sync has only just begun."""
 
+import contextlib
 import os
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from mounts import Mount, write
+from test_mount_data import signal_servers
 from test_s3_versions_mount import box, mounted, plain  # noqa: F401
+from waiting import wait_until
 
 pytestmark = pytest.mark.root
 
@@ -40,3 +46,42 @@ def test_a_closed_file_is_kept_whoever_takes_its_key(box, early):  # noqa: F811
             write(early / key, DATA)
             change(key)
             assert [body == DATA for body in box.bodies(key)] == [False, True], key
+
+
+@contextlib.contextmanager
+def stalled_close(box, folder, key):  # noqa: F811
+    """Another mount has closed b"old" under this key, and stops before its sync. The chunkservers
+    are left stopped too."""
+    slow = Mount(box.cluster.master.addr, os.path.join(folder, "slow"), ("-o", "async_close"))
+    try:
+        with open(slow.wait_mounted() / f"{box.top[1:]}/{key}", "wb") as file:
+            signal_servers(box.cluster, signal.SIGSTOP)
+            file.write(b"old")
+        os.kill(slow.daemon_pid(), signal.SIGSTOP)
+        yield
+    finally:
+        signal_servers(box.cluster, signal.SIGCONT)
+        os.kill(slow.daemon_pid(), signal.SIGCONT)
+        assert slow.finish() == 0, slow.log()
+
+
+def test_a_rename_waits_for_both_of_its_closed_files(box, early, folder):  # noqa: F811
+    with ThreadPoolExecutor(1) as pool, open(early / "next", "wb") as file:
+        with stalled_close(box, folder, "key"):
+            file.write(b"new")
+            file.close()
+            moved = pool.submit(os.rename, f"{box.dir}/next", f"{box.dir}/key")
+            time.sleep(0.3)  # if it arrives later, it has only one file to wait for
+            signal_servers(box.cluster, signal.SIGCONT)
+            wait_until(lambda: len(box.cluster.json("locks")) < 2, "the first file is synced")
+        moved.result()
+    assert box.bodies("key") == [b"new", b"old"]
+
+
+def test_removing_a_tree_waits_for_the_closed_files_in_it(box, folder):  # noqa: F811
+    os.makedirs(f"{box.dir}/tree/below")
+    with stalled_close(box, folder, "tree/below/key"):
+        signal_servers(box.cluster, signal.SIGCONT)
+        box.cluster.ctl("--timeout", 1, "rm", "-r", f"{box.top}/tree")
+    box.cluster.ok("rm", "-rf", f"{box.top}/tree")
+    assert b"old" in box.bodies("tree/below/key")

@@ -89,7 +89,7 @@ struct master_module {
     enum gfs_err (*before_change)(struct service *service, const struct inode *inode);
     enum gfs_err (*before_name_change)(struct service *service, const struct ns_resolved *at);
     void (*name_added)(struct service *service, const struct ns_resolved *before);
-    bool (*keeps_file)(const struct namespace *ns, struct inode *file);
+    bool (*keeps)(const struct namespace *ns, struct inode *inode);
     bool (*is_copying)(const struct service *service);
     enum service_pairing (*pairing)(const struct service *service, const struct inode *inode);
 

@@ -59,10 +59,10 @@ void service_name_added(struct service *service, const struct ns_resolved *befor
     }
 }
 
-bool service_keeps_file(const struct service *service, struct inode *file)
+bool service_keeps(const struct service *service, struct inode *inode)
 {
-    FOR_MODULES_WITH (keeps_file) {
-        if (module->keeps_file(service->parts.ns, file)) {
+    FOR_MODULES_WITH (keeps) {
+        if (module->keeps(service->parts.ns, inode)) {
             return true;
         }
     }

@@ -107,8 +107,9 @@ void service_name_added(struct service *service, const struct ns_resolved *befor
 /* For the hook of that name: the inodes that have got a name, and their number. */
 size_t service_added_inodes(const struct service *service, const struct ns_resolved *before,
                             struct inode *ret_inodes[2]);
-/* Whether a feature keeps the file's contents when it loses its name. */
-bool service_keeps_file(const struct service *service, struct inode *file);
+/* Whether a feature keeps the contents of the file, or of the files below the directory, when they
+ * lose their names. */
+bool service_keeps(const struct service *service, struct inode *inode);
 /* True while a snapshot, or other work that holds a tree, is under way. */
 bool service_is_copying(const struct service *service);
 enum service_pairing service_pairing(const struct service *service, const struct inode *inode);

@@ -1,9 +1,10 @@
 /*
  * Opens that wait for the data of a file that a mount has closed early (decision 84). That mount
  * holds the file's close lock until the data is committed. A request that takes the name of a file
- * whose contents are kept waits too, even if it is that mount's own.
+ * whose contents are kept waits too, even if it is that mount's own, and for each such file in
+ * turn.
  *
- * A request goes on at the first release, even if the lock has been taken again by then, so a file
+ * A wait ends at the first release, even if the lock has been taken again by then, so a file
  * that is rewritten all the time cannot starve its readers. If the release takes long, the request
  * gets BUSY and the client repeats it. That also covers a lock that ends with its session.
  */
@@ -76,19 +77,52 @@ static bool takes_name(const struct request *request, uint32_t index)
            (is_last && change->adds_version);
 }
 
+static bool is_awaited(const struct close_waits *waits, struct inode *file)
+{
+    return inode_id(file) != waits->released && is_closing(waits, 0, inode_id(file)) &&
+           service_keeps(waits->service, file);
+}
+
+/* There are fewer locks than files, so this searches the locks. 0: none. */
+static uint64_t awaited_below(const struct close_waits *waits, struct inode *dir)
+{
+    if (!service_keeps(waits->service, dir)) {
+        return 0;
+    }
+    struct namespace *ns = service_ns(waits->service);
+    struct lock_position position = {0};
+    struct lock_entry lock;
+    while (lock_table_next(waits->table, &position, &lock)) {
+        struct inode *file;
+        if (lock.range.owner.id == GFS_LOCK_OWNER_CLOSE &&
+            ns_inode_live(ns, lock.inode, &file) == GFS_OK &&
+            ns_is_below(ns, file, inode_id(dir)) && is_awaited(waits, file)) {
+            return lock.inode;
+        }
+    }
+    return 0;
+}
+
 /* The file whose close the request waits for; 0: none. */
 static uint64_t awaited_file(const struct close_waits *waits, const struct request *request)
 {
-    uint64_t opened = opened_file(request);
+    uint64_t opened = request->has_waited ? 0 : opened_file(request);
     uint64_t asker = request->session != NULL ? request->session->record.id : 0;
     if (opened != 0 && is_closing(waits, asker, opened)) {
         return opened;
     }
     for (uint32_t i = 0; i < request->path_count; i++) {
-        struct inode *file = request->paths[i].at.inode;
-        if (file != NULL && takes_name(request, i) && is_closing(waits, 0, inode_id(file)) &&
-            service_keeps_file(waits->service, file)) {
-            return inode_id(file);
+        struct inode *inode = request->paths[i].at.inode;
+        if (inode == NULL || !takes_name(request, i)) {
+            continue;
+        }
+        if (is_awaited(waits, inode)) {
+            return inode_id(inode);
+        }
+        uint64_t below =
+            request->recursive && ns_is_populated(inode) ? awaited_below(waits, inode) : 0;
+        if (below != 0) {
+            return below;
         }
     }
     return 0;
@@ -154,7 +188,9 @@ static void on_timer(struct loop_timer *timer)
         }
         waits->count--;
         if (wait->is_released) {
+            waits->released = wait->inode;
             pipeline_restart(waits->service, wait->request, true);
+            waits->released = 0;
         } else {
             refuse(wait->request);
         }

@@ -10,6 +10,7 @@ struct close_waits {
     const struct lock_table *table;
     struct close_wait *list;
     uint32_t count;
+    uint64_t released; /* the file that the request now restarting has waited for; else 0 */
     struct loop_timer timer;
 };
 

@@ -167,7 +167,7 @@ static void end_polls(struct service_locks *locks, uint64_t until_ms)
 /* A request that opens a file whose close lock another session holds waits once for its release. */
 static void guard(struct service *service, struct request *request)
 {
-    if (request->has_waited || close_waits_admit(&module_locks(service)->close_waits, request)) {
+    if (close_waits_admit(&module_locks(service)->close_waits, request)) {
         pipeline_proceed(service, request);
     }
 }

@@ -553,10 +553,16 @@ static enum gfs_err identify(struct service *service, struct request *request, c
     return GFS_OK;
 }
 
+static bool keeps(const struct namespace *ns, struct inode *inode)
+{
+    return ns_is_populated(inode) ? ns_versioned_bucket(ns, inode) != NULL
+                                  : ns_is_version(ns, inode);
+}
+
 const struct master_module versions_module = {
     .identify = identify,
     .guard = guard_request,
     .may_resume = may_resume,
-    .keeps_file = ns_is_version,
+    .keeps = keeps,
     .file_fenced = version_keep_id,
 };
