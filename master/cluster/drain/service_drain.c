@@ -229,7 +229,7 @@ static void end_count(struct service *service)
         drain->was_drained &= !server->up;
         bool all_known =
             (server->known || drain->was_drained) && !starting && (server->reported || !server->up);
-        drain->is_empty = all_known && server->counting.chunks == 0 && server->counting.open == 0;
+        drain->is_empty = all_known && drain_count_is_zero(&server->counting);
         bool is_saved = save_state(service, server, drain_is_finished(drain) != was_finished);
         if (drain_counted(drain, &server->counting, all_known && is_saved, loop_now_ms())) {
             service_event(service, EVENT_SERVER_DRAINED, "server=%s addr=%s", server->id,

@@ -44,7 +44,7 @@ bool drain_counted(struct drain *drain, const struct drain_count *count, bool al
     drain->left = *count;
     drain->counted = true;
     drain->counted_ms = now_ms;
-    drain->drained = all_known && count->chunks == 0 && count->open == 0;
+    drain->drained = all_known && drain_count_is_zero(count);
     return drain->drained && !was_drained;
 }
 

@@ -34,6 +34,11 @@ struct drain {
     uint64_t moved, moved_ms; /* the pace: so much work in so long */
 };
 
+static inline bool drain_count_is_zero(const struct drain_count *count)
+{
+    return count->chunks == 0 && count->open == 0;
+}
+
 static inline bool drain_is_finished(const struct drain *drain)
 {
     return drain->is_empty || drain->was_drained;
