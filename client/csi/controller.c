@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "client/lib/admin/admin.h"
 #include "handlers.h"
 #include "parameters.h"
 #include "volume.h"
@@ -19,7 +20,6 @@
 #define CAPACITY             "trusted.csi.capacity" /* of a snapshot's volume */
 #define UNLIMITED_STEP_BYTES (INT64_C(1) << 30)
 #define QUOTA                "quota_bytes"
-#define ENCRYPTED            "encrypted"
 #define TOKEN_PREFIX         "after:"
 #define PAGE_ENTRIES         10000
 
@@ -89,7 +89,7 @@ static bool check_encryption(struct csi_call *call, const struct plan *plan)
     for (size_t i = 0; i < plan->parameters.policy_count; i++) {
         const struct gfs_policy_change *wanted = &plan->parameters.policy[i];
         is_lacking |= strcmp(wanted->key, "label") == 0 && wanted->word != NULL &&
-                      strcmp(wanted->word, ENCRYPTED) == 0;
+                      strcmp(wanted->word, LABEL_ENCRYPTED_WORD) == 0;
     }
     struct gfs_policy *policy;
     if (!is_lacking || plan->source[0] == '\0') {
@@ -98,10 +98,7 @@ static bool check_encryption(struct csi_call *call, const struct plan *plan)
     if (!call_check(call, gfs_policy_get(call->fs, plan->source, &policy))) {
         return false;
     }
-    for (size_t i = 0; i < policy->value_count; i++) {
-        is_lacking &= strcmp(policy->values[i].key, "label") != 0 ||
-                      strcmp(policy->values[i].word, ENCRYPTED) != 0;
-    }
+    is_lacking = !policy_encrypts(policy);
     gfs_free(policy);
     return !is_lacking ||
            call_fail(call, GRPC_INVALID_ARGUMENT,

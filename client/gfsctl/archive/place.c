@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "client/gfsctl/lookup/lookup.h"
+#include "client/lib/admin/admin.h"
 #include "common/loop/loop.h"
 #include "common/objects/objects.h"
 #include "delta.h"
@@ -220,10 +221,7 @@ static bool inherit_encryption(const struct place *place)
     if (!data_check(ctl, gfs_policy_get_at(ctl->fs, place->dir, "", &policy, NULL))) {
         return false;
     }
-    for (size_t i = 0; i < policy->value_count; i++) {
-        const struct gfs_policy_value *one = &policy->values[i];
-        source->encrypted |= strcmp(one->key, "label") == 0 && one->value == LABEL_ENCRYPTED;
-    }
+    source->encrypted = policy_encrypts(policy);
     gfs_free(policy);
     return true;
 }

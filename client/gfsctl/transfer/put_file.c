@@ -64,11 +64,10 @@ enum ctl_exit put_match_source(struct put_target *target, const struct source *s
     }
     for (size_t i = 0; err == GFS_OK && i < policy->value_count; i++) {
         const struct gfs_policy_value *one = &policy->values[i];
-        is_encrypted |=
-            strcmp(one->key, "label") == 0 && strcmp(one->word, LABEL_ENCRYPTED_WORD) == 0;
         is_coded |= strcmp(one->key, "code") == 0 && strcmp(one->word, "none") != 0;
         dir_goal = strcmp(one->key, "goal") == 0 ? (uint32_t)one->value : dir_goal;
     }
+    is_encrypted |= err == GFS_OK && policy_encrypts(policy);
     target->marks_goal = err == GFS_OK && policy_goal_is_set(policy);
     gfs_free(policy);
     target->source_dir_goal = is_coded || goal == 0 ? 0 : dir_goal;

@@ -21,5 +21,7 @@ void backup_decline_encryption(struct gfs_backup *backup);
 struct gfs_policy;
 /* For a result of gfs_policy_get about a file: whether its goal was set on the file itself. */
 bool policy_goal_is_set(const struct gfs_policy *policy);
+/* Whether it has label=encrypted. */
+bool policy_encrypts(const struct gfs_policy *policy);
 
 #endif

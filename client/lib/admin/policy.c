@@ -28,6 +28,16 @@ bool policy_goal_is_set(const struct gfs_policy *policy)
     return ((const struct reply_policy *)policy)->goal_is_set;
 }
 
+bool policy_encrypts(const struct gfs_policy *policy)
+{
+    for (size_t i = 0; i < policy->value_count; i++) {
+        if (strcmp(policy->values[i].key, "label") == 0) {
+            return policy->values[i].value == LABEL_ENCRYPTED;
+        }
+    }
+    return false;
+}
+
 static enum gfs_err policy_ask(struct gfs *fs, const char *path, bool count,
                                struct gfs_policy **ret_policy)
 {
