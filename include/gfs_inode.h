@@ -453,8 +453,8 @@ GFS_API enum gfs_err gfs_cancel_new(struct gfs *fs,
 GFS_API void gfs_cancel(struct gfs_cancel_token *cancel);
 GFS_API void gfs_cancel_free(struct gfs_cancel_token *cancel);
 
-/* The format of the cluster's metadata. It is 1 until the first link, special file, attribute or
- * session; from then on, masters of releases without this header cannot read it. */
+/* The format of the cluster's metadata. It never decreases, and masters of releases that predate it
+ * cannot read the metadata. */
 GFS_API enum gfs_err gfs_metadata_format(struct gfs *fs, uint32_t *ret_format) GFS_MUST_CHECK;
 
 /* ---- the session ---- */

@@ -201,11 +201,12 @@ COMMAND("repair", "", "show the progress of repair and conversion",
         "Repair is automatic: lost replicas are copied again and superfluous ones are deleted. "
         "CLASS is the reason, most urgent first: last_copy (one good replica left), two_copies, "
         "below_goal, drain (its server is being drained), spread (on too few racks or machines, or "
-        "not on servers with its label), balance, surplus. BLOCKED counts chunks for which no "
-        "chunkserver can send or receive a copy now. If no server can take some of the copies, the "
-        "cause and its remedy are shown instead of the time left. While copies run, the line "
-        "\"rate\" names what limits them: the hardware, the clients' latency, or an option. A part "
-        "of a coded chunk counts as a chunk; last_copy then means that no part is spare.",
+        "not on servers with its label), hot (an extra replica for many readers), balance, "
+        "surplus. BLOCKED counts chunks for which no chunkserver can send or receive a copy now. "
+        "If no server can take some of the copies, the cause and its remedy are shown instead of "
+        "the time left. While copies run, the line \"rate\" names what limits them: the hardware, "
+        "the clients' latency, or an option. A part of a coded chunk counts as a chunk; last_copy "
+        "then means that no part is spare.",
         "gfsctl repair\n"
         "gfsctl --json repair | jq .eta_s",
         (0), 0, 0, ctl_no_check, repair_run, MONITOR, 6);
