@@ -1,5 +1,6 @@
 """A wall clock that is wrong, or jumps, destroys nothing."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -84,6 +85,22 @@ def test_what_was_removed_in_the_future_expires_and_hides_no_history(make_cluste
     wait_until(lambda: not cluster.json("trash", "ls", "/short"), "the expiry")
     wait_until(lambda: cluster.chunk_total() == 0, "the space of the file")
     cluster.ok("ls", "--at", f"@{time.time():.3f}", "/short")
+
+
+def test_events_outlive_a_step_and_a_restart(make_cluster, no_credentials):
+    cluster = start(make_cluster)
+    cluster.ok("policy", "set", "/", "events=on")
+    clock = Clock(cluster, "-365d")
+    cluster.ok("mkdir", "/first")
+    lines = cluster.ok("watch", "--no-follow", "--from", "oldest", "/").lines
+    cursor = json.loads(lines[-1])["cursor"]
+    cluster.ok("mkdir", "/behind")
+    clock.set("+0")
+    cluster.ok("mkdir", "/corrected")
+    Clock(cluster)
+    await_expiry(cluster)
+    lines = cluster.ok("watch", "--no-follow", "--from", cursor, "/").lines
+    assert [json.loads(line)["path"] for line in lines[:2]] == ["/behind", "/corrected"]
 
 
 def test_a_clock_that_went_back_prolongs_no_maintenance(make_cluster, no_credentials):

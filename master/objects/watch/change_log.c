@@ -18,6 +18,11 @@ void change_log_release(struct change_log *log)
     free((void *)log->entries);
 }
 
+static int64_t newest_ms(const struct change_log *log, int64_t if_empty_ms)
+{
+    return log->end > log->first ? log->entries[log->end - 1]->at_ms : if_empty_ms;
+}
+
 /* NULL: out of memory. */
 static struct change_entry *add(struct change_log *log, const Gfs__ChangeEvent *event,
                                 size_t len_bytes)
@@ -30,7 +35,7 @@ static struct change_entry *add(struct change_log *log, const Gfs__ChangeEvent *
     }
     size_t path_bytes = strlen(event->path);
     *entry = (struct change_entry){.number = event->number,
-                                   .at_ms = event->time_ms,
+                                   .at_ms = newest_ms(log, 0) + (int64_t)event->pause_ms,
                                    .len_bytes = (uint32_t)len_bytes,
                                    .path_at = path_bytes < 128 ? 2 : 3, /* it is the first field */
                                    .path_bytes = (uint16_t)path_bytes};
@@ -63,6 +68,7 @@ enum gfs_err change_log_load(struct change_log *log, const struct change *record
     Gfs__ChangeEvent *event = gfs__change_event__unpack(NULL, record->value_bytes, record->value);
     enum gfs_err err = GFS_ERR_CORRUPT;
     if (event != NULL && event->path[0] == '/' && strlen(event->path) <= GFS_PATH_MAX_BYTES &&
+        event->pause_ms <= (uint64_t)(INT64_MAX / 2 - newest_ms(log, 0)) &&
         (event->number <= log->floor || event->number == log->last + 1)) {
         err = add(log, event, gfs__change_event__get_packed_size(event)) != NULL
                   ? GFS_OK
@@ -75,10 +81,9 @@ enum gfs_err change_log_load(struct change_log *log, const struct change *record
 void change_log_start(struct change_log *log, const struct change_batch *now)
 {
     log->is_open &= log->origin_epoch == now->origin_epoch;
-    int64_t newest_ms = log->end > 0 ? log->entries[log->end - 1]->at_ms : 0;
-    for (size_t i = 0; i < log->end; i++) {
-        int64_t age_ms = newest_ms - log->entries[i]->at_ms;
-        log->entries[i]->at_ms = now->now_ms - (age_ms > 0 ? age_ms : 0);
+    int64_t shift_ms = now->now_ms - newest_ms(log, 0);
+    for (size_t i = log->first; i < log->end; i++) {
+        log->entries[i]->at_ms += shift_ms;
     }
 }
 
@@ -114,6 +119,8 @@ void change_log_append(struct change_log *log, const struct change_batch *batch,
     }
     event.number = log->last + 1;
     event.time_ms = batch->wall_ms;
+    int64_t pause_ms = batch->now_ms - newest_ms(log, batch->now_ms);
+    event.pause_ms = pause_ms > 0 ? (uint64_t)pause_ms : 0;
     size_t len_bytes = gfs__change_event__get_packed_size(&event);
     struct change_entry *entry = changes_reserve(batch->changes, KEY_BYTES + len_bytes) == GFS_OK
                                      ? add(log, &event, len_bytes)

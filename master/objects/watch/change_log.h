@@ -43,7 +43,8 @@ struct change_batch {
 
 void change_log_release(struct change_log *log);
 enum gfs_err change_log_load(struct change_log *log, const struct change *record) GFS_MUST_CHECK;
-/* After the load. The time without a leader does not count towards the age of events. */
+/* After the load. Events get their ages from the pauses between them, because the wall clock may
+ * have stepped. The time since the newest one does not count. */
 void change_log_start(struct change_log *log, const struct change_batch *now);
 /* False: out of memory. */
 bool change_log_open(struct change_log *log, const struct change_batch *batch);

@@ -73,7 +73,7 @@ static void read_page(struct op *op, const struct reader *reader, Gfs__WatchRepl
         count++;
         bytes += entry->len_bytes;
         if (is_shown(reader, event)) {
-            event->directory = event->n_restrictions = event->n_targets = 0;
+            event->directory = event->pause_ms = event->n_restrictions = event->n_targets = 0;
             reply->events[reply->n_events++] = event;
         }
     }
