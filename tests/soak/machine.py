@@ -2,6 +2,7 @@
 
 import contextlib
 import glob
+import math
 import os
 import re
 import signal
@@ -46,6 +47,7 @@ class Machine:
         self.is_named = self.bin == cluster.today  # 0.4.0 names it after its first address
         self.name_in_ca = name if self.is_named else self.host.ip
         self.procs = []
+        self.power_cuts = []  # the ranges of messages() that were written without power
         self.fault = None
         self.is_reserved = False
         self.set_clock(0)
@@ -148,9 +150,15 @@ class Machine:
         found = [pid for proc in self.procs for pid in [proc.pid, *descendants(proc.pid)]]
         return [pid for pid in found if not programs or program_of(pid) in programs]
 
+    def has_outlived_disk(self, end):
+        """A master dies of SIGBUS by design if it reads a mapped table after its disk was cut."""
+        return (f"master ended (killed by signal {signal.SIGBUS:d})" in end[1] and
+                any(first <= end.start() < last for first, last in self.power_cuts))
+
     def crashes(self):
         """A daemon may exit with a reason, such as a full disk, and is then started again."""
-        ends = re.findall(r"^gfsctl: (.* ended \(killed by signal (?!9).*)$", self.messages(), re.M)
+        found = re.finditer(r"^gfsctl: (.* ended \(killed by signal (?!9).*)$", self.messages(), re.M)
+        ends = [end[1] for end in found if not self.has_outlived_disk(end)]
         for log in self.folder / "machine.log", self.folder / "mount.log":
             if log.exists():  # a mount has its own supervisor
                 ends += re.findall(r'^.* event=daemon_crashed .* why="signal (?!9).*$',
@@ -190,12 +198,15 @@ class Machine:
         """The network goes first. Its processes outlive the disks by a moment, and ext4 may then
         report a sync as done that the cut has aborted."""
         self.host.isolate()
+        self.power_cuts.append([len(self.messages()), math.inf])
         for disk in self.disks:
             disk.cut()
 
     def remount(self):
         """After cut_power."""
         self.kill()
+        for cut in self.power_cuts:
+            cut[1] = min(cut[1], len(self.messages()))
         for disk in self.disks:
             disk.unmount()
             disk.mount()
