@@ -83,7 +83,7 @@ static bool is_awaited(const struct close_waits *waits, struct inode *file)
            service_keeps(waits->service, file);
 }
 
-/* There are fewer locks than files, so this searches the locks. 0: none. */
+/* Searches the locks, which are usually far fewer than the files below. 0: none. */
 static uint64_t awaited_below(const struct close_waits *waits, struct inode *dir)
 {
     if (!service_keeps(waits->service, dir)) {
