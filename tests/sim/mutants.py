@@ -235,7 +235,7 @@ MUTANTS = [
      "    service_records_put(service, server);\n    service_save(service);\n}\n\n/* Changes",
      "    server->unsaved = false;\n}\n\n/* Changes"),
     ("a server is drained with chunks left", "master/cluster/servers/drain.c",
-     "count->chunks == 0 && count->open == 0", "count->open == 0"),
+     "drain_count_is_zero(count)", "count->open == 0"),
     ("a short absence starts copies", "master/chunks/repair/repair_view.c",
      "!server->up && view->now_ms < server->down_since_ms + view->limits.grace_ms", "false"),
     ("balancing moves a chunk into fewer racks", "master/chunks/placement/spread.c",

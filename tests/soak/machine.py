@@ -157,7 +157,8 @@ class Machine:
 
     def crashes(self):
         """A daemon may exit with a reason, such as a full disk, and is then started again."""
-        found = re.finditer(r"^gfsctl: (.* ended \(killed by signal (?!9).*)$", self.messages(), re.M)
+        found = re.finditer(r"^gfsctl: (.* ended \(killed by signal (?!9).*)$", self.messages(),
+                            re.M)
         ends = [end[1] for end in found if not self.has_outlived_disk(end)]
         for log in self.folder / "machine.log", self.folder / "mount.log":
             if log.exists():  # a mount has its own supervisor
