@@ -110,6 +110,38 @@ static void a_write_just_after_an_invalidation_puts_the_next_size_in_doubt(void 
     node_remove_handle(table, &handle);
 }
 
+/* Repeats the read while it is told to wait. */
+static enum node_read_result finish_read(struct node_task *read, uint64_t offset, uint64_t got_end)
+{
+    enum node_read_result result;
+    while ((result = node_end_read(table, read, offset, offset + PAGE, got_end, NODE_READ_PAGE)) ==
+           NODE_READ_LATER) {
+        table->now_ms += NODE_REPLY_MS;
+    }
+    return result;
+}
+
+/* The kernel has ignored the size 0 of a truncation elsewhere, and the file has grown again. */
+static void a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 3 * PAGE + 100);
+    struct node_task ahead, low, high;
+    node->cache.size = 0;
+    node->cache.has_size = false;
+    node_task_begin(table, &ahead, 7, 2);
+    node_fail_read(table, &ahead, 0, 4 * PAGE);
+    node_task_end(table, &ahead);
+
+    node_task_begin(table, &low, 7, 2);
+    node_task_begin(table, &high, 7, 3);
+    assert_int_equal(finish_read(&high, 3 * PAGE, 3 * PAGE), NODE_READ_GOOD);
+    assert_int_equal(finish_read(&low, 2 * PAGE, 2 * PAGE + 100), NODE_READ_REFUSE);
+    node_task_end(table, &high);
+    node_task_end(table, &low);
+    node_remove_handle(table, &handle);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +149,7 @@ int main(void)
         TEST(a_page_that_was_read_again_during_a_write_is_dropped),
         TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
+        TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -93,9 +93,10 @@ struct node_cache {
     uint64_t grown_at, shrunk_ms;
     uint64_t dropped_at; /* when its pages were; 0: a reply or an invalidation has followed */
     uint64_t refused_ms; /* of the last failed read, whose repetition is later */
-    uint64_t touched_ms; /* since then it has accepted the replies to requests */
-    uint64_t truncated_ms, extended_ms;   /* by this mount; the latter past its pages */
-    uint64_t early_offset, early_ms;      /* of the last read that ended below its size */
+    uint64_t lowered_ms, lowered_to;    /* of the last short read that may have lowered its size */
+    uint64_t touched_ms;                /* since then it has accepted the replies to requests */
+    uint64_t truncated_ms, extended_ms; /* by this mount; the latter past its pages */
+    uint64_t early_offset, early_ms;    /* of the last read that ended below its size */
     uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
     bool has_written_pages;               /* which may be without data too */
     bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */

@@ -342,7 +342,8 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
     if (is_repeated) {
         bool may_be_unhandled =
             cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
-        return has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled);
+        bool is_overtaken = cache->lowered_ms >= task->began_ms && cache->lowered_to > got_end;
+        return is_overtaken || (has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled));
     }
     return !cache->has_written_pages || has_shrunk;
 }
@@ -445,6 +446,8 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
             return result;
         }
         cache->size = min_u64(cache->size, got_end);
+        cache->lowered_ms = nodes_kernel_ms(table);
+        cache->lowered_to = got_end;
     }
     limit_size(cache, got_end);
     if (kind != NODE_READ_DIRECT) {
