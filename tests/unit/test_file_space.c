@@ -223,6 +223,10 @@ static void a_plausible_time_of_a_write_becomes_the_mtime(void **state)
     fx.now_ms -= 4000; /* the clock is set back */
     write_at(&fx, file, 0, 1, NS(fx.now_ms - 30));
     assert_int_equal(file->mtime_ms, fx.now_ms - 30);
+    written_ns = NS(fx.now_ms + 10);
+    fx.now_ms -= 59000; /* the commit reaches a new leader, whose clock is behind */
+    write_at(&fx, file, 0, 1, written_ns);
+    assert_int_equal(NS((int64_t)file->mtime_ms), written_ns);
     fixture_close(&fx);
 }
 

@@ -374,6 +374,37 @@ static void a_lock_passes_on_when_the_replicas_refuse_the_old_lease(void **state
     rig_free_msg(&answer);
 }
 
+static int64_t mtime_ms(void)
+{
+    Gfs__LookupRequest msg = GFS__LOOKUP_REQUEST__INIT;
+    struct rig_answer answer;
+    msg.path = rig_bytes("/file");
+    assert_int_equal(rig_call(GFS_MSG_LOOKUP, &msg, &answer), GFS_OK);
+    int64_t time_ms = ((Gfs__LookupReply *)answer.msg)->attr->mtime_ms;
+    rig_free_msg(&answer);
+    return time_ms;
+}
+
+static void stamp_by_a_faster_clock(void)
+{
+    struct inode *inode;
+    if (ns_inode(rig.fx.ns, file, &inode) == GFS_OK) {
+        inode->mtime_ms = service_wall_ms() + 50000;
+    }
+}
+
+static void a_dead_writer_changes_an_mtime_from_a_leader_that_was_ahead(void **state)
+{
+    struct client waiter;
+    struct rig_answer answer;
+    rig_on_loop(stamp_by_a_faster_clock);
+    int64_t before_ms = mtime_ms();
+    evict_writer(&waiter, &answer);
+    get_lock(&waiter);
+    rig_free_msg(&answer);
+    assert_int_not_equal(mtime_ms(), before_ms);
+}
+
 static void require_more_replicas(void)
 {
     struct inode *inode;
@@ -428,6 +459,7 @@ int main(void)
         TEST(a_listing_has_pages),
         TEST(a_deposed_leader_grants_no_lock_and_extends_no_lease),
         TEST(a_lock_passes_on_when_the_replicas_refuse_the_old_lease),
+        TEST(a_dead_writer_changes_an_mtime_from_a_leader_that_was_ahead),
         TEST(without_a_new_version_the_lease_is_not_extended),
         TEST(without_a_new_version_the_lock_passes_on_when_the_lease_is_over),
     };

@@ -195,7 +195,8 @@ static bool was_being_written(const struct service *service, const struct inode 
     struct inode_attr attr;
     ns_attr(service_ns(service), inode, &attr);
     int64_t age_ms = service_wall_ms() - attr.mtime_ms;
-    return age_ms >= 0 && (uint64_t)age_ms < options->session_timeout_ms + 3 * options->lease_ms &&
+    return age_ms > -NS_CLOCK_SKEW_MS &&
+           age_ms < (int64_t)(options->session_timeout_ms + 3 * options->lease_ms) &&
            !ns_identify(service_ns(service), inode).is_recorded;
 }
 

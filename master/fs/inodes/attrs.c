@@ -6,11 +6,11 @@
 #include "rare.h"
 #include "retention_default.h"
 #include "saved_table.h"
+#include "uptime.h"
 
 #define MODE_GROUP_EXECUTE 0010U
 /* Only a file's owner may set its mtime at will. */
 #define WRITTEN_BEHIND_MAX_MS 3600000
-#define WRITTEN_AHEAD_MAX_MS  5000
 
 /* ---- reading ------------------------------------------------------------------------------- */
 
@@ -123,7 +123,7 @@ void ns_stamp_write(struct namespace *ns, struct inode *inode, int64_t written_n
     const struct ns_time mtime = {inode->mtime_ms, inode->mtime_extra_ns};
     const struct ns_time ctime = {inode->ctime_ms, inode->ctime_extra_ns};
     bool is_plausible = written_ns > 0 && written.ms >= now_ms - WRITTEN_BEHIND_MAX_MS &&
-                        written.ms <= now_ms + WRITTEN_AHEAD_MAX_MS;
+                        written.ms < now_ms + NS_CLOCK_SKEW_MS;
     /* An mtime after the ctime or the clock is no evidence of a later write. */
     bool is_future = is_before(ctime, mtime) || mtime.ms > now_ms;
     retention_note_write(ns, inode);

@@ -11,6 +11,8 @@
 
 #include "namespace.h"
 
+#define NS_CLOCK_SKEW_MS 60000 /* by which the wall times of an earlier leader may be ahead */
+
 /* Always above 0. */
 int64_t ns_uptime_ms(const struct namespace *ns);
 /* REQUIRES: a serving master adds no more than the real time since its last call. */
