@@ -32,6 +32,11 @@ static uint64_t special_owner(const struct lock_owner *owner)
     return owner->flock && is_special ? owner->id : 0;
 }
 
+bool lock_owner_is_close(const struct lock_owner *owner)
+{
+    return special_owner(owner) == GFS_LOCK_OWNER_CLOSE;
+}
+
 bool lock_ranges_overlap(const struct lock_range *a, const struct lock_range *b)
 {
     return a->start <= b->end && b->start <= a->end && a->owner.flock == b->owner.flock &&

@@ -64,6 +64,8 @@ const struct lock_range *lock_set_conflict(const struct lock_set *set,
                                            const struct lock_range *after);
 void lock_set_remove_session(struct lock_set *set, uint64_t session);
 
+/* See GFS_LOCK_OWNER_CLOSE. */
+bool lock_owner_is_close(const struct lock_owner *owner);
 bool lock_owners_equal(const struct lock_owner *a, const struct lock_owner *b);
 bool lock_ranges_overlap(const struct lock_range *a, const struct lock_range *b);
 bool lock_ranges_conflict(const struct lock_range *a, const struct lock_range *b);

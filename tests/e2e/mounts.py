@@ -27,6 +27,11 @@ def own_root_directory(cluster):
         cluster.ok("chown", f"{os.geteuid()}:{os.getegid()}", "/")
 
 
+def signal_servers(cluster, signo):
+    for server in cluster.servers:
+        server.signal(signo)
+
+
 class Mount:
     """One process in the foreground; its log is beside the mount point."""
 

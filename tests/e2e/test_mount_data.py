@@ -14,7 +14,7 @@ import pytest
 import data_model
 from cluster import MIB, random_bytes
 from data_model import opened
-from mounts import read, write
+from mounts import read, signal_servers, write
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse
@@ -146,11 +146,6 @@ def test_data_drains_without_a_close(mount, other_mount):
     with opened(mount / "f", os.O_WRONLY | os.O_CREAT) as fd:
         os.write(fd, b"unsynced")
         wait_until(lambda: read(other_mount / "f") == b"unsynced", "it is committed")
-
-
-def signal_servers(cluster, signo):
-    for server in cluster.servers:
-        server.signal(signo)
 
 
 def test_async_close_returns_early_and_unmounting_drains(cluster, make_mount):

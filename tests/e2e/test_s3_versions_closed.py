@@ -3,13 +3,13 @@
 import contextlib
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
 
 import wire
-from mounts import Mount, write
-from test_mount_data import signal_servers
+from mounts import Mount, signal_servers, write
 from test_s3_versions_mount import box, mounted, plain  # noqa: F401
 from waiting import wait_until
 
@@ -90,3 +90,35 @@ def test_removing_a_tree_waits_for_the_closed_files_in_it(box, folder):  # noqa:
         box.cluster.ctl("--timeout", 1, "rm", "-r", f"{box.top}/tree")
     box.cluster.ok("rm", "-rf", f"{box.top}/tree")
     assert b"old" in box.bodies("tree/below/key")
+
+
+def test_moving_a_tree_away_waits_for_the_closed_files_in_it(box, folder):  # noqa: F811
+    os.makedirs(f"{box.dir}/tree/below")
+    move = "mv", f"{box.top}/tree", "/moved away"
+    with stalled_close(box, folder, "tree/below/key"):
+        signal_servers(box.cluster, signal.SIGCONT)
+        box.cluster.ctl("--timeout", 1, *move)
+    if os.path.exists(f"{box.dir}/tree"):
+        box.cluster.ok(*move)
+    assert b"old" in box.bodies("tree/below/key")
+
+
+def test_later_closes_cannot_delay_the_removal_of_a_tree(box, early, folder):  # noqa: F811
+    """They sync by themselves. A close beside the tree still returns early."""
+    os.makedirs(f"{box.dir}/tree")
+    remove = "rm", "-r", f"{box.top}/tree"
+    with (open(early / "tree/later", "wb") as later, open(early / "beside", "wb") as beside,
+          ThreadPoolExecutor(2) as pool):
+        with stalled_close(box, folder, "tree/key"):
+            removed = pool.submit(box.cluster.ok, *remove)
+            box.cluster.ctl("--timeout", 1, *remove)  # by now a removal has arrived
+            later.write(b"later")
+            closed = pool.submit(later.close)
+            beside.write(b"beside")
+            beside.close()
+            assert wait([closed], 0.3).not_done
+            signal_servers(box.cluster, signal.SIGCONT)
+            closed.result()
+        removed.result()
+    assert b"old" in box.bodies("tree/key")
+    assert b"later" in box.bodies("tree/later")

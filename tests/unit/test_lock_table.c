@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "gfs_inode.h"
 #include "master/fs/locks/lock_table.h"
 
 #define NONE      LOCK_MODE_NONE
@@ -188,6 +189,32 @@ static void the_grace_period_allows_only_reclaims(void **state)
     assert_int_equal(lock_table_count(table, 2), 1);
     assert_int_equal(lock_table_reclaim(table, INODE, &request.range), GFS_ERR_WOULD_BLOCK);
     assert_int_equal(acquire(range(1, EXCLUSIVE, 0, 9)), GFS_ERR_WOULD_BLOCK);
+}
+
+static void a_repeated_grant_stands_although_new_locks_are_blocked(void **state)
+{
+    struct lock_request request = whole(1, EXCLUSIVE);
+    assert_int_equal(acquire(request), GFS_OK);
+    request.sequence = sequence;
+    request.is_blocked = true;
+    assert_int_equal(lock_table_acquire(table, &request, now_ms, &conflict), GFS_OK);
+    assert_int_equal(acquire(on(INODE + 1, request)), GFS_ERR_WOULD_BLOCK);
+    assert_int_equal(lock_table_total(table), 1);
+}
+
+static void files_with_close_locks_are_listed_apart(void **state)
+{
+    struct lock_request request = whole(1, EXCLUSIVE);
+    assert_int_equal(acquire(on(1, request)), GFS_OK);
+    request.range.owner.id = GFS_LOCK_OWNER_CLOSE;
+    assert_int_equal(acquire(on(2, request)), GFS_OK);
+    assert_int_equal(acquire(on(2, request)), GFS_OK);
+    assert_int_equal(lock_table_reclaim(table, 3, &request.range), GFS_OK);
+    assert_int_equal(lock_table_next_closing(table, 0), 2);
+    assert_int_equal(lock_table_next_closing(table, 2), 3);
+    assert_int_equal(lock_table_next_closing(table, 3), 0);
+    lock_table_close(table, 1, 2, now_ms);
+    assert_int_equal(lock_table_next_closing(table, 0), 3);
 }
 
 static void a_cycle_across_files_is_a_deadlock(void **state)
@@ -393,6 +420,8 @@ int main(void)
         TEST(late_and_repeated_requests_change_nothing),
         TEST(a_ticket_is_for_one_request),
         TEST(the_grace_period_allows_only_reclaims),
+        TEST(a_repeated_grant_stands_although_new_locks_are_blocked),
+        TEST(files_with_close_locks_are_listed_apart),
         TEST(a_cycle_across_files_is_a_deadlock),
         TEST(two_upgrades_deadlock_behind_any_holder_but_flocks_do_not),
         TEST(limits_refuse_locks_but_not_unlocks),

@@ -4,9 +4,12 @@
  * whose contents are kept waits too, even if it is that mount's own, and for each such file in
  * turn.
  *
- * A wait ends at the first release, even if the lock has been taken again by then, so a file
- * that is rewritten all the time cannot starve its readers. If the release takes long, the request
- * gets BUSY and the client repeats it. That also covers a lock that ends with its session.
+ * Files that are rewritten all the time cannot starve a request. An open goes on at the first
+ * release, even if the lock has been taken again by then. A request that takes names would lose
+ * that data, so its files get no new close locks while it waits; their mounts then sync in close.
+ *
+ * If the release takes long, the request gets BUSY and the client repeats it. That also covers a
+ * lock that ends with its session.
  */
 #include "close_waits.h"
 
@@ -20,10 +23,13 @@
 
 #define WAITS_MAX   1024U
 #define WAIT_MAX_MS 1000U
+#define RETRY_MS    2000U /* within which a client repeats a refused request */
 
 struct close_wait {
-    struct rpc_request *request;
+    struct rpc_request *request; /* NULL: refused; `taken` stays in force for its retry */
     uint64_t inode;
+    uint64_t taken[REQUEST_PATHS_MAX]; /* kept files and trees that are to lose their names */
+    uint32_t taken_count;
     uint64_t until_ms;
     bool is_released;
     struct close_wait *prev, *next;
@@ -79,53 +85,46 @@ static bool takes_name(const struct request *request, uint32_t index)
 
 static bool is_awaited(const struct close_waits *waits, struct inode *file)
 {
-    return inode_id(file) != waits->released && is_closing(waits, 0, inode_id(file)) &&
-           service_keeps(waits->service, file);
+    return is_closing(waits, 0, inode_id(file)) && service_keeps(waits->service, file);
 }
 
-/* Searches the locks, which are usually far fewer than the files below. 0: none. */
-static uint64_t awaited_below(const struct close_waits *waits, struct inode *dir)
+/* A closing file at or below `top` whose contents are kept; 0: none. */
+static uint64_t awaited_at(const struct close_waits *waits, struct inode *top)
 {
-    if (!service_keeps(waits->service, dir)) {
-        return 0;
+    if (!ns_is_populated(top)) {
+        return is_awaited(waits, top) ? inode_id(top) : 0;
     }
     struct namespace *ns = service_ns(waits->service);
-    struct lock_position position = {0};
-    struct lock_entry lock;
-    while (lock_table_next(waits->table, &position, &lock)) {
+    uint64_t id = 0;
+    while ((id = lock_table_next_closing(waits->table, id)) != 0) {
         struct inode *file;
-        if (lock.range.owner.id == GFS_LOCK_OWNER_CLOSE &&
-            ns_inode_live(ns, lock.inode, &file) == GFS_OK &&
-            ns_is_below(ns, file, inode_id(dir)) && is_awaited(waits, file)) {
-            return lock.inode;
+        if (ns_inode_live(ns, id, &file) == GFS_OK && ns_is_below(ns, file, inode_id(top)) &&
+            is_awaited(waits, file)) {
+            break;
         }
     }
-    return 0;
+    return id;
 }
 
-/* The file whose close the request waits for; 0: none. */
-static uint64_t awaited_file(const struct close_waits *waits, const struct request *request)
+/* The result's inode is 0 if the request need not wait. */
+static struct close_wait plan_wait(const struct close_waits *waits, const struct request *request)
 {
+    struct close_wait wait = {.request = request->rpc};
     uint64_t opened = request->has_waited ? 0 : opened_file(request);
     uint64_t asker = request->session != NULL ? request->session->record.id : 0;
     if (opened != 0 && is_closing(waits, asker, opened)) {
-        return opened;
+        wait.inode = opened;
     }
+    bool takes_trees = request->recursive || request->change.source == REQUEST_MOVED;
     for (uint32_t i = 0; i < request->path_count; i++) {
         struct inode *inode = request->paths[i].at.inode;
-        if (inode == NULL || !takes_name(request, i)) {
-            continue;
-        }
-        if (is_awaited(waits, inode)) {
-            return inode_id(inode);
-        }
-        uint64_t below =
-            request->recursive && ns_is_populated(inode) ? awaited_below(waits, inode) : 0;
-        if (below != 0) {
-            return below;
+        if (inode != NULL && takes_name(request, i) && (takes_trees || !ns_is_populated(inode)) &&
+            service_keeps(waits->service, inode)) {
+            wait.taken[wait.taken_count++] = inode_id(inode);
+            wait.inode = wait.inode != 0 ? wait.inode : awaited_at(waits, inode);
         }
     }
-    return 0;
+    return wait;
 }
 
 static void arm(struct close_waits *waits)
@@ -142,8 +141,11 @@ static void arm(struct close_waits *waits)
 
 bool close_waits_admit(struct close_waits *waits, const struct request *request)
 {
-    uint64_t inode = awaited_file(waits, request);
-    if (inode == 0) {
+    if (lock_table_next_closing(waits->table, 0) == 0) {
+        return true;
+    }
+    const struct close_wait planned = plan_wait(waits, request);
+    if (planned.inode == 0) {
         return true;
     }
     struct rpc_request *rpc = request->rpc;
@@ -155,9 +157,8 @@ bool close_waits_admit(struct close_waits *waits, const struct request *request)
     /* The refusal names the cause, so it must reach the client before its deadline. */
     uint64_t now_ms = loop_now_ms();
     uint64_t left_ms = rpc->deadline_ms > now_ms ? rpc->deadline_ms - now_ms : 0;
-    *wait = (struct close_wait){.request = rpc,
-                                .inode = inode,
-                                .until_ms = now_ms + MIN(left_ms / 2, WAIT_MAX_MS)};
+    *wait = planned;
+    wait->until_ms = now_ms + MIN(left_ms / 2, WAIT_MAX_MS);
     rpc->is_patient = true;
     DL_APPEND(waits->list, wait);
     waits->count++;
@@ -165,11 +166,29 @@ bool close_waits_admit(struct close_waits *waits, const struct request *request)
     return false;
 }
 
+bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode)
+{
+    struct namespace *ns = service_ns(waits->service);
+    struct inode *file;
+    if (waits->list == NULL || ns_inode_live(ns, inode, &file) != GFS_OK) {
+        return false;
+    }
+    const struct close_wait *wait;
+    DL_FOREACH (waits->list, wait) {
+        for (uint32_t i = 0; i < wait->taken_count; i++) {
+            if (ns_is_below(ns, file, wait->taken[i])) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void close_waits_released(struct close_waits *waits, uint64_t inode)
 {
     struct close_wait *wait;
     DL_FOREACH (waits->list, wait) {
-        wait->is_released |= wait->inode == inode;
+        wait->is_released |= wait->request != NULL && wait->inode == inode;
     }
     arm(waits);
 }
@@ -182,17 +201,18 @@ static void on_timer(struct loop_timer *timer)
     waits->list = NULL;
     for (struct close_wait *next; wait != NULL; wait = next) {
         next = wait->next;
+        if (wait->request != NULL && !wait->is_released && now_ms >= wait->until_ms) {
+            refuse(wait->request);
+            wait->request = NULL;
+            wait->until_ms = wait->taken_count > 0 ? now_ms + RETRY_MS : 0;
+        }
         if (!wait->is_released && now_ms < wait->until_ms) {
             DL_APPEND(waits->list, wait);
             continue;
         }
         waits->count--;
         if (wait->is_released) {
-            waits->released = wait->inode;
             pipeline_restart(waits->service, wait->request, true);
-            waits->released = 0;
-        } else {
-            refuse(wait->request);
         }
         free(wait);
     }
@@ -215,7 +235,9 @@ void close_waits_stop(struct close_waits *waits)
     }
     for (struct close_wait *next; waits->list != NULL; waits->list = next) {
         next = waits->list->next;
-        service_refuse(waits->list->request, GFS_ERR_STOPPING, NULL);
+        if (waits->list->request != NULL) {
+            service_refuse(waits->list->request, GFS_ERR_STOPPING, NULL);
+        }
         free(waits->list);
     }
     *waits = (struct close_waits){0};

@@ -10,7 +10,6 @@ struct close_waits {
     const struct lock_table *table;
     struct close_wait *list;
     uint32_t count;
-    uint64_t released; /* the file that the request now restarting has waited for; else 0 */
     struct loop_timer timer;
 };
 
@@ -20,6 +19,8 @@ enum gfs_err close_waits_init(struct close_waits *waits, struct service *service
 void close_waits_stop(struct close_waits *waits);
 /* As service_locks_admit. */
 bool close_waits_admit(struct close_waits *waits, const struct request *request);
+/* Whether a request waits to take the file's name, so that it must get no new close lock. */
+bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode);
 /* The file's close lock was released. Its requests go on in a later turn of the loop. */
 void close_waits_released(struct close_waits *waits, uint64_t inode);
 

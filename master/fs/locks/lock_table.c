@@ -25,6 +25,7 @@ struct file {
     struct waiter *waiters; /* in order of arrival */
     uint32_t waiter_count;
     uint32_t slot;
+    struct file *prev, *next; /* in `closing`; otherwise NULL */
     UT_hash_handle hh;
 };
 
@@ -71,6 +72,7 @@ struct slot {
 struct lock_table {
     lock_wake_fn *wake;
     struct file *files;
+    struct file *closing; /* see lock_table_next_closing */
     struct session *sessions;
     struct history *histories;
     struct waiter *waiters;
@@ -122,6 +124,9 @@ static void drop_if_unused(struct lock_table *table, struct file *file)
     if (file != NULL && file->held.count == 0 && file->waiters == NULL) {
         table->slots[file->slot] = (struct slot){.next_free = table->first_free};
         table->first_free = file->slot + 1;
+        if (file->prev != NULL) {
+            DL_DELETE(table->closing, file);
+        }
         HASH_DEL(table->files, file);
         free(file);
     }
@@ -198,6 +203,9 @@ static enum gfs_err hold(struct lock_table *table, struct session *session, uint
     uint32_t before = file->held.count;
     enum gfs_err err = lock_set_raise(&file->held, range, max_count(table, session, file, factor));
     recount(table, session, before, file->held.count);
+    if (file->prev == NULL && lock_owner_is_close(&range->owner)) {
+        DL_APPEND(table->closing, file);
+    }
     drop_if_unused(table, file);
     return err == GFS_OK ? GFS_OK : GFS_ERR_NO_LOCKS;
 }
@@ -401,7 +409,9 @@ static enum gfs_err acquire(struct lock_table *table, struct session *session,
     if (waiter != NULL && !is_for(waiter, request)) {
         return GFS_ERR_INVAL;
     }
-    enum gfs_err err = lock_table_test(table, request, ret_conflict);
+    assert(!request->is_blocked || request->ticket == 0);
+    enum gfs_err err =
+        request->is_blocked ? GFS_ERR_WOULD_BLOCK : lock_table_test(table, request, ret_conflict);
     if (err == GFS_OK) {
         err = hold(table, session, request->inode, &request->range, 1);
     } else if (err == GFS_ERR_WOULD_BLOCK && request->ticket != 0) {
@@ -581,4 +591,10 @@ bool lock_table_next(const struct lock_table *table, struct lock_position *inout
         return true;
     }
     return false;
+}
+
+uint64_t lock_table_next_closing(const struct lock_table *table, uint64_t inode)
+{
+    const struct file *file = inode == 0 ? table->closing : find_file(table, inode)->next;
+    return file != NULL ? file->inode : 0;
 }

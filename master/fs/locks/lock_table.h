@@ -33,6 +33,7 @@ struct lock_request {
     uint64_t sequence;
     uint64_t ticket; /* 0: do not queue */
     bool in_grace;   /* other sessions may have locks that they have not reclaimed yet */
+    bool is_blocked; /* WOULD_BLOCK even without a conflict. REQUIRES: no ticket */
 };
 
 /* NULL: out of memory. */
@@ -45,7 +46,7 @@ void lock_table_free(struct lock_table *table);
  * NO_LOCKS: a limit is reached, or memory is out.
  */
 /* Also WOULD_BLOCK, DEADLOCK, or STARTING in the grace period. Sets *ret_conflict with WOULD_BLOCK,
- * except for a repetition. */
+ * except for a repetition or with is_blocked. */
 enum gfs_err lock_table_acquire(struct lock_table *table, const struct lock_request *request,
                                 uint64_t now_ms, struct lock_range *ret_conflict) GFS_MUST_CHECK;
 enum gfs_err lock_table_release(struct lock_table *table, const struct lock_request *request,
@@ -85,5 +86,8 @@ struct lock_entry {
 /* Lists each file's locks, then its waiters in order of arrival. False: there are no more. */
 bool lock_table_next(const struct lock_table *table, struct lock_position *inout_position,
                      struct lock_entry *ret_entry);
+/* Lists the files that have a close lock, or had one and are still locked otherwise. 0 begins and
+ * ends the list, which must not change meanwhile. */
+uint64_t lock_table_next_closing(const struct lock_table *table, uint64_t inode);
 
 #endif

@@ -168,6 +168,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     Gfs__LockReply *reply = op->reply;
     switch (msg->action) {
     case GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE:
+        lock.is_blocked = service_lock_is_blocked(op->service, &lock);
         err = lock_table_acquire(table, &lock, loop_now_ms(), &conflict);
         break;
     case GFS__LOCK_ACTION__LOCK_ACTION_RELEASE:

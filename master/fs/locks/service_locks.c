@@ -6,7 +6,6 @@
 #include <utlist.h>
 
 #include "close_waits.h"
-#include "gfs_inode.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
 
@@ -172,9 +171,15 @@ static void guard(struct service *service, struct request *request)
     }
 }
 
+bool service_lock_is_blocked(struct service *service, const struct lock_request *lock)
+{
+    return lock_owner_is_close(&lock->range.owner) && lock->ticket == 0 &&
+           close_waits_blocks_lock(&module_locks(service)->close_waits, lock->inode);
+}
+
 void service_locks_released(struct service *service, uint64_t inode, const struct lock_owner *owner)
 {
-    if (owner->flock && owner->id == GFS_LOCK_OWNER_CLOSE) {
+    if (lock_owner_is_close(owner)) {
         close_waits_released(&module_locks(service)->close_waits, inode);
     }
 }

@@ -12,6 +12,8 @@ const struct inode *service_lock_dir(const struct service *service, uint64_t id)
 void service_locks_wait(struct service *service, struct rpc_request *take_request, uint64_t session,
                         uint64_t ticket, uint32_t wait_ms);
 
+/* For lock_request.is_blocked. */
+bool service_lock_is_blocked(struct service *service, const struct lock_request *lock);
 /* The owner has released its locks in a range of the file. */
 void service_locks_released(struct service *service, uint64_t inode,
                             const struct lock_owner *owner);
