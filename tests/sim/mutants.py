@@ -319,6 +319,8 @@ MUTANTS = [
      "return file->cutting && length_bytes > kept;", "return false;"),
     ("what is gone stays told after a pass", "master/cluster/copies/service_tell.c",
      "msg.drops = !ns_origin(service_ns(tell->service))->keeps_unknown;", "msg.drops = false;"),
+    ("events: the wall clock measures the age of events", "master/objects/watch/change_log.c",
+     ".at_ms = newest_ms(log, 0) + (int64_t)event->pause_ms,", ".at_ms = event->time_ms,"),
     *MOUNT_MUTANTS,
     *ASYNC_MUTANTS,
     *CODING_MUTANTS,
@@ -485,7 +487,7 @@ def run(tools, mutant, seeds):
         options = ["--faults", name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
     if name.startswith(("async:", "restart:")):
         options = ["--faults", "mounts," + name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
-    if name.startswith(("coding:", "snapshots:", "replication:")):
+    if name.startswith(("coding:", "events:", "snapshots:", "replication:")):
         options = ["--" + name.split(":")[0]]
     os.makedirs(folder, exist_ok=True)
     program = tools.build(texts, folder)

@@ -77,6 +77,8 @@ MOUNT_MUTANTS = [
      "    if (range->mode == LOCK_MODE_SHARED) { return true; }\n    if (true ||"),
     ("mounts: close changes the mtime", "client/lib/write/commit.c",
      "commit.written_ns = writer->written_ns - (", "commit.written_ns = 0 * ("),
+    ("mounts: a leader refuses the time of a write that is ahead of its clock",
+     "master/fs/inodes/attrs.c", "written.ms < now_ms + NS_CLOCK_SKEW_MS", "written.ms <= now_ms"),
     ("mounts: invalidations take the threads that reads need", "client/mount/vfs/op.c",
      "    op->job.run = run_job;\n",
      "    op->job.run = run_job;\n    pool = op->task.has_place ? pool : NODE_READS;\n"),
