@@ -122,3 +122,37 @@ def test_later_closes_cannot_delay_the_removal_of_a_tree(box, early, folder):  #
         removed.result()
     assert b"old" in box.bodies("tree/key")
     assert b"later" in box.bodies("tree/later")
+
+
+@pytest.mark.parametrize("mode", ["r+b", "ab"])
+def test_reopening_a_closed_file_keeps_its_version(box, early, mode):  # noqa: F811
+    def write_twice(key):
+        write(early / key, b"first")
+        with open(early / key, mode) as file:
+            file.write(b"second")
+
+    keys = [f"key {number}." for number in range(80)]
+    with ThreadPoolExecutor(40) as pool:
+        list(pool.map(write_twice, keys))
+    os.statvfs(early)  # waits for the closed files
+    assert [key for key in keys if box.bodies(key)[1:] != [b"first"]] == []
+
+
+def test_no_close_is_early_while_the_versions_of_its_tree_are_saved(box, early):  # noqa: F811
+    """The removal stays at ending the file's lease, because the chunkservers are stopped."""
+    os.makedirs(f"{box.dir}/tree")
+    remove = "rm", "-r", f"{box.top}/tree"
+    with open(early / "tree/key", "wb", buffering=0) as file, ThreadPoolExecutor(2) as pool:
+        file.write(b"synced")
+        os.fsync(file)
+        try:
+            signal_servers(box.cluster, signal.SIGSTOP)
+            removed = pool.submit(box.cluster.ctl, *remove)
+            box.cluster.ctl("--timeout", 1, *remove)  # by now a removal has arrived
+            file.write(b", and more")
+            closed = pool.submit(file.close)
+            is_early = bool(wait([closed], 0.3).done) and not removed.done()
+        finally:
+            signal_servers(box.cluster, signal.SIGCONT)
+        closed.result()
+    assert not is_early

@@ -365,7 +365,7 @@ void pipeline_continue(struct service *service, struct rpc_request *take_request
 {
     struct request request;
     request_init(&request, service->parts.ns, take_request);
-    request.next_guard = GUARD_tree_check;
+    request.next_guard = GUARD_locks;
     request.checked_top = checked_top;
     request.saved = saved;
     service->request_us = clock_now_us();

@@ -29,7 +29,7 @@ void pipeline_restart(struct service *service, struct rpc_request *take_request,
 /* For a guard: runs the remaining stages. The request's message may be gone afterwards. */
 void pipeline_proceed(struct service *service, struct request *request);
 /* For a guard that has taken a request and done work for it: authorizes it again, and goes on at
- * the check of its tree. The arguments become the request's fields of these names. */
+ * the guard of locks. The arguments become the request's fields of these names. */
 void pipeline_continue(struct service *service, struct rpc_request *take_request,
                        uint64_t checked_top, const void *saved);
 /* For a change of this inode that has waited: its directory may have become a standby, or its

@@ -243,6 +243,8 @@ const struct service_client *service_client_next(const struct service *service, 
 /* ---- service_tree.c ---- */
 /* Call when an inode is created or moved, or its permissions change. */
 void service_tree_changed(struct service *service, struct inode *inode);
+/* Whether the permissions of a tree with this inode are being checked. */
+bool service_tree_check_covers(const struct service *service, const struct inode *inode);
 
 /* ---- service_work.c ---- */
 void service_work_begin(struct service *service, struct service_work *work);

@@ -140,6 +140,17 @@ static void guard(struct service *service, struct request *request)
     }
 }
 
+bool service_tree_check_covers(const struct service *service, const struct inode *inode)
+{
+    const struct service_tree *tree;
+    DL_FOREACH (module_tree_check(service)->list, tree) {
+        if (ns_is_below(service_ns(service), inode, tree->walk.top)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void service_tree_changed(struct service *service, struct inode *inode)
 {
     const struct namespace *ns = service_ns(service);

@@ -1,12 +1,12 @@
 /*
  * Opens that wait for the data of a file that a mount has closed early (decision 84). That mount
- * holds the file's close lock until the data is committed. A request that takes the name of a file
- * whose contents are kept waits too, even if it is that mount's own, and for each such file in
- * turn.
+ * holds the file's close lock until the data is committed. If the file's contents are kept, a
+ * request that takes its name or opens it for writing waits too, even if it is that mount's own,
+ * and for each such file in turn.
  *
- * Files that are rewritten all the time cannot starve a request. An open goes on at the first
- * release, even if the lock has been taken again by then. A request that takes names would lose
- * that data, so its files get no new close locks while it waits; their mounts then sync in close.
+ * Files that are rewritten all the time cannot starve a request. An ordinary open goes on at the
+ * first release, even if the lock has been taken again by then. The other requests would lose that
+ * data, so their files get no new close locks until they have run; mounts then sync in close.
  *
  * If the release takes long, the request gets BUSY and the client repeats it. That also covers a
  * lock that ends with its session.
@@ -20,6 +20,7 @@
 #include "gfs_inode.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
+#include "master/fs/snapshots/snapshots.h"
 
 #define WAITS_MAX   1024U
 #define WAIT_MAX_MS 1000U
@@ -28,7 +29,7 @@
 struct close_wait {
     struct rpc_request *request; /* NULL: refused; `taken` stays in force for its retry */
     uint64_t inode;
-    uint64_t taken[REQUEST_PATHS_MAX]; /* kept files and trees that are to lose their names */
+    uint64_t taken[1 + REQUEST_PATHS_MAX]; /* kept files and trees that it replaces or removes */
     uint32_t taken_count;
     uint64_t until_ms;
     bool is_released;
@@ -38,7 +39,8 @@ struct close_wait {
 static void refuse(struct rpc_request *take_request)
 {
     service_refuse(take_request, GFS_ERR_BUSY,
-                   "a mount with async_close is still writing the file; see gfsctl locks");
+                   "a mount with async_close is still writing the file; see gfsctl locks, "
+                   "and gfsctl sessions evict if it has died");
 }
 
 /* The file that the request opens or truncates; 0: none. */
@@ -106,15 +108,30 @@ static uint64_t awaited_at(const struct close_waits *waits, struct inode *top)
     return id;
 }
 
+/* A mount syncs before it truncates, and could not while its own truncation waited. */
+static void plan_open(const struct close_waits *waits, const struct request *request,
+                      struct close_wait *wait)
+{
+    const struct request_change *change = &request->change;
+    uint64_t id = opened_file(request);
+    uint64_t asker = request->session != NULL ? request->session->record.id : 0;
+    bool writes = change->write != REQUEST_NO_WRITE || change->if_taken == REQUEST_OPENS_IT;
+    struct inode *file;
+    if (id != 0 && writes && ns_inode_live(request->ns, id, &file) == GFS_OK &&
+        service_keeps(waits->service, file)) {
+        wait->taken[wait->taken_count++] = id;
+        asker = change->write == REQUEST_TRUNCATES ? asker : 0;
+    } else if (id == 0 || request->has_waited) {
+        return;
+    }
+    wait->inode = is_closing(waits, asker, id) ? id : 0;
+}
+
 /* The result's inode is 0 if the request need not wait. */
 static struct close_wait plan_wait(const struct close_waits *waits, const struct request *request)
 {
     struct close_wait wait = {.request = request->rpc};
-    uint64_t opened = request->has_waited ? 0 : opened_file(request);
-    uint64_t asker = request->session != NULL ? request->session->record.id : 0;
-    if (opened != 0 && is_closing(waits, asker, opened)) {
-        wait.inode = opened;
-    }
+    plan_open(waits, request, &wait);
     bool takes_trees = request->recursive || request->change.source == REQUEST_MOVED;
     for (uint32_t i = 0; i < request->path_count; i++) {
         struct inode *inode = request->paths[i].at.inode;
@@ -170,8 +187,13 @@ bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode)
 {
     struct namespace *ns = service_ns(waits->service);
     struct inode *file;
-    if (waits->list == NULL || ns_inode_live(ns, inode, &file) != GFS_OK) {
+    if (ns_inode_live(ns, inode, &file) != GFS_OK || !service_keeps(waits->service, file)) {
         return false;
+    }
+    /* The later stages of such a request take several turns of the loop too. */
+    if (service_tree_check_covers(waits->service, file) ||
+        service_hold_covers(waits->service, file, false)) {
+        return true;
     }
     const struct close_wait *wait;
     DL_FOREACH (waits->list, wait) {
