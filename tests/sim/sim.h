@@ -198,6 +198,8 @@ bool sim_in_task(void);
 /* A thread in the kernel outlives sim_kill_daemon, and ends when it leaves. */
 void sim_enter_kernel(void);
 void sim_leave_kernel(void);
+/* For a thread that is not the daemon's, from before it first runs. */
+void sim_begin_in_kernel(struct sim_task *task);
 uint32_t sim_tasks_of(const struct sim_node *node); /* not ended */
 
 /* ---- nodes ----------------------------------------------------------------------------------- */

@@ -315,6 +315,11 @@ void sim_task_drop_all(struct sim_node *node)
         tasks.last = &tasks.first;
 }
 
+void sim_begin_in_kernel(struct sim_task *task)
+{
+    task->is_in_kernel = true;
+}
+
 void sim_enter_kernel(void)
 {
     tasks.running->is_in_kernel = true;

@@ -68,7 +68,6 @@ static void on_kill(struct sim_event *event)
 static void process_main(void *take_spawned)
 {
     struct spawned *spawned = take_spawned;
-    sim_enter_kernel(); /* it is no thread of the daemon */
     spawned->fn(&spawned->process);
     work_mounts_spare(&spawned->process);
     (*spawned->running)--;
@@ -87,7 +86,7 @@ void work_mounts_spawn(uint32_t mount, process_fn *fn, uint32_t *running)
     spawned->fn = fn;
     spawned->running = running;
     (*running)++;
-    sim_spawn(play.mounts[mount].node, "process", process_main, spawned);
+    sim_begin_in_kernel(sim_spawn(play.mounts[mount].node, "process", process_main, spawned));
 }
 
 void work_mounts_wait(const uint32_t *running, uint64_t limit_us, const char *otherwise)
