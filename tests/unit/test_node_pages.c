@@ -142,6 +142,31 @@ static void a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros(void **s
     node_remove_handle(table, &handle);
 }
 
+/* Another thread has lost its processor with a size in hand, so the kernel's clock stands still. */
+static void a_read_is_refused_only_when_its_repetition_can_succeed(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 3 * PAGE);
+    struct node_task read;
+    table->now_ms += NODE_WALK_MS;
+    node->cache.given_ms = table->now_ms - table->lag_ms;
+    node->cache.given_thread = 3;
+    node_task_begin(table, &read, 7, 2);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(node_end_read(table, &read, 0, PAGE, 100, NODE_READ_PAGE),
+                         NODE_READ_LATER);
+        table->now_ms += NODE_REPLY_MS;
+        table->lag_ms += NODE_REPLY_MS;
+    }
+    assert_int_equal(finish_read(&read, 0, 100), NODE_READ_REFUSE);
+    node_task_end(table, &read);
+
+    node_task_begin(table, &read, 7, 2);
+    assert_int_equal(finish_read(&read, 0, 100), NODE_READ_GOOD);
+    node_task_end(table, &read);
+    node_remove_handle(table, &handle);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +175,7 @@ int main(void)
         TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
         TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
+        TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -401,7 +401,10 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     }
     struct node_invalidation *invalidation = &node->invalidation;
     invalidation->not_before_ms = nodes_kernel_ms(table) + 2 * NODE_REPLY_MS;
-    if (!task->has_paused || nodes_kernel_ms(table) < invalidation->began_ms + NODE_REPLY_MS) {
+    /* Replies after the read's arrival do not count, or constant stat calls would starve it. */
+    uint64_t sent_ms =
+        max_u64(invalidation->began_ms, min_u64(node->cache.given_ms, task->began_ms));
+    if (!task->has_paused || nodes_kernel_ms(table) < sent_ms + NODE_REPLY_MS) {
         task->has_paused = true;
         return NODE_READ_LATER;
     }
