@@ -186,13 +186,27 @@ static void has_memory(struct op *op)
     op_queue(op, NODE_CHANGES, begin_write);
 }
 
+/* A predecessor's append is durable, or the handle would be lost. But the reply raises the kernel's
+ * size, which must not expose the zeros at the end of a cached page. */
+static void confirm_append(struct op *op)
+{
+    struct vfs_op *req = op->req;
+    req->count = req->len_bytes;
+    node_begin_write(&op->task, req->offset + req->len_bytes, !bypasses_pages(op));
+    node_drop_pages(op->vfs->nodes, op->task.node, 0);
+    if (bypasses_pages(op)) {
+        op_wait(op, node_wait_drop, end_write);
+    } else {
+        end_write(op); /* its page is locked until the reply */
+    }
+}
+
 void op_write(struct op *op)
 {
     const struct vfs_op *req = op->req;
     const struct saved_handle *saved = op->handle->saved;
     if (req->is_resent && saved != NULL && saved->last_append == req->number) {
-        op->req->count = req->len_bytes; /* it is durable, or the handle would be lost */
-        op_end(op, GFS_OK);
+        op_queue(op, NODE_CHANGES, confirm_append);
         return;
     }
     if (!bypasses_pages(op) && !(req->flags & (VFS_WRITE_BACK | O_DIRECT))) {
