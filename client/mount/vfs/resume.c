@@ -209,6 +209,25 @@ static bool is_settled(const struct vfs *vfs)
     return at == NULL && vfs->changing_count == 0;
 }
 
+/* A write keeps its pages locked. Their invalidation waits for that with a thread, which a running
+ * change may need for another. */
+static bool blocks_change(const struct op *op)
+{
+    return op->req->type == VFS_WRITE && op->task.node->invalidation.is_running &&
+           op->vfs->changing_count > 0;
+}
+
+static void release_held(struct vfs *vfs)
+{
+    for (struct op *op = vfs->held, *next; op != NULL; op = next) {
+        next = op->next_held;
+        if (!vfs->is_retiring || blocks_change(op)) {
+            DL_DELETE2(vfs->held, op, prev_held, next_held);
+            op->next(op);
+        }
+    }
+}
+
 void vfs_retire(struct vfs *vfs, uint32_t wait_ms, void (*end_process)(void))
 {
     vfs_lock(vfs);
@@ -217,15 +236,12 @@ void vfs_retire(struct vfs *vfs, uint32_t wait_ms, void (*end_process)(void))
         if (is_settled(vfs)) {
             end_process();
         }
+        release_held(vfs);
         vfs_unlock(vfs);
         clock_sleep_us(RETIRE_POLL_US);
         vfs_lock(vfs);
     }
     vfs->is_retiring = false;
-    while (vfs->held != NULL) {
-        struct op *op = vfs->held;
-        DL_DELETE2(vfs->held, op, prev_held, next_held);
-        op->next(op);
-    }
+    release_held(vfs);
     vfs_unlock(vfs);
 }
