@@ -36,7 +36,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void look_up(const char *name, uint64_t inode)
+static inline void look_up(const char *name, uint64_t inode)
 {
     struct gfs_inode_attr attr = {.inode = inode, .mode = S_IFREG, .change = 1};
     struct node_task task;
@@ -46,7 +46,7 @@ static void look_up(const char *name, uint64_t inode)
     node_task_end(table, &task);
 }
 
-static void send_size(uint32_t thread, uint64_t size_bytes)
+static inline void send_size(uint32_t thread, uint64_t size_bytes)
 {
     struct gfs_inode_attr attr = {.inode = 7,
                                   .mode = S_IFREG,
@@ -58,13 +58,13 @@ static void send_size(uint32_t thread, uint64_t size_bytes)
     node_task_end(table, &task);
 }
 
-static void show_size(uint32_t thread, uint64_t size_bytes)
+static inline void show_size(uint32_t thread, uint64_t size_bytes)
 {
     send_size(thread, size_bytes);
     nodes_thread_returned(table, thread);
 }
 
-static void check_thread(enum node_thread_state state, uint64_t cpu_ms)
+static inline void check_thread(enum node_thread_state state, uint64_t cpu_ms)
 {
     struct node_task check;
     while (!nodes_next(table, &effect)) {

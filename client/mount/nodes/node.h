@@ -45,6 +45,7 @@ struct node_task {
     uint32_t thread;      /* 0: unknown */
     unsigned name_hash;   /* of a lookup */
     bool is_retry;        /* of a system call that got ESTALE */
+    uint64_t request;     /* the kernel's number for it */
     bool is_resent;       /* a predecessor has read its request */
     bool has_place;       /* in `queue` */
     bool is_stalled;

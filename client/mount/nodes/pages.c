@@ -8,6 +8,7 @@
 #include "table.h"
 
 #define PAGE_MIN_BYTES 4096U
+#define UNKNOWN_THREAD UINT32_MAX
 
 static void limit_size(struct node_cache *cache, uint64_t size_bytes)
 {
@@ -194,7 +195,8 @@ void node_copy_size(struct node_table *table, struct node *node)
     }
 }
 
-/* For the rest it assumes the worst: a page has been dropped under a reader. */
+/* For the rest it assumes the worst: a page has been dropped under a reader and under a writer, and
+ * the kernel has yet to handle the reply to a truncation. */
 void node_restore_size(struct node_table *table, struct node *node, const char *text)
 {
     struct node_cache *cache = &node->cache;
@@ -202,6 +204,10 @@ void node_restore_size(struct node_table *table, struct node *node, const char *
     cache->size_max = nodes_next_number(&text);
     limit_size(cache, nodes_next_number(&text));
     cache->has_shrunk = cache->has_written_pages = true;
+    cache->truncated_ms = nodes_kernel_ms(table);
+    node->page_write = (struct node_page_write){.next_ms = nodes_kernel_ms(table),
+                                                .next_thread = UNKNOWN_THREAD,
+                                                .is_next_dropped = true};
     note_reply(table, cache, 0);
 }
 

@@ -31,6 +31,7 @@ struct node_retry {
     unsigned last_hash;
     bool is_refusal_last; /* that request got ESTALE */
     bool is_restored;     /* from 0.4.0, so the refused one is not known */
+    uint64_t refused_request;
     int open_flags;
     bool has_ended; /* its last request was the end of a repetition */
     void *copy;     /* until its call has ended */
@@ -108,9 +109,10 @@ static void copy_state(struct node_table *table, struct node_retry *retry)
     const uint64_t values[] = {retry->state,           retry->has_ended,
                                retry->refused,         retry->found,
                                retry->last_dir,        retry->last_hash,
-                               retry->is_refusal_last, (uint32_t)retry->open_flags};
+                               retry->is_refusal_last, (uint32_t)retry->open_flags,
+                               retry->refused_request};
     if (!retry->is_restored) {
-        nodes_copy_numbers(table, SAVED_RETRY_STATE, retry->thread, values, 8, &retry->state_copy);
+        nodes_copy_numbers(table, SAVED_RETRY_STATE, retry->thread, values, 9, &retry->state_copy);
     }
 }
 
@@ -124,6 +126,7 @@ static void restore_state(struct node_table *table, struct node_retry *retry, co
     retry->last_hash = (unsigned)nodes_next_number(&text);
     retry->is_refusal_last = nodes_next_number(&text) != 0;
     retry->open_flags = (int)nodes_next_number(&text);
+    retry->refused_request = nodes_next_number(&text);
     struct node *refused = node_find(table, retry->refused);
     if (retry->state == REPEATING && retry->open_flags != 0 && refused != NULL) {
         hold(table, retry, refused);
@@ -198,6 +201,12 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
     task->name_hash = kind == NODE_WALKS ? hash_of(name) : 0;
     if (retry == NULL) {
         return 0;
+    }
+    /* The refusal was lost with the predecessor, so this is still the first attempt. */
+    if (task->is_resent && task->thread != 0 && task->request == retry->refused_request) {
+        end_hold(table, retry);
+        nodes_drop_copy(table, &retry->copy);
+        retry->state = IDLE;
     }
     uint64_t inode = task->node->inode;
     bool asks_again =
@@ -275,6 +284,7 @@ void node_refuse(struct node_table *table, const struct node_task *task, int ope
     retry->last_dir = node->inode;
     retry->last_hash = task->name_hash;
     retry->is_refusal_last = true;
+    retry->refused_request = task->request;
     retry->open_flags = open_flags;
     if (open_flags != 0 && node_is_file(node) && !node->cache.has_size) {
         hold(table, retry, node);

@@ -126,6 +126,7 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
         enum node_request kind = op->flags & OP_WALKS   ? NODE_WALKS
                                  : op->flags & OP_OPENS ? NODE_OPENS
                                                         : NODE_CHANGES_NAME;
+        op->task.request = req->number;
         op->task.is_resent = req->is_resent;
         int repeated_flags = node_begin_request(vfs->nodes, &op->task, kind, req->name);
         if (req->type == VFS_LOOKUP) {

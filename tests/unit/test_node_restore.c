@@ -1,0 +1,67 @@
+/* What a mount's new daemon assumes about the replies of its predecessor. */
+#include "client/mount/nodes/table.h"
+#include "nodes_fixture.h"
+
+#define PAGE UINT64_C(4096)
+
+static enum node_read_result read_first_page(uint32_t thread, uint64_t got_end)
+{
+    struct node_task read;
+    node_task_begin(table, &read, 7, thread);
+    enum node_read_result result = node_end_read(table, &read, 0, PAGE, got_end, NODE_READ_PAGE);
+    node_task_end(table, &read);
+    return result;
+}
+
+static void a_read_waits_for_a_write_that_may_be_on_its_way(void **state)
+{
+    struct node *node = node_ref(table, 7);
+    node_restore_size(table, node, "100 100 100");
+    assert_int_equal(read_first_page(2, 100), NODE_READ_LATER);
+    assert_int_equal(read_first_page(0, 100), NODE_READ_LATER);
+    table->now_ms += NODE_REPLY_MS;
+    assert_int_equal(read_first_page(2, 100), NODE_READ_GOOD);
+    node_unref(table, node);
+}
+
+static void a_short_read_waits_for_the_kernel_to_finish_a_truncation(void **state)
+{
+    struct node *node = node_ref(table, 7);
+    node_restore_size(table, node, "0 468 0");
+    node->page_write.is_next_dropped = false; /* as once another write is announced */
+    assert_int_equal(read_first_page(2, 0), NODE_READ_LATER);
+    table->now_ms += NODE_REPLY_MS;
+    assert_int_equal(read_first_page(2, 0), NODE_READ_GOOD);
+    node_unref(table, node);
+}
+
+/* The predecessor has refused request 50, an open of inode 7. */
+static bool is_retry_after_refusal(uint32_t thread, uint64_t resent_request)
+{
+    struct node_task task;
+    assert_true(nodes_restore_retry(table, thread, "1 0 7 0 7 0 1 2 50", NULL));
+    node_task_begin(table, &task, 7, thread);
+    task.request = resent_request;
+    task.is_resent = true;
+    node_begin_request(table, &task, NODE_OPENS, NULL);
+    node_task_end(table, &task);
+    return task.is_retry;
+}
+
+static void an_open_whose_refusal_was_lost_may_be_refused_again(void **state)
+{
+    assert_false(is_retry_after_refusal(2, 50));
+    assert_true(is_retry_after_refusal(3, 52));
+    nodes_end_retries(table);
+    assert_null(nodes_expire_retries(table));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_read_waits_for_a_write_that_may_be_on_its_way),
+        TEST(a_short_read_waits_for_the_kernel_to_finish_a_truncation),
+        TEST(an_open_whose_refusal_was_lost_may_be_refused_again),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
