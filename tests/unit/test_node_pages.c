@@ -167,6 +167,24 @@ static void a_read_is_refused_only_when_its_repetition_can_succeed(void **state)
     node_remove_handle(table, &handle);
 }
 
+static void a_read_that_missed_a_write_is_repeated_although_others_have_followed(void **state)
+{
+    struct node_handle handle;
+    open_cached(&handle, 4 * PAGE);
+    struct node_task reads[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        node_task_begin(table, &reads[i], 7, 2 + i);
+        node_begin_read(&reads[i], i * PAGE, (i + 1) * PAGE, NODE_READ_PAGE);
+    }
+    write_pages(4, 100, 200);
+    write_pages(4, 2 * PAGE, 2 * PAGE + 100);
+    assert_int_equal(finish_read(&reads[0], 0, PAGE), NODE_READ_AGAIN);
+    assert_int_equal(finish_read(&reads[1], PAGE, 2 * PAGE), NODE_READ_GOOD);
+    node_task_end(table, &reads[0]);
+    node_task_end(table, &reads[1]);
+    node_remove_handle(table, &handle);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +194,7 @@ int main(void)
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
         TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
+        TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,6 +59,11 @@ struct node_task {
     uint64_t until;        /* a time or a number, by `wait` */
     uint64_t memory_bytes; /* that it waits for, or has */
     struct node_task *prev, *next;
+    struct {
+        uint64_t offset, end;
+        uint64_t written_at; /* when the last write into these pages ended */
+        struct node_task *prev, *next;
+    } read; /* of one that fills pages */
 };
 
 /* An open file or directory. */
@@ -140,7 +145,6 @@ struct node_resizer {
 struct node_page_write {
     const struct node_task *task; /* NULL: it has ended */
     uint64_t offset, end;
-    uint64_t ended_at;
     bool is_overwritten; /* by a read, in the kernel's pages */
 
     /* The next one, which the kernel may have copied into its pages already. */
@@ -220,6 +224,7 @@ struct node {
     uint32_t mappable_count;
     uint32_t writes, truncations; /* running */
     uint64_t write_end, written_at;
+    struct node_task *page_reads;
     struct node_page_write page_write;
     struct node_sync sync;
     enum gfs_err error; /* of a sync, for the next fsync */

@@ -213,7 +213,8 @@ enum node_read_kind {
     NODE_READ_AHEAD,
 };
 /* No invalidation may cross the repetition of a failed read. */
-void node_begin_read(struct node_task *task, uint64_t offset, enum node_read_kind kind);
+void node_begin_read(struct node_task *task, uint64_t offset, uint64_t end,
+                     enum node_read_kind kind);
 /* Where to end a read. libgfs would ask the master about any bytes behind the end of the file. */
 uint64_t node_read_end(const struct node_table *table, const struct node_task *task,
                        uint64_t offset, uint64_t end, enum node_read_kind kind);

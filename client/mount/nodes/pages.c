@@ -296,8 +296,14 @@ static bool is_unfilled(const struct node_cache *cache, uint64_t offset)
     return offset >= cache->unfilled_from && offset < cache->unfilled_end;
 }
 
-void node_begin_read(struct node_task *task, uint64_t offset, enum node_read_kind kind)
+void node_begin_read(struct node_task *task, uint64_t offset, uint64_t end,
+                     enum node_read_kind kind)
 {
+    if (kind != NODE_READ_DIRECT && task->read.prev == NULL) {
+        task->read.offset = offset;
+        task->read.end = end;
+        DL_APPEND2(task->node->page_reads, task, read.prev, read.next);
+    }
     if (kind == NODE_READ_PAGE && is_unfilled(&task->node->cache, offset) && !task->repeats_read) {
         task->repeats_read = true;
         task->node->repeated_reads++;
@@ -428,8 +434,11 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
     cache->has_pages = true;
     /* The kernel has dropped a page that it had already written to. */
     if (kind != NODE_READ_DIRECT && offset < write->end && write->offset < end &&
-        (write->task != NULL || write->ended_at > task->ticket)) {
-        return write->task != NULL ? NODE_READ_LATER : NODE_READ_AGAIN;
+        write->task != NULL) {
+        return NODE_READ_LATER;
+    }
+    if (task->read.written_at > task->ticket) {
+        return NODE_READ_AGAIN;
     }
     /* Or it may have, and that write is still on its way. */
     if (kind != NODE_READ_DIRECT && write->is_next_dropped && task->thread != write->next_thread &&

@@ -69,6 +69,19 @@ static struct node_task *end_wait(struct node_table *table, struct node_task *ta
     return task;
 }
 
+/* Further writes may begin before the reads that lack these bytes have ended. */
+static void end_page_write(struct node_table *table, struct node *node)
+{
+    struct node_page_write *write = &node->page_write;
+    write->task = NULL;
+    table->clock++;
+    for (struct node_task *task = node->page_reads; task != NULL; task = task->read.next) {
+        if (task->read.offset < write->end && write->offset < task->read.end) {
+            task->read.written_at = table->clock;
+        }
+    }
+}
+
 void node_task_end(struct node_table *table, struct node_task *task)
 {
     if (task->wait != NODE_FOR_MEMORY) {
@@ -81,8 +94,10 @@ void node_task_end(struct node_table *table, struct node_task *task)
         node_end_write(table, task, 0);
     }
     if (task->node->page_write.task == task) {
-        task->node->page_write.task = NULL;
-        task->node->page_write.ended_at = ++table->clock;
+        end_page_write(table, task->node);
+    }
+    if (task->read.prev != NULL) {
+        DL_DELETE2(task->node->page_reads, task, read.prev, read.next);
     }
     if (task->repeats_read) {
         /* The caller may go on to the next page. */

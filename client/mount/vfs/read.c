@@ -84,6 +84,6 @@ static void begin_read(struct op *op)
 
 void op_read(struct op *op)
 {
-    node_begin_read(&op->task, op->req->offset, kind_of(op));
+    node_begin_read(&op->task, op->req->offset, op->req->offset + op->req->len_bytes, kind_of(op));
     op_queue(op, NODE_READS, begin_read);
 }
