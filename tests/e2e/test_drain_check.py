@@ -140,3 +140,21 @@ def test_the_lease_of_a_repair_copy_is_not_called_a_write(make_cluster):
                            for server in cluster.json("servers")), "the lease is counted")
     why = cluster.ok("why", cluster.servers[1].addr).text
     assert "being written" not in why and "1 lease" in why
+
+
+def test_the_drain_of_a_stopped_server_ends_when_repair_has_replaced_its_replicas(make_cluster):
+    """A drained server has one again if a writer commits a new chunk after its lease."""
+    def drain():
+        return cluster.json("servers", "host:a3")[0].get("drain", {})
+
+    cluster = start(make_cluster, ["a1", "a2", "a3"])
+    cluster.ok("set", "repair_grace_s", "0")
+    cluster.put_bytes(b"x", "/f")
+    cluster.ok("drain", "--force", "host:a3")
+    wait_until(lambda: drain().get("chunks"), "its replicas are counted")
+    cluster.servers[2].kill()
+    cluster.wait_servers_up(2)
+    assert not drain()["drained"]
+    cluster.add_server("--host", "a4", "--rack", "a")
+    wait_until(lambda: drain()["drained"], "it is drained")
+    assert cluster.json("df")["under_replicated_chunks"] == 0

@@ -177,6 +177,13 @@ static bool is_blocked(struct service *service, const struct repair_view *view,
                .shortage != SHORTAGE_NONE;
 }
 
+static bool is_complete_elsewhere(const struct repair_view *view, const struct chunk *chunk)
+{
+    struct repair_health health;
+    repair_health(view, chunk, &health);
+    return health.staying.count >= chunk_copies(chunk);
+}
+
 static void count_chunk(struct service *service, const struct repair_view *view,
                         const struct chunk *chunk)
 {
@@ -188,6 +195,10 @@ static void count_chunk(struct service *service, const struct repair_view *view,
         struct chunk_location location = chunk_location(view->map, chunk, i);
         struct registry_server *server = registry_get(service_registry(service), location.server);
         if (server->duty != REGISTRY_DRAINING || location.state != CHUNK_LOCATION_OK) {
+            continue;
+        }
+        /* A server that is down cannot delete the replica, and may never return. */
+        if (!server->up && is_complete_elsewhere(view, chunk)) {
             continue;
         }
         blocked = judged ? blocked : is_blocked(service, view, chunk);
@@ -273,7 +284,7 @@ static void service_drain_tick(struct service *service)
     bool shuns = false;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         const struct registry_server *server = service_registry(service)->servers[i];
-        shuns = shuns || (server->up && service_lease_shuns(server));
+        shuns = shuns || (server->up && service_lease_shuns(server)) || server->drain_open > 0;
     }
     if (shuns) {
         look_at_leases(service);
