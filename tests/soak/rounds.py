@@ -66,7 +66,7 @@ class Round:
         with open(self.histories.parent / "errors", "a") as errors:
             self.procs.append(subprocess.Popen(
                 client.argv(*argv), env=self.environment(user), cwd="/", stdin=subprocess.DEVNULL,
-                stdout=errors, stderr=errors))
+                stdout=errors, stderr=errors, process_group=0))
 
     def start_work(self, client, **more):
         cluster = self.cluster
@@ -112,7 +112,8 @@ class Round:
         return [(each, Path(f"/proc/{each}/wchan").read_text()) for each in descendants(pid)]
 
     def kill(self):
-        send([pid for proc in self.procs for pid in [proc.pid, *descendants(proc.pid)]],
+        """The process group includes the children that start after they were listed."""
+        send([pid for proc in self.procs for pid in [-proc.pid, *descendants(proc.pid)]],
              signal.SIGKILL)
 
     def reap(self):
