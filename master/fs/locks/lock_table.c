@@ -71,8 +71,7 @@ struct slot {
 
 struct lock_table {
     lock_wake_fn *wake;
-    struct file *files;
-    struct file *closing; /* see lock_table_next_closing */
+    struct file *files, *closing; /* the latter: see lock_table_next_closing */
     struct session *sessions;
     struct history *histories;
     struct waiter *waiters;
@@ -125,6 +124,7 @@ static void drop_if_unused(struct lock_table *table, struct file *file)
         table->slots[file->slot] = (struct slot){.next_free = table->first_free};
         table->first_free = file->slot + 1;
         if (file->prev != NULL) {
+            assert(file->next != NULL || file->prev == file || file != table->closing);
             DL_DELETE(table->closing, file);
         }
         HASH_DEL(table->files, file);
