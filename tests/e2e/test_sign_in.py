@@ -48,6 +48,8 @@ def audit(site):
 
 @pytest.mark.fuse
 def test_a_person_is_the_same_in_s3_on_the_mount_and_in_gfsctl(site, provider, tmp_path):
+    wait_until(lambda: "all renew automatically" in site.ctl("status").text,
+               "the master has loaded its new credential")
     site.ok("group", "add", "staff")
     site.ok("mkdir", "/team")
     site.ok("chown", ":staff", "/team")
