@@ -9,7 +9,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 GDB = ["gdb", "-nx", "-batch", "-iex", "set debuginfod enabled off",
-       "-ex", "thread apply all bt 16"]
+       "-ex", "thread apply all bt 100"]
 GDB_TIMEOUT_S = 60  # it cannot attach to a process that hangs in the kernel
 OURS = re.compile(r"/(gfs[^/]*|libgfs\.so[.0-9]*)( \(deleted\))?$", re.M)
 

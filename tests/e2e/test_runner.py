@@ -10,6 +10,7 @@ import time
 import pytest
 
 from daemon import ROOT
+from stacks import stacks_of
 from waiting import Limit, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tools"))
@@ -63,6 +64,16 @@ def test_a_time_out_fails_and_shows_stacks(folder, monkeypatch, capsys):
     for pid in masters:
         assert "state T" in dumps[pid] and re.search(r"^#\d+ .* main \(", dumps[pid], re.M), said
     assert any("gfsctl --master" in dump for dump in dumps.values()), said
+
+
+def test_a_deep_stack_is_shown_to_its_end():
+    """A master that serves a request is up to 30 calls deep."""
+    nested = "{ " * 30 + "echo; read line; " + ":; }; " * 30
+    with subprocess.Popen(["dash", "-c", nested], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as shell:
+        shell.stdout.readline()
+        dump = stacks_of(shell.pid)
+    assert "\n#30 " in dump and "__libc_start_main" in dump, dump
 
 
 @pytest.mark.parametrize("text", ["", "def test_interrupted():\n    raise KeyboardInterrupt\n"],
