@@ -117,6 +117,21 @@ def test_overlays_and_small_chunks_have_one_replica_more_than_the_parity(make_cl
     assert cluster.get_bytes(FILE) == b"x" + DATA[1:] + b"tail"
 
 
+@pytest.mark.parametrize("code, replicas", [("2+1", 2), ("2+2", 3), ("auto", 3)])
+def test_a_restored_file_is_safe_before_it_is_coded(make_cluster, tmp_path, code, replicas):
+    cluster = make_coded(make_cluster, code, 4)
+    cluster.ok("policy", "set", DIR, "goal=1", "code_after_s=1h")
+    cluster.put_bytes(DATA, FILE)
+    cluster.ok("snapshots", "create", DIR, "first")
+    cluster.ok("mirror", "--archive", "gfs:/", tmp_path / "archive")
+    cluster.ok("mirror", "--archive", tmp_path / "archive", "gfs:/restored")
+    cluster.put_bytes(DATA[::-1], FILE, "--force")
+    cluster.ok("snapshots", "rollback", DIR, "first")
+    for path in (f"/restored{FILE}", FILE):
+        assert [len(chunk["replicas"]) for chunk in chunks(cluster, path)] == [replicas], path
+        assert cluster.json("stat", path)["goal"] == 1 and cluster.get_bytes(path) == DATA
+
+
 def test_an_overlay_is_folded_only_after_a_quiet_time(make_cluster):
     cluster = make_coded(make_cluster, "2+1", 3, master_options=["--lease-ms", "1000"])
     put_coded(cluster, DATA, FILE, "2+1")

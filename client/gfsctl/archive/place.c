@@ -6,6 +6,7 @@
 
 #include "client/gfsctl/lookup/lookup.h"
 #include "client/lib/admin/admin.h"
+#include "common/coding/coding.h"
 #include "common/loop/loop.h"
 #include "common/objects/objects.h"
 #include "delta.h"
@@ -209,19 +210,34 @@ static enum gfs_err move_in(const struct place *place, uint64_t base, const char
     return gfs_rename_at(fs, base, path, place->dir, ctl_basename(pair->to), 0, &ARCHIVE_RESTORE);
 }
 
-/* The copy is made in the staging directory, where the label of the target's does not apply. */
-static bool inherit_encryption(const struct place *place)
+/* How many replicas are as safe as the policy's code; 0 without one. */
+static uint32_t replicas_for_code(const struct gfs_policy *policy)
+{
+    for (size_t i = 0; i < policy->value_count; i++) {
+        const struct gfs_policy_value *value = &policy->values[i];
+        struct code code;
+        if (strcmp(value->key, "code") == 0 && value->value != CODE_NUMBER_NONE) {
+            return code_from_number(value->value, &code) ? code.parity + 1U : GFS_GOAL_DEFAULT;
+        }
+    }
+    return 0;
+}
+
+/* The copy is made in the staging directory, where the label and the code of the target's directory
+ * do not apply. So it gets their encryption, and a goal that is as safe as the code. */
+static bool inherit_policy(const struct place *place)
 {
     const struct ctl *ctl = place->run->target.ctl;
     Gfs__ArchiveEntry *source = place->pair->source;
-    if (!entry_is_file(source) || source->encrypted) {
+    if (!entry_is_file(source)) {
         return true;
     }
     struct gfs_policy *policy = NULL;
     if (!data_check(ctl, gfs_policy_get_at(ctl->fs, place->dir, "", &policy, NULL))) {
         return false;
     }
-    source->encrypted = policy_encrypts(policy);
+    source->encrypted |= policy_encrypts(policy);
+    source->goal = MAX(source->goal, replicas_for_code(policy));
     gfs_free(policy);
     return true;
 }
@@ -229,9 +245,13 @@ static bool inherit_encryption(const struct place *place)
 static bool replace(const struct place *place, uint64_t *ret_inode)
 {
     const struct ctl *ctl = place->run->target.ctl;
-    const Gfs__ArchiveAttrs *attrs = place->pair->source->attrs;
+    Gfs__ArchiveEntry *source = place->pair->source;
+    const Gfs__ArchiveAttrs *attrs = source->attrs;
+    uint32_t goal = source->goal;
     char *path =
-        inherit_encryption(place) ? staging_make(place->staging, place->pair, ret_inode) : NULL;
+        inherit_policy(place) ? staging_make(place->staging, place->pair, ret_inode) : NULL;
+    bool is_raised = source->goal != goal;
+    source->goal = goal;
     if (path == NULL) {
         return false;
     }
@@ -244,7 +264,10 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
     if (!place_check(place, err)) {
         return false;
     }
-    if (attrs->retention != NULL || attrs->retention_due) {
+    if (is_raised) { /* under the code, its chunks keep their replicas */
+        err = gfs_set_goal(ctl->fs, place->pair->to, goal, !source->goal_is_set, NULL);
+    }
+    if (err == GFS_OK && (attrs->retention != NULL || attrs->retention_due)) {
         err = archive_call_set(ctl->fs, place->pair->to, *ret_inode, attrs);
     }
     return data_check(ctl, err);
