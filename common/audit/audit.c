@@ -21,7 +21,7 @@ struct audit {
 static bool is_denial(enum gfs_err err)
 {
     return err == GFS_ERR_PERM || err == GFS_ERR_ACCESS || err == GFS_ERR_TOKEN ||
-           err == GFS_ERR_CREDENTIAL;
+           err == GFS_ERR_CREDENTIAL || err == GFS_ERR_RETAINED;
 }
 
 /* A request sent to the wrong master changed nothing, and is sent again to the leader. */

@@ -104,6 +104,13 @@ def test_who_is_denied(secure, authority, monkeypatch):  # noqa: F811
     assert line["result"] == "CREDENTIAL" and "who" not in line and "credential" in line["why"]
 
 
+def test_an_attempt_on_a_protected_file_is_a_denial(cluster):
+    cluster.put_bytes(b"data", "/f")
+    cluster.ok("retention", "set", "/f", "legal_hold=on")
+    cluster.fails("rm", "/f")
+    wait_line(cluster.master, "REMOVE", path="/f", result="RETAINED")
+
+
 def test_scrubs_are_told_by_their_server(make_cluster):
     cluster = make_cluster(servers=1, server_options=["--audit", "all"])
     cluster.put_bytes(b"x" * 1000, "/f", "--goal", "1")
