@@ -257,3 +257,19 @@ def test_only_the_gateways_own_directories_escape_a_default(site, s3, locked, bu
         **upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     assert error_of(s3.delete_object, **name) == DENIED
     assert site.cluster.ok("ls", f"/buckets/{bucket}/.s3/uploads").out == b""
+
+
+def test_a_rollback_makes_versions_of_all_names_of_a_locked_file(site, s3, locked):
+    top = f"/buckets/{locked}"
+    set_default(s3, locked, Mode="GOVERNANCE", Days=1)
+    put(s3, locked, "old")
+    site.cluster.ok("snapshots", "create", top, "s")
+    s3.delete_object(Bucket=locked, Key="old")
+    site.cluster.put_bytes(b"newer", f"{top}/first")
+    for name in "a", "old", "z":
+        site.cluster.ok("ln", f"{top}/first", f"{top}/{name}")
+    site.cluster.ok("snapshots", "rollback", top, "s")
+    versions = s3.list_object_versions(Bucket=locked)["Versions"]
+    assert [one["Key"] for one in versions if one["IsLatest"]] == ["old"]
+    assert s3.get_object(Bucket=locked, Key="old")["Body"].read() == b"data"
+    assert [one["Key"] for one in versions if one["Size"] == 5] == ["a", "first", "old", "z"]

@@ -131,16 +131,29 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     }
 }
 
-/* What a client must know before it keeps or replaces the file. Returns the chunks looked at. */
-static uint32_t fill_state(struct op *op, struct inode *file, Gfs__ArchiveEntry *entry)
+/* Each name of a file is another object. Without `dir`, any of them will do. */
+static void fill_key(struct op *op, struct inode *dir, const struct ns_entry *listed,
+                     Gfs__ArchiveEntry *entry)
 {
+    const struct ns_resolved at = {.dir = dir, .name = listed->name, .inode = listed->inode};
     struct ns_object object;
     struct ns_version version;
-    uint32_t cursor = 0;
-    if (service_is_retained(op->ns, file) &&
-        ns_next_version(op->ns, file, &cursor, &object, &version) && version.is_current) {
+    bool is_version = dir != NULL
+                          ? ns_version_at(op->ns, &at, &object, &version)
+                          : ns_next_version(op->ns, at.inode, &(uint32_t){0}, &object, &version);
+    if (is_version && version.is_current) {
         entry->bucket = inode_id(object.bucket);
         entry->key = op_copy_text(op, object.key);
+    }
+}
+
+/* What a client must know before it keeps or replaces the file. Returns the chunks looked at. */
+static uint32_t fill_state(struct op *op, struct inode *dir, const struct ns_entry *listed,
+                           Gfs__ArchiveEntry *entry)
+{
+    struct inode *file = listed->inode;
+    if (service_is_retained(op->ns, file)) {
+        fill_key(op, dir, listed, entry);
     }
     struct repair_view view;
     struct inode_attr attr;
@@ -180,7 +193,7 @@ static uint32_t fill_hash(const struct op *op, const struct inode *file, Gfs__Ar
 }
 
 static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot,
-                               const struct ns_view_page *page)
+                               struct inode *asked, const struct ns_view_page *page)
 {
     const Gfs__ArchiveListRequest *msg = (const void *)op->request->msg;
     const struct ns_entry *entries = page->entries;
@@ -202,7 +215,7 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         entry->is_protected = is_live && ns_retention_check(op->ns, entries[i].inode,
                                                             service_wall_ms(), false) != GFS_OK;
         if (is_live && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
-            chunks += fill_state(op, entries[i].inode, entry);
+            chunks += fill_state(op, msg->itself ? NULL : asked, &entries[i], entry);
         }
         if (msg->with_hashes && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
             chunks += fill_hash(op, entries[i].inode, entry);
@@ -305,7 +318,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (!msg->itself) {
         err = list(request, inode, &page);
     }
-    return err == GFS_OK ? reply_with(op, snapshot, &page) : err;
+    return err == GFS_OK ? reply_with(op, snapshot, inode, &page) : err;
 }
 
 const struct request_type request_archive_list = {
