@@ -141,7 +141,8 @@ def test_a_mount_protects_a_file_when_it_is_closed(cluster, make_mount):  # noqa
     assert cluster.get_bytes("/another") == b"Other"
 
 
-def test_a_hard_link_cannot_freeze_a_file_elsewhere(cluster):
+def test_a_hard_link_cannot_freeze_a_file_elsewhere(make_cluster):
+    cluster = make_cluster()  # without a protected file so far
     protect_new_files(cluster, "/vault")
     cluster.ok("mkdir", "/home", "/parcel")
     for path in "/home/f", "/parcel/own":
@@ -151,3 +152,27 @@ def test_a_hard_link_cannot_freeze_a_file_elsewhere(cluster):
     cluster.ok("mv", "/parcel", "/vault/parcel")
     wait_until(lambda: retention(cluster, "/vault/parcel/own")["retained"], "the tree is scanned")
     cluster.ok("rm", "-r", "/home")
+
+
+@pytest.mark.fuse
+@pytest.mark.parametrize("options", [(), ("-o", "async_close"), ("-o", "async")])
+def test_a_new_file_is_protected_although_it_is_linked_elsewhere(
+        cluster, make_mount, folder, options):  # noqa: F811
+    top = "/" + os.path.basename(folder)
+    protect_new_files(cluster, f"{top}/in")
+    mount = make_mount(cluster, *options)
+    with contextlib.chdir(mount / top[1:]):
+        write("in/closed", b"data")
+        os.link("in/closed", "closed")
+        for name, before, after in ("empty", b"", b"data"), ("synced", b"data", b""):
+            with open(f"in/{name}", "wb", buffering=0) as file:
+                file.write(before)
+                os.fsync(file.fileno())
+                os.link(f"in/{name}", name)
+                file.write(after)
+        with open("in/moved", "wb") as file:
+            os.link("in/moved", "in/second")
+            os.rename("in/second", "moved")
+            file.write(b"data")
+    for name in "closed", "empty", "synced", "moved":
+        wait_until(lambda: retention(cluster, f"{top}/in/{name}")["retained"], name)

@@ -166,6 +166,26 @@ static void retain_all_due(void)
     }
 }
 
+static void only_a_name_that_stays_outside_exempts_a_file(void **state)
+{
+    assert_int_equal(fixture_mkdir(&fx, "/w", true), GFS_OK);
+    set_policy("/w", POLICY_RETAIN_S, 3600);
+    write_file("/a");
+    write_file("/b");
+    write_file("/w/new");
+    assert_int_equal(fixture_link(&fx, "/a", "/a2"), GFS_OK);
+    assert_int_equal(fixture_link(&fx, "/b", "/b2"), GFS_OK);
+    assert_int_equal(fixture_link(&fx, "/w/new", "/new2"), GFS_OK);
+    assert_int_equal(fixture_rename(&fx, "/a", "/w/a", true), GFS_OK);
+    assert_int_equal(fixture_rename(&fx, "/b", "/w/b", true), GFS_OK);
+    assert_int_equal(fixture_rename(&fx, "/b2", "/w/b2", true), GFS_OK);
+    assert_int_equal(ns_commit(fx.ns, at("/w/a"), 2, NULL, 0, fx.now_ms, &fx.changes), GFS_OK);
+    follower_restart(&follower, &fx);
+    retain_all_due();
+    assert_false(is_protected("/w/a", false));
+    assert_true(is_protected("/w/b", false) && is_protected("/w/new", false));
+}
+
 static void what_enters_a_directory_gets_its_default_and_copies_have_none(void **state)
 {
     const char *dirs[] = {"/w/.s3/uploads", "/w/exempt", "/tree/deep"};
@@ -280,6 +300,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(compliance_only_grows_and_governance_yields_to_a_bypass),
         TEST(a_retention_ends_only_by_both_clocks),
+        TEST(only_a_name_that_stays_outside_exempts_a_file),
         TEST(what_enters_a_directory_gets_its_default_and_copies_have_none),
         TEST(directories_count_exactly_the_protected_names),
     };

@@ -110,17 +110,28 @@ bool retention_applies(const struct retention_rules *rules)
     return has_default(rules) && !rules->is_private;
 }
 
-bool retention_has_outside_name(const struct namespace *ns, const struct inode *file)
+static bool is_outside(const struct retention_rules *rules)
 {
-    for (uint32_t i = 0; file->has_links && i < inode_dentry_count(ns, file); i++) {
+    return rules->bucket == NULL && rules->policy.from == NULL;
+}
+
+/* Whether a file with several names has more than `allowed` of them outside. */
+static bool has_outside_names(const struct namespace *ns, const struct inode *file,
+                              uint32_t allowed)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; file->has_links && i < inode_dentry_count(ns, file) && count <= allowed;
+         i++) {
         const struct dentry *dentry = inode_dentry_at(ns, file, i);
         const struct retention_rules rules = retention_rules_of(ns, inode_at(ns, dentry->parent));
-        if (rules.bucket == NULL && rules.policy.from == NULL &&
-            dentry_is_live(ns, dentry, &(uint32_t){0})) {
-            return true;
-        }
+        count += is_outside(&rules) && dentry_is_live(ns, dentry, &(uint32_t){0});
     }
-    return false;
+    return count > allowed;
+}
+
+bool retention_has_outside_name(const struct namespace *ns, const struct inode *file)
+{
+    return has_outside_names(ns, file, 0);
 }
 
 struct retention_rules retention_rules_of_file(const struct namespace *ns, const struct inode *file)
@@ -149,7 +160,8 @@ void retention_note_write(struct namespace *ns, struct inode *file)
     file->unclosed = !file->anonymous;
     if (has_any_rules(ns) && !file->retention_due) {
         const struct retention_rules rules = retention_rules_of_file(ns, file);
-        retention_set_due(ns, file, retention_applies(&rules));
+        retention_set_due(ns, file,
+                          retention_applies(&rules) && !retention_has_outside_name(ns, file));
     }
 }
 
@@ -161,8 +173,25 @@ void retention_note_name(struct namespace *ns, struct inode *inode, const struct
         return;
     }
     const struct retention_rules former = retention_rules_of(ns, from);
-    if (former.policy.from != rules.policy.from || former.of_bucket.from != rules.of_bucket.from) {
+    bool is_new =
+        former.policy.from != rules.policy.from || former.of_bucket.from != rules.of_bucket.from;
+    uint32_t leaving = from != NULL && is_outside(&former) ? 1 : 0;
+    if (is_new && (inode->is_dir || !has_outside_names(ns, inode, leaving))) {
         retention_set_due(ns, inode, true);
+    }
+}
+
+void retention_note_link(struct namespace *ns, struct inode *file, const struct inode *dir)
+{
+    const struct inode *from = inode_parent(ns, file);
+    const struct retention_rules former = retention_rules_of(ns, from);
+    if (is_outside(&former)) {
+        return;
+    }
+    retention_note_name(ns, file, from, dir);
+    /* Its writer's first data may arrive after this name, which would then exempt it. */
+    if (file->length_bytes == 0) {
+        retention_note_name(ns, file, NULL, from);
     }
 }
 

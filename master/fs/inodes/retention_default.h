@@ -26,7 +26,8 @@ struct retention_rules {
 };
 
 /* Whether the file is also linked where no retention applies. Protecting it would freeze that
- * directory, whose owner has not asked for it. */
+ * directory, whose owner has not asked for it. So such a file does not become due, but one that is
+ * due stays so, whatever names it gets. */
 bool retention_has_outside_name(const struct namespace *ns, const struct inode *file);
 /* `dir` may be NULL. */
 struct retention_rules retention_rules_of(const struct namespace *ns, const struct inode *dir);
@@ -36,13 +37,15 @@ struct retention_rules retention_rules_of_file(const struct namespace *ns,
 /* Whether a new file there gets a retention. */
 bool retention_applies(const struct retention_rules *rules);
 
-/* The callers of these three write the inode's record afterwards. */
+/* The callers of these four write the inode's record afterwards. */
 void retention_set_due(struct namespace *ns, struct inode *inode, bool is_due);
 /* The file's data has changed. */
 void retention_note_write(struct namespace *ns, struct inode *file);
-/* The inode gets a name in `dir`. `from` is where it has or had another one; NULL: nowhere. */
+/* The inode is about to move from `from` (NULL: nowhere) to `dir`. */
 void retention_note_name(struct namespace *ns, struct inode *inode, const struct inode *from,
                          const struct inode *dir);
+/* The file is about to get a further name in `dir`. */
+void retention_note_link(struct namespace *ns, struct inode *file, const struct inode *dir);
 
 /* Whether it is .s3/uploads of a directory that a gateway has recorded as a bucket. */
 bool retention_is_uploads_area(const struct namespace *ns, const struct inode *dir);

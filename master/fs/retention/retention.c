@@ -309,9 +309,8 @@ void ns_draft_due(struct ns_draft *draft, int64_t now_ms)
     }
     /* An empty file may yet be opened by its writer, and becomes due again with its first data. */
     bool has_data = ns_file_format(file) == NS_FORMAT_REGULAR && file->length_bytes > 0;
-    const struct retention_rules rules = has_data && !retention_has_outside_name(draft->ns, file)
-                                             ? retention_rules_of_file(draft->ns, file)
-                                             : (struct retention_rules){0};
+    const struct retention_rules rules =
+        has_data ? retention_rules_of_file(draft->ns, file) : (struct retention_rules){0};
     add_default(draft, &rules, true, now_ms);
 }
 

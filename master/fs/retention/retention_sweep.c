@@ -90,8 +90,10 @@ static enum ns_visit mark(void *arg, struct inode *inode)
     if (inode->is_dir) {
         return retention_rules_of(marking->ns, inode).is_private ? NS_VISIT_OVER : NS_VISIT_ON;
     }
-    retention_set_due(marking->ns, inode, true);
-    record_put_inode(marking->ns, inode, marking->changes);
+    if (!retention_has_outside_name(marking->ns, inode)) {
+        retention_set_due(marking->ns, inode, true);
+        record_put_inode(marking->ns, inode, marking->changes);
+    }
     return NS_VISIT_ON;
 }
 

@@ -178,7 +178,8 @@ static enum gfs_err check_inode(const struct request *request, const struct inod
 enum gfs_err service_retention_check_request(const struct request *request,
                                              char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
-    if (!ns_retention_is_used(request->ns)) {
+    /* A default binds links before it has protected any file. */
+    if (!ns_retention_is_used(request->ns) && request->change.source != REQUEST_LINKED) {
         return GFS_OK;
     }
     struct inode *file = NULL;

@@ -127,6 +127,12 @@ void ns_arrive_from(struct namespace *ns, struct inode *inode, const struct inod
     goal_note_name(ns, inode, from, to, there);
 }
 
+void ns_arrive_linked(struct namespace *ns, struct inode *file, const struct inode *to)
+{
+    retention_note_link(ns, file, to);
+    goal_note_name(ns, file, inode_parent(ns, file), to, NULL);
+}
+
 void ns_arrive(struct namespace *ns, struct inode *inode, const struct inode *to)
 {
     retention_note_name(ns, inode, NULL, to);

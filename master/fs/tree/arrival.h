@@ -10,9 +10,11 @@
 
 #include "master/fs/inodes/inodes.h"
 
-/* It is moved or linked from another directory, and replaces `there` (NULL: nothing). */
+/* It is about to leave `from`, and replaces `there` (NULL: nothing). */
 void ns_arrive_from(struct namespace *ns, struct inode *inode, const struct inode *from,
                     const struct inode *to, const struct inode *there);
+/* It keeps its other names. */
+void ns_arrive_linked(struct namespace *ns, struct inode *file, const struct inode *to);
 /* Its previous directory is not known. */
 void ns_arrive(struct namespace *ns, struct inode *inode, const struct inode *to);
 /* It is a new copy of an inode in `from` (NULL: none). */

@@ -89,7 +89,7 @@ enum gfs_err ns_link(struct namespace *ns, struct inode *file, const struct ns_r
         err = ns_reserve_link(ns, file, to->name.len_bytes, changes, &room);
     }
     if (err == GFS_OK) {
-        ns_arrive_from(ns, file, inode_parent(ns, file), to->dir, NULL);
+        ns_arrive_linked(ns, file, to->dir);
         ns_give_name(ns, ns_add_link(ns, file, room, changes), to->dir, &to->name, now_ms, changes);
         (void)link_refresh(ns, file);
     }
@@ -149,10 +149,10 @@ enum gfs_err ns_exchange(struct namespace *ns, const struct ns_resolved *a,
     }
     struct dentry *a_dentry = entries_lookup(ns, a->dir, &a->name);
     struct dentry *b_dentry = entries_lookup(ns, b->dir, &b->name);
-    ns_take_name(ns, a_dentry, &a_memo, false, now_ms, changes);
-    ns_take_name(ns, b_dentry, &b_memo, false, now_ms, changes);
     ns_arrive_from(ns, a->inode, a->dir, b->dir, NULL);
     ns_arrive_from(ns, b->inode, b->dir, a->dir, NULL);
+    ns_take_name(ns, a_dentry, &a_memo, false, now_ms, changes);
+    ns_take_name(ns, b_dentry, &b_memo, false, now_ms, changes);
     ns_give_name(ns, a_dentry, b->dir, &b->name, now_ms, changes);
     ns_give_name(ns, b_dentry, a->dir, &a->name, now_ms, changes);
     return GFS_OK;
