@@ -151,6 +151,19 @@ static bool is_written(struct rig *rig, char kind, uint64_t id)
     return err == GFS_OK;
 }
 
+static uint64_t length_of(struct rig *rig, uint64_t id)
+{
+    uint8_t key[RECORD_NAME_KEY_BYTES] = {'I'};
+    struct kv_value stored;
+    be64_put(key + 1, id);
+    assert_int_equal(kv_get(rig->fresh.kv, key, sizeof(key), &stored), GFS_OK);
+    Gfs__InodeRecord *record = gfs__inode_record__unpack(NULL, stored.len_bytes, stored.data);
+    uint64_t length = record->length;
+    gfs__inode_record__free_unpacked(record, NULL);
+    kv_value_release(&stored);
+    return length;
+}
+
 /* Of a directory that nobody knows but by its entries, too; one policy that refers to nothing does
  * not take the others, and all settings, with it. */
 static void policies_stay_with_their_directories(void **state)
@@ -252,16 +265,20 @@ static void a_file_reaches_to_what_its_replicas_have(void **state)
     assert_int_equal(rig.outcome.chunks.longer, 1);
     assert_int_equal(rig.outcome.longer.count, 1);
     assert_int_equal(rig.outcome.longer.ids[0], 2);
-    be64_put(key + 1, 2);
-    key[0] = 'I';
-    struct kv_value stored;
-    assert_int_equal(kv_get(rig.fresh.kv, key, RECORD_NAME_KEY_BYTES, &stored), GFS_OK);
-    Gfs__InodeRecord *record = gfs__inode_record__unpack(NULL, stored.len_bytes, stored.data);
-    assert_non_null(record);
-    assert_int_equal(record->length, SIZE + 300);
-    gfs__inode_record__free_unpacked(record, NULL);
-    kv_value_release(&stored);
+    assert_int_equal(length_of(&rig, 2), SIZE + 300);
     rig_release(&rig);
+}
+
+static void server_2_is_behind(struct rig *rig)
+{
+    for (uint16_t i = 0; i < 3; i++) {
+        uint8_t key[1 + GFS_UUID_BYTES] = {'D'};
+        uint8_t value[64];
+        Gfs__ServerRecord record = GFS__SERVER_RECORD__INIT;
+        memcpy(key + 1, servers[i], GFS_UUID_BYTES);
+        record.behind = i == 2;
+        tell_bytes(rig, key, sizeof(key), value, gfs__server_record__pack(&record, value), 9);
+    }
 }
 
 /* Server 2 was away while the others were told all anew: what it alone tells may be gone. */
@@ -269,14 +286,7 @@ static void what_only_a_server_that_was_away_tells_is_put_aside(void **state)
 {
     struct rig rig;
     rig_init(&rig);
-    for (uint16_t i = 0; i < 3; i++) {
-        uint8_t key[1 + GFS_UUID_BYTES] = {'D'};
-        uint8_t value[64];
-        Gfs__ServerRecord record = GFS__SERVER_RECORD__INIT;
-        memcpy(key + 1, servers[i], GFS_UUID_BYTES);
-        record.behind = i == 2;
-        tell_bytes(&rig, key, sizeof(key), value, gfs__server_record__pack(&record, value), 9);
-    }
+    server_2_is_behind(&rig);
     rig.teller = 2;
     dir(&rig, 1, 3, 1);
     for (uint64_t id = 2; id < 5; id++) {
@@ -302,6 +312,27 @@ static void what_only_a_server_that_was_away_tells_is_put_aside(void **state)
         assert_true(rig.outcome.nameless.ids[i] == 2 || rig.outcome.nameless.ids[i] == 5);
     }
     rig_release(&rig);
+}
+
+/* The master was lost while it brought server 2 up to date, which so has the newest copies. */
+static void a_record_that_a_current_server_has_too_stays_in_place(void **state)
+{
+    for (uint16_t first = 0; first <= 2; first += 2) {
+        struct rig rig;
+        rig_init(&rig);
+        server_2_is_behind(&rig);
+        for (uint16_t i = 0; i < 2; i++) {
+            rig.teller = i == 0 ? first : 2 - first;
+            uint64_t stamp = 1U + rig.teller;
+            dir(&rig, 1, 3, stamp);
+            file(&rig, 2, 100 * stamp, 0, stamp);
+            name(&rig, 1, "f", 2, stamp);
+        }
+        rebuild(&rig);
+        assert_int_equal(rig.outcome.doubtful.count + rig.outcome.nameless.count, 0);
+        assert_int_equal(length_of(&rig, 2), 300);
+        rig_release(&rig);
+    }
 }
 
 static void hard_link(struct rig *rig, const char *text, uint64_t child, uint64_t order,
@@ -571,6 +602,7 @@ int main(void)
         cmocka_unit_test(policies_stay_with_their_directories),
         cmocka_unit_test(only_whole_attributes_of_known_inodes_are_kept),
         cmocka_unit_test(what_only_a_server_that_was_away_tells_is_put_aside),
+        cmocka_unit_test(a_record_that_a_current_server_has_too_stays_in_place),
         cmocka_unit_test(the_format_is_never_lower_than_the_records_need),
         cmocka_unit_test(hard_links_stay_and_outdated_ones_go),
         cmocka_unit_test(a_file_reaches_to_what_its_replicas_have),

@@ -59,47 +59,49 @@ struct head {
     uint16_t tellers[REBUILD_TELLERS];
 };
 
-/* Records another server that sent the same value; false: the list is full. */
-static bool add_teller(struct head *head, uint16_t teller)
+/* Those with the newest copy come first, and take the places of the others. */
+static void add_teller(struct head *head, uint16_t teller, bool has_newest)
 {
-    if (head->teller_count == REBUILD_TELLERS) {
-        return false;
+    bool has_room = head->teller_count < REBUILD_TELLERS;
+    if (has_newest) {
+        memmove(head->tellers + 1, head->tellers, sizeof(head->tellers) - sizeof(teller));
+        head->tellers[0] = teller;
+    } else if (has_room) {
+        head->tellers[head->teller_count] = teller;
     }
-    head->tellers[head->teller_count++] = teller;
-    return true;
+    head->teller_count += has_room;
 }
 
-/* What is to be stored in the place of what is known; false: that stays. */
+/* Keeps the newer of the fact and what is known, and its server in any case. `value` is a buffer.
+ */
 static enum gfs_err merge(struct rebuild_facts *facts, const Gfs__Fact *fact, uint16_t teller,
-                          struct head *ret_head, bool *ret_stores)
+                          struct kv_batch *batch, uint8_t *value)
 {
-    struct kv_value known;
-    struct head head = {.stamp = fact->stamp, .gone = fact->gone};
+    struct kv_value known = {0};
     enum gfs_err err = kv_get(facts->kv, fact->key.data, fact->key.len, &known);
-    bool stores = true;
-    if (err == GFS_OK && known.len_bytes >= sizeof(head)) {
-        struct head was;
-        memcpy(&was, known.data, sizeof(was));
-        stores = was.stamp <= fact->stamp;
-        head = was.stamp == fact->stamp ? was : head;
+    if (err != GFS_OK && err != GFS_ERR_NOT_FOUND) {
+        return err;
     }
-    if (err == GFS_OK) {
-        kv_value_release(&known);
+    struct head head = {0};
+    size_t value_bytes = known.len_bytes;
+    if (value_bytes >= sizeof(head) && value_bytes <= sizeof(head) + VALUE_MAX_BYTES) {
+        memcpy(&head, known.data, sizeof(head));
+        memcpy(value, known.data, value_bytes);
     }
-    stores = stores && add_teller(&head, teller);
-    *ret_head = head;
-    *ret_stores = stores;
-    return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
-}
-
-static void put(struct kv_batch *batch, const Gfs__Fact *fact, const struct head *head,
-                uint8_t *value)
-{
-    memcpy(value, head, sizeof(*head));
-    if (fact->value.len > 0) {
-        memcpy(value + sizeof(*head), fact->value.data, fact->value.len);
+    kv_value_release(&known);
+    bool is_newest = fact->stamp >= head.stamp;
+    if (is_newest) {
+        head.stamp = fact->stamp;
+        head.gone = fact->gone;
+        value_bytes = sizeof(head) + fact->value.len;
     }
-    kv_batch_put(batch, fact->key.data, fact->key.len, value, sizeof(*head) + fact->value.len);
+    if (is_newest && fact->value.len > 0) {
+        memcpy(value + sizeof(head), fact->value.data, fact->value.len);
+    }
+    add_teller(&head, teller, is_newest);
+    memcpy(value, &head, sizeof(head));
+    kv_batch_put(batch, fact->key.data, fact->key.len, value, value_bytes);
+    return GFS_OK;
 }
 
 enum gfs_err rebuild_facts_add(struct rebuild_facts *facts, uint16_t teller, Gfs__Fact *const *list,
@@ -109,15 +111,10 @@ enum gfs_err rebuild_facts_add(struct rebuild_facts *facts, uint16_t teller, Gfs
     struct kv_batch *batch = kv_batch_new();
     enum gfs_err err = value != NULL && batch != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
-        struct head head = {0};
-        bool stores = false;
         if (list[i]->key.len == 0 || list[i]->value.len > VALUE_MAX_BYTES) {
             continue;
         }
-        err = merge(facts, list[i], teller, &head, &stores);
-        if (err == GFS_OK && stores) {
-            put(batch, list[i], &head, value);
-        }
+        err = merge(facts, list[i], teller, batch, value);
         if (list[i]->stamp > facts->highest_stamp) {
             facts->highest_stamp = list[i]->stamp;
         }

@@ -35,7 +35,7 @@ struct rebuild_fact {
     const uint8_t *value;
     size_t value_bytes;
     uint64_t stamp;
-    uint16_t tellers[REBUILD_TELLERS]; /* the first servers that sent this value */
+    uint16_t tellers[REBUILD_TELLERS]; /* servers with a copy of this key, of any age */
     uint8_t teller_count;
     uint64_t number; /* in the order of keys, the same each time */
 };

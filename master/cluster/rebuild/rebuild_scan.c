@@ -110,7 +110,7 @@ bool rebuild_inode_is_sane(const struct rebuild_fact *fact, const Gfs__InodeReco
 }
 
 /* A fact may be obsolete if it comes only from servers that were away while the others learned of
- * deletions and then forgot them. */
+ * deletions and then forgot them. An older copy on one of the others shows that it is not. */
 static bool is_doubtful(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
     for (uint8_t i = 0; i < fact->teller_count; i++) {
