@@ -344,6 +344,20 @@ def test_a_locked_file_keeps_its_ids_under_all_its_keys(box):
     set_hold(box, "", "off")
 
 
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_an_undeleted_name_leaves_other_keys_their_ids(box, is_deleted):
+    box.put("d/k", b"precious")
+    box.cluster.ok("ln", f"{box.top}/d/k", f"/{box.name}")
+    box.cluster.ok("rm", "-r", f"{box.top}/d")
+    box.cluster.ok("ln", f"/{box.name}", f"{box.top}/other")
+    if is_deleted:
+        box.s3.delete_object(Bucket=box.name, Key="d/k")
+    before = box.history("other")
+    box.cluster.ok("undelete", f"{box.top}/d/k")
+    assert set(before) <= set(box.history("other"))
+    assert box.bodies("d/k")[0] == b"precious"
+
+
 def test_an_undone_upload_leaves_other_keys_their_ids(box):
     box.put("a", b"precious")
     box.shell("ln a b && ln a c")

@@ -93,6 +93,7 @@ struct request_change {
     bool restores_tree;       /* REQUEST_RESTORED: with all below it, to another path */
     bool only_dir;            /* it removes nothing but an empty directory */
     uint64_t published_bytes; /* REQUEST_PUBLISHED: the length that it commits first */
+    const ProtobufCBinaryData *trash_path; /* REQUEST_RESTORED: the path that it had */
 
     enum request_write write;
     bool overwrites;      /* it may destroy bytes of replicas in place, */

@@ -13,6 +13,7 @@ static void parse(struct request *request)
                      REQUEST_ADDS_NAME);
     request->op_id = msg->op_id;
     request->change.source = REQUEST_RESTORED;
+    request->change.trash_path = &msg->path;
     request->change.restores_tree = msg->recursive && msg->to.len > 0;
 }
 

@@ -93,6 +93,22 @@ static enum gfs_err arrive(struct guard *guard, struct inode *file, const struct
     return guard_find_unkept(guard, file);
 }
 
+/* A file from a removed tree may still have other keys, and then arrives like a link. */
+static enum gfs_err guard_undelete(struct guard *guard)
+{
+    const struct request *request = guard->request;
+    const struct ns_resolved *to = &request->paths[0].at;
+    const ProtobufCBinaryData *path = request->change.trash_path;
+    struct ns_trash_entry entry;
+    struct inode *file = NULL;
+    if (to->inode == NULL && ns_versioned_bucket(request->ns, to->dir) != NULL &&
+        ns_trash_find(request->ns, path->data, path->len, &entry, &file) == GFS_OK &&
+        ns_is_version(request->ns, file)) {
+        return arrive(guard, file, to->dir);
+    }
+    return guard_create(guard);
+}
+
 static bool is_archived_at(const struct namespace *ns, const struct ns_resolved *at)
 {
     struct ns_object object;
@@ -365,8 +381,9 @@ static enum gfs_err guard_new_name(struct guard *guard)
     const struct ns_resolved *to = &request->paths[request->path_count - 1].at;
     switch (request->change.source) {
     case REQUEST_NEW_FILE:
-    case REQUEST_RESTORED:
         return guard_create(guard);
+    case REQUEST_RESTORED:
+        return guard_undelete(guard);
     case REQUEST_LINKED:
         return to->inode == NULL ? arrive(guard, request->paths[0].at.inode, to->dir) : GFS_OK;
     case REQUEST_MOVED:
