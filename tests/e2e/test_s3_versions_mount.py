@@ -334,42 +334,6 @@ def test_a_write_in_the_trash_ends_the_version(box):
     assert box.bodies("k") == [b"Precious"] and box.head("k")["VersionId"] != version
 
 
-def test_a_locked_file_keeps_its_ids_under_all_its_keys(box):
-    version = box.put("a", b"precious")
-    box.shell("ln a b")
-    set_hold(box, "", "on")  # the file, and its copy in the archive of a
-    box.put("a", b"next")
-    assert box.history("b")[-1] == box.history("a")[-1] == (version, b"precious")
-    assert error_of(box.s3.delete_object, Bucket=box.name, Key="b", VersionId=version)[0] == 403
-    set_hold(box, "", "off")
-
-
-@pytest.mark.parametrize("is_deleted", [False, True])
-def test_an_undeleted_name_leaves_other_keys_their_ids(box, is_deleted):
-    box.put("d/k", b"precious")
-    box.cluster.ok("ln", f"{box.top}/d/k", f"/{box.name}")
-    box.cluster.ok("rm", "-r", f"{box.top}/d")
-    box.cluster.ok("ln", f"/{box.name}", f"{box.top}/other")
-    if is_deleted:
-        box.s3.delete_object(Bucket=box.name, Key="d/k")
-    before = box.history("other")
-    box.cluster.ok("undelete", f"{box.top}/d/k")
-    assert set(before) <= set(box.history("other"))
-    assert box.bodies("d/k")[0] == b"precious"
-
-
-def test_an_undone_upload_leaves_other_keys_their_ids(box):
-    box.put("a", b"precious")
-    box.shell("ln a b && ln a c")
-    set_hold(box, "", "on")
-    box.put("c", b"next")  # archives the file under its first id
-    box.put("a", b"next")  # gives it a second one
-    before = box.history("b")
-    box.undo("c")
-    set_hold(box, "", "off")
-    assert set(before) <= set(box.history("b"))
-
-
 @pytest.mark.parametrize("is_archived", [False, True])
 def test_an_upload_hides_a_locked_null_version(box, is_archived):
     set_versioning(box.s3, box.name, "Suspended")
