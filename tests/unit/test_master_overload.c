@@ -1,4 +1,5 @@
 /* What the master does when a writer reports servers as failed that are only overloaded. */
+#include "master/chunks/lease/lease.h"
 #include "master_calls.h"
 
 struct writer {
@@ -82,6 +83,43 @@ static void a_late_complaint_does_not_replace_the_new_chunk(void **state)
     }
 }
 
+/* The second writer has run out of patience, and says nothing of shared bytes. */
+static void a_chunk_is_kept_for_a_writer_that_asked_before(void **state)
+{
+    struct rig_answer answers[3];
+    Gfs__Lease *leases[3];
+    Gfs__LeaseRequest msg = GFS__LEASE_REQUEST__INIT;
+    ProtobufCBinaryData failed[] = {{GFS_UUID_BYTES, rig.servers[0].id},
+                                    {GFS_UUID_BYTES, rig.servers[1].id}};
+    msg.inode = make_file("/f");
+    for (size_t i = 0; i < 3; i++) {
+        msg.has_uncommitted = i == 1;
+        assert_int_equal(rig_call(GFS_MSG_LEASE, &msg, &answers[i]), GFS_OK);
+        leases[i] = ((Gfs__LeaseReply *)answers[i].msg)->lease;
+        assert_true(i > 0 || rig_write(leases[0], 1000));
+        msg.failed = failed;
+        msg.n_failed = 2;
+        msg.failed_version = leases[i]->version;
+    }
+    assert_int_equal(leases[2]->handle, leases[0]->handle);
+    for (size_t i = 0; i < 3; i++) {
+        rig_free_msg(&answers[i]);
+    }
+}
+
+static void a_writer_that_stops_asking_is_forgotten(void **state)
+{
+    const struct lease_options options = {.lease_ms = 1000, .waiters_max = 1};
+    struct lease_table *table;
+    assert_int_equal(lease_table_new(&options, &table), GFS_OK);
+    assert_int_equal(lease_fresh(table, 7, &(uint16_t){0}, 1, NULL), GFS_OK);
+    assert_false(lease_has_uncommitted(table, 7, 0));
+    lease_note_uncommitted(table, 7, 10);
+    assert_true(lease_has_uncommitted(table, 7, 1009));
+    assert_false(lease_has_uncommitted(table, 7, 1010));
+    lease_table_free(table);
+}
+
 static void fill_two_servers(void)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -147,6 +185,8 @@ int main(void)
         TEST(a_new_leader_waits_for_late_servers_of_a_shared_chunk),
         TEST(a_chunk_with_acknowledged_bytes_is_kept),
         TEST(a_chunk_that_others_may_have_written_is_kept),
+        TEST(a_chunk_is_kept_for_a_writer_that_asked_before),
+        cmocka_unit_test(a_writer_that_stops_asking_is_forgotten),
         TEST(an_empty_chunk_is_replaced_even_with_suspected_servers),
         TEST(full_servers_are_not_waited_for),
         TEST(a_late_complaint_does_not_replace_the_new_chunk),

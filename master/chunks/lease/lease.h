@@ -171,6 +171,10 @@ void lease_stop_extending(struct lease_table *table, uint64_t handle);
 /* The lease went to a writer whose end the master will not notice. */
 void lease_note_untracked(struct lease_table *table, const struct lease_grant *grant);
 bool lease_is_untracked(const struct lease_table *table, uint64_t handle);
+/* A writer has acknowledged bytes in the chunk that are not committed. The writer may die, so that
+ * is remembered only for the length of a lease. */
+void lease_note_uncommitted(struct lease_table *table, uint64_t handle, uint64_t now_ms);
+bool lease_has_uncommitted(const struct lease_table *table, uint64_t handle, uint64_t now_ms);
 /* True if the granted lease has expired, or nobody holds it any more. It is then neither extended
  * nor given out again, so the next writer gets a higher version. has_writers: tracked ones. */
 bool lease_freeze(struct lease_table *table, uint64_t handle, bool has_writers, uint64_t now_ms);

@@ -236,6 +236,20 @@ bool lease_is_untracked(const struct lease_table *table, uint64_t handle)
     return lease != NULL && lease->untracked_version == lease->version;
 }
 
+void lease_note_uncommitted(struct lease_table *table, uint64_t handle, uint64_t now_ms)
+{
+    struct lease *lease = lease_find(table, handle);
+    if (lease != NULL) {
+        lease->uncommitted_until_ms = now_ms + table->options.lease_ms;
+    }
+}
+
+bool lease_has_uncommitted(const struct lease_table *table, uint64_t handle, uint64_t now_ms)
+{
+    const struct lease *lease = lease_find(table, handle);
+    return lease != NULL && now_ms < lease->uncommitted_until_ms;
+}
+
 bool lease_freeze(struct lease_table *table, uint64_t handle, bool has_writers, uint64_t now_ms)
 {
     struct lease *lease = lease_find(table, handle);

@@ -101,8 +101,11 @@ static bool has_late_server(const struct service *service)
 static bool should_keep(const struct op *op, const struct chunk *chunk)
 {
     const struct service *service = op->service;
-    if ((asker_of(op)->has_uncommitted || asker_of(op)->may_be_shared) &&
-        has_late_server(service)) {
+    bool has_uncommitted = asker_of(op)->has_uncommitted;
+    bool may_be_shared =
+        asker_of(op)->may_be_shared ||
+        lease_has_uncommitted(service_leases(service), chunk->handle, loop_now_ms());
+    if ((has_uncommitted || may_be_shared) && has_late_server(service)) {
         return true;
     }
     uint32_t count = 0;
@@ -111,8 +114,7 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
         const struct registry_server *server =
             registry_get(service_registry(service), location.server);
         bool is_awaited =
-            asker_of(op)->has_uncommitted ||
-            (asker_of(op)->may_be_shared && server->up && !registry_is_failing(server));
+            has_uncommitted || (may_be_shared && server->up && !registry_is_failing(server));
         count += is_awaited && location.state == CHUNK_LOCATION_OK && !server->forgotten &&
                  !server->load.read_only;
     }
@@ -310,6 +312,9 @@ static void ask(struct op *op, uint32_t failed_version)
         failed_version = chunk->version;
     }
     err = lease_ask(service_leases(service), &state, failed_version, &op->waiter, loop_now_ms());
+    if (asker_of(op)->has_uncommitted) {
+        lease_note_uncommitted(service_leases(service), op->handle, loop_now_ms());
+    }
     if (err == GFS_ERR_NO_REPLICA) {
         ask_without_replicas(op, inode, chunk);
     } else if (err != GFS_OK) {
