@@ -109,6 +109,8 @@ def test_an_attempt_on_a_protected_file_is_a_denial(cluster):
     cluster.ok("retention", "set", "/f", "legal_hold=on")
     cluster.fails("rm", "/f")
     wait_line(cluster.master, "REMOVE", path="/f", result="RETAINED")
+    cluster.fails("truncate", "1", "/f")
+    wait_line(cluster.master, "TRUNCATE", path="/f", result="RETAINED")
 
 
 def test_scrubs_are_told_by_their_server(make_cluster):

@@ -70,20 +70,6 @@ static void committed(struct service *service, const struct request *request)
 
 /* ---- stages with an op --------------------------------------------------------------------- */
 
-/* Gives the audit log a path for a change whose message has only an inode number. */
-static void name_for_audit(struct op *op, const struct request *request)
-{
-    struct rpc_request *rpc = op->request;
-    uint8_t path[GFS_PATH_MAX_BYTES];
-    if (rpc->path.len > 0 || !audit_is_change(rpc->type, rpc->msg)) {
-        return;
-    }
-    size_t path_bytes = ns_path(request->ns, request->file.inode, path, sizeof(path));
-    if (path_bytes > 1 && path_bytes <= sizeof(path)) { /* else it has no name yet */
-        rpc->path = op_copy(op, path, path_bytes);
-    }
-}
-
 static enum gfs_err before_change(struct service *service, const struct request *request)
 {
     enum gfs_err err = GFS_OK;
@@ -296,8 +282,8 @@ static void run(struct op *take_op, struct request *request)
         fail(take_op, err);
         return;
     }
-    if (request->file.inode != NULL && request->path_count == 0) {
-        name_for_audit(take_op, request);
+    if (request->file.inode != NULL && audit_is_change(request->rpc->type, request->rpc->msg)) {
+        op_name_file(take_op, request);
     }
     if (request->op_id.len > 0 && op_find_done(take_op, request->op_id, &request->result)) {
         answer(take_op, request, type->replay);

@@ -430,6 +430,17 @@ void op_name_paths(struct op *op, const struct request *request)
     }
 }
 
+void op_name_file(struct op *op, const struct request *request)
+{
+    if (request->file.inode == NULL || request->path_count > 0 || op->request->path.len > 0) {
+        return;
+    }
+    const ProtobufCBinaryData path = op_copy_path(op, request->file.inode);
+    if (path.len > 1) { /* else it has no name yet */
+        op->request->path = path;
+    }
+}
+
 void service_fail(struct service *service, struct rpc_request *take_request, enum gfs_err err,
                   const char *detail)
 {
@@ -439,6 +450,9 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
         struct request request;
         request_init(&request, service->parts.ns, take_request);
         op_name_paths(op, &request);
+        if (request.file.access == REQUEST_FILE_WRITE && request_find_file(&request) == GFS_OK) {
+            op_name_file(op, &request);
+        }
         op_fail(op, err, 0, detail);
     }
 }

@@ -171,6 +171,8 @@ void op_fail(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *det
 void op_conclude(struct op *op, enum gfs_err err, const char *detail);
 /* Gives the audit log the whole paths of a request that has relative ones or follows links. */
 void op_name_paths(struct op *op, const struct request *request);
+/* The same for a request that has only an inode number, after request_find_file. */
+void op_name_file(struct op *op, const struct request *request);
 /* As op_fail, but leaves it to the caller to end the op. */
 void op_set_failure(struct op *op, enum gfs_err err, uint32_t retry_ms, const char *detail);
 /* Call when a wait ends: charges the time waited to `spent`. */
