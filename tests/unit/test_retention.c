@@ -186,6 +186,33 @@ static void only_a_name_that_stays_outside_exempts_a_file(void **state)
     assert_true(is_protected("/w/b", false) && is_protected("/w/new", false));
 }
 
+static void exchange(const char *a, const char *b)
+{
+    assert_int_equal(ns_exchange(fx.ns, RESOLVED(fx.ns, a, strlen(a)),
+                                 RESOLVED(fx.ns, b, strlen(b)), NULL, NULL, fx.now_ms, &fx.changes),
+                     GFS_OK);
+}
+
+static void an_exchange_protects_as_a_move_does(void **state)
+{
+    assert_int_equal(fixture_mkdir(&fx, "/w", true), GFS_OK);
+    const char *files[] = {"/a", "/b", "/c", "/w/a", "/w/b", "/w/c"};
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        write_file(files[i]);
+    }
+    assert_int_equal(fixture_link(&fx, "/a", "/a2"), GFS_OK);
+    assert_int_equal(fixture_link(&fx, "/b", "/w/b2"), GFS_OK);
+    assert_int_equal(fixture_link(&fx, "/c", "/w/c2"), GFS_OK);
+    set_policy("/w", POLICY_RETAIN_S, 3600);
+    exchange("/a", "/w/a");
+    exchange("/b", "/w/b");
+    exchange("/w/c", "/c");
+    follower_restart(&follower, &fx);
+    retain_all_due();
+    assert_false(is_protected("/w/a", false) || is_protected("/b", false));
+    assert_true(is_protected("/w/b", false) && is_protected("/w/c", false));
+}
+
 static void what_enters_a_directory_gets_its_default_and_copies_have_none(void **state)
 {
     const char *dirs[] = {"/w/.s3/uploads", "/w/exempt", "/tree/deep"};
@@ -301,6 +328,7 @@ int main(void)
         TEST(compliance_only_grows_and_governance_yields_to_a_bypass),
         TEST(a_retention_ends_only_by_both_clocks),
         TEST(only_a_name_that_stays_outside_exempts_a_file),
+        TEST(an_exchange_protects_as_a_move_does),
         TEST(what_enters_a_directory_gets_its_default_and_copies_have_none),
         TEST(directories_count_exactly_the_protected_names),
     };
