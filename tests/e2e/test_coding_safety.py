@@ -132,6 +132,18 @@ def test_a_restored_file_is_safe_before_it_is_coded(make_cluster, tmp_path, code
         assert cluster.json("stat", path)["goal"] == 1 and cluster.get_bytes(path) == DATA
 
 
+def test_a_file_that_is_moved_under_a_code_is_safe_before_it_is_coded(make_cluster):
+    cluster = make_coded(make_cluster, "2+2", 4, master_options=["--repair-grace-s", "0"])
+    cluster.ok("policy", "set", DIR, "goal=1", "code_after_s=1h")
+    cluster.ok("mkdir", "/scratch")
+    cluster.ok("policy", "set", "/scratch", "goal=1")
+    cluster.put_bytes(DATA, "/scratch/f")
+    cluster.ok("mv", "/scratch/f", FILE)
+    wait_until(lambda: [len(chunk["replicas"]) for chunk in chunks(cluster, FILE)] == [3],
+               "it has one replica more than the parity")
+    assert cluster.get_bytes(FILE) == DATA
+
+
 def test_an_overlay_is_folded_only_after_a_quiet_time(make_cluster):
     cluster = make_coded(make_cluster, "2+1", 3, master_options=["--lease-ms", "1000"])
     put_coded(cluster, DATA, FILE, "2+1")

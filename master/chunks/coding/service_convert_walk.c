@@ -65,7 +65,8 @@ static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
     bool keeps_goal = planner->file.is_in_trash && planner->target.stays;
     /* Replicas that are about to be coded are not copied first. */
     const struct layout layout = chunk_layout(planner->view.map, chunk);
-    bool awaits_parts = verdict.kind == CONVERT_ENCODE && layout.first_part == 0;
+    bool awaits_parts = verdict.kind == CONVERT_ENCODE && layout.first_part == 0 &&
+                        verdict.wait != CONVERT_WAIT_HOT;
     if (!keeps_goal && layout.replicas > 0 &&
         (!awaits_parts || planner->target.copies < chunk_copies(chunk))) {
         target_set_goal(planner, chunk);
