@@ -50,7 +50,8 @@ enum gfs_call_flags {
      * completed when it began. It waits only if there are any. An older master ignores it. */
     GFS_CALL_AFTER_INVALIDATIONS = 32,
     /* Overrides the governance retention of a file that the call removes, replaces or renames, or
-     * whose retention it sets. It has effect only for administrators and the bucket's owner. */
+     * whose retention it sets. It has effect only for administrators and the bucket's owner,
+     * and never allows a write to a protected file. */
     GFS_CALL_BYPASS_GOVERNANCE = 256,
 };
 
@@ -94,6 +95,10 @@ struct gfs_call {
      * `done` runs on a worker thread of the library, where gfs_last_error describes `err`. Several
      * run at once, in no order, possibly before the call returns. It may make further calls, but
      * must not wait for a lock or for another `done`, nor call gfs_disconnect, which waits for it.
+     *
+     * There are up to 64 workers. A call occupies none while it waits for the master's reply about
+     * a name or attribute, or for another owner's lock. Sync, close, publish and truncation do.
+     * Reads have no asynchronous form, and writes return once they are buffered.
      */
     void (*done)(void *arg, enum gfs_err err);
     void *arg;
@@ -298,7 +303,9 @@ struct gfs_new_file {
 /*
  * Opens a file for the calls of gfs.h; `flags` are those of gfs_open. Permissions are checked now,
  * and the file stays usable after it is unlinked. All files of one inode that are opened this way
- * share cached locations, read-ahead and unsynced writes.
+ * share cached locations, read-ahead and unsynced writes. The cache is dropped at each open, when a
+ * lock is taken, and when the master reports a change. After a failed write, unless a quota refused
+ * it, every write and sync of those files fails until they are reopened.
  *
  * The file belongs to the client's session, which begins with the first such file. Once the session
  * has expired, every call on the file fails with SESSION_EXPIRED; close it and open it again. An
@@ -332,7 +339,8 @@ GFS_API enum gfs_err gfs_extend(struct gfs_file *file, uint64_t size_bytes) GFS_
 
 /* Syncs, then makes the range read as zeros, durably; the size stays. A chunk is freed if all its
  * data is in the range, and other data there is overwritten. After a failure, any part may be done.
- * As with gfs_ftruncate, unsynced writes through gfs_open in a freed chunk are lost. */
+ * As with gfs_ftruncate, unsynced writes through gfs_open in a freed chunk are lost. While another
+ * session has the file open, only chunks that lie wholly in the range are freed. */
 GFS_API enum gfs_err gfs_punch_hole(struct gfs_file *file, uint64_t offset,
                                     uint64_t len_bytes) GFS_MUST_CHECK;
 
@@ -471,7 +479,11 @@ struct gfs_invalidation {
  * From now on, `invalidate` is called when something changes that a call of this header has
  * returned. That needs a session, which those calls begin. It runs on a thread of its own, one call
  * at a time, and may block and make calls other than gfs_disconnect. It can overtake the result
- * that it is about. EXISTS: there is a callback already.
+ * that it is about, so do not cache a result whose inode was invalidated while the call ran.
+ * EXISTS: there is a callback already.
+ *
+ * Everything is invalidated after a failover, after the session ends, and when the callback is
+ * 16,384 invalidations behind. For close-to-open consistency, see GFS_CALL_AFTER_INVALIDATIONS.
  */
 GFS_API enum gfs_err gfs_watch(struct gfs *fs,
                                void (*invalidate)(void *arg, const struct gfs_invalidation *what),

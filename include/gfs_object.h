@@ -59,7 +59,8 @@ GFS_API enum gfs_err gfs_list_objects(struct gfs *fs, uint64_t base,
 /* ---- versions: docs/internals/versions.md ---- */
 
 /* `bucket` is a directory with the attribute system.s3.versioning and the directory .s3/versions;
- * otherwise these calls give INVAL. A master that does not keep versions gives UNSUPPORTED. */
+ * otherwise these calls give INVAL. A master that does not keep versions gives UNSUPPORTED. The
+ * other calls keep no version when they are given a key. */
 
 struct gfs_version {
     size_t struct_size;

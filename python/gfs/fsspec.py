@@ -4,8 +4,22 @@
     fsspec.filesystem("gfs", master="a:7400,b:7400").ls("/")
 
 The part of a URL between // and / is the master; empty, or in a path without protocol, it is
-$GFS_MASTER. What is opened for writing appears whole when it is closed, in a transaction when that
-ends, and never when it is closed because of an exception. A copy is a snapshot: no data is moved.
+$GFS_MASTER. A call may open files of several clusters, but listing, copying, moving or removing a
+URL of another cluster raises ValueError.
+
+- A written file appears when it is closed, with the permissions of the file that it replaces. It
+  does not appear if it is closed while an exception propagates, unless you call `file.commit()` or
+  use `simplecache::`.
+- Files written within `with fs.transaction:` appear one by one at its end. If one fails, those
+  before it remain.
+- `auto_mkdir`, which creates parent directories, is on by default only for URLs.
+- `copy` makes a snapshot. `mv` and `rm(recursive=True)` are atomic for one path.
+- `get` and `put` copy only contents, but `get` also recreates symbolic links. `get` replaces a
+  local file only when the copy is complete, and `put` fails if its source changes.
+- `open` follows no symbolic links. `info` gives them the type `link`, and special files the type
+  `other`. Its `blocksize` is the chunk size.
+- `checksum` and `ukey` derive from SHA-256.
+- `blockcache::` works, and an open reader can be pickled.
 """
 
 from __future__ import annotations
