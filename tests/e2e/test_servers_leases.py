@@ -120,6 +120,18 @@ def test_leases_leave_a_server_that_is_drained(make_cluster):
     assert cluster.ok("cat", "--records", "/log").text == "line\n" * 6
 
 
+def test_a_new_master_waits_for_its_servers_before_it_calls_a_drain_blocked(make_cluster):
+    cluster = make_cluster(servers=4, master_options=["--startup-wait-ms", "600000"])
+    cluster.put_bytes(b"x", "/f")
+    holders = cluster.replicas("/f")[0]
+    server, [spare] = list(holders)[0], set(cluster.servers) - set(holders)
+    spare.kill()
+    cluster.ok("drain", "--force", server.addr)
+    cluster.master.restart()
+    wait_until(lambda: info(cluster, server).get("drain", {}).get("chunks") == 1, "it is counted")
+    assert "lower the goal" not in info(cluster, server)["why"]
+
+
 def test_a_drain_that_has_nowhere_to_go_says_so(cluster):
     cluster.put_bytes(b"x", "/f")
     server = cluster.servers[0]

@@ -22,6 +22,7 @@ struct service_drain {
     bool counting;      /* a walk counts the chunks left to drain */
     uint32_t at;
     struct shortage_count shortages; /* of that walk */
+    bool awaits_servers;             /* it began before all had reported to a new master */
 };
 
 /* ---- leases -------------------------------------------------------------------------------- */
@@ -169,6 +170,9 @@ static void service_leaving_stop(struct service *service)
 static bool is_blocked(struct service *service, const struct repair_view *view,
                        const struct chunk *chunk)
 {
+    if (module_drain(service)->awaits_servers) {
+        return false;
+    }
     struct repair_health health;
     repair_health(view, chunk, &health);
     uint32_t missing =
@@ -259,6 +263,8 @@ static void begin_count(struct service *service)
         memset(&server->counting, 0, sizeof(server->counting));
     }
     module_drain(service)->at = 0;
+    module_drain(service)->awaits_servers =
+        service_is_starting(service) && service_is_somebody_unheard(service);
     module_drain(service)->shortages = (struct shortage_count){0};
 }
 
