@@ -45,6 +45,30 @@ def test_a_restart_and_a_rebuild_keep_retentions_and_what_is_due(make_cluster):
         assert REFUSAL in cluster.fails("rm", "-r", path).err
 
 
+def test_a_due_file_is_safe_while_a_new_master_looks_for_its_writers(make_cluster):
+    cluster = make_cluster(master_options=["--lease-ms", "600000"])
+    protect_new_files(cluster, "/w", "retain_after_s=1h")
+    cluster.ok("mkdir", "/w/d")
+    for path in "/w/d/f", "/w/d/g", "/other":
+        cluster.ok("append", path, stdin=b"record")
+    cluster.ok("touch", "/w/empty")
+    before = cluster.get_bytes("/w/d/f")
+    cluster.master.kill()
+    cluster.master.start()
+    cluster.ok("policy", "set", "/w", "retain_after_s=")
+    for command in (["rm", "--now", "/w/d/f"], ["rm", "-r", "/w/d"], ["mv", "/w/d/f", "/out"],
+                    ["mv", "/w/d", "/out"], ["mv", "/other", "/w/d/f"], ["append", "/w/d/f"],
+                    ["put", "--force", "-", "/w/d/f"], ["truncate", "0", "/w/d/f"]):
+        assert "new master" in cluster.fails("--timeout", "1", *command, stdin=b"x").err, command
+    cluster.ok("mv", "/w/d/f", "/w/f")  # as in its grace period
+    cluster.ok("rm", "/w/empty", "/other")
+    cluster.master.args += ["--lease-ms", "1000"]
+    cluster.master.restart()
+    for path in "/w/d", "/w/f":
+        assert REFUSAL in cluster.fails("rm", "-r", path).err
+    assert cluster.get_bytes("/w/f") == before
+
+
 def test_users_cannot_end_what_an_administrator_protects(authority, make_cluster):
     cluster = make_cluster(**credentials(authority))
     eve = ["--credential", authority.user("eve", "--uid", "1000", "--gids", "1000")]

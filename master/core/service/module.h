@@ -54,7 +54,8 @@ struct master_module {
     /* In its place, for a postponed change. False: the client must send it again. */
     bool (*may_resume)(struct service *service, const struct request *request);
     /* Refuses a change, also one that is replayed. */
-    enum gfs_err (*check)(const struct request *request, char ret_detail[RPC_DETAIL_MAX_BYTES]);
+    enum gfs_err (*check)(struct service *service, const struct request *request,
+                          char ret_detail[RPC_DETAIL_MAX_BYTES]);
     /* These bracket the turn of the loop in which the request is service_current_request. */
     void (*enter)(struct service *service, struct request *request);
     void (*leave)(struct service *service);

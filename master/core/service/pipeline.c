@@ -239,8 +239,9 @@ enum gfs_err pipeline_replay(struct op *op, struct request *request)
     struct service *service = op->service;
     request->opens = false;    /* the session reclaims its files afterwards */
     request->condition = NULL; /* it held when the change was acknowledged */
+    request->is_replayed = true;
     const struct request *outer = enter(service, request);
-    enum gfs_err err = request_check(request, op->detail);
+    enum gfs_err err = request_check(service, request, op->detail);
     if (err == GFS_OK) {
         err = apply(op, request);
     }

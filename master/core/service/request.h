@@ -139,6 +139,7 @@ struct request {
     uint64_t checked_top;      /* the tree below this inode has just been checked; 0: none */
     const void *saved;         /* by the guard that has taken and continued it; NULL: none has */
     bool has_waited;           /* for a close lock, or for events */
+    bool is_replayed;          /* an earlier leader has acknowledged it */
     enum gfs_err snapshot_err; /* a target lies in a snapshot, and cannot be used there */
 
     /* What the context names; set by the hook `identify`. */

@@ -2,12 +2,13 @@
 #include "service_core.h"
 #include "service_op.h"
 
-enum gfs_err request_check(const struct request *request, char ret_detail[RPC_DETAIL_MAX_BYTES])
+enum gfs_err request_check(struct service *service, const struct request *request,
+                           char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     ret_detail[0] = '\0';
     enum gfs_err err = GFS_OK;
     FOR_MODULES_WITH (check) {
-        err = err == GFS_OK ? module->check(request, ret_detail) : err;
+        err = err == GFS_OK ? module->check(service, request, ret_detail) : err;
     }
     return err;
 }

@@ -10,7 +10,7 @@ static void guard(struct service *service, struct request *request)
     }
     char detail[RPC_DETAIL_MAX_BYTES];
     struct opwindow_result result;
-    enum gfs_err err = request_check(request, detail);
+    enum gfs_err err = request_check(service, request, detail);
     /* A retry may find the file that its first try has protected. */
     if (err == GFS_OK ||
         (request->op_id.len > 0 &&

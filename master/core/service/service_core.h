@@ -72,7 +72,7 @@ bool service_client_heard(struct service *service, const struct rpc_request *req
 
 /* ---- service_change.c ---- */
 /* Runs every module's `check`. */
-enum gfs_err request_check(const struct request *request,
+enum gfs_err request_check(struct service *service, const struct request *request,
                            char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 
 #endif

@@ -76,6 +76,7 @@ enum gfs_err ns_retention_copy(struct namespace *ns, const struct inode *file, s
 
 /* One slice of the search for files whose protection has ended. Does nothing if there is none. */
 void ns_retention_expire(struct namespace *ns, int64_t now_ms);
+bool ns_retention_is_any_due(const struct namespace *ns);
 /* The next inode that is due, after looking at up to *inout_look; NULL: no more for now. */
 struct inode *ns_retention_next_due(struct namespace *ns, uint32_t *inout_look);
 /* Whether it is due, has a name, and has not changed for retain_after_s. */

@@ -44,6 +44,11 @@ void ns_retention_expire(struct namespace *ns, int64_t now_ms)
     }
 }
 
+bool ns_retention_is_any_due(const struct namespace *ns)
+{
+    return ns->retention.due > 0;
+}
+
 struct inode *ns_retention_next_due(struct namespace *ns, uint32_t *inout_look)
 {
     struct ns_retentions *state = &ns->retention;

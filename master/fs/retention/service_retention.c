@@ -111,13 +111,23 @@ static bool is_checked(const struct request *request, uint32_t index)
     return !(is_rename && index == 0 && ns_retention_in_grace(request->ns, inode));
 }
 
+static bool takes_name(const struct request_path *path)
+{
+    return request_changes_name(path) && path->access != NS_ACCESS_CREATE;
+}
+
+bool service_retention_guards_name(const struct request *request, uint32_t index)
+{
+    return takes_name(&request->paths[index]) && is_checked(request, index);
+}
+
 static enum gfs_err check_names(const struct request *request,
                                 char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
     enum gfs_err err = GFS_OK;
     for (uint32_t i = 0; err == GFS_OK && i < request->path_count; i++) {
         const struct request_path *path = &request->paths[i];
-        if (!request_changes_name(path) || path->access == NS_ACCESS_CREATE) {
+        if (!takes_name(path)) {
             continue;
         }
         err = service_retention_check(request, ns_key_shadowed_file(request->ns, &path->at),

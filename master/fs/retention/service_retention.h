@@ -12,12 +12,15 @@
 
 #include "master/core/service/core.h"
 
+/* Whether a retention of the inode at this path would refuse the change of its name. */
+bool service_retention_guards_name(const struct request *request, uint32_t index);
+
 /* These return RETAINED, with the cause in ret_detail. */
 
 /* REQUIRES: the inode is protected. */
 enum gfs_err service_retention_refuse(const struct namespace *ns, const struct inode *inode,
                                       char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
-/* The hook `check`. */
+/* For the hook `check`. */
 enum gfs_err service_retention_check_request(const struct request *request,
                                              char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 /* Call before a file or tree loses a name. It honours the request's bypass of governance retention,
