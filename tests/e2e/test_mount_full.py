@@ -37,3 +37,15 @@ def test_a_write_fails_with_enospc_and_the_mount_goes_on(make_cluster, make_moun
     cluster.add_server("--free-min", "1M")
     write(mount / "f", b"fits")
     assert read(mount / "f") == cluster.get_bytes("/f") == b"fits"
+
+
+def test_servers_that_are_down_do_not_look_like_a_full_cluster(make_cluster, make_mount):
+    cluster = make_cluster()
+    mount = make_mount(cluster, "-o", "timeout=2s")
+    for server in cluster.servers[1:]:
+        server.kill()
+    cluster.wait_servers_up(1)
+    for data in b"data", bytes(80 << 20):
+        with pytest.raises(OSError) as failure:
+            write(mount / f"f{len(data)}", data)
+        assert failure.value.errno == errno.EIO

@@ -242,10 +242,23 @@ static void size_invalidation_pool(struct vfs *vfs)
                     vfs->options.threads + MIN(vfs->nodes->stuck_count, STUCK_THREADS_MAX));
 }
 
+enum gfs_err op_refine_error(enum gfs_err err)
+{
+    if (err != GFS_ERR_NO_SERVERS) {
+        return err;
+    }
+    /* Only the master's text has the cause, such as "(2 down, 1 full)". */
+    const char *why = gfs_last_error();
+    bool is_outage = strstr(why, " down)") != NULL || strstr(why, " down,") != NULL;
+    bool is_full = strstr(why, " full)") != NULL || strstr(why, " full,") != NULL;
+    return is_outage && !is_full ? GFS_ERR_NO_REPLICA : err;
+}
+
 void op_worked(struct op *op, enum gfs_err err)
 {
     struct vfs *vfs = op->vfs;
     if (err != GFS_OK) {
+        err = op_refine_error(err);
         free(op->why);
         op->why = strdup(gfs_last_error());
     }

@@ -302,6 +302,8 @@ void op_work_in(struct op *op, enum vfs_pool pool, op_work_fn *work, op_step_fn 
 void op_post(struct op *op);
 /* The work has ended, on this thread. Sets op->why from the thread's error text. */
 void op_worked(struct op *op, enum gfs_err err);
+/* For this thread's last error. NO_SERVERS would be ENOSPC, also if the servers are only down. */
+enum gfs_err op_refine_error(enum gfs_err err);
 /* A step, and then work: the host's await_readers for the operation's inode. */
 struct openers op_list_openers(const struct op *op);
 void op_await_readers(const struct op *op, const struct openers *openers);

@@ -27,7 +27,7 @@ static void note_result(struct op *op, struct vfs_handle *handle, enum gfs_err e
     if (err == GFS_OK || handle->sync_err != GFS_OK) {
         return;
     }
-    int code = gfs_err_errno(err);
+    int code = gfs_err_errno(op_refine_error(err));
     bool is_refusal = code == EDQUOT || code == ENOSPC || code == EFBIG || err == GFS_ERR_RETAINED;
     handle->sync_err = is_refusal ? err : GFS_ERR_IO;
     if (host->sync_failed != NULL) {
