@@ -62,7 +62,7 @@ struct lease {
     struct lease_waiter *cut_waiter; /* of a cut or a settling */
     uint64_t expires_ms;
     uint64_t uncommitted_until_ms; /* see lease_note_uncommitted */
-    struct lease *prev, *next; /* granted ones, in order of expiry */
+    struct lease *prev, *next;     /* granted ones, in order of expiry */
     /* A granted lease is in the list of each member. In a round the members change, so all other
      * leases share one list. */
     struct lease_link *member_links, ungranted_link;
