@@ -1,5 +1,6 @@
 /* How the lease table sees a chunk and its servers. */
 #include "lease_module.h"
+#include "master/chunks/placement/placement_module.h"
 #include "master/cluster/servers/servers_module.h"
 
 /* How good a replica's server is as a member of a lease. */
@@ -62,6 +63,68 @@ void service_lease_chunk(const struct service *service, const struct chunk *chun
             }
         }
     }
+}
+
+static bool shares_machine(const struct registry *registry, const struct lease_chunk *chunk,
+                           uint16_t slot)
+{
+    const char *host = registry_get(registry, slot)->host;
+    for (uint8_t i = 0; i < chunk->count; i++) {
+        if (strcmp(registry_get(registry, chunk->replicas[i])->host, host) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds servers that copy the chunk during the round, those on other machines first. */
+static void add_joining(struct service *service, const struct chunk *chunk,
+                        struct lease_chunk *inout_chunk)
+{
+    const struct spread_policy policy = service_spread_policy(service, chunk);
+    const struct placement_want want = {.copies = inout_chunk->copies,
+                                        .least = 1,
+                                        .label = policy.label,
+                                        .racks = policy.racks,
+                                        .exclude = inout_chunk->replicas,
+                                        .exclude_count = inout_chunk->count,
+                                        .topology = service_topology(service)};
+    const struct registry *registry = service_registry(service);
+    uint16_t slots[LAYOUT_SERVERS_MAX];
+    size_t count = placement_choose(registry, &want, service_random(service), slots);
+    for (size_t i = 0; i < 2 * count && inout_chunk->count < inout_chunk->copies; i++) {
+        uint16_t slot = slots[i < count ? i : i - count];
+        if (i < count ? !shares_machine(registry, inout_chunk, slot)
+                      : !lease_lists_slot(inout_chunk->replicas, inout_chunk->count, slot)) {
+            inout_chunk->join |= 1U << inout_chunk->count;
+            inout_chunk->replicas[inout_chunk->count++] = slot;
+        }
+    }
+    inout_chunk->bad = inout_chunk->join;
+}
+
+bool service_lease_add_members(struct service *service, const struct chunk *chunk,
+                               struct lease_chunk *inout_chunk)
+{
+    struct lease_chunk left;
+    service_lease_chunk(service, chunk, NULL, 0, &left);
+    uint8_t writable = 0;
+    for (uint8_t i = 0; i < left.count; i++) {
+        if (!registry_get(service_registry(service), left.replicas[i])->load.read_only) {
+            left.replicas[writable++] = left.replicas[i];
+        }
+    }
+    left.count = writable;
+    uint32_t needed = service_least_members(service, left.copies);
+    if (writable == 0 || writable >= needed || left.cut) {
+        return false;
+    }
+    add_joining(service, chunk, &left);
+    if (left.count < needed) {
+        return false;
+    }
+    *inout_chunk = left;
+    return true;
 }
 
 uint32_t service_margin_ms(const struct service *service)

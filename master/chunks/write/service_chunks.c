@@ -22,6 +22,7 @@ struct asker {
     uint16_t exclude[LAYOUT_SERVERS_MAX];
     bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
     uint32_t write_offset, write_bytes;  /* likewise */
+    bool adds_members;                   /* its last round did */
 };
 
 static struct asker *asker_of(const struct op *op)
@@ -105,7 +106,8 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
     bool may_be_shared =
         asker_of(op)->may_be_shared ||
         lease_has_uncommitted(service_leases(service), chunk->handle, loop_now_ms());
-    if ((has_uncommitted || may_be_shared) && has_late_server(service)) {
+    if (asker_of(op)->adds_members ||
+        ((has_uncommitted || may_be_shared) && has_late_server(service))) {
         return true;
     }
     uint32_t count = 0;
@@ -308,6 +310,11 @@ static void ask(struct op *op, uint32_t failed_version)
         fail_lease(op, GFS_ERR_STARTING);
         return;
     }
+    asker_of(op)->adds_members =
+        chunk->length_bytes == 0 &&
+        (asker_of(op)->has_uncommitted ||
+         lease_has_uncommitted(service_leases(service), chunk->handle, loop_now_ms())) &&
+        service_lease_add_members(service, chunk, &state);
     if (asker_of(op)->exclude_count > 0 && failed_version == 0) {
         failed_version = chunk->version;
     }
