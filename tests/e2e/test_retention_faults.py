@@ -5,7 +5,7 @@ from gateways import error_of
 from test_clocks import ALONE, Clock, wait_event
 from test_rebuild import lose_master, rebuild, wait_told
 from test_retention import REFUSAL, protect_new_files, retention
-from test_s3_object_lock import DENIED, days_ahead
+from test_s3_object_lock import DENIED, days_ahead, set_default
 from waiting import wait_until
 
 
@@ -67,6 +67,35 @@ def test_a_due_file_is_safe_while_a_new_master_looks_for_its_writers(make_cluste
     for path in "/w/d", "/w/f":
         assert REFUSAL in cluster.fails("rm", "-r", path).err
     assert cluster.get_bytes("/w/f") == before
+
+
+def test_a_due_file_is_safe_from_the_removal_of_a_directory_above_its_policy(make_cluster):
+    cluster = make_cluster(master_options=["--lease-ms", "600000"])
+    protect_new_files(cluster, "/above/w", "retain_after_s=1h")
+    cluster.ok("append", "/above/w/f", stdin=b"record")
+    cluster.ok("mkdir", "-p", "/free/d")
+    cluster.master.kill()
+    cluster.master.start()
+    cluster.ok("policy", "set", "/above/w", "retain_after_s=")
+    assert "new master" in cluster.fails("--timeout", "1", "rm", "-r", "/above").err
+    cluster.ok("mv", "/above", "/moved")  # the file stays below its policy
+    cluster.ok("rm", "-r", "/free")
+
+
+def test_a_due_file_is_safe_from_the_removal_of_a_directory_above_its_bucket(
+        make_cluster, make_site):
+    cluster = make_cluster(master_options=["--lease-ms", "600000"])
+    site = make_site(cluster).start()
+    s3 = site.gateway.client(site.key)
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    set_default(s3, "locked", Mode="COMPLIANCE", Days=1)
+    cluster.ok("append", "/buckets/locked/f", stdin=b"record")
+    cluster.ok("mkdir", "/free")
+    cluster.ok("ln", "-s", "/buckets", "/link")
+    cluster.master.kill()
+    cluster.master.start()
+    assert "new master" in cluster.fails("--timeout", "1", "rm", "-r", "/buckets").err
+    cluster.ok("rm", "-r", "/free", "/link")
 
 
 def test_users_cannot_end_what_an_administrator_protects(authority, make_cluster):

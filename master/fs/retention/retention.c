@@ -78,6 +78,12 @@ bool ns_retention_is_used(const struct namespace *ns)
     return ns->retention.records > 0;
 }
 
+bool ns_retention_may_have_default_below(const struct namespace *ns, const struct inode *dir)
+{
+    return (ns->retention.buckets > 0 && dir->is_dir && dir_use_at(ns, dir)->directories > 0) ||
+           ns_policy_highest_below(ns, dir, POLICY_RETAIN_S) > 0;
+}
+
 bool ns_retention_may_release(const struct namespace *ns, const struct ns_user *user,
                               const struct inode *file)
 {
