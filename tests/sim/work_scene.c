@@ -402,11 +402,17 @@ static void play_lost_copy(void)
     check_read();
 }
 
+static void play_lost_replica(void)
+{
+    work_uncommitted_play(scene.fs);
+}
+
 /* These leave the cluster unsettled, so no other scene follows. */
 static void play_last(void)
 {
-    static void (*const plays[])(void) = {play_partial_write, play_clock_step, play_lost_copy,
-                                          play_unsettled_read, play_uncommitted_in_copy};
+    static void (*const plays[])(void) = {play_partial_write,       play_clock_step,
+                                          play_lost_copy,           play_unsettled_read,
+                                          play_uncommitted_in_copy, play_lost_replica};
     scene.file = NULL;
     if (gfs_open(scene.fs, SCENE_PATH, GFS_OPEN_READ | GFS_OPEN_WRITE, NULL, &scene.file) ==
             GFS_OK &&
