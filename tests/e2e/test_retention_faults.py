@@ -77,8 +77,9 @@ def test_a_due_file_is_safe_from_the_removal_of_a_directory_above_its_policy(mak
     cluster.master.kill()
     cluster.master.start()
     cluster.ok("policy", "set", "/above/w", "retain_after_s=")
-    assert "new master" in cluster.fails("--timeout", "1", "rm", "-r", "/above").err
-    cluster.ok("mv", "/above", "/moved")  # the file stays below its policy
+    for command in ["rm", "-r", "/above"], ["mv", "/above", "/moved"]:
+        assert "new master" in cluster.fails("--timeout", "1", *command).err
+    cluster.ok("mv", "/free/d", "/free/e")
     cluster.ok("rm", "-r", "/free")
 
 
@@ -90,7 +91,7 @@ def test_a_due_file_is_safe_from_the_removal_of_a_directory_above_its_bucket(
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
     set_default(s3, "locked", Mode="COMPLIANCE", Days=1)
     cluster.ok("append", "/buckets/locked/f", stdin=b"record")
-    cluster.ok("mkdir", "/free")
+    cluster.ok("mkdir", "-p", "/free/d")
     cluster.ok("ln", "-s", "/buckets", "/link")
     cluster.master.kill()
     cluster.master.start()

@@ -194,6 +194,8 @@ struct ns_rare_table {
     uint64_t xattr_items;  /* items that have extended attributes */
 };
 
+#define RETENTION_LISTED_BUCKETS 256U
+
 /* See retention.h. */
 struct ns_retentions {
     uint64_t records;          /* RetentionRecords, of files and directories */
@@ -204,6 +206,8 @@ struct ns_retentions {
     uint32_t expire_at;        /* for rare_next; 0: no search is under way */
     uint64_t expire_uptime_ms; /* no retention ends earlier */
     uint64_t changes;
+    uint32_t listed; /* of `buckets`, in bucket_ids */
+    uint64_t bucket_ids[RETENTION_LISTED_BUCKETS];
 };
 
 struct ns_ids {

@@ -138,6 +138,9 @@ static void add_retention(struct namespace *ns, struct inode *inode,
     state->records++;
     state->buckets += inode->is_dir;
     if (inode->is_dir) {
+        if (state->listed < RETENTION_LISTED_BUCKETS) {
+            state->bucket_ids[state->listed++] = inode->id;
+        }
         return;
     }
     rare_set_retained(ns, inode, true);
@@ -147,6 +150,19 @@ static void add_retention(struct namespace *ns, struct inode *inode,
     if (ns->uptime_ms < (int64_t)record->since_uptime_ms) {
         ns->uptime_ms = (int64_t)record->since_uptime_ms;
     }
+}
+
+static void remove_retention(struct namespace *ns, struct inode *inode)
+{
+    struct ns_retentions *state = &ns->retention;
+    state->records--;
+    state->buckets -= inode->is_dir;
+    for (uint32_t i = 0; inode->is_dir && i < state->listed; i++) {
+        if (state->bucket_ids[i] == inode->id) {
+            state->bucket_ids[i] = state->bucket_ids[--state->listed];
+        }
+    }
+    rare_set_retained(ns, inode, false);
 }
 
 void rare_drop(struct namespace *ns, struct inode *inode)
@@ -160,9 +176,7 @@ void rare_drop(struct namespace *ns, struct inode *inode)
     ns->rare.stored_bytes -= dedup_packed_bytes(&ns->rare.dedup, item->record);
     ns->rare.xattr_items -= record->xattrs.len > 0;
     if (record->retention != NULL && !inode->saved) {
-        ns->retention.records--;
-        ns->retention.buckets -= inode->is_dir;
-        rare_set_retained(ns, inode, false);
+        remove_retention(ns, inode);
     }
     dedup_remove(&ns->rare.dedup, item->record);
     index_remove(&ns->rare.by_inode, hash_item(ns, item), ref);

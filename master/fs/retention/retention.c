@@ -80,8 +80,16 @@ bool ns_retention_is_used(const struct namespace *ns)
 
 bool ns_retention_may_have_default_below(const struct namespace *ns, const struct inode *dir)
 {
-    return (ns->retention.buckets > 0 && dir->is_dir && dir_use_at(ns, dir)->directories > 0) ||
-           ns_policy_highest_below(ns, dir, POLICY_RETAIN_S) > 0;
+    const struct ns_retentions *state = &ns->retention;
+    if (!dir->is_dir || dir_use_at(ns, dir)->directories == 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < state->listed; i++) {
+        if (ns_is_below(ns, inode_find(ns, state->bucket_ids[i]), dir->id)) {
+            return true;
+        }
+    }
+    return state->listed < state->buckets || ns_policy_highest_below(ns, dir, POLICY_RETAIN_S) > 0;
 }
 
 bool ns_retention_may_release(const struct namespace *ns, const struct ns_user *user,

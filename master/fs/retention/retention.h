@@ -39,8 +39,8 @@ bool ns_retention_binds_standby(const struct namespace *ns, const struct inode *
                                 int64_t now_ms);
 /* False: no file has a retention or a legal hold, and no directory has object lock. */
 bool ns_retention_is_used(const struct namespace *ns);
-/* Whether a directory below this one may set a default. Nothing lists the buckets with object lock,
- * so any subdirectory may be one. */
+/* Whether a directory below this one may set a default. With very many policies or locked buckets,
+ * it may be true for a tree that has none. */
 bool ns_retention_may_have_default_below(const struct namespace *ns, const struct inode *dir);
 /* Whether the user may bypass the file's governance retention, and release its legal hold. */
 bool ns_retention_may_release(const struct namespace *ns, const struct ns_user *user,

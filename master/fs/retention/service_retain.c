@@ -91,8 +91,7 @@ void service_retain_closed(struct service *service, struct inode *file)
 
 /* Protects a file now instead of in the next search. True: only an unknown writer prevents that.
  * Nothing counts the due files of one directory, so any of them may be below it. */
-static bool stays_undecided(struct service *service, const struct request *request,
-                            struct inode *inode)
+static bool stays_undecided(struct service *service, struct inode *inode)
 {
     const struct namespace *ns = service_ns(service);
     struct inode_attr attr;
@@ -103,7 +102,7 @@ static bool stays_undecided(struct service *service, const struct request *reque
     if (attr.type != INODE_FILE) {
         return module_retention(service)->searches < RETAIN_SEARCHES &&
                (ns_retention_has_default(ns, inode) ||
-                (request->recursive && ns_retention_may_have_default_below(ns, inode)));
+                ns_retention_may_have_default_below(ns, inode));
     }
     if (attr.length_bytes == 0) {
         return false;
@@ -123,7 +122,7 @@ static bool must_wait(struct service *service, const struct request *request)
                      ns_retention_has_default(request->ns, request->paths[1].at.dir);
     for (uint32_t i = stays_due ? 1 : 0; i < request->path_count; i++) {
         if (service_retention_guards_name(request, i) &&
-            stays_undecided(service, request, request->paths[i].at.inode)) {
+            stays_undecided(service, request->paths[i].at.inode)) {
             return true;
         }
     }
@@ -134,7 +133,7 @@ static bool must_wait(struct service *service, const struct request *request)
     }
     struct inode *file = request->path_count > 0 ? request->paths[0].at.inode : NULL;
     return (file != NULL || ns_inode(request->ns, request->file.id, &file) == GFS_OK) &&
-           stays_undecided(service, request, file);
+           stays_undecided(service, file);
 }
 
 static enum gfs_err check(struct service *service, const struct request *request,
