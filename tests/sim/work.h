@@ -181,8 +181,8 @@ void work_rogue_play(void);
 void work_crash_play_spares(struct gfs *fs);
 void work_crash_play_appends(struct gfs *fs);
 
-/* work_uncommitted.c */
-void work_uncommitted_play(struct gfs *fs);
+/* work_joins.c */
+void work_joins_play(struct gfs *fs);
 
 /* work_rates.c */
 void work_rates_play(struct gfs *fs);

@@ -404,7 +404,7 @@ static void play_lost_copy(void)
 
 static void play_lost_replica(void)
 {
-    work_uncommitted_play(scene.fs);
+    work_joins_play(scene.fs);
 }
 
 /* These leave the cluster unsettled, so no other scene follows. */

@@ -23,10 +23,17 @@ bool service_awaits_replicas(const struct service *service, const struct lease_c
 void service_lease_chunk(const struct service *service, const struct chunk *chunk,
                          const uint16_t *exclude, size_t exclude_count,
                          struct lease_chunk *ret_chunk);
-/* For a chunk without committed bytes, which repair does not copy. True: too few of its replicas
- * can be written, and *inout_chunk now has those, and enough other servers that join them. */
-bool service_lease_add_members(struct service *service, const struct chunk *chunk,
-                               struct lease_chunk *inout_chunk);
+enum lease_members {
+    LEASE_MEMBERS_UNCHANGED,
+    LEASE_MEMBERS_ADDED, /* *inout_chunk now has enough servers that join the round */
+    LEASE_MEMBERS_MOVED, /* likewise, but they copy from a full server, which may refuse the round
+                          */
+    LEASE_MEMBERS_FULL,  /* too few replicas have space, and too few other servers */
+};
+/* For a writer's round. Helps where too few replicas can be written, and repair would make no more:
+ * it counts those on full servers as good, and copies no chunk without committed bytes. */
+enum lease_members service_lease_add_members(struct service *service, const struct chunk *chunk,
+                                             struct lease_chunk *inout_chunk);
 /* True if leases should avoid this server where possible. */
 bool service_lease_shuns(const struct registry_server *server);
 uint32_t service_least_members(const struct service *service, uint32_t copies);

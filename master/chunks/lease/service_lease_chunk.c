@@ -78,7 +78,7 @@ static bool shares_machine(const struct registry *registry, const struct lease_c
 }
 
 /* Adds servers that copy the chunk during the round, those on other machines first. */
-static void add_joining(struct service *service, const struct chunk *chunk,
+static void add_joining(struct service *service, const struct chunk *chunk, uint32_t total,
                         struct lease_chunk *inout_chunk)
 {
     const struct spread_policy policy = service_spread_policy(service, chunk);
@@ -92,7 +92,8 @@ static void add_joining(struct service *service, const struct chunk *chunk,
     const struct registry *registry = service_registry(service);
     uint16_t slots[LAYOUT_SERVERS_MAX];
     size_t count = placement_choose(registry, &want, service_random(service), slots);
-    for (size_t i = 0; i < 2 * count && inout_chunk->count < inout_chunk->copies; i++) {
+    total = total < LAYOUT_SERVERS_MAX ? total : LAYOUT_SERVERS_MAX;
+    for (size_t i = 0; i < 2 * count && inout_chunk->count < total; i++) {
         uint16_t slot = slots[i < count ? i : i - count];
         if (i < count ? !shares_machine(registry, inout_chunk, slot)
                       : !lease_lists_slot(inout_chunk->replicas, inout_chunk->count, slot)) {
@@ -103,28 +104,37 @@ static void add_joining(struct service *service, const struct chunk *chunk,
     inout_chunk->bad = inout_chunk->join;
 }
 
-bool service_lease_add_members(struct service *service, const struct chunk *chunk,
-                               struct lease_chunk *inout_chunk)
+enum lease_members service_lease_add_members(struct service *service, const struct chunk *chunk,
+                                             struct lease_chunk *inout_chunk)
 {
-    struct lease_chunk left;
-    service_lease_chunk(service, chunk, NULL, 0, &left);
+    struct lease_chunk up;
+    service_lease_chunk(service, chunk, NULL, 0, &up);
+    struct lease_chunk next = up;
     uint8_t writable = 0;
-    for (uint8_t i = 0; i < left.count; i++) {
-        if (!registry_get(service_registry(service), left.replicas[i])->load.read_only) {
-            left.replicas[writable++] = left.replicas[i];
+    uint8_t full = 0;
+    for (uint8_t i = 0; i < up.count; i++) {
+        const struct registry_server *server =
+            registry_get(service_registry(service), up.replicas[i]);
+        if (!server->load.read_only) {
+            next.replicas[writable++] = up.replicas[i];
+        } else if (!registry_is_failing(server)) {
+            full++;
         }
     }
-    left.count = writable;
-    uint32_t needed = service_least_members(service, left.copies);
-    if (writable == 0 || writable >= needed || left.cut) {
-        return false;
+    uint32_t needed = service_least_members(service, up.copies);
+    bool is_left_to_repair = full == 0 && (writable == 0 || up.length_bytes > 0);
+    if (writable >= needed || is_left_to_repair || up.cut) {
+        return LEASE_MEMBERS_UNCHANGED;
     }
-    add_joining(service, chunk, &left);
-    if (left.count < needed) {
-        return false;
+    /* Without a writable replica, the others stay as sources until the writer reports them. */
+    uint8_t kept = writable > 0 ? writable : up.count;
+    next.count = kept;
+    add_joining(service, chunk, kept - writable + up.copies, &next);
+    if ((uint32_t)(writable + next.count - kept) < needed) {
+        return writable + full >= needed ? LEASE_MEMBERS_FULL : LEASE_MEMBERS_UNCHANGED;
     }
-    *inout_chunk = left;
-    return true;
+    *inout_chunk = next;
+    return writable > 0 ? LEASE_MEMBERS_ADDED : LEASE_MEMBERS_MOVED;
 }
 
 uint32_t service_margin_ms(const struct service *service)

@@ -22,7 +22,6 @@ struct asker {
     uint16_t exclude[LAYOUT_SERVERS_MAX];
     bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
     uint32_t write_offset, write_bytes;  /* likewise */
-    bool adds_members;                   /* its last round did */
 };
 
 static struct asker *asker_of(const struct op *op)
@@ -106,8 +105,7 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
     bool may_be_shared =
         asker_of(op)->may_be_shared ||
         lease_has_uncommitted(service_leases(service), chunk->handle, loop_now_ms());
-    if (asker_of(op)->adds_members ||
-        ((has_uncommitted || may_be_shared) && has_late_server(service))) {
+    if ((has_uncommitted || may_be_shared) && has_late_server(service)) {
         return true;
     }
     uint32_t count = 0;
@@ -123,13 +121,30 @@ static bool should_keep(const struct op *op, const struct chunk *chunk)
     return count >= chunk_copies(chunk) || count >= service_options(service)->min_replicas;
 }
 
+/* A chunk that has no bytes at all is replaced instead. */
+static enum lease_members add_members(const struct op *op, const struct chunk *chunk,
+                                      struct lease_chunk *inout_state)
+{
+    bool has_bytes =
+        chunk->length_bytes > 0 || asker_of(op)->has_uncommitted ||
+        lease_has_uncommitted(service_leases(op->service), chunk->handle, loop_now_ms());
+    return has_bytes ? service_lease_add_members(op->service, chunk, inout_state)
+                     : LEASE_MEMBERS_UNCHANGED;
+}
+
 /* No usable replica: wait for reports, replace an empty chunk, or try the excluded servers. */
 static void ask_without_replicas(struct op *op, struct inode *inode, const struct chunk *chunk)
 {
+    /* A server may have reported that it is full only during the round. */
+    enum lease_members members = add_members(op, chunk, &(struct lease_chunk){0});
+    bool has_new_members = members == LEASE_MEMBERS_ADDED || members == LEASE_MEMBERS_MOVED;
     if (service_is_starting(op->service)) {
         fail_lease(op, GFS_ERR_STARTING);
-    } else if (chunk->length_bytes == 0 && !should_keep(op, chunk) && asker_of(op)->tries++ == 0) {
+    } else if (chunk->length_bytes == 0 && !should_keep(op, chunk) && !has_new_members &&
+               asker_of(op)->tries++ == 0) {
         ask_fresh(op, inode);
+    } else if (members == LEASE_MEMBERS_FULL || members == LEASE_MEMBERS_MOVED) {
+        fail_lease(op, GFS_ERR_NO_SPACE);
     } else if (asker_of(op)->exclude_count > 0) {
         asker_of(op)->exclude_count = 0;
         ask(op, chunk->version);
@@ -310,11 +325,7 @@ static void ask(struct op *op, uint32_t failed_version)
         fail_lease(op, GFS_ERR_STARTING);
         return;
     }
-    asker_of(op)->adds_members =
-        chunk->length_bytes == 0 &&
-        (asker_of(op)->has_uncommitted ||
-         lease_has_uncommitted(service_leases(service), chunk->handle, loop_now_ms())) &&
-        service_lease_add_members(service, chunk, &state);
+    (void)add_members(op, chunk, &state);
     if (asker_of(op)->exclude_count > 0 && failed_version == 0) {
         failed_version = chunk->version;
     }
