@@ -2,6 +2,7 @@
 
 import errno
 import os
+import subprocess
 
 import pytest
 
@@ -57,6 +58,20 @@ def test_record_appends_go_on(make_cluster, full):
     cluster.ok("append", "/log", stdin=b"second")
     data = cluster.get_bytes("/log")
     assert data.count(b"first") == data.count(b"second") == 1
+
+
+def test_a_record_append_waits_for_space(make_cluster):
+    cluster = make_cluster(servers=2)
+    cluster.ok("policy", "set", "/", "goal=2")
+    cluster.ok("append", "/log", stdin=b"first")
+    fill_servers(cluster, servers_of(cluster, "/log")[:1])
+    assert "full" in cluster.fails("--timeout", "3", "append", "/log", stdin=b"lost").err
+    append = cluster.popen("append", "/log", stdin=subprocess.PIPE)
+    with pytest.raises(subprocess.TimeoutExpired):
+        append.communicate(b"second", timeout=2)
+    cluster.add_server()
+    assert append.wait(120) == 0
+    assert cluster.get_bytes("/log").count(b"second") == 1
 
 
 @pytest.mark.parametrize("full", [1, 2])

@@ -21,7 +21,8 @@ struct asker {
     uint8_t exclude_count; /* servers that failed the caller */
     uint16_t exclude[LAYOUT_SERVERS_MAX];
     bool has_uncommitted, may_be_shared; /* as in LeaseRequest */
-    uint32_t write_offset, write_bytes;  /* likewise */
+    bool appends;
+    uint32_t write_offset, write_bytes; /* likewise */
 };
 
 static struct asker *asker_of(const struct op *op)
@@ -144,7 +145,9 @@ static void ask_without_replicas(struct op *op, struct inode *inode, const struc
                asker_of(op)->tries++ == 0) {
         ask_fresh(op, inode);
     } else if (members == LEASE_MEMBERS_FULL || members == LEASE_MEMBERS_MOVED) {
-        fail_lease(op, GFS_ERR_NO_SPACE);
+        /* Both kinds of client wait for space, each after its own error. */
+        op_fail(op, asker_of(op)->appends ? GFS_ERR_NO_SERVERS : GFS_ERR_NO_SPACE, 0,
+                "too many of the chunk's servers are full");
     } else if (asker_of(op)->exclude_count > 0) {
         asker_of(op)->exclude_count = 0;
         ask(op, chunk->version);
@@ -398,6 +401,7 @@ static void serve_lease(struct service *service, struct rpc_request *take_reques
     op->leased = lease_leased;
     *asker_of(op) = (struct asker){.has_uncommitted = msg->has_uncommitted,
                                    .may_be_shared = msg->may_be_shared,
+                                   .appends = msg->append || msg->append_bytes > 0,
                                    .write_offset = msg->write_offset,
                                    .write_bytes = msg->write_length};
     for (size_t i = 0; i < msg->n_failed && asker_of(op)->exclude_count < LAYOUT_SERVERS_MAX; i++) {
