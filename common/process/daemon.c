@@ -343,6 +343,24 @@ enum gfs_err daemon_dir_is_encrypted(const char *path, bool *ret_is)
     return GFS_OK;
 }
 
+/* For a disk without a free block. The stamp fits into one sector, which is written atomically. If
+ * a crash keeps the old length, only the final newline is missing. */
+static bool daemon_overwrite_stamp(const char *path, const char *stamp)
+{
+    ssize_t len = (ssize_t)strlen(stamp);
+    struct stat st;
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    if (fd < 0) {
+        errno = ENOSPC;
+        return false;
+    }
+    bool is_done = fstat(fd, &st) == 0 && (len == st.st_size || len == st.st_size + 1) &&
+                   pwrite(fd, stamp, (size_t)len, 0) == len && fsync(fd) == 0;
+    close(fd);
+    return is_done && whole_file_sync_name(path);
+}
+
 enum gfs_err daemon_dir_stamp(struct daemon_dir *dir, const char *role)
 {
     char path[DAEMON_PATH_BYTES], stamp[DAEMON_STAMP_BYTES];
@@ -363,7 +381,9 @@ enum gfs_err daemon_dir_stamp(struct daemon_dir *dir, const char *role)
         snprintf(stamp + used, sizeof(stamp) - used, DAEMON_ENCRYPTED "=1\n");
     }
     daemon_path(dir, DAEMON_STAMP_NAME, path);
-    return whole_file_replace(path, 0640, stamp, strlen(stamp)) ? GFS_OK : GFS_ERR_LOCAL;
+    bool is_done = whole_file_replace(path, 0640, stamp, strlen(stamp)) ||
+                   (errno == ENOSPC && daemon_overwrite_stamp(path, stamp));
+    return is_done ? GFS_OK : GFS_ERR_LOCAL;
 }
 
 void daemon_dir_release(struct daemon_dir *dir)

@@ -2,7 +2,7 @@
  * daemon: what both daemons need around their main. Floor 4.
  * The data directory holds LOCK (flock) and STAMP: text lines `format=1`, `role=master`,
  * `cluster=UUID`, `server=UUID`, `term=N` if it is not 0; written to a temporary name, synced,
- * renamed, directory synced.
+ * renamed, directory synced; on a full disk, overwritten.
  */
 #ifndef COMMON_DAEMON_H
 #define COMMON_DAEMON_H

@@ -2,11 +2,13 @@
 
 import errno
 import os
+import pathlib
 import shutil
 
 import pytest
 
 from cluster import MIB, random_bytes
+from masters import GroupCluster, in_use
 from waiting import wait_until
 
 FAST = ["--collect-delay-s", "0"]
@@ -41,3 +43,22 @@ def test_a_server_starts_on_a_full_disk_and_rm_makes_room(make_cluster, small_di
     wait_until(lambda: cluster.ctl(*put, stdin=random_bytes(2 * MIB)).code == 0, "a file fits")
     for number in range(1, FILES, 2):
         assert cluster.get_bytes(f"/f{number}") == random_bytes(2 * MIB, number)
+
+
+@pytest.mark.root
+def test_a_server_on_a_full_disk_stores_the_term_of_a_new_leader(folder, small_disk):
+    disk = small_disk("48m")
+    group = GroupCluster(os.path.join(folder, "group"), servers=0)
+    for _ in in_use(group):
+        # Too little for a reserve.
+        server = group.add_server("--free-min", "1M", data=os.path.join(disk, "data"))
+        group.wait_servers_up(1)
+        group.put_bytes(b"data", "/f", "--goal", "1")
+        group.wait_whole()
+        stamp = pathlib.Path(server.data, "STAMP")
+        before = stamp.read_text()
+        fill(os.path.join(disk, "other"))
+        group.wait_leader().kill()
+        wait_until(lambda: stamp.read_text() != before or not server.is_alive(), "a new term")
+        assert server.is_alive()
+        assert group.get_bytes("/f") == b"data"
