@@ -89,6 +89,8 @@ def test_a_due_file_is_safe_from_the_removal_of_a_directory_above_its_bucket(
     site = make_site(cluster).start()
     s3 = site.gateway.client(site.key)
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    s3.create_bucket(Bucket="no-default", ObjectLockEnabledForBucket=True)
+    cluster.ok("mkdir", "/buckets/no-default/d")
     set_default(s3, "locked", Mode="COMPLIANCE", Days=1)
     cluster.ok("append", "/buckets/locked/f", stdin=b"record")
     cluster.ok("mkdir", "-p", "/free/d")
@@ -96,7 +98,7 @@ def test_a_due_file_is_safe_from_the_removal_of_a_directory_above_its_bucket(
     cluster.master.kill()
     cluster.master.start()
     assert "new master" in cluster.fails("--timeout", "1", "rm", "-r", "/buckets").err
-    cluster.ok("rm", "-r", "/free", "/link")
+    cluster.ok("rm", "-r", "/free", "/link", "/buckets/no-default")
 
 
 def test_users_cannot_end_what_an_administrator_protects(authority, make_cluster):

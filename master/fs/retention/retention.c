@@ -85,7 +85,8 @@ bool ns_retention_may_have_default_below(const struct namespace *ns, const struc
         return false;
     }
     for (uint32_t i = 0; i < state->listed; i++) {
-        if (ns_is_below(ns, inode_find(ns, state->bucket_ids[i]), dir->id)) {
+        const struct inode *bucket = inode_find(ns, state->bucket_ids[i]);
+        if (ns_is_below(ns, bucket, dir->id) && ns_retention_has_default(ns, bucket)) {
             return true;
         }
     }
