@@ -3,7 +3,10 @@
 
 import errno
 import os
+import select
+import shutil
 import signal
+import subprocess
 import tempfile
 
 import pytest
@@ -13,11 +16,12 @@ from authority import credentials
 from daemon import freeze
 from mounts import make_mount, read, write  # noqa: F401
 from session_wire import BASE_INODE, Session, fixed64, message
+from test_master_disk_full import ext4  # noqa: F401
 from test_mount_faults import group, make_program  # noqa: F401
 from test_mount_helper import in_private_machine
 from test_mount_requests import HTTP, requests
 from test_mount_restart import FAILS, count, crash, kill_daemon, upgrade
-from waiting import wait_until
+from waiting import pause, wait_until
 
 pytestmark = pytest.mark.fuse
 
@@ -153,8 +157,8 @@ def test_only_async_has_early_replies(make_cluster, make_mount, options, is_earl
     assert (requests(cluster, "SYNC") > 0) == is_early
 
 
-def test_a_receipt_counts_only_unchanged_and_before_the_reclaim(make_cluster, authority):
-    cluster = make_cluster(servers=0, **credentials(authority))
+def lose_a_receipt(cluster):
+    """A session that is yet to reclaim, and the name and receipt of a directory that was lost."""
     session = Session(cluster.master, os.environ["GFS_CREDENTIAL"])
     session.ok("KEEPALIVE", session.keepalive_request() + wire.field(20, 1))
 
@@ -173,10 +177,16 @@ def test_a_receipt_counts_only_unchanged_and_before_the_reclaim(make_cluster, au
         session.ok("KEEPALIVE", session.keepalive_request() + wire.field(20, 1))
         return None
 
+    return session, *wait_until(lose_receipt, "an early reply is lost", 60)
+
+
+def test_a_receipt_counts_only_unchanged_and_before_the_reclaim(make_cluster, authority):
+    cluster = make_cluster(servers=0, **credentials(authority))
+    session, name, receipt = lose_a_receipt(cluster)
+
     def replay(receipt):
         return session.ok("REPLAY", fixed64(1, session.id) + wire.field(2, receipt))
 
-    name, receipt = wait_until(lose_receipt, "an early reply is lost", 60)
     assert b"proof" in replay(receipt.replace(b"kept-", b"else-"))[2]
     assert b"not of this session" in replay(b"\xff")[2]
     assert session.reclaim()[0] == "OK"
@@ -185,6 +195,36 @@ def test_a_receipt_counts_only_unchanged_and_before_the_reclaim(make_cluster, au
     session.connect(cluster.master)
     replay(receipt)
     assert not cluster.exists("/" + name) and not cluster.exists("/" + name.replace("kept", "else"))
+
+
+@pytest.mark.root
+def test_a_receipt_is_skipped_only_once_that_is_durable(ext4, make_cluster, authority):
+    cluster = make_cluster(servers=0, **credentials(authority))
+    cluster.master.kill()
+    cluster.master.data = shutil.move(cluster.master.data, ext4)
+    cluster.master.start()
+    session, _, receipt = lose_a_receipt(cluster)
+    pause(0.5)  # replies would also wait for what the master's first tick stores
+
+    def is_waiting():
+        return not select.select([session.peer.sock], [], [], 1)[0]
+
+    def replay_waits():
+        session.send("REPLAY", fixed64(1, session.id) + wire.field(2, receipt))
+        if is_waiting():
+            return True
+        assert b"out of order" in session.receive()[1]
+        return False
+
+    subprocess.run(["fsfreeze", "--freeze", ext4], check=True)
+    try:
+        session.send("RECLAIM", fixed64(1, session.id) + wire.field(4, 1))
+        if not is_waiting():  # for an earlier change
+            assert session.receive()[0] == "OK"
+            wait_until(replay_waits, "the reply waits for the disk")
+    finally:
+        subprocess.run(["fsfreeze", "--unfreeze", ext4], check=True)
+    assert session.receive()[0] == "OK"
 
 
 @pytest.mark.root

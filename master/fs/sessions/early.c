@@ -460,6 +460,7 @@ static void early_tick(struct service *service)
     struct replay_session *next;
     struct replay_session *visited = NULL;
     uint32_t count = 0;
+    enum service_saving how = SAVE_LAZILY;
     if (module_replay(service)->sessions == NULL || journal_full(service_journal(service))) {
         return;
     }
@@ -477,13 +478,16 @@ static void early_tick(struct service *service)
             continue;
         }
         if (!awaits_replay(service, replay)) {
+            if (replay_is_inherited(replay)) {
+                how = SAVE_NOW; /* a reply to REPLAY reveals the skipped numbers */
+            }
             tidy(service, replay);
         }
         DL_DELETE(module_replay(service)->sessions, replay);
         DL_APPEND(visited, replay);
     }
     DL_CONCAT(module_replay(service)->sessions, visited); /* the next tick begins with the others */
-    service_save_as(service, service_changes(service), SAVE_LAZILY, NULL);
+    service_save_as(service, service_changes(service), how, NULL);
 }
 
 static enum gfs_err load(struct service *service, const struct change *record)
