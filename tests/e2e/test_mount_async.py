@@ -197,6 +197,19 @@ def test_a_receipt_counts_only_unchanged_and_before_the_reclaim(make_cluster, au
     assert not cluster.exists("/" + name) and not cluster.exists("/" + name.replace("kept", "else"))
 
 
+def test_a_kept_receipt_does_not_apply_after_a_change_by_another_client(make_cluster, authority):
+    cluster = make_cluster(servers=0, **credentials(authority))
+    session, name, receipt = lose_a_receipt(cluster)
+    other = Session(cluster.master, os.environ["GFS_CREDENTIAL"])
+    assert session.reclaim()[0] == "OK"
+    other.ok("MKDIR", message(b"other") + wire.field(BASE_INODE, 1) + other.context())
+    cluster.master.kill()
+    cluster.master.start()
+    session.connect(cluster.master)
+    session.ok("REPLAY", fixed64(1, session.id) + wire.field(2, receipt))
+    assert cluster.exists("/other") and not cluster.exists("/" + name)
+
+
 @pytest.mark.root
 def test_a_receipt_is_skipped_only_once_that_is_durable(ext4, make_cluster, authority):
     cluster = make_cluster(servers=0, **credentials(authority))

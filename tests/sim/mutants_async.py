@@ -16,7 +16,7 @@ ASYNC_MUTANTS = [
     ("async: a reply is early before the mark is durable", "master/fs/sessions/replay.c",
      "return mark != NULL && mark->sequence <= durable;", "return true;"),
     ("async: other clients are not held back", "master/fs/sessions/early.c",
-     "    if (!sessions_in_grace(service_sessions(service))) {", "    if (true) {"),
+     "    if (module_replay(service)->inherited_count == 0) {", "    if (true) {"),
     ("async: all directories are held back", "master/fs/sessions/early.c",
      "return dir != NULL && replay_has_mark(replay, inode_id(dir));", "return true;"),
     ("async: a reply depends on another client's pending change", "master/fs/sessions/replay.c",

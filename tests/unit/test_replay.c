@@ -111,7 +111,9 @@ static void the_next_leader_loads_the_number_and_the_marks(void **state)
     assert_int_equal(replay_judge(next.sessions, 1), REPLAY_SKIP);
     assert_int_equal(replay_judge(next.sessions, 2), REPLAY_APPLY);
     assert_int_equal(replay_judge(next.sessions, 3), REPLAY_GAP);
-    assert_int_equal(replay_resume(next.sessions, 1, &self->changes), GFS_OK);
+    assert_int_equal(next.inherited_count, 1);
+    assert_int_equal(replay_resume(&next, next.sessions, 1, &self->changes), GFS_OK);
+    assert_int_equal(next.inherited_count, 0);
     assert_int_equal(replay_judge(next.sessions, 1 + GFS_EARLY_CHANGES_MAX), REPLAY_SKIP);
     record.key_bytes--;
     assert_int_equal(replay_load(&next, &record, 0), GFS_ERR_CORRUPT);

@@ -37,6 +37,15 @@ bool service_awaits_replays(const struct service *service)
     return sessions_in_grace(service_sessions(service)) && module_replay(service)->mark_count > 0;
 }
 
+/* After the reclaim, a later leader would accept its receipts until their numbers are skipped. */
+static bool holds_back(const struct service *service, const struct replay_session *replay,
+                       const struct request *request)
+{
+    const struct session *session = sessions_find(service_sessions(service), replay->id);
+    return session != NULL && session->state <= SESSION_ENDING &&
+           (session->unknown || session != request->session);
+}
+
 static bool is_dirty(const struct replay_session *replay, const struct inode *dir)
 {
     return dir != NULL && replay_has_mark(replay, inode_id(dir));
@@ -95,12 +104,12 @@ static bool early_admit(struct op *op, const struct request *request)
 {
     const struct service *service = op->service;
     const struct replay_session *replay;
-    if (!sessions_in_grace(service_sessions(service))) {
+    if (module_replay(service)->inherited_count == 0) {
         return true;
     }
     DL_FOREACH (module_replay(service)->sessions, replay) {
-        if (replay->mark_count > 0 && awaits_replay(service, replay) &&
-            conflicts(request, replay)) {
+        if (replay->mark_count > 0 && replay_is_inherited(replay) &&
+            holds_back(service, replay, request) && conflicts(request, replay)) {
             op_set_detail(
                 op,
                 "session %016llx has yet to replay its changes of the directory; see gfsctl "
@@ -446,9 +455,10 @@ static void tidy(struct service *service, struct replay_session *replay)
 {
     const struct journal *journal = service_journal(service);
     replay_advance(replay, journal_durable(journal));
-    if (replay_is_inherited(replay) && (replay->durable_number < replay->number ||
-                                        replay_resume(replay, journal_appended(journal) + 1,
-                                                      service_changes(service)) != GFS_OK)) {
+    if (replay_is_inherited(replay) &&
+        (replay->durable_number < replay->number ||
+         replay_resume(module_replay(service), replay, journal_appended(journal) + 1,
+                       service_changes(service)) != GFS_OK)) {
         return;
     }
     replay_unmark_idle(module_replay(service), replay, loop_now_ms(), service_changes(service));

@@ -240,14 +240,15 @@ bool replay_is_inherited(const struct replay_session *session)
 
 /* If the entry is lost, the next leader skips the same numbers. So they count as durable at once.
  */
-enum gfs_err replay_resume(struct replay_session *session, uint64_t sequence,
-                           struct changes *changes)
+enum gfs_err replay_resume(struct replay_table *table, struct replay_session *session,
+                           uint64_t sequence, struct changes *changes)
 {
     assert(replay_is_inherited(session) && session->durable_number == session->number);
     enum gfs_err err = changes_reserve(changes, RECORD_BYTES);
     if (err == GFS_OK) {
         session->durable_number = session->number += GFS_EARLY_CHANGES_MAX;
         session->resume_sequence = sequence;
+        table->inherited_count--;
         put_number(session, changes);
     }
     return err;
@@ -269,6 +270,7 @@ static void free_session(struct replay_table *table, struct replay_session *sess
 {
     assert(table->mark_count >= session->mark_count);
     table->mark_count -= session->mark_count;
+    table->inherited_count -= replay_is_inherited(session);
     DL_DELETE(table->sessions, session);
     free(session->marks);
     free(session);
@@ -317,6 +319,7 @@ enum gfs_err replay_load(struct replay_table *table, const struct change *record
     if (session == NULL || reserve_marks(session, 1) != GFS_OK) {
         return GFS_ERR_NO_MEMORY;
     }
+    table->inherited_count += !replay_is_inherited(session);
     session->resume_sequence = UINT64_MAX;
     if (is_number) {
         session->number = session->durable_number = be64_get(record->value);

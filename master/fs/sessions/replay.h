@@ -50,6 +50,7 @@ struct replay_session {
 struct replay_table {
     struct replay_session *sessions;
     uint32_t mark_count;
+    uint32_t inherited_count; /* sessions for which replay_is_inherited holds */
 };
 
 void replay_table_release(struct replay_table *table);
@@ -94,8 +95,8 @@ enum replay_verdict replay_judge(const struct replay_session *session, uint64_t 
 bool replay_is_inherited(const struct replay_session *session);
 /* Call once its replay is over and durable. It skips the numbers of all receipts that were not
  * replayed, so that the client cannot use them later. NO_MEMORY. */
-enum gfs_err replay_resume(struct replay_session *session, uint64_t sequence,
-                           struct changes *changes) GFS_MUST_CHECK;
+enum gfs_err replay_resume(struct replay_table *table, struct replay_session *session,
+                           uint64_t sequence, struct changes *changes) GFS_MUST_CHECK;
 
 /* ---- dirty directories ---- */
 
