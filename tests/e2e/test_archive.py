@@ -113,6 +113,16 @@ def test_everything_is_kept_and_updated(any_route):
     assert sorted(r.data for r in route.b.fs.records(f"{top}/records")) == [*records, b"next"]
 
 
+def test_a_new_name_of_a_file_counts_as_copied(route):
+    fs, top = route.a.fs, route.top
+    fs.write(f"{top}/f", b"data")
+    fs.link(f"{top}/f", f"{top}/g")
+    for copied, unchanged in ((2, 0), (1, 2)):
+        counts = route.a.json(*route.command)
+        assert (counts["files"], counts["unchanged"]) == (copied, unchanged)
+        fs.link(f"{top}/f", f"{top}/link{copied}")
+
+
 def versions_of(s3, bucket):
     listing = s3.list_object_versions(Bucket=bucket)
     bodies = [s3.get_object(Bucket=bucket, Key=v["Key"], VersionId=v["VersionId"],

@@ -115,15 +115,17 @@ enum tally_outcome contents_store(struct run *run, const struct run_pair *pair)
     bool exists = stat(content, &st) == 0 &&
                   (uint64_t)st.st_size == data_stored_bytes(run->target.seal, file->size);
     enum tally_outcome outcome = TALLY_UNCHANGED;
-    if (exists && !run->compares_all && entry_is_file(old) &&
-        entry_compare_bytes(old->content_id, file->content_id) == 0) {
+    bool is_listed =
+        entry_is_file(old) && entry_compare_bytes(old->content_id, file->content_id) == 0;
+    if (exists && !run->compares_all && is_listed) {
         file->fingerprint = entry_bytes(old->fingerprint.data, old->fingerprint.len);
         set_extents(file, old->extents, old->n_extents);
     } else {
         outcome = store(run, pair, content, exists ? &st : NULL);
     }
     free(content);
-    return outcome;
+    /* The name is new, even if the archive had the bytes under another. */
+    return outcome == TALLY_UNCHANGED && !is_listed ? TALLY_COPIED : outcome;
 }
 
 static int compare_ids(const void *a, const void *b)
