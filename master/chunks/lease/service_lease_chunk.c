@@ -92,7 +92,7 @@ static void add_joining(struct service *service, const struct chunk *chunk, uint
     const struct registry *registry = service_registry(service);
     uint16_t slots[LAYOUT_SERVERS_MAX];
     size_t count = placement_choose(registry, &want, service_random(service), slots);
-    total = total < LAYOUT_SERVERS_MAX ? total : LAYOUT_SERVERS_MAX;
+    total = (uint32_t)min_u64(total, LAYOUT_SERVERS_MAX);
     for (size_t i = 0; i < 2 * count && inout_chunk->count < total; i++) {
         uint16_t slot = slots[i < count ? i : i - count];
         if (i < count ? !shares_machine(registry, inout_chunk, slot)
