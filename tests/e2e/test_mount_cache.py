@@ -184,6 +184,22 @@ def test_no_change_is_hidden(cluster, cached, other_mount):
     assert reread(mount / "copy") == before != reread(mount / "f")
 
 
+def test_writers_come_and_go_on_a_mount_that_keeps_reading(cluster, cached, other_mount):
+    write(other_mount / "f", DATA)
+    mount = cached(cluster)
+
+    def is_cached(expected):
+        hits = metric(mount, "cache_hit_bytes_total")
+        assert reread(mount / "f") == expected
+        return metric(mount, "cache_hit_bytes_total") >= hits + len(DATA)
+
+    with open(other_mount / "f", "rb"):
+        for letter in b"a", b"b":
+            with open(other_mount / "f", "r+b") as file:
+                file.write(letter * 10)
+            wait_until(lambda: is_cached(letter * 10 + DATA[10:]), "the closed file is cached")
+
+
 def test_unsynced_writes_of_the_mount_are_read(cluster, cached):
     cluster.put_bytes(DATA, "/f")
     mount = cached(cluster)

@@ -141,6 +141,27 @@ def test_a_mount_protects_a_file_when_it_is_closed(cluster, make_mount):  # noqa
     assert cluster.get_bytes("/another") == b"Other"
 
 
+@pytest.mark.fuse
+@pytest.mark.parametrize("options", [[], ["-o", "async"]], ids=["sync", "async"])
+def test_a_reader_on_the_same_mount_does_not_delay_it(cluster, make_mount, options):  # noqa: F811
+    top = f"/read{len(options)}"
+    protect_new_files(cluster, top)
+    mount = make_mount(cluster, *options)
+    for modes in ("wb rb", "w+b rb", "wb r+b rb", "rb r+b", "ab rb ab"):
+        name = f"{top[1:]}/{modes}"
+        write(mount / name, b"")
+        with contextlib.ExitStack() as stack:
+            files = [stack.enter_context(open(mount / name, mode, 0)) for mode in modes.split()]
+            [reader] = [file for file in files if not file.writable()]
+            for file in files:
+                if file.writable():
+                    assert not retention(cluster, "/" + name)["retained"]
+                    file.write(b"data")
+                    file.close()
+            wait_until(lambda: retention(cluster, "/" + name)["retained"], f"{modes} is protected")
+            assert reader.read(4) == b"data"
+
+
 def test_a_hard_link_cannot_freeze_a_file_elsewhere(make_cluster):
     cluster = make_cluster()  # without a protected file so far
     protect_new_files(cluster, "/vault")

@@ -21,7 +21,7 @@ struct direct_stream {
 /* The pointers must be valid until direct_free. */
 struct direct_args {
     struct gfs *fs;
-    const struct context *context; /* may be NULL */
+    const struct context *const *context; /* may point to NULL, and change between calls */
     const char *path;
     uint64_t inode;
     uint32_t chunk_size_bytes;

@@ -71,14 +71,14 @@ enum gfs_err direct_reserve(struct direct_chunk *chunk, const struct direct_fail
         ids[i] = (ProtobufCBinaryData){GFS_UUID_BYTES, (uint8_t *)failed->ids[i]};
     }
     msg.first = chunk->first;
-    msg.context = context_msg(file->context);
+    msg.context = context_msg(*file->context);
     const struct call call = {.type = GFS_MSG_STRIPES_RESERVE,
                               .msg = &msg.base,
                               .take = reserve_take,
                               .arg = chunk,
                               .what = "write",
                               .path = file->path,
-                              .context = file->context};
+                              .context = *file->context};
     enum gfs_err err = call_master(file->fs, &call);
     return err == GFS_ERR_VERSION && chunk->first == 0 ? GFS_OK : err; /* an older master */
 }
@@ -94,11 +94,11 @@ enum gfs_err direct_commit(const struct direct_chunk *chunk, uint32_t stored, in
     msg.stored = stored;
     msg.written_ns = written_ns;
     msg.op_id = fs_make_id(file->fs, id);
-    msg.context = context_msg(file->context);
+    msg.context = context_msg(*file->context);
     const struct call call = {.type = GFS_MSG_STRIPES_COMMIT,
                               .msg = &msg.base,
                               .what = "commit",
                               .path = file->path,
-                              .context = file->context};
+                              .context = *file->context};
     return call_master(file->fs, &call);
 }

@@ -60,8 +60,13 @@ void attrs_add_unsynced(struct operation *op, struct gfs_inode_attr *attr)
     struct writer_unsynced unsynced =
         cache != NULL ? writer_unsynced(cache->writer) : (struct writer_unsynced){0};
     /* A sync since the request has moved its changes from the writer to the master. */
-    if (cache != NULL && writer_committed_us(cache->writer) >= op->began_us) {
-        refresh(op, cache->writer->context, attr);
+    bool has_synced = cache != NULL && writer_committed_us(cache->writer) >= op->began_us;
+    if (has_synced && shared != NULL) {
+        struct handle *handle = handle_find(shared->session, attr->inode, NULL);
+        refresh(op, &handle->context, attr); /* the writer's own may be released meanwhile */
+        handle_unref(handle);
+    } else if (has_synced) {
+        refresh(op, op->options.file->context, attr);
     } else if (open_table_closed_since(op->client, attr->inode, op->began_us)) {
         refresh(op, &op->context, attr);
     } else if (cache != NULL) {

@@ -161,12 +161,20 @@ struct open_inode {
     UT_hash_handle hh;
 };
 
-/* Its requests use the handles that it refers to, which may outlive their descriptors. */
+/* Its requests use the handles that it refers to, which may outlive their descriptors. But once
+ * only readers are left it gives up those that can write, which the master counts as writers. */
 struct shared_cache {
-    struct file_cache *cache; /* constant */
-    struct handle *first;     /* constant */
-    struct handle *for_read;  /* NULL: no descriptor was open for reading yet */
-    struct handle *for_write; /* likewise */
+    /* constant */
+    struct file_cache *cache;
+    struct client_session *session;
+    struct open_inode *inode;
+
+    /* each may be NULL */
+    struct handle *for_read;  /* can only read */
+    struct handle *for_both;  /* did the reads before there was a for_read */
+    struct handle *for_write; /* the writer's */
+
+    uint32_t writers; /* descriptors that are open for writing */
     uint32_t refs;
     struct shared_cache *next;
 };

@@ -59,7 +59,7 @@ static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
         failure_set(err, "%s", text);
     }
     file_release(file);
-    shared_cache_unref(descriptor->shared);
+    shared_cache_close(descriptor->shared, descriptor->handle);
     handle_unref(descriptor->handle);
     free(descriptor);
     return err;

@@ -175,9 +175,56 @@ static enum gfs_err cache_add(struct handle *handle, const struct file_cache_arg
         free(shared);
         return err;
     }
-    shared->first = handle_ref(handle);
+    shared->session = handle->session;
+    shared->inode = handle->inode;
     LL_PREPEND(handle->inode->caches, shared);
     return GFS_OK;
+}
+
+/* Reads move to the first handle that can only read. So a read that still uses for_both was begun
+ * through a descriptor that is open for writing. */
+static void cache_join(struct shared_cache *shared, struct handle *handle)
+{
+    struct handle **for_reads = handle->write ? &shared->for_both : &shared->for_read;
+    if (handle->read && shared->for_read == NULL && *for_reads == NULL) {
+        *for_reads = handle_ref(handle);
+        reader_set_context(&shared->cache->reader, &handle->context);
+    }
+    if (handle->write && shared->for_write == NULL) {
+        shared->for_write = handle_ref(handle);
+        writer_set_context(shared->cache->writer, &handle->context);
+    }
+    shared->writers += handle->write;
+    shared->refs++;
+}
+
+/* REQUIRES: the client's lock. */
+static bool has_unused_writers(const struct shared_cache *shared)
+{
+    return shared->writers == 0 && shared->for_write != NULL && shared->for_read != NULL;
+}
+
+/* Writes that were abandoned keep the handles, because a reader's sync may still commit them. */
+static void release_writers(struct shared_cache *shared)
+{
+    struct inode_client *client = shared->session->client;
+    struct writer *writer = shared->cache->writer;
+    struct handle *for_both = NULL;
+    struct handle *for_write = NULL;
+    if (!writer_lock_if_idle(writer)) {
+        return;
+    }
+    pthread_mutex_lock(&client->lock);
+    if (has_unused_writers(shared)) {
+        writer_lose_write_access(writer, &shared->for_read->context);
+        for_both = shared->for_both;
+        for_write = shared->for_write;
+        shared->for_both = shared->for_write = NULL;
+    }
+    pthread_mutex_unlock(&client->lock);
+    writer_unlock_idle(writer);
+    handle_unref(for_both);
+    handle_unref(for_write);
 }
 
 enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_args *args,
@@ -186,6 +233,7 @@ enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_arg
     struct inode_client *client = handle->session->client;
     struct open_inode *inode = handle->inode;
     enum gfs_err err = GFS_OK;
+    bool is_unused = false;
     pthread_mutex_lock(&client->lock);
     if (inode->caches == NULL || writer_has_failed(inode->caches->cache->writer)) {
         err = cache_add(handle, args);
@@ -193,26 +241,35 @@ enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_arg
     if (err == GFS_OK) {
         /* Also a new one: an invalidation may have overtaken the reply that `args` is from. */
         notify_caches(inode);
-        struct shared_cache *shared = inode->caches;
-        if (handle->read && shared->for_read == NULL) {
-            shared->for_read = handle_ref(handle);
-            reader_set_context(&shared->cache->reader, &handle->context);
-        }
-        if (handle->write && shared->for_write == NULL) {
-            shared->for_write = handle_ref(handle);
-            writer_set_context(shared->cache->writer, &handle->context);
-        }
-        shared->refs++;
-        *ret_shared = shared;
+        cache_join(inode->caches, handle);
+        is_unused = has_unused_writers(inode->caches); /* another call has kept the cache alive */
+        *ret_shared = inode->caches;
     }
     pthread_mutex_unlock(&client->lock);
+    if (is_unused) {
+        release_writers(*ret_shared);
+    }
     return err;
+}
+
+void shared_cache_close(struct shared_cache *shared, const struct handle *handle)
+{
+    struct inode_client *client = shared->session->client;
+    pthread_mutex_lock(&client->lock);
+    assert(shared->writers >= handle->write);
+    shared->writers -= handle->write;
+    bool is_unused = shared->refs > 1 && has_unused_writers(shared);
+    pthread_mutex_unlock(&client->lock);
+    if (is_unused) {
+        release_writers(shared);
+    }
+    shared_cache_unref(shared);
 }
 
 void shared_cache_locate(struct shared_cache *shared, const struct locations_reply *locations,
                          uint64_t data_changes, uint64_t commits)
 {
-    struct client_session *session = shared->first->session;
+    struct client_session *session = shared->session;
     struct file_cache *cache = shared->cache;
     pthread_mutex_lock(&session->client->lock);
     /* Whatever else the writer has done, it may have done since the reply. */
@@ -259,16 +316,15 @@ void shared_cache_unref(struct shared_cache *shared)
     if (shared == NULL) {
         return;
     }
-    struct inode_client *client = shared->first->session->client;
+    struct inode_client *client = shared->session->client;
     pthread_mutex_lock(&client->lock);
     bool is_last = --shared->refs == 0;
     if (is_last) {
-        uint64_t *slot =
-            &client->closed_commit_us[shared->first->inode->number % CLOSED_COMMIT_SLOTS];
+        uint64_t *slot = &client->closed_commit_us[shared->inode->number % CLOSED_COMMIT_SLOTS];
         uint64_t committed_us = writer_committed_us(shared->cache->writer);
         *slot = committed_us > *slot ? committed_us : *slot;
-        shared->first->session->data_changes += writer_generation(shared->cache->writer) != 0;
-        LL_DELETE(shared->first->inode->caches, shared);
+        shared->session->data_changes += writer_generation(shared->cache->writer) != 0;
+        LL_DELETE(shared->inode->caches, shared);
     }
     pthread_mutex_unlock(&client->lock);
     if (is_last) {
@@ -278,7 +334,7 @@ void shared_cache_unref(struct shared_cache *shared)
         file_cache_free(shared->cache);
         handle_unref(shared->for_read);
         handle_unref(shared->for_write);
-        handle_unref(shared->first);
+        handle_unref(shared->for_both);
         free(shared);
     }
 }

@@ -25,10 +25,12 @@ enum gfs_err handle_attach(struct handle *handle, uint64_t inode, uint64_t recla
 /* The cache of an attached handle's inode: made from `args`, or else revalidated. */
 enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_args *args,
                               struct shared_cache **ret_shared) GFS_MUST_CHECK;
+/* Undoes shared_cache_get. May wait for read-ahead. */
+void shared_cache_close(struct shared_cache *shared, const struct handle *handle);
 /* The cache of an inode that is open in the current session, or NULL. */
 struct shared_cache *shared_cache_find(struct inode_client *client, uint64_t inode);
 bool open_table_is_empty(struct inode_client *client);
-/* May wait for read-ahead. NULL is fine. */
+/* Undoes shared_cache_find. May wait for read-ahead. NULL is fine. */
 void shared_cache_unref(struct shared_cache *shared);
 /* Whether writes to the inode may have been committed since that time, by a cache that is gone. */
 bool open_table_closed_since(struct inode_client *client, uint64_t inode, uint64_t since_us);

@@ -317,14 +317,38 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
     }
 }
 
-enum gfs_err writer_call_if_synced(struct writer *writer, const struct call *call)
+/* Both locks held. */
+static bool has_synced_all(struct writer *writer)
 {
     struct write_commit dirty;
+    return direct_pending_end(writer->direct) == 0 && writer->filling == NULL &&
+           writer->window.mutation_count == 0 &&
+           write_window_commit_list(&writer->window, &dirty, 1) == 0;
+}
+
+bool writer_lock_if_idle(struct writer *writer)
+{
     pthread_mutex_lock(&writer->user_lock);
     pthread_mutex_lock(&writer->lock);
-    bool is_synced = direct_pending_end(writer->direct) == 0 && writer->filling == NULL &&
-                     writer->window.mutation_count == 0 &&
-                     write_window_commit_list(&writer->window, &dirty, 1) == 0;
+    bool is_idle = writer->window.err != GFS_OK ||
+                   (has_synced_all(writer) && writer->end_bytes <= writer->committed_end_bytes);
+    pthread_mutex_unlock(&writer->lock);
+    if (!is_idle) {
+        pthread_mutex_unlock(&writer->user_lock);
+    }
+    return is_idle;
+}
+
+void writer_unlock_idle(struct writer *writer)
+{
+    pthread_mutex_unlock(&writer->user_lock);
+}
+
+enum gfs_err writer_call_if_synced(struct writer *writer, const struct call *call)
+{
+    pthread_mutex_lock(&writer->user_lock);
+    pthread_mutex_lock(&writer->lock);
+    bool is_synced = has_synced_all(writer);
     pthread_mutex_unlock(&writer->lock);
     enum gfs_err err = is_synced ? call_master(writer->fs, call) : GFS_ERR_PRECONDITION;
     pthread_mutex_unlock(&writer->user_lock);

@@ -111,9 +111,15 @@ struct writer {
 enum gfs_err writer_new(struct gfs *fs, const char *path, uint64_t inode, uint32_t chunk_size_bytes,
                         bool anonymous, const struct write_lease *lease,
                         const struct context *context, struct writer **ret_writer) GFS_MUST_CHECK;
-/* The context of its requests, valid until writer_free. When its session expires, the writer sends
- * nothing more and fails. REQUIRES: nothing was written yet. */
+/* The context of its requests, valid until writer_free or the next one. When its session expires,
+ * the writer sends nothing more and fails. REQUIRES: nothing was written with its present context.
+ */
 void writer_set_context(struct writer *writer, const struct context *context);
+/* True: it has nothing to send or commit, and other calls wait until writer_unlock_idle. */
+bool writer_lock_if_idle(struct writer *writer);
+void writer_unlock_idle(struct writer *writer);
+/* Between those two: its context is about to be closed, and is replaced by one that only reads. */
+void writer_lose_write_access(struct writer *writer, const struct context *context);
 /* Limits the file's length: publishing a longer one would exceed a quota. */
 void writer_set_room(struct writer *writer, uint64_t room_bytes);
 /* Has new chunks written as direct stripes. `args` needs only the code and min_bytes, or the range.

@@ -37,7 +37,7 @@ static void after_commit(void *arg, uint64_t end_bytes)
 void writer_set_direct(struct writer *writer, struct direct_args args)
 {
     args.fs = writer->fs;
-    args.context = writer->context;
+    args.context = &writer->context;
     args.path = writer->path;
     args.inode = writer->inode;
     args.chunk_size_bytes = writer->chunk_size_bytes;

@@ -237,6 +237,17 @@ void writer_doubt_leases(struct writer *writer)
     __atomic_store_n(&writer->doubts_leases, true, __ATOMIC_RELEASE);
 }
 
+/* The master may take the file for closed, and its chunks for unchanging until the next LEASE. */
+void writer_lose_write_access(struct writer *writer, const struct context *context)
+{
+    pthread_mutex_lock(&writer->lock);
+    writer->context = context;
+    writer->early_change = 0; /* only a writer can confirm it */
+    writer->quota.allowed_bytes = 0;
+    end_leases(writer);
+    pthread_mutex_unlock(&writer->lock);
+}
+
 enum gfs_err writer_write_within(struct writer *writer, uint64_t offset, const void *data,
                                  size_t len_bytes, uint32_t wait_ms, size_t *ret_taken_bytes)
 {
