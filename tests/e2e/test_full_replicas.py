@@ -7,9 +7,10 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
+from gateways import make_site  # noqa: F401
 from test_full_disk import SIZES, fill
 from test_python import gfs
-from waiting import wait_until
+from waiting import pause, wait_until
 
 
 def fill_servers(cluster, addresses):
@@ -115,3 +116,30 @@ def test_a_disk_without_room_for_a_new_version(make_cluster, small_disk):
     cluster.wait_servers_up(3)
     overwrite(cluster, timeout_ms=30000)
     assert cluster.get_bytes("/f") == b"new"
+
+
+def test_the_trash_shrinks_when_only_one_server_has_space(make_cluster):
+    cluster = make_cluster(servers=3)
+    cluster.put_bytes(random_bytes(MIB), "/f")
+    cluster.ok("rm", "/f")
+    fill_servers(cluster, [server.addr for server in cluster.servers[:2]])
+    wait_until(lambda: not cluster.json("trash", "ls"), "the trash is empty")
+
+
+def test_the_trash_stays_while_a_server_with_space_is_down(make_cluster):
+    cluster = make_cluster(servers=3)
+    cluster.put_bytes(random_bytes(MIB), "/f")
+    cluster.ok("rm", "/f")
+    cluster.servers[2].kill()
+    fill_servers(cluster, [cluster.servers[0].addr])
+    pause(2.5)  # the master looks at the space every second
+    assert cluster.json("df")["write_blocker"] and cluster.json("trash", "ls")
+
+
+def test_an_upload_says_that_the_cluster_is_full(make_cluster, make_site):  # noqa: F811
+    site = make_site(make_cluster(servers=2), "--timeout-s", "2").start()
+    assert site.gateway.send(site.key, "PUT", "/bucket")[0] == 200
+    fill_servers(site.cluster, [server.addr for server in site.cluster.servers])
+    for size in 10, 10 * MIB:
+        status, _, body = site.gateway.send(site.key, "PUT", "/bucket/key", random_bytes(size))
+        assert status == 507 and b"InsufficientStorage" in body

@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/base/base.h"
 #include "gfs.h"
@@ -22,4 +23,24 @@ enum gfs_err failure_set(enum gfs_err err, const char *fmt, ...)
 const char *gfs_last_error(void)
 {
     return failure_line;
+}
+
+static bool counts_full(const char *text)
+{
+    return strstr(text, " full)") != NULL || strstr(text, " full,") != NULL;
+}
+
+static bool counts_down(const char *text)
+{
+    return strstr(text, " down)") != NULL || strstr(text, " down,") != NULL;
+}
+
+bool failure_is_full(const char *text)
+{
+    return counts_full(text) && !counts_down(text);
+}
+
+bool failure_is_outage(const char *text)
+{
+    return counts_down(text) && !counts_full(text);
 }

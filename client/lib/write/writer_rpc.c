@@ -449,8 +449,8 @@ static struct chunk_op *chunk_op_new(struct writer *writer, struct write_chunk *
 /* The master names what keeps the servers from taking a chunk. Those that are down may return. */
 static bool stays_full(const struct write_chunk *chunk, const struct rpc_answer *answer)
 {
-    return answer->err == GFS_ERR_NO_SERVERS && text_names(answer->detail, "full") &&
-           !text_names(answer->detail, "down") && chunk->stuck_since_ms != 0 &&
+    return answer->err == GFS_ERR_NO_SERVERS && failure_is_full(answer->detail) &&
+           chunk->stuck_since_ms != 0 &&
            loop_now_ms() >= chunk->stuck_since_ms + WRITE_FULL_WAIT_MS;
 }
 

@@ -244,14 +244,8 @@ static void size_invalidation_pool(struct vfs *vfs)
 
 enum gfs_err op_refine_error(enum gfs_err err)
 {
-    if (err != GFS_ERR_NO_SERVERS) {
-        return err;
-    }
-    /* Only the master's text has the cause, such as "(2 down, 1 full)". */
-    const char *why = gfs_last_error();
-    bool is_outage = strstr(why, " down)") != NULL || strstr(why, " down,") != NULL;
-    bool is_full = strstr(why, " full)") != NULL || strstr(why, " full,") != NULL;
-    return is_outage && !is_full ? GFS_ERR_NO_REPLICA : err;
+    bool is_outage = err == GFS_ERR_NO_SERVERS && failure_is_outage(gfs_last_error());
+    return is_outage ? GFS_ERR_NO_REPLICA : err;
 }
 
 void op_worked(struct op *op, enum gfs_err err)

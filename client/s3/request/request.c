@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/session/session.h"
 #include "client/s3/base/s3_base.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
@@ -257,6 +258,9 @@ enum s3_err request_gfs(struct request *request, enum gfs_err err, enum s3_err m
     }
     if (request_awaits_upgrade(err)) {
         return request_fail(request, S3_ERR_NOT_IMPLEMENTED, "%s", request->cause);
+    }
+    if (err == GFS_ERR_NO_SERVERS && failure_is_full(gfs_last_error())) {
+        return S3_ERR_INSUFFICIENT_STORAGE;
     }
     return s3_err_from_gfs(err, missing);
 }

@@ -30,15 +30,26 @@ static void report_evicted(struct service *service, struct service_evicted *sum,
 void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
                          uint64_t *ret_used_bytes)
 {
+    const struct master_options *options = service_options(service);
+    uint64_t full_bytes = 0;
+    uint64_t known = 0;
+    uint64_t others = 0; /* are not full, or may return with space */
     *ret_capacity_bytes = *ret_used_bytes = 0;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         const struct registry_server *server = service_registry(service)->servers[i];
         const struct registry_load *load = &server->load;
-        bool is_full = load->read_only && !registry_is_failing(server);
+        bool is_full = server->up && load->read_only && !registry_is_failing(server);
         if (server->up) {
             *ret_capacity_bytes += load->capacity_bytes;
             *ret_used_bytes += is_full ? load->capacity_bytes : load->used_bytes;
         }
+        full_bytes += is_full ? load->capacity_bytes : 0;
+        known += !server->forgotten;
+        others += !server->forgotten && !is_full;
+    }
+    uint64_t least = min_u64(options->min_replicas, options->goal);
+    if (others < least && known >= least) {
+        *ret_capacity_bytes = *ret_used_bytes = full_bytes;
     }
 }
 

@@ -20,7 +20,8 @@ enum gfs_err service_find(struct op *op, const struct request *request, struct n
                           int64_t at_ms, struct inode **ret_inode) GFS_MUST_CHECK;
 
 /* ---- service_trash.c ---- */
-/* Of the chunkservers that are up. The free_min that a full one keeps counts as used. */
+/* Of the chunkservers that are up. The free_min that a full one keeps counts as used. If the others
+ * are too few for a write, their space is of no use, and they are left out. */
 void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
                          uint64_t *ret_used_bytes);
 
