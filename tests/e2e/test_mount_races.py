@@ -269,3 +269,22 @@ def test_file_handles_outlive_the_kernels_cache(mount, other_mount):
     with pytest.raises(OSError) as refusal, opened_by_handle(mount, file):
         pass
     assert refusal.value.errno == errno.ESTALE
+
+
+@pytest.mark.parametrize("access", [os.O_WRONLY, os.O_RDWR], ids=["write-only", "read-write"])
+def test_reads_while_the_writers_of_the_same_mount_come_and_go(mount, access):
+    """The mount gives up its write handle each time, under the readers' requests."""
+    path = mount / "f"
+    write(path, LINE)
+
+    def add_line(_):
+        with opened(path, access | os.O_APPEND) as fd:
+            os.write(fd, LINE)
+            assert access == os.O_WRONLY or os.pread(fd, len(LINE), 0) == LINE
+
+    with opened(path, os.O_RDONLY | os.O_DIRECT) as reader:
+        def read_last_line():
+            assert os.pread(reader, len(LINE), os.fstat(reader).st_size - len(LINE)) == LINE
+
+        race(add_line, read_last_line, lambda: os.fsync(reader), lambda: os.stat(path))
+    assert read(path) == LINE * (ROUNDS + 1)
