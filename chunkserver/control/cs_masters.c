@@ -3,7 +3,7 @@
  * registered with are pinged, four times between heartbeats and ten times a second while it has
  * none; on hearing from a leader with a later term the server switches to it at once, ignoring the
  * old one's messages and pending replies. A server given one address asks that master for the
- * others.
+ * others, and looks in its credential if that master fails.
  *
  * The term tells the leader's orders from late orders of a former leader. It is on the disk (STAMP)
  * before this server registers under it, so that a restart forgets nothing.
@@ -218,6 +218,7 @@ void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rp
 {
     struct masters *list = &cs->masters.list;
     bool was_one = list->count == 1;
+    char listed[AUTH_MASTERS_BYTES];
 
     if (err == GFS_ERR_CREDENTIAL) {
         credential_log_refusal(addr, answer->detail);
@@ -225,7 +226,9 @@ void cs_masters_failed(struct chunkserver *cs, const char *addr, const struct rp
     if (!masters_is_fault(err) && err != GFS_ERR_TIMEOUT)
         return;
     cs_names_look_up(cs, changed);
-    if (was_one && !answer->leader)
+    auth_get_masters(cs->options->auth, listed);
+    masters_add_group(list, listed);
+    if (list->count == 1 && !answer->leader)
         return;
     masters_failed(list, addr, err, answer->detail, answer->leader);
     if (was_one && list->count > 1)

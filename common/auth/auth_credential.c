@@ -196,6 +196,7 @@ static struct auth_loaded *make_loaded(struct auth_pem *pem)
             .until_s = auth_time_s(X509_get0_notAfter(pem->cert)),
             .is_rotating = pem->renewal->rotating,
         };
+        snprintf(loaded->masters, sizeof(loaded->masters), "%s", pem->renewal->masters);
         loaded->is_revoked = pem->renewal->revoked;
         X509_CRL *first = sk_X509_CRL_value(pem->revoked, 0);
         loaded->revocations = first != NULL && X509_CRL_up_ref(first) == 1 ? first : NULL;
@@ -460,6 +461,16 @@ struct auth_schedule auth_schedule(struct auth *auth)
     struct auth_schedule schedule = auth->loaded->schedule;
     pthread_mutex_unlock(&auth->lock);
     return schedule;
+}
+
+void auth_get_masters(struct auth *auth, char ret_masters[AUTH_MASTERS_BYTES])
+{
+    ret_masters[0] = '\0';
+    if (auth != NULL) {
+        pthread_mutex_lock(&auth->lock);
+        memcpy(ret_masters, auth->loaded->masters, AUTH_MASTERS_BYTES);
+        pthread_mutex_unlock(&auth->lock);
+    }
 }
 
 bool auth_is_revoked(struct auth *auth)

@@ -149,6 +149,7 @@ struct auth_loaded {
     enum auth_part ends_first;
     uint8_t *masters_key; /* as in auth_pem */
     struct auth_schedule schedule;
+    char masters[AUTH_MASTERS_BYTES]; /* that it lists */
     ProtobufCBinaryData certificate;
     struct auth_revoked_user *revoked_users;
     size_t revoked_user_count;

@@ -51,6 +51,8 @@ struct auth_schedule {
     bool is_rotating;
 };
 struct auth_schedule auth_schedule(struct auth *auth);
+/* The masters that the loaded credential lists; "" if it does not renew itself. NULL is fine. */
+void auth_get_masters(struct auth *auth, char ret_masters[AUTH_MASTERS_BYTES]);
 const char *auth_path(const struct auth *auth);
 /* With less time left than this, it needs an operator. NULL is fine. */
 int64_t auth_warning_s(struct auth *auth);

@@ -248,6 +248,15 @@ static uint32_t omitted_by(const struct masters *masters, const char *group)
     return omits;
 }
 
+bool masters_add_group(struct masters *masters, const char *group)
+{
+    if (masters->count > 1 || !masters->settled || omitted_by(masters, group) != 0) {
+        return false;
+    }
+    learn(masters, 0, group);
+    return masters->count > 1;
+}
+
 void masters_heard_pong(struct masters *masters, const char *addr, uint32_t term,
                         const struct Gfs__Pong *pong)
 {

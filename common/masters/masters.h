@@ -97,6 +97,9 @@ void masters_heard(struct masters *masters, const struct masters_word *word);
 struct Gfs__Pong;
 void masters_heard_pong(struct masters *masters, const char *addr, uint32_t term,
                         const struct Gfs__Pong *pong);
+/* If only one master is known, and is in this group, adds the others' numeric addresses. It may
+ * have died before it could name them. False: nothing has changed. */
+bool masters_add_group(struct masters *masters, const char *group);
 /* addr answered a call with this term. False: it is a stale leader; ignore the answer. */
 bool masters_answered(struct masters *masters, const char *addr, uint32_t term);
 /* A call to addr failed because of that master, not because of the request; see masters_is_fault.

@@ -372,3 +372,26 @@ def test_the_guide(site, tmp_path):
                                           cwd=tmp_path, text=True, timeout=60 * SLOW)
     assert re.search(r"carol +carol .*os-release", output)
     assert re.search(r"^carol .* revoked", output, re.M)
+
+
+@pytest.fixture
+def quiet_site(folder):
+    """Its chunkserver asks for further masters only every five minutes."""
+    yield from in_use(EnrolledCluster(folder, master_options=["--heartbeat-ms", "60000"]))
+
+
+def test_running_programs_find_new_masters_in_their_credentials(quiet_site):
+    site, first = quiet_site, quiet_site.masters[0]
+    site.put_bytes(b"data", "/f")
+    token = site.token("--role", "master", "--uses", "2")
+    with gfs.connect(first.addr, credential=site.admin) as idle:
+        for name in "second", "third":
+            master = site.new_master(new_addr(), ["--join", first.addr])
+            master.credential = site.login(token, name + ".cred", "--name", name)
+            master.start()
+            site.ok("--timeout", "60", "masters", "add", master.addr)
+        for path in site.disks, site.admin:
+            wait_until(lambda: site.ok("ca", "renew", path) and
+                       gfs.client.default_master(path).count(",") == 2, "the file lists all")
+        first.kill()
+        assert idle.read("/f") == b"data"

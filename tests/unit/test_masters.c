@@ -160,6 +160,20 @@ static void who_moved_is_found_where_its_name_leads_now(void **state)
     assert_int_equal(masters.count, 4);
 }
 
+static void a_sole_master_is_joined_only_by_its_own_group(void **state)
+{
+    struct masters masters = parsed(A);
+
+    assert_false(masters_add_group(&masters, ""));
+    assert_false(masters_add_group(&masters, A));
+    assert_false(masters_add_group(&masters, B "," C));
+    assert_true(masters_add_group(&masters, B "," A ",a-name:7400"));
+    assert_int_equal(masters.count, 2);
+    assert_false(masters_add_group(&masters, A "," B "," C));
+    masters_failed(&masters, A, GFS_ERR_CONN, "refused", NULL);
+    assert_string_equal(masters_now(&masters), B);
+}
+
 static void a_leader_that_moves_often_is_still_found(void **state)
 {
     struct masters masters = three();
@@ -387,6 +401,7 @@ int main(void)
         cmocka_unit_test(wrong_ones_are_told_and_the_others_taken),
         cmocka_unit_test(names_are_told_from_addresses),
         cmocka_unit_test(who_moved_is_found_where_its_name_leads_now),
+        cmocka_unit_test(a_sole_master_is_joined_only_by_its_own_group),
         cmocka_unit_test(a_leader_that_moves_often_is_still_found),
         cmocka_unit_test(one_alone_is_always_asked),
         cmocka_unit_test(a_failed_leader_is_left_and_the_next_one_found),

@@ -334,6 +334,7 @@ enum gfs_err fs_connect_writer(const char *master, const struct gfs_options *opt
     if (err == GFS_OK)
         err = leader_is_list(&fs->leader) ? masters_meet(fs, master) : master_ping(fs);
     if (err == GFS_OK) {
+        fs->leader.auth = fs->auth;
         meter_start(fs->meter);
         err = credential_catch_up(fs); /* the master may have told of a change */
     }

@@ -69,6 +69,19 @@ static void leave_silent(struct leader *leader)
         rpc_client_drop(leader->rpc, silent);
 }
 
+/* A sole master that fails may have become one of a group, which the credential then lists. */
+static void add_listed(struct leader *leader)
+{
+    char listed[AUTH_MASTERS_BYTES];
+    auth_get_masters(leader->auth, listed);
+    pthread_mutex_lock(&leader->lock);
+    bool has_grown = masters_add_group(&leader->masters, listed);
+    pthread_mutex_unlock(&leader->lock);
+    if (has_grown) {
+        rpc_client_judge_masters(leader->rpc);
+    }
+}
+
 static void look_up_after(struct leader *leader, enum gfs_err err)
 {
     /* The address of a master that has moved often does not even refuse connections. */
@@ -245,6 +258,9 @@ enum gfs_err leader_note(struct leader *leader, const char *addr, const struct r
     struct masters *masters = &leader->masters;
     enum gfs_err err = answer->err;
 
+    if (masters_is_fault(err)) {
+        add_listed(leader);
+    }
     pthread_mutex_lock(&leader->lock);
     if (err == GFS_ERR_UNSUPPORTED && answer->term == 0) {
         /* Nothing was sent to this older master. Find out whether it still leads. */
@@ -283,6 +299,7 @@ void leader_on_silent(void *arg, const char *addr)
 {
     struct leader *leader = arg;
 
+    add_listed(leader);
     pthread_mutex_lock(&leader->lock);
     bool is_list = leader->masters.count > 1;
     bool is_leader = strcmp(masters_now(&leader->masters), addr) == 0;

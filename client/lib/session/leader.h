@@ -17,6 +17,7 @@
 #include <pthread.h>
 
 #include "client/lib/retry/retry.h"
+#include "common/auth/auth.h"
 #include "common/masters/masters.h"
 #include "common/rpc/rpc.h"
 #include "resolver.h"
@@ -24,6 +25,7 @@
 struct leader {
     struct rpc_client *rpc;    /* set before the first call */
     struct resolver *resolver; /* likewise; NULL: the list has no names */
+    struct auth *_Atomic auth; /* NULL until connected, which uses only the given masters */
     _Atomic uint32_t quiet_ms; /* of the last KEEPALIVE */
     pthread_mutex_t lock;
     pthread_cond_t changed;
