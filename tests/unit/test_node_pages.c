@@ -110,6 +110,29 @@ static void a_write_just_after_an_invalidation_puts_the_next_size_in_doubt(void 
     node_remove_handle(table, &handle);
 }
 
+static void reads_that_wait_for_a_lower_one_go_on_in_order(void **state)
+{
+    struct node_handle handle;
+    struct node_task reads[3];
+    open_cached(&handle, 3 * PAGE);
+    for (unsigned i = 0; i < 3; i++) {
+        node_task_begin(table, &reads[i], 7, 3 + i);
+        node_begin_read(&reads[i], i * PAGE, (i + 1) * PAGE, NODE_READ_PAGE);
+    }
+    (void)node_end_read(table, &reads[0], 0, PAGE, 0, NODE_READ_PAGE);
+    node_task_end(table, &reads[0]);
+    table->now_ms += NODE_REPLY_MS;
+    handle.node->cache.size_max = 3 * PAGE; /* the kernel may have ignored that reply */
+    assert_int_equal(node_end_read(table, &reads[1], PAGE, 2 * PAGE, PAGE, NODE_READ_PAGE),
+                     NODE_READ_LATER);
+    table->now_ms += NODE_REPLY_MS;
+    (void)node_end_read(table, &reads[2], 2 * PAGE, 3 * PAGE, 2 * PAGE, NODE_READ_PAGE);
+    assert_int_equal(handle.node->cache.early_offset, 0); /* it has not had its turn */
+    node_task_end(table, &reads[1]);
+    node_task_end(table, &reads[2]);
+    node_remove_handle(table, &handle);
+}
+
 /* Repeats the read while it is told to wait. */
 static enum node_read_result finish_read(struct node_task *read, uint64_t offset, uint64_t got_end)
 {
@@ -192,6 +215,7 @@ int main(void)
         TEST(a_page_that_was_read_again_during_a_write_is_dropped),
         TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
+        TEST(reads_that_wait_for_a_lower_one_go_on_in_order),
         TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
         TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),

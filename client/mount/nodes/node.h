@@ -61,7 +61,8 @@ struct node_task {
     struct node_task *prev, *next;
     struct {
         uint64_t offset, end;
-        uint64_t written_at; /* when the last write into these pages ended */
+        uint64_t written_at;     /* when the last write into these pages ended */
+        uint64_t waits_until_ms; /* it counts as waiting for a lower read, and higher ones for it */
         struct node_task *prev, *next;
     } read; /* of one that fills pages */
 };

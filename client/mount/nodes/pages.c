@@ -378,16 +378,22 @@ static bool is_truncating(const struct node_table *table, const struct node *nod
 }
 
 /* A read that lowers the size makes the kernel ignore the end of the others, so the one with the
- * lowest offset goes first. */
-static bool follows_lower_read(const struct node_table *table, struct node_cache *cache,
+ * lowest offset goes first, also among those that wait. */
+static bool follows_lower_read(const struct node_table *table, struct node_task *task,
                                uint64_t offset)
 {
-    if (offset > cache->early_offset &&
-        nodes_kernel_ms(table) < cache->early_ms + 2 * NODE_REPLY_MS) {
+    struct node_cache *cache = &task->node->cache;
+    uint64_t now_ms = nodes_kernel_ms(table);
+    bool follows = offset > cache->early_offset && now_ms < cache->early_ms + 2 * NODE_REPLY_MS;
+    for (const struct node_task *at = task->node->page_reads; at != NULL; at = at->read.next) {
+        follows |= offset > at->read.offset && now_ms < at->read.waits_until_ms;
+    }
+    if (follows) {
+        task->read.waits_until_ms = now_ms + 2 * NODE_REPLY_MS;
         return true;
     }
     cache->early_offset = offset;
-    cache->early_ms = nodes_kernel_ms(table);
+    cache->early_ms = now_ms;
     return false;
 }
 
@@ -400,7 +406,7 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
 {
     struct node *node = task->node;
     if (kind != NODE_READ_DIRECT &&
-        (is_truncating(table, node) || follows_lower_read(table, &node->cache, offset))) {
+        (is_truncating(table, node) || follows_lower_read(table, task, offset))) {
         return NODE_READ_LATER;
     }
     note_reply(table, &node->cache, 0);
