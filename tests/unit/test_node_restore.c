@@ -35,6 +35,24 @@ static void a_short_read_waits_for_the_kernel_to_finish_a_truncation(void **stat
     node_unref(table, node);
 }
 
+/* The predecessor has sent the size 0, which the kernel may have ignored. */
+static void a_short_read_from_before_the_restart_shows_no_zeros(void **state)
+{
+    struct node *node = node_ref(table, 7);
+    struct node_task read;
+    enum node_read_result result;
+    node_restore_size(table, node, "0 16384 16384 1");
+    node_task_begin(table, &read, 7, 2);
+    read.is_resent = true;
+    while ((result = node_end_read(table, &read, 0, 4096, 274, NODE_READ_PAGE)) ==
+           NODE_READ_LATER) {
+        table->now_ms += NODE_REPLY_MS;
+    }
+    node_task_end(table, &read);
+    node_unref(table, node);
+    assert_int_equal(result, NODE_READ_REFUSE);
+}
+
 /* The predecessor has refused request 50, an open of inode 7. */
 static bool is_retry_after_refusal(uint32_t thread, uint64_t resent_request)
 {
@@ -61,6 +79,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_read_waits_for_a_write_that_may_be_on_its_way),
         TEST(a_short_read_waits_for_the_kernel_to_finish_a_truncation),
+        TEST(a_short_read_from_before_the_restart_shows_no_zeros),
         TEST(an_open_whose_refusal_was_lost_may_be_refused_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

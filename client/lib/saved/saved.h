@@ -132,7 +132,7 @@ struct saved_listing {
  *   SAVED_NAME          directory   a name in it
  *   SAVED_ATTR          inode       "MODE UID GID RDEV MTIME", if it is no regular file
  *   SAVED_TARGET        link        its target, which a repeated call may need after its removal
- *   SAVED_SIZE          open file   size, size_max and size_limit
+ *   SAVED_SIZE          open file   size, size_max, size_limit and refuses_resent
  *   SAVED_RESIZER       inode       the thread
  *   SAVED_CALLER        thread      none
  *   SAVED_RETRY         thread      none: all that 0.4.0 keeps of a repeated call

@@ -98,6 +98,7 @@ struct node_cache {
     uint64_t given_ms;        /* of the last reply with any size */
     uint32_t given_thread;    /* of the replies since NODE_REPLY_MS before that; 0: several */
     uint64_t grown_at, shrunk_ms;
+    bool refuses_resent; /* the predecessor would have refused the short reads that it had */
     uint64_t dropped_at; /* when its pages were; 0: a reply or an invalidation has followed */
     uint64_t refused_ms; /* of the last failed read, whose repetition is later */
     uint64_t lowered_ms, lowered_to;    /* of the last short read that may have lowered its size */
@@ -192,7 +193,7 @@ struct node {
     uint64_t lookups;
     void *copy, *attr_copy; /* saved records; may be NULL */
     void *size_copy;        /* while it has handles, or is about to */
-    uint64_t copied_sizes[3];
+    uint64_t copied_sizes[4];
     uint32_t refs;
     uint32_t interrupted; /* changes that run although their callers have left */
 

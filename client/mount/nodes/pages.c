@@ -184,14 +184,16 @@ void node_set_size(struct node_table *table, const struct node_task *task, uint6
 void node_copy_size(struct node_table *table, struct node *node)
 {
     const struct node_cache *cache = &node->cache;
-    const uint64_t sizes[] = {cache->size, cache->size_max, cache->size_limit};
+    bool refuses = cache->size < cache->size_max && !cache->has_size && !cache->has_written_pages &&
+                   node->repeated_reads == 0;
+    const uint64_t sizes[] = {cache->size, cache->size_max, cache->size_limit, refuses};
     /* An open that has taken a pin has no handle yet, and a successor has not restored its pins. */
     bool awaits_handle = node->size_copy != NULL && (node->refs > 0 || table->is_restoring);
     if (!awaits_handle && (node->handles == NULL || !node_is_file(node))) {
         nodes_drop_copy(table, &node->size_copy);
     } else if (node->size_copy == NULL || memcmp(node->copied_sizes, sizes, sizeof(sizes)) != 0) {
         memcpy(node->copied_sizes, sizes, sizeof(sizes));
-        nodes_copy_numbers(table, SAVED_SIZE, node->inode, sizes, 3, &node->size_copy);
+        nodes_copy_numbers(table, SAVED_SIZE, node->inode, sizes, 4, &node->size_copy);
     }
 }
 
@@ -203,6 +205,7 @@ void node_restore_size(struct node_table *table, struct node *node, const char *
     cache->size = nodes_next_number(&text);
     cache->size_max = nodes_next_number(&text);
     limit_size(cache, nodes_next_number(&text));
+    cache->refuses_resent = nodes_next_number(&text) != 0;
     cache->has_shrunk = cache->has_written_pages = true;
     cache->truncated_ms = nodes_kernel_ms(table);
     node->page_write = (struct node_page_write){.next_ms = nodes_kernel_ms(table),
@@ -357,7 +360,7 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
         bool is_overtaken = cache->lowered_ms >= task->began_ms && cache->lowered_to > got_end;
         return is_overtaken || (has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled));
     }
-    return !cache->has_written_pages || has_shrunk;
+    return !cache->has_written_pages || has_shrunk || (task->is_resent && cache->refuses_resent);
 }
 
 /* The kernel may ignore the end of the file in the reply. A request does not tell when it was made.
@@ -379,8 +382,7 @@ static bool is_truncating(const struct node_table *table, const struct node *nod
 
 /* A read that lowers the size makes the kernel ignore the end of the others, so the one with the
  * lowest offset goes first, also among those that wait. */
-static bool follows_lower_read(const struct node_table *table, struct node_task *task,
-                               uint64_t offset)
+static bool follows_lower_read(struct node_table *table, struct node_task *task, uint64_t offset)
 {
     struct node_cache *cache = &task->node->cache;
     uint64_t now_ms = nodes_kernel_ms(table);

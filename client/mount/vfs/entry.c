@@ -116,6 +116,7 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
     struct op *op = op_begin(vfs, req, req->inode);
     req->state = op;
     op->flags = TYPES[req->type].flags;
+    op->task.is_resent = req->is_resent;
     op->is_borrowed = req->data != NULL;
     req->name = op->copies[0] = copy_name(req->name);
     req->name2 = op->copies[1] = copy_name(req->name2);
@@ -127,7 +128,6 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
                                  : op->flags & OP_OPENS ? NODE_OPENS
                                                         : NODE_CHANGES_NAME;
         op->task.request = req->number;
-        op->task.is_resent = req->is_resent;
         int repeated_flags = node_begin_request(vfs->nodes, &op->task, kind, req->name);
         if (req->type == VFS_LOOKUP) {
             op->lookup.repeated_flags = repeated_flags;
