@@ -74,6 +74,22 @@ static void an_open_whose_refusal_was_lost_may_be_refused_again(void **state)
     assert_null(nodes_expire_retries(table));
 }
 
+/* Otherwise a successor could refuse it again, and its caller would get ESTALE. */
+static void a_repeated_open_is_remembered_while_it_waits(void **state)
+{
+    struct node_task open;
+    assert_true(nodes_restore_retry(table, 2, "1 0 7 0 7 0 1 2 50", NULL));
+    node_task_begin(table, &open, 7, 2);
+    node_begin_request(table, &open, NODE_OPENS, NULL);
+    table->now_ms += 60000;
+    assert_null(nodes_expire_retries(table));
+    bool was_kept = table->retries != NULL;
+    node_task_end(table, &open);
+    table->now_ms += 60000;
+    assert_null(nodes_expire_retries(table));
+    assert_true(was_kept && table->retries == NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -81,6 +97,7 @@ int main(void)
         TEST(a_short_read_waits_for_the_kernel_to_finish_a_truncation),
         TEST(a_short_read_from_before_the_restart_shows_no_zeros),
         TEST(an_open_whose_refusal_was_lost_may_be_refused_again),
+        TEST(a_repeated_open_is_remembered_while_it_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

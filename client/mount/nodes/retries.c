@@ -33,8 +33,9 @@ struct node_retry {
     bool is_restored;     /* from 0.4.0, so the refused one is not known */
     uint64_t refused_request;
     int open_flags;
-    bool has_ended; /* its last request was the end of a repetition */
-    void *copy;     /* until its call has ended */
+    bool has_ended;  /* its last request was the end of a repetition */
+    bool is_pending; /* that request has no reply yet, so a successor may get it again */
+    void *copy;      /* until its call has ended */
     void *state_copy;
     void *pin; /* of the found one */
     struct node_retry *prev, *next;
@@ -226,6 +227,7 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
         retry->state == REPEATING ? fits : retry->state == MISSED && kind == NODE_CHANGES_NAME;
     task->is_retry |= task->is_resent && retry->has_ended;
     retry->has_ended = task->is_retry && kind != NODE_WALKS;
+    retry->is_pending = retry->has_ended && task->thread != 0;
     task->earliest_ms = retry->called_ms;
     if (kind != NODE_WALKS) {
         end_call(table, retry, IDLE);
@@ -235,6 +237,14 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
     }
     copy_state(table, retry);
     return task->is_retry ? retry->open_flags : 0;
+}
+
+void node_end_retry(struct node_table *table, const struct node_task *task)
+{
+    struct node_retry *retry = find(table, task->thread);
+    if (retry != NULL) {
+        retry->is_pending = false;
+    }
 }
 
 bool nodes_is_name_repeated(const struct node_table *table, const struct node *dir,
@@ -352,6 +362,7 @@ void nodes_end_retries(struct node_table *table)
             drop(table, retry);
         } else {
             retry->state = IDLE;
+            retry->is_pending = false;
             retry->end_ms = 1;
         }
     }
@@ -371,7 +382,9 @@ void *nodes_expire_retries(struct node_table *table)
         if (retry->state == MISSED || retry->is_restored) {
             nodes_drop_copy(table, &retry->copy);
         }
-        if (retry->state == IDLE || retry->thread == 0) {
+        if (retry->is_pending) {
+            prolong(table, retry);
+        } else if (retry->state == IDLE || retry->thread == 0) {
             drop(table, retry);
         }
     }

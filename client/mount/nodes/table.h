@@ -112,6 +112,8 @@ struct node_task *nodes_next_waiter(struct node_table *table);
 bool nodes_is_name_repeated(const struct node_table *table, const struct node *dir,
                             const char *name);
 void *nodes_expire_retries(struct node_table *table);
+/* A task with is_retry has ended. */
+void node_end_retry(struct node_table *table, const struct node_task *task);
 
 /* ---- copies, for a successor ---- */
 

@@ -104,6 +104,9 @@ void node_task_end(struct node_table *table, struct node_task *task)
         task->node->repeated_reads--;
         task->node->invalidation.not_before_ms = nodes_kernel_ms(table) + NODE_REPLY_MS;
     }
+    if (task->is_retry) {
+        node_end_retry(table, task);
+    }
     task->node->truncations -= task->is_truncating;
     node_task_leave(table, task);
     node_unref(table, task->node);
