@@ -208,6 +208,31 @@ static void a_read_that_missed_a_write_is_repeated_although_others_have_followed
     node_remove_handle(table, &handle);
 }
 
+/* Until the sync ends, replies show the unsynced writes, and no later invalidation comes. */
+static void writes_that_a_truncation_voids_leave_the_kernel(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 100);
+    node->sync.is_running = true;
+    begin_drop(node);
+    node_invalidated(table, node, true);
+    show_size(2, 100);
+    const uint64_t began_ms = node->invalidation.began_ms;
+    struct node_task sync;
+    node_task_begin(table, &sync, 7, 0);
+    node_end_sync(table, &sync, 0);
+    node_task_end(table, &sync);
+    table->now_ms += NODE_HOLD_MS;
+    while (nodes_next(table, &effect)) {
+    }
+    bool was_dropped = node->invalidation.began_ms > began_ms;
+    if (node->invalidation.is_running) {
+        node_invalidated(table, node, true);
+    }
+    node_remove_handle(table, &handle);
+    assert_true(was_dropped);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +241,7 @@ int main(void)
         TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
         TEST(reads_that_wait_for_a_lower_one_go_on_in_order),
+        TEST(writes_that_a_truncation_voids_leave_the_kernel),
         TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
         TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),

@@ -169,6 +169,7 @@ void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *w
         node_invalidate_name(table, node, what->name);
     }
     if (what->data) {
+        node->sync.is_crossed |= node->sync.is_wanted || node->sync.is_running;
         invalidate_contents(table, node);
     }
     node_want(table, node, true, NODE_NO_PAGES);

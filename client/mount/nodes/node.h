@@ -167,7 +167,8 @@ struct node_deferred {
 
 struct node_sync {
     bool is_wanted, is_running;
-    bool has_failed;              /* since the first handle was opened */
+    bool has_failed; /* since the first handle was opened */
+    bool is_crossed; /* another client has changed the data, and may have cut unsynced writes off */
     bool wants_data, wants_times; /* of the next sync's waiters */
     bool is_data_only;            /* the last one that began: the file's times may not be durable */
     uint64_t due_ms;

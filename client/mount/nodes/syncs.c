@@ -200,6 +200,11 @@ void node_end_sync(struct node_table *table, struct node_task *task, uint64_t ow
     if (!task->keeps_attr) {
         nodes_stamp(table, node->inode, NULL);
     }
+    /* Without a commit, no invalidation follows for what the kernel has cached meanwhile. */
+    if (!task->keeps_attr && sync->is_crossed) {
+        node_drop_pages(table, node, 0);
+    }
+    sync->is_crossed &= sync->is_wanted;
     if (sync->closed_at != 0 && sync->ended >= sync->closed_sync) {
         DL_DELETE2(table->closed, node, sync.prev, sync.next);
         sync->closed_at = 0;
