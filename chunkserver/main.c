@@ -268,6 +268,16 @@ static enum gfs_err start(struct main_state *state, char *ret_detail)
     return err;
 }
 
+static void warn_of_small_reserve(const struct main_state *state)
+{
+    uint64_t least_bytes = store_reserve_least_free_min(state->options.write_buffer);
+    if (state->options.free_min < least_bytes &&
+        strcmp(store_data_log(state->cs->store), "leveldb") == 0) {
+        log_event(LOG_WARN, "reserve_too_small", "free_min=%llu needs=%llu",
+                  (unsigned long long)state->options.free_min, (unsigned long long)least_bytes);
+    }
+}
+
 static void log_start(const struct main_state *state)
 {
     char options[MAIN_DESCRIBE_BYTES], server[37];
@@ -281,6 +291,7 @@ static void log_start(const struct main_state *state)
     if (damage.index_rebuilt)
         log_event(LOG_WARN, "index_rebuilt",
                   "hint=\"it was missing or damaged, and was rebuilt from the data\"");
+    warn_of_small_reserve(state);
 }
 
 /* --convert */

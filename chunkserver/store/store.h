@@ -240,6 +240,8 @@ enum gfs_err store_submit(struct store *store, struct store_mutation *mutation) 
 /* Whether there is space for more data: above free_min_bytes, or with use_reserve above half of
  * that. Never blocks. */
 bool store_has_room(const struct store *store, bool use_reserve);
+/* With a lower free_min_bytes, LevelDB may lack the space to compact a full disk. */
+uint64_t store_reserve_least_free_min(uint64_t write_buffer_bytes);
 
 /*
  * A read result: pieces in order, each within one block, pointing at memory that stays valid

@@ -25,6 +25,11 @@ static uint64_t allocated_bytes(const struct stat *info)
     return min_u64((uint64_t)info->st_size, (uint64_t)info->st_blocks * 512);
 }
 
+uint64_t store_reserve_least_free_min(uint64_t write_buffer_bytes)
+{
+    return 2 * (STORE_RESERVE_BUFFERS * write_buffer_bytes);
+}
+
 void store_reserve_init(struct store_reserve *reserve, const char *dir,
                         const struct store_options *opts)
 {

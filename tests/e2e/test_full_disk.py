@@ -24,6 +24,17 @@ def fill(path):
     assert full.value.errno == errno.ENOSPC
 
 
+def test_a_server_warns_if_free_min_is_too_small_for_its_reserve(make_cluster):
+    cluster = make_cluster(servers=0)
+    for free_min, backend, warns in (("8M", "leveldb", False), ("7M", "leveldb", True),
+                                     ("7M", "segment", False)):
+        server = cluster.add_server("--free-min", free_min, "--write-buffer", "1M",
+                                    "--data-log", backend)
+        wait_until(lambda: "event=registered" in server.log(200), "it has started")
+        line = f"level=warn event=reserve_too_small free_min={7 * MIB} needs={8 * MIB} "
+        assert (line in server.log(200)) == warns == ("reserve_too_small" in server.log(200))
+
+
 @pytest.mark.root
 def test_a_server_starts_on_a_full_disk_and_rm_makes_room(make_cluster, small_disk):
     disk = small_disk("48m")
