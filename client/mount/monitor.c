@@ -10,11 +10,14 @@
 #include "request.h"
 
 #define LABELS_BYTES 96
+/* About three seconds, in which a predecessor normally gives the port up. */
+#define QUIET_RETRIES 15U
 
 /* Global, because a process has one mount. */
 static struct {
     struct loop *loop;
     struct http *http;
+    uint64_t failed_retries;
     struct request_stats requests; /* while the metrics are written */
 } monitor;
 
@@ -113,6 +116,11 @@ static enum gfs_err listen_for(struct mount *mount)
     return loop_start(monitor.loop);
 }
 
+static const char *cause_of(enum gfs_err err)
+{
+    return err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err);
+}
+
 bool monitor_start(struct mount *mount)
 {
     if (mount->options.http == NULL) {
@@ -126,8 +134,7 @@ bool monitor_start(struct mount *mount)
         return true;
     }
     if (err != GFS_OK) {
-        log_plain("gfs-mount: cannot serve HTTP on '%s': %s", mount->options.http,
-                  err == GFS_ERR_LOCAL ? strerror(errno) : gfs_err_text(err));
+        log_plain("gfs-mount: cannot serve HTTP on '%s': %s", mount->options.http, cause_of(err));
         return false;
     }
     if (mount->options.foreground) {
@@ -138,8 +145,12 @@ bool monitor_start(struct mount *mount)
 
 void monitor_retry(struct mount *mount)
 {
-    if (monitor.loop != NULL && monitor.http == NULL) {
-        listen_for(mount);
+    if (monitor.loop == NULL || monitor.http != NULL) {
+        return;
+    }
+    enum gfs_err err = listen_for(mount);
+    if (err != GFS_OK && monitor.failed_retries++ == QUIET_RETRIES) {
+        log_event(LOG_WARN, "http_unavailable", "why=\"%s\"", cause_of(err));
     }
 }
 

@@ -7,9 +7,9 @@
 /* Starts the server. Does nothing without the
  * option. Prints the error. REQUIRES: the mount is connected; once in a process. */
 bool monitor_start(struct mount *mount);
-/* Before the mount disconnects. */
 /* A predecessor keeps the port until it can exit, which may need this daemon's replies. */
 void monitor_retry(struct mount *mount);
+/* Before the mount disconnects. */
 void monitor_stop(void);
 
 #endif

@@ -9,6 +9,7 @@ import glob
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 import urllib.request
@@ -299,6 +300,33 @@ def test_the_metrics_port_and_a_renamed_root_are_kept(cluster, make_mount):
     mounted.proc.terminate()
     assert mounted.proc.wait(60 * SLOW) == 0 and not is_mounted(mounted.path)
     assert cluster.json("sessions") == []
+
+
+def is_healthy(addr):
+    with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{addr}/healthz") as reply:
+        return reply.read() == b"ok\n"
+    return False
+
+
+def test_a_new_daemon_reports_a_taken_metrics_port_and_gets_it_later(cluster, make_mount):
+    mounted = make_mount(cluster, "-o", "http=127.0.0.1:0")
+    addr = wait_until(lambda: read(mounted.log_path).partition(b"http on ")[2].split(), "a port")[0]
+    os.statvfs(mounted.path)
+    daemon = mounted.daemon_pid()
+    mounted.may_crash = True
+    mounted.proc.send_signal(signal.SIGSTOP)
+    try:
+        os.kill(daemon, signal.SIGKILL)
+        wait_until(lambda: states(daemon) <= {"Z"} and
+                   len(os.listdir(f"/proc/{daemon}/task")) == 1, "all its threads have exited")
+        taken = socket.create_server(("127.0.0.1", int(addr.split(b":")[1])))
+    finally:
+        mounted.proc.send_signal(signal.SIGCONT)
+    with taken:
+        line = b'event=http_unavailable why="Address already in use"'
+        wait_until(lambda: line in read(mounted.log_path), "the new daemon reports it")
+    wait_until(lambda: is_healthy(addr.decode()), "the port is served again")
+    assert count(mounted, "http_unavailable") == 1
 
 
 def test_a_program_that_cannot_start_leaves_the_mount_and_ends_a_crash_loop(
