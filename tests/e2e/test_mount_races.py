@@ -9,6 +9,7 @@ import os
 import stat
 import struct
 import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -17,7 +18,7 @@ import pytest
 from data_model import LIBC, opened
 from mounts import read, write
 from turns_model import AT_FDCWD, FIRST_CALLS, SIZE_MAX, Place, by_read, keep, truncate
-from waiting import wait_until
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse
 
@@ -99,6 +100,43 @@ def test_followers_of_a_log_read_no_zeros(mount, other_mount, truncate_every):
         race(change, follow, follow, follow)
         wait_until(lambda: os.pread(fd, ROUNDS * len(LINE), 0) == read(mount / "log"),
                    "the followers have all of it")
+
+
+POLLER = """
+import os, sys
+fd, offset = os.open(sys.argv[1], os.O_RDONLY), 0
+print(flush=True)
+while True:
+    try:
+        {}
+    except InterruptedError:
+        pass
+"""
+POLLS = {
+    "fstat": "os.fstat(fd)",
+    "stat": "os.stat(sys.argv[1])",
+    "tail": "offset = min(offset, os.fstat(fd).st_size); offset += len(os.pread(fd, 9000, offset))",
+    "read": "os.pread(fd, 65536, 0)",
+    "cat": "open(sys.argv[1], 'rb').read()",
+    "ls": "[entry.stat() for entry in os.scandir(os.path.dirname(sys.argv[1]))]",
+}
+
+
+@pytest.mark.parametrize("poll", POLLS)
+def test_a_process_that_polls_a_file_does_not_hold_up_its_opens(mount, other_mount, poll):
+    write(mount / "log", LINE)
+    command = [sys.executable, "-c", POLLER.format(POLLS[poll]), other_mount / "log"]
+    with ThreadPoolExecutor(1) as pool, subprocess.Popen(command, stdout=subprocess.PIPE) as poller:
+        try:
+            poller.stdout.readline()
+            for lines in 2 * (50, 7, 120):
+                write(mount / "log", lines * LINE)
+                append(mount / "log", LINE)
+                reading = pool.submit(read, other_mount / "log")
+                assert reading.result(20 * SLOW) == (lines + 1) * LINE
+            assert poller.poll() is None
+        finally:
+            poller.kill()
 
 
 def test_a_create_succeeds_while_the_name_comes_and_goes(mount, other_mount):

@@ -233,6 +233,48 @@ static void writes_that_a_truncation_voids_leave_the_kernel(void **state)
     assert_true(was_dropped);
 }
 
+/* As the shell serves fstat: the request shows that the thread has returned, and known attributes
+ * are sent before any effect. */
+static bool poll_until_drop(uint32_t thread, uint64_t size_bytes)
+{
+    for (uint32_t calls = 0; calls < 1000; calls++) {
+        struct node_task task;
+        nodes_set_time(table, table->now_ms + 3);
+        nodes_thread_returned(table, thread);
+        node_task_begin(table, &task, 7, thread);
+        bool drops = !node_knows_attr(table, &task) && nodes_next(table, &effect);
+        node_task_end(table, &task);
+        if (!drops) {
+            send_size(thread, size_bytes);
+            drops = nodes_next(table, &effect);
+        }
+        if (drops) {
+            return effect.kind == NODE_INVALIDATE_INODE;
+        }
+    }
+    return false;
+}
+
+static void a_thread_that_polls_the_size_lets_a_drop_begin(void **state)
+{
+    struct node_handle handle = {0};
+    look_up("f", 7);
+    node_add_handle(table, &handle, 7);
+    struct node *node = handle.node;
+    node->cache.has_pages = true;
+    send_size(1, 100);
+    send_size(1, 200);
+    assert_non_null(node->resizers);
+    assert_int_equal(node->invalidation.wanted_offset, 100);
+
+    bool has_dropped = poll_until_drop(1, 200);
+    if (has_dropped) {
+        node_invalidated(table, node, true);
+    }
+    node_remove_handle(table, &handle);
+    assert_true(has_dropped);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +285,7 @@ int main(void)
         TEST(reads_that_wait_for_a_lower_one_go_on_in_order),
         TEST(writes_that_a_truncation_voids_leave_the_kernel),
         TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
+        TEST(a_thread_that_polls_the_size_lets_a_drop_begin),
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
         TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),
     };

@@ -99,12 +99,20 @@ bool node_is_latest(const struct node_table *table, const struct node_task *task
     return nodes_is_latest(table, task->ticket, attr->inode, attr->change);
 }
 
+/* It can begin only between two replies. A thread that polls the size, and is answered at once,
+ * would be a resizer again by then. */
+static bool awaits_drop(const struct node *node)
+{
+    return node->invalidation.wanted_offset != NODE_NO_PAGES && !node->invalidation.is_running &&
+           node->stalled_tasks == 0;
+}
+
 bool node_knows_attr(const struct node_table *table, const struct node_task *task)
 {
     const struct node *node = task->node;
     bool is_changing = task->has_place && task->queue == NODE_CHANGES;
     return node->running[NODE_CHANGES] == is_changing && node->interrupted == 0 &&
-           !node->sync.has_failed && node_has_current_attr(table, node);
+           !node->sync.has_failed && !awaits_drop(node) && node_has_current_attr(table, node);
 }
 
 bool node_is_idle_chown(const struct node_table *table, const struct node_task *task,
