@@ -273,3 +273,20 @@ def test_a_rollback_makes_versions_of_all_names_of_a_locked_file(site, s3, locke
     assert [one["Key"] for one in versions if one["IsLatest"]] == ["old"]
     assert s3.get_object(Bucket=locked, Key="old")["Body"].read() == b"data"
     assert [one["Key"] for one in versions if one["Size"] == 5] == ["a", "first", "old", "z"]
+
+
+def test_a_rollback_finds_no_difference_in_a_file_whose_lock_was_shown(site, s3, locked):
+    top, cluster = f"/buckets/{locked}", site.cluster
+    set_default(s3, locked, Mode="GOVERNANCE", Days=1)
+    cluster.put_bytes(b"data", f"{top}/f")
+    cluster.ok("snapshots", "create", top, "s")
+    shown = s3.head_object(Bucket=locked, Key="f")
+    assert shown["ObjectLockMode"] == "GOVERNANCE"
+    assert cluster.json("snapshots", "rollback", "--dry-run", top, "s")["files"] == 0
+
+    cluster.ok("chmod", "600", f"{top}/f")
+    for copied in 1, 0:
+        assert cluster.json("snapshots", "rollback", top, "s")["files"] == copied
+    assert s3.head_object(Bucket=locked, Key="f")["VersionId"] == shown["VersionId"]
+    in_snapshot = cluster.ok("retention", "get", f"{top}/.snapshots/s/f").text
+    assert "not protected, governance until" in in_snapshot

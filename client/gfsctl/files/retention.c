@@ -141,8 +141,10 @@ void retention_print(const struct gfs_inode_attr *attr)
     }
     printf("%s", attr->is_retained ? "protected" : "not protected");
     if (attr->retention_mode != GFS_RETENTION_NONE) {
-        printf(", %s %s %s", retention_mode_name(attr->retention_mode),
-               attr->is_retained ? "until" : "ended", OUT_TIME(attr->retain_until_ms));
+        /* A file in a snapshot has the date without the protection. */
+        bool lasts = attr->is_retained || attr->retain_until_ms > clock_wall_ms();
+        printf(", %s %s %s", retention_mode_name(attr->retention_mode), lasts ? "until" : "ended",
+               OUT_TIME(attr->retain_until_ms));
     }
     puts(attr->legal_hold ? ", legal hold" : "");
 }
