@@ -15,6 +15,8 @@
 #define NODE_STAMP_XATTRS "/"
 #define NODE_STAMP_NAMES  "" /* all names of a directory */
 
+#define PAGE_MIN_BYTES 4096U
+
 /* table.c */
 struct node *node_find(struct node_table *table, uint64_t inode);
 struct node *node_add(struct node_table *table, uint64_t inode);
