@@ -275,6 +275,35 @@ static void a_thread_that_polls_the_size_lets_a_drop_begin(void **state)
     assert_true(has_dropped);
 }
 
+static bool write_awaits_readers(uint64_t offset, bool fills_pages)
+{
+    struct node_task task;
+    node_task_begin(table, &task, 7, 1);
+    node_begin_write(&task, offset + 10, fills_pages);
+    bool awaits = node_write_awaits_readers(&task);
+    if (!fills_pages) {
+        (void)node_wrote_directly(table, &task, offset, offset, 10, true);
+    }
+    node_end_write(table, &task, offset + 10);
+    node_task_end(table, &task);
+    return awaits;
+}
+
+/* The kernel drops the last page after an append, maybe under a reader that has just read it. */
+static void a_write_through_the_pages_waits_for_readers_after_an_append(void **state)
+{
+    look_up("f", 7);
+    struct node *node = node_ref(table, 7);
+    node->cache.has_pages = true;
+    assert_false(write_awaits_readers(0, true));
+    assert_false(write_awaits_readers(10, false));
+    assert_false(write_awaits_readers(20, false));
+    bool awaits = write_awaits_readers(30, true);
+    assert_false(write_awaits_readers(40, true));
+    node_unref(table, node);
+    assert_true(awaits);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,6 +315,7 @@ int main(void)
         TEST(writes_that_a_truncation_voids_leave_the_kernel),
         TEST(a_short_read_that_a_higher_one_has_overtaken_shows_no_zeros),
         TEST(a_thread_that_polls_the_size_lets_a_drop_begin),
+        TEST(a_write_through_the_pages_waits_for_readers_after_an_append),
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
         TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),
     };

@@ -41,6 +41,11 @@ bool node_write_awaits_readers(const struct node_task *task)
     bool has_dropped = node->cache.has_shrunk || (node->invalidation.is_running &&
                                                   node->invalidation.offset != NODE_NO_PAGES);
     bool extends = node->write_end > node->cache.size;
+    /* One that bypasses the pages waits for a drop of its own, and so for the readers. */
+    if (extends && task->fills_pages) {
+        has_dropped |= node->cache.was_bypassed && node->cache.has_pages;
+        node->cache.was_bypassed = false;
+    }
     assert(task->is_writing);
     node->cache.has_shrunk &= !extends;
     return has_dropped && extends;
@@ -62,6 +67,7 @@ bool node_wrote_directly(struct node_table *table, struct node_task *task, uint6
     bool is_at_end = appends && meant == cache->size; /* by the kernel's size */
     bool has_pages =
         cache->has_pages || node->running[NODE_READS] > 0 || node->invalidation.is_running;
+    cache->was_bypassed = true;
     cache->has_size |= is_at_end;
     cache->is_size_assumed &= !is_at_end;
     if ((appends ? is_at_end && offset >= meant : !has_pages) &&
