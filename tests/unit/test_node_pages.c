@@ -98,6 +98,22 @@ static void a_read_that_arrives_after_a_smaller_size_shows_no_zeros(void **state
     node_remove_handle(table, &handle);
 }
 
+/* Such a read shows that the kernel did not have the smaller size. */
+static void a_read_behind_a_size_that_precedes_a_drop_shows_no_zeros(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 2 * PAGE + 1);
+    node->cache.has_written_pages = true;
+    show_size(2, 100);
+    node->cache.is_size_sent = false; /* another reply has crossed that one */
+    table->now_ms += NODE_REPLY_MS;
+    begin_drop(node);
+    table->now_ms += NODE_REPLY_MS;
+    enum node_read_result result = read_page(3, 2 * PAGE, 2 * PAGE);
+    node_remove_handle(table, &handle);
+    assert_int_not_equal(result, NODE_READ_GOOD);
+}
+
 static void a_write_just_after_an_invalidation_puts_the_next_size_in_doubt(void **state)
 {
     struct node_handle handle;
@@ -310,6 +326,7 @@ int main(void)
         TEST(a_page_is_not_read_again_before_the_write_that_waited_for_it),
         TEST(a_page_that_was_read_again_during_a_write_is_dropped),
         TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
+        TEST(a_read_behind_a_size_that_precedes_a_drop_shows_no_zeros),
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
         TEST(reads_that_wait_for_a_lower_one_go_on_in_order),
         TEST(writes_that_a_truncation_voids_leave_the_kernel),
