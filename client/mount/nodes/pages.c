@@ -351,8 +351,8 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
     const struct node_invalidation *drop = &task->node->invalidation;
     bool may_precede_drop = !is_repeated && drop->is_running && (uint64_t)drop->offset <= offset;
     /* It reads no page behind its size, so such a read shows that it had a larger one. */
-    bool is_smaller = offset >= cache->size || cache->shrunk_ms > made_ms ||
-                      (may_precede_drop && cache->shrunk_ms >= drop->began_ms);
+    bool had_larger = offset >= cache->size || cache->shrunk_ms >= drop->began_ms;
+    bool is_smaller = cache->shrunk_ms > made_ms || (may_precede_drop && had_larger);
     bool has_shrunk = got_end < cache->size || (is_smaller && !cache->is_size_sent);
     if (is_repeated) {
         bool may_be_unhandled =
