@@ -57,8 +57,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Server(http.server.ThreadingHTTPServer):
     request_queue_size = 64
 
-    def __init__(self, host="127.0.0.1"):
-        super().__init__((host, 0), Handler)
+    def __init__(self, host="127.0.0.1", port=0):
+        super().__init__((host, port), Handler)
         self.url, self.status = f"http://{host}:{self.server_port}", 200
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 

@@ -2,7 +2,8 @@
 
     data.tar.xz      data directories that its daemons wrote, a backup, and what its gfsctl saw in them
     secure.tar.xz    the state directories of machines, and an archive (kept_secure.py)
-    interface.json   its options, events, metrics, and the results of tests/upgrade/commands.txt
+    teams.tar.xz     two clusters with accounts, events and replication (kept_teams.py)
+    interface.json   its options, events, metrics, and the results of tests/upgrade/*commands.txt
     source.tar.xz    its public headers, programs that use them, and its Python package
 """
 
@@ -16,11 +17,14 @@ import tempfile
 
 import kept_s3
 import kept_secure
+import kept_teams
 import released
 from cluster import MIB, Cluster
 from daemon import BUILD
 from masters import GroupCluster
-from released import FIRST, FORMAT_2, FORMAT_3
+from pairs import two_sides
+from released import FIRST, FORMAT_2, FORMAT_3, FORMAT_4
+from waiting import wait_until
 
 SOURCES = ["include/gfs.h", "include/gfs_admin.h", "include/gfs_err.h", "include/gfs_err.tbl",
            "include/gfs_inode.h", "include/gfs_object.h", "include/gfs_coding.h",
@@ -33,10 +37,17 @@ MASTERS = [f"127.71.70.{number}:7400" for number in (1, 2, 3)]
 REPAIRS = ["--repair-grace-s", "0"]  # a server that starts late misses a version
 KEY = ["--data-key-command", "echo " + "0123456789abcdef" * 4]
 RECORDS = [f"record {number}" for number in range(50)]
+SNAPSHOTS = ["/home/.snapshots/first", "/home/.snapshots/second"]
 
 
 def kinds(release):
     return ["single"] if release == FIRST else ["single", "group", "encrypted"]
+
+
+def backups(release):
+    """The file of each kind of cluster that has one. From format 4 on, a data key encrypts it."""
+    found = {} if release == FIRST else {"single": "backup"}
+    return {**found, "encrypted": "encrypted.backup"} if release in FORMAT_4 else found
 
 
 class KeptGroup(GroupCluster):
@@ -98,8 +109,42 @@ def fill(cluster, release, name):
         cluster.ok("ln", "-s", "docs/70000", "/symlink")
         cluster.ok("setfattr", "-n", "user.comment", "-v", "0x00ff", "/docs/70000", "/docs/empty")
         cluster.ok("snapshot", "/docs", "/after")
+    if release in FORMAT_4:
+        fill_snapshots(cluster)
     cluster.put_bytes(b"two", "/docs/two")
     cluster.ok("rm", "/docs/1")
+
+
+def fill_snapshots(cluster):
+    """Two read-only snapshots, with each kind of change after each, and a schedule."""
+    cluster.ok("mkdir", "-p", "/home/sub", "/scheduled")
+    for name in ("same", "truncated", "removed", "sub/moved"):
+        cluster.put_bytes(name.encode() * 100, f"/home/{name}")
+    cluster.ok("ln", "/home/removed", "/home/sub/link")
+    cluster.ok("setfattr", "-n", "user.comment", "-v", "first", "/home/truncated")
+    cluster.ok("policy", "set", "/home/sub", "quota_files=100")
+    cluster.ok("snapshots", "create", "/home", "first")
+    cluster.ok("truncate", "10", "/home/truncated")
+    cluster.ok("setfattr", "-n", "user.comment", "-v", "second", "/home/truncated")
+    cluster.ok("rm", "--now", "/home/removed")
+    cluster.ok("mv", "/home/sub/moved", "/home/moved")
+    cluster.ok("snapshots", "create", "/home", "second")
+    cluster.ok("rm", "-r", "--now", "/home/sub")
+    cluster.ok("chmod", "600", "/home/moved")
+    cluster.put_bytes(b"added", "/home/added")
+    cluster.ok("policy", "set", "/scheduled", "snapshots=24h,7d,4w")
+    wait_until(lambda: cluster.json("snapshots", "list", "/scheduled"), "its first snapshot")
+
+
+def seen_of_snapshots(cluster):
+    return {"list": [[each[key] for key in ("path", "name", "time")]
+                     for each in cluster.json("snapshots", "list", "-R", "/")],
+            "diffs": [cluster.ok("snapshots", "diff", "/home", *names).lines
+                      for names in (["first", "second"], ["second"])],
+            "xattrs": cluster.ok("getfattr", "-d",
+                                 *(f"{top}/truncated" for top in SNAPSHOTS)).text,
+            "schedule": [line for line in cluster.ok("policy", "get", "/scheduled").lines
+                         if line.startswith("snapshots")]}
 
 
 def seen(cluster, release):
@@ -109,8 +154,9 @@ def seen(cluster, release):
             yield entry
             if entry["type"] == "directory":
                 yield from below(entry["path"])
+    tops = ["/", *SNAPSHOTS] if release in FORMAT_4 else ["/"]
     files = {entry["path"]: [entry["type"], entry["size"], entry["goal"], round(entry["mtime"], 3)]
-             for entry in below("/")}
+             for top in tops for entry in below(top)}
     for path, known in files.items():
         stat = cluster.json("stat", path)
         known += [stat[key] for key in ("mode", "uid", "gid", "inode")]
@@ -125,6 +171,8 @@ def seen(cluster, release):
         found.update(symlink=cluster.ok("readlink", "/symlink").text,
                      xattrs=cluster.ok("getfattr", "-d", "/docs/hard-link", "/docs/empty",
                                        "/after/70000").text)
+    if release in FORMAT_4:
+        found.update(snapshots=seen_of_snapshots(cluster))
     return found
 
 
@@ -170,8 +218,8 @@ def record_data(release, folder):
                     kept_s3.fill(cluster, client)
                     s3["seen"] = kept_s3.seen(client)
             was[name] = seen(cluster, release)
-            if name == "single" and release != FIRST:
-                with open(os.path.join(folder, "backup"), "wb") as file:
+            if name in backups(release):
+                with open(os.path.join(folder, backups(release)[name]), "wb") as file:
                     file.write(cluster.ok("backup", "-").out)
             if name != "single":  # which is killed, so that its logs have to be replayed
                 wrong = cluster.finish()
@@ -180,7 +228,7 @@ def record_data(release, folder):
             cluster.kill_all()
     with open(os.path.join(folder, "seen.json"), "w") as file:
         json.dump({**was, "s3": s3}, file, indent=1)
-    pack(release, "data.tar.xz", folder, ["seen.json", "backup", *was])
+    pack(release, "data.tar.xz", folder, ["seen.json", *backups(release).values(), *was])
 
 
 def record_interface(release, folder):
@@ -191,10 +239,17 @@ def record_interface(release, folder):
                     if outcome["status"] == (1 if line.startswith("!") else 0)}
     finally:
         cluster.kill_all()
+    more = {}
+    if release in FORMAT_4:
+        with two_sides() as sides:
+            more["ca_commands"] = dict(released.run_ca_commands(
+                sides, released.command_lines("ca_commands.txt")))
+        for line, outcome in more["ca_commands"].items():
+            assert outcome["status"] == ("!" in line.split()[:2]), line
     with open(released.recorded(release, "interface.json"), "w") as file:
         names = released.monitored_names(os.path.dirname(BUILD)) if release in FORMAT_2 else ()
         json.dump({"flags": sorted(released.flags()), "names": sorted(names),
-                   "commands": commands}, file, indent=1)
+                   "commands": commands, **more}, file, indent=1)
         file.write("\n")
 
 
@@ -203,10 +258,15 @@ def record_secure(release, folder):
         pack(release, "secure.tar.xz", folder, kept_secure.record(folder))
 
 
+def record_teams(release, folder):
+    if release in FORMAT_4:
+        pack(release, "teams.tar.xz", folder, kept_teams.record(folder))
+
+
 def record(release):
     """BUILD is the build directory in the release's source tree."""
     os.makedirs(os.path.join(released.UPGRADE, release), exist_ok=True)
-    for step in (record_data, record_interface, record_secure):
+    for step in (record_data, record_interface, record_secure, record_teams):
         with tempfile.TemporaryDirectory(prefix="gfs-kept-") as folder:
             step(release, folder)
     pack(release, "source.tar.xz", os.path.dirname(BUILD), SOURCES)

@@ -31,9 +31,12 @@ class Machines:
                     if not name.startswith("GFS_")}
         self.env["HOME"] = folder
 
-    def ok(self, *args, stdin=b""):
-        done = subprocess.run([os.path.join(BIN, "gfsctl"), *args], input=stdin, env=self.env,
+    def ctl(self, *args, stdin=b""):
+        return subprocess.run([os.path.join(BIN, "gfsctl"), *args], input=stdin, env=self.env,
                               cwd=self.folder, capture_output=True, timeout=60 * SLOW, check=False)
+
+    def ok(self, *args, stdin=b""):
+        done = self.ctl(*args, stdin=stdin)
         assert done.returncode == 0, done
         return done.stdout
 
@@ -121,10 +124,9 @@ def record(folder):
     return ["seen.json", "passphrase", "archive", "a", "b", "c"]
 
 
-def unpack(release, folder):
+def unpack(release, folder, name="secure.tar.xz"):
     """Returns what the release saw."""
-    seen = json.loads(Path(released.unpack(release, "secure.tar.xz", folder),
-                           "seen.json").read_text())
+    seen = json.loads(Path(released.unpack(release, name, folder), "seen.json").read_text())
     was = seen.pop("folder")
     for settings in Path(folder).glob("*/machine.conf"):
         settings.write_text(settings.read_text().replace(was, folder))

@@ -15,7 +15,7 @@ from cluster import MIB, random_bytes
 from coding import DIR, coded, keep_layouts, put_coded, set_code, wait_coded  # noqa: F401
 from daemon import BIN
 from masters import wait_refusal
-from released import FIRST, FORMAT, FORMAT_3, RELEASES, unpack
+from released import FIRST, FORMAT, FORMAT_3, FORMAT_4, RELEASES, unpack
 from test_coded_recovery import overwrite
 from test_format_upgrade import LONG_TRASH, refusal, restart, upgrade_all_but_the_first
 from test_rolling_upgrade import built, running
@@ -50,9 +50,11 @@ def test_released_data_is_coded_and_decoded(folder, release, name):
             master.args += LONG_TRASH + coding.MASTER_OPTIONS
         kept.start(cluster, name)
         separate_machines(cluster)
-        assert format_of(cluster) < 3
+        assert format_of(cluster) == 4 if release in FORMAT_4 else format_of(cluster) < 3
         cluster.ok("upgrade", "finish")
-        paths = [path for path, known in before["files"].items() if known[0] == "file"]
+        # A chunk that only a read-only snapshot has keeps its layout, like one in the trash.
+        paths = [path for path, known in before["files"].items()
+                 if known[0] == "file" and "/.snapshots/" not in path]
         for code in ("2+1", "none"):
             set_code(cluster, code, "/")
             for path in paths:
@@ -62,11 +64,16 @@ def test_released_data_is_coded_and_decoded(folder, release, name):
             assert format_of(cluster) == FORMAT
             after = kept.seen(cluster, release)
             assert {**after, "policy": ""} == {**before, "policy": ""}
+        if release in FORMAT_4:  # the format has not moved, so the release runs again
+            for daemon in cluster.daemons():
+                restart(daemon, built(release, "bin"))
+            cluster.wait_servers_up(len(cluster.servers))
+            assert kept.seen(cluster, release) == after
         wrong = cluster.finish()
     finally:
         cluster.kill_all()
     assert not wrong, wrong
-    if name == "single":
+    if name == "single" and release not in FORMAT_4:
         assert "format" in refusal(release, "--data", masters[0].data, "--listen", "127.0.0.1:0")
 
 

@@ -1,4 +1,5 @@
-"""The previous release runs again until `gfsctl upgrade finish`, and not afterwards.
+"""A release with an older format runs again until `gfsctl upgrade finish`, and not afterwards.
+One with today's format always does.
 
 `make test-upgrade` builds the releases into BUILD/releases.
 """
@@ -7,12 +8,14 @@ import os
 
 import pytest
 
+import kept
+import kept_s3
 import mounts
 from cluster import MIB, random_bytes
 from daemon import BIN
 from masters import wait_refusal
-from released import RELEASES
-from test_finish_upgrade import ADVICE, NEW_COMMANDS, OLD
+from released import FORMAT, FORMAT_4, LAST_OF_FORMAT_3
+from test_finish_upgrade import ADVICE, FORMAT_4_COMMANDS, NEW_COMMANDS, OLD
 from test_format_upgrade import refusal, restart, upgrade_all_but_the_first
 from test_rolling_upgrade import built, running
 from waiting import wait_until
@@ -26,7 +29,7 @@ def restart_all(cluster, programs, *gateways):
     cluster.wait_servers_up(len(cluster.servers))
 
 
-@pytest.mark.parametrize("release, version", [(OLD, "0.3.0 or older"), ("7bab253e", "0.4.0")])
+@pytest.mark.parametrize("release, version", [(OLD, "0.3.0 or older"), (LAST_OF_FORMAT_3, "0.4.0")])
 @pytest.mark.parametrize("group", [False, True], ids=["single", "group"])
 def test_the_release_serves_what_this_one_wrote(folder, make_site, group, release, version):
     with running(folder, release, servers=3, group=group) as cluster:
@@ -74,8 +77,50 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group, releas
         site.finish()
 
 
-def test_each_daemon_of_the_last_release_holds_up_the_finish(folder):
-    with running(folder, RELEASES[-1], servers=1) as cluster:
+@pytest.mark.parametrize("release", FORMAT_4)
+@pytest.mark.parametrize("group", [False, True], ids=["single", "group"])
+def test_a_release_with_this_format_serves_all_that_this_one_wrote(folder, make_site, group,
+                                                                   release):
+    with running(folder, release, servers=3, group=group) as cluster:
+        restart_all(cluster, BIN)
+        state = cluster.json("upgrade")
+        assert (state["finished"], state["format"]) == (True, FORMAT)
+        cluster.ok("upgrade", "finish")
+        kept.fill(cluster, release, "single")
+        site = make_site(cluster).start()
+        kept_s3.fill(cluster, site.gateway.client(site.key))
+        for command in FORMAT_4_COMMANDS:
+            cluster.ok(*command)
+        wait_until(lambda: cluster.json("snapshots", "list", "/docs"), "its first snapshot")
+        cluster.ok("mkdir", "/docs/watched")
+
+        def seen():
+            return [kept.seen(cluster, release), kept_s3.seen(site.gateway.client(site.key)),
+                    cluster.ok("watch", "--no-follow", "/docs").lines,
+                    [hook["url"] for hook in cluster.json("webhook", "ls")],
+                    [(key["access_key"], key.get("expires"))
+                     for key in cluster.json("s3", "key", "ls")]]
+        before = seen()
+        for programs in (built(release, "bin"), BIN):
+            restart_all(cluster, programs, site.gateway)
+            assert seen() == before
+            wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
+        site.finish()
+
+
+@pytest.mark.parametrize("release", FORMAT_4)
+def test_daemons_with_this_format_do_not_hold_up_the_finish(folder, release):
+    with running(folder, LAST_OF_FORMAT_3, servers=1) as cluster:
+        master, _ = upgrade_all_but_the_first(cluster)
+        for daemon in (master, cluster.servers[0]):
+            restart(daemon, built(release, "bin"))
+        cluster.wait_servers_up(1)
+        wait_until(lambda: cluster.ctl("upgrade", "finish").code == 0, "it is finished", 30)
+        assert cluster.json("masters", "format") == {"format": FORMAT}
+
+
+def test_each_daemon_with_an_older_format_holds_up_the_finish(folder):
+    with running(folder, LAST_OF_FORMAT_3, servers=1) as cluster:
         master, _ = upgrade_all_but_the_first(cluster)
         for role, daemon in (("master", master), ("chunkserver", cluster.servers[0])):
             wait_refusal(cluster, f"{role} {daemon.addr} runs an older", "upgrade", "finish")
@@ -86,17 +131,17 @@ def test_each_daemon_of_the_last_release_holds_up_the_finish(folder):
 
 @pytest.mark.fuse
 def test_older_mounts_and_gateways_hold_up_the_finish(folder, make_mount, make_site, monkeypatch):
-    with running(folder, RELEASES[-1], servers=3, group=False) as cluster:
+    with running(folder, LAST_OF_FORMAT_3, servers=3, group=False) as cluster:
         restart_all(cluster, BIN)
         current = make_mount(cluster)
-        monkeypatch.setattr(mounts, "MOUNT_BIN", built(RELEASES[-1], "bin"))
+        monkeypatch.setattr(mounts, "MOUNT_BIN", built(LAST_OF_FORMAT_3, "bin"))
         older = make_mount(cluster)
         mounts.write(older / "file", b"data")
         wait_refusal(cluster, "runs an older release; upgrade it or stop it", "upgrade", "finish")
         older.finish()
 
         site = make_site(cluster).start()
-        restart(site.gateway, built(RELEASES[-1], "bin"))
+        restart(site.gateway, built(LAST_OF_FORMAT_3, "bin"))
         assert site.gateway.send(site.key, "GET", "/")[0] == 200
         wait_refusal(cluster, "S3 gateway connected from", "upgrade", "finish")
         restart(site.gateway, BIN)

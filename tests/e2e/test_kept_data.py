@@ -11,11 +11,24 @@ import pytest
 import kept
 import kept_s3
 import kept_secure
+import kept_teams
 from cluster import random_bytes
+from company import Receiver
 from daemon import BIN
 from masters import GroupCluster
-from released import FIRST, FORMAT, FORMAT_2, FORMAT_3, LATER, RELEASES, unpack
+from released import FIRST, FORMAT, FORMAT_2, FORMAT_3, FORMAT_4, RELEASES, unpack
 from waiting import SLOW, wait_until
+
+
+def check_snapshots_go_on(cluster):
+    """The second snapshot keeps what it shared with the first, and can be rolled back to."""
+    cluster.put_bytes(b"replaced", "/home/same", "--force")
+    assert cluster.get_bytes("/home/.snapshots/first/same") == b"same" * 100
+    cluster.ok("snapshots", "remove", "/home", "first")
+    cluster.ok("snapshots", "rollback", "/home", "second")
+    assert cluster.ok("ls", "/home").lines == cluster.ok("ls", kept.SNAPSHOTS[1]).lines
+    assert cluster.get_bytes("/home/same") == b"same" * 100
+    assert cluster.get_bytes("/home/sub/link") == b"removed" * 100
 
 
 @pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES
@@ -35,6 +48,8 @@ def test_everything_is_there_and_goes_on(folder, release, name):
         wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
         if name == "single" and release in FORMAT_2:
             kept_s3.check(cluster, before["s3"])
+        if release in FORMAT_4:
+            check_snapshots_go_on(cluster)
         data = random_bytes(200_000)
         cluster.put_bytes(data, "/new")
         cluster.ok("append", "--lines", "/records", stdin=b"one more\n")
@@ -55,18 +70,20 @@ def test_everything_is_there_and_goes_on(folder, release, name):
     assert not wrong, wrong
 
 
-@pytest.mark.parametrize("release", LATER)
-def test_a_backup_is_restored(folder, release):
+@pytest.mark.parametrize("release, name", [(release, name) for release in RELEASES
+                                           for name in kept.backups(release)])
+def test_a_backup_is_restored(folder, release, name):
     unpack(release, "data.tar.xz", folder)
     with open(os.path.join(folder, "seen.json")) as file:
         before = json.load(file)
-    cluster = kept.new_cluster("single", folder)
+    cluster = kept.new_cluster(name, folder)
     shutil.rmtree(cluster.master.data)
     subprocess.run([os.path.join(BIN, "gfs-master"), "--data", cluster.master.data, "--restore",
-                    os.path.join(folder, "backup")], check=True, timeout=30 * SLOW)
+                    os.path.join(folder, kept.backups(release)[name]),
+                    *(kept.KEY if name == "encrypted" else [])], check=True, timeout=30 * SLOW)
     try:
-        kept.start(cluster, "single")
-        assert kept.seen(cluster, release) == before["single"]
+        kept.start(cluster, name)
+        assert kept.seen(cluster, release) == before[name]
         wrong = cluster.finish()
     finally:
         cluster.kill_all()
@@ -85,6 +102,75 @@ def test_machines_start_and_their_archive_is_restored(folder, release):
         unpack(release, "secure.tar.xz", os.path.join(folder, "again"))
         machines.ok("mirror", "--archive", "again/archive", "gfs:/restored")
         assert machines.files("/restored") == before["files"]
+
+
+def part_like(new, old):
+    """`new` without the JSON keys that a later release has added."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        return {key: part_like(new[key], old[key]) for key in old if key in new}
+    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        return [part_like(*pair) for pair in zip(new, old)]
+    return new
+
+
+def check_sign_in(folder, primary):
+    """The recorded person is found by the subject, and the name is still taken."""
+    def users():
+        return {user["identity"]: (user["name"], user["uid"])
+                for user in primary.json("user", "ls") if user["identity"]}
+    before = users()
+    assert kept_teams.read(kept_teams.sign_in(folder, "first", "renamed"), "team/open") == "OK"
+    assert users() == before
+    kept_teams.sign_in(folder, "second", "pat")
+    assert len({name for name, _ in users().values()}) == 2
+
+
+def check_events_go_on(primary, s3, recorded):
+    """A recorded cursor resumes, and the webhook gets its backlog before the new event."""
+    primary.ok("mkdir", "/watched/new")
+    *old, new = kept_teams.events(primary, "--from", str(recorded[-2]["cursor"]))
+    assert part_like(old, recorded[-1:]) == recorded[-1:] and new["path"] == "/watched/new"
+    with Receiver(*kept_teams.HOOK) as receiver:
+        for key in ("new.txt", "new.jpg"):
+            s3.put_object(Bucket="notified", Key=key, Body=b"data")
+        assert [(each["s3"]["configurationId"], each["s3"]["object"]["key"])
+                for each in receiver.take(2)] == [("pictures", "waiting.jpg"),
+                                                  ("pictures", "new.jpg")]
+        assert set(receiver.requests) == {("/kept", f"Bearer {kept_teams.HOOK_TOKEN}")}
+
+
+@pytest.mark.parametrize("release", FORMAT_4)
+def test_accounts_events_and_replication_go_on(folder, release):
+    before = kept_secure.unpack(release, folder, "teams.tar.xz")
+    keys, seen = before["keys"], before["seen"]
+    with kept_teams.running(folder, "primary", "standby") as (primary, standby):
+        assert part_like(kept_teams.seen(primary, standby, keys), seen) == seen
+        kept_teams.check_access(keys)
+        check_sign_in(folder, primary)
+        check_events_go_on(primary, kept_teams.client(keys["ann"]), seen["events"])
+
+        assert standby.ok("cat", "/paired/recorded") == b"recorded"
+        kept_teams.replicate(primary, standby, "forward")
+        primary.ok("replication", "demote", "/paired")
+        standby.ok("replication", "promote", "/paired")
+        kept_teams.replicate(standby, primary, "back")
+        primary.ok(*kept_teams.ARCHIVE)
+        primary.ok("mirror", "--archive", "archive", "gfs:/restored")
+        for top in ("/watched", "/paired"):
+            assert primary.ok("ls", f"/restored{top}") == primary.ok("ls", top)
+
+
+@pytest.mark.parametrize("release", FORMAT_4)
+def test_an_incremental_archive_is_restored_with_its_accounts(folder, release):
+    accounts = kept_secure.unpack(release, folder, "teams.tar.xz")["seen"]["accounts"]
+    for key in accounts["s3 key ls"]:  # a restore imports them anew
+        del key["created"]
+        key["imported"] = True
+    with kept_teams.running(folder, "empty") as (machine,):
+        machine.ok("mirror", "--archive", "--passphrase-file", "passphrase", "archive", "gfs:/")
+        assert part_like(kept_teams.accounts(machine), accounts) == accounts
+        assert machine.ok("ls", "/watched") == b"moved\n"
+        assert machine.ok("cat", "/watched/moved", "/paired/recorded") == b"onerecorded"
 
 
 @pytest.mark.parametrize("daemon, path, text", [

@@ -11,7 +11,8 @@ import pytest
 import released
 from cluster import random_bytes
 from daemon import BUILD, ROOT
-from released import FIRST, FORMAT_2, LATER, RELEASES
+from pairs import two_sides
+from released import FIRST, FORMAT_2, FORMAT_4, LATER, RELEASES
 from waiting import SLOW
 
 INCLUDE = os.path.join(ROOT, "include")
@@ -153,6 +154,21 @@ def test_command_lines_and_json_keys(cluster, release):
     released.check_commands(cluster, release)
 
 
+@pytest.mark.parametrize("release", FORMAT_4)
+def test_command_lines_and_json_keys_of_clusters_with_a_ca(release):
+    with two_sides() as sides:
+        released.check_ca_commands(sides, release)
+
+
+@pytest.mark.parametrize("release", FORMAT_4)
+def test_python_keeps_its_names_and_parameters(folder, release):
+    old = released.python_names(
+        os.path.join(released.unpack(release, "source.tar.xz", folder), "python", "gfs"))
+    new = released.python_names(os.path.join(ROOT, "python", "gfs"))
+    assert "gfs.ChangeKind" in old and not old.keys() - new.keys()
+    assert {name: new[name][:len(old[name])] for name in old} == old
+
+
 @pytest.mark.parametrize("release", FORMAT_2)
 def test_events_and_metrics_keep_their_names(release):
     names = set(released.interface(release)["names"])
@@ -168,4 +184,4 @@ if not SANITIZE:  # Python cannot load a library that is built with a sanitizer
         if release not in released.FORMAT_3:
             shutil.copy(os.path.join(ROOT, "python", "gfs", "_version.py"),
                         os.path.join(package, "gfs"))
-        released.check_python(cluster, package, LIB)
+        released.check_python(cluster, package, LIB, release)

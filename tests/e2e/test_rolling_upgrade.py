@@ -26,8 +26,9 @@ from hosts import Switch
 from machine_rig import ForegroundMachine, machines_on
 from machine_site import TOKEN, Site
 from masters import GroupCluster
+from pairs import two_sides
 from procedures import blocks
-from released import FIRST, FORMAT_1, FORMAT_3, LATER, RELEASES
+from released import FIRST, FORMAT_1, FORMAT_3, FORMAT_4, LATER, RELEASES
 from waiting import SLOW, wait_until
 
 ROLES = ("masters", "chunkservers", "clients")
@@ -261,7 +262,8 @@ def test_a_single_master_goes_forward_back_and_forward(folder, release):
 
 @pytest.mark.root
 @pytest.mark.fuse
-def test_the_guide_upgrades_machines_of_the_last_release(folder):
+@pytest.mark.parametrize("release", FORMAT_3)
+def test_the_guide_upgrades_machines(folder, release):
     """In the foreground a machine's mount would end with its daemons, so each has its own."""
     signal.alarm(600 * SLOW)
     each, finish = blocks("guide/running.md", "Upgrading")
@@ -277,7 +279,7 @@ def test_the_guide_upgrades_machines_of_the_last_release(folder):
             site.wait_until_healthy()
 
         for node in site.nodes:
-            node.bin = built(RELEASES[-1], "bin")
+            node.bin = built(release, "bin")
             start = "init --install" if node is first else "join --install TOKEN"
             banner = site.type(f"gfsctl {start} --s3 127.0.0.1:7490 /srv/disk1", node)
             site.token = site.token or TOKEN.search(banner)[1]
@@ -289,8 +291,11 @@ def test_the_guide_upgrades_machines_of_the_last_release(folder):
             stack.callback(node.run, "umount -l /mnt/gfs")
             files[node] = stack.enter_context(open(node.folder / "mnt/gfs" / node.ip, "wb", 0))
         install(first, BIN)
-        assert "older" in first.attempt(finish).stderr
-        install(first, built(RELEASES[-1], "bin"))
+        if release in FORMAT_4:
+            assert "No upgrade is pending" in first.run(finish)
+        else:
+            assert "older" in first.attempt(finish).stderr
+        install(first, built(release, "bin"))
 
         leader = re.search(r"leader ([\d.]+)", first.run("gfsctl status"))[1]
         for node in sorted(site.nodes, key=lambda node: node.ip == leader):
@@ -298,7 +303,7 @@ def test_the_guide_upgrades_machines_of_the_last_release(folder):
             report = node.run(f"{mount}\n{status}")
             files[node].write(b"still open")
             os.fsync(files[node].fileno())
-        assert "next: gfsctl upgrade finish" in report
+        assert ("next: gfsctl upgrade finish" in report) == (release not in FORMAT_4)
         first.run(finish)
         report = first.run(status)
         assert "upgrade" not in report and report.count(f"version {released.VERSION};") == 4
@@ -307,15 +312,16 @@ def test_the_guide_upgrades_machines_of_the_last_release(folder):
 
 
 @pytest.fixture
-def of_the_last_release(folder):
-    with running(folder, RELEASES[-1], servers=3, group=False) as cluster:
+def of_the_release(folder, release):
+    with running(folder, release, servers=3, group=False) as cluster:
         yield cluster
 
 
 @pytest.mark.parametrize("is_master_first", [False, True])
-def test_gateways_of_both_releases_serve_a_versioned_bucket(of_the_last_release, make_site,
+@pytest.mark.parametrize("release", FORMAT_3)
+def test_gateways_of_both_releases_serve_a_versioned_bucket(of_the_release, release, make_site,
                                                             is_master_first):
-    cluster, old = of_the_last_release, built(RELEASES[-1], "bin")
+    cluster, old = of_the_release, built(release, "bin")
     site = make_site(cluster).start()
     older = site.add_gateway()
     older.bin = old
@@ -349,10 +355,11 @@ def test_gateways_of_both_releases_serve_a_versioned_bucket(of_the_last_release,
 
 
 @pytest.mark.fuse
-def test_mounts_of_both_releases_share_files_while_the_master_changes(of_the_last_release,
+@pytest.mark.parametrize("release", FORMAT_3)
+def test_mounts_of_both_releases_share_files_while_the_master_changes(of_the_release, release,
                                                                       make_mount, folder,
                                                                       monkeypatch):
-    cluster, old = of_the_last_release, built(RELEASES[-1], "bin")
+    cluster, old = of_the_release, built(release, "bin")
     users = [make_mount(cluster), make_mount(cluster, "-o", f"async,cache_dir={folder}/cache")]
     monkeypatch.setattr(mounts, "MOUNT_BIN", old)
     users.append(make_mount(cluster))
@@ -390,6 +397,14 @@ def test_status_of_released_daemons(folder, release):
 def test_released_gfsctl_with_these_daemons(cluster, monkeypatch, release):
     monkeypatch.setattr("cluster.BIN", built(release, "bin"))
     released.check_commands(cluster, release)
+
+
+@pytest.mark.parametrize("release", FORMAT_4)
+def test_released_gfsctl_with_these_daemons_and_a_ca(monkeypatch, release):
+    """It also runs the replication service."""
+    monkeypatch.setattr("cluster.BIN", built(release, "bin"))
+    with two_sides() as sides:
+        released.check_ca_commands(sides, release, built(release, "bin"))
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -444,13 +459,14 @@ def test_released_gfsctl_and_this_one_share_trees(cluster, folder, monkeypatch, 
 
 @pytest.mark.parametrize("release", LATER)
 def test_released_python_and_library_with_these_daemons(cluster, release):
-    released.check_python(cluster, built(release, "..", "python"), built(release, "lib"))
+    released.check_python(cluster, built(release, "..", "python"), built(release, "lib"), release)
 
 
 @pytest.mark.parametrize("release", LATER)
 def test_this_python_with_released_daemons(folder, release):
     with running(folder, release, servers=3, group=False) as cluster:
-        released.check_python(cluster, os.path.join(ROOT, "python"), os.path.join(BUILD, "lib"))
+        released.check_python(cluster, os.path.join(ROOT, "python"), os.path.join(BUILD, "lib"),
+                              release)
 
 
 BEFORE_ARCHIVES = RELEASES[:3]

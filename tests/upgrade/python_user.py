@@ -1,4 +1,7 @@
-"""A user of the Python package as of commit 5c86678: python_user.py MASTER prints "ok"."""
+"""A user of the Python package as of commit 5c86678: python_user.py MASTER prints "ok".
+
+With the further argument `format-4`, it also uses what commit 24a59daf added.
+"""
 
 import sys
 
@@ -48,5 +51,16 @@ assert fs.set_option("collect_delay_s", "77").value == "77"
 assert fs.repair_status().lost == 0 and fs.whatif([servers[0].addr]).servers_left == 2
 assert fs.why("/py/a").kind == "file" and len(fs.masters()) == 1
 assert fs.whoami().may_all and list(fs.events()) and b"".join(fs.backup())
+
+if "format-4" in sys.argv[2:]:
+    fs.set_policy("/py", events="on")
+    fs.rename("/py/a", "/py/b")
+    with fs.watch("/py", cursor="oldest", follow=False) as watch:
+        changes = list(watch)
+    assert [(change.kind, change.path, change.size_bytes) for change in changes[-2:]] == [
+        (gfs.ChangeKind.MOVED_FROM, "/py/a", 100), (gfs.ChangeKind.MOVED_TO, "/py/b", 100)]
+    assert isinstance(changes[-1], gfs.Change) and watch.cursor >= changes[-1].cursor
+    assert fs.drain(servers[0].addr, force=True).addr == servers[0].addr
+    fs.undrain(servers[0].addr)
 fs.close()
 print("ok")
