@@ -254,7 +254,7 @@ def upgrade_mounts(cluster, current, source):
 
 
 def upgrade(cluster, current, source):
-    """From the last release, in any order."""
+    """From the earlier release, in any order."""
     for machine in source.sample(cluster.servers, len(cluster.servers)):
         with reserved(cluster, machine):
             machine.stop()

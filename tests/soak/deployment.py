@@ -206,8 +206,11 @@ class Cluster:
         self.share(*shared)
         self.insist("policy", "set", "/strong", "goal=4")
         self.insist("policy", "set", "/coded", "goal=1", "code=2+2")
-        for bucket in BUCKETS if self.bin == self.today else []:  # in 0.4.0 the mode is enough
+        for bucket in [] if self.is_0_4(self.bin) else BUCKETS:  # there the mode is enough
             self.insist("s3", "share", f"/buckets/{bucket}")
+
+    def is_0_4(self, programs):
+        return self.features.upgrade and programs != self.today
 
     def share(self, *paths):
         self.insist("chown", f"{USERS['ann'][0]}:{TEAM}", *paths)

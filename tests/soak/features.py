@@ -5,8 +5,11 @@ import random
 # name: probability
 OPTIONAL = {"coding": 0.7, "racks": 0.5, "encryption": 0.4, "async": 0.6, "cache": 0.5,
             "standby": 0.3, "upgrade": 0.2, "no_sync": 0, "group": 0.75, "replication": 0.4,
-            "paced": 0.3}
+            "paced": 0.3, "upgrade_last": 0}
 REPAIR_GRACE_S = 10
+# With `upgrade` the cluster starts on 0.4.0, whose metadata format is older. With `upgrade_last`
+# it starts on the last release instead.
+OLDER_FORMAT_RELEASE = "7bab253e"
 
 
 class Features:
@@ -16,6 +19,8 @@ class Features:
         self.disks = source.choice([1, 1, 2])
         drawn = {name for name, share in OPTIONAL.items() if source.random() < share}
         self.names = (drawn | set(wanted)) - set(unwanted)
+        if "upgrade_last" in self.names:
+            self.names.discard("upgrade")
         self.masters = 3 if "group" in self.names else 1
         for name in OPTIONAL:
             setattr(self, name, name in self.names)

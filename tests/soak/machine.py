@@ -44,7 +44,7 @@ class Machine:
         self.folder = cluster.folder / name
         self.folder.mkdir()
         self.bin = cluster.bin
-        self.is_named = self.bin == cluster.today  # 0.4.0 names it after its first address
+        self.is_named = not cluster.is_0_4(self.bin)  # which names it after its first address
         self.name_in_ca = name if self.is_named else self.host.ip
         self.procs = []
         self.power_cuts = []  # the ranges of messages() that were written without power
@@ -112,7 +112,7 @@ class Machine:
 
     def begin(self, command="join", *args):
         assert not self.procs
-        name = ["--name", self.name_in_ca] if self.bin == self.cluster.today else []
+        name = [] if self.cluster.is_0_4(self.bin) else ["--name", self.name_in_ca]
         self.spawn("gfsctl", command, "--state", self.state, *name, *args,
                    *[disk.path for disk in self.data_disks])
 

@@ -76,7 +76,7 @@ class Round:
                     "mount": str(client.mount), "async": "async" in client.mount_options,
                     "keys": cluster.keys, "gfsctl": str(cluster.today / "gfsctl"),
                     "homes": str(cluster.folder / "home"),
-                    "is_upgraded": client.bin == cluster.today, **more}
+                    "is_0_4": cluster.is_0_4(client.bin), **more}
         self.spawn(client, "admin", sys.executable, HERE / "work.py", json.dumps(settings))
 
     def start_library_client(self, client, mode, *options):

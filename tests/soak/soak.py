@@ -27,7 +27,7 @@ import checks  # noqa: E402
 import cleaner  # noqa: E402
 import faults  # noqa: E402
 from deployment import BUILD, ROOT, Cluster, install  # noqa: E402
-from features import OPTIONAL, Features  # noqa: E402
+from features import OLDER_FORMAT_RELEASE, OPTIONAL, Features  # noqa: E402
 from model import Wrong  # noqa: E402
 from rounds import Round  # noqa: E402
 from waiting import TimedOut  # noqa: E402
@@ -124,8 +124,9 @@ class Soak:
     def run(self):
         cluster = self.cluster
         print(f"seed {self.args.seed}: {self.features}", flush=True)
-        if self.features.upgrade:
-            release = (ROOT / "tests/upgrade/releases").read_text().split()[-1]
+        if self.features.upgrade or self.features.upgrade_last:
+            last = (ROOT / "tests/upgrade/releases").read_text().split()[-1]
+            release = OLDER_FORMAT_RELEASE if self.features.upgrade else last
             subprocess.run([ROOT / "tools/before.sh", release], check=True)
             cluster.bin = install(BUILD / "releases" / release / "build", cluster.folder / release)
         cluster.create()

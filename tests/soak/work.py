@@ -354,7 +354,7 @@ class Outsider(Workload):
                  "eve lists a private bucket": lambda: self.s3.call("GET", "/private"),
                  "eve reads a private object": lambda: self.s3.get(secret),
                  "eve makes a key": lambda: self.gfsctl.run("s3", "key", "add", "ann")}
-        if self.settings["is_upgraded"]:  # 0.4.0 allows it
+        if not self.settings["is_0_4"]:  # which allows it
             found["the write-only key retags"] = lambda: writer.call(
                 "PUT", secret, b"<Tagging><TagSet></TagSet></Tagging>", "?tagging")
         path = f"/buckets/{self.random.choice(['plain', 'versioned'])}/{self.round}/file0"
