@@ -191,7 +191,7 @@ def test_old_masters_have_served_beside_a_recovered_cluster(site):
     third.run("gfsctl mkdir /recovered")
     first.run("echo lost | gfsctl put - /beside")
     third.host.heal()
-    wait_until(lambda: "next: gfsctl rollback" in third.attempt("gfsctl status").stdout,
+    wait_until(lambda: "the metadata is outdated" in third.attempt("gfsctl status").stdout,
                "the recovered cluster is read-only", 60)
     accept = span(DISASTERS, "Afterwards", "accept")
     assert accept == span(RECOVERY, "Chunkservers that connect late", "accept")
