@@ -25,6 +25,8 @@ SERVER_OPTIONS = ["--free-min", "16M", "--data-log", os.environ.get("DATA_LOG", 
 # Under a sanitizer gfsctl takes ten times as long to start, and tests ask it all the time. PLAIN_BIN is
 # where one without is: it asks most of what moves no data.
 PLAIN_BIN = os.environ.get("PLAIN_BIN")
+# Python cannot load a libgfs that was built with a sanitizer. The daemons still have theirs.
+PLAIN_LIB = os.path.join(os.path.dirname(PLAIN_BIN or BIN), "lib")
 MOVES_DATA = {"put", "get", "cat", "tail", "append", "cp", "checksum", "scrub", "backup", "mirror"}
 SANITIZED_EVERY = 8
 ASKED = itertools.count()

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import wire  # noqa: E402
 from authority import OPENSSL_CONF, Authority, credentials, drop_credentials  # noqa: E402
-from cluster import MASTER_OPTIONS, PLAIN_BIN, SERVER_OPTIONS, Cluster  # noqa: E402
+from cluster import MASTER_OPTIONS, PLAIN_BIN, PLAIN_LIB, SERVER_OPTIONS, Cluster  # noqa: E402
 from coding import coded  # noqa: E402, F401
 from daemon import BUILD, Daemon  # noqa: E402
 from gateways import bucket, make_site, s3, site  # noqa: E402, F401
@@ -36,8 +36,8 @@ os.environ.pop("CI", None)
 # The servers of most tests stand for other machines.
 os.environ.setdefault("GFS_ALWAYS_TLS", "1")
 
-if PLAIN_BIN:  # Python cannot load a libgfs that was built with a sanitizer
-    os.environ["GFS_LIBRARY"] = os.path.join(os.path.dirname(PLAIN_BIN), "lib", "libgfs.so.0")
+if PLAIN_BIN:
+    os.environ["GFS_LIBRARY"] = os.path.join(PLAIN_LIB, "libgfs.so.0")
 
 # Tests expect the modes that this gives. An ordinary user of Debian 13 has 002.
 os.umask(0o022)

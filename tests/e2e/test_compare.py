@@ -1,6 +1,5 @@
 """Replicas that differ although every CRC is valid: scrub --compare and the background scrubber."""
 
-import os
 import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -10,6 +9,7 @@ import pytest
 import wire
 from cluster import BLOCK, MIB, random_bytes
 from test_clone import checksummed, client_of
+from test_python import gfs
 from waiting import wait_until
 
 EARLY, LATE = 100, 70 * BLOCK + 100  # in different steps of a comparison
@@ -179,34 +179,31 @@ def test_the_background_scrubber_compares(make_cluster):
     assert records_at(cluster, "/three", EARLY) == [RIGHT, WRONG, OTHER]
 
 
-if not os.environ.get("SANITIZE"):  # Python cannot load a library that is built with a sanitizer
-    from test_python import gfs
+def test_writers_cause_no_alarm_and_hide_no_difference(cluster):
+    put_differing(cluster, {"/f": {LATE: [WRONG, RIGHT, RIGHT]}})
+    stop, started = threading.Event(), threading.Event()
 
-    def test_writers_cause_no_alarm_and_hide_no_difference(cluster):
-        put_differing(cluster, {"/f": {LATE: [WRONG, RIGHT, RIGHT]}})
-        stop, started = threading.Event(), threading.Event()
+    def write(fs):
+        flags = gfs.OpenFlags.WRITE | gfs.OpenFlags.CREATE
+        with fs.open_raw("/f", flags) as file, fs.open_raw("/log", flags) as log:
+            number = 0
+            while not stop.is_set():
+                number += 1
+                file.pwrite(checksummed(b"%d" % number), EARLY)
+                file.sync()
+                log.append(b"%d" % number)
+                started.set()
 
-        def write(fs):
-            flags = gfs.OpenFlags.WRITE | gfs.OpenFlags.CREATE
-            with fs.open_raw("/f", flags) as file, fs.open_raw("/log", flags) as log:
-                number = 0
-                while not stop.is_set():
-                    number += 1
-                    file.pwrite(checksummed(b"%d" % number), EARLY)
-                    file.sync()
-                    log.append(b"%d" % number)
-                    started.set()
-
-        with gfs.connect(cluster.master.addr) as fs, ThreadPoolExecutor() as pool:
-            writer = pool.submit(write, fs)
-            try:
-                assert started.wait(30)
-                reports = [cluster.ok("--json", "scrub", "--compare").json() for _ in range(5)]
-            finally:
-                stop.set()
-            writer.result()
-        assert [(one["equal"], one["repaired"]) for one in reports] == [(1, 1)] + [(2, 0)] * 4
-        assert records_at(cluster, "/f", LATE) == [RIGHT] * 3
+    with gfs.connect(cluster.master.addr) as fs, ThreadPoolExecutor() as pool:
+        writer = pool.submit(write, fs)
+        try:
+            assert started.wait(30)
+            reports = [cluster.ok("--json", "scrub", "--compare").json() for _ in range(5)]
+        finally:
+            stop.set()
+        writer.result()
+    assert [(one["equal"], one["repaired"]) for one in reports] == [(1, 1)] + [(2, 0)] * 4
+    assert records_at(cluster, "/f", LATE) == [RIGHT] * 3
 
 
 def test_what_cannot_be_compared(cluster):

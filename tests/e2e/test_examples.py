@@ -13,7 +13,8 @@ import subprocess
 
 import pytest
 
-from daemon import BIN, BUILD, ROOT, Daemon
+from cluster import PLAIN_LIB
+from daemon import BIN, ROOT, Daemon
 from masters import new_addr
 from waiting import SLOW, wait_until
 
@@ -78,7 +79,7 @@ class Reader:
         self.env = dict(os.environ, PATH=BIN + ":" + os.environ["PATH"], HOME=str(home),
                         GFS_MASTER=cluster.master.addr, XDG_CONFIG_HOME=str(home),
                         GFS_NAMES=f"{home}/names", PYTHONPATH=os.path.join(ROOT, "python"),
-                        GFS_LIBRARY=os.path.join(BUILD, "lib", "libgfs.so"), no_proxy="*")
+                        GFS_LIBRARY=os.path.join(PLAIN_LIB, "libgfs.so"), no_proxy="*")
         write_files(home, LOCAL_FILES)
         (home / "gfs.conf").write_text(f"[home]\nmaster = {cluster.master.addr}\n")
         (home / "names").write_text("user ann 5001 5001\nuser bob 5002 5002\ngroup staff 5050\n")

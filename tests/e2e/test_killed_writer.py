@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from daemon import BIN
+from cluster import PLAIN_LIB
 from test_mount_faults import PYTHON
 from waiting import wait_until
 
@@ -33,7 +33,7 @@ def test_the_mtime_shows_the_writes_of_a_killed_writer(make_cluster, tmp_path, s
         (old / name).write_bytes(b"o" * (4 << 20))
         os.utime(old / name, (1e9, 1e9))
     cluster.ok("mirror", old, "gfs:/")
-    env = dict(os.environ, PYTHONPATH=PYTHON, GFS_LIBRARY=f"{BIN}/../lib/libgfs.so")
+    env = dict(os.environ, PYTHONPATH=PYTHON, GFS_LIBRARY=f"{PLAIN_LIB}/libgfs.so")
     script = WRITER.format(session=session, syncs=syncs)
 
     def mtime(path):

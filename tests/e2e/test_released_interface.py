@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 import released
-from cluster import random_bytes
+from cluster import PLAIN_LIB, random_bytes
 from daemon import BUILD, ROOT
 from pairs import two_sides
 from released import FIRST, FORMAT_2, FORMAT_4, LATER, RELEASES
@@ -175,13 +175,12 @@ def test_events_and_metrics_keep_their_names(release):
     assert names and not names - released.monitored_names(ROOT)
 
 
-if not SANITIZE:  # Python cannot load a library that is built with a sanitizer
-    @pytest.mark.parametrize("release", LATER)
-    def test_the_released_python_package_with_this_library(cluster, folder, release):
-        """It declares the released layouts. From 0.4.0 on, a package must run unchanged."""
-        package = os.path.join(released.unpack(release, "source.tar.xz", folder), "python")
-        # Earlier packages refuse a library whose version is not their own.
-        if release not in released.FORMAT_3:
-            shutil.copy(os.path.join(ROOT, "python", "gfs", "_version.py"),
-                        os.path.join(package, "gfs"))
-        released.check_python(cluster, package, LIB, release)
+@pytest.mark.parametrize("release", LATER)
+def test_the_released_python_package_with_this_library(cluster, folder, release):
+    """It declares the released layouts. From 0.4.0 on, a package must run unchanged."""
+    package = os.path.join(released.unpack(release, "source.tar.xz", folder), "python")
+    # Earlier packages refuse a library whose version is not their own.
+    if release not in released.FORMAT_3:
+        shutil.copy(os.path.join(ROOT, "python", "gfs", "_version.py"),
+                    os.path.join(package, "gfs"))
+    released.check_python(cluster, package, PLAIN_LIB, release)
