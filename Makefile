@@ -256,7 +256,7 @@ $(PROGS) $(SHARED_PROGS) $(MIXED)/gfs-master $(BIN)/gfs-load $(BIN)/gfs-connect 
 
 # Tests start gfsctl tens of thousands of times. The same objects start much sooner when OpenSSL
 # needs no relocation. ISA-L has a gf_mul too. A later OpenSSL needs the compression libraries.
-QUICK_CTL := $(if $(SANITIZE),,$(BUILD)/quick/gfsctl)
+QUICK_CTL := $(if $(SANITIZE)$(COVERAGE),,$(BUILD)/quick/gfsctl)
 $(BUILD)/quick/gfsctl: $(BIN)/gfsctl
 	@mkdir -p $(@D)
 	$(call say,LINK)
@@ -273,12 +273,7 @@ $(BUILD)/lib/pkgconfig/gfs.pc: client/lib/gfs.pc.in Makefile python/gfs/_version
 
 # ---- tests -------------------------------------------------------------------------------------
 UNIT_SRC  := $(wildcard tests/unit/test_*.c)
-# These are in make test-faults, and CI leaves them out under AddressSanitizer.
-SLOW_UNITS = master_loop master_loop_walks master_loop_chunks master_collect master_scale repair_pace \
-             store_full store_convert store_space store_faults store_compact store_tail rpc_secure \
-             namespace_random trash_random image follow repair_scale topology
-# UNIT_SKIPS: unit tests that are neither built nor, under a sanitizer, run.
-UNIT_BIN  := $(filter-out $(UNIT_SKIPS:%=$(BUILD)/tests/test_%),$(UNIT_SRC:tests/unit/%.c=$(BUILD)/tests/%))
+UNIT_BIN  := $(UNIT_SRC:tests/unit/%.c=$(BUILD)/tests/%)
 FUZZ_SRC  := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN  := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/fuzz/%)
 REPLAY_BIN := $(FUZZ_SRC:tests/fuzz/%.c=$(BUILD)/replay/%)
@@ -397,44 +392,18 @@ $(filter $(addprefix $(BUILD)/,tests/test_s3_% fuzz/fuzz_s3_% replay/fuzz_s3_%),
 
 $(BUILD)/fuzz/fuzz_id_token $(BUILD)/replay/fuzz_id_token: $(MASTER_A)
 
-.PHONY: unit fuzzers replayers tests
+.PHONY: headers unit fuzzers replayers e2e-programs tests objects
+headers: $(PROTO_H) $(MSG_H) $(VERSION_H) $(BUILD)/proto/csi.pb-c.h
 unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
 replayers: $(REPLAY_BIN)
-tests: all unit replayers $(QUICK_CTL)
+e2e-programs: all $(QUICK_CTL)
+tests: e2e-programs unit replayers
+# Everything that a test can execute, compiled but not linked. make check compares it.
+objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(filter-out client/examples/%,\
+         $(shell find common master chunkserver client bench $(addprefix tests/,unit sim raft fuzz) -name '*.c')))
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
-ASAN_FLAGS = BUILD=$(BUILD)/asan SANITIZE=address,undefined OPT="-Og -g1" WERROR=-Werror
-# Tests whose packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install: make test-python.
-DATA_TESTS = python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet \
-             s3_console_teams manual_teams
-APART = $(DATA_TESTS) rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade \
-        manual_frontends providers minio
-# Saturated links, floods of handshakes and the manual's examples, a minute or more each:
-# make test-load, a part of make test-long.
-LOAD_TESTS = full_links strangers manual_examples manual_frontends manual_by_hand
-# A cross-section, which lets `make test` end within seven minutes in a new clone. The other
-# files, mostly of kills, freezes, partitions and damage, are make test-faults.
-QUICK_TESTS = admin face files json kept_data lint lint_new manual masters_failover mount python_abi \
-              python_inodes released_interface retention s3_objects s3_versions serve status users
-# What is about speed says nothing under a sanitizer.
-# Python would have to be under it as well.
-ASAN_SKIPS = full_links chain_speed options growth install finish_upgrade \
-             $(patsubst tests/e2e/test_%.py,%,$(shell grep -lE '^(from test_python )?import gfs|^from gfs' tests/e2e/test_*.py))
-# Only these end-to-end tests, as ONLY; .ci/run names those in which most of the code meets faults.
-# test-faults leaves them out.
-ASAN_ONLY ?=
-# The mount's data and concurrency, for ThreadSanitizer: make test-tsan-mount.
-MOUNT_TESTS = mount_crowd mount_data mount_races mount_stuck mount_turns
-# End-to-end tests in which threads of a daemon meet in every way there is; ThreadSanitizer finds in the
-# others what it finds in these.
-TSAN_ONLY = server_faults integrity records repair rebuild reclaim slow_server disk_hangs \
-            masters masters_failover masters_grow net_threads $(MOUNT_TESTS) compare s3_server s3_objects s3_versions \
-            s3_multipart s3_lifecycle s3_replaced s3_http s3_stalls
-# Of one thread, or about how long things take: nothing to be found there, slowly.
-TSAN_SKIPS = image master_loop master_loop_chunks master_loop_walks master_scale namespace_random \
-             trash_random follow snapshot_random snapshot_tree quota repair repair_pace raft_sim trash chunkmap
-TSAN_FLAGS = BUILD=$(BUILD)/tsan SANITIZE=thread OPT="-O1 -g1" WERROR=-Werror
 FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
 AFL_FLAGS = BUILD=$(BUILD)/afl CC=afl-clang-fast SANITIZE=address,undefined OPT="-O1 -g1"
 FUZZ_SECONDS ?= 60
@@ -445,63 +414,25 @@ ONLY    ?=
 MUTANT_SEEDS ?= 2000
 MINUTES ?= 5
 MASTERS ?= 1
-RUN_TESTS = $(PYTHON) tools/run_tests.py
-# A run of all end-to-end tests includes the manual's examples, which use S3 clients.
-E2E_DEPS = $(BUILD)/.deps-build $(BUILD)/.deps-test $(if $(ONLY)$(ASAN_ONLY),,$(BUILD)/.deps-python)
 
-.PHONY: test test-unit test-e2e test-insecure test-python test-python-current test-upgrade test-asan test-tsan fresh fuzz \
-        test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants raft-sim
-test: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) tests $(BUILD)/tests/sim UNIT_SKIPS="$(SLOW_UNITS)"
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test unit replay sim e2e $(QUICK_TESTS:%=--only %) \
-	    $(SLOW_UNITS:%=--skip-unit %)
-.PHONY: test-faults test-load
-test-faults: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all $(QUICK_CTL) $(SLOW_UNITS:%=$(BUILD)/tests/test_%)
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-faults unit e2e $(SLOW_UNITS:%=--only-unit %) \
-	    $(foreach name,$(FAULT_SKIPS),--skip $(name) --skip-unit $(name)) \
-	    $(addprefix --skip ,$(QUICK_TESTS) $(APART) $(LOAD_TESTS) $(filter-out $(ASAN_SKIPS),$(ASAN_ONLY)))
-test-load: $(BUILD)/.deps-python $(BUILD)/.deps-export
-	@INSECURE=1 $(MAKE) --no-print-directory test-e2e ONLY="$(LOAD_TESTS)" APART=
-.PHONY: test-long
+.PHONY: test-python-current fresh fuzz test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants \
+        raft-sim test-long
+# tools/suites.py says what each of these runs. The runner builds what its tests need.
+SUITES := test test-unit test-e2e test-faults test-python test-load test-upgrade test-peers test-segments \
+          test-insecure test-threads test-asan test-asan-segments test-tsan test-tsan-mount bench-limits \
+          ci-sanitizers
+RUN = BUILD=$(BUILD) JOBS=$(JOBS) $(PYTHON)
+.PHONY: $(SUITES)
+$(SUITES): $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(RUN) tools/run_tests.py $@ $(ONLY:%=--only %)
 test-long:
 	@BUILD=$(BUILD) .ci/run long
-test-unit: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) unit replayers
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-unit unit replay
-test-e2e: $(E2E_DEPS)
-	@$(submake) all $(QUICK_CTL)
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-e2e e2e $(ONLY:%=--only %) $(APART:%=--skip %)
-# INSECURE: only the clusters whose tests give them credentials have any. The tests of load and of
-# upgrades choose for themselves too.
-test-insecure:
-	@INSECURE=1 $(MAKE) --no-print-directory test-e2e
-# Every daemon with several network threads, which a machine with few cores does not start by default.
-.PHONY: test-threads
-test-threads: $(E2E_DEPS)
-	@$(submake) all $(QUICK_CTL)
-	@NET_THREADS=$(or $(NET_THREADS),3) BUILD=$(BUILD) $(RUN_TESTS) --name test-threads e2e \
-	    $(ONLY:%=--only %) $(APART:%=--skip %)
-test-python: $(BUILD)/.deps-build $(BUILD)/.deps-python
-	@$(submake) all
-	@GFS_ALWAYS_TLS= BUILD=$(BUILD) $(RUN_TESTS) --name test-python e2e \
-	    $(addprefix --only ,$(filter-out $(PYTHON_SKIPS),$(DATA_TESTS)))
-.PHONY: test-peers
-test-peers: $(BUILD)/.deps-build $(BUILD)/.deps-python $(BUILD)/.deps-providers
-	@$(submake) all
-	@npm install --silent --no-save --prefix $(BUILD)/providers oidc-provider@8
-	@BUILD=$(BUILD) $(RUN_TESTS) --name test-peers e2e --only providers --only minio
 # The newest fsspec, pyarrow, zarr, xarray and dask, from an environment that has them.
 CURRENT_PYTHON ?= python3
 test-python-current: $(BUILD)/.deps-build
 	@$(submake) all
 	@BUILD=$(BUILD) $(CURRENT_PYTHON) -B -m pytest -q -p no:cacheprovider tests/e2e/current_python.py \
 	    $(patsubst %,tests/e2e/test_%.py,python_fsspec python_fsspec_files python_data mapreduce_dask)
-test-upgrade: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all
-	@BUILD=$(BUILD) tools/before.sh
-	@INSECURE=1 BUILD=$(BUILD) $(RUN_TESTS) --name test-upgrade e2e --only rolling_upgrade --only format_upgrade --only coding_upgrade \
-	    --only encryption_upgrade --only downgrade
 .PHONY: test-kubernetes
 test-kubernetes: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-kubernetes
 	@$(submake) $(PROGS)
@@ -517,36 +448,6 @@ STALL_TESTS = $(BUILD)/tests/test_master_loop $(BUILD)/tests/test_master_loop_wa
 test-stalls: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) $(STALL_TESTS)
 	@code=0; for test in $(STALL_TESTS); do BENCHMARK=1 FILES=$(FILES) $$test || code=1; done; exit $$code
-# The tests that measure a time, one at a time. Only here does the measurement count.
-.PHONY: bench-limits
-measuring = $(patsubst $(1)/test_%,%,$(basename $(shell grep -lE 'assert_in_time|BENCHMARK|watch_end' $(1)/test_*.*)))
-bench-limits: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-python
-	@$(submake) all $(patsubst %,$(BUILD)/tests/test_%,$(call measuring,tests/unit))
-	@BENCHMARK=1 TEST_WORKERS=1 BUILD=$(BUILD) $(RUN_TESTS) --name bench-limits unit e2e \
-	    $(patsubst %,--only-unit %,$(call measuring,tests/unit)) $(patsubst %,--only %,$(call measuring,tests/e2e))
-# What the next target needs, without running it.
-.PHONY: sanitized
-sanitized:
-	@$(submake) $(ASAN_FLAGS) tests
-# Here chunkservers keep their data in segments, elsewhere in LevelDB.
-test-asan: $(E2E_DEPS)
-	@$(submake) all $(QUICK_CTL)
-	@$(submake) $(ASAN_FLAGS) tests
-	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/asan SANITIZE=address,undefined DATA_LOG=segment $(RUN_TESTS) --name test-asan unit replay e2e \
-	    $(ASAN_ONLY:%=--only %) $(ASAN_SKIPS:%=--skip %) $(APART:%=--skip %) $(UNIT_SKIPS:%=--skip-unit %)
-test-tsan: $(BUILD)/.deps-build $(BUILD)/.deps-test
-	@$(submake) all $(QUICK_CTL)
-	@$(submake) $(TSAN_FLAGS) tests
-	@PLAIN_BIN=$(abspath $(BIN)) BUILD=$(BUILD)/tsan SANITIZE=thread $(RUN_TESTS) --name test-tsan unit e2e \
-	    $(TSAN_ONLY:%=--only %) $(TSAN_SKIPS:%=--skip-unit %) $(UNIT_SKIPS:%=--skip-unit %)
-# Only gfs-mount is built with ThreadSanitizer, which is quick enough for CI.
-.PHONY: tsan-mount test-tsan-mount
-tsan-mount:
-	@$(submake) $(TSAN_FLAGS) $(BUILD)/tsan/bin/gfs-mount
-test-tsan-mount: $(BUILD)/.deps-build $(BUILD)/.deps-test tsan-mount
-	@$(submake) all
-	@GFS_ALWAYS_TLS= MOUNT_BIN=$(abspath $(BUILD)/tsan/bin) BUILD=$(BUILD) SANITIZE=thread $(RUN_TESTS) \
-	    --name test-tsan-mount e2e $(MOUNT_TESTS:%=--only %)
 fresh:
 	@BUILD=$(BUILD) tools/fresh.sh $(DEBIAN)
 fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint
@@ -603,11 +504,11 @@ sweep: $(BUILD)/.deps-build $(BUILD)/.deps-test
 
 # ---- checks of the source ----------------------------------------------------------------------
 .PHONY: lint format docs
-# Where warnings are errors; a build that was made that way already will do.
+# The build in which warnings are errors. CI sets it to nothing, because all its builds are such.
 LINT_BUILD ?= $(BUILD)/lint
-lint: $(BUILD)/.deps-build $(BUILD)/.deps-lint
-	@$(submake) BUILD=$(LINT_BUILD) WERROR=-Werror tests
-	@BUILD=$(BUILD) $(PYTHON) tools/lint.py
+lint: $(BUILD)/.deps-build $(BUILD)/.deps-lint headers
+	@$(if $(LINT_BUILD),$(submake) BUILD=$(LINT_BUILD) WERROR=-Werror tests)
+	@BUILD=$(BUILD) $(PYTHON) tools/lint.py $(LINT_ARGS)
 format: $(BUILD)/.deps-lint
 	clang-format -i $$(git ls-files '*.c' '*.h')
 docs: $(BUILD)/.deps-build $(BUILD)/.deps-lint
@@ -615,7 +516,7 @@ docs: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@BUILD=$(BUILD) $(PYTHON) tools/docs.py
 
 # ---- the binary interface of libgfs -------------------------------------------------------------
-# ABI describes the library of the last release, commit 7bab253e, linked with client/lib/libgfs.map: abidiff
+# ABI describes the library of the last release, commit 24a59daf, linked with client/lib/libgfs.map: abidiff
 # compares two functions only if their symbol versions agree. Functions may be added; any other
 # change needs another soname. Without full debug information no type would be compared.
 .PHONY: abi abi-check
@@ -725,7 +626,7 @@ help:
 	@echo "make test-faults   the other tests, mostly of kills, partitions and damage"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"
 	@echo "make test-e2e      ONLY=\"tail records\": only tests/e2e/test_tail.py and test_records.py"
-	@echo "make test-insecure the end-to-end tests without credentials; DATA_LOG=segment: on segments"
+	@echo "make test-insecure the end-to-end tests without credentials; test-segments: on segments"
 	@echo "make test-load     saturated links, floods of handshakes and the examples of the manual (root)"
 	@echo "make test-threads  the end-to-end tests with NET_THREADS=3 network threads in every daemon"
 	@echo "make test-python   pandas, dask and zarr on the cluster, MapReduce on workers, S3 clients; installs them"
@@ -736,7 +637,8 @@ help:
 	@echo "make test-mixed    a group of masters built with libraft 0.15 and with 0.22; downloads the other one"
 	@echo "make test-stalls   nothing holds the master's loop for 20 ms, with FILES=2000000"
 	@echo "make fresh         the README's commands in a minimal Debian, DEBIAN=12 or 13 (root; tools/fresh.sh --full: all tests)"
-	@echo "make test-asan     the same under AddressSanitizer and UBSan; test-tsan: ThreadSanitizer"
+	@echo "make test-asan     unit and end-to-end tests under AddressSanitizer and UBSan; test-asan-segments: on segments"
+	@echo "make test-tsan     the tests in which threads meet, under ThreadSanitizer"
 	@echo "make test-tsan-mount  the mount's data tests, with only gfs-mount under ThreadSanitizer"
 	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"
 	@echo "make sim           one seed of the simulator with its whole trace, SEED=1 SIM_ARGS=--help"

@@ -1,7 +1,8 @@
 """Checks of the source: format, static analysis, floors, sizes, unfinished work.
 
 One line a finding (path:line: what); each check counts as passed or failed. Every tracked file is
-looked at, unless LINT_SINCE limits the slow checks. See CONTRIBUTING.md, floors.py and rooms.py for the rules.
+looked at, unless LINT_SINCE limits the slow checks. With --first, the first check that fails is the last.
+See CONTRIBUTING.md, floors.py and rooms.py for the rules.
 """
 
 import json
@@ -64,7 +65,7 @@ def check_cppcheck():
     files = [f for f in tracked(".c") + inline if not f.startswith("tests/")]
     if not files:
         return ["no C file"]
-    files = lint_new.changed(files, os.environ.get("ANALYZE_SINCE"))
+    files = lint_new.changed(files)
 
     def check(path):
         text = "\n".join(lines_of(path))
@@ -201,7 +202,7 @@ def check_links():
 
 CHECKS = [check_format, check_floors, check_cores, check_rooms, check_shape, check_calls,
           check_sizes, check_unfinished, check_scripts, check_release, check_suites, check_planted,
-          check_links, check_cppcheck, *lint_new.CHECKS]
+          check_links, *lint_new.CHECKS, check_cppcheck]
 
 
 def main():
@@ -217,6 +218,8 @@ def main():
         print(f"lint {name}: {verdict} ({time.monotonic() - began:.0f} s)", flush=True)
         passed += not findings
         failed += bool(findings)
+        if findings and "--first" in sys.argv:
+            break
     os.makedirs(BUILD, exist_ok=True)
     with open(os.path.join(BUILD, "results-lint.json"), "w") as out:
         json.dump({"passed": passed, "failed": failed}, out)

@@ -1,8 +1,7 @@
 """clang-tidy, flake8, shellcheck, mypy, eslint and tsc, for the files added after commit BASE.
 
 Older files are exempt. Tests are linted too, but need no type annotations. With LINT_SINCE=COMMIT
-only the files that differ from that commit are checked. ANALYZE_SINCE=COMMIT does the same for
-clang-tidy's static analyzer alone.
+only the files that differ from that commit are checked.
 """
 
 import functools
@@ -34,9 +33,9 @@ def base() -> str:
         return git("rev-list", "--max-parents=0", "HEAD")[-1]
 
 
-def changed(paths: list[str], since: str | None = None) -> list[str]:
+def changed(paths: list[str]) -> list[str]:
     """A file that was only moved, or whose headers were, has not changed."""
-    if since := since or os.environ.get("LINT_SINCE"):
+    if since := os.environ.get("LINT_SINCE"):
         patch = git("diff", "--find-renames", "-l0", "--unified=0", "-I^#include", "--no-prefix",
                     "--merge-base", since)
         differing = {line.removeprefix("+++ ") for line in patch if line.startswith("+++ ")}
@@ -82,12 +81,6 @@ def batches(paths: list[str]) -> list[list[str]]:
     return [paths[at:at + BATCH_FILES] for at in range(0, len(paths), BATCH_FILES)]
 
 
-def tidy_runs(sources: list[str]) -> list[list[str]]:
-    analyzed = changed(sources, os.environ.get("ANALYZE_SINCE"))
-    others = [path for path in sources if path not in analyzed]
-    return batches(analyzed) + [["--checks=-clang-analyzer-*", *paths] for paths in batches(others)]
-
-
 def check_clang_tidy() -> list[str]:
     """New headers are checked through the new source files that include them."""
     sources = [path for path in added() if path.endswith(".c")]
@@ -101,7 +94,7 @@ def check_clang_tidy() -> list[str]:
     options = ["--quiet", f"--header-filter=({headers or '^'})$"]
     with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
         outputs = pool.map(lambda args: findings(["clang-tidy", *options, *args, "--", *flags]),
-                           tidy_runs(sources))
+                           batches(sources))
         return [line for lines in outputs
                 for line in [line for line in lines if ": error: " in line] or lines]
 
@@ -136,4 +129,4 @@ def check_javascript() -> list[str]:
             + findings(["tsc", "--project", f"{CONSOLE}/jsconfig.json"]))
 
 
-CHECKS = [check_clang_tidy, check_flake8, check_shellcheck, check_mypy, check_javascript]
+CHECKS = [check_flake8, check_shellcheck, check_mypy, check_javascript, check_clang_tidy]

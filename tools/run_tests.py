@@ -1,11 +1,9 @@
-"""Runs the tests of a build and ends in one line "N passed, N failed".
+"""Builds and runs a suite of tools/suites.py, and ends in one line "N passed, N failed".
 
-    BUILD=build tools/run_tests.py --name test unit replay sim e2e
+    BUILD=build tools/run_tests.py test-e2e --only tail --only records
 
-Suites: unit (every cmocka program in BUILD/tests), replay (every fuzz target over its corpus), sim
-(SIM_SEEDS seeds of BUILD/tests/sim, 50 of them a test), e2e (pytest in tests/e2e against the
-programs in BUILD/bin). A program that crashes or hangs counts as a failure, and with CI set so does a
-skipped test. The numbers also go to BUILD/results-NAME.json.
+A program that crashes or hangs counts as a failure, and with CI set so does a skipped test. The
+numbers also go to BUILD/results-SUITE.json.
 
 No test is run again. A program that hangs is reported with its stacks and those of its children.
 """
@@ -26,20 +24,21 @@ import time
 import xml.etree.ElementTree as ElementTree
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
+import builds
+import suites
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "tests", "e2e"))
 
 from stacks import descendants, programs, stacks  # noqa: E402
 
-BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
-SANITIZE = os.environ.get("SANITIZE", "")
-PROGRAM_TIMEOUT_S = 1200 if SANITIZE else 600
-E2E_TIMEOUT_S = 2400 if SANITIZE else 1200
+BUILD = os.path.join(ROOT, builds.BUILD)
+PROGRAM_TIMEOUT_S = 600
+E2E_TIMEOUT_S = 1200
 STOP_TIMEOUT_S = 60
 # Tests wait longer than they compute. All suites share the workers; beyond WORKERS, a test starts
 # only after the processors were idle for IDLE_SHARE of IDLE_LOOK_S.
 WORKERS = int(os.environ.get("TEST_WORKERS", 3 * (os.cpu_count() or 2)))
-WORKERS_MAX = 1 if os.environ.get("BENCHMARK") else 2 * WORKERS
 IDLE_SHARE = 0.2
 IDLE_LOOK_S = 0.5
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
@@ -63,14 +62,8 @@ LAST_RANK = len(E2E_LONG)
 PYTEST_NO_TESTS = 5
 MEMORY_DIR = "/dev/shm"
 MEMORY_BYTES_MIN = 4 << 30
-SIM_SEEDS = int(os.environ.get("SIM_SEEDS", "50"))
-SIM_PART = 50
-SIM_CODING = 16  # seeds with erasure coding
-SIM_SNAPSHOTS = 5
-SIM_EVENTS = 3
-SIM_PAIRS = 200
-SIM_RESTART = 10  # seeds in which the daemons of mounts restart
-SIM_TWICE = 10  # seeds that are run twice: the same seed gives the same run
+PYTEST = ["/usr/bin/python3", "-m", "pytest"]
+RECORDER = ["/usr/bin/python3", os.path.join(ROOT, "tools", "affected", "recorder.py")]
 
 
 class Tally:
@@ -93,9 +86,9 @@ class Tally:
         self.failures += other.failures
 
 
-def environment():
+def environment(setup):
     """Sanitizers end a program at the first finding, with a code that no test expects."""
-    env = dict(os.environ, BUILD=BUILD)
+    env = os.environ | builds.variables(setup)
     env.pop("PYTHONDONTWRITEBYTECODE", None)  # or each pytest process compiles the harness again
     env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # the tests use none, and the search is slow
     supp = os.path.join(ROOT, "tests", "tsan.supp")
@@ -114,15 +107,23 @@ def temporary_dir(in_memory):
     return tempfile.gettempdir()
 
 
-def command(argv):
-    """ThreadSanitizer cannot live with much address randomisation; its children inherit this."""
-    return ["setarch", "-R"] + argv if "thread" in SANITIZE else argv
+def sanitizer(env):
+    return (env or {}).get("SANITIZE", "")
+
+
+def title(name, setup):
+    return f"{name} ({setup.name})" if setup.name else name
 
 
 def run_program(argv, env, timeout_s=PROGRAM_TIMEOUT_S, stop=signal.SIGKILL):
     """Returns (exit code or None for a hang, output, CPU seconds with those of its children)."""
+    if sanitizer(env):
+        timeout_s *= 2
+    # ThreadSanitizer cannot live with much address randomisation; its children inherit this.
+    if "thread" in sanitizer(env):
+        argv = ["setarch", "-R"] + argv
     with tempfile.TemporaryFile() as output:
-        proc = subprocess.Popen(command(argv), env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
+        proc = subprocess.Popen(argv, env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
                                 stdout=output, stderr=subprocess.STDOUT)
         ended = os.pidfd_open(proc.pid)
         is_late = not select.select([ended], [], [], timeout_s)[0]
@@ -143,16 +144,21 @@ def run_program(argv, env, timeout_s=PROGRAM_TIMEOUT_S, stop=signal.SIGKILL):
                 usage.ru_utime + usage.ru_stime)
 
 
-def run_unit_program(program):
+def run_c_program(test, args, record, **variables):
+    """With `record`, the program's coverage goes to that file."""
+    argv = [os.path.join(ROOT, builds.program(test)), *args]
+    return run_program([*RECORDER, record, *argv] if record else argv,
+                       environment(test.setup) | variables)
+
+
+def run_unit_program(test, record=None):
     tally = Tally()
-    name = os.path.basename(program)
-    if not os.access(program, os.X_OK):
-        tally.fail(f"{name}: not built")
-        return tally
+    name = title(f"test_{test.name}", test.setup)
     began = time.monotonic()
-    with tempfile.TemporaryDirectory(prefix="gfs-unit-", dir=temporary_dir(bool(SANITIZE))) as tmp:
-        env = dict(environment(), CMOCKA_MESSAGE_OUTPUT="TAP", TMPDIR=tmp)
-        code, out, tally.cpu_s = run_program([program], env)
+    in_memory = bool(sanitizer(environment(test.setup)))
+    with tempfile.TemporaryDirectory(prefix="gfs-unit-", dir=temporary_dir(in_memory)) as tmp:
+        code, out, tally.cpu_s = run_c_program(test, [], record, CMOCKA_MESSAGE_OUTPUT="TAP",
+                                               TMPDIR=tmp)
     for line in out.splitlines():
         match = re.match(r"(not ok|ok) \d+(?: - )?(.*)", line)
         if not match:
@@ -177,22 +183,11 @@ def run_unit_program(program):
     return tally
 
 
-def suite_unit(args):
-    """Each suite returns jobs: (rank, function that returns a Tally). Low ranks start first."""
-    sources = sorted(glob.glob(os.path.join(ROOT, "tests", "unit", "test_*.c")))
-    names = [os.path.basename(source)[:-2] for source in sources]
-    names = [f"test_{name}" for name in args.only_unit] or names
-    return [(UNIT_LONG.index(name) * 2 if name in UNIT_LONG else LAST_RANK + 1,
-             functools.partial(run_unit_program, os.path.join(BUILD, "tests", name)))
-            for name in names if name.removeprefix("test_") not in args.skip_unit]
-
-
-def replay_program(program):
+def replay_program(test, record=None):
     tally = Tally()
-    name = os.path.basename(program)
-    corpus = os.path.join(ROOT, "tests", "fuzz", "corpus", name.removeprefix("fuzz_"))
-    files = sorted(glob.glob(os.path.join(corpus, "*")))
-    code, out, tally.cpu_s = run_program([program] + files, environment())
+    name = title(f"fuzz_{test.name}", test.setup)
+    files = sorted(glob.glob(os.path.join(ROOT, "tests", "fuzz", "corpus", test.name, "*")))
+    code, out, tally.cpu_s = run_c_program(test, files, record)
     if code == 0 and files:
         tally.passed += 1
     else:
@@ -201,15 +196,9 @@ def replay_program(program):
     return tally
 
 
-def suite_replay(args):
-    sources = sorted(glob.glob(os.path.join(ROOT, "tests", "fuzz", "fuzz_*.c")))
-    return [(LAST_RANK + 1, functools.partial(
-        replay_program, os.path.join(BUILD, "replay", os.path.basename(s)[:-2]))) for s in sources]
-
-
-def read_report(report, tally):
+def read_report(report, tally, setup):
     for case in ElementTree.parse(report).iter("testcase"):
-        name = f"{case.get('classname', '').split('.')[-1]}: {case.get('name')}"
+        name = f"{title(case.get('classname', '').split('.')[-1], setup)}: {case.get('name')}"
         if case.find("failure") is not None or case.find("error") is not None:
             tally.fail(name)
         elif case.find("skipped") is not None:
@@ -219,29 +208,32 @@ def read_report(report, tally):
             tally.passed += 1
 
 
-def run_e2e_file(path, part, extra):
+def run_e2e_file(path, part, extra, setup=suites.PLAIN, record=None):
     """One pytest process a file, or a part ("2/4") of one: tests have folders and ports of their own,
     so they may overlap."""
     tally = Tally()
     name = os.path.basename(path)[:-3]
     name += "" if part == "1/1" else "-" + part.replace("/", "-of-")
-    report = os.path.join(BUILD, f"e2e-{name}.xml")
+    report = os.path.join(BUILD, f"e2e-{name}{setup.name and '-' + setup.name}.xml")
+    name = title(name, setup)
     if os.path.exists(report):
         os.remove(report)
     began = time.monotonic()
-    argv = ["/usr/bin/python3", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider",
-            f"--junit-xml={report}", "--durations=3", "--part", part, path] + extra
-    env = dict(environment(), TMPDIR=temporary_dir("address" not in SANITIZE))
+    argv = [*([*RECORDER, record, "pytest"] if record else PYTEST), "-q", "--tb=short",
+            "-p", "no:cacheprovider", f"--junit-xml={report}", "--durations=3", "--part", part,
+            path] + extra
+    env = environment(setup)
+    env["TMPDIR"] = temporary_dir("address" not in sanitizer(env))
     # SIGINT lets it end the daemons it started.
     code, out, tally.cpu_s = run_program(argv, env, E2E_TIMEOUT_S, signal.SIGINT)
     if code is None:
-        tally.fail(f"{name}: not done after {E2E_TIMEOUT_S} s")
+        tally.fail(f"{name}: not done after {time.monotonic() - began:.0f} s")
     if os.path.exists(report):
-        read_report(report, tally)
+        read_report(report, tally, setup)
     else:
         tally.fail(f"{name}: pytest ended with {code} and no report")
     left_out = re.search(r"(\d+) deselected", out)
-    is_all_skipped = code == PYTEST_NO_TESTS and (left_out or tally.skipped)
+    is_all_skipped = code == PYTEST_NO_TESTS and (left_out or tally.skipped or "--without" in extra)
     if code != 0 and not tally.failed and not is_all_skipped:
         tally.fail(f"{name}: " + ("has no test" if code == PYTEST_NO_TESTS else f"pytest ended with {code}"))
     if left_out:
@@ -255,50 +247,44 @@ def run_e2e_file(path, part, extra):
     return tally
 
 
-def suite_e2e(args):
-    left_out = {f"test_{name}.py" for name in args.skip}
-    wanted = {f"test_{name}.py" for name in args.only}
-    files = [path for path in glob.glob(os.path.join(ROOT, "tests", "e2e", "test_*.py"))
-             if os.path.basename(path) not in left_out and
-             (not wanted or os.path.basename(path) in wanted)]
-    jobs = []
-    for path in sorted(files):
-        name = os.path.basename(path)[len("test_"):-len(".py")]
-        count = E2E_LONG.get(name, 1)
-        rank = list(E2E_LONG).index(name) if name in E2E_LONG else LAST_RANK
-        jobs += [(rank, functools.partial(run_e2e_file, path, f"{part}/{count}", args.pytest))
-                 for part in range(1, count + 1)]
-    return jobs
-
-
-def run_seeds(name, first, count, *more):
+def run_seeds(test, record=None):
     tally = Tally()
-    code, out, tally.cpu_s = run_program([os.path.join(BUILD, "tests", "sim"), "--seed", str(first),
-                                          "--seeds", str(count), "--jobs", "2", *more], environment())
-    print(f"-- sim: {name}: {(out.splitlines() or ['no output'])[-1]}", flush=True)
+    args = suites.MODES[test.name]
+    code, out, tally.cpu_s = run_c_program(test, ["--seed", "1", "--jobs", "2", *args.split()], record)
+    print(f"-- sim {args}: {(out.splitlines() or ['no output'])[-1]}", flush=True)
     if code == 0:
         tally.passed += 1
     else:
-        tally.fail(f"sim: {name}: " + ("hung" if code is None else f"exit code {code}"))
+        tally.fail(f"sim {args}: " + ("hung" if code is None else f"exit code {code}"))
         print(out, flush=True)
     return tally
 
 
-def suite_sim(args):
-    parts = [(f"seeds {first} to {first + SIM_PART - 1}", first, SIM_PART)
-             for first in range(1, SIM_SEEDS + 1, SIM_PART)]
-    parts.append((f"the same run twice, seeds 1 to {SIM_TWICE}", 1, SIM_TWICE, "--twice"))
-    parts.append((f"erasure coding, seeds 1 to {SIM_CODING}", 1, SIM_CODING, "--coding"))
-    parts.append((f"snapshots, seeds 1 to {SIM_SNAPSHOTS}", 1, SIM_SNAPSHOTS, "--snapshots"))
-    parts.append((f"events, seeds 1 to {SIM_EVENTS}", 1, SIM_EVENTS, "--events"))
-    parts.append((f"replication, seeds 1 to {SIM_PAIRS}", 1, SIM_PAIRS, "--replication"))
-    parts.append((f"restarts of mounts, seeds 1 to {SIM_RESTART}", 1, SIM_RESTART,
-                  "--faults", "mounts,restart", "--ops", "1", "--fault-ms", "1"))
-    # Spread among the long end-to-end tests, which mostly wait.
-    return [(4 * at, functools.partial(run_seeds, *part)) for at, part in enumerate(parts)]
+def rank(test):
+    """Low ranks start first."""
+    if test.kind == "sim":  # spread among the long end-to-end tests, which mostly wait
+        return 4 * list(suites.MODES).index(test.name)
+    if test.kind == "e2e":
+        return list(E2E_LONG).index(test.name) if test.name in E2E_LONG else LAST_RANK
+    name = f"test_{test.name}"
+    return 2 * UNIT_LONG.index(name) if test.kind == "unit" and name in UNIT_LONG else LAST_RANK + 1
 
 
-SUITES = {"unit": suite_unit, "replay": suite_replay, "sim": suite_sim, "e2e": suite_e2e}
+def jobs_of(test, extra=()):
+    """Functions that return a Tally. `extra` is for pytest."""
+    if test.kind != "e2e":
+        run = {"unit": run_unit_program, "replay": replay_program, "sim": run_seeds}[test.kind]
+        return [functools.partial(run, test)]
+    path = os.path.join(ROOT, "tests", "e2e", f"test_{test.name}.py")
+    parts = E2E_LONG.get(test.name, 1)
+    return [functools.partial(run_e2e_file, path, f"{part}/{parts}", list(extra), test.setup)
+            for part in range(1, parts + 1)]
+
+
+def jobs_without(test, cases):
+    """Leaves out these functions of a pytest file, which are named as in tools/affected/record.py."""
+    names = ",".join(sorted(case.partition("::")[2] for case in cases))
+    return jobs_of(test, ["--without", names] if names else [])
 
 
 def cpu_ticks():
@@ -308,53 +294,33 @@ def cpu_ticks():
     return ticks[3] + ticks[4], sum(ticks)
 
 
-def run_jobs(jobs):
-    """Starts the functions in order, and returns their results."""
+def run_jobs(jobs, is_alone=False, should_stop=lambda tallies: False):
+    """Starts the functions in order until should_stop(the results so far), and returns the results."""
+    workers, workers_max = (1, 1) if is_alone else (WORKERS, 2 * WORKERS)
     started, running = [], set()
-    with ThreadPoolExecutor(max_workers=WORKERS_MAX) as pool:
+    with ThreadPoolExecutor(max_workers=workers_max) as pool:
         for job in jobs:
-            while len(running) >= WORKERS:
+            while len(running) >= workers:
                 before = cpu_ticks()
                 ended, running = wait(running, IDLE_LOOK_S, FIRST_COMPLETED)
                 idle, total = (now - then for now, then in zip(cpu_ticks(), before))
-                if not ended and len(running) < WORKERS_MAX and idle > IDLE_SHARE * total:
+                if not ended and len(running) < workers_max and idle > IDLE_SHARE * total:
                     break
+            if should_stop([future.result() for future in started if future.done()]):
+                break
             started.append(pool.submit(job))
             running.add(started[-1])
     return [future.result() for future in started]
 
 
-def main():
-    parser = argparse.ArgumentParser(description="run the tests of a build")
-    parser.add_argument("--name", default="test")
-    parser.add_argument("--skip", action="append", default=[], metavar="NAME",
-                        help="leave out tests/e2e/test_NAME.py")
-    parser.add_argument("--skip-unit", action="append", default=[], metavar="NAME",
-                        help="leave out tests/unit/test_NAME.c")
-    parser.add_argument("--only-unit", action="append", default=[], metavar="NAME",
-                        help="of the unit tests, only tests/unit/test_NAME.c")
-    parser.add_argument("--only", action="append", default=[], metavar="NAME",
-                        help="of the end-to-end tests, only tests/e2e/test_NAME.py")
-    parser.add_argument("--pytest", action="append", default=[], metavar="ARG",
-                        help="an argument more for pytest")
-    parser.add_argument("suites", nargs="+", choices=sorted(SUITES))
-    args = parser.parse_args()
-    for name in args.only:
-        if not os.path.exists(os.path.join(ROOT, "tests", "e2e", f"test_{name}.py")):
-            parser.error(f"there is no tests/e2e/test_{name}.py")
-
-    began = time.monotonic()
-    jobs = [(rank, suite, job) for suite in args.suites for rank, job in SUITES[suite](args)]
-    jobs.sort(key=lambda job: job[0])
-    tallies = {suite: Tally() for suite in args.suites}
-    for (_, suite, _), tally in zip(jobs, run_jobs([job for _, _, job in jobs])):
-        tallies[suite].add(tally)
-
+def conclude(name, results, began):
+    """Prints the sums of pairs (Test, Tally), and returns the exit status."""
+    tallies = {}
+    for test, tally in results:
+        tallies.setdefault(title(test.kind, test.setup), Tally()).add(tally)
     total = Tally()
-    for suite, tally in tallies.items():
-        if tally.passed + tally.failed + tally.skipped == 0:
-            tally.fail(f"{suite}: ran no test")
-        print(f"== {args.name}: {suite}: {tally.passed} passed, {tally.failed} failed, "
+    for kind, tally in sorted(tallies.items()):
+        print(f"== {name}: {kind}: {tally.passed} passed, {tally.failed} failed, "
               f"{tally.skipped} skipped, {tally.cpu_s:.0f} CPU s", flush=True)
         total.add(tally)
     if os.environ.get("CI") and total.skipped:
@@ -362,12 +328,39 @@ def main():
         total.failed += total.skipped
     for failure in total.failures:
         print(f"FAILED {failure}")
-    with open(os.path.join(BUILD, f"results-{args.name}.json"), "w") as out:
+    with open(os.path.join(BUILD, f"results-{name}.json"), "w") as out:
         json.dump({"passed": total.passed, "failed": total.failed, "failures": total.failures}, out)
-    print(f"{args.name}: {'FAIL' if total.failed else 'PASS'} in {time.monotonic() - began:.0f} s")
+    print(f"{name}: {'FAIL' if total.failed else 'PASS'} in {time.monotonic() - began:.0f} s")
     skipped = f", {total.skipped} skipped" if total.skipped else ""
     print(f"{total.passed} passed, {total.failed} failed{skipped}")
     return 1 if total.failed else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description="build and run a suite of tests")
+    parser.add_argument("suite", choices=suites.SUITES)
+    parser.add_argument("--only", action="append", default=[], metavar="NAME",
+                        help="only test_NAME.py and test_NAME.c")
+    parser.add_argument("--pytest", action="append", default=[], metavar="ARG",
+                        help="an argument more for pytest")
+    parser.add_argument("--build", action="append", choices=builds.FLAGS,
+                        help="only make what the tests need of this build")
+    args = parser.parse_args()
+    tests = [test for test in suites.SUITES[args.suite] if not args.only or test.name in args.only]
+    for name in sorted(set(args.only) - {test.name for test in tests}):
+        others = [suite for suite, its in suites.SUITES.items() if any(t.name == name for t in its)]
+        parser.error(f"{name} is not in {args.suite}; it is in {', '.join(others)}" if others else
+                     f"there is no tests/e2e/test_{name}.py or tests/unit/test_{name}.c")
+    if args.build:
+        builds.compile_for(tests, args.build)
+        return 0
+    builds.prepare(tests)
+
+    began = time.monotonic()
+    jobs = [(test, job) for test in sorted(tests, key=rank) for job in jobs_of(test, args.pytest)]
+    is_alone = bool(os.environ.get("BENCHMARK")) or tests[0].setup == suites.TIMED
+    tallies = run_jobs([job for _, job in jobs], is_alone)
+    return conclude(args.suite, zip([test for test, _ in jobs], tallies), began)
 
 
 if __name__ == "__main__":

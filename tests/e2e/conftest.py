@@ -99,11 +99,13 @@ def begin_secure(config):
 
 def pytest_addoption(parser):
     parser.addoption("--part", default="1/1", help="K/N: every Nth test, from the Kth on")
+    parser.addoption("--without", default="", help="names of test functions, with commas between")
 
 
 def pytest_collection_modifyitems(config, items):
     part, count = (int(number) for number in config.getoption("--part").split("/"))
-    items[:] = items[part - 1::count]
+    without = set(config.getoption("--without").split(","))
+    items[:] = [item for item in items if item.originalname not in without][part - 1::count]
     for item in items:
         if item.get_closest_marker("fuse") and not os.access("/dev/fuse", os.R_OK | os.W_OK):
             item.add_marker(pytest.mark.skip(reason="no access to /dev/fuse"))

@@ -117,6 +117,11 @@ def test_an_internal_header_is_for_the_cores_of_the_tree(folder, user, is_found)
     assert ["is not the door" in line for line in found] == [True] * is_found
 
 
+def test_a_suite_of_the_runner_needs_a_stage_too():
+    makefile = "SUITES := test \\\n  test-new\nflags := y\n"
+    assert len(suites.check(makefile, "stage a /dev/null make test\n")) == 1
+
+
 def test_a_suite_that_ci_does_not_run_is_found():
     makefile = "all: x\nflags := y\ntest test-new: all\ntest-old:\n"
     script = "stage a /dev/null make test-old X=1\n  beside b nice make test\n# stage c make test-new\n"

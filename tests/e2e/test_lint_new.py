@@ -58,12 +58,3 @@ def test_a_move_is_no_change(linted, folder, monkeypatch):
     commit(folder, {"moved.c": '#include "lib/x.h"\n' + body, "b.c": "int c;\n", "d.c": "int d;\n"})
     monkeypatch.setenv("LINT_SINCE", "HEAD~1")
     assert lint_new.changed(["moved.c", "b.c", "d.c", "new.py"]) == ["b.c", "d.c"]
-
-
-def test_files_without_recent_changes_are_linted_but_not_analyzed(linted, folder, monkeypatch):
-    commit(folder, {"a.c": "int a;\n"})
-    commit(folder, {"b.c": "int b;\n"})
-    monkeypatch.delenv("ANALYZE_SINCE", raising=False)
-    assert lint_new.tidy_runs(["a.c", "b.c"]) == [["a.c", "b.c"]]
-    monkeypatch.setenv("ANALYZE_SINCE", "HEAD~1")
-    assert lint_new.tidy_runs(["a.c", "b.c"]) == [["b.c"], ["--checks=-clang-analyzer-*", "a.c"]]

@@ -87,7 +87,7 @@ def test_a_file_whose_tests_do_not_run_fails(folder, monkeypatch, text):
 
 
 def test_an_unknown_file_is_refused():
-    done = subprocess.run([sys.executable, run_tests.__file__, "e2e", "--only", "nonsense"],
+    done = subprocess.run([sys.executable, run_tests.__file__, "test-e2e", "--only", "nonsense"],
                           capture_output=True, text=True)
     assert done.returncode == 2 and "test_nonsense.py" in done.stderr
 
