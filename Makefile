@@ -72,6 +72,12 @@ CFLAGS  += -std=gnu11 $(OPT) -fPIC -fvisibility=hidden -fno-omit-frame-pointer $
 # key that was just copied.
 override LDFLAGS += -Wl,-z,now $(SAN_FLAGS)
 
+# COVERAGE=1: each program marks the functions that it enters in a file, for make coverage.
+ifdef COVERAGE
+CFLAGS += -finstrument-functions -finstrument-functions-exclude-file-list=/usr/
+override LDFLAGS += tools/affected/marks.c -DMARKS='"$(abspath $(BUILD))/marks/$(subst /,+,$(@:$(BUILD)/%=%))"'
+endif
+
 # One short line a step; V=1 shows the commands.
 Q := $(if $(V),,@)
 say = $(if $(V),,@printf '  %-6s %s\n' $(1) $@)
@@ -416,7 +422,7 @@ MINUTES ?= 5
 MASTERS ?= 1
 
 .PHONY: test-python-current fresh fuzz test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants \
-        raft-sim test-long
+        raft-sim test-long check coverage
 # tools/suites.py says what each of these runs. The runner builds what its tests need.
 SUITES := test test-unit test-e2e test-faults test-python test-load test-upgrade test-peers test-segments \
           test-insecure test-threads test-asan test-asan-segments test-tsan test-tsan-mount bench-limits \
@@ -427,6 +433,10 @@ $(SUITES): $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(RUN) tools/run_tests.py $@ $(ONLY:%=--only %)
 test-long:
 	@BUILD=$(BUILD) .ci/run long
+check: $(BUILD)/.deps-build $(BUILD)/.deps-test $(BUILD)/.deps-lint headers
+	@$(RUN) tools/check.py $(BASE:%=--base %) $(CHECK_ARGS)
+coverage: $(BUILD)/.deps-build $(BUILD)/.deps-test
+	@$(RUN) tools/record_coverage.py $(COVERAGE_ARGS)
 # The newest fsspec, pyarrow, zarr, xarray and dask, from an environment that has them.
 CURRENT_PYTHON ?= python3
 test-python-current: $(BUILD)/.deps-build
@@ -622,6 +632,8 @@ help:
 	@echo "make demo          store 256 MiB in three replicas, kill a chunkserver, read it back, watch it heal"
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"
+	@echo "make check         linters, and the tests that the changes since BASE=COMMIT can affect; CHECK_ARGS=--help"
+	@echo "make coverage      record what new and changed tests use, for make check; COVERAGE_ARGS=--all (root)"
 	@echo "make test          unit tests, 50 seeds of the simulator, end-to-end tests (test-unit, test-e2e: one of them)"
 	@echo "make test-faults   the other tests, mostly of kills, partitions and damage"
 	@echo "make test-long     campaigns too long for CI: fresh machine, sweep, fuzzing, upgrades, planted bugs (root)"

@@ -87,7 +87,7 @@ MODES = QUICK_MODES | {
 E2E = names("tests/e2e/test_*.py")
 # A cross-section, which lets `make test` end within seven minutes in a new clone.
 QUICK = listed("""
-    admin face files json kept_data lint lint_new manual masters_failover mount python_abi
+    admin check face files json kept_data lint lint_new manual masters_failover mount python_abi
     python_inodes released_interface retention s3_objects s3_versions serve status users""")
 # Their packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install.
 PYTHON = listed("""

@@ -1,0 +1,195 @@
+"""make check selects the tests that a change can affect, in a small project with the real tools."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from daemon import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "tools"))
+
+import suites  # noqa: E402
+from affected import record  # noqa: E402
+from affected.changes import Changes  # noqa: E402
+from affected.selection import Selection  # noqa: E402
+from affected.symbols import Tree  # noqa: E402
+
+MAKEFILE = """
+objects: $(patsubst %.c,$(BUILD)/obj/%.o,$(wildcard *.c))
+$(BUILD)/obj/%.o: %.c
+\tmkdir -p $(@D); gcc $(OPT) -fPIC -MMD -MP -c -o $@ $<
+$(BUILD)/obj/page.o: page.html
+-include $(wildcard $(BUILD)/obj/*.d)
+"""
+ROW = 'static struct row row __attribute__((used, section("rows"))) = {"%s", "help", run};\n'
+FILES = {
+    "Makefile": MAKEFILE,
+    ".gitignore": "/build\n",
+    "all.h": """#include <assert.h>
+#define LIMIT 5
+struct row { const char *name, *help; int (*run)(int); };
+struct point { int x; int y; };
+extern struct row __start_rows[];
+extern const int sizes[];
+static inline int twice(int n) { return 2 * n; }
+int shared(int n), rare(void);
+""",
+    "main.c": """#include "all.h"
+static int help(void) { return *__start_rows[0].help; }
+int main(int argc, char **argv) { return argc ? __start_rows[argc].run(1) : help(); }
+""",
+    "get.c": """#include "all.h"
+static int never(struct point *point) { return point->y; }
+static int run(int n) { assert(n); return n > LIMIT ? never(0) : shared(n) + *"got"; }
+""" + ROW % "get",
+    "put.c": """#include "all.h"
+static int run(int n) { static int step = 3; return twice(n) + sizes[n] + step++ + shared(n); }
+""" + ROW % "put",
+    "shared.c": "int shared(int n) { return n + 1; }\nint rare(void) { return 7; }\n",
+    "sizes.c": "const int sizes[] = {1, 2};\n",
+    "page.c": '__asm__("page: .incbin \\"page.html\\"");\n'
+              'extern const char page[];\nint show(void) { return *page; }\n',
+    "page.html": "<p>",
+    "docs/get.md": "get",
+    "docs/unread.md": "",
+    "tests/e2e/test_get.py": "HELPER = 1\ndef test_get():\n    pass\n",
+}
+USED = {
+    "get": ["main.c:main", "get.c:run", "shared.c:shared", "tests/e2e/test_get.py"],
+    "put": ["main.c:main", "put.c:run", "shared.c:shared", ":twice", "tests/e2e/test_get.py"],
+    "help": ["main.c:main", "main.c:help"],
+    "page": ["main.c:main", "page.c:show"],
+    "rare": ["shared.c:rare"],
+    "manual": ["docs", "docs/get.md"],
+}
+
+
+class Project:
+    def __init__(self, folder):
+        self.root = Path(folder)
+        subprocess.run(["git", "init", "-q", folder], check=True)
+        for path, text in FILES.items():
+            self.write(path, text)
+        self.commit()
+        self.tree = Tree(self.root, "build/assembly")
+        self.tree.compile_all()
+        made = record.Record.of(self.tree.graph())
+        made.numbers(FILES)
+        for case, names in USED.items():
+            made.add(case, 0, 1.0, names)
+        made.save(self.root / "build/record")
+
+    def write(self, path, text):
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / path).write_text(text)
+
+    def edit(self, path, old, new):
+        text = (self.root / path).read_text()
+        assert old in text
+        self.write(path, text.replace(old, new))
+        # make would miss a change in the same tick of the file system's clock.
+        for compiled in self.root.glob("build/assembly/obj/*.o"):
+            os.utime(compiled, (1, 1))
+
+    def commit(self):
+        for args in (["add", "."], ["commit", "-qm", "files"]):
+            subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost",
+                            *args], cwd=self.root, check=True)
+
+    def selected(self):
+        self.tree.compile_all()
+        changes = Changes.since("HEAD", self.tree)
+        selection = Selection(record.Record.load(self.root / "build/record"), self.tree.graph(),
+                              changes)
+        return set().union(*map(selection.of_symbol, changes.symbols),
+                           *map(selection.of_path, changes.paths))
+
+
+@pytest.fixture
+def project(folder):
+    return Project(folder)
+
+
+@pytest.mark.parametrize("path, old, new, selected", [
+    ("get.c", "shared(n)", "shared(n + 1)", "get"),  # and not its namesake in put.c
+    ("shared.c", "n + 1", "n + 2", "get put"),  # and not its neighbour
+    ("get.c", "static int never", "/* Two\n   lines. */\nstatic int never", ""),
+    ("get.c", '"got"', '"Got"', "get"),
+    ("put.c", "step = 3", "step = 4", "put"),
+    ("all.h", "LIMIT 5", "LIMIT 6", "get"),
+    ("all.h", "2 * n", "3 * n", "put"),
+    ("all.h", "int x;", "long x;", "get"),  # no test runs `never`, so its caller's tests do
+    ("all.h", "int shared", "int added(void);\nint shared", ""),
+    ("sizes.c", "1, 2", "1, 3", "put"),
+    ("get.c", '"help"', '"other"', "get help"),
+    ("page.html", "<p>", "<b>", "page"),
+    ("docs/get.md", "get", "got", "manual"),
+    ("tests/e2e/test_get.py", "HELPER = 1", "HELPER = 2", "get put"),
+    ("tests/e2e/test_get.py", "pass", "assert HELPER", ""),  # the file itself runs in any case
+    ("Makefile", "-fPIC", "-fPIC -Wall", " ".join(USED)),
+])
+def test_a_change_selects_the_tests_that_use_it(project, path, old, new, selected):
+    project.edit(path, old, new)
+    assert project.selected() == set(selected.split())
+
+
+def test_a_file_that_no_test_reads_selects_none(project):
+    project.write("docs/unread.md", "text")
+    assert project.selected() == set()
+
+
+@pytest.mark.parametrize("path", ["docs/new.md", "docs/new folder/neü.md"])
+def test_a_new_file_selects_the_tests_that_list_its_folder(project, path):
+    project.write(path, "text")
+    assert project.selected() == {"manual"}
+
+
+def test_a_removed_source_selects_its_tests(project):
+    (project.root / "put.c").unlink()
+    assert project.selected() == {"put", "help"}
+
+
+def test_a_moved_source_keeps_its_tests(project):
+    (project.root / "shared.c").rename(project.root / "moved.c")
+    assert project.selected() == {"get", "put", "rare"}
+
+
+def test_a_function_newer_than_the_record_has_the_tests_of_its_callers(project):
+    project.write("new.c", "int added(int n) { return n; }\n")
+    project.edit("get.c", "shared(n)", "added(n)")
+    project.commit()
+    project.edit("new.c", "return n", "return -n")
+    assert project.selected() == {"get"}
+
+
+def test_a_call_newer_than_the_record_adds_the_tests_of_the_caller(project):
+    project.edit("get.c", "shared(n)", "rare()")
+    project.commit()
+    project.edit("shared.c", "7", "8")
+    assert project.selected() == {"get", "rare"}
+
+
+def test_a_new_or_changed_test_is_not_taken_as_recorded():
+    saved = record.Record()
+    saved.add("same", 1, 0, [])
+    saved.add("changed", 1, 0, [])
+    assert saved.lacking({"same": 1, "changed": 2, "new": 1}) == {"changed", "new"}
+
+
+def test_every_test_is_in_a_suite_and_every_name_is_a_test():
+    everything = {test for suite in suites.SUITES.values() for test in suite}
+    assert {test.name for test in everything if test.kind == "e2e"} == suites.E2E
+    assert {test.name for test in everything if test.kind == "unit"} == suites.UNITS
+    assert suites.NO_ASAN <= suites.E2E
+    assert suites.NO_TSAN_UNITS <= suites.UNITS
+
+
+def test_what_ci_runs_under_a_sanitizer_also_runs_on_leveldb_without_one():
+    plain = {test.key for name in ("test", "test-faults") for test in suites.SUITES[name]
+             if test.setup == suites.PLAIN}
+    sanitized = suites.SUITES["ci-sanitizers"]
+    assert {test.key for test in sanitized} <= plain
+    assert {suites.ASAN, suites.ASAN_SEGMENTS} <= {t.setup for t in sanitized if t.kind == "e2e"}

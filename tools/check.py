@@ -1,0 +1,180 @@
+"""The linters, and then the tests that the changes since a commit can affect (make check)."""
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import textwrap
+import time
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+import builds
+import run_tests
+import suites
+from affected import record
+from affected.changes import Changes, changed_paths, git
+from affected.selection import MACHINERY, Selection, scores
+from affected.symbols import Graph, Tree
+from suites import ROOT, Test
+
+STORAGE = ("chunkserver/", "common/kv/")  # where the backends differ
+PUBLIC = ("include/", "client/lib/")
+NAMED_MAX = 12  # of the changed symbols
+
+
+@dataclass
+class Plan:
+    cases: dict[str, dict[str, int]]  # of each test's key
+    scores: dict[str, float]  # of the selected cases
+    sanitized: set[str]  # those of them that run changed code
+    is_storage_changed: bool
+
+    def chosen(self, test: Test) -> set[str]:
+        is_sanitized = test.setup.build != ""
+        return self.cases[test.key].keys() & (self.sanitized if is_sanitized else self.scores)
+
+    def plain_tests(self) -> list[Test]:
+        return self.ordered(suites.ONCE)
+
+    def sanitized_tests(self) -> list[Test]:
+        """The plain tests have used LevelDB."""
+        return self.ordered([
+            test for name in suites.SANITIZED for test in suites.SUITES[name]
+            if self.is_storage_changed or (test.kind, test.setup) != ("e2e", suites.ASAN)])
+
+    def ordered(self, tests: list[Test]) -> list[Test]:
+        """The tests that are most likely to fail come first."""
+        return sorted(filter(self.chosen, tests), key=lambda test: (
+            -max(self.scores[case] for case in self.chosen(test)), run_tests.rank(test)))
+
+
+def say(heading: str, words: Iterable[str]) -> None:
+    print(textwrap.fill(f"{heading}: {' '.join(words) or 'none'}", 100, subsequent_indent="    ",
+                        break_on_hyphens=False, break_long_words=False), flush=True)
+
+
+def make_plan(changes: Changes, tree: Tree) -> Plan:
+    saved = record.Record.load()
+    selection = Selection(saved, tree.graph() if changes.symbols else Graph({}, set()), changes)
+    cases = {test.key: record.cases(test) for test in suites.ONCE}
+    unrecorded = saved.lacking({case: digest for each in cases.values()
+                                for case, digest in each.items()})
+    if unrecorded:
+        print(f"check: {len(unrecorded)} tests are new or changed, and run until `make coverage` "
+              "has recorded them")
+    edited = [set(cases[test.key]) for test in suites.ONCE
+              if test.kind == "e2e" and record.source_of(test) in changes.paths]
+    by_code = [selection.of_symbol(symbol) for symbol in changes.symbols] + edited + [unrecorded]
+    by_files = [selection.of_path(path) for path in changes.paths]
+    is_general = bool(changes.paths & MACHINERY)
+    return Plan(cases, scores(by_code + by_files),
+                set().union(*by_code, *(by_files if is_general else [])),
+                is_general or any(each.source.startswith(STORAGE) for each in changes.symbols))
+
+
+def describe(plan: Plan, tests: list[Test]) -> list[str]:
+    """With the number of functions, if a file runs in part."""
+    def part(test: Test) -> str:
+        chosen, total = len(plan.chosen(test)), len(plan.cases[test.key])
+        return f"({chosen}/{total})" if chosen < total else ""
+    return sorted(test.key + part(test) for test in tests)
+
+
+def show(plan: Plan, changes: Changes) -> None:
+    names = sorted(map(str, changes.symbols))
+    say(f"check: {len(changes.paths)} files and {len(names)} symbols differ",
+        names[:NAMED_MAX] + ["..."] * (len(names) > NAMED_MAX))
+    plain, sanitized = plan.plain_tests(), plan.sanitized_tests()
+    say("selected", describe(plan, plain))
+    for setup in dict.fromkeys(test.setup for test in sanitized):
+        print(f"{sum(test.setup == setup for test in sanitized)} of them also with {setup.name}")
+    for kind in ("unit", "replay", "sim", "e2e"):
+        say(f"left out, {kind}", sorted(test.name for test in suites.ONCE
+                                        if test.kind == kind and test not in plain))
+    say("never part of make check", suites.unchecked((ROOT / ".ci/run").read_text()))
+
+
+def lint(base: str) -> bool:
+    """In a copy of git's index, the files that git does not know yet are added."""
+    with tempfile.TemporaryDirectory(prefix="gfs-check-") as folder:
+        index = shutil.copy(ROOT / git(ROOT, "rev-parse", "--git-path", "index").strip(), folder)
+        env = os.environ | {"GIT_INDEX_FILE": index, "LINT_SINCE": base}
+        subprocess.run(["git", "add", "--all", "--intent-to-add"], cwd=ROOT, env=env, check=True)
+        return subprocess.run([sys.executable, "tools/lint.py", "--first"], cwd=ROOT,
+                              env=env).returncode == 0
+
+
+def run(plan: Plan, keep_going: bool, end: float) -> int:
+    """The sanitizers' builds are made only when the plain tests have passed."""
+    began = time.monotonic()
+    results: list[tuple[Test, run_tests.Tally]] = []
+    omitted: set[Test] = set()
+
+    def should_stop(tallies: list[run_tests.Tally]) -> bool:
+        return time.monotonic() > end or (not keep_going and any(each.failed for each in tallies))
+
+    for tests in (plan.plain_tests(), plan.sanitized_tests()):
+        jobs = [(test, job) for test in tests for job in run_tests.jobs_without(
+            test, plan.cases[test.key].keys() - plan.chosen(test))]
+        tallies = []
+        if jobs and not should_stop([tally for _, tally in results]):
+            builds.prepare(tests)
+            tallies = run_tests.run_jobs([job for _, job in jobs], should_stop=should_stop)
+        results += zip([test for test, _ in jobs], tallies)
+        omitted |= {test for test, _ in jobs[len(tallies):]}
+    if omitted:
+        say("selected, but not run", sorted(
+            test.key + (test.setup.name and f"({test.setup.name})") for test in omitted))
+    return run_tests.conclude("check", results, began)
+
+
+def default_base() -> str:
+    """Where the branch left its upstream. Without one, only uncommitted changes count."""
+    try:
+        return git(ROOT, "merge-base", "HEAD", "@{upstream}").strip()
+    except subprocess.CalledProcessError:
+        return "HEAD"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="make check CHECK_ARGS=", description=__doc__)
+    parser.add_argument("--base", metavar="COMMIT", help="or BASE=COMMIT; default: the upstream "
+                        "branch, or else HEAD")
+    parser.add_argument("--list", action="store_true", help="show the selection, and run nothing")
+    parser.add_argument("--keep-going", action="store_true", help="do not stop at a failure")
+    parser.add_argument("--minutes", type=float, default=float("inf"),
+                        help="start no test after this time, and list the rest")
+    args = parser.parse_args()
+    end = time.monotonic() + 60 * args.minutes
+    name = args.base or default_base()
+    try:
+        base = git(ROOT, "merge-base", "HEAD", name).strip()
+    except subprocess.CalledProcessError as error:
+        parser.error(f"'{name}' is no commit of this history: {error.stderr.strip()}")
+    if not changed_paths(ROOT, base):
+        parser.error(f"nothing differs from {name}; name an earlier commit: make check BASE=HEAD~1")
+    print(f"check: the changes since {git(ROOT, 'log', '-1', '--format=%h %s', base).strip()}",
+          flush=True)
+
+    tree = Tree(ROOT, builds.directory("assembly"))
+    try:
+        if not args.list and not lint(base):
+            return 1
+        tree.compile_all()
+    except subprocess.CalledProcessError as error:
+        return error.returncode
+    changes = Changes.since(base, tree)
+    plan = make_plan(changes, tree)
+    show(plan, changes)
+    if args.list:
+        return 0
+    if any(path.startswith(PUBLIC) for path in changes.paths):
+        builds.make("", ["abi-check"])
+    return run(plan, args.keep_going, end)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
