@@ -378,7 +378,7 @@ RAFT_MUTANTS = [
     ("a vote is forgotten", "master/cluster/raft/raft_core_io.c",
      "    core->disk_vote = vote;\n", "    core->disk_vote = 0;\n"),
     ("a message leaves before its term is on disk", "master/cluster/raft/raft_core_io.c",
-     "return is_vote ? core->queued : core->term_op;", "return 0;"),
+     "out->after = core->term_op;", "out->after = 0;"),
     ("an entry is applied twice", "master/cluster/raft/raft_core_life.c",
      "core->given = core->applied = options->applied;", "core->given = core->applied = 0;"),
     ("entries that were cut are taken for new ones", "master/cluster/raft/raft_core_life.c",
@@ -415,10 +415,6 @@ LIBRAFT_MUTANTS = {"0.15": [
      "return raft_core_disk_is_idle(core); /* rule F */", "return true;"),
     ("a change of the group that was taken back stays", "master/cluster/raft/raft_lib15.c",
      "core->lib.members_gone || !raft_lib_has_members_of_log(core)", "core->lib.members_gone"),
-    # By rules D and F nobody stands or votes while entries are on their way to the disk: so F goes too.
-    ("a vote is asked for with what is not on disk", "master/cluster/raft/raft_core_io.c",
-     "return is_vote ? core->queued : core->term_op;", "return core->term_op;",
-     "master/cluster/raft/raft_lib15.c", "return raft_core_disk_is_idle(core); /* rule F */", "return true;"),
 ], "0.22": [
     ("a configuration is filed under another index", "master/cluster/raft/raft_lib22_events.c",
      " && rest.entries[count].type != RAFT_CHANGE", ""),

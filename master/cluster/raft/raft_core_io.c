@@ -95,14 +95,6 @@ static void limit_vote(const struct raft_core *core, struct raft_request_vote_re
     }
 }
 
-/* Which operations must be durable before the message may leave. */
-static uint64_t needs(const struct raft_core *core, const struct raft_message *message)
-{
-    bool is_vote =
-        message->type == RAFT_IO_REQUEST_VOTE || message->type == RAFT_IO_REQUEST_VOTE_RESULT;
-    return is_vote ? core->queued : core->term_op;
-}
-
 /* To Raft this is a lost message, which is always safe. */
 static bool is_withheld(const struct raft_core *core, const struct raft_message *message)
 {
@@ -142,7 +134,8 @@ static void queue_out(struct raft_core *core, const struct raft_message *message
     memcpy(head.from_address, core->address, sizeof(core->address));
     strncpy(out->address, message->server_address, sizeof(out->address) - 1);
     out->peer = message->server_id;
-    out->after = needs(core, message);
+    /* Operations become durable in order, so a vote also waits for the entries before it. */
+    out->after = core->term_op;
     if (raft_wire_encode(&head, message, &out->bytes, &out->len_bytes) != GFS_OK) {
         free(out);
         return;
