@@ -9,6 +9,7 @@
 
 #include "check.h"
 #include "master/cluster/group/group_int.h"
+#include "master/core/service/core.h"
 #include "sim_disk.h"
 
 #define GROUP_TERMS_MAX  4096u
@@ -178,6 +179,18 @@ static bool applied_by(const struct sim_node *node, uint64_t *ret_index)
     return stat.group_id && stat.applied_index == stat.commit_index;
 }
 
+/* Promise: the next leader knows every epoch that was used. One that began while a leader ran may
+ * be in no record of the database, although chunkservers have versions of it. */
+static void check_epoch_kept(const struct sim_node *leader, const struct sim_node *node)
+{
+    const struct service *service = sim_service_of(leader);
+
+    if (service != NULL && node->epoch < service_parts(service)->epoch) {
+        sim_fail("%s has kept epoch %u, and the leader uses %u", node->name, node->epoch,
+                 service_parts(service)->epoch);
+    }
+}
+
 void check_group_at_end(void)
 {
     const struct sim_node *leader = sim_master();
@@ -191,7 +204,9 @@ void check_group_at_end(void)
         if (here + GROUP_BEHIND_MAX < there)
             sim_fail("%s has applied %llu entries, and the leader %llu", node->name,
                      (unsigned long long)here, (unsigned long long)there);
-        if (idle && is_idle && here == there)
+        if (idle && is_idle && here == there) {
             check_same_database(leader, node);
+            check_epoch_kept(leader, node);
+        }
     }
 }

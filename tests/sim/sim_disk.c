@@ -1,6 +1,8 @@
 /* sim_disk: the disk as a whole: databases by path, space, waiting, faults. See sim_disk.h. */
 #include "sim_disk.h"
 #include "chunkserver/store/store.h"
+#include "common/base/base.h"
+#include "master/core/tables/tables.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -10,6 +12,7 @@
 #define DISK_BYTES       (512ull << 20)
 #define DISK_SLOW_MIN_US (60 * SIM_MS) /* more than any wait has of a disk that is well */
 #define DISK_SLOW_MAX_US (200 * SIM_MS)
+#define NO_EPOCH_ONE_IN  3U /* seeds */
 
 struct sim_disk *sim_disk_new(struct sim_node *node)
 {
@@ -109,6 +112,30 @@ uint64_t sim_disk_free_bytes(const struct sim_disk *disk)
 
 /* ---- ends and faults ------------------------------------------------------------------------- */
 
+bool sim_disk_has_record(const struct sim_node *master, const void *key, size_t key_bytes)
+{
+    char path[SIM_PATH_MAX];
+
+    snprintf(path, sizeof(path), "/%s/meta", master->name);
+    struct sim_db *db = sim_db_find(master->disk, path);
+    const struct sim_key *found =
+        db != NULL ? sim_key_before(db, key, key_bytes, NULL)->next[0] : NULL;
+    return found != NULL && sim_key_order(found, key, key_bytes) == 0 &&
+           sim_version_at(found, db->visible_number) != NULL;
+}
+
+/* As if its directory were moved without that file. The record of the last run has the same epoch,
+ * so the next start must not differ. */
+static void lose_epoch_file(struct sim_node *master)
+{
+    uint8_t run_key[1 + sizeof(uint32_t)] = {RECORD_KIND_RUN};
+
+    be32_put(run_key + 1, master->epoch);
+    if (sim_disk_has_record(master, run_key, sizeof(run_key))) {
+        master->epoch = 0;
+    }
+}
+
 void sim_disk_crash(struct sim_disk *disk, bool power)
 {
     disk->had_failure = false;
@@ -119,6 +146,10 @@ void sim_disk_crash(struct sim_disk *disk, bool power)
         else if (power)
             sim_db_lose(db);
         db->visible_number = db->last_number;
+    }
+    if (disk->node->role == SIM_MASTER && sim->master_count == 1 &&
+        sim->options.seed % NO_EPOCH_ONE_IN == 0) {
+        lose_epoch_file(disk->node);
     }
 }
 

@@ -109,7 +109,9 @@ void sim_disk_wipe(struct sim_disk *disk);
 struct sim_disk *sim_disk_copy(const struct sim_disk *disk);
 /* Something that is stored is corrupt, or was. */
 bool sim_disk_rots(const struct sim_disk *disk);
-/* The process has ended. */
+/* Whether a new reader of the master's database would find this key. */
+bool sim_disk_has_record(const struct sim_node *master, const void *key, size_t key_bytes);
+/* The process has ended. The only master may also lose its file EPOCH. */
 void sim_disk_crash(struct sim_disk *disk, bool power);
 /* A stall, slowness, no space, a failing sync; on one server of a run also damage to what is
  * stored. */
