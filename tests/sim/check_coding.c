@@ -143,21 +143,24 @@ void __wrap_stripes_share(struct namespace *ns, struct chunk *copy, const struct
 
 /* ---- orders ---- */
 
-/* Invariant: the old replicas or parts are deleted only after the switch is durable. */
+void check_switch_durable(uint16_t slot, uint64_t handle, uint32_t version)
+{
+    const struct check_chunk *known = check_chunk_of(handle);
+
+    if (known->replaced_life == life_of(sim->current) && (known->replaced_slots >> slot & 1) != 0 &&
+        version >= known->replaced_version &&
+        journal_durable(sim_journal_of(sim->current)) < known->replaced_sequence) {
+        sim_fail("%016" PRIx64 " is deleted before its conversion is durable", handle);
+    }
+}
+
 static void check_delete(const Gfs__DeleteChunksRequest *msg, const uint8_t *peer_id)
 {
     const struct registry_server *server =
         registry_find(service_registry(sim_service_of(sim->current)), peer_id);
 
     for (size_t i = 0; server != NULL && i < msg->n_handles; i++) {
-        const struct check_chunk *known = check_chunk_of(msg->handles[i]);
-
-        if (known->replaced_life == life_of(sim->current) &&
-            (known->replaced_slots >> server->slot & 1) != 0 &&
-            msg->versions[i] >= known->replaced_version &&
-            journal_durable(sim_journal_of(sim->current)) < known->replaced_sequence) {
-            sim_fail("%016" PRIx64 " is deleted before its conversion is durable", known->handle);
-        }
+        check_switch_durable(server->slot, msg->handles[i], msg->versions[i]);
     }
 }
 

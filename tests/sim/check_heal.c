@@ -10,6 +10,8 @@
 #include "master/chunks/replicas/replicas.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
+#include "master/fs/inodes/record.h"
+#include "sim_coding.h"
 #include "sim_disk.h"
 
 #define HEAL_QUARANTINE_US (SIM_S / 2) /* less than the shortest one, on the fastest clock */
@@ -162,6 +164,20 @@ void __wrap_collect_unknown(struct collect *collect, uint16_t slot, uint64_t han
         sim_fail("the orphan %016llx is deleted without quarantine", (unsigned long long)handle);
 }
 
+/* Promise: a deletion is queued only after its reason is durable. The queue does not wait for that:
+ * a journal barrier that began earlier may end at any time, and send it. */
+static void check_reason_durable(const struct chunk *chunk, uint16_t slot, uint32_t version)
+{
+    uint8_t key[RECORD_NAME_KEY_BYTES];
+
+    check_switch_durable(slot, chunk->handle, version);
+    record_set_key(key, RECORD_KIND_CHUNK, chunk->handle);
+    if (chunk->references == 0 && sim_disk_has_record(sim_master(), key, sizeof(key))) {
+        sim_fail("%016llx is deleted before its release is durable",
+                 (unsigned long long)chunk->handle);
+    }
+}
+
 typeof(collect_add) __real_collect_add, __wrap_collect_add;
 
 enum gfs_err __wrap_collect_add(struct collect *collect, uint16_t slot, uint64_t handle,
@@ -172,6 +188,9 @@ enum gfs_err __wrap_collect_add(struct collect *collect, uint16_t slot, uint64_t
                                     ? chunkmap_find(ns_chunkmap(service_ns(service)), handle)
                                     : NULL;
 
+    if (chunk != NULL) {
+        check_reason_durable(chunk, slot, version);
+    }
     for (uint32_t i = 0; chunk != NULL && i < sim->server_count; i++) {
         const uint8_t *id = registry_get(service_registry(service), slot)->uuid;
         if (memcmp(sim_server(i)->server_id, id, GFS_UUID_BYTES) == 0) {

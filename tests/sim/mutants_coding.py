@@ -25,10 +25,7 @@ CODING_MUTANTS = [
     ("coding: replicas are deleted before the switch is durable", RUN,
      "    service_save_as(service, service_changes(service), SAVE_NOW, &job->wait);\n",
      "    service_save(service);\n"
-     "    durable(&job->wait, GFS_OK);\n",
-     "master/chunks/replicas/service_collect.c",
-     "journal_barrier(service_journal(service), &module_collect(service)->wait);",
-     "collect_released(&module_collect(service)->wait, GFS_OK);"),
+     "    durable(&job->wait, GFS_OK);\n"),
     ("coding: a machine gets one part too many", "master/chunks/placement/part_placement.c",
      "machine_uses >= code.parity ||", "machine_uses > code.parity ||"),
     ("coding: a server gets two parts", "master/chunks/placement/part_placement.c",

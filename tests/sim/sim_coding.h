@@ -78,6 +78,9 @@ void work_stripes_play(struct gfs *fs);
 enum gfs_err work_stripes_flush(struct gfs_file *file);
 
 /* ---- check_coding.c ---- */
+/* Invariant: the old replicas or parts are deleted only after the switch is durable. The master
+ * that is running queues or sends this deletion. */
+void check_switch_durable(uint16_t slot, uint64_t handle, uint32_t version);
 /* Any node makes this call. */
 void check_coding_call(enum gfs_msg type, const ProtobufCMessage *msg, const uint8_t *peer_id);
 /* No server and no machine is needed for too many parts of this chunk. */
