@@ -13,11 +13,8 @@ VERSIONS_MUTANTS = [
      "{.rule = NS_KEEP_KNOWN};\n    return guard_find_unkept(guard, file);", "{0};\n    return 0;"),
     ("versions: a retry makes another version", GUARD,
      "if (is_done(service, request)) {", "if (false) {"),
-    # The library of 0.4.0 keeps the lease while a reader has the file open, so this one does too.
     ("versions: a file is written under the lease of an earlier open", ALTER,
-     "if (request->session == NULL || !request->opens ||", "if (true ||",
-     "client/lib/write/writer_user.c", "allowed_bytes = 0;\n    end_leases(writer);\n",
-     "allowed_bytes = 0;\n"),
+     "if (request->session == NULL || !request->opens ||", "if (true ||"),
     ("versions: a record becomes valid while its file has a lease", ALTER,
      "may_validate && ends_leases(guard, file)", "false"),
     ("versions: a truncation continues its client's last version", ALTER,

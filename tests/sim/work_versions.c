@@ -133,6 +133,9 @@ void work_versions_play(struct gfs *fs)
         }
     }
     work_versions_check_end(fs);
+    if (!versions_scene.suspends) {
+        work_versions_old_play();
+    }
     sim_sleep_us(QUIET_US);
     check_namespace();
     check_group_at_end();

@@ -5,6 +5,7 @@
  *   work_versions.c          the clients, the faults, the end
  *   work_versions_changes.c  what a client does
  *   work_versions_check.c    the versions that were seen, and what must stay true of them
+ *   work_versions_old.c      a client of release 0.4.0
  */
 #ifndef TESTS_SIM_WORK_VERSIONS_H
 #define TESTS_SIM_WORK_VERSIONS_H
@@ -69,5 +70,10 @@ bool work_versions_count(struct gfs *fs, const char *key, uint32_t *ret_count);
 void work_versions_snapshot(struct gfs *fs);
 /* Without faults, when the clients have ended. */
 void work_versions_check_end(struct gfs *fs);
+
+/* ---- work_versions_old.c ---- */
+
+/* While versioning is enabled. */
+void work_versions_old_play(void);
 
 #endif
