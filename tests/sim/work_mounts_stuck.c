@@ -18,6 +18,8 @@
 #define HEALTHY        "healthy"
 #define HEALTHY_MAX_US (20 * SIM_S)
 #define RETURN_MAX_US  (60 * SIM_S)
+#define SILENT_US      (300 * SIM_MS) /* twice that is within a mount's server_timeout_ms */
+#define EARLY_ONE_IN   3U             /* seeds */
 
 static struct {
     uint32_t next_file;
@@ -116,13 +118,13 @@ static void check_healthy(const char *otherwise)
 }
 
 /* Changes their data without the missing server. */
-static bool extend_lost(struct gfs *fs)
+static bool extend_lost(struct gfs *fs, uint64_t size_bytes)
 {
     char path[PATH_BYTES];
     bool is_done = true;
     for (uint32_t i = 0; is_done && i < LOST_FILES; i++) {
         snprintf(path, sizeof(path), MOUNTS_DIR "/" LOST "%u", i);
-        is_done = work_sessions_ok(gfs_truncate(fs, path, 2U << 20), "truncate");
+        is_done = work_sessions_ok(gfs_truncate(fs, path, size_bytes), "truncate");
     }
     return is_done;
 }
@@ -137,6 +139,25 @@ static void start_server(void *node)
     sim_boot(node);
 }
 
+static void start_readers(uint32_t *readers)
+{
+    for (uint64_t n = LOST_FILES + work_draw(LOST_FILES); n > 0; n--) {
+        work_mounts_spawn(0, read_lost, readers);
+    }
+}
+
+/* The mount drops no pages of a file with a stalled read. So the server is only silent at first,
+ * and the invalidations are in the kernel before the reads stall. */
+static void invalidate_before_stall(struct gfs *fs, struct sim_node *holder, uint32_t *readers)
+{
+    holder->paused_until_us = sim->now_us + RETURN_MAX_US;
+    start_readers(readers);
+    sim_sleep_us(SILENT_US);
+    (void)extend_lost(fs, 3U << 19);
+    sim_sleep_us(SILENT_US);
+    sim_after(NULL, 0, "kill", kill_server, holder);
+}
+
 void work_mounts_stuck_play(struct gfs *fs)
 {
     struct sim_node *holder = prepare(fs);
@@ -145,14 +166,17 @@ void work_mounts_stuck_play(struct gfs *fs)
     }
     uint32_t readers = 0;
     work_mounts_run(0, open_healthy);
-    sim_after(NULL, 0, "kill", kill_server, holder);
-    for (uint64_t n = LOST_FILES + work_draw(LOST_FILES); n > 0; n--) {
-        work_mounts_spawn(0, read_lost, &readers);
+    if (sim->options.seed % EARLY_ONE_IN == 2) {
+        invalidate_before_stall(fs, holder, &readers);
+    } else {
+        sim_after(NULL, 0, "kill", kill_server, holder);
+        start_readers(&readers);
     }
     sim_sleep_us(work_draw(2 * SIM_S));
     check_healthy("readers of unavailable files hold up the reader of a healthy one");
     stuck.letter++;
-    if (extend_lost(fs) && put(fs, MOUNTS_DIR "/" HEALTHY, sim->work->goal, stuck.letter)) {
+    if (extend_lost(fs, 2U << 20) &&
+        put(fs, MOUNTS_DIR "/" HEALTHY, sim->work->goal, stuck.letter)) {
         check_healthy("unavailable files hold up the invalidation of a healthy one");
     }
     sim_after(NULL, 0, "restart", start_server, holder);
