@@ -14,10 +14,9 @@ def replacements(root: str) -> list[tuple[str, str, str]]:
     sys.path.insert(0, os.path.join(root, "tests/sim"))
     sim = runpy.run_path(os.path.join(root, "tests/sim/mutants.py"))
     soak = runpy.run_path(os.path.join(root, "tests/soak/mutants.py"))
-    return ([(row[0], file, old)
-             for row in sim["MUTANTS"] + sim["GROUP_MUTANTS"] + sim["RAFT_MUTANTS"]
-             for file, old in zip(row[1::3], row[2::3])]
-            + [(row.name, row.file, row.old) for row in soak["MUTANTS"] if row.file])
+    rows = sim["MUTANTS"] + sim["GROUP_MUTANTS"] + sim["RAFT_MUTANTS"]
+    mutants = [sim["Mutant"](*row) for row in rows] + soak["MUTANTS"]
+    return [(mutant.name, mutant.file, mutant.old) for mutant in mutants if mutant.file]
 
 
 def check(root: str) -> list[str]:

@@ -2,14 +2,17 @@
 
     BUILD=build tests/sim/mutants.py [--seeds 2000] [--only TEXT]...
 
-Each is one replacement in one source file (in two, where a second guard hides the lack of the
-first), made in a copy; the object is compiled in BUILD/mutants and linked with the objects of
-BUILD/tests/sim, and seeds run until one fails that the program without the bug passes. A mutant
-that no seed fails on shows a check, or a kind of work, that is missing: then this fails. So does
-one whose text is not in the source any more.
+Each is one replacement in one source file, made in a copy; the object is compiled in BUILD/mutants
+and linked with the objects of BUILD/tests/sim, and seeds run until one fails that the program
+without the bug passes. A mutant that no seed fails on shows a check, or a kind of work, that is
+missing: then this fails. So does one whose text is not in the source any more.
+
+A mutant removes one guard. If a second guard hides that, script the situation in which only the
+first protects. If the simulator cannot reach it, the row ends with the unit test that must fail.
 """
 
 import argparse
+import collections
 import json
 import os
 import re
@@ -29,8 +32,10 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BUILD = os.environ.get("BUILD", "build")
 STEP = 100  # seeds of one run
 FAILED = re.compile(r"seed (\d+): FAILED.*")
+UNIT_FAILED = re.compile(r"\[  FAILED  \] (\w+)")
 
-# name, then for each file: file, text, replacement. The bug in words is the name
+# A row of the lists below. Its name is the bug in words.
+Mutant = collections.namedtuple("Mutant", "name file old new unit", defaults=[""])
 MUTANTS = [
     ("rollback: the marks of chunkservers are not checked", "master/cluster/lineage/service_lineage.c",
      "lineage != NULL ? lineage_judge(lineage, msg->mark) : LINEAGE_KNOWN",
@@ -458,36 +463,59 @@ class Tools:
                        cwd=ROOT, check=True)
         return made
 
-    def build(self, texts, folder):
-        """Compiles each text in the place of its file. Returns the program."""
-        objects = list(self.objects)
-        for file, text in texts.items():
-            own = os.path.join(BUILD, "obj", file.removesuffix(".c") + ".o")
-            if own not in objects:
-                raise SystemExit(f"mutants: {own} is no part of the simulator")
-            objects[objects.index(own)] = self.make_object(file, text, folder)
-        program = os.path.join(folder, "sim")
+    def link_program(self, objects, program):
         command = [program if word == "PROGRAM" else word for word in self.link]
         at = command.index("OBJECTS")
         subprocess.run(command[:at] + objects + command[at + 1:], cwd=ROOT, check=True)
         return program
+
+    def build(self, file, text, folder):
+        """Compiles the text in the place of the file. Returns the program."""
+        objects = list(self.objects)
+        own = os.path.join(BUILD, "obj", file.removesuffix(".c") + ".o")
+        if own not in objects:
+            raise SystemExit(f"mutants: {own} is no part of the simulator")
+        objects[objects.index(own)] = self.make_object(file, text, folder)
+        return self.link_program(objects, os.path.join(folder, "sim"))
+
+    def build_unit(self, unit, file, text, folder):
+        """The same for a unit test. The linker leaves the object's namesake in its archive."""
+        archives = [f"{BUILD}/lib/lib{name}.a" for name in ("master", "chunkserver", "vfs", "gfs")]
+        objects = [self.make_object(file, text, folder), f"{BUILD}/obj/tests/unit/{unit}.o",
+                   "-Wl,--start-group", *archives, "-Wl,--end-group", "-lcmocka"]
+        return self.link_program(objects, os.path.join(folder, unit))
 
 
 def simulate(program, *args):
     return subprocess.run([program, *args], capture_output=True, text=True, errors="replace")
 
 
-def run(tools, mutant, seeds):
+def run_unit(program, mutant):
+    done = simulate(program)
+    if done.returncode == 0:
+        return False, f"{mutant.name}: NOT CAUGHT by {mutant.unit}"
+    if simulate(os.path.join(ROOT, BUILD, "tests", mutant.unit)).returncode != 0:
+        return False, f"{mutant.name}: {mutant.unit} fails without it too"
+    match = UNIT_FAILED.search(done.stdout)
+    return True, f"{mutant.name}: caught by {mutant.unit}: {match[1] if match else 'a crash'}"
+
+
+def run(all_tools, row, seeds):
     """(caught, line)"""
-    name, texts = mutant[0], {}
-    for file, old, new in zip(mutant[1::3], mutant[2::3], mutant[3::3]):
-        with open(os.path.join(ROOT, file)) as source:
-            text = source.read()
-        if text.count(old) != 1:
-            return False, f"{name}: its text is {text.count(old)} times in {file}"
-        texts[file] = text.replace(old, new)
+    mutant = Mutant(*row)
+    name, file = mutant.name, mutant.file
+    with open(os.path.join(ROOT, file)) as source:
+        text = source.read()
+    if text.count(mutant.old) != 1:
+        return False, f"{name}: its text is {text.count(mutant.old)} times in {file}"
+    text = text.replace(mutant.old, mutant.new)
     folder = os.path.join(ROOT, BUILD, "mutants", slug(name))
-    options = ["--masters", "3"] if mutant in GROUP_MUTANTS else []
+    os.makedirs(folder, exist_ok=True)
+    # raft_sim is linked like a unit test, without wrapped functions.
+    tools = all_tools["raft_sim" if mutant.unit or row in RAFT_MUTANTS else "sim"]
+    if mutant.unit:
+        return run_unit(tools.build_unit(mutant.unit, file, text, folder), mutant)
+    options = ["--masters", "3"] if row in GROUP_MUTANTS else []
     if name.startswith("overload:"):
         options = ["--faults", "overload"]
     if name.startswith(("sessions:", "mounts:", "versions:")):
@@ -496,8 +524,7 @@ def run(tools, mutant, seeds):
         options = ["--faults", "mounts," + name.split(":")[0], "--ops", "1", "--fault-ms", "1"]
     if name.startswith(("coding:", "events:", "snapshots:", "replication:")):
         options = ["--" + name.split(":")[0]]
-    os.makedirs(folder, exist_ok=True)
-    program = tools.build(texts, folder)
+    program = tools.build(file, text, folder)
     began = time.monotonic()
     for first in range(1, seeds + 1, STEP):
         done = simulate(program, "--seed", str(first), "--seeds", str(STEP), "--first",
@@ -519,12 +546,13 @@ def main():
     args = parser.parse_args()
     chosen = [mutant for mutant in MUTANTS + GROUP_MUTANTS + RAFT_MUTANTS
               if not args.only or any(text in name for text in args.only for name in mutant[:2])]
+    for unit in sorted({Mutant(*row).unit for row in chosen} - {""}):
+        subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", f"{BUILD}/tests/{unit}"],
+                       check=True)
     tools = {program: Tools(program) for program in ("sim", "raft_sim")}
     passed = failed = 0
     with ThreadPoolExecutor(max_workers=os.cpu_count() or 2) as pool:
-        for caught, line in pool.map(
-                lambda mutant: run(tools["raft_sim" if mutant in RAFT_MUTANTS else "sim"], mutant,
-                                   args.seeds), chosen):
+        for caught, line in pool.map(lambda row: run(tools, row, args.seeds), chosen):
             print(line, flush=True)
             passed += caught
             failed += not caught
