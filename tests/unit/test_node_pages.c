@@ -320,6 +320,46 @@ static void a_write_through_the_pages_waits_for_readers_after_an_append(void **s
     assert_true(awaits);
 }
 
+/* Returns the offset from which it has dropped the pages. */
+static int64_t run_invalidation(struct node *node)
+{
+    for (unsigned turn = 0; !node->invalidation.is_running; turn++) {
+        assert_in_range(turn, 0, 100);
+        if (!nodes_next(table, &effect)) {
+            nodes_set_time(table, table->now_ms + NODE_REPLY_MS);
+        } else if (effect.kind == NODE_CHECK_THREAD) {
+            struct node_task check;
+            node_task_begin(table, &check, ROOT, effect.thread);
+            nodes_thread_checked(table, &check, NODE_THREAD_RETURNED, 0);
+            node_task_end(table, &check);
+        }
+    }
+    node_invalidated(table, node, true);
+    return effect.offset;
+}
+
+/* A drop would wait for the read's page. It would keep a thread, of which there is a limit, and
+ * hold up all later invalidations of the file's attributes. */
+static void only_attributes_are_dropped_while_a_read_is_stalled(void **state)
+{
+    const struct gfs_invalidation what = {.inode = 7, .data = true};
+    struct node_handle handle;
+    struct node_task read;
+    struct node *node = open_cached(&handle, PAGE);
+    node_task_begin(table, &read, 7, 3);
+    node_wait_place(table, &read, NODE_READS);
+    assert_true(nodes_next(table, &effect));
+    node_stall(table, &read, 1000 * NODE_HOLD_MS);
+    for (uint64_t pages = 2; pages <= 3; pages++) {
+        show_size(4, pages * PAGE);
+        nodes_invalidate(table, &what, 0);
+        assert_int_equal(run_invalidation(node), NODE_NO_PAGES);
+    }
+    node_task_end(table, &read);
+    assert_int_equal(run_invalidation(node), 0);
+    node_remove_handle(table, &handle);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +375,7 @@ int main(void)
         TEST(a_write_through_the_pages_waits_for_readers_after_an_append),
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
         TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),
+        TEST(only_attributes_are_dropped_while_a_read_is_stalled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
