@@ -212,6 +212,8 @@ MUTANTS = [
      "    if (writer->filling != NULL) {", "    if (false) {"),
     ("unsynced: a read stops at the committed length of a chunk", "client/lib/write/writer_view.c",
      "bytes = chunk->acked_end_bytes;", "bytes = 0;"),
+    ("a file's leases outlast its last writer", "client/lib/write/writer_user.c",
+     "allowed_bytes = 0;\n    end_leases(writer);\n", "allowed_bytes = 0;\n", "test_client_inode"),
     ("a reader believes in a location that moved", "client/lib/read/reader.c",
      "if (slot->real_bytes == 0 || slot->version == slot->location->version)", "if (true)"),
     ("a server has more copies at once than allowed", "master/chunks/repair/repair_plan.c",
