@@ -256,7 +256,7 @@ MUTANTS = [
     ("balancing moves a chunk into fewer racks", "master/chunks/placement/spread.c",
      " && then.racks >= now.racks", ""),
     ("balancing moves a chunk onto fewer machines", "master/chunks/placement/spread.c",
-     "then.machines >= now.machines && then.shared <= now.shared", "true"),
+     "then.shared <= now.shared", "true"),
     ("replicas that share a machine stay there", "master/chunks/repair/repair_health.c",
      "score.machines < wanted", "false"),
     ("trimming drops the only replica of a machine", "master/chunks/placement/spread.c",

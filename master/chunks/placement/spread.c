@@ -121,6 +121,7 @@ bool spread_survives_move(const struct spread *spread, uint64_t label,
 {
     struct spread_score now = spread_score(spread, label, NULL, NULL);
     struct spread_score then = spread_score(spread, label, from, to);
-    bool keeps_machines = then.machines >= now.machines && then.shared <= now.shared;
+    /* A move onto fewer machines also adds a pair of replicas that share one. */
+    bool keeps_machines = then.shared <= now.shared;
     return then.labelled >= now.labelled && then.racks >= now.racks && keeps_machines;
 }
