@@ -122,6 +122,10 @@ void check_group(const struct sim_node *node)
     uint32_t *elected = &all.elected[node->number];
     struct raft_node_stat stat;
 
+    /* Promise: it takes no request from then on, although it restarts only later. */
+    if (group != NULL && group->lost && sim_service_of(node) != NULL) {
+        sim_fail("%s has lost its leadership, and still serves from its memory", node->name);
+    }
     if (!group || !group->node ||
         (sim->events % GROUP_EVERY != 0 && (!group->led || *elected == group->lead_term)))
         return;

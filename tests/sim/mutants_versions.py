@@ -6,7 +6,7 @@ VERSIONS = "master/objects/versions/versions.c"
 
 VERSIONS_MUTANTS = [
     ("versions: a file that is being written is moved into the archive", GUARD,
-     "(has_links || !ns_identify(request->ns, current.file).is_recorded)", "false"),
+     "(has_links || !ns_identify(request->ns, current.file).is_recorded)", "has_links"),
     ("versions: a tree is removed without its versions", GUARD,
      "        guard->unkept = at->inode;\n", ""),
     ("versions: a hard link takes a version's id away", GUARD,

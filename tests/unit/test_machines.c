@@ -208,7 +208,9 @@ static void trimming_keeps_machines_even(void **state)
         begin(&rig, 2, 3);
         struct chunk *chunk = add_chunk(&rig, 1, 0, 6);
         chunk->copies = goal;
-        add_chunk(&rig, 2, 3, 6); /* the second machine is fuller */
+        for (uint16_t slot = 3; slot < 6; slot++) { /* the second machine is fuller */
+            server_at(&rig, slot)->load.capacity_bytes /= 100;
+        }
         come_to_rest(&rig);
         assert_int_equal(chunk->location_count, goal);
         assert_int_equal(score_of(&rig, chunk).machines, 2);

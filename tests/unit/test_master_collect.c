@@ -2,6 +2,7 @@
 #include "master_calls.h"
 
 #include "master/chunks/replicas/replicas.h"
+#include "master/cluster/lineage/lineage_module.h"
 #include "master/fs/inodes/past.h"
 #include "rebuild.pb-c.h"
 
@@ -156,6 +157,27 @@ static void nothing_unknown_is_deleted_once_the_impossible_was_seen(void **state
     assert_false(found);
 }
 
+/* ---- metadata copies ------------------------------------------------------------------------ */
+
+static void may_export(void)
+{
+    found = service_may_export(rig.service);
+}
+
+static void become_outdated(void)
+{
+    service_set_outdated(rig.service, true);
+}
+
+/* Copying begins when most servers have reported, so a late one can still bring the proof. */
+static void a_master_that_turns_out_outdated_stops_copying_its_metadata(void **state)
+{
+    await_found(may_export);
+    rig_on_loop(become_outdated);
+    rig_on_loop(may_export);
+    assert_false(found);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +189,8 @@ int main(void)
                                         rig_setup, rig_teardown),
         cmocka_unit_test_setup_teardown(trash_that_goes_for_too_many_records_is_told_of, rig_setup,
                                         rig_teardown),
+        cmocka_unit_test_setup_teardown(a_master_that_turns_out_outdated_stops_copying_its_metadata,
+                                        rig_setup, rig_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
