@@ -103,11 +103,13 @@ int main(int argc, char **argv)
 {
     static struct driver driver = {.lock = PTHREAD_MUTEX_INITIALIZER,
                                    .released = PTHREAD_COND_INITIALIZER};
+    static struct options given; /* owns the texts, some of which the driver's copy replaces */
     struct options *options = &driver.options;
-    enum config_result parsed = config_parse(&PROGRAM, argc, argv, options);
+    enum config_result parsed = config_parse(&PROGRAM, argc, argv, &given);
     if (parsed != CONFIG_RUN) {
         return parsed == CONFIG_EXIT_OK ? 0 : 2;
     }
+    *options = given;
     complete_options(options);
     driver.mount_program = open_mount_program();
     if (driver.mount_program < 0 && options->role != ROLE_CONTROLLER) {
