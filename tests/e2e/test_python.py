@@ -15,7 +15,7 @@ import threading
 
 import pytest
 
-from cluster import MIB, random_bytes
+from cluster import MIB, PLAIN_LIB, random_bytes
 from daemon import BUILD, ROOT
 from waiting import SLOW, wait_until
 
@@ -406,7 +406,7 @@ def test_a_library_that_is_missing_or_does_not_fit(folder):
 
 
 def test_a_newer_library_is_accepted(folder):
-    newer, lib = os.path.join(folder, "newer.so"), os.path.abspath(os.path.join(BUILD, "lib"))
+    newer, lib = os.path.join(folder, "newer.so"), os.path.abspath(PLAIN_LIB)
     subprocess.run(["gcc", "-shared", "-fPIC", "-o", newer, "-xc", "-", f"-L{lib}",
                     f"-Wl,-rpath,{lib},--no-as-needed", "-lgfs"], check=True, text=True,
                    input='const char *gfs_version(void) { return "0.100.0"; }')
@@ -422,7 +422,7 @@ def test_pip_installs_it_without_a_network(folder, cluster):
     env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     env |= {"PIP_INDEX_URL": "http://127.0.0.1:1/", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
     env.pop("GFS_LIBRARY", None)
-    library = os.path.join(BUILD, "lib", "libgfs.so")  # tools/fresh_install.sh lets pip compile it
+    library = os.path.join(PLAIN_LIB, "libgfs.so")  # tools/fresh_install.sh lets pip compile it
     subprocess.run([f"{venv}/bin/python", pip, "install", "-q", f"--config-settings=library={library}",
                     os.path.join(ROOT, "python")], check=True, env=env)
     out = subprocess.run([f"{venv}/bin/python", "-c", "import gfs; print(gfs._library.lib._name); "

@@ -21,6 +21,7 @@ def test_only_reads_in_order_are_read_ahead(make_cluster, tmp_path, medium):
     calls = tmp_path / "calls"
     server = cluster.add_server(start=False)
     server.prefix = ["strace", "-D", "-f", "-o", calls, "-e", "trace=madvise,fadvise64"]
+    server.env["ASAN_OPTIONS"] = server.env.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # traced
     server.start()
     cluster.wait_servers_up(1)
     data = random_bytes(4 * MIB)

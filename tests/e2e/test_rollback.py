@@ -10,8 +10,8 @@ import urllib.request
 import pytest
 
 from archives import gfs
-from cluster import MIB, random_bytes
-from daemon import with_clock
+from cluster import MIB, PLAIN_BIN, random_bytes
+from daemon import BIN, with_clock
 from masters import GroupCluster, in_use
 from test_rebuild import lose_master, rebuild, wait_told
 from waiting import wait_until
@@ -274,13 +274,12 @@ def test_a_fork_on_servers_that_did_not_know_loses_nothing_of_the_right_history(
     assert records(cluster, "/log") == ["one", "two", "three"]
 
 
-@pytest.mark.skipif(bool(os.environ.get("SANITIZE")), reason="faketime and sanitizers conflict")
 @pytest.mark.usefixtures("no_credentials")
 def test_handles_differ_even_if_the_clock_goes_back_with_the_directory(make_cluster):
     cluster = make_cluster(servers=0, master_options=["--goal", "1", "--startup-wait-ms", "0"])
     master = cluster.master
     master.terminate()
-    master.env = with_clock("@2001-01-01 00:00:00")
+    master.bin, master.env = PLAIN_BIN or BIN, with_clock("@2001-01-01 00:00:00")
     handles = set()
     for turn in range(2):
         copy_of(master)
