@@ -164,7 +164,7 @@ $(BUILD)/proto/%.pb-c.c $(BUILD)/proto/%.pb-c.h &: %.proto | $(BUILD)/.deps-buil
 	$(call say,PROTO)
 	$(Q)$(PROTOCC) --proto_path=$(<D) --c_out=$(BUILD)/proto $<
 
-$(BUILD)/proto/%.pb-c.o: $(BUILD)/proto/%.pb-c.c
+$(BUILD)/proto/%.pb-c.o: $(BUILD)/proto/%.pb-c.c Makefile
 	$(call say,CC)
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) -c -o $@ $<
 
@@ -186,7 +186,20 @@ $(VERSION_H):
 	$(Q)printf '#define %s "%s"\n' $(VERSION_WORDS) >$@
 $(call obj,common/base/version.c): $(VERSION_H)
 
-$(BUILD)/obj/%.o: %.c | $(PROTO_H) $(MSG_H)
+# Likewise the list of sources. When one is removed, every archive and program is made again.
+SOURCES := $(sort $(filter-out client/examples/%,$(shell find $(wildcard common master chunkserver client bench \
+           $(addprefix tests/,unit sim raft fuzz)) -name '*.c')))
+SOURCE_LIST := $(BUILD)/sources
+ifneq ($(strip $(file <$(SOURCE_LIST))),$(SOURCES))
+.PHONY: $(SOURCE_LIST)
+endif
+$(SOURCE_LIST):
+	@mkdir -p $(@D)
+	$(Q)echo $(SOURCES) >$@
+$(call obj,common/base/version.c): $(SOURCE_LIST)
+$(COMMON_A) $(MASTER_A) $(CS_A) $(VFS_A) $(S3_A) $(LIBGFS_COMMON_A) $(LIBGFS_A): $(SOURCE_LIST)
+
+$(BUILD)/obj/%.o: %.c Makefile | $(PROTO_H) $(MSG_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) -MMD -MP -c -o $@ $<
@@ -201,14 +214,14 @@ $(COMMON_A) $(MASTER_A) $(CS_A) $(VFS_A) $(S3_A) $(LIBGFS_COMMON_A):
 	@mkdir -p $(@D)
 	@rm -f $@
 	$(call say,AR)
-	$(Q)$(AR) rcs $@ $^
+	$(Q)$(AR) rcs $@ $(filter %.o,$^)
 
 # The library a user links holds what it needs of common/ too; only GFS_API symbols are visible.
 $(LIBGFS_A): $(CLIENT_O) $(COMMON_O) $(PROTO_O)
 	@mkdir -p $(@D)
 	@rm -f $@
 	$(call say,AR)
-	$(Q)$(AR) rcs $@ $^
+	$(Q)$(AR) rcs $@ $(filter %.o,$^)
 
 $(LIBGFS_SO).0: client/lib/libgfs.map $(CLIENT_O) $(LIBGFS_COMMON_A)
 	$(call say,LINK)
@@ -406,8 +419,7 @@ replayers: $(REPLAY_BIN)
 e2e-programs: all $(QUICK_CTL)
 tests: e2e-programs unit replayers
 # Everything that a test can execute, compiled but not linked. make check compares it.
-objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(filter-out client/examples/%,\
-         $(shell find common master chunkserver client bench $(addprefix tests/,unit sim raft fuzz) -name '*.c')))
+objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(SOURCES))
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
 FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
@@ -655,7 +667,7 @@ help:
 	@echo "make fuzz          every fuzz target, FUZZ_SECONDS=60 in all, ONLY=\"hello token\"; fuzz-afl: with AFL++"
 	@echo "make sim           one seed of the simulator with its whole trace, SEED=1 SIM_ARGS=--help"
 	@echo "make sim-run       many: SEEDS=10000 from SEED=1 on; what fails is shown with its trace"
-	@echo "make sim-mutants   bugs planted in the code: each must be found within 2000 seeds"
+	@echo "make sim-mutants   bugs planted in the code: each must be found within 2000 seeds, or by its unit test"
 	@echo "make raft-sim      the simulator of the replicated log alone, SEEDS=10000 from SEED=1 on"
 	@echo "make soak          users, an operator and faults on a whole cluster: SEED=1 MINUTES=5 SOAK_ARGS=--help (root)"
 	@echo "make soak-mutants  bugs planted in the code: the soak test must find each (root)"
