@@ -37,8 +37,7 @@ CPPCHECK_MACROS = {"uthash.h": r"\bHASH_", "utlist.h": r"\b(C?DL|LL)_"}
 
 
 def tracked(*suffixes):
-    out = subprocess.run(["git", "ls-files"], cwd=ROOT, check=True, capture_output=True, text=True)
-    return [f for f in out.stdout.splitlines()
+    return [f for f in lint_new.git("ls-files")
             if f.endswith(suffixes) and os.path.exists(os.path.join(ROOT, f))]
 
 

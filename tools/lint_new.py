@@ -21,7 +21,8 @@ ANALYZER_NODES = 20000  # for each function; clang's 225,000 would take minutes 
 
 
 def git(*args: str) -> list[str]:
-    done = subprocess.run(["git", *args], cwd=ROOT, check=True, capture_output=True, text=True)
+    done = subprocess.run(["git", "-c", "core.quotePath=false", *args], cwd=ROOT, check=True,
+                          capture_output=True, text=True)
     return done.stdout.splitlines()
 
 
@@ -38,7 +39,7 @@ def changed(paths: list[str]) -> list[str]:
     if since := os.environ.get("LINT_SINCE"):
         patch = git("diff", "--find-renames", "-l0", "--unified=0", "-I^#include", "--no-prefix",
                     "--merge-base", since)
-        differing = {line.removeprefix("+++ ") for line in patch if line.startswith("+++ ")}
+        differing = {line[4:].removesuffix("\t") for line in patch if line.startswith("+++ ")}
         return [path for path in paths if path in differing]
     return paths
 

@@ -51,6 +51,12 @@ def test_an_old_file_stays_exempt_after_a_move_and_a_rewrite(linted, folder):
     assert linted(lint_new.check_shellcheck) == {"new.sh", "run"}
 
 
+def test_unusual_names_are_linted(linted, folder, monkeypatch):
+    commit(folder, {"a b.py": "d = 1\n", "ü.py": "e = 1\n"})
+    monkeypatch.setenv("LINT_SINCE", "HEAD~1")
+    assert linted(lint_new.check_flake8) == {"a b.py", "ü.py"}
+
+
 def test_a_move_is_no_change(linted, folder, monkeypatch):
     body = "".join(f"int v{number};\n" for number in range(20))
     commit(folder, {"a.c": '#include "x.h"\n' + body, "b.c": "int b;\n"})
