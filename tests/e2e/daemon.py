@@ -20,6 +20,8 @@ SHARED_BIN = os.path.join(BUILD, "shared")  # the daemons, with LevelDB as a sha
 # NET_THREADS: of every daemon whose test gives no number. Without it a chunkserver has none, so that
 # tests do not depend on the machine's cores.
 NET_THREADS = os.environ.get("NET_THREADS")
+# Locked by each test that needs the fixed addresses of recorded data, in whichever checkout.
+FIXED_ADDRESSES_LOCK = "/proc/self/ns/net"
 START_TIMEOUT_S = 20
 STOP_TIMEOUT_S = 20
 FREEZE_TIMEOUT_S = 5

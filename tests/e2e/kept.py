@@ -20,7 +20,7 @@ import kept_secure
 import kept_teams
 import released
 from cluster import MIB, Cluster
-from daemon import BUILD
+from daemon import BUILD, FIXED_ADDRESSES_LOCK
 from masters import GroupCluster
 from pairs import two_sides
 from released import FIRST, FORMAT_2, FORMAT_3, FORMAT_4
@@ -54,7 +54,7 @@ class KeptGroup(GroupCluster):
     """Test files run side by side, so they take turns with the addresses."""
 
     def __init__(self, folder, **options):
-        self.turn = open(__file__)
+        self.turn = open(FIXED_ADDRESSES_LOCK)
         fcntl.flock(self.turn, fcntl.LOCK_EX)
         super().__init__(folder, addrs=MASTERS, **options)
 

@@ -14,7 +14,7 @@ import sys
 from pathlib import Path
 
 import released
-from daemon import BIN
+from daemon import BIN, FIXED_ADDRESSES_LOCK
 from waiting import SLOW, wait_until
 
 # A machine keeps its address, so the tests take turns with these.
@@ -77,7 +77,7 @@ def begin(machine, stack, name, *args):
 @contextlib.contextmanager
 def running(folder, is_new=False):
     machine = Machines(folder)
-    with open(__file__) as turn, contextlib.ExitStack() as stack:
+    with open(FIXED_ADDRESSES_LOCK) as turn, contextlib.ExitStack() as stack:
         fcntl.flock(turn, fcntl.LOCK_EX)
         first = begin(machine, stack, "a", "init", "--listen", IPS["a"], "--masters", "1")
         for name in "bc":

@@ -15,6 +15,7 @@ import jwt
 from cryptography.hazmat.primitives import serialization
 
 from company import Signer, code_of, web_identity
+from daemon import FIXED_ADDRESSES_LOCK
 from gateways import Gateway
 from kept_secure import TEN_YEARS_S, Machines, begin
 from waiting import wait_until
@@ -58,7 +59,7 @@ def start(folder, stack, name):
 
 @contextlib.contextmanager
 def running(folder, *names):
-    with open(__file__) as turn, contextlib.ExitStack() as stack:
+    with open(FIXED_ADDRESSES_LOCK) as turn, contextlib.ExitStack() as stack:
         fcntl.flock(turn, fcntl.LOCK_EX)
         yield [start(folder, stack, name) for name in names]
 
