@@ -10,6 +10,7 @@ import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
@@ -55,11 +56,27 @@ def moved_old_files() -> set[str]:
     return old
 
 
-@functools.cache
-def added() -> list[str]:
+def all_added() -> list[str]:
     paths = git("diff", "--name-only", "--find-renames", "-l0", "--diff-filter=A", base())
     old = moved_old_files()
-    return changed([path for path in paths if path not in old])
+    return [path for path in paths if path not in old]
+
+
+@functools.cache
+def added() -> list[str]:
+    return changed(all_added())
+
+
+def tidy_sources() -> list[str]:
+    """A header is checked through a new source file that includes it."""
+    sources = [path for path in added() if path.endswith(".c")]
+    if headers := [path for path in added() if path.endswith(".h")]:
+        texts = {path: Path(ROOT, path).read_text()
+                 for path in sources + all_added() if path.endswith(".c")}
+        for header in headers:
+            sources += [path for path, text in texts.items() if f'"{header}"' in text or
+                        f'"{os.path.relpath(header, os.path.dirname(path) or ".")}"' in text][:1]
+    return list(dict.fromkeys(sources))
 
 
 def scripts(suffix: str, interpreter: str) -> list[str]:
@@ -83,9 +100,7 @@ def batches(paths: list[str]) -> list[list[str]]:
 
 
 def check_clang_tidy() -> list[str]:
-    """New headers are checked through the new source files that include them."""
-    sources = [path for path in added() if path.endswith(".c")]
-    if not sources:
+    if not (sources := tidy_sources()):
         return []
     headers = "|".join(re.escape(path) for path in added() if path.endswith(".h"))
     command = subprocess.run(["make", "-s", "print-SIM_COMPILE", f"BUILD={BUILD}", "WERROR="],

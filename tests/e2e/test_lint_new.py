@@ -57,6 +57,13 @@ def test_unusual_names_are_linted(linted, folder, monkeypatch):
     assert linted(lint_new.check_flake8) == {"a b.py", "ü.py"}
 
 
+def test_a_changed_header_is_linted_through_one_source(linted, folder, monkeypatch):
+    commit(folder, {"m/a.h": "int a;\n", "m/a.c": '#include "a.h"\n', "z.c": '#include "m/a.h"\n'})
+    commit(folder, {"m/a.h": "long a;\n"})
+    monkeypatch.setenv("LINT_SINCE", "HEAD~1")
+    assert lint_new.tidy_sources() == ["m/a.c"]
+
+
 def test_a_move_is_no_change(linted, folder, monkeypatch):
     body = "".join(f"int v{number};\n" for number in range(20))
     commit(folder, {"a.c": '#include "x.h"\n' + body, "b.c": "int b;\n"})
