@@ -9,13 +9,14 @@ from pathlib import Path
 import suites
 from suites import ROOT, Setup, Test
 
-BUILD = os.environ.get("BUILD", "build")
+BUILD = os.path.normpath(os.environ.get("BUILD", "build"))
 JOBS = os.environ.get("JOBS") or str(os.cpu_count() or 2)
 SANITIZERS = {"asan": "address,undefined", "tsan": "thread"}
 FLAGS: dict[str, list[str]] = {
     "": [],
     "asan": [f"SANITIZE={SANITIZERS['asan']}", "OPT=-Og -g1", "WERROR=-Werror"],
     "tsan": [f"SANITIZE={SANITIZERS['tsan']}", "OPT=-O1 -g1", "WERROR=-Werror"],
+    "lint": ["WERROR=-Werror"],
     "coverage": ["COVERAGE=1", "OPT=-O1 -g1"],
 }
 PACKAGES = [(suites.PYTHON | suites.LOAD | suites.PEERS, "python"),

@@ -15,8 +15,8 @@ import builds
 import run_tests
 import suites
 from affected import record
-from affected.changes import Changes, changed_paths, git
-from affected.selection import MACHINERY, Selection, scores
+from affected.changes import Changes, changed_paths, git, refresh_times
+from affected.selection import Selection, is_machinery, scores
 from affected.symbols import Graph, Tree
 from suites import ROOT, Test
 
@@ -68,8 +68,12 @@ def make_plan(changes: Changes, tree: Tree) -> Plan:
     edited = [set(cases[test.key]) for test in suites.ONCE
               if test.kind == "e2e" and record.source_of(test) in changes.paths]
     by_code = [selection.of_symbol(symbol) for symbol in changes.symbols] + edited + [unrecorded]
+    # Most tests were recorded on LevelDB only.
+    by_code += [selection.of_neighbours(f"{os.path.dirname(source)}/")
+                for source in {each.source for each in changes.symbols}
+                if source.startswith(STORAGE) and "segment" in source]
     by_files = [selection.of_path(path) for path in changes.paths]
-    is_general = bool(changes.paths & MACHINERY)
+    is_general = any(map(is_machinery, changes.paths))
     return Plan(cases, scores(by_code + by_files),
                 set().union(*by_code, *(by_files if is_general else [])),
                 is_general or any(each.source.startswith(STORAGE) for each in changes.symbols))
@@ -94,7 +98,7 @@ def show(plan: Plan, changes: Changes) -> None:
     for kind in ("unit", "replay", "sim", "e2e"):
         say(f"left out, {kind}", sorted(test.name for test in suites.ONCE
                                         if test.kind == kind and test not in plain))
-    say("never part of make check", suites.unchecked((ROOT / ".ci/run").read_text()))
+    say("left out, other suites", suites.unchecked((ROOT / ".ci/run").read_text()))
 
 
 def lint(base: str) -> bool:
@@ -128,6 +132,9 @@ def run(plan: Plan, keep_going: bool, end: float) -> int:
     if omitted:
         say("selected, but not run", sorted(
             test.key + (test.setup.name and f"({test.setup.name})") for test in omitted))
+    if omitted and time.monotonic() > end:
+        results.append((late := next(iter(omitted)), tally := run_tests.Tally()))
+        tally.fail(f"out of time: {len(omitted)} selected files have not run, such as {late.key}")
     return run_tests.conclude("check", results, began)
 
 
@@ -140,25 +147,27 @@ def default_base() -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="make check CHECK_ARGS=", description=__doc__)
+    parser = argparse.ArgumentParser(prog="make check", description=__doc__)
     parser.add_argument("--base", metavar="COMMIT", help="or BASE=COMMIT; default: the upstream "
                         "branch, or else HEAD")
     parser.add_argument("--list", action="store_true", help="show the selection, and run nothing")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at a failure")
     parser.add_argument("--minutes", type=float, default=float("inf"),
-                        help="start no test after this time, and list the rest")
+                        help="start no test after this time; if some remain, list them and fail")
     args = parser.parse_args()
     end = time.monotonic() + 60 * args.minutes
+    (ROOT / builds.BUILD / ".gitignore").write_text("*\n")  # or its files would count as changes
     name = args.base or default_base()
     try:
         base = git(ROOT, "merge-base", "HEAD", name).strip()
     except subprocess.CalledProcessError as error:
         parser.error(f"'{name}' is no commit of this history: {error.stderr.strip()}")
     if not changed_paths(ROOT, base):
-        parser.error(f"nothing differs from {name}; name an earlier commit: make check BASE=HEAD~1")
+        parser.error(f"nothing differs from {name}; name an earlier commit with BASE=COMMIT")
     print(f"check: the changes since {git(ROOT, 'log', '-1', '--format=%h %s', base).strip()}",
           flush=True)
 
+    refresh_times(ROOT)
     tree = Tree(ROOT, builds.directory("assembly"))
     try:
         if not args.list and not lint(base):
@@ -171,6 +180,10 @@ def main() -> int:
     show(plan, changes)
     if args.list:
         return 0
+    if changes.sources or changes.symbols:  # whatever is selected: no warning, and all links
+        strict = Tree(ROOT, builds.directory("lint"))
+        builds.make("lint", ["headers", *map(strict.output, sorted(changes.sources))])
+        builds.make("", ["e2e-programs"])
     if any(path.startswith(PUBLIC) for path in changes.paths):
         builds.make("", ["abi-check"])
     return run(plan, args.keep_going, end)

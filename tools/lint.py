@@ -184,7 +184,8 @@ def check_release():
 
 def check_suites():
     """CI runs every suite."""
-    return suites.check(*("\n".join(lines_of(path)) for path in ("Makefile", ".ci/run")))
+    texts = ["\n".join(lines_of(path)) for path in ("Makefile", ".ci/run")]
+    return suites.missing() + suites.check(*texts)
 
 
 def check_planted():

@@ -18,6 +18,7 @@ import builds
 import run_tests
 import suites
 from affected import record, symbols
+from affected.changes import git
 from affected.recorder import SHARED, SLOT_BYTES, Sample
 from suites import ROOT, Test
 
@@ -56,12 +57,16 @@ def used_by(sample: Sample, paths: set[str]) -> set[str]:
 
 
 def add_samples(saved: record.Record, test: Test, samples: list[Sample], paths: set[str]) -> None:
-    """A test that has failed may have stopped early, so it is left out."""
+    """What one test loads can serve the next: a module, or a page in a shared browser. A test that
+    has failed may have stopped early, so it is left out."""
     used: dict[str, set[str]] = defaultdict(set)
     seconds: dict[str, float] = defaultdict(float)
     for sample in samples:
         used[sample.name] |= used_by(sample, paths)
         seconds[sample.name] += sample.seconds
+    used[SHARED] |= {name for names in used.values() for name in names if name.endswith(".py")}
+    sharing = {sample.name for sample in samples if sample.shares_state}
+    used |= dict.fromkeys(sharing, {name for each in sharing for name in used[each]})
     failed = {sample.name for sample in samples if not sample.has_passed}
     for case, digest in record.cases(test).items():
         name = case.partition("::")[2]
@@ -69,23 +74,22 @@ def add_samples(saved: record.Record, test: Test, samples: list[Sample], paths: 
             saved.add(case, digest, seconds[name], used[name] | used[SHARED])
 
 
-def start_over() -> record.Record:
+def start_over(paths: set[str]) -> record.Record:
     tree = symbols.Tree(ROOT, builds.directory("assembly"))
     tree.compile_all()
-    return record.Record.of(tree.graph())
+    return record.Record.of(tree.graph(), paths)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--all", action="store_true",
-                        help="every test, and not only the new and changed ones")
+                        help="every file, and not only those with new or changed tests")
     args = parser.parse_args()
     if os.geteuid() != 0:
         parser.error("recording needs root")
-    saved = start_over() if args.all or not record.PATH.exists() else record.Record.load()
-    files = {Path(path) for path in output("git", "ls-files", "-co", "--exclude-standard")}
+    files = {Path(path) for path in git(ROOT, "ls-files", "-zco", "--exclude-standard").split("\0")}
     paths = {str(path) for file in files for path in (file, *file.parents)}
-    saved.numbers(paths)
+    saved = start_over(paths) if args.all or not record.PATH.exists() else record.Record.load()
 
     tests = [dataclasses.replace(test, setup=dataclasses.replace(test.setup, build="coverage"))
              for test in sorted(suites.RECORDED, key=run_tests.rank)]
@@ -97,8 +101,7 @@ def main() -> int:
 
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="gfs-coverage-") as folder:
-        jobs = [(test, job) for test in tests
-                for job in run_tests.jobs_without(test, record.cases(test).keys() - lacking)]
+        jobs = [(test, job) for test in tests for job in run_tests.jobs_of(test)]
         outputs = [Path(folder, str(number)) for number in range(len(jobs))]
         tallies = run_tests.run_jobs([functools.partial(job, record=str(path))
                                       for (_, job), path in zip(jobs, outputs)])

@@ -323,8 +323,9 @@ def conclude(name, results, began):
         print(f"== {name}: {kind}: {tally.passed} passed, {tally.failed} failed, "
               f"{tally.skipped} skipped, {tally.cpu_s:.0f} CPU s", flush=True)
         total.add(tally)
-    if os.environ.get("CI") and total.skipped:
-        total.failures.append(f"{total.skipped} skipped: CI skips none")
+    if total.skipped and (os.environ.get("CI") or not total.passed):
+        why = "CI skips none" if os.environ.get("CI") else "no test has run"
+        total.failures.append(f"{total.skipped} skipped: {why}")
         total.failed += total.skipped
     for failure in total.failures:
         print(f"FAILED {failure}")

@@ -156,14 +156,14 @@ SUITES["ci-sanitizers"] = (units(UNITS - SLOW_UNITS, ASAN) + tests("e2e", ASAN_O
                            + tests("e2e", ASAN_ON_SEGMENTS, ASAN_SEGMENTS)
                            + SUITES["test-tsan-mount"])
 
-# Every test once, without a sanitizer.
-ONCE = [test for name in ("test", "test-faults", "test-python", "test-load", "test-upgrade")
-        for test in SUITES[name]]
+# make check selects from these suites. The first ones have every test once.
+UNSANITIZED = ("test", "test-faults", "test-python", "test-load", "test-upgrade")
 SANITIZED = ("test-asan", "test-asan-segments", "test-tsan")
+ONCE = [test for name in UNSANITIZED for test in SUITES[name]]
 # What make coverage records.
 RECORDED = ONCE + tests("e2e", ASAN_ON_SEGMENTS, SEGMENTS)
 
-# ---- the check of make lint ---------------------------------------------------------------------
+# ---- the checks of make lint --------------------------------------------------------------------
 # Any other target of the Makefile counts as a suite.
 NO_SUITES = {
     "all", "deps", "headers", "unit", "fuzzers", "replayers", "tests", "e2e-programs", "objects",
@@ -179,14 +179,21 @@ NO_SUITES = {
 
 def staged(script: str) -> set[str]:
     """The targets that .ci/run makes."""
-    return set(re.findall(r"^ *(?:stage|beside) .*?\bmake ([\w.-]+)", script, re.M))
+    return set(re.findall(r"^ *(?:stage|beside) .*?\bmake (\w[\w.-]*)", script, re.M))
 
 
 def unchecked(script: str) -> list[str]:
-    """The suites of which make check never selects a part."""
-    selectable = {*ONCE, *(test for name in SANITIZED for test in SUITES[name])}
-    return sorted(name for name in staged(script) - NO_SUITES - {"lint", "abi-check"}
-                  if selectable.isdisjoint(SUITES.get(name, ())))
+    """The suites from which make check does not select."""
+    return sorted(staged(script) - NO_SUITES - {"lint", "abi-check", *UNSANITIZED, *SANITIZED})
+
+
+def missing() -> list[str]:
+    """The lists above name only tests that exist."""
+    known = {"unit": UNITS, "e2e": E2E, "replay": REPLAYS, "sim": set(MODES)}
+    named = {test for suite in SUITES.values() for test in suite}
+    named |= {*tests("e2e", NO_ASAN), *tests("unit", NO_TSAN_UNITS)}
+    return sorted({f"tools/suites.py: there is no test {test.key}"
+                   for test in named if test.name not in known[test.kind]})
 
 
 def check(makefile: str, script: str) -> list[str]:

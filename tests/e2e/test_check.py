@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(ROOT, "tools"))
 
 import suites  # noqa: E402
 from affected import record  # noqa: E402
-from affected.changes import Changes  # noqa: E402
+from affected.changes import Changes, refresh_times  # noqa: E402
 from affected.selection import Selection  # noqa: E402
 from affected.symbols import Tree  # noqa: E402
 
@@ -48,22 +48,27 @@ static int run(int n) { assert(n); return n > LIMIT ? never(0) : shared(n) + *"g
     "put.c": """#include "all.h"
 static int run(int n) { static int step = 3; return twice(n) + sizes[n] + step++ + shared(n); }
 """ + ROW % "put",
-    "shared.c": "int shared(int n) { return n + 1; }\nint rare(void) { return 7; }\n",
-    "sizes.c": "const int sizes[] = {1, 2};\n",
+    "shared.c": "int shared(int n) { return n + 1; }\n"
+                "int deep(void);\nint rare(void) { return 7 + deep(); }\n",
+    "sizes.c": "const int sizes[] = {1, 2};\nint deep(void) { return 8; }\n",
     "page.c": '__asm__("page: .incbin \\"page.html\\"");\n'
               'extern const char page[];\nint show(void) { return *page; }\n',
     "page.html": "<p>",
     "docs/get.md": "get",
     "docs/unread.md": "",
+    "tests/e2e/test_other.py": "from test_get import HELPER\n",
+    "corpus/first": "",
+    "tests/e2e/helper.py": "",
     "tests/e2e/test_get.py": "HELPER = 1\ndef test_get():\n    pass\n",
 }
 USED = {
-    "get": ["main.c:main", "get.c:run", "shared.c:shared", "tests/e2e/test_get.py"],
-    "put": ["main.c:main", "put.c:run", "shared.c:shared", ":twice", "tests/e2e/test_get.py"],
+    "get": ["main.c:main", "get.c:run", "shared.c:shared"],
+    "put": ["main.c:main", "put.c:run", "shared.c:shared", ":twice"],
     "help": ["main.c:main", "main.c:help"],
     "page": ["main.c:main", "page.c:show"],
-    "rare": ["shared.c:rare"],
-    "manual": ["docs", "docs/get.md"],
+    "rare": ["shared.c:rare", "sizes.c:deep", "corpus/first", "tests/e2e/helper.py"],
+    "manual": ["docs", "docs/get.md", "tests/e2e/test_get.py"],
+    "e2e/other::test_it": ["tests/e2e/test_get.py", "tests/e2e/test_other.py"],
 }
 
 
@@ -76,8 +81,7 @@ class Project:
         self.commit()
         self.tree = Tree(self.root, "build/assembly")
         self.tree.compile_all()
-        made = record.Record.of(self.tree.graph())
-        made.numbers(FILES)
+        made = record.Record.of(self.tree.graph(), [*FILES, "docs", "corpus"])
         for case, names in USED.items():
             made.add(case, 0, 1.0, names)
         made.save(self.root / "build/record")
@@ -125,10 +129,11 @@ def project(folder):
     ("all.h", "int shared", "int added(void);\nint shared", ""),
     ("sizes.c", "1, 2", "1, 3", "put"),
     ("get.c", '"help"', '"other"', "get help"),
+    ("get.c", "static struct row", "static _Alignas(64) struct row", "get help"),
     ("page.html", "<p>", "<b>", "page"),
     ("docs/get.md", "get", "got", "manual"),
-    ("tests/e2e/test_get.py", "HELPER = 1", "HELPER = 2", "get put"),
-    ("tests/e2e/test_get.py", "pass", "assert HELPER", ""),  # the file itself runs in any case
+    ("tests/e2e/test_get.py", "HELPER = 1", "HELPER = 2", "manual e2e/other::test_it"),
+    ("tests/e2e/test_get.py", "pass", "assert HELPER", "manual"),  # which reads it as text
     ("Makefile", "-fPIC", "-fPIC -Wall", " ".join(USED)),
 ])
 def test_a_change_selects_the_tests_that_use_it(project, path, old, new, selected):
@@ -147,14 +152,58 @@ def test_a_new_file_selects_the_tests_that_list_its_folder(project, path):
     assert project.selected() == {"manual"}
 
 
+def test_a_new_input_selects_the_tests_that_read_its_neighbours(project):
+    project.write("corpus/second", "")
+    assert project.selected() == {"rare"}
+
+
+def test_a_file_stays_in_doubt_when_only_some_tests_are_recorded_again(project):
+    project.write("docs/new.md", "")
+    project.commit()
+    saved = record.Record.load(project.root / "build/record")
+    saved.add("page", 0, 1.0, ["docs/new.md"])
+    saved.save(project.root / "build/record")
+    project.write("docs/new.md", "text")
+    assert project.selected() == {"manual", "page"}
+
+
+def test_a_module_newer_than_the_record_has_the_tests_of_its_importers(project):
+    project.write("tests/e2e/helper.py", "from newer import thing\n")
+    project.write("tests/e2e/newer.py", "thing = 1\n")
+    project.commit()
+    project.write("tests/e2e/newer.py", "thing = 2\n")
+    assert project.selected() == {"rare"}
+
+
+@pytest.mark.parametrize("path", ["pytest.ini", "tests/conftest.py"])
+def test_a_file_that_configures_pytest_selects_everything(project, path):
+    project.write(path, "")
+    assert project.selected() == set(USED)
+
+
+def test_a_function_that_only_the_loader_calls_has_the_tests_of_its_file(project):
+    project.edit("get.c", "static int never", "__attribute__((constructor)) static void first(void)"
+                 " { __builtin_trap(); }\nstatic int never")
+    assert project.selected() == {"get"}
+
+
+def test_a_source_that_was_copied_with_its_old_time_is_compiled(project):
+    project.edit("sizes.c", "1, 2", "1, 3")
+    os.utime(project.root / "sizes.c", (1, 1))
+    for compiled in project.root.glob("build/assembly/obj/*.o"):
+        os.utime(compiled, (2, 2))
+    refresh_times(project.root)
+    assert project.selected() == {"put"}
+
+
 def test_a_removed_source_selects_its_tests(project):
     (project.root / "put.c").unlink()
     assert project.selected() == {"put", "help"}
 
 
 def test_a_moved_source_keeps_its_tests(project):
-    (project.root / "shared.c").rename(project.root / "moved.c")
-    assert project.selected() == {"get", "put", "rare"}
+    (project.root / "put.c").rename(project.root / "moved.c")
+    assert project.selected() == {"put", "help"}
 
 
 def test_a_function_newer_than_the_record_has_the_tests_of_its_callers(project):
@@ -172,6 +221,13 @@ def test_a_call_newer_than_the_record_adds_the_tests_of_the_caller(project):
     assert project.selected() == {"get", "rare"}
 
 
+def test_a_call_newer_than_the_record_counts_for_all_that_it_reaches(project):
+    project.edit("get.c", "shared(n)", "rare()")
+    project.commit()
+    project.edit("sizes.c", "return 8", "return 9")
+    assert project.selected() == {"get", "rare"}
+
+
 def test_a_new_or_changed_test_is_not_taken_as_recorded():
     saved = record.Record()
     saved.add("same", 1, 0, [])
@@ -179,12 +235,15 @@ def test_a_new_or_changed_test_is_not_taken_as_recorded():
     assert saved.lacking({"same": 1, "changed": 2, "new": 1}) == {"changed", "new"}
 
 
-def test_every_test_is_in_a_suite_and_every_name_is_a_test():
+def test_every_test_is_in_a_suite():
     everything = {test for suite in suites.SUITES.values() for test in suite}
     assert {test.name for test in everything if test.kind == "e2e"} == suites.E2E
     assert {test.name for test in everything if test.kind == "unit"} == suites.UNITS
-    assert suites.NO_ASAN <= suites.E2E
-    assert suites.NO_TSAN_UNITS <= suites.UNITS
+
+
+def test_a_listed_test_that_is_gone_is_found(monkeypatch):
+    monkeypatch.setattr(suites, "E2E", suites.E2E - {"status"})
+    assert suites.missing() == ["tools/suites.py: there is no test e2e/status"]
 
 
 def test_what_ci_runs_under_a_sanitizer_also_runs_on_leveldb_without_one():

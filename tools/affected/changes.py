@@ -1,13 +1,17 @@
 """What differs between a commit and the working tree: files, and the symbols compiled from them."""
 
 import ast
+import re
 import subprocess
 import tempfile
+from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
 from affected import symbols
 from affected.symbols import Definition, Symbol, Tree
+
+IMPORT = re.compile(r"^ *(?:import ([\w., ]+)|from ([\w.]+) import|from \. import ([\w, ]+))", re.M)
 
 
 def git(root: Path, *args: str) -> str:
@@ -21,6 +25,13 @@ def changed_paths(root: Path, base: str) -> set[str]:
                 + git(root, "ls-files", "-z", "--others", "--exclude-standard")).split("\0")) - {""}
 
 
+def refresh_times(root: Path) -> None:
+    """make would overlook a file that was copied or moved into place with its old mtime."""
+    for path in git(root, "ls-files", "-zco", "--exclude-standard").split("\0"):
+        if (file := root / path).is_file() and file.stat().st_ctime > file.stat().st_mtime + 1:
+            file.touch()
+
+
 def without_tests(path: Path) -> list[str] | None:
     """What other files can import from a pytest file."""
     try:
@@ -31,12 +42,25 @@ def without_tests(path: Path) -> list[str] | None:
             if not (isinstance(node, ast.FunctionDef) and node.name.startswith("test_"))]
 
 
+def importers(root: Path) -> dict[str, set[str]]:
+    """For the name of each module or package, the Python files that may import it."""
+    found = defaultdict(set)
+    for path in git(root, "ls-files", "-zco", "--exclude-standard", "*.py").split("\0"):
+        if (root / path).is_file():
+            for statement in IMPORT.findall((root / path).read_text(errors="replace")):
+                for name in re.findall(r"\w+", " ".join(statement)):
+                    found[name].add(path)
+    return found
+
+
 @dataclass
 class Changes:
     paths: set[str]
     added_or_removed: set[str]
     only_tests: set[str]  # the pytest files in which nothing but test functions differs
     symbols: dict[Symbol, Definition]  # with the old definition, if there is no new one
+    sources: set[str]  # that depend on a changed file
+    importers: dict[str, set[str]]
 
     @staticmethod
     def since(base: str, tree: Tree) -> "Changes":
@@ -58,4 +82,5 @@ class Changes:
         after = tree.definitions(sources)
         return Changes(paths, one_sided, only_tests,
                        {symbol: after.get(symbol) or before[symbol]
-                        for symbol in symbols.differing(before, after)})
+                        for symbol in symbols.differing(before, after)},
+                       sources, importers(tree.root))

@@ -23,7 +23,7 @@ STATIC_LIBRARY = "lib/libgfs.a"  # a test that opens it links programs that leav
 class Entry(NamedTuple):
     digest: int  # of the test's text when it was recorded
     seconds: float
-    used: bytes  # a bit for each name
+    used: int  # a bit for each name
 
 
 def test_functions(text: str) -> dict[str, ast.FunctionDef]:
@@ -53,14 +53,17 @@ class Record:
     entries: dict[str, Entry] = field(default_factory=dict)
     # For each function, the numbers of what referred to it when all tests were recorded.
     referrers: dict[str, list[int]] = field(default_factory=dict)
+    complete_count: int = 0  # so many names existed then
 
     @staticmethod
-    def of(graph: Graph) -> "Record":
+    def of(graph: Graph, paths: Iterable[str]) -> "Record":
         """Without tests."""
         made = Record()
         made.numbers(map(str, graph.definitions))
         made.referrers = {str(symbol): made.numbers(map(str, graph.referrers[symbol]))
                           for symbol in graph.definitions}
+        made.numbers(paths)
+        made.complete_count = len(made.names)
         return made
 
     @staticmethod
@@ -69,15 +72,16 @@ class Record:
             return Record()
         saved = json.loads(lzma.decompress(path.read_bytes()))
         return Record({name: bit for bit, name in enumerate(saved["names"])},
-                      {case: Entry(digest, seconds, bytes.fromhex(used))
+                      {case: Entry(digest, seconds, int(used, 16))
                        for case, (digest, seconds, used) in saved["entries"].items()},
-                      saved["referrers"])
+                      saved["referrers"], saved["complete_count"])
 
     def save(self, path: Path = PATH) -> None:
-        entries = {case: (entry.digest, round(entry.seconds, 1), entry.used.hex())
+        entries = {case: (entry.digest, round(entry.seconds, 1), format(entry.used, "x"))
                    for case, entry in self.entries.items()}
         text = json.dumps({"names": list(self.names), "referrers": self.referrers,
-                           "entries": entries}, sort_keys=True, separators=(",", ":"))
+                           "complete_count": self.complete_count, "entries": entries},
+                          sort_keys=True, separators=(",", ":"))
         path.write_bytes(lzma.compress(text.encode(), preset=7 | lzma.PRESET_EXTREME))
 
     def numbers(self, names: Iterable[str]) -> list[int]:
@@ -89,14 +93,16 @@ class Record:
         used = bytearray(max(bits, default=0) // 8 + 1)
         for bit in bits:
             used[bit // 8] |= 1 << bit % 8
-        self.entries[case] = Entry(digest, seconds, bytes(used))
+        self.entries[case] = Entry(digest, seconds, int.from_bytes(used, "little"))
 
-    def users(self, name: str) -> set[str]:
-        if name not in self.names:
-            return set()
-        at, bit = divmod(self.names[name], 8)
-        return {case for case, entry in self.entries.items()
-                if at < len(entry.used) and entry.used[at] >> bit & 1}
+    def users(self, *names: str) -> set[str]:
+        """The cases that used any of them."""
+        mask = sum(1 << self.names[name] for name in set(names) if name in self.names)
+        return {case for case, entry in self.entries.items() if entry.used & mask}
+
+    def is_complete(self, name: str) -> bool:
+        """False: it is newer than the record of some tests, which may use it by now."""
+        return self.names.get(name, self.complete_count) < self.complete_count
 
     def lacking(self, digests: dict[str, int]) -> set[str]:
         """The cases that are new, or have changed since they were recorded."""

@@ -16,9 +16,10 @@ from typing import NamedTuple
 from builds import JOBS
 
 # With -S the "objects" of this build are assembly. Assertions would change with their line.
-FLAGS = "OPT=-O0 -S -U__LINE__ -D__LINE__=0 -w"
-LAYOUT = re.compile(r"^\t\.(?:file|ident|align|p2align|globl|hidden|local|type|size|cfi_\w+)\b.*\n"
+FLAGS = ["CC=gcc", "OPT=-O0 -S -U__LINE__ -D__LINE__=0 -w"]
+LAYOUT = re.compile(r"^\t\.(?:file|ident|globl|hidden|local|type|size|cfi_\w+)\b.*\n"
                     r"|^#.*\n", re.M)
+ALIGNED = re.compile(r"^(\t\.(?:p2)?align .*\n)([\w.]+:\n)", re.M)
 START = re.compile(r"^\t?(?:(\.LC\d+|\.LANCHOR\d+|[A-Za-z_][\w.]*):|\.comm\t([\w.]+))", re.M)
 SECTION = re.compile(r"^\t\.(?:section\s+([^,\s]+).*|text|data|bss)\n", re.M)
 # Strings, other constants and static variables of functions. The compiler numbers them.
@@ -54,7 +55,7 @@ def parse(assembly: str, root: Path) -> dict[str, Definition]:
     def checksum(included: re.Match[str]) -> str:
         return f".long {zlib.crc32((root / included[1]).read_bytes())}"
 
-    head, *parts = START.split(LAYOUT.sub("", assembly))
+    head, *parts = START.split(ALIGNED.sub(r"\2\1", LAYOUT.sub("", assembly)))
     texts, tables, section = {}, {}, (SECTION.findall(head) or [""])[-1]
     for label, common, text in zip(parts[::3], parts[1::3], parts[2::3]):
         tables[label or common] = section if section.isidentifier() else ""
@@ -102,7 +103,7 @@ class Tree:
         """The caller's options for make, such as OPT or SANITIZE, do not apply."""
         env = {name: value for name, value in os.environ.items()
                if name not in ("MAKEFLAGS", "SANITIZE", "LIBGFS_OPT", "COVERAGE")}
-        return subprocess.run(["make", f"-j{JOBS}", f"BUILD={self.build}", FLAGS, *args], env=env,
+        return subprocess.run(["make", f"-j{JOBS}", f"BUILD={self.build}", *FLAGS, *args], env=env,
                               cwd=self.root, check=check, stdout=subprocess.PIPE, text=True).stdout
 
     def output(self, source: str) -> str:
@@ -111,6 +112,7 @@ class Tree:
 
     def compile_all(self) -> None:
         self.make("objects")
+        assert self.sources("--always-make"), "the commands of make were not understood"
 
     def sources(self, *options: str) -> set[str]:
         """Those that make would compile with these options."""
