@@ -319,7 +319,9 @@ def test_the_only_master_moves_and_a_disk_changes_its_machine(add):
 
 def test_a_revoked_machine_and_one_that_ran_init_by_mistake_join_and_one_leaves(site):
     first, second, third = site.nodes
-    first.run(f"gfsctl masters transfer {first.ip}:7400; gfsctl ca revoke node2")
+    first.run(f"gfsctl masters transfer {first.ip}:7400")
+    wait_until(lambda: first.attempt("gfsctl ca revoke node2").returncode == 0,
+               "the new leader has heard from the third master, and revokes the second")
     advice = site.wait_for_problem(first, "1 machine with a revoked credential: node2")
     second.stop()
     assert "new token" in refused(second, "join --state state")
