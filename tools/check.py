@@ -46,8 +46,9 @@ class Plan:
             if self.is_storage_changed or (test.kind, test.setup) != ("e2e", suites.ASAN)])
 
     def ordered(self, tests: list[Test]) -> list[Test]:
-        """The tests that are most likely to fail come first."""
+        """Unit tests, which are quick, come first; then those that are most likely to fail."""
         return sorted(filter(self.chosen, tests), key=lambda test: (
+            test.kind != "unit" or test.name in suites.SLOW_UNITS,
             -max(self.scores[case] for case in self.chosen(test)), run_tests.rank(test)))
 
 
@@ -117,18 +118,18 @@ def run(plan: Plan, keep_going: bool, end: float) -> int:
     results: list[tuple[Test, run_tests.Tally]] = []
     omitted: set[Test] = set()
 
-    def should_stop(tallies: list[run_tests.Tally]) -> bool:
-        return time.monotonic() > end or (not keep_going and any(each.failed for each in tallies))
+    def may_start() -> bool:
+        return time.monotonic() < end and (keep_going or not any(t.failed for _, t in results))
 
     for tests in (plan.plain_tests(), plan.sanitized_tests()):
         jobs = [(test, job) for test in tests for job in run_tests.jobs_without(
             test, plan.cases[test.key].keys() - plan.chosen(test))]
-        tallies = []
-        if jobs and not should_stop([tally for _, tally in results]):
+        if may_start():
             builds.prepare(tests)
-            tallies = run_tests.run_jobs([job for _, job in jobs], should_stop=should_stop)
-        results += zip([test for test, _ in jobs], tallies)
-        omitted |= {test for test, _ in jobs[len(tallies):]}
+        tallies = run_tests.run_jobs([job for _, job in jobs], may_start=may_start,
+                                     stops_at_failure=not keep_going)
+        results += [(test, tally) for (test, _), tally in zip(jobs, tallies) if tally]
+        omitted |= {test for (test, _), tally in zip(jobs, tallies) if not tally}
     if omitted:
         say("selected, but not run", sorted(
             test.key + (test.setup.name and f"({test.setup.name})") for test in omitted))

@@ -64,6 +64,11 @@ MEMORY_DIR = "/dev/shm"
 MEMORY_BYTES_MIN = 4 << 30
 PYTEST = ["/usr/bin/python3", "-m", "pytest"]
 RECORDER = ["/usr/bin/python3", os.path.join(ROOT, "tools", "affected", "recorder.py")]
+CANCEL = os.eventfd(0)  # readable while run_jobs cancels the jobs that are running
+
+
+class Cancelled(Exception):
+    pass
 
 
 class Tally:
@@ -126,10 +131,10 @@ def run_program(argv, env, timeout_s=PROGRAM_TIMEOUT_S, stop=signal.SIGKILL):
         proc = subprocess.Popen(argv, env=env, cwd=ROOT, stdin=subprocess.DEVNULL,
                                 stdout=output, stderr=subprocess.STDOUT)
         ended = os.pidfd_open(proc.pid)
-        is_late = not select.select([ended], [], [], timeout_s)[0]
-        where = ""
-        if is_late:
-            where = "\n" + stacks(sorted({proc.pid, *programs(proc.pid)}))
+        ready = select.select([ended, CANCEL], [], [], timeout_s)[0]
+        is_late = not ready
+        where = "\n" + stacks(sorted({proc.pid, *programs(proc.pid)})) if is_late else ""
+        if ended not in ready:
             os.kill(proc.pid, stop)
             # A call on a mount that hangs ignores SIGINT, and ends only with the mount's daemon.
             if not select.select([ended], [], [], STOP_TIMEOUT_S)[0]:
@@ -139,6 +144,8 @@ def run_program(argv, env, timeout_s=PROGRAM_TIMEOUT_S, stop=signal.SIGKILL):
         os.close(ended)
         _, status, usage = os.wait4(proc.pid, 0)
         proc.returncode = os.waitstatus_to_exitcode(status)
+        if ready == [CANCEL]:
+            raise Cancelled
         output.seek(0)
         return (None if is_late else proc.returncode, output.read().decode(errors="replace") + where,
                 usage.ru_utime + usage.ru_stime)
@@ -294,23 +301,32 @@ def cpu_ticks():
     return ticks[3] + ticks[4], sum(ticks)
 
 
-def run_jobs(jobs, is_alone=False, should_stop=lambda tallies: False):
-    """Starts the functions in order until should_stop(the results so far), and returns the results."""
+def run_jobs(jobs, is_alone=False, may_start=lambda: True, stops_at_failure=False):
+    """Starts the functions in order. Returns their results, with None for those that did not end."""
     workers, workers_max = (1, 1) if is_alone else (WORKERS, 2 * WORKERS)
     started, running = [], set()
+
+    def has_stopped():
+        return stops_at_failure and any(each.done() and each.result().failed for each in started)
+
     with ThreadPoolExecutor(max_workers=workers_max) as pool:
         for job in jobs:
-            while len(running) >= workers:
+            while len(running) >= workers and not has_stopped():
                 before = cpu_ticks()
                 ended, running = wait(running, IDLE_LOOK_S, FIRST_COMPLETED)
                 idle, total = (now - then for now, then in zip(cpu_ticks(), before))
                 if not ended and len(running) < workers_max and idle > IDLE_SHARE * total:
                     break
-            if should_stop([future.result() for future in started if future.done()]):
+            if has_stopped() or not may_start():
                 break
             started.append(pool.submit(job))
             running.add(started[-1])
-    return [future.result() for future in started]
+        while running and not has_stopped():
+            running = wait(running, None, FIRST_COMPLETED)[1]
+        os.eventfd_write(CANCEL, 1)
+    os.eventfd_read(CANCEL)
+    results = [None if isinstance(each.exception(), Cancelled) else each.result() for each in started]
+    return results + [None] * (len(jobs) - len(started))
 
 
 def conclude(name, results, began):

@@ -104,6 +104,14 @@ def test_a_program_that_ignores_the_request_to_stop_is_killed(monkeypatch):
     assert code is None and "sleep) state" in out and "#0 " in out, out
 
 
+def test_a_failure_can_cancel_the_other_jobs():
+    failed = run_tests.Tally()
+    failed.fail("one")
+    jobs = [lambda: run_tests.run_program(["sleep", "600"], None), lambda: failed]
+    assert run_tests.run_jobs(jobs, stops_at_failure=True) == [None, failed]
+    assert run_tests.run_program(["true"], None)[0] == 0
+
+
 def test_a_limit_grows_while_the_test_is_starved():
     processors = os.sched_getaffinity(0)
     os.sched_setaffinity(0, {min(processors)})
