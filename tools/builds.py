@@ -1,6 +1,8 @@
 """The builds that tests run in: their flags, their variables, and making what some tests need."""
 
 import os
+import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterable
@@ -19,6 +21,7 @@ FLAGS: dict[str, list[str]] = {
     "lint": ["WERROR=-Werror"],
     "coverage": ["COVERAGE=1", "OPT=-O1 -g1"],
 }
+MIXED = "changed/bin"
 PACKAGES = [(suites.PYTHON | suites.LOAD | suites.PEERS, "python"),
             ({"manual_frontends"}, "export"), (suites.PEERS, "providers")]
 
@@ -65,6 +68,26 @@ def call(*argv: str) -> None:
 def make(build: str, goals: Iterable[str]) -> None:
     call("make", "--silent", "--no-print-directory", f"-j{JOBS}", f"BUILD={directory(build)}",
          *FLAGS[build], *goals)
+
+
+def programs_of(sources: Iterable[str]) -> set[str]:
+    """Those that make would link again if these sources changed."""
+    argv = ["make", "--dry-run", f"BUILD={BUILD}", "e2e-programs"]
+    plan = subprocess.run(argv + [f"--what-if={source}" for source in sources], cwd=ROOT,
+                          check=True, capture_output=True, text=True).stdout
+    return set(re.findall(rf"-o {re.escape(BUILD)}/bin/(\S+)", plan))
+
+
+def mix(build: str, sanitized: set[str]) -> None:
+    """Fills the build's folder MIXED with these programs of its own, and the plain others."""
+    folder = ROOT / directory(build) / MIXED
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    for plain in (ROOT / BUILD / "bin").iterdir():
+        own = ROOT / directory(build) / "bin" / plain.name
+        quick = ROOT / BUILD / "quick" / plain.name
+        os.link(own if plain.name in sanitized else quick if quick.exists() else plain,
+                folder / plain.name)
 
 
 def compile_for(tests: list[Test], chosen: Iterable[str]) -> None:

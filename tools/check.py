@@ -9,7 +9,7 @@ import tempfile
 import textwrap
 import time
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import builds
 import run_tests
@@ -22,6 +22,7 @@ from suites import ROOT, Test
 
 STORAGE = ("chunkserver/", "common/kv/")  # where the backends differ
 PUBLIC = ("include/", "client/lib/")
+DAEMONS = {"gfs-master", "gfs-chunkserver"}
 NAMED_MAX = 12  # of the changed symbols
 
 
@@ -31,19 +32,34 @@ class Plan:
     scores: dict[str, float]  # of the selected cases
     sanitized: set[str]  # those of them that run changed code
     is_storage_changed: bool
+    clients: set[str]  # the changed programs, if no daemon is among them
+
+    def is_mixed(self, test: Test) -> bool:
+        """Whether the file runs once, with a sanitizer in the changed clients alone."""
+        return (bool(self.clients) and test.kind == "e2e" and test.name in suites.WITH_ASAN
+                and "SANITIZE" not in (ROOT / record.source_of(test)).read_text())
 
     def chosen(self, test: Test) -> set[str]:
-        is_sanitized = test.setup.build != ""
-        return self.cases[test.key].keys() & (self.sanitized if is_sanitized else self.scores)
+        cases = self.cases[test.key].keys()
+        if test.setup.build:
+            return cases & self.sanitized
+        return (cases & self.scores) - (self.sanitized if self.is_mixed(test) else set())
 
     def plain_tests(self) -> list[Test]:
         return self.ordered(suites.ONCE)
 
     def sanitized_tests(self) -> list[Test]:
-        """The plain tests have used LevelDB."""
-        return self.ordered([
-            test for name in suites.SANITIZED for test in suites.SUITES[name]
-            if self.is_storage_changed or (test.kind, test.setup) != ("e2e", suites.ASAN)])
+        """Unless storage has changed, a file uses LevelDB in its first run and segments in a
+        second one."""
+        tests = []
+        for test in (each for name in suites.SANITIZED for each in suites.SUITES[name]):
+            if self.is_mixed(test):
+                variables = f"{test.setup.variables} PROGRAMS={builds.MIXED}"
+                if test.setup != suites.ASAN_SEGMENTS:
+                    tests.append(replace(test, setup=replace(test.setup, variables=variables)))
+            elif self.is_storage_changed or (test.kind, test.setup) != ("e2e", suites.ASAN):
+                tests.append(test)
+        return self.ordered(tests)
 
     def ordered(self, tests: list[Test]) -> list[Test]:
         """Unit tests, which are quick, come first; then those that are most likely to fail."""
@@ -75,9 +91,13 @@ def make_plan(changes: Changes, tree: Tree) -> Plan:
                 if source.startswith(STORAGE) and "segment" in source]
     by_files = [selection.of_path(path) for path in changes.paths]
     is_general = any(map(is_machinery, changes.paths))
+    sources = changes.sources | {each.source for each in changes.symbols}
+    is_any_gone = not all((ROOT / source).exists() for source in sources)
+    programs = DAEMONS if is_general or is_any_gone else builds.programs_of(sources)
     return Plan(cases, scores(by_code + by_files),
                 set().union(*by_code, *(by_files if is_general else [])),
-                is_general or any(each.source.startswith(STORAGE) for each in changes.symbols))
+                is_general or any(each.source.startswith(STORAGE) for each in changes.symbols),
+                set() if programs & DAEMONS else programs)
 
 
 def describe(plan: Plan, tests: list[Test]) -> list[str]:
@@ -94,11 +114,12 @@ def show(plan: Plan, changes: Changes) -> None:
         names[:NAMED_MAX] + ["..."] * (len(names) > NAMED_MAX))
     plain, sanitized = plan.plain_tests(), plan.sanitized_tests()
     say("selected", describe(plan, plain))
-    for setup in dict.fromkeys(test.setup for test in sanitized):
-        print(f"{sum(test.setup == setup for test in sanitized)} of them also with {setup.name}")
+    for name in dict.fromkeys(test.setup.name for test in sanitized):
+        say(f"selected, {name}", describe(plan, [t for t in sanitized if t.setup.name == name]))
+    keys = {test.key for test in plain + sanitized}
     for kind in ("unit", "replay", "sim", "e2e"):
         say(f"left out, {kind}", sorted(test.name for test in suites.ONCE
-                                        if test.kind == kind and test not in plain))
+                                        if test.kind == kind and test.key not in keys))
     say("left out, other suites", suites.unchecked((ROOT / ".ci/run").read_text()))
 
 
@@ -126,6 +147,8 @@ def run(plan: Plan, keep_going: bool, end: float) -> int:
             test, plan.cases[test.key].keys() - plan.chosen(test))]
         if may_start():
             builds.prepare(tests)
+            for build in {test.setup.build for test in tests if plan.is_mixed(test)} - {""}:
+                builds.mix(build, plan.clients)
         tallies = run_tests.run_jobs([job for _, job in jobs], may_start=may_start,
                                      stops_at_failure=not keep_going)
         results += [(test, tally) for (test, _), tally in zip(jobs, tallies) if tally]
@@ -177,14 +200,14 @@ def main() -> int:
     except subprocess.CalledProcessError as error:
         return error.returncode
     changes = Changes.since(base, tree)
-    plan = make_plan(changes, tree)
-    show(plan, changes)
-    if args.list:
-        return 0
     if changes.sources or changes.symbols:  # whatever is selected: no warning, and all links
         strict = Tree(ROOT, builds.directory("lint"))
         builds.make("lint", ["headers", *map(strict.output, sorted(changes.sources))])
         builds.make("", ["e2e-programs"])
+    plan = make_plan(changes, tree)
+    show(plan, changes)
+    if args.list:
+        return 0
     if any(path.startswith(PUBLIC) for path in changes.paths):
         builds.make("", ["abi-check"])
     return run(plan, args.keep_going, end)

@@ -230,7 +230,7 @@ def run_e2e_file(path, part, extra, setup=suites.PLAIN, record=None):
             "-p", "no:cacheprovider", f"--junit-xml={report}", "--durations=3", "--part", part,
             path] + extra
     env = environment(setup)
-    env["TMPDIR"] = temporary_dir("address" not in sanitizer(env))
+    env["TMPDIR"] = temporary_dir("address" not in sanitizer(env) or "PROGRAMS" in env)
     # SIGINT lets it end the daemons it started.
     code, out, tally.cpu_s = run_program(argv, env, E2E_TIMEOUT_S, signal.SIGINT)
     if code is None:

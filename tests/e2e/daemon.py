@@ -15,7 +15,7 @@ from waiting import communicate, pause, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
-BIN = os.path.join(BUILD, "bin")
+BIN = os.path.join(BUILD, os.environ.get("PROGRAMS", "bin"))  # see make check
 SHARED_BIN = os.path.join(BUILD, "shared")  # the daemons, with LevelDB as a shared library
 # NET_THREADS: of every daemon whose test gives no number. Without it a chunkserver has none, so that
 # tests do not depend on the machine's cores.
