@@ -223,6 +223,39 @@ static void set_close_lock(struct client *client, bool held)
     assert_int_equal(ask(client), GFS_OK);
 }
 
+static void shorten_the_wait_of_snapshots(void)
+{
+    rig.options.session_timeout_ms = rig.options.lease_ms = 100;
+}
+
+static enum gfs_err snapshot_within_seconds(void)
+{
+    Gfs__SnapshotRequest msg = GFS__SNAPSHOT_REQUEST__INIT;
+    struct rig_answer answer = {.err = GFS_OK};
+    msg.from = rig_bytes("/file");
+    msg.to = rig_bytes("/copy");
+    sem_init(&answer.done, 0, 0);
+    const struct rpc_call_args args = {.type = GFS_MSG_SNAPSHOT,
+                                       .msg = &msg.base,
+                                       .timeout_ms = 4000,
+                                       .done = rig_answered,
+                                       .arg = &answer};
+    rpc_client_call(rig.client, rpc_server_addr(rig.net), &args);
+    enum gfs_err err = rig_end(&answer);
+    rig_free_msg(&answer);
+    return err;
+}
+
+static void a_close_lock_cannot_stop_snapshots_for_ever(void **state)
+{
+    struct client writer;
+    begin(&writer, true);
+    set_close_lock(&writer, true);
+    rig_on_loop(shorten_the_wait_of_snapshots);
+    assert_int_equal(snapshot_within_seconds(), GFS_ERR_BUSY);
+    assert_int_equal(snapshot_within_seconds(), GFS_OK);
+}
+
 static void a_writers_close_lock_holds_back_the_opens_of_others(void **state)
 {
     struct client writer, reader;
@@ -454,6 +487,7 @@ int main(void)
         TEST(bad_requests_change_nothing),
         TEST(a_close_wakes_the_waiter_and_no_request_waits_for_the_journal),
         TEST(a_writers_close_lock_holds_back_the_opens_of_others),
+        TEST(a_close_lock_cannot_stop_snapshots_for_ever),
         TEST(a_lock_outside_the_scope_waits_for_the_journal),
         TEST(no_scope_changes_while_an_older_master_may_lead),
         TEST(a_listing_has_pages),

@@ -95,6 +95,8 @@ struct master_module {
     enum service_pairing (*pairing)(const struct service *service, const struct inode *inode);
 
     /* ---- sessions ---- */
+    /* A file at or below the inode that a mount has closed and is still writing; NULL: none. */
+    const struct inode *(*closing_below)(const struct service *service, uint64_t top_id);
     /* The last session that had the file open for writing has closed it. */
     void (*writers_closed)(struct service *service, struct inode *file);
     /* The session has closed its last handle of the file, or has ended and is fenced. */

@@ -90,22 +90,27 @@ static bool is_awaited(const struct close_waits *waits, struct inode *file)
     return is_closing(waits, 0, inode_id(file)) && service_keeps(waits->service, file);
 }
 
+struct inode *close_waits_below(const struct close_waits *waits, uint64_t top_id, bool only_kept)
+{
+    struct namespace *ns = service_ns(waits->service);
+    for (uint64_t id = 0; (id = lock_table_next_closing(waits->table, id)) != 0;) {
+        struct inode *file;
+        if (ns_inode_live(ns, id, &file) == GFS_OK && ns_is_below(ns, file, top_id) &&
+            (only_kept ? is_awaited(waits, file) : is_closing(waits, 0, id))) {
+            return file;
+        }
+    }
+    return NULL;
+}
+
 /* A closing file at or below `top` whose contents are kept; 0: none. */
 static uint64_t awaited_at(const struct close_waits *waits, struct inode *top)
 {
     if (!ns_is_populated(top)) {
         return is_awaited(waits, top) ? inode_id(top) : 0;
     }
-    struct namespace *ns = service_ns(waits->service);
-    uint64_t id = 0;
-    while ((id = lock_table_next_closing(waits->table, id)) != 0) {
-        struct inode *file;
-        if (ns_inode_live(ns, id, &file) == GFS_OK && ns_is_below(ns, file, inode_id(top)) &&
-            is_awaited(waits, file)) {
-            break;
-        }
-    }
-    return id;
+    const struct inode *file = close_waits_below(waits, inode_id(top), true);
+    return file != NULL ? inode_id(file) : 0;
 }
 
 /* A mount syncs before it truncates, and could not while its own truncation waited. */
@@ -187,7 +192,13 @@ bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode)
 {
     struct namespace *ns = service_ns(waits->service);
     struct inode *file;
-    if (ns_inode_live(ns, inode, &file) != GFS_OK || !service_keeps(waits->service, file)) {
+    if (ns_inode_live(ns, inode, &file) != GFS_OK) {
+        return false;
+    }
+    if (service_snapshot_is_pending(waits->service, file)) {
+        return true;
+    }
+    if (!service_keeps(waits->service, file)) {
         return false;
     }
     /* The later stages of such a request take several turns of the loop too. */

@@ -171,6 +171,11 @@ static void guard(struct service *service, struct request *request)
     }
 }
 
+static const struct inode *closing_below(const struct service *service, uint64_t top_id)
+{
+    return close_waits_below(&module_locks(service)->close_waits, top_id, false);
+}
+
 bool service_lock_is_blocked(struct service *service, const struct lock_request *lock)
 {
     return lock_owner_is_close(&lock->range.owner) && lock->ticket == 0 &&
@@ -259,5 +264,6 @@ const struct master_module locks_module = {
     .stop = service_locks_stop,
     .release = service_locks_free,
     .guard = guard,
+    .closing_below = closing_below,
     .file_closed = service_locks_closed,
 };

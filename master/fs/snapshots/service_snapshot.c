@@ -144,6 +144,9 @@ static bool run_hold(struct service_snapshot *snapshot)
  * or was already done. */
 static bool begin_copying(struct service_snapshot *snapshot)
 {
+    if (!snapshot_has_closes(snapshot)) {
+        return false;
+    }
     if (snapshot->hold != NULL) {
         return !snapshot->in_slice || run_hold(snapshot);
     }
@@ -193,6 +196,10 @@ static void copy_slice(struct service_snapshot *snapshot)
 /* One step; true: there is another. */
 static bool step(struct service_snapshot *snapshot)
 {
+    if (snapshot->closes_until_ms != 0) {
+        snapshot_begin(snapshot);
+        return false;
+    }
     snapshot_settle_some(snapshot);
     service_run_effects(snapshot->service);
     if (snapshot->op == NULL) {
@@ -409,9 +416,7 @@ static void start(struct op *op, struct request *request)
         return;
     }
     snapshot->is_range = msg->range_length != 0;
-    if (snapshot_begin_look(snapshot)) {
-        snapshot_works(snapshot, true);
-    }
+    snapshot_begin(snapshot);
 }
 
 void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t earlier_top,
@@ -429,9 +434,7 @@ void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t ea
     snapshot->hold = hold;
     snapshot->earlier_top = earlier_top;
     ns_walk_init(&snapshot->hold_walk, snapshot->root);
-    if (snapshot_begin_look(snapshot)) {
-        snapshot_works(snapshot, true);
-    }
+    snapshot_begin(snapshot);
 }
 
 const struct request_type request_snapshot = {

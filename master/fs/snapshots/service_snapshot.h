@@ -10,7 +10,8 @@
 
 #include "master/core/service/core.h"
 
-#define SNAPSHOT_TODO_MAX 4096u /* the scan pauses at this backlog */
+#define SNAPSHOT_TODO_MAX    4096u /* the scan pauses at this backlog */
+#define SNAPSHOT_DELAYED_MAX 64U
 
 struct settled_chunk {
     uint64_t handle;
@@ -27,6 +28,8 @@ struct service_snapshot {
     struct op *op; /* NULL: answered; the snapshot lives until its settle rounds end */
     uint64_t root;
     struct ns_snapshot copy;
+    uint64_t closes_until_ms; /* it waits for closed files, and holds nothing yet; 0: no longer */
+    bool is_overdue;          /* it goes on without them */
     bool copying;
     bool is_range;                   /* of a file, into another file */
     const struct service_hold *hold; /* NULL: it is a SNAPSHOT request */
@@ -72,6 +75,13 @@ void snapshot_fail(struct service_snapshot *snapshot, enum gfs_err err, const ch
 const char *snapshot_detail(enum gfs_err err);
 void snapshot_release(struct service_snapshot *take_snapshot);
 
+/* ---- service_snapshot_closes.c ---- */
+/* Waits for closed files, or begins the scan. Call again on the timer while closes_until_ms is set;
+ * only then may the snapshot fail. */
+void snapshot_begin(struct service_snapshot *snapshot);
+/* Call just before it is taken. False: it has failed, since a closed file was moved in. */
+bool snapshot_has_closes(struct service_snapshot *snapshot);
+
 /* ---- service_snapshot_unnamed.c ---- */
 /* Takes the copy only on success. */
 enum gfs_err snapshot_keep_unnamed(struct service *service, uint64_t session,
@@ -96,7 +106,13 @@ void snapshot_more_time(struct service_snapshot *snapshot);
 /* The inode was created or moved, perhaps into the source tree. */
 void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inode);
 
+/* A tree whose snapshots have had to wait for closed files. */
+struct delayed_tree {
+    uint64_t top, first_ms, last_ms;
+};
+
 struct service_snapshots {
+    struct delayed_tree delayed[SNAPSHOT_DELAYED_MAX];
     struct service_snapshot *list; /* under way */
     struct unnamed_snapshot *unnamed;
 };

@@ -8,7 +8,7 @@ bool service_snapshot_holds(const struct service *service, const struct inode *i
 {
     const struct service_snapshot *snapshot;
     DL_FOREACH (module_snapshots(service)->list, snapshot) {
-        if (!snapshot->copying && !snapshot->is_preparing &&
+        if (!snapshot->copying && !snapshot->is_preparing && snapshot->closes_until_ms == 0 &&
             ns_is_below(service_ns(service), inode, snapshot->root)) {
             return true;
         }

@@ -24,6 +24,8 @@ size_t service_cow_count(const struct service *service); /* under way */
 /* True while a pending snapshot holds this file. Leases, fresh chunks and truncation must then be
  * answered BUSY. */
 bool service_snapshot_holds(const struct service *service, const struct inode *inode);
+/* Whether a snapshot of the file is about to be taken. It must then get no close lock. */
+bool service_snapshot_is_pending(const struct service *service, const struct inode *file);
 /* Work on a file or a tree whose leases have ended as for a snapshot, and that gets no new ones. */
 struct service_hold {
     /* One slice. `walk` begins at the top, and `copy` is zeroed at first; both are released when
@@ -33,7 +35,8 @@ struct service_hold {
     void (*done)(struct op *take_op); /* in the turn of the last step */
     /* Replaces op_fail, so the op needs no request. Both it and `detail` may be NULL. */
     void (*failed)(struct op *take_op, enum gfs_err err, const char *detail);
-    /* It has one step, which changes nothing in the tree. The leases are found in their table. */
+    /* It has one step, which changes nothing in the tree. The leases are found in their table. Like
+     * any snapshot, it first waits for the files that mounts have closed early. */
     bool is_instant;
 };
 /* earlier_top: a tree that a hold of the same request has just left, and that stays held; or 0. */
