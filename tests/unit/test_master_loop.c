@@ -9,6 +9,7 @@
 
 #include "policy.pb-c.h"
 #include "rebuild.pb-c.h"
+#include "snapshots.pb-c.h"
 #include "trash.pb-c.h"
 
 #define REAPED 20000u /* a few slices of what is removed */
@@ -173,6 +174,28 @@ static void test_a_snapshot_of_many_files_shows_one_moment(void **state)
     uint32_t removed = before / 4 + (before % 4 == 3);
     assert_true(list("/s/flat") <= file_count() / 2 + before - removed);
     assert_true(list("/s/flat") + removed >= file_count() / 2);
+}
+
+static void test_a_clone_of_a_read_only_snapshot_shows_no_later_change(void **state)
+{
+    Gfs__SnapshotsChangeRequest create = GFS__SNAPSHOTS_CHANGE_REQUEST__INIT;
+    create.path = rig_bytes("/d");
+    create.name = rig_bytes("old");
+    assert_int_equal(rig_do(GFS_MSG_SNAPSHOTS_CREATE, &create), GFS_OK);
+    uint32_t done = 0;
+    begin_snapshot("/d/.snapshots/old", "/s");
+    watch_begin();
+    for (; !snapshot_ends(); done++) {
+        assert_int_equal(change_once(done), GFS_OK);
+    }
+    assert_int_equal(rig_end(&snapshot_answer), GFS_OK);
+    rig_free_msg(&snapshot_answer);
+    watch_end("clone");
+    assert_true(done > 0);
+    for (uint32_t i = 0; i < done; i++) {
+        assert_false(shows_change("/s", i));
+    }
+    assert_int_equal(list("/s/flat"), file_count() / 2);
 }
 
 static void explain_policy(const char *path, uint32_t files)
@@ -429,6 +452,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nothing_holds_the_loop, setup, watch_teardown),
         cmocka_unit_test_setup_teardown(test_a_snapshot_of_many_files_shows_one_moment, setup,
                                         watch_teardown),
+        cmocka_unit_test_setup_teardown(test_a_clone_of_a_read_only_snapshot_shows_no_later_change,
+                                        setup, watch_teardown),
         cmocka_unit_test_setup_teardown(test_no_look_at_all_files_holds_the_loop, setup_saved,
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_nothing_about_the_trash_holds_the_loop, setup,

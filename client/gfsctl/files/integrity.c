@@ -53,9 +53,10 @@ static enum ctl_exit integrity_snapshot(struct ctl *ctl)
 COMMAND("snapshot", "FROM TO", "make a copy-on-write snapshot of a file or tree",
         "TO must not exist, unless it ends in /: then it is a directory, created if needed, and "
         "the snapshot goes into it. Both sides stay writable, and a chunk is copied only when one "
-        "side writes to it. For read-only snapshots, see gfsctl snapshots.",
-        "gfsctl snapshot /films /films.monday", (0), 2, 2, ctl_no_check, integrity_snapshot,
-        ORGANIZE, 5);
+        "side writes to it. FROM may be in a read-only snapshot; see gfsctl snapshots.",
+        "gfsctl snapshot /films /films.monday\n"
+        "gfsctl snapshot /home/.snapshots/monday/ann /home/ann.monday",
+        (0), 2, 2, ctl_no_check, integrity_snapshot, ORGANIZE, 5);
 
 /* ---- checksum ---- */
 

@@ -166,10 +166,9 @@ static bool may_see(const struct namespace *ns, const void *user, const struct i
 }
 
 /* `id` may be that of a live inode, or 0. */
-static bool open_view(struct request *request, uint64_t id)
+static bool open_view(struct request *request, uint64_t id, bool is_changed)
 {
-    if (!request_has(request, REQUEST_READS_SNAPSHOTS) ||
-        request->change.write != REQUEST_NO_WRITE) {
+    if (!request_has(request, REQUEST_READS_SNAPSHOTS) || is_changed) {
         request->snapshot_err = GFS_ERR_IN_SNAPSHOT;
     } else if (ns_view_number(id) != 0 && request->snapshot_err == GFS_OK) {
         request->snapshot_err = ns_view_open(request->ns, id, may_see, &request->user);
@@ -180,15 +179,18 @@ static bool open_view(struct request *request, uint64_t id)
 uint32_t request_enter_snapshots(struct request *request)
 {
     uint32_t mark = ns_views_mark(request->ns);
+    bool writes = request->change.write != REQUEST_NO_WRITE;
     if (ns_view_number(request->file.id) != 0 && ns_view_exists(request->ns, request->file.id)) {
-        (void)open_view(request, request->file.id);
+        (void)open_view(request, request->file.id, writes);
     }
     for (uint32_t i = 0; i < request->path_count; i++) {
         struct request_path *path = &request->paths[i];
         if (path->at.err != GFS_ERR_IN_SNAPSHOT) {
             continue;
         }
-        path->address.enters_snapshots = open_view(request, path->address.base);
+        bool is_changed = path->access == NS_ACCESS_REPLACE ||
+                          (writes && request->file.access == REQUEST_NO_FILE);
+        path->address.enters_snapshots = open_view(request, path->address.base, is_changed);
         ns_resolve_any(request->ns, &path->address, NULL, NULL, path->stored_path, &path->at);
     }
     return mark;

@@ -16,9 +16,7 @@ enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct 
     struct policy *policy;
     enum gfs_err err = policy_make(ns, to, &policy);
     if (err == GFS_OK) {
-        /* Quotas, retention and snapshots belong to the place, so they are not copied. */
-        policy->set = said->set & ~(1u << POLICY_QUOTA_BYTES | 1u << POLICY_QUOTA_FILES);
-        policy->set &= ~(1u << POLICY_RETAIN_S | 1u << POLICY_RETAIN_MODE | 1u << POLICY_SNAPSHOTS);
+        policy->set = said->set & ~POLICY_OF_PLACE;
         memcpy(policy->values, said->values, sizeof(policy->values));
         memcpy(policy->label, said->label, sizeof(policy->label));
         policy_count_said(ns, 0, policy->set);

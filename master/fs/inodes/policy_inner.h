@@ -17,6 +17,11 @@ struct policy {
     UT_hash_handle hh;
 };
 
+/* Quotas, retention and snapshots belong to the place, so they are not copied. */
+#define POLICY_OF_PLACE                                                            \
+    (1U << POLICY_QUOTA_BYTES | 1U << POLICY_QUOTA_FILES | 1U << POLICY_RETAIN_S | \
+     1U << POLICY_RETAIN_MODE | 1U << POLICY_SNAPSHOTS)
+
 /* NULL: the directory sets nothing, except perhaps a goal. */
 struct policy *policy_at(const struct namespace *ns, const struct inode *dir);
 /* That of the directory, made if there is none. BUSY, NO_MEMORY. */

@@ -20,6 +20,8 @@
  * is never written, cut or made longer. What the walk has not passed and the copy has not got is as
  * it was at the beginning.
  */
+#include "namespace_snapshot.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <uthash.h>
@@ -32,7 +34,6 @@
 #include "snapshot_links.h"
 #include "snapshot_rare.h"
 
-#define SNAPSHOT_PART_CHUNKS  256u       /* shared at once; whole segments */
 #define SNAPSHOT_INODE_CHUNKS 4u         /* as much work as one inode */
 #define SNAPSHOT_RARE_BYTES   (1u << 20) /* of rare attributes in a slice */
 #define SNAPSHOT_TOUCH_NAMES  16u        /* of one file that are copied ahead of the walk */
@@ -67,7 +68,7 @@ enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *f
         err = GFS_ERR_NOT_FOUND; /* a base without a name */
     }
     if (err == GFS_OK && to != NULL) {
-        err = snapshot_check_target(ns, top->id, to);
+        err = snapshot_check_target(ns, inode_id(top), to);
     }
     if (err == GFS_OK && to != NULL) {
         err = quota_check_move(ns, top, NULL, to->dir, NULL);
@@ -75,7 +76,7 @@ enum gfs_err ns_snapshot_begin(struct namespace *ns, const struct ns_resolved *f
     if (err == GFS_OK) {
         bool is_beside = to != NULL && top->is_dir && to->dir == inode_parent(ns, top);
         *ret_snapshot = (struct ns_snapshot){.is_unnamed = to == NULL, .is_beside = is_beside};
-        ns_walk_init(&ret_snapshot->walk, top->id);
+        ns_walk_init(&ret_snapshot->walk, inode_id(top));
     }
     return err;
 }
@@ -116,6 +117,13 @@ static size_t snapshot_part_room_bytes(void)
            (SNAPSHOT_PART_CHUNKS / NS_SEGMENT + 1) * (size_t)RECORD_SEGMENT_MAX_BYTES;
 }
 
+enum gfs_err snapshot_share_part(struct namespace *ns, struct inode *copy, const struct inode *from,
+                                 uint32_t first, struct changes *changes)
+{
+    enum gfs_err err = changes_reserve(changes, snapshot_part_room_bytes());
+    return err == GFS_OK ? snapshot_share(ns, copy, from, first, changes) : err;
+}
+
 /* The copy that another name of the file has led to; NULL: none. */
 static struct inode *snapshot_linked(const struct namespace *ns, const struct ns_snapshot *snapshot,
                                      const struct inode *from)
@@ -140,10 +148,16 @@ static enum gfs_err snapshot_add_link(struct namespace *ns, struct inode *copy, 
     return err;
 }
 
-/* Copies the entry and its inode, with the first part of its chunks. into NULL: it is the top. */
-static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snapshot,
-                                 const struct dentry *entry, struct inode *into, int64_t now_ms,
-                                 struct changes *changes, struct inode **ret_copy)
+static bool snapshot_has_links(const struct namespace *ns, const struct inode *from)
+{
+    const Gfs__SavedRecord *saved = rare_of(ns, from)->saved;
+    return saved != NULL ? saved->names > 1
+                         : (from->is_view ? view_source(ns, from) : from)->has_links;
+}
+
+enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snapshot,
+                          const struct dentry *entry, struct inode *into, int64_t now_ms,
+                          struct changes *changes, struct inode **ret_copy)
 {
     const struct inode *from = dentry_inode(ns, entry);
     struct path_name name = dentry_name(ns, entry);
@@ -151,7 +165,7 @@ static enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snaps
     if (*ret_copy != NULL) {
         return snapshot_add_link(ns, *ret_copy, into, &name, now_ms, changes);
     }
-    bool has_links = from->has_links && into != NULL;
+    bool has_links = into != NULL && snapshot_has_links(ns, from);
     struct ns_rare_change rare = {0};
     enum gfs_err err = ns_reserve_inodes(ns, 1);
     if (err == GFS_OK && has_links) {
@@ -399,11 +413,8 @@ static bool snapshot_share_rest(struct snapshot_slice *slice, const struct inode
         if (slice->chunks_left < SNAPSHOT_PART_CHUNKS) {
             return false;
         }
-        slice->err = changes_reserve(slice->changes, snapshot_part_room_bytes());
-        if (slice->err == GFS_OK) {
-            slice->err =
-                snapshot_share(slice->ns, copy, from, snapshot->partial_chunk, slice->changes);
-        }
+        slice->err =
+            snapshot_share_part(slice->ns, copy, from, snapshot->partial_chunk, slice->changes);
         if (slice->err != GFS_OK) {
             return false;
         }

@@ -18,6 +18,7 @@
  * hold unacknowledged writes. Chunks that are already shared have neither.
  * Failures: a chunk with too few replicas (NO_REPLICA), timeout (BUSY), the source removed; the
  * copy then goes to the trash. A retry of the request takes over the work of its first try.
+ * A source in a read-only snapshot has no leases and cannot change, so copying begins at once.
  * Every other retry is first told of any progress, which gives the client more time.
  */
 #include <stdio.h>
@@ -45,6 +46,15 @@ static bool was_done(const struct op *op)
     const Gfs__SnapshotRequest *msg = (const void *)op->request->msg;
     struct opwindow_result result;
     return op_find_done(op, msg->op_id, &result);
+}
+
+static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *dir, const struct inode *inode, bool is_top)
+{
+    if (ns_access_file(ns, user, inode_id(inode), false) != GFS_OK) {
+        return "you may not read a file below it";
+    }
+    return is_top || ns_could_take(ns, user, dir, inode) ? NULL : SNAPSHOT_STAYS;
 }
 
 /* NULL: the snapshot gets no name. */
@@ -180,13 +190,19 @@ static void copy_slice(struct service_snapshot *snapshot)
     struct service *service = snapshot->service;
     bool more = !snapshot->copy.built;
     enum gfs_err err = GFS_OK;
-    if (more) {
+    if (more && ns_view_number(snapshot->root) != 0) {
+        const struct ns_user user = service_user(snapshot->op->request);
+        err = view_clone_run(&snapshot->clone, &user, service_wall_ms(), service_changes(service));
+        more = !snapshot->copy.built;
+        service_save(service);
+    } else if (more) {
         err = ns_snapshot_run(service_ns(service), &snapshot->copy, SNAPSHOT_COPY_SLICE,
                               service_wall_ms(), service_changes(service), &more);
         service_save(service);
     }
     if (err != GFS_OK) {
-        snapshot_fail(snapshot, err, snapshot_detail(err));
+        snapshot_fail(snapshot, err,
+                      err == GFS_ERR_ACCESS ? snapshot->clone.refused : snapshot_detail(err));
     } else if (!more && !finish(snapshot)) {
         snapshot_works(snapshot, false);
         loop_timer_arm(&snapshot->timer, SNAPSHOT_PAUSE_MS);
@@ -273,6 +289,8 @@ static void work_slice(struct service_work *work)
             run(snapshot);
             return;
         }
+    } else if (snapshot->is_range) {
+        snapshot_range_finish(snapshot);
     } else {
         copy_slice(snapshot);
     }
@@ -365,15 +383,6 @@ static enum gfs_err authorize(struct request *request)
     return err;
 }
 
-static const char *authorize_below(const struct namespace *ns, const struct ns_user *user,
-                                   const struct inode *dir, const struct inode *inode, bool is_top)
-{
-    if (ns_access_file(ns, user, inode_id(inode), false) != GFS_OK) {
-        return "you may not read a file below it";
-    }
-    return is_top || ns_could_take(ns, user, dir, inode) ? NULL : SNAPSHOT_STAYS;
-}
-
 static void take_retry(struct service_snapshot *snapshot, struct op *op)
 {
     if (snapshot->has_progress && !snapshot->was_reported) {
@@ -400,6 +409,11 @@ static void start(struct op *op, struct request *request)
         take_retry(snapshot, op);
         return;
     }
+    const struct inode *from = request->paths[0].at.inode;
+    if (from != NULL && ns_view_number(inode_id(from)) == NS_VIEW_ENTRANCE) {
+        op_fail(op, GFS_ERR_INVAL, 0, "name one snapshot, or a path in it");
+        return;
+    }
     struct ns_snapshot checked;
     const char *why = NULL;
     enum gfs_err err =
@@ -416,7 +430,17 @@ static void start(struct op *op, struct request *request)
         return;
     }
     snapshot->is_range = msg->range_length != 0;
-    snapshot_begin(snapshot);
+    if (ns_view_number(snapshot->root) == 0) {
+        snapshot_begin(snapshot);
+        return;
+    }
+    if (!snapshot->is_range) {
+        snapshot->copy = checked;
+        view_clone_init(&snapshot->clone, request->ns, &snapshot->copy, request->paths[1].at.dir,
+                        authorize_below);
+    }
+    snapshot->copying = true;
+    snapshot_works(snapshot, true);
 }
 
 void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t earlier_top,
@@ -438,7 +462,7 @@ void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t ea
 }
 
 const struct request_type request_snapshot = {
-    .flags = REQUEST_UNBOUNDED,
+    .flags = REQUEST_UNBOUNDED | REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .authorize = authorize,
     .authorize_below = authorize_below,

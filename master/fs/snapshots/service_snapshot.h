@@ -9,6 +9,7 @@
 #include <uthash.h>
 
 #include "master/core/service/core.h"
+#include "view_clone.h"
 
 #define SNAPSHOT_TODO_MAX    4096u /* the scan pauses at this backlog */
 #define SNAPSHOT_DELAYED_MAX 64U
@@ -28,6 +29,7 @@ struct service_snapshot {
     struct op *op; /* NULL: answered; the snapshot lives until its settle rounds end */
     uint64_t root;
     struct ns_snapshot copy;
+    struct view_clone clone;  /* if the source is in a read-only snapshot */
     uint64_t closes_until_ms; /* it waits for closed files, and holds nothing yet; 0: no longer */
     bool is_overdue;          /* it goes on without them */
     bool copying;

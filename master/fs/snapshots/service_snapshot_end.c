@@ -23,6 +23,7 @@ void snapshot_release(struct service_snapshot *take_snapshot)
     loop_timer_release(&take_snapshot->timer);
     ns_walk_release(&take_snapshot->look);
     ns_walk_release(&take_snapshot->hold_walk);
+    view_clone_release(&take_snapshot->clone);
     free(take_snapshot->todo);
     free(take_snapshot->leased);
     free(take_snapshot);

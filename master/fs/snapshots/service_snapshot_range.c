@@ -11,7 +11,10 @@ static enum gfs_err find_share(struct service *service, struct request *request,
                                struct ns_share *ret_share, const char **ret_why)
 {
     const Gfs__SnapshotRequest *msg = request->msg;
-    enum gfs_err err = request_find_session(service, request, ret_why);
+    enum gfs_err err = request->snapshot_err;
+    if (err == GFS_OK) {
+        err = request_find_session(service, request, ret_why);
+    }
     if (err == GFS_OK) {
         err = request_authorize_targets(request);
     }
@@ -46,6 +49,7 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
     struct ns_share share = {0};
     const char *why = NULL;
     request_init(&request, service_ns(service), snapshot->op->request);
+    uint32_t views = request_enter_snapshots(&request);
     enum gfs_err err = find_share(service, &request, &share, &why);
     if (err == GFS_OK &&
         (inode_id(share.from) != snapshot->root || journal_full(service_journal(service)))) {
@@ -66,6 +70,7 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
     if (err == GFS_OK) {
         err = ns_share(request.ns, &share, service_wall_ms(), service_changes(service));
     }
+    ns_views_release(request.ns, views);
     if (err != GFS_OK) {
         service_end_change(service);
         snapshot_fail(snapshot, err, why);

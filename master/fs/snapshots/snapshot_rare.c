@@ -39,7 +39,8 @@ static enum gfs_err pause_rules(const struct namespace *ns, const struct inode *
         return err;
     }
     uint8_t path[GFS_PATH_MAX_BYTES];
-    size_t path_bytes = ns_path(ns, from, path, sizeof(path));
+    const struct inode *live = inode_find(ns, from->id); /* a view has no such path */
+    size_t path_bytes = live != NULL ? ns_path(ns, live, path, sizeof(path)) : SIZE_MAX;
     err = add(ret_list, BUCKET_PAUSED_RULES_XATTR, rules);
     if (err == GFS_OK && path_bytes <= sizeof(path)) {
         err = add(ret_list, BUCKET_PAUSED_PATH_XATTR, (struct ns_bytes){path, path_bytes});
@@ -59,8 +60,9 @@ enum gfs_err snapshot_rare_prepare(struct namespace *ns, const struct ns_snapsho
     uint8_t buffer[NS_RARE_BUFFER_BYTES];
     Gfs__RareRecord record = rare_whole(ns, from, buffer);
     record.retention = NULL;
+    record.saved = NULL;
     bool pauses = !snapshot->is_unnamed && has(&record, BUCKET_LIFECYCLE_XATTR);
-    bool blocks = snapshot->is_beside && from->id == snapshot->walk.top &&
+    bool blocks = (from->is_view || (snapshot->is_beside && from->id == snapshot->walk.top)) &&
                   (has(&record, SHARING_XATTR) || has(&record, BUCKET_ACL_XATTR));
     if (!from->is_dir || !(pauses || blocks)) {
         return rare_prepare(ns, NULL, &record, changes, ret_change);

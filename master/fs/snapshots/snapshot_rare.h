@@ -4,7 +4,8 @@
  * They are the inode's own, except that a bucket's lifecycle rules are paused: they would delete
  * the objects that the snapshot is to keep. See docs/internals/disk-format-s3.md. A copy also has
  * no retention, legal hold or object lock. The copy of a bucket beside it gets a public access
- * block, since it would stay public after the original is made private.
+ * block, since it would stay public after the original is made private. So does any copy from a
+ * read-only snapshot.
  */
 #ifndef MASTER_SNAPSHOT_RARE_H
 #define MASTER_SNAPSHOT_RARE_H
