@@ -45,10 +45,10 @@ def test_clones_equal_their_snapshots_and_outlive_them(cluster, make_mount, fold
 @pytest.mark.fuse
 def test_a_clone_shares_chunks_until_either_side_is_written(cluster, mount):
     fill(cluster, "sub/gone", "sub/stays")
-    cluster.ok("policy", "set", "/d", "chunk_size=64K")
+    cluster.ok("policy", "set", "/d", "chunk_size=1M")
     with open(mount / "d/sub/long", "wb") as file:
         for index in 0, 255, 256, 700:
-            os.pwrite(file.fileno(), b"data", index * 65536)
+            os.pwrite(file.fileno(), b"data", index * MIB)
     for number in range(600):
         os.symlink("gone", mount / f"d/sub/{number}")
     cluster.ok("snapshots", "create", "/d", "s")

@@ -1,5 +1,6 @@
 /* The master names the entries of one directory that may differ. An inode that has lost one name
- * and gained another was renamed, so those two lines wait until the walk has ended. */
+ * and gained another was renamed, so those two lines wait until the walk has ended. The walk also
+ * enters added and removed directories, since either name may be in one. */
 #include "diff.h"
 
 #include <search.h>
@@ -14,11 +15,14 @@ struct name {
     char *path; /* NULL: it has been printed */
     Gfs__Attr attr;
     enum side side;
-    size_t earlier; /* the name of this inode and side that waited before it, from 1 */
+    bool is_modified; /* of the new side: the master has found more than a rename */
+    bool is_implied;  /* by the line of its directory, so it is printed only if it was renamed */
+    size_t earlier;   /* the name of this inode and side that waited before it, from 1 */
 };
 
 struct diff {
     const struct ctl *ctl;
+    const struct gfs_inode_attr *tops;
     struct out_list list;
     struct name *names; /* that only one side has */
     size_t count;
@@ -28,7 +32,7 @@ struct diff {
 
 struct level {
     struct diff *diff;
-    const char *paths[SIDES];
+    const char *paths[SIDES]; /* NULL: that side lacks the directory */
 };
 
 static void print_line(struct diff *diff, char mark, const char *change, bool is_dir,
@@ -64,19 +68,30 @@ static uint64_t original(const Gfs__Attr *attr)
     return attr->inode % (1ULL << GFS_SNAPSHOTS_SHIFT);
 }
 
+static bool implies_names(const struct level *level)
+{
+    return (level->paths[OLD] == NULL || level->paths[NEW] == NULL) &&
+           !ctl_has(level->diff->ctl, CTL_OPTION_RECURSIVE);
+}
+
 static snapshots_difference_fn visit;
 
 static void compare_dirs(struct level level, uint64_t from, uint64_t to)
 {
     const struct ctl *ctl = level.diff->ctl;
+    Gfs__SnapshotsDiffRequest msg = GFS__SNAPSHOTS_DIFF_REQUEST__INIT;
+    msg.from_inode = from;
+    msg.to_inode = to;
+    msg.only_from = level.paths[NEW] == NULL;
+    msg.only_to = level.paths[OLD] == NULL;
     enum gfs_err err =
-        snapshots_call_diff(ctl->fs, level.paths[NEW], (uint64_t[]){from, to}, visit, &level);
-    if (ctl_report(ctl, err) != CTL_OK) {
+        snapshots_call_diff(ctl->fs, level.paths[msg.only_from ? OLD : NEW], msg, visit, &level);
+    if (!(err == GFS_ERR_ACCESS && implies_names(&level)) && ctl_report(ctl, err) != CTL_OK) {
         level.diff->result = CTL_FAILED;
     }
 }
 
-/* A rename moves the change counter too. */
+/* A rename moves the change counter too. A master of release 0.5.0 does not set is_modified. */
 static bool differs_beyond_name(const Gfs__Attr *from, const Gfs__Attr *to)
 {
     return from->mtime_ms != to->mtime_ms || from->mtime_extra_ns != to->mtime_extra_ns ||
@@ -90,8 +105,8 @@ static void compare(struct diff *diff, struct name from, struct name to, bool is
     if (is_renamed) {
         print_line(diff, 'R', "renamed", is_dir(&to.attr), from.path, to.path);
     }
-    if (is_renamed ? differs_beyond_name(&from.attr, &to.attr)
-                   : from.attr.change != to.attr.change) {
+    if (to.is_modified || (is_renamed ? differs_beyond_name(&from.attr, &to.attr)
+                                      : from.attr.change != to.attr.change)) {
         print_line(diff, 'M', "modified", is_dir(&to.attr), NULL, to.path);
     }
     if (is_dir(&to.attr)) {
@@ -124,9 +139,22 @@ static struct name make_name(const struct level *level, const Gfs__SnapshotsDiff
     char *text = ctl_format("%.*s", (int)difference->name.len, (const char *)difference->name.data);
     const struct name name = {.path = ctl_join(level->paths[side], text),
                               .attr = side == OLD ? *difference->from : *difference->to,
-                              .side = side};
+                              .side = side,
+                              .is_modified = difference->is_modified,
+                              .is_implied = implies_names(level)};
     free(text);
     return name;
+}
+
+/* Of a directory that only one side has. Frees the path. */
+static void list_dir(struct diff *diff, struct name dir)
+{
+    struct level level = {.diff = diff};
+    uint64_t inodes[] = {diff->tops[OLD].inode, diff->tops[NEW].inode};
+    level.paths[dir.side] = dir.path;
+    inodes[dir.side] = dir.attr.inode;
+    compare_dirs(level, inodes[OLD], inodes[NEW]);
+    free(dir.path);
 }
 
 static bool visit(void *arg, const Gfs__SnapshotsDifference *difference)
@@ -144,20 +172,26 @@ static bool visit(void *arg, const Gfs__SnapshotsDifference *difference)
     if (!stays && to != NULL) {
         add_name(diff, make_name(level, difference, NEW));
     }
+    if (!stays && from != NULL && difference->is_removed) {
+        list_dir(diff, make_name(level, difference, OLD));
+    }
+    if (!stays && to != NULL && difference->is_added) {
+        list_dir(diff, make_name(level, difference, NEW));
+    }
     return !ctl_is_over(diff->ctl);
 }
 
 enum ctl_exit diff_print(const struct ctl *ctl, const char *dir,
                          const struct gfs_inode_attr tops[2])
 {
-    struct diff diff = {.ctl = ctl};
+    struct diff diff = {.ctl = ctl, .tops = tops};
     if (tops[OLD].change != tops[NEW].change) {
         print_line(&diff, 'M', "modified", true, NULL, dir);
     }
     compare_dirs((struct level){&diff, {dir, dir}}, tops[OLD].inode, tops[NEW].inode);
     for (size_t i = 0; i < diff.count; i++) {
         const struct name *name = &diff.names[i];
-        if (name->path != NULL) {
+        if (name->path != NULL && !name->is_implied) {
             print_line(&diff, name->side == OLD ? '-' : '+',
                        name->side == OLD ? "removed" : "added", is_dir(&name->attr), NULL,
                        name->path);

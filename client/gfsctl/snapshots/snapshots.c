@@ -16,7 +16,8 @@ static const char snapshots_help[] =
     "schedule.\n\n"
     "create names the snapshot after the time, unless NAME is given. list -R includes the "
     "directories below PATH. diff compares a snapshot with a second one or with the present, and "
-    "marks names as added (+), removed (-), modified (M) or renamed (R). rollback first takes a "
+    "marks names as added (+), removed (-), modified (M) or renamed (R); -R includes the contents "
+    "of added and removed directories. rollback first takes a "
     "snapshot of the present, and then restores the files that differ; --dry-run lists them. "
     "create, remove and rollback are for administrators. See docs/reference/snapshots.md.";
 
@@ -204,7 +205,7 @@ static const struct action {
 } ACTIONS[] = {
     {"create", "PATH [NAME]", 0, 1, run_create},
     {"list", "[-R] PATH", 0, 0, run_list},
-    {"diff", "PATH NAME [NAME]", 1, 2, run_diff},
+    {"diff", "[-R] PATH NAME [NAME]", 1, 2, run_diff},
     {"remove", "PATH NAME...", 1, INT32_MAX, run_remove},
     {"rollback", "[--dry-run] PATH NAME", 1, 1, run_rollback},
 };
@@ -227,7 +228,8 @@ static enum ctl_exit snapshots_check(struct ctl *ctl)
                          ctl->args[0]);
     }
     if (ctl->arg_count - 2 < action->names_min || ctl->arg_count - 2 > action->names_max ||
-        (ctl_has(ctl, CTL_OPTION_RECURSIVE) && action->run != run_list) ||
+        (ctl_has(ctl, CTL_OPTION_RECURSIVE) && action->run != run_list &&
+         action->run != run_diff) ||
         (ctl_has(ctl, CTL_OPTION_DRY_RUN) && action->run != run_rollback)) {
         return ctl_usage(ctl, "%s takes %s", action->name, action->operands);
     }

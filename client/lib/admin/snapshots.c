@@ -48,12 +48,9 @@ enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
     return GFS_OK;
 }
 
-enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, const uint64_t dirs[2],
+enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
                                  snapshots_difference_fn *each, void *arg)
 {
-    Gfs__SnapshotsDiffRequest msg = GFS__SNAPSHOTS_DIFF_REQUEST__INIT;
-    msg.from_inode = dirs[0];
-    msg.to_inode = dirs[1];
     ProtobufCMessage *copy = NULL;
     for (bool more = true; more;) {
         ProtobufCMessage *last = copy; /* has msg.after */

@@ -20,7 +20,7 @@ enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
 /* Returns false to stop. It may make further calls. */
 typedef bool snapshots_difference_fn(void *arg, const Gfs__SnapshotsDifference *difference);
 /* `path` is for error texts. */
-enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, const uint64_t dirs[2],
+enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
                                  snapshots_difference_fn *each, void *arg) GFS_MUST_CHECK;
 
 struct snapshots_space {

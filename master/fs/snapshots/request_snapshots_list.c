@@ -4,6 +4,7 @@
 
 #define PAGE_DIRS      64U
 #define PAGE_SNAPSHOTS 1000U
+#define PAGE_STEPS     20000U /* of ns_view_relate */
 
 static void parse_list(struct request *request)
 {
@@ -90,6 +91,39 @@ static void parse_diff(struct request *request)
     }
 }
 
+/* As ns_view_compare, for a directory that only this side has. */
+static enum gfs_err list_side(struct namespace *ns, const struct inode *dir, size_t side,
+                              struct path_name after, struct ns_view_page *ret_page)
+{
+    enum gfs_err err = ns_view_list(ns, dir, after, NS_VIEW_PAGE / 2, ret_page);
+    for (size_t i = ret_page->count; err == GFS_OK && i > 0; i--) {
+        struct ns_entry entry = ret_page->entries[i - 1], *pair = &ret_page->entries[2 * (i - 1)];
+        pair[side] = entry;
+        pair[1 - side] = (struct ns_entry){.name = entry.name};
+    }
+    ret_page->count *= 2;
+    return err;
+}
+
+static void describe(struct op *op, const struct inode *const dirs[2],
+                     const struct ns_entry pair[2], Gfs__SnapshotsDifference *difference,
+                     uint32_t *inout_steps)
+{
+    struct namespace *ns = service_ns(op->service);
+    difference->name = op_copy(op, pair->name.data, pair->name.len_bytes);
+    if (pair[0].inode != NULL) {
+        difference->from = op_make_attr(op, pair[0].inode);
+        difference->is_removed =
+            ns_view_relate(ns, pair[0].inode, dirs[1], inout_steps) == NS_VIEW_ABSENT;
+    }
+    if (pair[1].inode != NULL) {
+        enum ns_view_relation relation = ns_view_relate(ns, pair[1].inode, dirs[0], inout_steps);
+        difference->to = op_make_attr(op, pair[1].inode);
+        difference->is_added = relation == NS_VIEW_ABSENT;
+        difference->is_modified = relation == NS_VIEW_MODIFIED;
+    }
+}
+
 static enum gfs_err apply_diff(struct op *op, struct request *request)
 {
     const Gfs__SnapshotsDiffRequest *msg = request->msg;
@@ -97,9 +131,11 @@ static enum gfs_err apply_diff(struct op *op, struct request *request)
     const struct path_name after = {msg->after.data, (uint32_t)msg->after.len};
     struct ns_view_page page;
     enum gfs_err err = from->err != GFS_OK ? from->err : to->err;
+    const struct inode *dirs[] = {from->inode, to->inode};
     if (err == GFS_OK) {
-        err = ns_view_compare(request->ns, (const struct inode *[]){from->inode, to->inode}, after,
-                              &page);
+        err = msg->only_from || msg->only_to
+                  ? list_side(request->ns, dirs[msg->only_to], msg->only_to, after, &page)
+                  : ns_view_compare(request->ns, dirs, after, &page);
     }
     if (err != GFS_OK) {
         return err;
@@ -110,14 +146,16 @@ static enum gfs_err apply_diff(struct op *op, struct request *request)
     if (list == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    for (size_t i = 0; i < page.count / 2; i++) {
-        const struct ns_entry *pair = &page.entries[2 * i];
-        list[i]->name = op_copy(op, pair->name.data, pair->name.len_bytes);
-        list[i]->from = pair[0].inode != NULL ? op_make_attr(op, pair[0].inode) : NULL;
-        list[i]->to = pair[1].inode != NULL ? op_make_attr(op, pair[1].inode) : NULL;
+    size_t count = 0;
+    for (uint32_t steps = 0; count < page.count / 2 && steps < PAGE_STEPS; count++) {
+        describe(op, dirs, &page.entries[2 * count], list[count], &steps);
+    }
+    if (count < page.count / 2) {
+        page.last = page.entries[2 * count - 1].name;
+        page.more = true;
     }
     reply->differences = list;
-    reply->n_differences = page.count / 2;
+    reply->n_differences = count;
     reply->after = op_copy(op, page.last.data, page.more ? page.last.len_bytes : 0);
     return GFS_OK;
 }

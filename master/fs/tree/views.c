@@ -281,3 +281,70 @@ enum gfs_err ns_view_open(struct namespace *ns, uint64_t id, ns_view_prefer_fn *
     }
     return err == GFS_ERR_NOT_FOUND ? GFS_ERR_STALE_HANDLE : err;
 }
+
+/* ---- one inode at two moments ---- */
+
+static bool has_same_data(const struct inode *one, const struct inode *other)
+{
+    return one->mtime_ms == other->mtime_ms && one->mtime_extra_ns == other->mtime_extra_ns &&
+           one->mtime_sets == other->mtime_sets &&
+           (one->is_dir || one->length_bytes == other->length_bytes);
+}
+
+static bool has_same_policy(const struct ns_original *one, const struct ns_original *other)
+{
+    bool is_same = one->policy_set == other->policy_set;
+    for (uint32_t key = 0; key < POLICY_KEYS; key++) {
+        is_same &= (one->policy_set >> key & 1) == 0 ||
+                   one->policy_values[key] == other->policy_values[key];
+    }
+    return is_same;
+}
+
+static bool has_same_retention(const Gfs__RetentionRecord *one, const Gfs__RetentionRecord *other)
+{
+    return one->mode == other->mode && one->until_ms == other->until_ms &&
+           one->legal_hold == other->legal_hold && one->days == other->days &&
+           one->years == other->years;
+}
+
+/* Both are saved or live inodes. The owner includes the ACL. */
+static bool is_same(const struct namespace *ns, const struct inode *one, const struct inode *other)
+{
+    uint8_t buffers[2][NS_RARE_BUFFER_BYTES];
+    const ProtobufCBinaryData xattrs[] = {rare_whole(ns, one, buffers[0]).xattrs,
+                                          rare_whole(ns, other, buffers[1]).xattrs};
+    struct ns_original rest[2];
+    ns_original(ns, NULL, one, &rest[0]);
+    ns_original(ns, NULL, other, &rest[1]);
+    return has_same_data(one, other) && one->mode == other->mode && one->owner == other->owner &&
+           one->atime_ms == other->atime_ms && one->goal == other->goal &&
+           has_same_policy(&rest[0], &rest[1]) && rest[0].has_retention == rest[1].has_retention &&
+           has_same_retention(&rest[0].retention, &rest[1].retention) &&
+           xattrs[0].len == xattrs[1].len &&
+           (xattrs[0].len == 0 || memcmp(xattrs[0].data, xattrs[1].data, xattrs[0].len) == 0);
+}
+
+enum ns_view_relation ns_view_relate(struct namespace *ns, const struct inode *inode,
+                                     const struct inode *other, uint32_t *inout_steps)
+{
+    struct view_moment own, moment;
+    if (view_moment_init(&own, ns, ns_view_number(inode_id(inode))) != GFS_OK ||
+        view_moment_init(&moment, ns, ns_view_number(inode_id(other))) != GFS_OK) {
+        return NS_VIEW_SAME;
+    }
+    *inout_steps += 1 + own.span.count + 2 * moment.span.count;
+    uint64_t top = own.number != 0 ? own.top : moment.top, id = inode->id;
+    for (uint32_t depth = 0; inode->is_dir && id != top; depth++) {
+        const struct inode *dir = depth < DEPTH_MAX ? find_source(&moment, id) : NULL;
+        if (dir == NULL) {
+            return NS_VIEW_ABSENT;
+        }
+        *inout_steps += 1 + moment.span.count;
+        id = parent_at(ns, dir, 0);
+    }
+    const struct inode *then = find_source(&moment, inode->id);
+    return then == NULL || is_same(ns, inode->is_view ? view_source(ns, inode) : inode, then)
+               ? NS_VIEW_SAME
+               : NS_VIEW_MODIFIED;
+}

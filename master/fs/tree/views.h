@@ -74,4 +74,14 @@ enum gfs_err ns_view_add_entry(struct namespace *ns, const struct inode *dir, st
 enum gfs_err ns_view_compare(struct namespace *ns, const struct inode *const dirs[2],
                              struct path_name after, struct ns_view_page *ret_page) GFS_MUST_CHECK;
 
+enum ns_view_relation {
+    NS_VIEW_SAME, /* but for its names and its ctime; or a file that did not exist */
+    NS_VIEW_MODIFIED,
+    NS_VIEW_ABSENT, /* a directory that was not in the snapshots' tree */
+};
+/* Compares a view or a live inode with itself at the moment of `other`. Adds its cost to
+ * *inout_steps. */
+enum ns_view_relation ns_view_relate(struct namespace *ns, const struct inode *inode,
+                                     const struct inode *other, uint32_t *inout_steps);
+
 #endif
