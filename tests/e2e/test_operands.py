@@ -35,13 +35,14 @@ def test_find_prints_what_is_wanted(cluster):
     assert cluster.ok("find", "--name", "*.log", "/").lines == ["/logs/a.log", "/logs/old/b.log"]
     assert cluster.ok("find", "--name", "*.log", "--size", "+1k").lines == ["/logs/a.log"]
     assert cluster.ok("find", "--type", "f", "--size", "-11", "/logs").lines == ["/logs/old/b.log"]
-    assert cluster.ok("find", "--type", "d", "/logs").lines == ["/logs", "/logs/old"]
+    for word in "d", "dir", "directory":
+        assert cluster.ok("find", "--type", word, "/logs").lines == ["/logs", "/logs/old"]
     assert cluster.ok("find", "-0", "--name", "new*").out == b"/logs/old/new\nline\0"
     assert cluster.ok("find", "--newer", "1 hour ago", "--name", "a*").lines == ["/logs/a.log"]
     assert [entry["path"] for entry in cluster.json("find", "/logs/old")] == [
         "/logs/old", "/logs/old/b.log", "/logs/old/new\nline"]
     assert "none" in cluster.fails("find", "/none").err
-    for wrong in (["--size", "5"], ["--type", "x"], ["--newer", "soon"]):
+    for wrong in (["--size", "5"], ["--type", "x"], ["--type", "fifo"], ["--newer", "soon"]):
         assert cluster.ctl("find", *wrong).code == 2
 
 

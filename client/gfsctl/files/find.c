@@ -28,13 +28,26 @@ static bool find_size(const struct ctl *ctl, struct find *ret_find)
     return value_parse_size(text + 1, &ret_find->size_bytes);
 }
 
+/* Only the first letter counts afterwards. */
+static bool is_type(const char *text)
+{
+    static const char *const words[] = {"file",   "directory", "link",     "pipe",
+                                        "socket", "block",     "character"};
+    for (size_t i = 0; *text != '\0' && i < sizeof words / sizeof *words; i++) {
+        if (strncmp(words[i], text, strlen(text)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum ctl_exit find_check(struct ctl *ctl)
 {
     const char *size = ctl->values[CTL_OPTION_SIZE], *type = ctl->values[CTL_OPTION_TYPE];
     struct find find = {0};
     if (!find_size(ctl, &find))
         return ctl_usage(ctl, "--size: '%s' is not +SIZE or -SIZE, such as +100M or -1.5GiB", size);
-    if (type && (!type[0] || type[1] || !strchr("fdlpsbc", type[0])))
+    if (type && !is_type(type))
         return ctl_usage(ctl, "--type: invalid type '%s'; use f, d, l, p, s, b or c", type);
     return CTL_OK;
 }
