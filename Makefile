@@ -368,7 +368,7 @@ SIM_WRAP  := pthread_create pthread_join pthread_setname_np pthread_mutex_init \
              kv_keep_intact_prefix ram_usable_bytes ns_yield_is_due ns_yield_run \
              repair_plan repair_plan_move repair_victim collect_add collect_unknown auth_sha256 \
              ns_chunk_encode ns_chunk_decode ns_chunk_fill ns_chunk_create_coded stripes_share stripe_decode \
-             history_take history_has_many_leases service_delete_replica
+             history_take history_has_many_leases service_delete_replica rollback_step rollback_record
 $(BUILD)/tests/sim: $(SIM_O) $(SIM_UNDER) $(PROTO_O)
 	@mkdir -p $(@D)
 	$(call say,LINK)

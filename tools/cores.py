@@ -20,7 +20,7 @@ CORE_FOLDERS = {
     "master/fs/dedup", "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
     "master/fs/retention", "master/fs/sessions", "master/fs/snapshots", "master/fs/trash",
     "master/fs/tree", "master/objects/listing", "master/objects/versions", "master/objects/watch",
-    "master/objects/accounts", "master/cluster/signin",
+    "master/objects/accounts", "master/cluster/signin", "master/fs/rollback",
 }
 SHELLS = [
     "master/*/service_*", "master/*/request_*", "master/*_module.h",

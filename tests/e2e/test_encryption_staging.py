@@ -10,6 +10,7 @@ from test_encryption import found, new_key
 from test_s3_encryption import SSE_C
 from test_s3_forms import post, signed
 from test_s3_multipart import Upload
+from waiting import wait_until
 
 GATEWAY_OPTIONS = ("--part-wait-ms", "0")
 
@@ -111,12 +112,15 @@ def test_a_restore(site, bucket, folder, make_cluster, secret, leaks, has_older_
 def test_a_rollback_to_before_the_label(site, bucket, plain, secret):
     cluster, top = site.cluster, f"/{bucket}"
     cluster.ok("mkdir", top)
+    cluster.ok("set", "repair_grace_s", "0")
+    cluster.ok("policy", "set", top, "goal=2")  # migration gives up no replica
     cluster.put_bytes(secret, f"{top}/f")
     cluster.ok("snapshots", "create", top, "s")
     cluster.ok("rm", f"{top}/f")
     require_encryption(cluster, top)
     cluster.ok("snapshots", "rollback", top, "s")
-    assert not set(cluster.replicas(f"{top}/f")[0]) & set(plain)
+    wait_until(lambda: not set(cluster.replicas(f"{top}/f")[0]) & set(plain),
+               "the replicas that the snapshot had have left the plain disks")
 
 
 def test_a_resumed_put_that_replaces_an_encrypted_file(site, s3, bucket, folder, secret, leaks):

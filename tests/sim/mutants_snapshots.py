@@ -1,5 +1,6 @@
 """The planted bugs of read-only snapshots and replication, in the format of mutants.py."""
 
+DATA = "master/fs/rollback/restore_data.c"
 PAIR = "master/cluster/replication/pair.c"
 SNAPSHOT_MUTANTS = [
     ("snapshots: leases go on", "master/fs/snapshots/service_snapshot_settle.c",
@@ -12,6 +13,20 @@ SNAPSHOT_MUTANTS = [
      "inode_has_segment(saver->ns, file, at / NS_SEGMENT)", "at > 0"),
     ("snapshots: a removal drops what the one before needs", "master/fs/snapshots/history.c",
      "id < earlier->id && own == NULL", "false"),
+    ("snapshots: others go on during a rollback", "master/core/service/service_access.c",
+     "return waits ? GFS_ERR_BUSY : GFS_OK;", "return GFS_OK;"),
+    ("snapshots: a new leader forgets a rollback", "master/fs/image/image_record.c",
+     "record == NULL || record->name.len > GFS_NAME_MAX_BYTES", "record == NULL || record->id > 0"),
+    ("snapshots: a rollback loses its snapshot", "master/fs/snapshots/history.c",
+     "snapshot == saved_by_number(ns, rollback->snapshot)", "false"),
+    ("snapshots: a rollback keeps newer chunks", DATA,
+     "is_same = inode_chunk_held(ns, file, i) == inode_chunk_held(ns, source, i);", ""),
+    ("snapshots: a rollback does not journal a chunk's reference", DATA,
+     "record_put_chunk(ns, wanted, restore->changes);", ""),
+    ("snapshots: a rollback changes a file that has a name outside", "master/fs/rollback/step.c",
+     "has_name(step, file, false)", "false", "snapshots"),
+    ("snapshots: a directory that returns shows in other snapshots", DATA,
+     "keeps_id && restore->source->is_dir", "false", "snapshots"),
     ("replication: an offer counts as received", PAIR,
      "!pair_holds(peer, pair->next)", "pair->next == 0"),
     ("replication: a late request replaces the offer", PAIR,

@@ -180,6 +180,7 @@ static void run_one(struct worker *worker)
         [WORK_THEFT] = work_theft_run,         [WORK_FRESH] = work_fresh_run,
         [WORK_CODING] = work_coding_run,       [WORK_CA] = work_ca_run,
         [WORK_SNAPSHOTS] = work_snapshots_run, [WORK_EVENTS] = work_events_run,
+        [WORK_RESTORE] = work_restore_run,
     };
 
     runs[worker->kind](worker);
@@ -319,6 +320,7 @@ void work_begin(void)
     }
     if (sim->options.snapshots) {
         begin_operator(WORK_SNAPSHOTS);
+        begin_operator(WORK_RESTORE);
     }
     if (sim_has_users())
         begin_operator(WORK_THEFT);

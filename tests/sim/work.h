@@ -32,7 +32,7 @@
 #define WORK_FILES_MAX   12u /* shared ones, copies included */
 #define WORK_LOGS_MAX    8u
 #define WORK_REGIONS     12u
-#define WORK_WORKERS_MAX 30u
+#define WORK_WORKERS_MAX 31u
 #define WORK_PENDING_MAX 4u
 #define WORK_PATH_BYTES  40u
 #define WORK_TIMEOUT_MS  15000u
@@ -55,6 +55,7 @@ enum work_kind {
     WORK_CA,        /* one, in some runs with credentials */
     WORK_SNAPSHOTS, /* one, in runs with snapshots */
     WORK_EVENTS,    /* likewise */
+    WORK_RESTORE,   /* one, in runs with snapshots */
     WORK_KINDS,
 };
 
@@ -162,6 +163,8 @@ void work_copy_read_tree(struct worker *worker, const struct work_copy *tree);
 /* work_events.c */
 void work_events_run(struct worker *worker);
 
+/* work_restore.c */
+void work_restore_run(struct worker *worker);
 /* work_snapshots.c */
 void work_snapshots_run(struct worker *worker);
 /* Plays a scene; with --snapshots, some are taken meanwhile. */

@@ -89,4 +89,47 @@ static inline char *tree_dump(struct namespace *ns, uint64_t dir, const char *na
     return text;
 }
 
+/* Removes these fields from a dump, which are given as " name=". */
+static inline char *tree_dump_without(char *text, const char *const *fields)
+{
+    for (; *fields != NULL; fields++) {
+        char *to = text;
+        for (const char *from = text; *from != '\0';) {
+            if (strncmp(from, *fields, strlen(*fields)) == 0) {
+                from += 1 + strcspn(from + 1, " \n");
+            } else {
+                *to++ = *from++;
+            }
+        }
+        *to = '\0';
+    }
+    return text;
+}
+
+/* What a rollback restores: not times of change, nor policies. Inodes are numbered in the order of
+ * their first names, so that hard links still show. */
+static inline char *tree_dump_restorable(char *take_text)
+{
+    uint64_t *seen = calloc(strlen(take_text) + 1, sizeof(*seen));
+    char *text = NULL, *rest = take_text;
+    size_t count = 0, bytes = 0;
+    FILE *out = open_memstream(&text, &bytes);
+    assert(seen != NULL);
+    for (const char *at; (at = strstr(rest, " inode=")) != NULL;) {
+        size_t i = 0;
+        (void)fprintf(out, "%.*s", (int)(at - rest), rest);
+        seen[count] = strtoull(at + strlen(" inode="), &rest, 10);
+        while (seen[i] != seen[count]) {
+            i++;
+        }
+        count += i == count;
+        (void)fprintf(out, " number=%zu", i);
+    }
+    (void)fputs(rest, out);
+    (void)fclose(out);
+    free(seen);
+    free(take_text);
+    return tree_dump_without(text, (const char *[]){" change=", " policy=", NULL});
+}
+
 #endif

@@ -108,25 +108,6 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     return is_done ? CTL_OK : CTL_FAILED;
 }
 
-enum ctl_exit archive_roll_back(const struct ctl *ctl, const char *snapshot, const char *dir)
-{
-    struct run run = {.ctl = ctl,
-                      .source = {.ctl = ctl, .path = snapshot},
-                      .target = {.ctl = ctl, .path = dir},
-                      .is_restore = true,
-                      .is_rollback = true,
-                      .deletes = true,
-                      .is_dry = ctl_has(ctl, CTL_OPTION_DRY_RUN)};
-    gfs_set_session_name(ctl->fs, "gfsctl snapshots rollback");
-    bool is_done = tree_open_read_only(&run.source, dir) && to_cluster_run(&run);
-    if (is_done) {
-        (ctl->json ? print_json : print_text)(&run);
-    }
-    tree_close(&run.source);
-    tree_close(&run.target);
-    return is_done && run.tally.counts[TALLY_FAILED] == 0 ? CTL_OK : CTL_FAILED;
-}
-
 /* ---- replication ---- */
 
 static struct run run_between(struct archive_operand source, struct archive_operand target)
@@ -152,9 +133,6 @@ static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
         if (!keys_load(run, &copied->keys) || copied->keys == NULL) {
             return false;
         }
-    }
-    if (run->round->is_rollback) {
-        return true;
     }
     if (!accounts_load(run, has_new_keys) ||
         (has_new_keys && !keys_store(run, copied->keys, true))) {

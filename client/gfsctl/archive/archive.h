@@ -22,8 +22,6 @@ struct archive_operand {
 bool archive_contains(const char *path);
 /* Prints its failures and a summary. REQUIRES: at most one operand is local. */
 enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target);
-/* Likewise: makes the directory equal to one of its read-only snapshots, given by its path. */
-enum ctl_exit archive_roll_back(const struct ctl *ctl, const char *snapshot, const char *dir);
 
 /* One round of replication, between clusters. Prints only its failures. */
 bool archive_replicate(struct archive_operand source, struct archive_operand target,

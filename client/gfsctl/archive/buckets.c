@@ -85,13 +85,10 @@ void buckets_keep_settings(struct run *run, const struct run_pair *dir)
     }
     if (kept != NULL) {
         run->keeps_settings = true;
-        (void)ctl_fail(
-            run->ctl,
-            run->is_rollback
-                ? "warning: %s keeps its present settings: %s"
-                : "warning: %s keeps its present settings, which differ from the backup's: "
-                  "%s; to get the old ones, restore the bucket under a new name",
-            dir->to, kept);
+        (void)ctl_fail(run->ctl,
+                       "warning: %s keeps its present settings, which differ from the backup's: "
+                       "%s; to get the old ones, restore the bucket under a new name",
+                       dir->to, kept);
     }
     free(kept);
 }

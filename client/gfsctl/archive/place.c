@@ -308,16 +308,9 @@ static enum tally_outcome place_file(const struct place *place, uint64_t *ret_in
         source->goal = MAX(source->goal, target->goal);
         source->encrypted |= target->encrypted;
     }
-    /* The source's record may only state the id that this very file derives by itself. */
-    if (run->is_rollback && entry_is_file(target) && target->inode == source->origin &&
-        entry_xattr(source, OBJECT_RECORD_XATTR).len > 0) {
-        entry_fix_identity(place->pair->target);
-    }
     if (!place->is_shared && is_same_file(run, place->pair)) {
         *ret_inode = place->pair->target->inode;
-        bool is_restored = run->is_rollback && !entry_equal(source->attrs, target->attrs);
-        enum tally_outcome outcome = is_restored ? TALLY_COPIED : TALLY_UNCHANGED;
-        return run->is_dry || update_attrs(place) ? outcome : TALLY_FAILED;
+        return run->is_dry || update_attrs(place) ? TALLY_UNCHANGED : TALLY_FAILED;
     }
     if (lacks_valid_target(source)) {
         (void)ctl_fail(run->ctl,

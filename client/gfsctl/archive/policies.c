@@ -101,9 +101,7 @@ static uint64_t safer_in_target(const struct run_pair *dir)
 
 void policies_keep_safety(const struct run *run, const struct run_pair *dir)
 {
-    if (run->is_rollback && entry_is_dir(dir->target)) {
-        (void)keep(dir, UINT64_MAX);
-    } else if (!run->is_restore) {
+    if (!run->is_restore) {
         /* A backup keeps snapshots on a schedule of its own. */
         (void)keep(dir, run->round != NULL ? GFS_PAIR_OWN_POLICIES : BIT(NUMBER_SNAPSHOTS));
     }

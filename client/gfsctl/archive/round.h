@@ -12,7 +12,6 @@ struct archive_round {
     uint64_t common[2];   /* one that both have, the source's first; 0: there is none */
     uint64_t first_inode; /* the target's files from this number on are copies from `snapshot` */
     bool visits_all;      /* also the names that neither side has changed */
-    bool is_rollback;     /* the source is the target's own snapshot */
     bool allows_unencrypted;
     uint64_t keys_version;
 

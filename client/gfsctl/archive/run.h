@@ -17,7 +17,6 @@ struct run {
     char *origin;                   /* identifies the source */
     char *passphrase;               /* NULL: none was given */
     bool is_restore;                /* the source is itself a backup */
-    bool is_rollback;               /* or a read-only snapshot of the target */
     bool updates_standby;           /* the target is already a backup of it, in a cluster */
     bool has_marks;                 /* and all its files were copied with marks */
     Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */

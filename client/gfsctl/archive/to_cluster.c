@@ -103,13 +103,12 @@ static enum gfs_err remove_entries(struct walk *walk, const struct place *place)
     return stays ? GFS_ERR_RETAINED : GFS_OK;
 }
 
-/* After a failure nothing else is removed: the target may have the only good copy. A rollback has
- * kept that in a snapshot. */
+/* After a failure nothing else is removed: the target may have the only good copy. */
 static bool remove_target(struct walk *walk, const struct place *place)
 {
     struct run *run = walk->run;
     const struct run_pair *pair = place->pair;
-    if (run->tally.counts[TALLY_FAILED] > 0 && !is_in_upload(pair->to) && !run->is_rollback) {
+    if (run->tally.counts[TALLY_FAILED] > 0 && !is_in_upload(pair->to)) {
         return false;
     }
     if (!marks_check_target(run, pair)) {
@@ -125,7 +124,7 @@ static bool remove_target(struct walk *walk, const struct place *place)
         walk->retired_bucket = pair->target->bucket;
     }
     if (err == GFS_ERR_RETAINED && pair->source == NULL) {
-        if (!walk->has_warned_of_retention || (run->is_rollback && entry_is_file(pair->target))) {
+        if (!walk->has_warned_of_retention) {
             (void)ctl_fail(run->ctl, "warning: protected files are not removed: %s", pair->to);
         }
         walk->has_warned_of_retention = true;
@@ -152,9 +151,6 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
     policies_keep_safety(run, dir);
     buckets_warn_of_sharing(run, dir);
     bool is_same = dir->target != NULL && entry_equal(dir->source->attrs, dir->target->attrs);
-    if (run->is_dry && run->is_rollback && !is_same) {
-        run_count(run, TALLY_COPIED, dir->to);
-    }
     if (run->is_dry) {
         visit_entries(walk, dir, attr.inode);
         return true;
@@ -188,9 +184,7 @@ static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
         pair->target->inode == pair->source->origin) {
         return;
     }
-    if (!run->is_rollback) {
-        marks_prepare(run, pair->source);
-    }
+    marks_prepare(run, pair->source);
     if (pair->target != NULL && entry_is_dir(pair->source) != entry_is_dir(pair->target)) {
         if (!run_check_type(run, pair) || !remove_target(walk, &place)) {
             return;
@@ -239,7 +233,7 @@ static bool check_target(struct run *run)
     if (!tree_open_live(target)) {
         return false;
     }
-    if (!run->is_rollback && strcmp(source->cluster, target->cluster) == 0 &&
+    if (strcmp(source->cluster, target->cluster) == 0 &&
         (paths_inside(source->path, target->path) || paths_inside(target->path, source->path))) {
         return ctl_fail(run->ctl, "%s and %s overlap in the same cluster", source->path,
                         target->path) == CTL_OK;
@@ -249,7 +243,7 @@ static bool check_target(struct run *run)
         return true;
     }
     char *had_origin = entry_text(entry_xattr(target->top, RUN_ORIGIN_XATTR));
-    bool may_change = run->is_rollback || run_check_target(run, had_origin);
+    bool may_change = run_check_target(run, had_origin);
     run->updates_standby = !run->is_restore && strcmp(had_origin, run->origin) == 0;
     run->has_marks = run->updates_standby && entry_xattr(target->top, MARKS_XATTR).len > 0;
     free(had_origin);
@@ -274,13 +268,10 @@ static void mark_top(struct run *run, bool is_end)
     entry_set_xattr(wanted, MARKS_XATTR, has_marks ? "1" : NULL, 1);
 }
 
-/* A quota of the root would also count the partial files, so it is off meanwhile. An interrupted
- * rollback could not set it again. */
+/* A quota of the root would also count the partial files, so it is off meanwhile. */
 static bool set_top(struct run *run, bool is_end)
 {
-    if (!run->is_rollback) {
-        mark_top(run, is_end);
-    }
+    mark_top(run, is_end);
     if (!tree_open_live(&run->target)) {
         return false;
     }
@@ -288,8 +279,7 @@ static bool set_top(struct run *run, bool is_end)
     if (top.target == NULL) {
         return ctl_fail(run->ctl, "%s: was removed meanwhile", top.to) == CTL_OK;
     }
-    return policies_copy(run->target.ctl, &top,
-                         is_end || run->is_rollback || top.target->inode != TREE_ROOT_INODE) &&
+    return policies_copy(run->target.ctl, &top, is_end || top.target->inode != TREE_ROOT_INODE) &&
            buckets_set_dir_attrs(run, &top, top.target->inode);
 }
 
@@ -306,7 +296,7 @@ static bool begin(struct walk *walk)
 static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
 {
     struct run *run = walk->run;
-    bool has_failed = run->tally.counts[TALLY_FAILED] > 0 && !run->is_rollback;
+    bool has_failed = run->tally.counts[TALLY_FAILED] > 0;
     if (has_failed && run->deletes) {
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
@@ -319,8 +309,7 @@ bool to_cluster_run(struct run *run)
 {
     struct walk walk = {.run = run};
     Gfs__AccessKeysReply *keys = NULL;
-    bool is_done = check_target(run) &&
-                   (run->is_rollback || (cipher_check_cluster(run) && keys_load(run, &keys))) &&
+    bool is_done = check_target(run) && cipher_check_cluster(run) && keys_load(run, &keys) &&
                    (run->is_dry || begin(&walk)) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, place_run_job, run);
     if (is_done) {

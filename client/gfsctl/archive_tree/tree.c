@@ -296,20 +296,6 @@ bool tree_open_live(struct tree *tree)
     return true;
 }
 
-bool tree_open_read_only(struct tree *tree, const char *live_path)
-{
-    struct gfs *fs = tree->ctl->fs;
-    struct gfs_attr attr;
-    tree->live_path = live_path;
-    if (!data_check(tree->ctl, gfs_stat(fs, tree->path, &attr)) ||
-        !data_check(tree->ctl, gfs_s3_keys(fs, NULL, NULL, add_key_directory, tree))) {
-        return false;
-    }
-    add_gateway_root(tree, TREE_BUCKETS_DIR);
-    tree->top = tree_describe(tree, tree->path, attr.inode);
-    return tree->top != NULL;
-}
-
 bool tree_open_view(struct tree *tree, uint64_t top, const Gfs__AccessKeysReply *keys)
 {
     tree->live_path = tree->path;

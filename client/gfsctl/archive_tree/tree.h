@@ -40,8 +40,6 @@ struct tree {
 };
 
 bool tree_open_snapshot(struct tree *tree);
-/* The path is that of a read-only snapshot of this directory. */
-bool tree_open_read_only(struct tree *tree, const char *live_path);
 /* The path is that of the live directory, and `top` its number in a read-only snapshot. keys: those
  * inside it, as from keys_load; NULL: it asks the cluster. */
 bool tree_open_view(struct tree *tree, uint64_t top, const Gfs__AccessKeysReply *keys);

@@ -136,6 +136,32 @@ static bool begin(struct worker *worker, Gfs__PairOffer *offer, struct archive_r
     return ctl_report(&worker->ctl, err) == CTL_OK;
 }
 
+/* Returns the standby to one of the pair's snapshots. prefix: as for snapshots_roll_back. */
+static bool roll_back(struct worker *worker, uint64_t snapshot, const char *prefix)
+{
+    Gfs__PairOffer offer = GFS__PAIR_OFFER__INIT;
+    offer.snapshot = offer.common = snapshot;
+    if (!begin(worker, &offer, &(struct archive_round){0})) {
+        return false;
+    }
+    /* What a round has set aside there would count as moved out, and would come back as a copy. */
+    archive_remove_partial_files(&worker->ctl, worker->info->path);
+    char *name = ctl_format(GFS_PAIR_SNAPSHOT_PREFIX "%016" PRIx64, snapshot);
+    bool is_done = snapshots_roll_back(&worker->ctl, worker->info->path, name, prefix);
+    free(name);
+    return is_done;
+}
+
+/* A demoted primary first discards its unsent changes, which needs neither space nor data. */
+static bool discard_own_changes(struct worker *worker, const Gfs__PairOffer *offer)
+{
+    const Gfs__PairState *state = worker->info->state;
+    bool has_some = state->own != 0 && state->is_complete && offer->common != 0 &&
+                    offer->common != state->own && offer->snapshot != 0 &&
+                    state->applying != offer->snapshot;
+    return !has_some || roll_back(worker, offer->common, NULL);
+}
+
 static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply, bool visits_all)
 {
     Gfs__PairOffer *offer = reply->offer;
@@ -153,7 +179,7 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
         return false;
     }
     bool is_done =
-        begin(worker, offer, &round) &&
+        discard_own_changes(worker, offer) && begin(worker, offer, &round) &&
         archive_replicate((struct archive_operand){.ctl = &worker->peer.ctl, .path = reply->path},
                           (struct archive_operand){.ctl = &worker->ctl, .path = worker->info->path},
                           &round, &worker->accounts);
@@ -255,29 +281,8 @@ bool worker_round(struct worker *worker)
 bool worker_roll_back(struct worker *worker)
 {
     const Gfs__PairState *state = worker->info->state;
-    struct archive_round round = {.is_rollback = true};
-    Gfs__PairOffer offer = GFS__PAIR_OFFER__INIT;
-    offer.snapshot = offer.common = state->own != 0 ? state->own : state->common;
+    uint64_t snapshot = state->own != 0 ? state->own : state->common;
     start_afresh(worker);
-    if (state->applying == 0 || !state->is_complete || offer.snapshot == 0) {
-        return true;
-    }
-    if (state->applying != offer.snapshot) {
-        char *name = connect_writer(worker)
-                         ? snapshots_create_dated(&worker->ctl, worker->info->path, "unfinished")
-                         : NULL;
-        if (name == NULL) {
-            return false;
-        }
-        (void)ctl_fail(&worker->ctl,
-                       "note: rolling back an unfinished round; the snapshot %s keeps its files",
-                       name);
-        free(name);
-    }
-    if (!begin(worker, &offer, &round)) {
-        return false;
-    }
-    const struct archive_operand self = {.ctl = &worker->ctl, .path = worker->info->path};
-    round.snapshot = round.common[0] = round.common[1];
-    return archive_replicate(self, self, &round, &worker->accounts);
+    return state->applying == 0 || !state->is_complete || snapshot == 0 ||
+           roll_back(worker, snapshot, state->applying != snapshot ? "unfinished" : NULL);
 }

@@ -16,6 +16,7 @@ struct name {
     Gfs__Attr attr;
     enum side side;
     bool is_modified; /* of the new side: the master has found more than a rename */
+    bool is_same;     /* its change counter may have moved all the same, as by a rollback */
     bool is_implied;  /* by the line of its directory, so it is printed only if it was renamed */
     size_t earlier;   /* the name of this inode and side that waited before it, from 1 */
 };
@@ -106,7 +107,7 @@ static void compare(struct diff *diff, struct name from, struct name to, bool is
         print_line(diff, 'R', "renamed", is_dir(&to.attr), from.path, to.path);
     }
     if (to.is_modified || (is_renamed ? differs_beyond_name(&from.attr, &to.attr)
-                                      : from.attr.change != to.attr.change)) {
+                                      : from.attr.change != to.attr.change && !to.is_same)) {
         print_line(diff, 'M', "modified", is_dir(&to.attr), NULL, to.path);
     }
     if (is_dir(&to.attr)) {
@@ -141,6 +142,7 @@ static struct name make_name(const struct level *level, const Gfs__SnapshotsDiff
                               .attr = side == OLD ? *difference->from : *difference->to,
                               .side = side,
                               .is_modified = difference->is_modified,
+                              .is_same = difference->is_same,
                               .is_implied = implies_names(level)};
     free(text);
     return name;
@@ -181,11 +183,29 @@ static bool visit(void *arg, const Gfs__SnapshotsDifference *difference)
     return !ctl_is_over(diff->ctl);
 }
 
+static bool take_self(void *ret_is_same, const Gfs__SnapshotsDifference *difference)
+{
+    *(bool *)ret_is_same = difference->name.len == 0 && difference->is_same;
+    return false;
+}
+
+static bool is_top_modified(const struct diff *diff, const char *dir)
+{
+    Gfs__SnapshotsDiffRequest msg = GFS__SNAPSHOTS_DIFF_REQUEST__INIT;
+    bool is_same = false;
+    msg.from_inode = diff->tops[OLD].inode;
+    msg.to_inode = diff->tops[NEW].inode;
+    msg.only_self = true;
+    return diff->tops[OLD].change != diff->tops[NEW].change &&
+           (snapshots_call_diff(diff->ctl->fs, dir, msg, take_self, &is_same) != GFS_OK ||
+            !is_same);
+}
+
 enum ctl_exit diff_print(const struct ctl *ctl, const char *dir,
                          const struct gfs_inode_attr tops[2])
 {
     struct diff diff = {.ctl = ctl, .tops = tops};
-    if (tops[OLD].change != tops[NEW].change) {
+    if (is_top_modified(&diff, dir)) {
         print_line(&diff, 'M', "modified", true, NULL, dir);
     }
     compare_dirs((struct level){&diff, {dir, dir}}, tops[OLD].inode, tops[NEW].inode);

@@ -1,12 +1,11 @@
 #include "snapshots.h"
 
 #include <string.h>
-#include <time.h>
 
-#include "client/gfsctl/archive/archive.h"
 #include "client/lib/admin/admin.h"
 #include "diff.h"
 #include "gfs_limits.h"
+#include "rollback.h"
 
 #define NAME_TRIES 100U
 
@@ -17,20 +16,13 @@ static const char snapshots_help[] =
     "create names the snapshot after the time, unless NAME is given. list -R includes the "
     "directories below PATH. diff compares a snapshot with a second one or with the present, and "
     "marks names as added (+), removed (-), modified (M) or renamed (R); -R includes the contents "
-    "of added and removed directories. rollback first takes a "
-    "snapshot of the present, and then restores the files that differ; --dry-run lists them. "
+    "of added and removed directories.\n\nrollback takes a "
+    "snapshot of the present, and then returns PATH to its state in NAME, which may be a snapshot "
+    "of a directory above. It copies no data. --dry-run lists the differences. --force also "
+    "restores files where more users can read them than in the snapshot. "
     "create, remove and rollback are for administrators. See docs/reference/snapshots.md.";
 
-char *snapshots_dated_name(const char *prefix, unsigned number)
-{
-    char text[OUT_TIME_TEXT_BYTES] = "";
-    const time_t now_s = time(NULL);
-    (void)strftime(text, sizeof text, GFS_SNAPSHOTS_TIME, gmtime_r(&now_s, &(struct tm){0}));
-    return number == 1 ? ctl_format("%s-%s", prefix, text)
-                       : ctl_format("%s-%s-%u", prefix, text, number);
-}
-
-char *snapshots_create_dated(const struct ctl *ctl, const char *dir, const char *prefix)
+static char *create_dated(const struct ctl *ctl, const char *dir, const char *prefix)
 {
     enum gfs_err err = GFS_ERR_EXISTS;
     for (unsigned i = 1; i <= NAME_TRIES && err == GFS_ERR_EXISTS; i++) {
@@ -74,8 +66,8 @@ static enum ctl_exit run_create(const struct ctl *ctl, const char *dir)
         ctl_report(ctl, snapshots_call_create(ctl->fs, dir, ctl->args[2])) != CTL_OK) {
         return CTL_FAILED;
     }
-    char *name = ctl->arg_count > 2 ? ctl_escape(ctl->args[2], false)
-                                    : snapshots_create_dated(ctl, dir, "manual");
+    char *name =
+        ctl->arg_count > 2 ? ctl_escape(ctl->args[2], false) : create_dated(ctl, dir, "manual");
     if (name == NULL) {
         return CTL_FAILED;
     }
@@ -157,42 +149,9 @@ static enum ctl_exit run_remove(const struct ctl *ctl, const char *dir)
     return result;
 }
 
-static bool is_in_standby(const struct ctl *ctl, const char *dir)
-{
-    const Gfs__ReplicationListRequest msg = GFS__REPLICATION_LIST_REQUEST__INIT;
-    Gfs__ReplicationListReply *list = NULL;
-    bool is_inside = false;
-    enum gfs_err err = archive_call_pair(ctl->fs, GFS_MSG_REPLICATION_LIST, &msg.base, NULL, &list);
-    for (size_t i = 0; err == GFS_OK && i < list->n_pairs; i++) {
-        is_inside |=
-            !list->pairs[i]->state->is_primary && paths_inside(dir, list->pairs[i]->path) != NULL;
-    }
-    gfs__replication_list_reply__free_unpacked(list, NULL);
-    return is_inside;
-}
-
 static enum ctl_exit run_rollback(const struct ctl *ctl, const char *dir)
 {
-    struct gfs_inode_attr top;
-    if (!find_top(ctl, dir, ctl->args[2], &top)) {
-        return CTL_FAILED;
-    }
-    if (is_in_standby(ctl, dir)) {
-        return ctl_fail(ctl, "%s: a standby is read-only; promote it first", dir);
-    }
-    if (!ctl_has(ctl, CTL_OPTION_DRY_RUN)) {
-        char *name = snapshots_create_dated(ctl, dir, "before-rollback");
-        if (name == NULL) {
-            return CTL_FAILED;
-        }
-        (void)ctl_fail(ctl, "note: the present files are kept in the snapshot %s", name);
-        free(name);
-    }
-    char *path = path_of(dir, ctl->args[2]);
-    interrupt_install();
-    enum ctl_exit result = archive_roll_back(ctl, path, dir);
-    free(path);
-    return result;
+    return rollback_command(ctl, dir, ctl->args[2]);
 }
 
 /* ---- the command line ---- */
@@ -207,7 +166,7 @@ static const struct action {
     {"list", "[-R] PATH", 0, 0, run_list},
     {"diff", "[-R] PATH NAME [NAME]", 1, 2, run_diff},
     {"remove", "PATH NAME...", 1, INT32_MAX, run_remove},
-    {"rollback", "[--dry-run] PATH NAME", 1, 1, run_rollback},
+    {"rollback", "[--dry-run] [--force] PATH NAME", 1, 1, run_rollback},
 };
 
 static const struct action *find_action(const struct ctl *ctl)
@@ -230,7 +189,8 @@ static enum ctl_exit snapshots_check(struct ctl *ctl)
     if (ctl->arg_count - 2 < action->names_min || ctl->arg_count - 2 > action->names_max ||
         (ctl_has(ctl, CTL_OPTION_RECURSIVE) && action->run != run_list &&
          action->run != run_diff) ||
-        (ctl_has(ctl, CTL_OPTION_DRY_RUN) && action->run != run_rollback)) {
+        ((ctl_has(ctl, CTL_OPTION_DRY_RUN) || ctl_has(ctl, CTL_OPTION_MACHINE_ANYWAY)) &&
+         action->run != run_rollback)) {
         return ctl_usage(ctl, "%s takes %s", action->name, action->operands);
     }
     for (int i = 2; i < ctl->arg_count; i++) {
@@ -252,12 +212,12 @@ static enum ctl_exit snapshots_run(struct ctl *ctl)
     return result;
 }
 
-COMMAND("snapshots", "create|list|diff|remove|rollback [-R] [--dry-run] PATH [NAME...]",
+COMMAND("snapshots", "create|list|diff|remove|rollback [-R] [--dry-run] [--force] PATH [NAME...]",
         "manage the read-only snapshots of a directory", snapshots_help,
         "gfsctl snapshots create /home monday\n"
         "gfsctl snapshots list -R /\n"
         "gfsctl snapshots diff /home monday\n"
         "gfsctl snapshots rollback /home monday\n"
         "gfsctl snapshots remove /home monday",
-        (CTL_WITH(RECURSIVE), CTL_WITH(DRY_RUN)), 2, -1, snapshots_check, snapshots_run, ORGANIZE,
-        6, .paths = CTL_PATHS_SECOND);
+        (CTL_WITH(RECURSIVE), CTL_WITH(DRY_RUN), CTL_WITH(MACHINE_ANYWAY)), 2, -1, snapshots_check,
+        snapshots_run, ORGANIZE, 6, .paths = CTL_PATHS_SECOND);

@@ -6,7 +6,9 @@
 
 /* A name with the time, on the heap. number: from 1, for further ones in the same second. */
 char *snapshots_dated_name(const char *prefix, unsigned number);
-/* Takes a snapshot with such a name, and returns that. NULL: it failed, and has said why. */
-char *snapshots_create_dated(const struct ctl *ctl, const char *dir, const char *prefix);
+/* Rolls the directory back to its snapshot `name`, after taking one with such a name, unless the
+ * prefix is NULL. Prints its failures. */
+bool snapshots_roll_back(const struct ctl *ctl, const char *dir, const char *name,
+                         const char *prefix);
 
 #endif

@@ -26,6 +26,17 @@ enum gfs_err snapshots_call_remove(struct gfs *fs, const char *path, const char 
     return change(fs, GFS_MSG_SNAPSHOTS_REMOVE, "remove a snapshot of", path, name);
 }
 
+enum gfs_err snapshots_call_rollback(struct gfs *fs, const char *path,
+                                     Gfs__SnapshotsRollbackRequest msg,
+                                     Gfs__SnapshotsRollbackReply **ret_reply)
+{
+    uint8_t id[FS_ID_BYTES];
+    msg.path = call_bytes(path);
+    msg.op_id = msg.is_dry ? msg.op_id : fs_make_id(fs, id);
+    return newer_request(fs, GFS_MSG_SNAPSHOTS_ROLLBACK, &msg.base, "roll back", path,
+                         "rollbacks by the master", ret_reply);
+}
+
 enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
                                  void (*each)(void *arg, const Gfs__SnapshotsOfDir *dir), void *arg)
 {

@@ -17,6 +17,11 @@ enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
                                  void (*each)(void *arg, const Gfs__SnapshotsOfDir *dir),
                                  void *arg) GFS_MUST_CHECK;
 
+/* It fills in msg.path and the operation's id. *ret_reply is to be freed. */
+enum gfs_err snapshots_call_rollback(struct gfs *fs, const char *path,
+                                     Gfs__SnapshotsRollbackRequest msg,
+                                     Gfs__SnapshotsRollbackReply **ret_reply) GFS_MUST_CHECK;
+
 /* Returns false to stop. It may make further calls. */
 typedef bool snapshots_difference_fn(void *arg, const Gfs__SnapshotsDifference *difference);
 /* `path` is for error texts. */

@@ -394,6 +394,9 @@ void pipeline_receive(struct service *service, struct rpc_request *take_request)
 
 enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode)
 {
+    if (inode != NULL && ns_rollback_covers(op->ns, inode_id(inode))) {
+        return GFS_ERR_BUSY;
+    }
     if (rpc_standby_writer(op->request->peer_id) == 0) {
         return service_pairing(op->service, inode) >= SERVICE_STANDBY ? GFS_ERR_STANDBY : GFS_OK;
     }
@@ -407,7 +410,8 @@ static enum gfs_err check_again(struct op *op, struct request *ret_request, cons
 {
     struct service *service = op->service;
     request_init(ret_request, service->parts.ns, op->request);
-    enum gfs_err err = identify(service, ret_request, ret_why);
+    enum gfs_err err = request_check_rollback(ret_request, ret_why);
+    err = err == GFS_OK ? identify(service, ret_request, ret_why) : err;
     FOR_MODULES_WITH (may_resume) {
         err = err == GFS_OK && !module->may_resume(service, ret_request) ? GFS_ERR_BUSY : err;
     }

@@ -8,6 +8,7 @@
 #ifndef MASTER_SERVICE_REQUEST_H
 #define MASTER_SERVICE_REQUEST_H
 
+#include "gfs_progress.h"
 #include "master.pb-c.h"
 #include "service.h"
 
@@ -206,6 +207,8 @@ enum request_flag {
     REQUEST_WATCHES_CONN = 1 << 18,    /* modules learn when its connection closes */
     REQUEST_READS_SNAPSHOTS = 1 << 19, /* its targets may be views, which last one turn */
     REQUEST_NOT_REPLICATED = 1 << 20,  /* it changes only what a standby sets for itself */
+    REQUEST_LISTS_TREE = 1 << 28,      /* its reply shows names at any depth below its path */
+    REQUEST_ROLLS_BACK = 1 << 29,      /* it may be the retry of the rollback that is under way */
     REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,
 };
 
@@ -276,6 +279,10 @@ enum gfs_err request_find_file(struct request *request) GFS_MUST_CHECK;
 struct ns_user service_user(const struct rpc_request *request);
 /* Checks the declared access to the file and the paths. A request without any is denied. */
 enum gfs_err request_authorize_targets(struct request *request) GFS_MUST_CHECK;
+#define REQUEST_AWAITS_ROLLBACK GFS_IN_PROGRESS "a rollback to a snapshot"
+/* BUSY: it could see or disturb a directory that is being rolled back. */
+enum gfs_err request_check_rollback(const struct request *request,
+                                    const char **ret_why) GFS_MUST_CHECK;
 /* Checks all permissions but those inside a tree. *ret_detail may be NULL or point to `buffer`. */
 enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
                                const char **ret_detail) GFS_MUST_CHECK;

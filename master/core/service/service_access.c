@@ -154,9 +154,38 @@ static enum gfs_err refuse_snapshot(struct request *request, char buffer[REQUEST
     return request->snapshot_err;
 }
 
+static bool is_rolled_back(const struct namespace *ns, const struct inode *inode)
+{
+    return inode != NULL && ns_rollback_covers(ns, inode_id(inode));
+}
+
+enum gfs_err request_check_rollback(const struct request *request, const char **ret_why)
+{
+    const struct namespace *ns = request->ns;
+    if (ns_rollback(ns) == NULL || request_has(request, REQUEST_ROLLS_BACK)) {
+        return GFS_OK;
+    }
+    bool is_of_tree = request->recursive || request_has(request, REQUEST_LISTS_TREE);
+    bool waits = request->historic || (request->file.access != REQUEST_NO_FILE &&
+                                       ns_rollback_covers(ns, request->file.id));
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        const struct ns_resolved *at = &request->paths[i].at;
+        waits |= at->links > 0 || is_rolled_back(ns, at->dir) || is_rolled_back(ns, at->inode) ||
+                 (at->address.base != 0 && ns_rollback_covers(ns, at->address.base)) ||
+                 (is_of_tree && ns_rollback_overlaps(ns, at->inode));
+    }
+    if (waits) {
+        *ret_why = REQUEST_AWAITS_ROLLBACK;
+    }
+    return waits ? GFS_ERR_BUSY : GFS_OK;
+}
+
 enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENIAL_BYTES],
                                const char **ret_detail)
 {
+    if (request_check_rollback(request, ret_detail) != GFS_OK) {
+        return GFS_ERR_BUSY;
+    }
     if (request->refuses_caller) {
         *ret_detail = explain_caller(request, buffer);
         return GFS_ERR_ACCESS;

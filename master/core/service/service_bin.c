@@ -22,13 +22,23 @@ static bool find_keep_s(const struct service *service, const struct ns_resolved 
     return is_said || below_s > 0;
 }
 
+const struct ns_bin *service_own_bin(const struct service *service, const struct ns_resolved *at,
+                                     bool moves, struct service_bin *inout_store)
+{
+    uint32_t keep_s;
+    bool is_said = find_keep_s(service, at, moves, &keep_s);
+    inout_store->bin = (struct ns_bin){.by = inout_store->by,
+                                       .keep_s = is_said ? keep_s : 0,
+                                       .forgets = keep_s == 0};
+    return &inout_store->bin;
+}
+
 const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *at, bool moves,
                                  struct service_bin *store)
 {
     const struct rpc_request *request = op->request;
-    uint32_t keep_s;
-    bool is_said = find_keep_s(op->service, at, moves, &keep_s);
-    if (keep_s == 0 || rpc_standby_writer(request->peer_id) != 0) {
+    if (service_own_bin(op->service, at, moves, store)->forgets ||
+        rpc_standby_writer(request->peer_id) != 0) {
         store->bin = (struct ns_bin){.forgets = true};
         return &store->bin;
     }
@@ -45,6 +55,5 @@ const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *
     int host_bytes = (int)(port != NULL ? (size_t)(port - addr) : strlen(addr));
     snprintf(store->by, sizeof(store->by), user[0] != '\0' ? "%s (%.*s)" : "%s%.*s", user,
              host_bytes, addr);
-    store->bin = (struct ns_bin){.by = store->by, .keep_s = is_said ? keep_s : 0};
     return &store->bin;
 }

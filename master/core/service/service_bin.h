@@ -12,5 +12,8 @@ struct service_bin {
  * of which only the old name is remembered. */
 const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *at, bool moves,
                                  struct service_bin *store);
+/* The same without a request. The caller fills in `by`. */
+const struct ns_bin *service_own_bin(const struct service *service, const struct ns_resolved *at,
+                                     bool moves, struct service_bin *inout_store);
 
 #endif

@@ -59,7 +59,8 @@ static void goal_slice(struct service_work *work)
     struct goal_work *goal = (struct goal_work *)work;
     struct service *service = goal->op->service;
     bool more = false;
-    if (service_snapshot_overlaps(service, goal->change.walk.top) || service_rights_full(service)) {
+    if (service_snapshot_overlaps(service, goal->change.walk.top, false) ||
+        ns_rollback(service_ns(service)) != NULL || service_rights_full(service)) {
         return; /* retried on its next turn */
     }
     enum gfs_err err = goal->op->request->deadline_ms <= loop_now_ms()

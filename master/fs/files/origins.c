@@ -157,3 +157,8 @@ void ns_set_restoring(struct namespace *ns, bool is_on)
 {
     ns->is_restoring = is_on;
 }
+
+bool ns_is_restoring(const struct namespace *ns)
+{
+    return ns->is_restoring;
+}

@@ -44,5 +44,6 @@ enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_m
 /* While it is on, new names pass every quota and get no default retention, and no directory
  * is removed with its last version. */
 void ns_set_restoring(struct namespace *ns, bool is_on);
+bool ns_is_restoring(const struct namespace *ns);
 
 #endif

@@ -309,18 +309,36 @@ enum gfs_err ns_save(struct namespace *ns, const struct inode *inode, struct cha
 
 /* Its files and its free names are not saved yet, so their changes must still find this snapshot.
  */
-static enum gfs_err note_move(struct saver *saver, const struct inode *tree)
+static enum gfs_err note_move(struct namespace *ns, uint64_t tree, const struct inode *snapshot,
+                              struct changes *changes)
 {
-    struct namespace *ns = saver->ns;
     struct inode *moves = NULL;
-    enum gfs_err err =
-        saved_make_path(ns, (uint64_t[]){SAVED_MOVED, tree->id}, 2, saver->changes, &moves);
-    uint64_t dir = saved_key_of(ns, saver->scope.history);
+    enum gfs_err err = saved_make_path(ns, (uint64_t[]){SAVED_MOVED, tree}, 2, changes, &moves);
+    uint64_t dir = saved_key_of(ns, inode_parent(ns, snapshot));
     const struct inode *known = saved_child(ns, moves, dir);
-    if (err != GFS_OK || (known != NULL && saved_ref(ns, known) >= snapshot_of(saver)->id)) {
+    if (err != GFS_OK || (known != NULL && saved_ref(ns, known) >= snapshot->id)) {
         return err;
     }
-    return saved_set(ns, moves, dir, snapshot_of(saver)->id, saver->changes);
+    return saved_set(ns, moves, dir, snapshot->id, changes);
+}
+
+enum gfs_err ns_save_return(struct namespace *ns, uint64_t id, const struct inode *to,
+                            uint64_t *inout_work, struct changes *changes)
+{
+    const struct inode *histories = saved_section(ns, SAVED_HISTORIES);
+    enum gfs_err err = GFS_OK;
+    for (const struct inode *history = NULL;
+         err == GFS_OK && (history = saved_next_child(ns, histories, history)) != NULL;) {
+        const struct inode *snapshot = ns_is_below(ns, to, saved_key_of(ns, history))
+                                           ? NULL
+                                           : saved_next_child(ns, history, NULL);
+        while (snapshot != NULL && saved_child(ns, snapshot, id) == NULL) {
+            snapshot = saved_next_child(ns, history, snapshot);
+        }
+        *inout_work += history->count;
+        err = snapshot != NULL ? note_move(ns, id, snapshot, changes) : GFS_OK;
+    }
+    return err;
 }
 
 enum gfs_err ns_save_name(struct namespace *ns, const struct inode *dir, struct path_name name,
@@ -338,7 +356,7 @@ enum gfs_err ns_save_name(struct namespace *ns, const struct inode *dir, struct 
         bool may_be_shown = inode != NULL && inode->is_dir &&
                             (ns_is_populated(inode) || inode->id < snapshot_of(&saver)->id);
         if (err == GFS_OK && may_be_shown && !covers(&saver, to)) {
-            err = note_move(&saver, inode);
+            err = note_move(ns, inode->id, snapshot_of(&saver), changes);
         }
     }
     return err;

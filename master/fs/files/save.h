@@ -26,6 +26,11 @@ enum gfs_err ns_save_name(struct namespace *ns, const struct inode *dir, struct 
  * directory's snapshots. */
 enum gfs_err ns_save_arrival(struct namespace *ns, const struct inode *dir, struct path_name name,
                              const struct inode *inode, struct changes *changes) GFS_MUST_CHECK;
+/* Before a freed directory is made again under its old number, in `to`: the snapshots elsewhere
+ * that still show it must not show its new entries. Adds the lookups that it took to *inout_work.
+ */
+enum gfs_err ns_save_return(struct namespace *ns, uint64_t id, const struct inode *to,
+                            uint64_t *inout_work, struct changes *changes) GFS_MUST_CHECK;
 
 /* Whether the inode, or a directory below it, has snapshots. It then cannot be removed. */
 bool ns_has_snapshots_below(const struct namespace *ns, const struct inode *inode);

@@ -61,6 +61,11 @@ struct ns_undelete_args {
  */
 enum gfs_err ns_undelete(struct namespace *ns, const struct ns_undelete_args *args, int64_t now_ms,
                          struct changes *changes, struct inode **ret_inode) GFS_MUST_CHECK;
+/* Gives a free name to an inode that has none: it is in the trash, is being freed, or is only open.
+ * It checks no quota. */
+enum gfs_err ns_take_back(struct namespace *ns, struct inode *inode, struct inode *dir,
+                          struct path_name name, int64_t now_ms,
+                          struct changes *changes) GFS_MUST_CHECK;
 /* Which entry, and what in it, an ns_undelete of this path would bring back. NOT_FOUND, TOO_LARGE.
  */
 enum gfs_err ns_trash_find(const struct namespace *ns, const void *path, size_t path_bytes,

@@ -68,6 +68,24 @@ static void take_readers(struct ns_readers *readers, const uint64_t *ids, size_t
     }
 }
 
+static struct ns_rollback rollback_of(const Gfs__RollbackRecord *record)
+{
+    if (record == NULL || record->name.len > GFS_NAME_MAX_BYTES) {
+        return (struct ns_rollback){0};
+    }
+    struct ns_rollback rollback = {.id = record->id,
+                                   .dir = record->dir,
+                                   .snapshot = record->snapshot,
+                                   .undo = record->undo,
+                                   .is_standby = record->is_standby,
+                                   .is_forced = record->is_forced,
+                                   .name_bytes = (uint8_t)record->name.len};
+    if (record->name.len > 0) {
+        memcpy(rollback.name, record->name.data, record->name.len);
+    }
+    return rollback;
+}
+
 enum gfs_err image_super(struct image *image, const struct image_record *record)
 {
     struct namespace *ns = image->ns;
@@ -90,6 +108,7 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
     take_readers(&ns->readers[2], super->readers, super->n_readers);
     take_readers(&ns->readers[3], super->coding_readers, super->n_coding_readers);
     take_readers(&ns->readers[4], super->readers_4, super->n_readers_4);
+    ns->saved.rollback = rollback_of(super->rollback);
     ns->inode_ids.next = super->next_inode;
     ns->handle_ids.next = super->next_handle;
     return GFS_OK;

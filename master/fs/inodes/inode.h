@@ -250,9 +250,10 @@ struct ns_goals {
 };
 
 struct ns_saved {
-    uint32_t top;       /* of the hidden tree; 0: there has never been a snapshot */
-    uint32_t views;     /* the latest */
-    uint32_t schedules; /* directories that set the policy */
+    uint32_t top;                /* of the hidden tree; 0: there has never been a snapshot */
+    uint32_t views;              /* the latest */
+    uint32_t schedules;          /* directories that set the policy */
+    struct ns_rollback rollback; /* zeroed: none is under way */
 };
 
 struct namespace

@@ -30,6 +30,7 @@
 #include <stdint.h>
 
 #include "gfs_err.h"
+#include "gfs_limits.h"
 #include "master/core/tables/tables.h"
 #include "path.h"
 
@@ -154,6 +155,22 @@ static inline struct path_name past_name(const struct past *past)
 struct Gfs__SnapshotRecord;
 struct inode;
 struct namespace;
+
+/* As RollbackRecord. */
+struct ns_rollback {
+    uint64_t id, dir;
+    uint32_t snapshot, undo;
+    bool is_standby, is_forced;
+    uint8_t name_bytes;
+    uint8_t name[GFS_NAME_MAX_BYTES];
+};
+
+/* The one that is under way; NULL: none is. */
+const struct ns_rollback *ns_rollback(const struct namespace *ns);
+/* Whether that one may have changed the inode, or may yet. The inode need not exist. */
+bool ns_rollback_covers(const struct namespace *ns, uint64_t id);
+/* The same, or that for something below it. `inode` may be NULL. */
+bool ns_rollback_overlaps(const struct namespace *ns, const struct inode *inode);
 
 bool ns_has_had_snapshots(const struct namespace *ns);
 /* Those of the directory, the newest first. Returns their number. */

@@ -28,6 +28,18 @@ void record_put_super(const struct namespace *ns, struct changes *changes)
     record.readers_4 = (uint64_t *)(uintptr_t)ns->readers[4].ids;
     record.next_inode = ns->inode_ids.limit;
     record.next_handle = ns->handle_ids.limit;
+    const struct ns_rollback *running = &ns->saved.rollback;
+    Gfs__RollbackRecord rollback = GFS__ROLLBACK_RECORD__INIT;
+    if (running->dir != 0) {
+        rollback.id = running->id;
+        rollback.dir = running->dir;
+        rollback.name = (ProtobufCBinaryData){running->name_bytes, (uint8_t *)running->name};
+        rollback.snapshot = running->snapshot;
+        rollback.undo = running->undo;
+        rollback.is_standby = running->is_standby;
+        rollback.is_forced = running->is_forced;
+        record.rollback = &rollback;
+    }
     record_put(changes, &key, 1, &record.base);
 }
 

@@ -256,3 +256,38 @@ bool saved_may_change_name(const struct namespace *ns, const struct dentry *dent
     }
     return true;
 }
+
+/* ---- a rollback that is under way ---- */
+
+const struct ns_rollback *ns_rollback(const struct namespace *ns)
+{
+    return ns->saved.rollback.dir != 0 ? &ns->saved.rollback : NULL;
+}
+
+bool ns_rollback_covers(const struct namespace *ns, uint64_t id)
+{
+    const struct ns_rollback *rollback = ns_rollback(ns);
+    if (rollback == NULL) {
+        return false;
+    }
+    const struct inode *inode = inode_find(ns, id & NS_ID_MAX);
+    if (inode != NULL && !ns_has_lost_names(ns, inode)) {
+        return ns_is_below(ns, inode, rollback->dir);
+    }
+    /* What it has removed, or will bring back, was saved when its tree lost its name. */
+    while (inode != NULL && inode_parent(ns, inode) != NULL) {
+        inode = inode_parent(ns, inode);
+    }
+    const struct inode *snapshot = saved_by_number(ns, rollback->snapshot);
+    struct saved_span span;
+    return snapshot != NULL &&
+           saved_span_init(&span, ns, inode_parent(ns, snapshot), snapshot->id) &&
+           saved_inode(ns, &span, inode != NULL ? inode->id : id & NS_ID_MAX) != NULL;
+}
+
+bool ns_rollback_overlaps(const struct namespace *ns, const struct inode *inode)
+{
+    return ns_rollback(ns) != NULL && inode != NULL &&
+           (ns_rollback_covers(ns, inode->id) ||
+            ns_is_below(ns, inode_find(ns, ns->saved.rollback.dir), inode->id));
+}

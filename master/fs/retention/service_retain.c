@@ -47,6 +47,7 @@ static bool has_lease(const struct service *service, const struct inode *file)
 static bool has_writer(const struct service *service, const struct inode *file)
 {
     return service_pairing(service, file) >= SERVICE_STANDBY ||
+           ns_rollback_covers(service_ns(service), inode_id(file)) ||
            sessions_has_writer(service_sessions(service), inode_id(file)) ||
            (ns_retention_may_have_writer(file) && has_lease(service, file));
 }

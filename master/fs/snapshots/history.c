@@ -159,6 +159,11 @@ enum gfs_err history_remove(struct namespace *ns, uint64_t dir, struct path_name
     if (snapshot == NULL) {
         return GFS_ERR_NOT_FOUND;
     }
+    const struct ns_rollback *rollback = ns_rollback(ns);
+    if (rollback != NULL && (snapshot == saved_by_number(ns, rollback->snapshot) ||
+                             snapshot == saved_by_number(ns, rollback->undo))) {
+        return GFS_ERR_BUSY;
+    }
     struct inode *removed = NULL;
     enum gfs_err err = saved_make_path(ns, (uint64_t[]){SAVED_REMOVED}, 1, changes, &removed);
     if (err == GFS_OK) {

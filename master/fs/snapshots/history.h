@@ -19,7 +19,8 @@ enum gfs_err history_check_new(struct namespace *ns, const struct inode *dir, st
  * REQUIRES: history_check_new, and no lease on a chunk with data below the directory. */
 enum gfs_err history_take(struct namespace *ns, const struct inode *dir, struct path_name name,
                           uint32_t periods, int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
-/* It is gone at once; history_merge frees what only it has needed. NOT_FOUND. */
+/* It is gone at once; history_merge frees what only it has needed. NOT_FOUND. BUSY: a rollback
+ * needs it. */
 enum gfs_err history_remove(struct namespace *ns, uint64_t dir, struct path_name name,
                             int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
 /* Does about `max` inodes' work. False: nothing is left, or there is no memory. */

@@ -105,6 +105,15 @@ static enum gfs_err list_side(struct namespace *ns, const struct inode *dir, siz
     return err;
 }
 
+/* A directory's link count is 1 in a snapshot. */
+static bool is_one_inode(const Gfs__SnapshotsDifference *difference)
+{
+    const Gfs__Attr *from = difference->from, *to = difference->to;
+    return from != NULL && to != NULL &&
+           (from->inode ^ to->inode) % (1ULL << GFS_SNAPSHOTS_SHIFT) == 0 &&
+           (from->nlink == to->nlink || (enum inode_type)to->type == INODE_DIR);
+}
+
 static void describe(struct op *op, const struct inode *const dirs[2],
                      const struct ns_entry pair[2], Gfs__SnapshotsDifference *difference,
                      uint32_t *inout_steps)
@@ -121,6 +130,7 @@ static void describe(struct op *op, const struct inode *const dirs[2],
         difference->to = op_make_attr(op, pair[1].inode);
         difference->is_added = relation == NS_VIEW_ABSENT;
         difference->is_modified = relation == NS_VIEW_MODIFIED;
+        difference->is_same = relation == NS_VIEW_SAME && is_one_inode(difference);
     }
 }
 
@@ -139,6 +149,9 @@ static enum gfs_err apply_diff(struct op *op, struct request *request)
     }
     if (err != GFS_OK) {
         return err;
+    }
+    if (msg->only_self) {
+        page = (struct ns_view_page){{{.inode = from->inode}, {.inode = to->inode}}, .count = 2};
     }
     Gfs__SnapshotsDiffReply *reply = op->reply;
     Gfs__SnapshotsDifference **list =

@@ -112,6 +112,9 @@ enum gfs_err service_histories_check_now(struct op *op, const struct inode *dir)
     if (service_is_outdated(service)) {
         return GFS_ERR_OUTDATED;
     }
+    if (ns_rollback_overlaps(op->ns, dir)) {
+        return op_refuse(op, GFS_ERR_STARTING, REQUEST_AWAITS_ROLLBACK);
+    }
     /* Their new inodes will have numbers below the snapshot's. */
     if (service_awaits_replays(service)) {
         return op_refuse(op, GFS_ERR_STARTING, "a mount has yet to replay its changes");
@@ -208,7 +211,7 @@ static void follow_schedule(struct service *service, const struct inode *dir)
         return;
     }
     const Gfs__SnapshotRecord *expired = history_expired(ns, dir);
-    if (expired != NULL && service_may_delete(service)) {
+    if (expired != NULL && service_may_delete(service) && !ns_rollback_overlaps(ns, dir)) {
         uint8_t buffer[GFS_NAME_MAX_BYTES]; /* the record goes */
         const struct path_name name = {memcpy(buffer, expired->name.data, expired->name.len),
                                        (uint32_t)expired->name.len};

@@ -13,7 +13,7 @@ bool service_snapshot_holds(const struct service *service, const struct inode *i
             return true;
         }
     }
-    return false;
+    return ns_rollback_covers(service_ns(service), inode_id(inode));
 }
 
 enum gfs_err service_snapshot_touch(struct service *service, const struct inode *inode)
@@ -68,12 +68,14 @@ bool service_hold_covers(const struct service *service, const struct inode *inod
     return false;
 }
 
-bool service_snapshot_overlaps(const struct service *service, uint64_t top_id)
+bool service_snapshot_overlaps(const struct service *service, uint64_t top_id, bool even_waiting)
 {
     struct inode *top, *root;
     const struct service_snapshot *snapshot;
     DL_FOREACH (module_snapshots(service)->list, snapshot) {
-        if (snapshot->copying && ns_inode(service_ns(service), top_id, &top) == GFS_OK &&
+        bool will_copy = snapshot->hold == NULL || !snapshot->hold->is_instant;
+        if ((snapshot->copying || (even_waiting && will_copy)) &&
+            ns_inode(service_ns(service), top_id, &top) == GFS_OK &&
             ns_inode(service_ns(service), snapshot->root, &root) == GFS_OK &&
             (ns_is_below(service_ns(service), top, snapshot->root) ||
              ns_is_below(service_ns(service), root, top_id) ||

@@ -21,8 +21,8 @@ void service_cow_begin(struct op *op, const struct chunk *chunk);
 size_t service_cow_count(const struct service *service); /* under way */
 
 /* ---- service_snapshot.c ---- */
-/* True while a pending snapshot holds this file. Leases, fresh chunks and truncation must then be
- * answered BUSY. */
+/* True while a pending snapshot or a rollback holds this file. Leases, fresh chunks and truncation
+ * must then be answered BUSY. */
 bool service_snapshot_holds(const struct service *service, const struct inode *inode);
 /* Whether a snapshot of the file is about to be taken. It must then get no close lock. */
 bool service_snapshot_is_pending(const struct service *service, const struct inode *file);
@@ -47,8 +47,8 @@ void service_hold_begin(struct op *take_op, const struct inode *top, uint64_t ea
 bool service_hold_may_walk(const struct service *service, const struct inode *top);
 /* Whether such work includes the inode; with only_begun, work that has made a step. */
 bool service_hold_covers(const struct service *service, const struct inode *inode, bool only_begun);
-/* True if a snapshot is copying part of this tree. */
-bool service_snapshot_overlaps(const struct service *service, uint64_t top_id);
+/* True if a snapshot is copying part of this tree; with even_waiting, also if it is about to. */
+bool service_snapshot_overlaps(const struct service *service, uint64_t top_id, bool even_waiting);
 /* The server went down or registered again. Its leases may still be live, and writes under them may
  * have reached only some replicas, so those chunks are marked as in doubt. Call before
  * lease_server_down. */

@@ -79,7 +79,7 @@ static enum ns_visit sweep_visit(void *arg, struct inode *inode)
     const struct sweep *sweep = arg;
     struct namespace *ns = sweep->ns;
     if (inode->is_dir) {
-        return inode->goal == 0 ? NS_VISIT_ON : NS_VISIT_OVER;
+        return inode->goal == 0 || inode == sweep->top ? NS_VISIT_ON : NS_VISIT_OVER;
     }
     int64_t came_ms = ns_since(ns, sweep->top);
     bool is_set_since = inode->goal_is_set && (int64_t)inode->ctime_ms > came_ms;

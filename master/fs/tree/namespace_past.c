@@ -387,31 +387,70 @@ static struct dentry *entry_inside(const struct namespace *ns, const struct past
     return dentry;
 }
 
-/* Takes the inode out of what the record holds: all of it, or a part of the tree, whose name there
- * is remembered. Returns its entry. Room for RECORD_NAME + 2 RECORD_PAST + RECORD_INODE. */
-static struct dentry *take_out(struct namespace *ns, struct past *past, struct inode *inode,
-                               const struct path *from, struct ns_memo *take_memo, int64_t now_ms,
-                               struct changes *changes)
+/* Moves a removed entry to a free name. If it is inside a removed tree, the memo remembers its name
+ * there. Room for 3 RECORD_INODE + 2 RECORD_NAME + 2 RECORD_PAST. */
+static void take_out(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo,
+                     struct inode *dir, const struct path_name *name, int64_t now_ms,
+                     struct changes *changes)
 {
-    if (inode->id != past->inode) {
-        struct dentry *inside = entry_inside(ns, past, *from);
-        struct inode *dir = inode_at(ns, inside->parent);
-        assert(dentry_inode(ns, inside) == inode);
-        ns_take_name(ns, inside, take_memo, false, now_ms, changes);
-        ns_dir_changed(ns, dir, now_ms, changes);
-        link_sweep_request(ns, inode);
-        link_moved(ns, inside);
-        return inside;
-    }
-    struct dentry *dentry = past_dentry(ns, past);
+    struct inode *inode = dentry_inode(ns, dentry);
+    struct inode *from = inode_at(ns, dentry->parent);
     orphan_end(ns, inode);
-    dentry_set_kept(ns, dentry, false);
-    if (inode->has_links) {
-        link_set_order(ns, dentry, link_next_order(ns, inode));
+    if (from != NULL) {
+        ns_take_name(ns, dentry, take_memo, false, now_ms, changes);
+        ns_dir_changed(ns, from, now_ms, changes);
+        link_sweep_request(ns, inode);
+        link_moved(ns, dentry);
+    } else if (dentry->kept) {
+        struct past *past = slab_at(&ns->past.slab, dentry->past);
+        dentry_set_kept(ns, dentry, false);
+        if (inode->has_links) {
+            link_set_order(ns, dentry, link_next_order(ns, inode));
+        }
+        past_let_go(&ns->past, past);
+        record_put_past(past, changes);
+    } else if (inode->trash) {
+        ns_list_remove(ns, &ns->trash, inode);
+        inode->trash = 0;
+        link_sweep_request(ns, inode);
     }
-    past_let_go(&ns->past, past);
-    record_put_past(past, changes);
-    return dentry;
+    ns_give_name(ns, dentry, dir, name, now_ms, changes);
+    (void)link_refresh(ns, inode);
+    if (inode->is_dir && ns_has_links(ns, inode)) {
+        link_sweep(ns, now_ms, changes);
+    }
+}
+
+static enum gfs_err prepare_take_out(struct namespace *ns, const struct dentry *dentry,
+                                     const struct inode *dir, struct path_name name,
+                                     struct changes *changes)
+{
+    const struct inode *from = inode_at(ns, dentry->parent);
+    enum gfs_err err =
+        from != NULL ? ns_save_name(ns, from, dentry_name(ns, dentry), dir, changes) : GFS_OK;
+    if (err == GFS_OK) {
+        err = ns_save_arrival(ns, dir, name, dentry_inode(ns, dentry), changes);
+    }
+    if (err == GFS_OK) {
+        err = entries_reserve(ns, name.len_bytes, 1);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    return changes_reserve(changes, 3 * RECORD_INODE_MAX_BYTES + 2 * RECORD_NAME_MAX_BYTES +
+                                        2 * RECORD_PAST_MAX_BYTES);
+}
+
+enum gfs_err ns_take_back(struct namespace *ns, struct inode *inode, struct inode *dir,
+                          struct path_name name, int64_t now_ms, struct changes *changes)
+{
+    assert(ns_has_lost_names(ns, inode));
+    struct dentry *dentry = inode_dentry(ns, inode);
+    enum gfs_err err = prepare_take_out(ns, dentry, dir, name, changes);
+    if (err == GFS_OK) {
+        take_out(ns, dentry, &(struct ns_memo){.forgets = true}, dir, &name, now_ms, changes);
+    }
+    return err;
 }
 
 /* A new directory gets the rights and the policy of the removed one that had its path, if any. */
@@ -482,20 +521,10 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
     if (err == GFS_OK && missing > 0) {
         err = make_above(ns, args, to, inode, missing, now_ms, changes, &parent);
     }
-    if (err == GFS_OK && inode->id != past->inode) {
-        const struct dentry *inside = entry_inside(ns, past, *from);
-        err = ns_save_name(ns, inode_at(ns, inside->parent), dentry_name(ns, inside), parent,
-                           changes);
-    }
+    struct dentry *dentry =
+        inode->id != past->inode ? entry_inside(ns, past, *from) : past_dentry(ns, past);
     if (err == GFS_OK) {
-        err = ns_save_arrival(ns, parent, to->last, inode, changes);
-    }
-    if (err == GFS_OK) {
-        err = entries_reserve(ns, to->last.len_bytes, 1);
-    }
-    if (err == GFS_OK) {
-        err = changes_reserve(changes, 3 * RECORD_INODE_MAX_BYTES + 2 * RECORD_NAME_MAX_BYTES +
-                                           2 * RECORD_PAST_MAX_BYTES);
+        err = prepare_take_out(ns, dentry, parent, to->last, changes);
     }
     struct ns_memo memo = {0};
     if (err == GFS_OK && inode->id != past->inode) {
@@ -505,15 +534,10 @@ static enum gfs_err undelete(struct namespace *ns, struct past *past, struct ino
     if (err != GFS_OK) {
         return err;
     }
-    struct dentry *dentry = take_out(ns, past, inode, from, &memo, now_ms, changes);
     if (args->to != NULL) {
         ns_arrive(ns, inode, parent);
     }
-    ns_give_name(ns, dentry, parent, &to->last, now_ms, changes);
-    (void)link_refresh(ns, inode);
-    if (inode->is_dir && ns_has_links(ns, inode)) {
-        link_sweep(ns, now_ms, changes);
-    }
+    take_out(ns, dentry, &memo, parent, &to->last, now_ms, changes);
     return GFS_OK;
 }
 

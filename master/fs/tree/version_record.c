@@ -64,6 +64,23 @@ bool ns_has_etag(const struct namespace *ns, const struct inode *file)
     return has_etag;
 }
 
+uint8_t *ns_identity_of_copy(const struct inode *file, uint64_t id, struct ns_bytes *inout_record)
+{
+    Gfs__S3ObjectRecord *former = unpack(*inout_record);
+    Gfs__S3ObjectRecord record =
+        former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
+    struct object_file described = describe(file);
+    described.inode = id;
+    const struct object_identity identity = object_identify(former, &described);
+    object_record_fix(&record, &described, &identity);
+    uint8_t *packed = malloc(gfs__s3_object_record__get_packed_size(&record) + 1);
+    if (packed != NULL) {
+        *inout_record = (struct ns_bytes){packed, gfs__s3_object_record__pack(&record, packed)};
+    }
+    gfs__s3_object_record__free_unpacked(former, NULL);
+    return packed;
+}
+
 static enum gfs_err store(struct namespace *ns, struct inode *file,
                           const Gfs__S3ObjectRecord *record, int64_t now_ms,
                           struct changes *changes)

@@ -11,6 +11,9 @@ struct object_identity ns_identify(const struct namespace *ns, const struct inod
 struct object_identity ns_identify_with(const struct inode *file, struct ns_bytes record);
 /* Whether its record has an ETag, even one that is not valid at present. */
 bool ns_has_etag(const struct namespace *ns, const struct inode *file);
+/* Replaces the record of a saved file, which had this number, by one that gives any copy the same
+ * identity. Returns its memory, to be freed; NULL: there is none. */
+uint8_t *ns_identity_of_copy(const struct inode *file, uint64_t id, struct ns_bytes *inout_record);
 /* These fail as ns_setattr. See object_record_fix and object_record_outdate. */
 enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
                              const struct object_identity *identity, int64_t now_ms,

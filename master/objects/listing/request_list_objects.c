@@ -81,7 +81,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_list_objects = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_LISTS_LENGTHS,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_LENGTHS | REQUEST_LISTS_LENGTHS | REQUEST_LISTS_TREE,
     .parse = parse,
     .apply = apply,
     /* A page also shows what is absent from any number of directories. */

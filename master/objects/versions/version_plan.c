@@ -333,3 +333,28 @@ enum gfs_err ns_plan_apply(const struct ns_version_change *change,
     }
     return err;
 }
+
+static void ignore_entry(void *arg, const struct ns_resolved *at)
+{
+}
+
+enum gfs_err ns_version_archive_current(struct namespace *ns, const struct ns_resolved *at,
+                                        ns_bin_fn *bin, void *arg, int64_t now_ms,
+                                        struct changes *changes)
+{
+    struct ns_object object;
+    struct ns_version version;
+    if (!ns_version_at(ns, at, &object, &version) || !version.is_current) {
+        return GFS_ERR_INVAL;
+    }
+    const struct ns_version_change change = {.ns = ns,
+                                             .object = &object,
+                                             .now_ms = now_ms,
+                                             .changes = changes,
+                                             .keeps_directory = true,
+                                             .arg = arg,
+                                             .bin = bin,
+                                             .entered = ignore_entry};
+    const struct ns_version_plan plan = {.steps = {{NS_STEP_ARCHIVE, version.id}}, .count = 1};
+    return changes != NULL ? ns_plan_apply(&change, &plan) : GFS_OK;
+}

@@ -80,4 +80,14 @@ enum gfs_err ns_version_find_archived(const struct namespace *ns, const struct n
 /* For a version made now, which is to be newer than `newest`. */
 uint64_t ns_version_stamp(const struct ns_version *newest, int64_t now_ms);
 
+/* ---- version_plan.c ---- */
+
+/* As service_bin. */
+typedef const struct ns_bin *ns_bin_fn(void *arg, const struct ns_resolved *at, bool moves);
+/* Makes the object at this name an earlier version, without a delete marker. With `changes` NULL it
+ * only checks. INVAL: it is no current version. EXISTS: the archive has it. */
+enum gfs_err ns_version_archive_current(struct namespace *ns, const struct ns_resolved *at,
+                                        ns_bin_fn *bin, void *arg, int64_t now_ms,
+                                        struct changes *changes) GFS_MUST_CHECK;
+
 #endif

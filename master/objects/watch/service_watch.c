@@ -74,9 +74,13 @@ static void observe(void *arg, enum ns_activity activity, const struct dentry *d
                     const struct changes *changes)
 {
     static const struct change_actor nobody;
+    static const struct change_actor rollback = {.operation = "SNAPSHOTS_ROLLBACK",
+                                                 .restores = true,
+                                                 .publishes = true};
+    const struct change_actor *other = ns_is_restoring(service_ns(arg)) ? &rollback : &nobody;
     struct service_watch *watch = module_watch(arg);
     bool is_known = watch->actor_of != NULL && watch->actor_of == service_current_request(arg);
-    recorder_note(&watch->recorder, activity, dentry, changes, is_known ? &watch->actor : &nobody);
+    recorder_note(&watch->recorder, activity, dentry, changes, is_known ? &watch->actor : other);
 }
 
 static void note_version(struct op *op, const struct request *request)
