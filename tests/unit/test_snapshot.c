@@ -2,6 +2,7 @@
 #include "master/chunks/lease/lease.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master_calls.h"
+#include "snapshots.pb-c.h"
 
 static enum gfs_err snapshot_as(const char *from, const char *to, const char *id)
 {
@@ -289,6 +290,32 @@ static void test_a_file_that_cannot_be_settled_is_named(void **state)
     assert_non_null(strstr(answer.detail, "/f "));
 }
 
+static enum gfs_err read_only_snapshot(void)
+{
+    Gfs__SnapshotsChangeRequest msg = GFS__SNAPSHOTS_CHANGE_REQUEST__INIT;
+    msg.path = rig_bytes("/");
+    msg.name = rig_bytes("s");
+    return rig_do(GFS_MSG_SNAPSHOTS_CREATE, &msg);
+}
+
+static void let_leases_expire(void)
+{
+    forget_leases();
+    module_servers(rig.service)->doubted_ms -= service_options(rig.service)->lease_ms;
+}
+
+/* Or one damaged file would stop all backups. A writable copy still needs replicas that agree. */
+static void test_a_read_only_snapshot_needs_only_the_end_of_such_a_lease(void **state)
+{
+    write_file(make_file("/f"), 1000);
+    close_server(2);
+    close_server(1);
+    assert_int_equal(read_only_snapshot(), GFS_ERR_NO_REPLICA);
+    rig_on_loop(let_leases_expire);
+    assert_int_equal(snapshot("/f", "/s"), GFS_ERR_NO_REPLICA);
+    assert_int_equal(read_only_snapshot(), GFS_OK);
+}
+
 /* Its lease could not be ended, so its writer could still change the snapshot. */
 static void test_a_chunk_that_was_skipped_as_empty_may_not_get_data(void **state)
 {
@@ -561,6 +588,7 @@ int main(void)
         TEST(test_leases_of_the_master_before_are_ended),
         TEST(test_servers_that_are_away_do_not_matter_to_files_at_rest),
         TEST(test_a_file_that_cannot_be_settled_is_named),
+        TEST(test_a_read_only_snapshot_needs_only_the_end_of_such_a_lease),
         TEST(test_one_that_has_been_away_for_long_cannot_change_a_snapshot),
         TEST(test_an_empty_chunk_is_shared_and_copied),
         TEST(test_a_chunk_that_was_skipped_as_empty_may_not_get_data),

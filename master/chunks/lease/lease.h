@@ -219,6 +219,8 @@ bool lease_next_of(const struct lease_table *table, uint16_t slot, const void **
                    uint64_t *ret_handle);
 /* True if the lease is live, or a round failed and an earlier lease may still be held. */
 bool lease_is_known(const struct lease_table *table, uint64_t handle);
+/* Whether its last lease has yet to expire, even if a failed round has followed that. */
+bool lease_is_unexpired(const struct lease_table *table, uint64_t handle, uint64_t now_ms);
 /* The highest version that an unwanted replica may have: that of the last finished round, whether
  * or not it granted a lease. chunk_version: the journaled one. */
 uint32_t lease_version_over(const struct lease_table *table, uint64_t handle,

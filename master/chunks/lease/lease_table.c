@@ -444,6 +444,12 @@ bool lease_is_known(const struct lease_table *table, uint64_t handle)
     return lease_find(table, handle) != NULL;
 }
 
+bool lease_is_unexpired(const struct lease_table *table, uint64_t handle, uint64_t now_ms)
+{
+    const struct lease *lease = lease_find(table, handle);
+    return lease != NULL && now_ms < lease->expires_ms;
+}
+
 uint32_t lease_version_over(const struct lease_table *table, uint64_t handle,
                             uint32_t chunk_version)
 {

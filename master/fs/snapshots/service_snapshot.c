@@ -430,6 +430,7 @@ static void start(struct op *op, struct request *request)
         return;
     }
     snapshot->is_range = msg->range_length != 0;
+    snapshot->is_unnamed = !snapshot->is_range && target_of(request) == NULL;
     if (ns_view_number(snapshot->root) == 0) {
         snapshot_begin(snapshot);
         return;

@@ -38,6 +38,7 @@ struct service_snapshot {
     struct ns_walk hold_walk;
     uint64_t earlier_top; /* this and the next: of a hold */
     bool has_stepped;
+    bool is_unnamed;
     bool in_slice; /* no other request or round is being handled */
     struct ns_walk look;
     uint64_t look_file; /* the file being scanned; look_chunk is its next chunk */

@@ -276,10 +276,10 @@ static void fail_chunk(struct service_snapshot *snapshot, enum gfs_err err, uint
     const struct inode *owner = chunk != NULL ? ns_chunk_owner(ns, chunk) : NULL;
     char path[120] = "";
     size_t bytes = owner != NULL ? ns_path(ns, owner, path, sizeof(path)) : 0;
-    char detail[240];
+    char detail[300];
     snprintf(detail, sizeof(detail),
              "%.*s (chunk %016llx) was being written, and too few of its replicas are reachable to "
-             "end the lease",
+             "end the lease; bring its servers back, or let the lease expire",
              (int)(bytes < sizeof(path) ? bytes : 0), path, (unsigned long long)handle);
     snapshot_fail(snapshot, err, detail);
 }
@@ -338,6 +338,38 @@ void snapshot_recheck_empty(struct service_snapshot *snapshot)
     }
 }
 
+/* No server has it, other than forgotten ones. */
+static bool is_lost(const struct service *service, const struct chunk *chunk)
+{
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        if (location.state == CHUNK_LOCATION_OK &&
+            !registry_get(service_registry(service), location.server)->forgotten) {
+            return false;
+        }
+    }
+    return !registry_has_unreported(service_registry(service));
+}
+
+/* For a chunk with too few replicas for a round. A read-only snapshot takes it as it is once nobody
+ * can write to it, so that one damaged file stops no backup. */
+static bool may_stay_unsettled(const struct service_snapshot *snapshot, const struct chunk *chunk)
+{
+    const struct service *service = snapshot->service;
+    bool is_read_only = snapshot->hold != NULL ? snapshot->hold->is_instant : snapshot->is_unnamed;
+    if (!is_read_only || service_lazy_recovers_chunk(service, chunk->handle)) {
+        return false;
+    }
+    /* The table forgets a lease whose primary has gone down. */
+    uint64_t forgotten_until_ms =
+        module_servers(service)->doubted_ms + service_options(service)->lease_ms;
+    bool may_be_leased =
+        service_is_young(service) ||
+        lease_is_unexpired(service_leases(service), chunk->handle, loop_now_ms()) ||
+        (chunk->doubted && loop_now_ms() < forgotten_until_ms);
+    return !may_be_leased || is_lost(service, chunk);
+}
+
 /* Extends the deadline; called on progress. */
 void snapshot_more_time(struct service_snapshot *snapshot)
 {
@@ -354,11 +386,12 @@ static void settle_ended(struct op *op, enum gfs_err err, const struct lease_gra
     const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(snapshot->service)), handle);
     snapshot->settling--;
     if (chunk != NULL && !chunk_released(chunk)) {
-        if (err == GFS_OK) {
-            note_settled(snapshot, chunk);
-            snapshot_more_time(snapshot);
-        } else if (err == GFS_ERR_NO_REPLICA && is_empty(chunk)) {
+        if (err == GFS_ERR_NO_REPLICA && is_empty(chunk)) {
             skip_empty(snapshot, chunk);
+            snapshot_more_time(snapshot);
+        } else if (err == GFS_OK ||
+                   (err == GFS_ERR_NO_REPLICA && may_stay_unsettled(snapshot, chunk))) {
+            note_settled(snapshot, chunk);
             snapshot_more_time(snapshot);
         } else if (err == GFS_ERR_BUSY) {
             add_todo(snapshot, handle);
@@ -418,6 +451,10 @@ static enum gfs_err settle_one(struct service_snapshot *snapshot, uint64_t handl
     free(settle);
     if (err == GFS_ERR_NO_REPLICA && is_empty(chunk)) {
         skip_empty(snapshot, chunk);
+        return GFS_OK;
+    }
+    if (err == GFS_ERR_NO_REPLICA && may_stay_unsettled(snapshot, chunk)) {
+        note_settled(snapshot, chunk);
         return GFS_OK;
     }
     /* Only a previous master can have granted this lease: wait for it to expire. */
