@@ -421,6 +421,10 @@ static void check_backups(const Gfs__StatusReply *status, struct health *health)
             archive = backup;
         }
     }
+    if (status->archive_incomplete_s != 0) {
+        add(health, HEALTH_ARCHIVE_INCOMPLETE, "made %s ago",
+            HEALTH_SPAN(status->now_s - status->archive_incomplete_s));
+    }
     if (newest == NULL) {
         set(health, HEALTH_NO_BACKUP, 1, "");
     } else if (is_old(status, newest)) {

@@ -93,12 +93,16 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     if (is_done) {
         (ctl->json ? print_json : print_text)(&run);
     }
-    is_done = is_done && run.tally.counts[TALLY_FAILED] == 0;
+    bool has_all = run.tally.counts[TALLY_FAILED] == 0;
     /* A copy within the cluster would be lost with it. */
     if (is_done && !run.is_dry && !source.is_local &&
         strcmp(run.source.cluster, run.target.cluster) != 0) {
-        (void)status_record_backup(ctl->fs, GFS__BACKUP_KIND__BACKUP_ARCHIVE, source.path);
+        (void)status_record_backup(ctl->fs,
+                                   has_all ? GFS__BACKUP_KIND__BACKUP_ARCHIVE
+                                           : GFS__BACKUP_KIND__BACKUP_INCOMPLETE_ARCHIVE,
+                                   source.path);
     }
+    is_done = is_done && has_all;
     incremental_end(&run.incremental, &run.source, !run.is_dry && run.tally.jobs != NULL);
     tree_close(&run.source);
     tree_close(&run.target);

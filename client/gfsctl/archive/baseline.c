@@ -31,17 +31,23 @@ static bool add_entries(struct baseline *baseline, struct baseline_node *node,
     return is_done;
 }
 
-/* A retention may have kept another file under the name. */
+/* A retention may have kept another file under the name. Otherwise a file that differs is the last
+ * version that could be copied: it follows renames, but its chunks tell nothing. */
 static bool add(struct baseline *baseline, Gfs__ArchiveEntry *const entries[BASELINE_SIDES])
 {
     const Gfs__ArchiveEntry *source = entries[BASELINE_SOURCE], *target = entries[BASELINE_TARGET];
-    if (source == NULL || target == NULL || !entry_looks_same(source, target) ||
-        baseline_find(baseline, source) != NULL ||
+    bool is_same = source != NULL && target != NULL && entry_looks_same(source, target);
+    bool is_older = entry_is_file(source) && entry_is_file(target) && !target->attrs->retention;
+    if (!(is_same || is_older) || baseline_find(baseline, source) != NULL ||
         seen_before(&baseline->copies, &target->origin, sizeof target->origin)) {
         return true;
     }
     struct baseline_node *node =
         seen_record(&baseline->nodes, &source->origin, sizeof source->origin, sizeof *node);
+    if (!is_same) {
+        node->copy = target->origin;
+        return true;
+    }
     *node = (struct baseline_node){.inodes = {source->inode, target->inode},
                                    .chunks_hashes = {source->chunks_hash, target->chunks_hash},
                                    .size_bytes = source->size,

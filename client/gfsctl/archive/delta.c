@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "client/lib/admin/admin.h"
 #include "gfs_limits.h"
 
 #define BLOCK_BYTES   ((size_t)GFS_BLOCK_SIZE_BYTES)
@@ -263,6 +264,61 @@ static bool visit_file(struct delta *delta)
     return is_done;
 }
 
+static uint64_t stored_bytes(const struct data *data)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < data->bound_count; i += 2) {
+        bytes += data->extents[i + 1] - data->extents[i];
+    }
+    return bytes;
+}
+
+/* 0: it is not known. */
+static uint64_t min_replicas(struct gfs *fs)
+{
+    struct gfs_option *options = NULL;
+    size_t count = 0;
+    uint64_t value = 0;
+    bool is_known = gfs_options(fs, &options, &count) == GFS_OK;
+    for (size_t i = 0; is_known && i < count; i++) {
+        if (strcmp(options[i].name, "min_replicas") == 0) {
+            value = strtoull(options[i].value, NULL, 10);
+        }
+    }
+    gfs_free(options);
+    return value;
+}
+
+/* Servers that are merely down are no reason. */
+static const char *why_unfit(const struct data *from, const struct data *to, uint32_t goal)
+{
+    const Gfs__StatfsRequest msg = GFS__STATFS_REQUEST__INIT;
+    Gfs__StatfsReply *fs = NULL;
+    if (stored_bytes(from) == 0 ||
+        newer_ask(to->ctl->fs, GFS_MSG_STATFS, &msg.base, "free space", &fs) != GFS_OK) {
+        return NULL;
+    }
+    uint32_t servers = fs->servers_up + fs->servers_down;
+    uint64_t free_bytes = fs->status != NULL ? fs->status->writable_bytes : UINT64_MAX;
+    uint64_t new_bytes = stored_bytes(from) - MIN(stored_bytes(from), stored_bytes(to));
+    bool lacks_space = free_bytes == 0 ? fs->status->servers_full > 0
+                                       : new_bytes * MIN(goal, fs->servers_up) > free_bytes;
+    entry_free(fs);
+    if (goal > servers && min_replicas(to->ctl->fs) > servers) {
+        return "the standby has too few chunkservers for its goal";
+    }
+    return lacks_space ? "the standby has too little space for it" : NULL;
+}
+
+/* Each of these would fail only after a time-out. */
+static const char *why_hopeless(const struct delta *delta, const Gfs__ArchiveEntry *source)
+{
+    if (delta->from->file != NULL && source->unreadable) {
+        return "one of its chunks has no reachable replica; see gfsctl fsck in its cluster";
+    }
+    return delta->run->round != NULL ? why_unfit(delta->from, delta->to, source->goal) : NULL;
+}
+
 bool delta_copy(struct run *run, const struct data *from, struct data *to,
                 const struct run_pair *pair)
 {
@@ -271,8 +327,14 @@ bool delta_copy(struct run *run, const struct data *from, struct data *to,
                           .to = to,
                           .chunk_bytes = pair->source->chunk_size,
                           .base = pair->base};
+    const char *why = run->has_failed ? why_hopeless(&delta, pair->source) : NULL;
+    if (why != NULL) {
+        (void)ctl_fail(run->ctl, "%s: %s", pair->from, why);
+        return false;
+    }
     if ((to->size_bytes > from->size_bytes && !data_resize(to, from->size_bytes)) ||
         !visit_file(&delta) || !tree_confirm(&run->source)) {
+        run->has_failed = true;
         return false;
     }
     bool may_be_short = to->file == NULL || delta.from_end < from->size_bytes;
@@ -283,4 +345,15 @@ bool delta_is_equal(const struct data *from, struct data *to, uint32_t chunk_byt
 {
     return from->size_bytes == to->size_bytes &&
            visit_file(&(struct delta){.from = from, .to = to, .chunk_bytes = chunk_bytes});
+}
+
+bool delta_has_same_bytes(const struct run *run, const struct run_pair *pair)
+{
+    struct data from = DATA_CLOSED, to = DATA_CLOSED;
+    bool is_same = tree_open_file(&run->source, pair->from, pair->source, &from) &&
+                   tree_open_file(&run->target, pair->to, pair->target, &to) &&
+                   delta_is_equal(&from, &to, pair->source->chunk_size);
+    data_close(&from);
+    data_close(&to);
+    return is_same;
 }

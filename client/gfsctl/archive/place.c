@@ -16,17 +16,6 @@
 /* In a dry run it stands for a new copy, to which the file's other names would be linked. */
 #define DRY_COPY_INODE UINT64_MAX
 
-static bool has_same_bytes(const struct run *run, const struct run_pair *pair)
-{
-    struct data from = DATA_CLOSED, to = DATA_CLOSED;
-    bool is_same = tree_open_file(&run->source, pair->from, pair->source, &from) &&
-                   tree_open_file(&run->target, pair->to, pair->target, &to) &&
-                   delta_is_equal(&from, &to, pair->source->chunk_size);
-    data_close(&from);
-    data_close(&to);
-    return is_same;
-}
-
 /* Whether only its attributes may differ. */
 static bool is_same_file(const struct run *run, const struct run_pair *pair)
 {
@@ -46,11 +35,12 @@ static bool is_same_file(const struct run *run, const struct run_pair *pair)
     if (run->round != NULL) { /* the chunks tell, and a write need not change the time */
         bool was_written = pair->base != NULL && pair->base->copy == target->inode &&
                            target->attrs->retention == NULL;
-        return pair->is_same || (!was_written && has_same_bytes(run, pair));
+        return pair->is_same || (!was_written && delta_has_same_bytes(run, pair));
     }
     bool is_same_object = entry_compare_bytes(entry_xattr(source, OBJECT_RECORD_XATTR),
                                               entry_xattr(target, OBJECT_RECORD_XATTR)) == 0;
-    return (is_same_object && marks_match(pair) && !run->compares_all) || has_same_bytes(run, pair);
+    return (is_same_object && marks_match(pair) && !run->compares_all) ||
+           delta_has_same_bytes(run, pair);
 }
 
 static bool has_hold(const Gfs__ArchiveEntry *file)
@@ -273,18 +263,19 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
     return data_check(ctl, err);
 }
 
-static bool write_in_place(const struct place *place)
+static bool write_in_place(const struct place *place, const struct tree *source)
 {
     struct run *run = place->run;
     const struct ctl *ctl = run->target.ctl;
     const struct run_pair *pair = place->pair;
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
     struct gfs_file *file = NULL;
     bool is_done =
-        tree_open_file(&run->source, pair->from, pair->source, &from) &&
+        tree_open_file(source, pair->from, pair->source, &from) &&
         gfs_open_at(ctl->fs, place->dir, ctl_basename(pair->to), GFS_OPEN_READ | GFS_OPEN_WRITE,
-                    NULL, &file, NULL, &ARCHIVE_RESTORE) == GFS_OK &&
-        data_take_file(&to, ctl, pair->to, file, pair->target->size) &&
+                    NULL, &file, &attr, &ARCHIVE_RESTORE) == GFS_OK &&
+        data_take_file(&to, ctl, pair->to, file, attr.size_bytes) &&
         delta_copy(run, &from, &to, pair);
     data_close(&from);
     data_close(&to);
@@ -304,6 +295,9 @@ static enum tally_outcome place_file(const struct place *place, uint64_t *ret_in
     struct run *run = place->run;
     Gfs__ArchiveEntry *source = place->pair->source;
     const Gfs__ArchiveEntry *target = place->pair->target;
+    if (!run_check_link(run, place->pair)) {
+        return TALLY_FAILED;
+    }
     if (run->is_restore && entry_is_file(source) && entry_is_file(target)) {
         source->goal = MAX(source->goal, target->goal);
         source->encrypted |= target->encrypted;
@@ -321,7 +315,7 @@ static enum tally_outcome place_file(const struct place *place, uint64_t *ret_in
     if (!marks_check_target(run, place->pair)) {
         return TALLY_FAILED;
     }
-    if (place->writes_in_place && write_in_place(place)) {
+    if (place->writes_in_place && write_in_place(place, &run->source)) {
         *ret_inode = target->inode;
         return TALLY_COPIED;
     }
@@ -397,6 +391,53 @@ enum gfs_err place_remove(const struct place *place)
     return gfs_remove_at(fs, place->dir, ctl_basename(pair->to), GFS_REMOVE_TREE, &ARCHIVE_RESTORE);
 }
 
+/* ---- a file that a standby could not get ---- */
+
+/* The version in the common snapshot, if this or an interrupted round has written over it. */
+static bool find_overwritten(const struct place *place, Gfs__ArchiveEntry **ret_old)
+{
+    const struct baseline_node *base = place->pair->base;
+    const Gfs__ArchiveEntry *target = place->pair->target;
+    if (base == NULL || base->copy != target->inode || base->chunks_hashes[BASELINE_TARGET] == 0) {
+        return true;
+    }
+    struct tree tree = {.ctl = place->run->target.ctl, .path = place->pair->to, .has_hashes = true};
+    Gfs__ArchiveEntry *now = tree_describe(&tree, tree.path, target->inode);
+    bool is_known = now != NULL;
+    if (is_known && now->chunks_hash != base->chunks_hashes[BASELINE_TARGET]) {
+        *ret_old = tree_describe(&tree, tree.path, base->inodes[BASELINE_TARGET]);
+        is_known = *ret_old != NULL;
+    }
+    entry_free(now);
+    return is_known;
+}
+
+/* Undoes a write in place. Later rounds know a stale file by its size and time, so if those equal
+ * the source's, the time is changed by a nanosecond. */
+static bool keep_last_version(const struct place *place)
+{
+    const struct run_pair *pair = place->pair;
+    Gfs__ArchiveEntry *old = NULL;
+    if (!entry_is_file(pair->target) || pair->target->attrs->retention != NULL) {
+        return true;
+    }
+    bool is_done = find_overwritten(place, &old);
+    if (is_done && old != NULL && !old->unreadable) {
+        const struct run_pair back = {pair->to, pair->to, .source = old, .target = pair->target};
+        const struct place again = {.run = place->run, .pair = &back, .dir = place->dir};
+        is_done = write_in_place(&again, &place->run->target);
+    }
+    const Gfs__ArchiveEntry *kept = old != NULL ? old : pair->target;
+    if (is_done && entry_looks_same(pair->source, kept)) {
+        const struct ctl *ctl = place->run->target.ctl;
+        Gfs__ArchiveAttrs attrs = *kept->attrs;
+        attrs.mtime_extra_ns ^= 1;
+        is_done = data_check(ctl, archive_call_set(ctl->fs, pair->to, pair->target->inode, &attrs));
+    }
+    entry_free(old);
+    return is_done;
+}
+
 void place_run_job(void *arg, unsigned worker, void *take_job)
 {
     struct run *run = arg;
@@ -405,6 +446,10 @@ void place_run_job(void *arg, unsigned worker, void *take_job)
     if (!ctl_is_over(run->ctl)) {
         enum tally_outcome outcome = place_file(&job->place, &inode);
         run_count(run, outcome, job->place.pair->to);
+        if (outcome == TALLY_FAILED && run->round != NULL &&
+            (ctl_is_over(run->ctl) || !keep_last_version(&job->place))) {
+            run->has_torn_file = true;
+        }
         if (outcome != TALLY_FAILED && job->copy != NULL) {
             *job->copy = inode;
         }

@@ -14,12 +14,15 @@ struct archive_round {
     bool visits_all;      /* also the names that neither side has changed */
     bool allows_unencrypted;
     uint64_t keys_version;
+    uint64_t
+        known_failures; /* names that earlier rounds could not copy, and this one tries again */
 
     /* Results. */
     uint64_t locked_names;  /* that a retention keeps different */
     uint64_t missing_names; /* of those: the source has them too */
     char first_missing[ARCHIVE_NAME_BYTES];
-    uint64_t failed_names;
+    uint64_t failed_names; /* that stay as they were; the round can succeed without them */
+    char first_failed[ARCHIVE_NAME_BYTES];
 };
 
 /* What the last rounds have copied, other than files. Zero it first. */

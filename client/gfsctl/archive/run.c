@@ -84,6 +84,15 @@ bool run_check_target(struct run *run, const char *had_origin)
     return false;
 }
 
+bool run_check_link(struct run *run, const struct run_pair *pair)
+{
+    if (S_ISLNK(pair->source->attrs->mode) && pair->source->unreadable) {
+        (void)ctl_fail(run->ctl, "%s: not copied", pair->from);
+        return false;
+    }
+    return true;
+}
+
 bool run_check_type(struct run *run, const struct run_pair *pair)
 {
     if (run->deletes || !pair->target || entry_is_dir(pair->source) == entry_is_dir(pair->target)) {
@@ -103,7 +112,12 @@ void run_end_jobs(struct run *run)
 
 void run_count(struct run *run, enum tally_outcome outcome, const char *path)
 {
-    run->tally.counts[outcome]++;
+    if (run->tally.counts[outcome]++ == 0 && outcome == TALLY_FAILED) {
+        run->has_failed = true;
+        if (run->round != NULL) {
+            COPY_TEXT(run->round->first_failed, path);
+        }
+    }
     if (run->is_dry && (outcome == TALLY_COPIED || outcome == TALLY_REMOVED)) {
         tally_say(run->ctl, outcome == TALLY_COPIED ? "copy" : "remove", path);
     }

@@ -30,6 +30,8 @@ struct run {
 
     struct tally tally;
     atomic_uint_least64_t locked_names, missing_names;
+    atomic_bool has_failed;    /* from then on, files that are sure to fail are not tried */
+    atomic_bool has_torn_file; /* on a standby: it is neither its old version nor the new one */
 };
 
 /* One name in both trees. */
@@ -58,6 +60,8 @@ struct run_pair run_top(const struct run *run);
 bool run_check_target(struct run *run, const char *had_origin);
 /* Refuses to replace a directory by a file, or the reverse, without --delete. */
 bool run_check_type(struct run *run, const struct run_pair *pair);
+/* Any thread. Refuses a symbolic link whose target could not be read. */
+bool run_check_link(struct run *run, const struct run_pair *pair);
 void run_end_jobs(struct run *run);
 
 /* The kinds of run. False: it did not reach its end, and has said why. */

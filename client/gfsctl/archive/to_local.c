@@ -102,6 +102,10 @@ static void visit_dir(struct backup *backup, const struct run_pair *dir);
 static void visit(struct backup *backup, struct run_pair *pair)
 {
     struct run *run = backup->run;
+    if (pair->source != NULL && !run_check_link(run, pair)) {
+        run_count(run, TALLY_FAILED, pair->to);
+        pair->source = NULL;
+    }
     if (pair->source != NULL && !run_check_type(run, pair)) {
         pair->source = NULL;
     }
@@ -255,15 +259,34 @@ static bool begin_manifest(struct backup *backup)
             (backup->base == 0 || manifest_continue(&backup->manifest, &target->manifest)));
 }
 
+/* A removed name may have the last good version of a file that has failed. So the manifest is then
+ * written again, with those names. The contents are stored already. */
+static bool walk_tree(struct backup *backup)
+{
+    struct run *run = backup->run;
+    const struct run_pair top = run_top(run);
+    uint64_t top_inode = top.source->inode;
+    visit_dir(backup, &top);
+    if (ctl_is_over(run->ctl) || run->tally.counts[TALLY_FAILED] == 0 ||
+        run->tally.counts[TALLY_REMOVED] == 0 || run->is_dry) {
+        return !ctl_is_over(run->ctl);
+    }
+    (void)ctl_fail(run->ctl, "--delete was skipped, because some files were not copied");
+    for (enum tally_outcome outcome = 0; outcome < TALLY_OUTCOMES; outcome++) {
+        run->tally.counts[outcome] = 0;
+    }
+    run->tally.directories = backup->used_count = backup->base = 0;
+    run->deletes = false;
+    top.source->inode = top_inode;
+    manifest_close(&backup->manifest);
+    return manifest_create(&backup->manifest, run->ctl, run->target.seal, run->target.store) &&
+           walk_tree(backup);
+}
+
 static bool commit(struct backup *backup, Gfs__ArchiveHead *head)
 {
     struct run *run = backup->run;
-    if (run->tally.counts[TALLY_FAILED] > 0 && run->tally.counts[TALLY_REMOVED] > 0) {
-        (void)ctl_fail(run->ctl, "the previous backup stays, because the source has unreadable "
-                                 "files; omit --delete to back up the others");
-        return false;
-    }
-    if (run->incremental.name != NULL && run->tally.counts[TALLY_FAILED] == 0) {
+    if (run->incremental.name != NULL && !run->has_failed) {
         head->snapshot = run->incremental.name;
         head->compact_bytes =
             backup->base != 0 ? run->target.head->compact_bytes : backup->manifest.size_bytes;
@@ -293,10 +316,9 @@ bool to_local_run(struct run *run)
     bool is_done = open_target(run) && add_keys(run, &head) && begin_manifest(&backup) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, store_file, &backup);
     if (is_done) {
-        const struct run_pair top = run_top(run);
-        visit_dir(&backup, &top);
+        is_done = walk_tree(&backup);
         run_end_jobs(run);
-        is_done = !ctl_is_over(run->ctl) && (run->is_dry || commit(&backup, &head));
+        is_done = is_done && (run->is_dry || commit(&backup, &head));
     }
     manifest_close(&backup.manifest);
     free(backup.used);

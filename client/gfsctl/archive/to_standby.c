@@ -7,23 +7,27 @@
  * walk is simply repeated.
  *
  * A locked file can lose no name. So new locks are set in a second walk, when all else is in place.
+ * That walk also tries again what has failed. A name that fails twice stays as it was.
  */
 
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
 #include "place.h"
 #include "settings.h"
+
+#define SECOND_TRY_US 5000000U /* so that a brief outage leaves no file behind */
 
 struct walk {
     struct run *run;
     struct staging staging;
     struct baseline baseline;
     bool is_last, visits_all;
-    bool needs_another, needs_all;
+    bool needs_another, needs_all, retries;
     bool only_links; /* see link_versions */
     void **written;  /* the inodes that either walk has written in place */
     void *sources;   /* the files with several names, and the inodes of their copies */
@@ -396,7 +400,8 @@ static bool walk_tree(struct walk *walk)
     struct run *run = walk->run;
     walk->baseline = (struct baseline){.trees = {&run->source, &run->target},
                                        .until_inode = run->round->snapshot};
-    run->locked_names = run->missing_names = 0;
+    run->locked_names = run->missing_names = run->tally.counts[TALLY_FAILED] = 0;
+    run->has_torn_file = false;
     bool is_done =
         staging_open(&walk->staging, run) && tree_open_live(&run->target) &&
         run->target.top != NULL &&
@@ -404,9 +409,13 @@ static bool walk_tree(struct walk *walk)
     if (is_done) {
         struct run_pair top = run_top(run);
         top.base = baseline_find(&walk->baseline, top.source);
-        is_done = update_dir(walk, &top, top.target->inode) && !ctl_is_over(run->ctl) &&
-                  run->tally.counts[TALLY_FAILED] == 0 && staging_remove(&walk->staging) &&
-                  (top.target->inode != TREE_ROOT_INODE || finish_root(run));
+        is_done = update_dir(walk, &top, top.target->inode) && !ctl_is_over(run->ctl);
+        walk->retries = !walk->is_last && (run->has_torn_file || run->tally.counts[TALLY_FAILED] >
+                                                                     run->round->known_failures);
+    }
+    if (is_done && !walk->retries) {
+        is_done = !run->has_torn_file && staging_remove(&walk->staging) &&
+                  (run->target.top->inode != TREE_ROOT_INODE || finish_root(run));
     }
     staging_close(&walk->staging);
     baseline_release(&walk->baseline);
@@ -423,8 +432,12 @@ bool to_standby_run(struct run *run)
     if (!tally_begin(&run->tally, run->ctl, run->source.path, place_run_job, run)) {
         return false;
     }
+    run->has_failed = run->round->known_failures > 0;
     bool is_done = walk_tree(&first);
-    if (is_done && (first.needs_another || first.needs_all)) {
+    if (is_done && first.retries) {
+        clock_sleep_us(SECOND_TRY_US);
+    }
+    if (is_done && (first.needs_another || first.needs_all || first.retries)) {
         is_done = walk_tree(&(struct walk){.run = run,
                                            .is_last = true,
                                            .written = &written,

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "client/lib/session/session.h"
 #include "common/seal/seal.h"
 #include "gfs_limits.h"
 
@@ -109,6 +110,9 @@ bool data_check(const struct ctl *ctl, enum gfs_err err)
         char *text = ctl_format("the run has lost its snapshot or session (%s)", gfs_last_error());
         (void)ctl_fail_rest(ctl, text, "when the master is stable");
         free(text);
+    } else if (err == GFS_ERR_NO_SERVERS && ctl->failure != NULL &&
+               !failure_is_outage(gfs_last_error())) { /* a standby may take other files */
+        (void)ctl_fail_line(ctl, err, gfs_last_error(), NULL);
     } else if (err != GFS_OK) {
         (void)ctl_fail_gfs(ctl, err, NULL);
     }

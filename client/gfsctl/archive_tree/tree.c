@@ -76,17 +76,18 @@ static bool holds_objects(struct tree *tree, const char *path, const Gfs__Archiv
 
 /* ---- a cluster ---- */
 
-/* Older releases stored the target as the link's contents. */
+/* Older releases stored the target as the link's contents. False: the run is over. */
 static bool read_target(const struct tree *tree, const char *dir, Gfs__ArchiveEntry *link)
 {
     struct data data = DATA_CLOSED;
     char *path = entry_path(dir, link);
     link->target = (ProtobufCBinaryData){link->size, ctl_alloc(link->size + 1)};
-    bool is_done = tree_open_file(tree, path, link, &data) &&
-                   data_read(&data, 0, link->target.data, link->size);
+    link->unreadable = !tree_open_file(tree, path, link, &data) ||
+                       !data_read(&data, 0, link->target.data, link->size);
+    link->target.len = link->unreadable ? 0 : link->size;
     data_close(&data);
     free(path);
-    return is_done;
+    return !ctl_is_over(tree->ctl);
 }
 
 static bool complete_entry(const struct tree *tree, const char *dir, Gfs__ArchiveEntry *entry)

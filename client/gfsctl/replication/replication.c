@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/lib/archive/archive_calls.h"
 #include "common/health/health.h"
@@ -45,6 +46,11 @@ static const struct condition *condition_of(const Gfs__PairInfo *pair)
     return state->common == 0 ? &FIRST_COPY : &FOLLOWING;
 }
 
+static uint64_t locked_names(const Gfs__PairState *state)
+{
+    return state->locked_names - MIN(state->failed_names, state->locked_names);
+}
+
 void replication_print(const Gfs__PairInfo *pair)
 {
     const char *text = condition_of(pair)->text != NULL ? condition_of(pair)->text : pair->error;
@@ -54,8 +60,8 @@ void replication_print(const Gfs__PairInfo *pair)
         printf("%s%s, lag %s", *pair->peer ? " of " : "", OUT_SAFE(pair->peer),
                HEALTH_SPAN((int64_t)pair->lag_s));
     }
-    if (pair->state->locked_names > 0) {
-        printf(", %s kept by a retention", OUT_COUNT(pair->state->locked_names, "name"));
+    if (locked_names(pair->state) > 0) {
+        printf(", %s kept by a retention", OUT_COUNT(locked_names(pair->state), "name"));
     }
     printf("%s%s\n", *text ? "; " : "", OUT_SAFE(text));
 }
@@ -75,7 +81,8 @@ cJSON *replication_json(Gfs__PairInfo *const *pairs, size_t count)
         out_add_seconds(object, "synced", pair->state->synced_ms);
         out_add(object, "copying",
                 cJSON_CreateBool(pair->state->applying != 0 || pair->state->next != 0));
-        out_add_u64(object, "locked_names", pair->state->locked_names);
+        out_add_u64(object, "locked_names", locked_names(pair->state));
+        out_add_u64(object, "missing_names", pair->state->missing_names);
     }
     return array;
 }

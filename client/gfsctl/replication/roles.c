@@ -288,8 +288,8 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
             *ret_has_all = other.own == 0 && other.common == own->common;
             if (own->missing_names > 0) {
                 (void)ctl_fail(&worker->ctl,
-                               "locked files here take the names of %s of the other side; promote "
-                               "that again and rename them, or give them up with --force",
+                               "this side lacks %s of the other; promote that again and see gfsctl "
+                               "replication, or give them up with --force",
                                OUT_COUNT(own->missing_names, "file"));
             }
             return own->missing_names == 0;
@@ -321,6 +321,7 @@ static enum ctl_exit make_primary(const struct ctl *ctl, const char *dir, struct
 {
     Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_PROMOTE, worker->pair);
     msg.writer = worker->writer;
+    worker_warn_of_failures(worker);
     return worker_roll_back(worker) ? ctl_report(ctl, change(ctl, dir, msg)) : CTL_FAILED;
 }
 

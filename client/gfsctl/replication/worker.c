@@ -13,6 +13,8 @@
 
 #define VISIT_ALL_PAUSE 100U /* times as long as such a round has taken */
 #define VISIT_ALL_RETRY 10U
+#define RETRY_STEP_US   1000000U
+#define RETRY_MAX_US    30000000U /* unless the tree is large */
 
 uint64_t worker_random_id(void)
 {
@@ -100,6 +102,7 @@ void worker_free(struct worker *worker)
     gfs_disconnect(worker->ctl.fs);
     archive_accounts_release(&worker->accounts);
     gfs__pair_info__free_unpacked(worker->info, NULL);
+    gfs__replication_pull_reply__free_unpacked(worker->pulled, NULL);
     free(worker->credential);
     free(worker);
 }
@@ -113,6 +116,19 @@ static bool connect_writer(struct worker *worker)
            ctl_report(ctl, connect_as_writer(ctl, worker->writer, &ctl->fs)) == CTL_OK;
 }
 
+/* The directory's number in one of this side's snapshots. */
+static bool find_snapshot(struct worker *worker, uint64_t snapshot, uint64_t *ret_inode)
+{
+    struct gfs_attr attr = {0};
+    char *name = ctl_format(GFS_SNAPSHOTS_DIR "/" GFS_PAIR_SNAPSHOT_PREFIX "%016" PRIx64, snapshot);
+    char *path = ctl_join(worker->info->path, name);
+    enum gfs_err err = gfs_stat(worker->ctl.fs, path, &attr);
+    free(path);
+    free(name);
+    *ret_inode = attr.inode;
+    return ctl_report(&worker->ctl, err) == CTL_OK;
+}
+
 /* Tells the master, and finds the target's side of the round. */
 static bool begin(struct worker *worker, Gfs__PairOffer *offer, struct archive_round *round)
 {
@@ -122,18 +138,8 @@ static bool begin(struct worker *worker, Gfs__PairOffer *offer, struct archive_r
         return false;
     }
     round->first_inode = worker->info->state->first_inode;
-    if (offer->snapshot == 0 || offer->common == 0) {
-        return true;
-    }
-    struct gfs_attr attr = {0};
-    char *name =
-        ctl_format(GFS_SNAPSHOTS_DIR "/" GFS_PAIR_SNAPSHOT_PREFIX "%016" PRIx64, offer->common);
-    char *path = ctl_join(worker->info->path, name);
-    enum gfs_err err = gfs_stat(worker->ctl.fs, path, &attr);
-    free(path);
-    free(name);
-    round->common[1] = attr.inode;
-    return ctl_report(&worker->ctl, err) == CTL_OK;
+    return offer->snapshot == 0 || offer->common == 0 ||
+           find_snapshot(worker, offer->common, &round->common[1]);
 }
 
 /* Returns the standby to one of the pair's snapshots. prefix: as for snapshots_roll_back. */
@@ -172,6 +178,7 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
         .allows_unencrypted =
             reply->state->allows_unencrypted || worker->info->state->allows_unencrypted,
         .keys_version = reply->keys_version,
+        .known_failures = visits_all ? worker->info->state->failed_names : 0,
     };
     if ((offer->snapshot == 0) != (round.snapshot == 0) ||
         (offer->common == 0) != (round.common[0] == 0)) {
@@ -183,16 +190,22 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
         archive_replicate((struct archive_operand){.ctl = &worker->peer.ctl, .path = reply->path},
                           (struct archive_operand){.ctl = &worker->ctl, .path = worker->info->path},
                           &round, &worker->accounts);
-    /* A newer snapshot may be without the file that has lost its chunks. */
-    if (round.failed_names > 0 && !worker->given_up) {
+    if (round.failed_names > 0) {
+        (void)snprintf(worker->first_failure, sizeof worker->first_failure, "%.200s (%.300s)",
+                       round.first_failed, worker->failure.first);
+    }
+    /* A newer snapshot may be without the file that has stopped the round. */
+    if (round.failed_names > 0 && !is_done && !worker->given_up) {
         worker->rejects = worker->failed;
         worker->failed = offer->snapshot;
     }
     Gfs__ReplicationStepRequest msg = EMPTY;
     msg.offer = offer;
-    msg.locked_names = round.locked_names;
-    msg.missing_names = round.missing_names;
+    msg.failed_names = round.failed_names;
+    msg.locked_names = round.locked_names + round.failed_names;
+    msg.missing_names = round.missing_names + round.failed_names;
     if (!round.visits_all && offer->common != 0) { /* it has not seen the earlier ones */
+        msg.failed_names = MAX(msg.failed_names, worker->info->state->failed_names);
         msg.locked_names = MAX(msg.locked_names, worker->info->state->locked_names);
         msg.missing_names = MAX(msg.missing_names, worker->info->state->missing_names);
     }
@@ -205,13 +218,15 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
 static bool catch_up(struct worker *worker)
 {
     uint64_t began_us = clock_now_us();
+    bool is_retry = worker->info->state->failed_names > 0;
     Gfs__ReplicationPullRequest msg = GFS__REPLICATION_PULL_REQUEST__INIT;
     msg.state = worker->info->state;
     msg.wants_offer = true;
     msg.rejects = worker->rejects;
     msg.even_if_unchanged = (msg.state->locked_names > 0 || worker->info->has_lost_chunks) &&
-                            began_us >= worker->visit_all_us;
-    Gfs__ReplicationPullReply *reply = peer_call(&worker->peer, &msg);
+                            began_us >= (is_retry ? worker->retry_us : worker->visit_all_us);
+    gfs__replication_pull_reply__free_unpacked(worker->pulled, NULL);
+    const Gfs__ReplicationPullReply *reply = worker->pulled = peer_call(&worker->peer, &msg);
     if (reply == NULL) {
         return false;
     }
@@ -219,10 +234,13 @@ static bool catch_up(struct worker *worker)
     bwlimit_lower(reply->bytes_per_s);
     bool is_done = apply(worker, reply, msg.even_if_unchanged);
     if (msg.even_if_unchanged) {
-        worker->visit_all_us =
-            began_us + (is_done ? VISIT_ALL_PAUSE : VISIT_ALL_RETRY) * (clock_now_us() - began_us);
+        uint64_t took_us = clock_now_us() - began_us;
+        worker->visit_all_us = began_us + (is_done ? VISIT_ALL_PAUSE : VISIT_ALL_RETRY) * took_us;
+        worker->retry_pause_us = worker->info->state->failed_names > 0
+                                     ? MIN(worker->retry_pause_us + RETRY_STEP_US, RETRY_MAX_US)
+                                     : 0;
+        worker->retry_us = began_us + MAX(VISIT_ALL_RETRY * took_us, worker->retry_pause_us);
     }
-    gfs__replication_pull_reply__free_unpacked(reply, NULL);
     return is_done;
 }
 
@@ -234,11 +252,56 @@ Gfs__ReplicationPullReply *worker_greet(struct worker *worker)
     return peer_call(&worker->peer, &msg);
 }
 
+static void report_missing(struct worker *worker)
+{
+    const Gfs__PairState *state = worker->info->state;
+    if (state->failed_names > 0) {
+        (void)ctl_fail(&worker->ctl, "%s could not be copied, such as %s",
+                       OUT_COUNT(state->failed_names, "file"), worker->first_failure);
+    } else if (state->missing_names > 0) {
+        (void)
+            ctl_fail(&worker->ctl,
+                     "locked files on the standby take %s, such as %s; rename those on the primary",
+                     OUT_COUNT(state->missing_names, "name"), worker->first_missing);
+    }
+}
+
+void worker_warn_of_failures(const struct worker *worker)
+{
+    if (worker->info->state->failed_names > 0) {
+        (void)ctl_fail(&worker->ctl,
+                       "warning: %s could not be copied, and %s missing or older here",
+                       OUT_COUNT(worker->info->state->failed_names, "file"),
+                       worker->info->state->failed_names == 1 ? "is" : "are");
+    }
+}
+
 static void start_afresh(struct worker *worker)
 {
     COPY_TEXT(worker->failure.known, worker->failure.first);
     worker->failure.first[0] = '\0';
     worker->given_up = false;
+}
+
+bool worker_report(struct worker *worker, bool greets)
+{
+    Gfs__ReplicationPullReply *reply = greets ? worker_greet(worker) : NULL;
+    char *credential = peer_credential(&worker->peer);
+    Gfs__ReplicationStepRequest msg = EMPTY;
+    msg.error = worker->failure.first;
+    msg.peer = reply != NULL ? reply->state : NULL;
+    msg.credential = strcmp(credential, worker->credential) != 0 ? credential : msg.credential;
+    bool is_stored = take_step(worker, GFS__PAIR_STEP__STEP_REPORT, msg);
+    if (is_stored) {
+        free(worker->credential);
+        worker->credential = ctl_escape(credential, false);
+    }
+    if (*credential == '\0') { /* a new worker writes the file again */
+        worker->is_over = true;
+    }
+    free(credential);
+    gfs__replication_pull_reply__free_unpacked(reply, NULL);
+    return is_stored;
 }
 
 bool worker_round(struct worker *worker)
@@ -254,27 +317,10 @@ bool worker_round(struct worker *worker)
     if (is_done) {
         worker->failure.first[0] = '\0';
     }
-    if (is_done && !worker->info->state->is_primary && worker->info->state->missing_names > 0) {
-        (void)
-            ctl_fail(&worker->ctl,
-                     "locked files on the standby take %s, such as %s; rename those on the primary",
-                     OUT_COUNT(worker->info->state->missing_names, "name"), worker->first_missing);
+    if (is_done && !worker->info->state->is_primary) {
+        report_missing(worker);
     }
-    Gfs__ReplicationPullReply *reply = is_done || worker->peer.ctl.fs ? worker_greet(worker) : NULL;
-    char *credential = peer_credential(&worker->peer);
-    Gfs__ReplicationStepRequest msg = EMPTY;
-    msg.error = worker->failure.first;
-    msg.peer = reply != NULL ? reply->state : NULL;
-    msg.credential = strcmp(credential, worker->credential) != 0 ? credential : msg.credential;
-    if (take_step(worker, GFS__PAIR_STEP__STEP_REPORT, msg)) {
-        free(worker->credential);
-        worker->credential = ctl_escape(credential, false);
-    }
-    if (*credential == '\0') { /* a new worker writes the file again */
-        worker->is_over = true;
-    }
-    free(credential);
-    gfs__replication_pull_reply__free_unpacked(reply, NULL);
+    (void)worker_report(worker, is_done || worker->peer.ctl.fs != NULL);
     return is_done;
 }
 

@@ -29,17 +29,24 @@ struct worker {
     struct archive_accounts accounts;
     uint64_t failed, rejects; /* snapshots whose files could not be copied, once and twice */
     char first_missing[ARCHIVE_NAME_BYTES];
-    uint64_t visit_all_us; /* when locked names and lost chunks are looked for again */
+    char first_failure[2 * ARCHIVE_NAME_BYTES]; /* a name that was not copied, and a cause */
+    uint64_t visit_all_us;             /* when locked names and lost chunks are looked for again */
+    uint64_t retry_us, retry_pause_us; /* likewise names that were not copied */
+    Gfs__ReplicationPullReply *pulled; /* in the last round; NULL: it got no offer */
 };
 
 /* step: a claim. NULL: see gfs_last_error. */
 struct worker *worker_new(const struct ctl *ctl, uint64_t pair, Gfs__PairStep step);
 /* Tells the other side this one's state, and returns its own. NULL: it failed. */
 Gfs__ReplicationPullReply *worker_greet(struct worker *worker);
+/* Tells this cluster the last error and a changed credential, after greeting the other one. */
+bool worker_report(struct worker *worker, bool greets);
 /* A standby catches up. Either side then reports to both clusters. */
 bool worker_round(struct worker *worker);
 /* Undoes an unfinished round, and keeps its files in a snapshot. */
 bool worker_roll_back(struct worker *worker);
+/* Prints a warning if a standby lacks files that it could not copy. */
+void worker_warn_of_failures(const struct worker *worker);
 void worker_free(struct worker *worker);
 /* Reads `info` again. False: it has printed why not. */
 bool worker_refresh(struct worker *worker);

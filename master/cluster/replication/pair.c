@@ -25,7 +25,7 @@ void pair_hear(Gfs__PairState *pair, const Gfs__PairState *peer)
     pair->common = pair->next;
     pair->next = 0;
     pair->synced_ms = pair->next_ms;
-    pair->locked_names = 0;
+    pair->locked_names = pair->failed_names = 0;
     pair->has_dropped_snapshots = false;
 }
 
@@ -114,6 +114,7 @@ const char *pair_commit(Gfs__PairState *pair, const Gfs__ReplicationStepRequest 
     pair->synced_ms = pair->next_ms;
     pair->locked_names = step->locked_names;
     pair->missing_names = step->missing_names;
+    pair->failed_names = step->failed_names;
     pair->is_complete = true;
     pair->has_dropped_snapshots = false;
     return NULL;

@@ -15,6 +15,7 @@
 
 struct last_backup {
     int64_t time_s; /* 0: none */
+    int64_t incomplete_s;
     char path[256];
 };
 
@@ -30,6 +31,7 @@ static void keep_backup(struct service_status *status, const Gfs__BackupInfo *in
     if ((unsigned)info->kind < BACKUP_KINDS) {
         struct last_backup *backup = &status->backups[info->kind];
         backup->time_s = info->time_s;
+        backup->incomplete_s = info->incomplete_s;
         COPY_TEXT(backup->path, info->path);
     }
 }
@@ -146,14 +148,22 @@ const struct request_type request_frontend_clear = {.flags = REQUEST_WHILE_OUTDA
 static enum gfs_err apply_backup_done(struct op *op, struct request *request)
 {
     const Gfs__BackupInfo *msg = request->msg;
-    if ((unsigned)msg->kind >= BACKUP_KINDS || strlen(msg->path) > GFS_PATH_MAX_BYTES) {
-        return GFS_ERR_INVAL;
-    }
+    struct last_backup last = module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_ARCHIVE];
     Gfs__BackupInfo info = GFS__BACKUP_INFO__INIT;
     info.kind = msg->kind;
     info.path = msg->path;
     info.time_s = request->now_ms / 1000;
-    const uint8_t key[] = {RECORD_PREFIX(LAST_BACKUP), (uint8_t)msg->kind};
+    if (msg->kind ==
+        GFS__BACKUP_KIND__BACKUP_INCOMPLETE_ARCHIVE) { /* the last complete one stays */
+        info.kind = GFS__BACKUP_KIND__BACKUP_ARCHIVE;
+        info.path = last.path;
+        info.incomplete_s = info.time_s;
+        info.time_s = last.time_s;
+    }
+    if ((unsigned)info.kind >= BACKUP_KINDS || strlen(msg->path) > GFS_PATH_MAX_BYTES) {
+        return GFS_ERR_INVAL;
+    }
+    const uint8_t key[] = {RECORD_PREFIX(LAST_BACKUP), (uint8_t)info.kind};
     enum gfs_err err = record_store(service_changes(op->service), key, sizeof(key), &info.base);
     if (err == GFS_OK) {
         keep_backup(module_status(op->service), &info);
@@ -219,6 +229,8 @@ static void fill_frontends(struct op *op, bool hides_paths, Gfs__StatusReply *re
 void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
 {
     fill_frontends(op, hides_paths, reply);
+    reply->archive_incomplete_s =
+        module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_ARCHIVE].incomplete_s;
     reply->backups =
         (Gfs__BackupInfo **)op_make_list(op, &gfs__backup_info__descriptor, BACKUP_KINDS);
     for (unsigned kind = 0; op->err == GFS_OK && kind < BACKUP_KINDS; kind++) {

@@ -147,14 +147,9 @@ static void fill_key(struct op *op, struct inode *dir, const struct ns_entry *li
     }
 }
 
-/* What a client must know before it keeps or replaces the file. Returns the chunks looked at. */
-static uint32_t fill_state(struct op *op, struct inode *dir, const struct ns_entry *listed,
-                           Gfs__ArchiveEntry *entry)
+/* Returns the chunks looked at. */
+static uint32_t fill_unreadable(struct op *op, const struct inode *file, Gfs__ArchiveEntry *entry)
 {
-    struct inode *file = listed->inode;
-    if (service_is_retained(op->ns, file)) {
-        fill_key(op, dir, listed, entry);
-    }
     struct repair_view view;
     struct inode_attr attr;
     service_repair_view(op->service, &view);
@@ -214,10 +209,12 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         bool is_live = snapshot == NULL && !ns_is_view(entries[i].inode);
         entry->is_protected = is_live && ns_retention_check(op->ns, entries[i].inode,
                                                             service_wall_ms(), false) != GFS_OK;
-        if (is_live && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
-            chunks += fill_state(op, msg->itself ? NULL : asked, &entries[i], entry);
+        bool is_file = ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR;
+        if (is_file && is_live && service_is_retained(op->ns, entries[i].inode)) {
+            fill_key(op, msg->itself ? NULL : asked, &entries[i], entry);
         }
-        if (msg->with_hashes && ns_file_format(entries[i].inode) == NS_FORMAT_REGULAR) {
+        chunks += is_file ? fill_unreadable(op, entries[i].inode, entry) : 0;
+        if (is_file && msg->with_hashes) {
             chunks += fill_hash(op, entries[i].inode, entry);
             if (attrs->retention != NULL) {
                 attrs->retention->in_grace = ns_retention_in_grace(op->ns, entries[i].inode);
