@@ -26,6 +26,9 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
 /* One round of replication, between clusters. Prints only its failures. */
 bool archive_replicate(struct archive_operand source, struct archive_operand target,
                        struct archive_round *round, struct archive_accounts *copied);
+/* One slice. keys: the source's, from the last round. False: it has failed. */
+bool archive_compare(struct archive_operand source, struct archive_operand target,
+                     const Gfs__AccessKeysReply *keys, struct archive_comparison *comparison);
 void archive_accounts_release(struct archive_accounts *copied);
 /* Refuses a target that lacks the source's encryption, or whose users have the ids of others. */
 bool archive_check_standby(struct archive_operand source, struct archive_operand target,

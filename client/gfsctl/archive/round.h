@@ -25,6 +25,15 @@ struct archive_round {
     char first_failed[ARCHIVE_NAME_BYTES];
 };
 
+/* gfsctl replication verify. It runs in slices, so that rounds can go on. Zero it first. */
+struct archive_comparison {
+    uint64_t snapshots[2]; /* as in a round, the source's first; may change between slices */
+    char *after;           /* the target's last path that was compared; on the heap */
+    bool is_complete;
+    uint64_t names, differences;
+    struct cJSON *found; /* an array for the differences; NULL: they are printed */
+};
+
 /* What the last rounds have copied, other than files. Zero it first. */
 struct archive_accounts {
     uint64_t keys_version;

@@ -4,8 +4,10 @@
 #include <ftw.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define TIMEOUT_MS 20000U
+#define SCHEME     "gfs://"
 
 bool peer_init(struct peer *peer, const struct ctl *ctl, const char *credential)
 {
@@ -75,6 +77,7 @@ Gfs__ReplicationPullReply *peer_call(struct peer *peer, const Gfs__ReplicationPu
     if (err == GFS_OK) {
         err = archive_call_pair(ctl->fs, GFS_MSG_REPLICATION_PULL, &msg->base, NULL, &reply);
     }
+    peer->is_silent = connect_is_silence(err);
     if (err == GFS_OK && reply->state != NULL && reply->offer != NULL) {
         return reply;
     }
@@ -82,15 +85,49 @@ Gfs__ReplicationPullReply *peer_call(struct peer *peer, const Gfs__ReplicationPu
     if (strstr(text, "was revoked") != NULL) {
         text = "it has ended the pairing; run gfsctl replication stop here too";
     }
-    (void)ctl_fail(ctl, "the other cluster %s: %s",
-                   connect_is_silence(err) ? "does not answer" : "refuses",
-                   cause != NULL ? cause + strlen("permitted: ") : text);
+    (void)ctl_fail(ctl, "the other cluster %s: %s%s",
+                   peer->is_silent ? "does not answer" : "refuses",
+                   cause != NULL ? cause + strlen("permitted: ") : text,
+                   peer->is_silent ? "; if both have moved, run gfsctl replication redirect" : "");
     gfs__replication_pull_reply__free_unpacked(reply, NULL);
     if (connect_is_silence(err) || err == GFS_ERR_CREDENTIAL) { /* its masters may have changed */
         gfs_disconnect(ctl->fs);
         ctl->fs = NULL;
     }
     return NULL;
+}
+
+bool peer_redirect(struct peer *peer, const char *masters)
+{
+    char detail[AUTH_DETAIL_BYTES] = "there is no usable credential for the other cluster";
+    if (peer->path == NULL || renewal_redirect(peer->path, masters, 0, detail) != GFS_OK) {
+        (void)ctl_fail(&peer->ctl, "%s", detail);
+        return false;
+    }
+    return true;
+}
+
+void peer_follow(struct peer *peer, const char *address)
+{
+    if (!peer->is_silent || strncmp(address, SCHEME, strlen(SCHEME)) != 0) {
+        return;
+    }
+    const char *rest = address + strlen(SCHEME);
+    char *masters = ctl_format("%.*s", (int)strcspn(rest, "/"), rest);
+    char detail[AUTH_DETAIL_BYTES];
+    if (strcmp(masters, peer->masters) != 0) {
+        peer->is_silent = renewal_redirect(peer->path, masters, 0, detail) != GFS_OK;
+    }
+    free(masters);
+}
+
+char *peer_own_address(const struct ctl *ctl, const char *dir)
+{
+    char credential[AUTH_PATH_BYTES], masters[MAX(AUTH_PATH_BYTES, AUTH_MASTERS_BYTES)];
+    return connect_describe(ctl, masters, credential) == CTL_OK &&
+                   enrolment_masters(credential, masters)
+               ? ctl_format(SCHEME "%s%s", masters, dir)
+               : ctl_escape("", false);
 }
 
 static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)

@@ -8,6 +8,7 @@
 #include "common/health/health.h"
 #include "roles.h"
 #include "service.h"
+#include "upkeep.h"
 
 static const char replication_help[] =
     "A standby is a read-only copy of a directory, or of /, in a second cluster. It follows its "
@@ -17,6 +18,9 @@ static const char replication_help[] =
     "access. promote makes a standby writable, as of its last complete round; --force does so "
     "while the primary runs. demote makes a primary the standby, and keeps its present files in a "
     "snapshot. stop ends the pairing on this side; --force leaves an unfinished round as it is. "
+    "verify, on the standby, compares it with its primary by digest, and lists the files, S3 keys, "
+    "users and webhooks that a promotion would lack. redirect gives this side the other's new "
+    "MASTERS. "
     "serve does the copying; gfsctl init and join run it beside every master. See "
     "docs/reference/replication.md.";
 
@@ -116,6 +120,8 @@ static const struct action {
     {"promote", "[--force] PATH", 1, roles_promote},
     {"demote", "PATH", 1, roles_demote},
     {"stop", "[--force] PATH", 1, roles_stop},
+    {"verify", "PATH", 1, upkeep_verify},
+    {"redirect", "PATH MASTERS", 2, upkeep_redirect},
 };
 
 static const struct action *find_action(const struct ctl *ctl)
@@ -133,7 +139,8 @@ static enum ctl_exit replication_check(struct ctl *ctl)
     const struct action *action = find_action(ctl);
     if (action == NULL) {
         return ctl_usage(ctl,
-                         "unknown action '%s'; use token, start, promote, demote, stop or serve",
+                         "unknown action '%s'; use token, start, promote, demote, stop, verify, "
+                         "redirect or serve",
                          ctl->args[0]);
     }
     if ((ctl->arg_count > 0 && ctl->arg_count - 1 != action->count) ||
@@ -184,7 +191,7 @@ static enum ctl_exit replication_run(struct ctl *ctl)
     return result;
 }
 
-COMMAND("replication", "[token|start|promote|demote|stop PATH [TOKEN] | serve]",
+COMMAND("replication", "[token|start|promote|demote|stop|verify|redirect PATH [ARG] | serve]",
         "keep a standby in a second cluster", replication_help, "gfsctl replication",
         (CTL_WITH(LOCAL), CTL_WITH(MACHINE_ANYWAY), CTL_WITH(UNENCRYPTED)), 0, 3, replication_check,
         replication_run, BACK_UP, 1, .paths = CTL_PATHS_SECOND);

@@ -249,7 +249,11 @@ Gfs__ReplicationPullReply *worker_greet(struct worker *worker)
     Gfs__ReplicationPullRequest msg = GFS__REPLICATION_PULL_REQUEST__INIT;
     msg.state = worker->info->state;
     msg.error = worker->failure.first;
-    return peer_call(&worker->peer, &msg);
+    char *address = peer_own_address(&worker->ctl, worker->info->path);
+    msg.peer = address;
+    Gfs__ReplicationPullReply *reply = peer_call(&worker->peer, &msg);
+    free(address);
+    return reply;
 }
 
 static void report_missing(struct worker *worker)
@@ -310,6 +314,7 @@ bool worker_round(struct worker *worker)
     if (!worker_refresh(worker)) {
         return false;
     }
+    peer_follow(&worker->peer, worker->info->peer);
     bool is_done = worker->info->state->is_primary || catch_up(worker);
     if (worker->is_over || interrupt_pending()) {
         return false;
@@ -322,6 +327,26 @@ bool worker_round(struct worker *worker)
     }
     (void)worker_report(worker, is_done || worker->peer.ctl.fs != NULL);
     return is_done;
+}
+
+bool worker_compare(struct worker *worker, struct archive_comparison *comparison)
+{
+    (void)worker_round(worker); /* what it fails to copy is then listed */
+    start_afresh(worker);
+    const Gfs__ReplicationPullReply *pulled = worker->pulled;
+    const Gfs__PairState *state = worker->info->state;
+    if (pulled == NULL || worker->peer.ctl.fs == NULL || worker->accounts.keys == NULL ||
+        worker->is_over || interrupt_pending()) {
+        return false;
+    }
+    comparison->snapshots[0] =
+        pulled->snapshot_inode ? pulled->snapshot_inode : pulled->common_inode;
+    return find_snapshot(worker, state->own != 0 ? state->own : state->common,
+                         &comparison->snapshots[1]) &&
+           archive_compare((struct archive_operand){.ctl = &worker->peer.ctl, .path = pulled->path},
+                           (struct archive_operand){.ctl = &worker->ctl,
+                                                    .path = worker->info->path},
+                           worker->accounts.keys, comparison);
 }
 
 bool worker_roll_back(struct worker *worker)

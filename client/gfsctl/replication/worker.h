@@ -45,6 +45,8 @@ bool worker_report(struct worker *worker, bool greets);
 bool worker_round(struct worker *worker);
 /* Undoes an unfinished round, and keeps its files in a snapshot. */
 bool worker_roll_back(struct worker *worker);
+/* A round, and then a slice of the comparison of what a promotion would show with the primary. */
+bool worker_compare(struct worker *worker, struct archive_comparison *comparison);
 /* Prints a warning if a standby lacks files that it could not copy. */
 void worker_warn_of_failures(const struct worker *worker);
 void worker_free(struct worker *worker);

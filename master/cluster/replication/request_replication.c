@@ -296,9 +296,9 @@ static enum gfs_err plan_pull(struct op *op, struct pair_draft *ret_draft)
     }
     if (msg->credential[0] != '\0' && pair->record->credential.len == 0) {
         ret_draft->credential = msg->credential;
-        ret_draft->peer = msg->peer;
         ret_draft->state.synced_ms = service_wall_ms();
     }
+    ret_draft->peer = msg->peer[0] != '\0' ? msg->peer : NULL;
     pair_hear(&ret_draft->state, msg->state);
     const char *why = msg->wants_offer ? pair_check_offer(&ret_draft->state, msg->state) : NULL;
     if (msg->wants_offer && why == NULL) {

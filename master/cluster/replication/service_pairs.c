@@ -161,6 +161,7 @@ static bool is_stored(const struct pair *pair, const struct pair_draft *draft)
     uint8_t packed[2][2 * sizeof(*states)];
     size_t bytes = gfs__pair_state__pack(&states[0], packed[0]);
     return !draft->is_removed && draft->credential == NULL &&
+           (!draft->peer || strncmp(draft->peer, pair->record->peer, PAIR_TEXT_BYTES - 1) == 0) &&
            gfs__pair_state__pack(&states[1], packed[1]) == bytes &&
            memcmp(packed[0], packed[1], bytes) == 0;
 }

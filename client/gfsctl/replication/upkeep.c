@@ -1,0 +1,60 @@
+#include "upkeep.h"
+
+#include <stdlib.h>
+
+#include "worker.h"
+
+/* Only the process that works on a pair gets its credential, and keeps its snapshots in place. */
+static struct worker *take_over(const struct ctl *ctl, const Gfs__PairInfo *pair)
+{
+    interrupt_install();
+    struct worker *worker = worker_new(ctl, pair->state->id, GFS__PAIR_STEP__STEP_TAKE_OVER);
+    if (worker == NULL) {
+        (void)ctl_fail_gfs(ctl, GFS_OK, NULL);
+    }
+    return worker;
+}
+
+enum ctl_exit upkeep_verify(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
+{
+    if (pair->state->is_primary) {
+        return ctl_fail(ctl, "%s is the primary; run this on the standby", dir);
+    }
+    struct worker *worker = take_over(ctl, pair);
+    if (worker == NULL) {
+        return CTL_FAILED;
+    }
+    cJSON *object = out_object();
+    struct archive_comparison result = {.found = ctl->json ? out_add_array(object, "differences")
+                                                           : NULL};
+    while (!result.is_complete && worker_compare(worker, &result)) {
+    }
+    worker_free(worker);
+    free(result.after);
+    out_add_u64(object, "names", result.names);
+    if (result.is_complete && ctl->json) {
+        out_json(object);
+    } else {
+        cJSON_Delete(object);
+    }
+    if (!result.is_complete) {
+        return ctl_fail(ctl, "%s: the comparison is not complete", dir);
+    }
+    if (!ctl->json) {
+        printf("%s compared, %s\n", OUT_COUNT(result.names, "name"),
+               result.differences > 0 ? OUT_COUNT(result.differences, "difference")
+                                      : "no differences");
+    }
+    return result.differences == 0 ? CTL_OK : CTL_FAILED;
+}
+
+enum ctl_exit upkeep_redirect(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
+{
+    struct worker *worker = take_over(ctl, pair);
+    if (worker == NULL) {
+        return CTL_FAILED;
+    }
+    bool is_done = peer_redirect(&worker->peer, ctl->args[2]) && worker_report(worker, true);
+    worker_free(worker);
+    return is_done ? CTL_OK : CTL_FAILED;
+}
