@@ -159,8 +159,9 @@ def test_a_goal_that_the_standby_cannot_meet():
         wait_missing(pair, 0)
 
 
-@pytest.mark.root
-def test_a_file_that_does_not_fit_leaves_the_space_to_the_others(small_disk):
+@pytest.fixture
+def small(small_disk):
+    """A pair whose standby has 16 MiB for data."""
     with two_sides() as (a, b):
         b.kill_services()
         b.servers[0].kill()
@@ -169,14 +170,31 @@ def test_a_file_that_does_not_fit_leaves_the_space_to_the_others(small_disk):
         b.add_server("--credential", b.disks, data=os.path.join(small_disk("32m"), "disk"))
         b.wait_servers_up(1)
         b.serve("--timeout", "3")
-        pair = Pair((a, b)).start()
-        a.put_bytes(random_bytes(40 * MIB), pair / "huge", "--chunk-size", "1M")
-        pair.sync().a.put_bytes(b"data", pair / "small")
-        wait_until(lambda: b.exists(pair / "small"), "the small file arrives", WAIT_S)
-        wait_missing(pair, 1)
-        a.ok("rm", pair / "huge")
-        wait_missing(pair, 0)
-        assert b.ok("ls", pair.top).lines == ["small"]
+        a.ok("policy", "set", "/", "chunk_size=1M")
+        yield Pair((a, b)).start()
+
+
+@pytest.mark.root
+def test_a_file_that_does_not_fit_leaves_the_space_to_the_others(small):
+    a, b = small.a, small.b
+    a.put_bytes(random_bytes(40 * MIB), small / "huge")
+    small.sync().a.put_bytes(b"data", small / "small")
+    wait_until(lambda: b.exists(small / "small"), "the small file arrives", WAIT_S)
+    wait_missing(small, 1)
+    a.ok("rm", small / "huge")
+    wait_missing(small, 0)
+    assert b.ok("ls", small.top).lines == ["small"]
+
+
+@pytest.mark.root
+def test_a_write_in_place_that_fills_the_standby_is_undone_without_space(small):
+    a, b, old = small.a, small.b, random_bytes(10 * MIB + 5)
+    a.put_bytes(old, small / "f")
+    small.sync().b.kill_services()
+    overwrite(a.files(small / "f"), 0, random_bytes(30 * MIB, 2))
+    b.serve("--timeout", "3")
+    assert small.sync().b.get_bytes(small / "f") == old
+    wait_missing(small, 1)
 
 
 # ---- files that are lost while they are written, and archives ----

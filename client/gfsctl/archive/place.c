@@ -263,6 +263,18 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
     return data_check(ctl, err);
 }
 
+/* Replaces all chunks by those of a file in the same cluster, which needs no space. */
+static bool share_chunks(const struct data *from, struct data *to)
+{
+    bool is_done = data_resize(to, 0);
+    for (uint64_t at = 0, len = 0; is_done && at < from->size_bytes; at += len) {
+        is_done = data_check(to->ctl, gfs_share_chunks(from->file, to->file, at,
+                                                       from->size_bytes - at, &len)) &&
+                  len > 0;
+    }
+    return is_done;
+}
+
 static bool write_in_place(const struct place *place, const struct tree *source)
 {
     struct run *run = place->run;
@@ -276,7 +288,8 @@ static bool write_in_place(const struct place *place, const struct tree *source)
         gfs_open_at(ctl->fs, place->dir, ctl_basename(pair->to), GFS_OPEN_READ | GFS_OPEN_WRITE,
                     NULL, &file, &attr, &ARCHIVE_RESTORE) == GFS_OK &&
         data_take_file(&to, ctl, pair->to, file, attr.size_bytes) &&
-        delta_copy(run, &from, &to, pair);
+        (delta_copy(run, &from, &to, pair) ||
+         (source == &run->target && !ctl_is_over(ctl) && share_chunks(&from, &to)));
     data_close(&from);
     data_close(&to);
     return is_done && data_check(ctl, place_set_attrs(place, pair->target->inode));
