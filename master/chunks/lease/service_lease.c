@@ -348,6 +348,15 @@ static void do_place(struct service *service, const struct lease_effect *effect)
     lease_placed(service_leases(service), effect->grant.handle, slots, (uint8_t)count);
 }
 
+static void resume(struct op *take_op, const struct lease_effect *answer)
+{
+    enum gfs_err refusal = pipeline_check_waiter(take_op);
+    if (refusal != GFS_OK) { /* the scan that ends such leases saw only the earlier ones */
+        service_removed_look_again(take_op->service);
+    }
+    take_op->leased(take_op, refusal != GFS_OK ? refusal : answer->err, &answer->grant);
+}
+
 void service_run_effects(struct service *service)
 {
     struct lease_effect effect;
@@ -378,7 +387,7 @@ void service_run_effects(struct service *service)
         case LEASE_EFFECT_ANSWER:
             op = container_of(effect.waiter, struct op, waiter);
             op_spent(op, RPC_SPENT_NETWORK);
-            op->leased(op, effect.err, &effect.grant);
+            resume(op, &effect);
             break;
         }
     }

@@ -196,9 +196,6 @@ static void lease_leased(struct op *op, enum gfs_err err, const struct lease_gra
     if (gone == GFS_OK) {
         gone = service_check_write(op->service, inode, op->detail);
     }
-    if (gone == GFS_OK) {
-        gone = pipeline_check_standby(op, inode);
-    }
     if (gone != GFS_OK) {
         service_removed_look_again(service);
     } else {
@@ -293,9 +290,6 @@ static void ask(struct op *op, uint32_t failed_version)
     enum gfs_err err = ns_inode_live(service_ns(service), op->inode, &inode);
     if (err == GFS_OK) {
         err = service_check_write(op->service, inode, op->detail);
-    }
-    if (err == GFS_OK) {
-        err = pipeline_check_standby(op, inode);
     }
     if (err != GFS_OK) {
         op_fail(op, err, 0, NULL);

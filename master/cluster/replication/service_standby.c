@@ -99,7 +99,6 @@ static enum gfs_err identify_writer(const struct service *service, struct reques
     for (size_t i = 0; i < pairs->count && request_is_privileged(request); i++) {
         const Gfs__PairState *state = pairs->list[i].record->state;
         if (state->writer == writer && !state->is_primary) {
-            request->updates_standby = true;
             return GFS_OK;
         }
     }

@@ -118,6 +118,7 @@ static void reply(struct op *take_op, const struct request *request, void (*end)
 static void record(struct op *op, struct request *request)
 {
     struct service *service = op->service;
+    op->is_applied = true;
     for (uint32_t i = 0; i < request->path_count; i++) {
         if (request->paths[i].effect == REQUEST_ADDS_NAME && !changes_empty(&service->changes)) {
             service_name_added(service, &request->paths[i].at);
@@ -205,9 +206,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return err;
     }
     size_t count_before = service->changes.count;
-    ns_set_restoring(request->ns, request_restores(request));
+    unsigned former = ns_add_exemptions(request->ns, request->exemptions);
     err = has_keys ? key_stages_apply(op, request) : type->apply(op, request);
-    ns_set_restoring(request->ns, false);
+    ns_reset_exemptions(request->ns, former);
     if (service->changes.count != count_before) {
         assert(err != GFS_OK || !request->postponed);
         FOR_MODULES_WITH (applied) {
@@ -278,6 +279,7 @@ static void run(struct op *take_op, struct request *request)
         op_name_paths(take_op, request);
     }
     request->now_ms = service_wall_ms();
+    take_op->exemptions = request->exemptions;
     enum gfs_err err = request_find_file(request);
     if (err != GFS_OK) {
         fail(take_op, err);
@@ -392,28 +394,29 @@ void pipeline_receive(struct service *service, struct rpc_request *take_request)
     pipeline_restart(service, take_request, false);
 }
 
-enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode)
+static enum gfs_err identify_again(struct op *op, struct request *ret_request, const char **ret_why)
 {
-    if (inode != NULL && ns_rollback_covers(op->ns, inode_id(inode))) {
-        return GFS_ERR_BUSY;
-    }
-    if (rpc_standby_writer(op->request->peer_id) == 0) {
-        return service_pairing(op->service, inode) >= SERVICE_STANDBY ? GFS_ERR_STANDBY : GFS_OK;
-    }
+    request_init(ret_request, op->service->parts.ns, op->request);
+    enum gfs_err err = request_check_rollback(ret_request, ret_why);
+    return err == GFS_OK ? identify(op->service, ret_request, ret_why) : err;
+}
+
+enum gfs_err pipeline_check_waiter(struct op *op)
+{
     struct request request;
     const char *why = NULL;
-    request_init(&request, op->service->parts.ns, op->request);
-    return identify(op->service, &request, &why);
+    if (op->request == NULL || op->is_applied) {
+        return GFS_OK;
+    }
+    enum gfs_err err = identify_again(op, &request, &why);
+    return err != GFS_OK && why != NULL ? op_refuse(op, err, "%s", why) : err;
 }
 
 static enum gfs_err check_again(struct op *op, struct request *ret_request, const char **ret_why)
 {
-    struct service *service = op->service;
-    request_init(ret_request, service->parts.ns, op->request);
-    enum gfs_err err = request_check_rollback(ret_request, ret_why);
-    err = err == GFS_OK ? identify(service, ret_request, ret_why) : err;
+    enum gfs_err err = identify_again(op, ret_request, ret_why);
     FOR_MODULES_WITH (may_resume) {
-        err = err == GFS_OK && !module->may_resume(service, ret_request) ? GFS_ERR_BUSY : err;
+        err = err == GFS_OK && !module->may_resume(op->service, ret_request) ? GFS_ERR_BUSY : err;
     }
     return err;
 }

@@ -32,9 +32,10 @@ void pipeline_proceed(struct service *service, struct request *request);
  * the guard of locks. The arguments become the request's fields of these names. */
 void pipeline_continue(struct service *service, struct rpc_request *take_request,
                        uint64_t checked_top, const void *saved);
-/* For a change of this inode that has waited: its directory may have become a standby, or its
- * sender may have lost its claim on one. */
-enum gfs_err pipeline_check_standby(struct op *op, const struct inode *inode) GFS_MUST_CHECK;
+/* For the code that resumes ops after a lease round or a hold, so that their handlers need not ask:
+ * the request's directory may have become a standby or be rolled back, or its sender may have lost
+ * its claim or its session. */
+enum gfs_err pipeline_check_waiter(struct op *op) GFS_MUST_CHECK;
 /* For a handler that goes on by itself after other requests may have changed its file. BUSY: the
  * client must send it again. */
 enum gfs_err pipeline_check_again(struct op *op) GFS_MUST_CHECK;

@@ -157,6 +157,7 @@ void request_init(struct request *ret_request, struct namespace *ns, struct rpc_
     request_parse(ret_request, rpc->type, rpc->msg);
     ret_request->rpc = rpc;
     identify(ret_request);
+    ret_request->exemptions = request_find_exemptions(ret_request);
     resolve(ret_request, ns);
 }
 

@@ -133,6 +133,7 @@ struct request {
     const Gfs__Context *context;         /* NULL: the message has none */
     const struct replica_view *follower; /* NULL on the leader */
     int64_t now_ms;                      /* the wall time of its change */
+    unsigned exemptions;                 /* enum exemption */
     uint32_t age_ms;                     /* of a follower's metadata; 0 on the leader */
 
     /* How far it has come. */
@@ -145,7 +146,6 @@ struct request {
 
     /* What the context names; set by the hook `identify`. */
     bool is_open_to_read, is_open_to_write;
-    bool updates_standby;    /* it is replication's, and copies what the primary has allowed */
     bool keeps_object;       /* the version at its last path has a second name as that version */
     uint64_t session_id;     /* 0: none */
     struct session *session; /* NULL: none */
@@ -215,6 +215,11 @@ enum request_flag {
 static inline bool request_has(const struct request *request, enum request_flag flag)
 {
     return (request->flags & flag) == flag;
+}
+
+static inline bool request_is_exempt(const struct request *request, enum exemption exemption)
+{
+    return (request->exemptions & exemption) != 0;
 }
 
 /* An error's detail goes into op->detail. */
@@ -290,8 +295,8 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
 bool request_is_privileged(const struct request *request);
 /* Whether it comes from another cluster, even one that is no longer paired. */
 bool request_is_from_peer(const struct request *request);
-/* Whether it is such a request, with Context.restores. */
-bool request_restores(const struct request *request);
+/* Decides request->exemptions. REQUIRES: its user is known. */
+unsigned request_find_exemptions(const struct request *request);
 /* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */
 void service_denial_text(const struct rpc_request *request, const struct ns_denial *denial,
                          const struct ns_address *address, char ret_text[SERVICE_ACCESS_BYTES]);

@@ -220,10 +220,14 @@ bool request_is_from_peer(const struct request *request)
     return request->rpc != NULL && auth_pair_of(rpc_conn_subject(request->rpc->conn)) != 0;
 }
 
-bool request_restores(const struct request *request)
+/* Replication's module refuses a writer that has lost its claim. */
+unsigned request_find_exemptions(const struct request *request)
 {
-    if (request->updates_standby) {
-        return true;
+    if (!request_is_privileged(request)) {
+        return 0;
     }
-    return request->context != NULL && request->context->restores && request_is_privileged(request);
+    if (request->rpc != NULL && rpc_standby_writer(request->rpc->peer_id) != 0) {
+        return EXEMPTIONS_OF_REPLICATION;
+    }
+    return request->context != NULL && request->context->restores ? EXEMPTIONS_OF_RESTORE : 0;
 }

@@ -38,7 +38,7 @@ const struct ns_bin *service_bin(const struct op *op, const struct ns_resolved *
 {
     const struct rpc_request *request = op->request;
     if (service_own_bin(op->service, at, moves, store)->forgets ||
-        rpc_standby_writer(request->peer_id) != 0) {
+        (op->exemptions & EXEMPT_KEEPING) != 0) {
         store->bin = (struct ns_bin){.forgets = true};
         return &store->bin;
     }

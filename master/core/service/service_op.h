@@ -130,6 +130,8 @@ struct op {
     enum gfs_err err; /* if set, sent instead, with the next two */
     uint32_t retry_ms;
     char detail[RPC_DETAIL_MAX_BYTES];
+    unsigned exemptions;   /* of its request */
+    bool is_applied;       /* its change is made, and it only completes that */
     bool committed;        /* the commit proves leadership: no need to confirm it */
     bool is_early;         /* op_commit replies at once, and nobody replays the change */
     Gfs__Receipt *receipt; /* op_commit replies at once, with this; NULL: it waits */

@@ -106,7 +106,7 @@ bool object_access_is_replaced(const struct request *request)
     const struct inode *old = path->at.inode;
     return old != NULL && ns_file_format(old) == NS_FORMAT_REGULAR &&
            ns_rare(request->ns, old)->xattrs.len > 0 && !ns_is_key(&path->address) &&
-           !request_restores(request);
+           !request_is_exempt(request, EXEMPT_INHERITING);
 }
 
 enum gfs_err object_access_inherit(struct op *op, const struct request *request,

@@ -43,7 +43,8 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     bool keeps_mtime = attrs->mtime_ms == now.mtime_ms && attrs->mtime_sets == now.mtime_sets &&
                        attrs->mtime_extra_ns == now.mtime_extra_ns;
-    bool is_in_grace = request->updates_standby && ns_retention_in_grace(request->ns, at->inode);
+    bool is_in_grace = request_is_exempt(request, EXEMPT_GOVERNANCE) &&
+                       ns_retention_in_grace(request->ns, at->inode);
     return keeps_mtime || is_in_grace ? GFS_OK
                                       : service_check_write(op->service, at->inode, op->detail);
 }

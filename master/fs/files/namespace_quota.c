@@ -74,7 +74,7 @@ static uint64_t reserved_below(const struct namespace *ns, const struct inode *d
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth)
 {
-    if (ns->is_restoring || ns->ignores_quotas) {
+    if (ns_is_exempt(ns, EXEMPT_QUOTAS)) {
         return GFS_OK;
     }
     /* Reserved growth yields to no other reservation, should the quota have been lowered. */
@@ -117,7 +117,8 @@ enum gfs_err quota_check_links(const struct namespace *ns, const struct inode *i
 {
     bool is_bound = inode->is_dir ? ns_has_links(ns, inode) && !has_quota(ns, inode)
                                   : inode_nlink(ns, inode) > 1;
-    return is_bound && !ns->is_restoring && quota_root(ns, from) != quota_root(ns, to)
+    return is_bound && !ns_is_exempt(ns, EXEMPT_QUOTAS) &&
+                   quota_root(ns, from) != quota_root(ns, to)
                ? GFS_ERR_CROSS_QUOTA
                : GFS_OK;
 }

@@ -152,13 +152,3 @@ enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_m
     record_put_inode(ns, inode, changes);
     return GFS_OK;
 }
-
-void ns_set_restoring(struct namespace *ns, bool is_on)
-{
-    ns->is_restoring = is_on;
-}
-
-bool ns_is_restoring(const struct namespace *ns)
-{
-    return ns->is_restoring;
-}

@@ -41,9 +41,5 @@ void ns_original(const struct namespace *ns, const struct ns_snapshot *snapshot,
                  const struct inode *inode, struct ns_original *ret_original);
 enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_marks marks,
                           struct changes *changes) GFS_MUST_CHECK;
-/* While it is on, new names pass every quota and get no default retention, and no directory
- * is removed with its last version. */
-void ns_set_restoring(struct namespace *ns, bool is_on);
-bool ns_is_restoring(const struct namespace *ns);
 
 #endif

@@ -298,8 +298,7 @@ struct namespace
     uint32_t placements_known;
     struct ns_refusal refusal;
     struct ns_goals goals;
-    bool is_restoring;   /* see ns_set_restoring */
-    bool ignores_quotas; /* while a deletion in a versioned bucket makes its names */
+    unsigned exemptions; /* of the current change: exemptions.h */
     struct ns_excess excess;
     struct ns_rare_table rare;
     struct ns_retentions retention;

@@ -6,6 +6,7 @@
 #define MASTER_FS_INODES_H
 
 #include "attrs.h"
+#include "exemptions.h"
 #include "links.h"
 #include "namespace.h"
 #include "ns_limits.h"

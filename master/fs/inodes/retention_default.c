@@ -4,6 +4,7 @@
 
 #include "common/objects/objects.h"
 #include "entries.h"
+#include "exemptions.h"
 #include "gfs_object.h"
 #include "rare.h"
 #include "xattr_list.h"
@@ -169,7 +170,7 @@ void retention_note_name(struct namespace *ns, struct inode *inode, const struct
                          const struct inode *dir)
 {
     const struct retention_rules rules = retention_rules_of(ns, dir);
-    if (!retention_applies(&rules) || ns->is_restoring) {
+    if (!retention_applies(&rules) || ns_is_exempt(ns, EXEMPT_INHERITING)) {
         return;
     }
     const struct retention_rules former = retention_rules_of(ns, from);

@@ -199,7 +199,8 @@ static enum gfs_err check_events(struct op *op, const struct request *request,
                                          sizeof(BUCKET_NOTIFICATION_XATTR) - 1};
     const Gfs__PolicySetRequest *msg = request->msg;
     struct ns_bytes rules;
-    if ((change->unset || change->value == 0) && !msg->force && !request_restores(request) &&
+    if ((change->unset || change->value == 0) && !msg->force &&
+        !request_is_exempt(request, EXEMPT_CAUTION) &&
         xattr_list_find(ns_rare(op->ns, request->paths[0].at.inode)->xattrs, name, &rules) &&
         rules.len_bytes > 0) {
         return op_refuse(op, GFS_ERR_INVAL,

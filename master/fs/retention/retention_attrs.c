@@ -148,7 +148,7 @@ static enum gfs_err retention_attrs_end_leases(struct op *op, struct request *re
                                                struct ns_draft *draft)
 {
     const struct inode *inode = draft->inode;
-    if (request->updates_standby) { /* the date is the primary's */
+    if (request_is_exempt(request, EXEMPT_GOVERNANCE)) { /* the date is the primary's */
         draft->args.ends_retention_due = true;
     } else {
         ns_draft_due(draft, request->now_ms);
@@ -240,7 +240,7 @@ enum gfs_err retention_draft_archived(struct op *op, struct request *request,
         return err;
     }
     draft->rare.retention->by_policy |= wanted->by_policy;
-    if (request->updates_standby) { /* the grace period begins once */
+    if (request_is_exempt(request, EXEMPT_GOVERNANCE)) { /* the grace period begins once */
         const Gfs__RetentionRecord *old = ns_rare(request->ns, draft->inode)->retention;
         draft->rare.retention->has_grace = old != NULL ? old->has_grace : wanted->in_grace;
         if (old != NULL && old->has_grace) {

@@ -9,7 +9,7 @@
 
 static bool asks_for_bypass(const struct request *request)
 {
-    return request->updates_standby ||
+    return request_is_exempt(request, EXEMPT_GOVERNANCE) ||
            (request->context != NULL && request->context->bypass_governance);
 }
 
@@ -70,7 +70,7 @@ enum gfs_err service_retention_check(const struct request *request, const struct
     }
     if (ns_file_format(inode) == NS_FORMAT_DIR) {
         ns_retention_expire(request->ns, now_ms); /* its count may be out of date */
-    } else if (request->updates_standby &&
+    } else if (request_is_exempt(request, EXEMPT_GOVERNANCE) &&
                !ns_retention_binds_standby(request->ns, inode, now_ms)) {
         return GFS_OK;
     }
@@ -169,7 +169,7 @@ static enum gfs_err check_inode(const struct request *request, const struct inod
     if (change->write == REQUEST_OPENS_TO_WRITE) {
         return service_retention_check_write(request->ns, inode, ret_detail);
     }
-    if (links && request_restores(request)) {
+    if (links && request_is_exempt(request, EXEMPT_CAUTION)) {
         return GFS_OK;
     }
     const struct inode *dir = links ? ns_parent(request->ns, inode) : NULL;

@@ -135,12 +135,11 @@ static void count_tree(const struct run *run)
 
 /* ---- running ---- */
 
-/* A standby's deletions skip its trash. */
 static const struct ns_bin *bin_for(void *arg, const struct ns_resolved *at, bool moves)
 {
     struct run *run = arg;
     static const struct ns_bin none = {.forgets = true};
-    return run->job.target.is_standby
+    return ns_is_exempt(run->job.ns, EXEMPT_KEEPING)
                ? &none
                : service_own_bin(run->op->service, at, moves, &run->bins[moves]);
 }
@@ -255,7 +254,7 @@ const struct master_module tree_rollback_module = {
 static void parse(struct request *request)
 {
     const Gfs__SnapshotsRollbackRequest *msg = request->msg;
-    request_add_path(request, msg->path, NS_ACCESS_OWNER, REQUEST_READS);
+    request_add_path(request, msg->path, NS_ACCESS_WRITE, REQUEST_READS);
     request->op_id = msg->op_id;
 }
 
@@ -277,7 +276,7 @@ static enum gfs_err find_target(struct op *op, struct ns_rollback *ret_target,
         return op_refuse(op, GFS_ERR_BUSY, REQUEST_AWAITS_ROLLBACK);
     }
     *ret_target = (struct ns_rollback){.is_forced = msg->is_forced,
-                                       .is_standby = rpc_standby_writer(op->request->peer_id) != 0};
+                                       .is_standby = request_is_exempt(&request, EXEMPT_STANDBY)};
     enum gfs_err err = rollback_find(op->ns, at, name_of(msg->name), ret_target, ret_holder, &why);
     if (err == GFS_ERR_NO_ATTR) {
         return op_refuse(op, GFS_ERR_NOT_FOUND,
@@ -291,8 +290,7 @@ static enum gfs_err find_target(struct op *op, struct ns_rollback *ret_target,
         (msg->keep.len == 0 ? !ret_target->is_standby : history_is_of_pair(name_of(msg->keep)))) {
         return op_refuse(op, GFS_ERR_INVAL, "the snapshot of the present needs a name of its own");
     }
-    err = pipeline_check_standby(op, at->inode != NULL ? at->inode : at->dir);
-    return err == GFS_ERR_STANDBY ? op_refuse(op, err, "promote it first") : err;
+    return GFS_OK;
 }
 
 static enum gfs_err list_page(struct op *op, const struct ns_rollback *target)

@@ -9,7 +9,7 @@
 bool restore_is_protected(const struct restore *restore, const struct inode *inode)
 {
     return ns_retention_check(restore->ns, inode, restore->now_ms, false) != GFS_OK &&
-           (inode->is_dir || !restore->is_standby ||
+           (inode->is_dir || !ns_is_exempt(restore->ns, EXEMPT_GOVERNANCE) ||
             ns_retention_binds_standby(restore->ns, inode, restore->now_ms));
 }
 

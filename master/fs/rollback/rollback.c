@@ -388,9 +388,10 @@ bool rollback_step(struct rollback *job, int64_t now_ms, struct changes *changes
     }
     bool has_name = job->depth > 0 && (step.frame->is_visiting || next_name(&step, step.frame));
     size_t depth = job->depth;
-    ns_set_restoring(job->ns, true);
+    unsigned former = ns_add_exemptions(job->ns, job->target.is_standby ? EXEMPTIONS_OF_REPLICATION
+                                                                        : EXEMPTIONS_OF_ROLLBACK);
     enum gfs_err err = has_name ? visit(&step) : depth > 0 ? leave(&step) : begin_pass(&step);
-    ns_set_restoring(job->ns, false);
+    ns_reset_exemptions(job->ns, former);
     job->work += (uint64_t)(step.span.count + depth) * 2 + changes->count * CHANGE_WORK;
     bool may_pass = has_name && (err == GFS_ERR_BUSY || err == GFS_ERR_NO_MEMORY);
     job->stalls = may_pass && changes_empty(changes) ? job->stalls + 1 : 0;

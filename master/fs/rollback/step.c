@@ -29,7 +29,7 @@ static bool is_inside(const struct step *step, const struct dentry *dentry)
 
 bool step_is_foreign_standby(const struct step *step, const struct inode *inode)
 {
-    return !step->restore.is_standby && step->job->is_standby(step->job->arg, inode);
+    return !ns_is_exempt(step->ns, EXEMPT_STANDBY) && step->job->is_standby(step->job->arg, inode);
 }
 
 /* Whether it has a live name inside the rollback, or else one outside. */
@@ -73,7 +73,7 @@ bool step_is_in_snapshot(const struct step *step, uint32_t number, const struct 
 bool step_is_versioned_outside(const struct step *step, const struct inode *dir)
 {
     const struct inode *bucket = dir != NULL ? ns_versioned_bucket(step->ns, dir) : NULL;
-    return bucket != NULL && !step->restore.is_standby &&
+    return bucket != NULL && !ns_is_exempt(step->ns, EXEMPT_KEEPING) &&
            !is_inside(step, inode_dentry(step->ns, bucket));
 }
 

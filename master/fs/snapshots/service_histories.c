@@ -98,7 +98,7 @@ enum gfs_err service_histories_check(struct op *op, const struct inode *dir, str
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
-    bool is_writer = op->request != NULL && rpc_standby_writer(op->request->peer_id) != 0;
+    bool is_writer = (op->exemptions & EXEMPT_STANDBY) != 0;
     if (service_pairing(service, dir) == SERVICE_STANDBY_CHANGING && !is_writer &&
         !history_is_of_pair(name)) {
         return op_refuse(op, GFS_ERR_STARTING, "the standby is between two states of its primary");

@@ -93,7 +93,10 @@ static bool finish(struct service_snapshot *snapshot)
     const struct ns_resolved *to = &request.paths[1].at;
     enum gfs_err err = ns_access(request.ns, &request.user, to, NS_ACCESS_REPLACE, &denial);
     if (err == GFS_OK) {
-        err = pipeline_check_standby(snapshot->op, to->dir);
+        err = pipeline_check_waiter(snapshot->op);
+    }
+    if (err == GFS_ERR_BUSY) {
+        return false;
     }
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, "the target's permissions have changed");
@@ -134,9 +137,11 @@ static bool finish(struct service_snapshot *snapshot)
 static bool run_hold(struct service_snapshot *snapshot)
 {
     bool more = true;
-    snapshot->has_stepped = true;
-    enum gfs_err err =
-        snapshot->hold->step(snapshot->op, &snapshot->hold_walk, &snapshot->copy, &more);
+    enum gfs_err err = pipeline_check_waiter(snapshot->op);
+    if (err == GFS_OK) {
+        snapshot->has_stepped = true;
+        err = snapshot->hold->step(snapshot->op, &snapshot->hold_walk, &snapshot->copy, &more);
+    }
     if (err == GFS_ERR_BUSY) {
         snapshot_works(snapshot, false);
         loop_timer_arm(&snapshot->timer, HOLD_PAUSE_MS);

@@ -56,7 +56,7 @@ void snapshot_range_finish(struct service_snapshot *snapshot)
         err = GFS_ERR_BUSY;
     }
     if (err == GFS_OK) {
-        err = pipeline_check_standby(snapshot->op, share.to);
+        err = pipeline_check_waiter(snapshot->op);
     }
     if (err == GFS_OK) {
         err = service_begin_write(snapshot->op, share.to);

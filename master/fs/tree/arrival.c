@@ -49,7 +49,7 @@ bool policy_leaves_encryption(const struct namespace *ns, const struct inode *in
 static void goal_note_name(struct namespace *ns, struct inode *inode, const struct inode *from,
                            const struct inode *to, const struct inode *there)
 {
-    if (ns->is_restoring) {
+    if (ns_is_exempt(ns, EXEMPT_INHERITING)) {
         return;
     }
     if (!inode->is_dir && policy_leaves_encryption(ns, inode, from, to)) {

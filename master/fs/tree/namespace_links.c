@@ -48,7 +48,7 @@ static enum gfs_err check_link(struct namespace *ns, const struct inode *file,
     }
     const struct inode *dir =
         live != NULL ? inode_at(ns, live->parent) : orphan_quota_dir(ns, file);
-    if (!ns->is_restoring && quota_root(ns, dir) != quota_root(ns, to->dir)) {
+    if (!ns_is_exempt(ns, EXEMPT_QUOTAS) && quota_root(ns, dir) != quota_root(ns, to->dir)) {
         return GFS_ERR_CROSS_QUOTA;
     }
     return quota_check(ns, to->dir, NULL, &(struct quota_growth){.inodes = 1});

@@ -365,7 +365,7 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
     const struct access_key key = {msg->access_key, &record};
     enum gfs_err err = draft(op, msg, &ids, &record);
     struct inode *dir = NULL;
-    if (err == GFS_OK && !request->updates_standby &&
+    if (err == GFS_OK && !request_is_exempt(request, EXEMPT_STANDBY) &&
         ns_lookup(op->ns, record.directory, strlen(record.directory), &dir) == GFS_OK &&
         service_pairing(op->service, dir) >= SERVICE_STANDBY) {
         err = op_refuse(op, GFS_ERR_STANDBY, "it gets its keys from the primary");

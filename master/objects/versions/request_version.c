@@ -103,7 +103,7 @@ static enum gfs_err make_plan(struct op *op, const struct request *request,
     if (msg->version != NULL) {
         return ns_plan_remove(request->ns, ret_object, id_of(msg->version), ret_plan);
     }
-    if (request_restores(request)) {
+    if (request_is_exempt(request, EXEMPT_VERSIONING)) {
         const struct ns_version current = ns_version_current(request->ns, ret_object);
         *ret_plan = (struct ns_version_plan){.steps = {{NS_STEP_ARCHIVE, current.id}},
                                              .count = current.file != NULL};

@@ -235,9 +235,9 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
     }
     struct ns_version_name name;
     if (err == GFS_OK) {
-        ns->ignores_quotas = copy->ignores_quota;
+        unsigned former = ns_add_exemptions(ns, copy->ignores_quota ? EXEMPT_QUOTAS : 0);
         err = ns_version_make_name(change, &version->id, &name);
-        ns->ignores_quotas = false;
+        ns_reset_exemptions(ns, former);
     }
     if (err == GFS_OK && !version->is_current) {
         copy->ignores_quota = true;

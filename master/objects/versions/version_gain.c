@@ -22,7 +22,7 @@ struct ns_gain version_gain_by_replacement(const struct request *request,
     const struct ns_resolved *first = &request->paths[0].at;
     struct inode *file = request->change.source == REQUEST_MOVED ? first->inode : NULL;
     struct ns_gain gain = {0};
-    if (request->change.source == REQUEST_NO_NAME || request_restores(request) ||
+    if (request->change.source == REQUEST_NO_NAME || request_is_exempt(request, EXEMPT_QUOTAS) ||
         (file == NULL && ns_inode_live(request->ns, request->file.id, &file) != GFS_OK)) {
         return gain;
     }

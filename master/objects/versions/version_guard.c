@@ -420,8 +420,8 @@ static enum gfs_err guard_write(struct guard *guard)
 
 static enum gfs_err inspect(struct guard *guard)
 {
-    if (request_restores(guard->request)) {
-        return guard->request->updates_standby ? GFS_OK : guard_restore(guard);
+    if (request_is_exempt(guard->request, EXEMPT_VERSIONING)) {
+        return request_is_exempt(guard->request, EXEMPT_KEEPING) ? GFS_OK : guard_restore(guard);
     }
     if (hides_locked_version(guard->request)) {
         guard->why = "in .s3/versions it could take the place of a locked version";
@@ -559,7 +559,7 @@ static enum gfs_err identify(struct service *service, struct request *request, c
 {
     struct ns_object object;
     struct ns_version version, twin;
-    if (request->updates_standby && request->path_count > 0 &&
+    if (request_is_exempt(request, EXEMPT_GOVERNANCE) && request->path_count > 0 &&
         request->change.if_taken != REQUEST_EXCHANGES_IT &&
         ns_version_at(request->ns, &request->paths[request->path_count - 1].at, &object,
                       &version) &&

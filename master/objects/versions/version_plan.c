@@ -139,7 +139,7 @@ static void prune(const struct ns_version_change *change, const struct version_i
     struct ns_version_name name;
     ns_version_resolve(change->ns, change->object, id, &name);
     const struct ns_resolved *at = &name.at;
-    if (at->dir != NULL && !change->ns->is_restoring) {
+    if (at->dir != NULL && !ns_is_exempt(change->ns, EXEMPT_VERSIONING)) {
         enum gfs_err ignored =
             ns_key_prune(change->ns, &(struct ns_user){0}, at->dir, at->base,
                          change->bin(change->arg, at, true), change->now_ms, change->changes);
@@ -315,14 +315,14 @@ enum gfs_err ns_plan_apply(const struct ns_version_change *change,
                            const struct ns_version_plan *plan)
 {
     enum gfs_err err = GFS_OK;
-    change->ns->ignores_quotas = is_deletion(change, plan);
+    unsigned former = ns_add_exemptions(change->ns, is_deletion(change, plan) ? EXEMPT_QUOTAS : 0);
     for (uint32_t i = 0; err == GFS_OK && i < plan->count; i++) {
         err = run(change, &plan->steps[i]);
         if (err != GFS_OK) {
             undo(change, plan, i);
         }
     }
-    change->ns->ignores_quotas = false;
+    ns_reset_exemptions(change->ns, former);
     for (uint32_t i = 0; i < plan->count; i++) {
         if (plan->steps[i].kind != NS_STEP_PUBLISH && plan->steps[i].kind != NS_STEP_DROP_CURRENT) {
             prune(change, &plan->steps[i].id);

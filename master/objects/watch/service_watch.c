@@ -60,7 +60,7 @@ static void enter(struct service *service, struct request *request)
     watch->actor_of = request;
     watch->actor = (struct change_actor){
         .creates_file = change->source == REQUEST_NEW_FILE,
-        .restores = request_restores(request),
+        .restores = request_is_exempt(request, EXEMPT_VERSIONING),
         .publishes = change->source == REQUEST_PUBLISHED,
         .sets_attributes =
             request->path_count == 1 && request->paths[0].effect == REQUEST_CHANGES_INODE,
@@ -77,7 +77,8 @@ static void observe(void *arg, enum ns_activity activity, const struct dentry *d
     static const struct change_actor rollback = {.operation = "SNAPSHOTS_ROLLBACK",
                                                  .restores = true,
                                                  .publishes = true};
-    const struct change_actor *other = ns_is_restoring(service_ns(arg)) ? &rollback : &nobody;
+    const struct change_actor *other =
+        ns_is_exempt(service_ns(arg), EXEMPT_VERSIONING) ? &rollback : &nobody;
     struct service_watch *watch = module_watch(arg);
     bool is_known = watch->actor_of != NULL && watch->actor_of == service_current_request(arg);
     recorder_note(&watch->recorder, activity, dentry, changes, is_known ? &watch->actor : other);
@@ -86,7 +87,8 @@ static void observe(void *arg, enum ns_activity activity, const struct dentry *d
 static void note_version(struct op *op, const struct request *request)
 {
     struct service_watch *watch = module_watch(op->service);
-    if (watch->actor_of != request || !watch->actor.changes_versions || request_restores(request)) {
+    if (watch->actor_of != request || !watch->actor.changes_versions ||
+        request_is_exempt(request, EXEMPT_VERSIONING)) {
         return;
     }
     const Gfs__Version *removed = request->change.removed_version;
