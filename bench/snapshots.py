@@ -36,11 +36,21 @@ def measure_changes(cluster: Cluster) -> dict[str, float]:
     cluster.ok("snapshots", "create", "/", "s")
     cluster.ok("touch", *(f"/d{number}/f{number:07}" for number in range(CHANGED_DIRS)))
     diff_ms = statistics.median(command_ms(cluster, "diff", "/", "s") for _ in range(9))
+    rollbacks_ms = []
+    for _ in range(9):
+        cluster.ok("rm", "--now", *(f"/d{number}/f{number:07}" for number in range(CHANGED_DIRS)))
+        rollbacks_ms.append(command_ms(cluster, "rollback", "/", "s"))
+    cluster.ok("snapshots", "remove", "/", *(one["name"] for one in cluster.json(
+        "snapshots", "list", "/") if one["name"] != "s"))
     before = metric(cluster.master, "gfs_master_metadata_bytes")
     cluster.ok("chmod", "-R", "700", *(f"/d{number}" for number in range(CHANGED_DIRS)))
     grown = metric(cluster.master, "gfs_master_metadata_bytes") - before
-    cluster.ok("snapshots", "remove", "/", "s")
-    return {"diff_ms": diff_ms, "bytes_per_change": grown / CHANGED_DIRS / FILES_PER_DIR}
+    large_ms = command_ms(cluster, "rollback", "/", "s")
+    cluster.ok("snapshots", "remove", "/",
+               *(one["name"] for one in cluster.json("snapshots", "list", "/")))
+    return {"diff_ms": diff_ms, "rollback_ms": statistics.median(rollbacks_ms),
+            "large_rollback_ms": large_ms,
+            "bytes_per_change": grown / CHANGED_DIRS / FILES_PER_DIR}
 
 
 def measure_round(args: argparse.Namespace, cluster: Cluster) -> dict[str, float]:

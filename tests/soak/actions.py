@@ -96,6 +96,31 @@ def snapshot(cluster, current, source):
     current.copies.append((f"/.snapshots/{current.number}", (begin, time.monotonic())))
 
 
+def roll_back_to_snapshot(cluster, current, source):
+    """Of a directory of its own, since the others' histories allow no step back."""
+    top, local = f"/undone{current.number}", cluster.folder / "undone"
+    files = {f"{top}/{name}": source.randbytes(2000).hex() for name in ("a", "b", "c", "d/e")}
+    cluster.insist("mkdir", "-p", f"{top}/d")
+    for path, text in files.items():
+        local.write_text(text)
+        cluster.insist("put", "--force", local, path)
+    cluster.insist("snapshots", "create", top, "s", done_if="exists")
+    cluster.insist("put", "--force", local, f"{top}/a")
+    cluster.insist("truncate", "7", f"{top}/b")
+    cluster.insist("mv", f"{top}/c", f"{top}/d/moved", done_if="no such")
+    cluster.insist("rm", "-rf", *source.choice([[], ["--now"]]), f"{top}/d")
+    pause(source.uniform(0, 10))
+    cluster.insist("snapshots", "rollback", top, "s")
+    for path, text in files.items():
+        if cluster.insist("cat", path) != text:
+            raise Wrong(1, f"{path} is not as it was in its snapshot")
+    if set(cluster.insist("find", "--type", "f", top).split()) != set(files):
+        raise Wrong(1, f"{top} has files that its snapshot lacks")
+    for taken in cluster.json("snapshots", "list", top):
+        cluster.insist("snapshots", "remove", top, taken["name"], done_if="no snapshot")
+    cluster.remove_tree(top)
+
+
 def replicate(cluster, current, source):
     """A second site follows during the faults, and takes over at a random moment."""
     site = cluster.second_site = cluster.second_site or cluster.start_standby("second")
@@ -479,6 +504,7 @@ Action = collections.namedtuple("Action", "run faulty_max feature", defaults=[1,
 NOTHING = Action(nothing, 2)
 CHORES = [
     Action(snapshot),
+    Action(roll_back_to_snapshot),
     Action(mirror_into_private_bucket),
     Action(copy_on_a_server),
     Action(revoke_user),

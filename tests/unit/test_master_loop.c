@@ -198,6 +198,46 @@ static void test_a_clone_of_a_read_only_snapshot_shows_no_later_change(void **st
     assert_int_equal(list("/s/flat"), file_count() / 2);
 }
 
+/* Returns the files that it has restored. */
+static uint64_t roll_back(const char *name, const char *keep)
+{
+    Gfs__SnapshotsRollbackRequest msg = GFS__SNAPSHOTS_ROLLBACK_REQUEST__INIT;
+    uint8_t id[GFS_UUID_BYTES];
+    struct rig_answer answer;
+    enum gfs_err err;
+    uuid_make(id);
+    msg.path = rig_bytes("/d");
+    msg.name = rig_bytes(name);
+    msg.keep = rig_bytes(keep);
+    msg.op_id = (ProtobufCBinaryData){sizeof(id), id};
+    watch_begin();
+    while ((err = rig_call(GFS_MSG_SNAPSHOTS_ROLLBACK, &msg, &answer)) == GFS_ERR_BUSY) {
+        rig_free_msg(&answer);
+        usleep(20000);
+    }
+    watch_end("rollback");
+    assert_int_equal(err, GFS_OK);
+    const Gfs__SnapshotsRollbackReply reply = *(Gfs__SnapshotsRollbackReply *)answer.msg;
+    rig_free_msg(&answer);
+    assert_int_equal(reply.failed, 0);
+    return reply.files;
+}
+
+static void test_a_rollback_of_many_files_runs_in_slices(void **state)
+{
+    Gfs__SnapshotsChangeRequest create = GFS__SNAPSHOTS_CHANGE_REQUEST__INIT;
+    create.path = rig_bytes("/d");
+    create.name = rig_bytes("old");
+    assert_int_equal(rig_do(GFS_MSG_SNAPSHOTS_CREATE, &create), GFS_OK);
+    Gfs__RenameRequest rename = GFS__RENAME_REQUEST__INIT;
+    rename.from = rig_bytes("/d/flat");
+    rename.to = rig_bytes("/outside");
+    assert_int_equal(rig_do(GFS_MSG_RENAME, &rename), GFS_OK);
+    assert_int_equal(roll_back("old", "first"), file_count() / 2);
+    assert_int_equal(roll_back("old", "second"), 0);
+    assert_int_equal(list("/d/flat"), file_count() / 2);
+}
+
 static void explain_policy(const char *path, uint32_t files)
 {
     Gfs__PolicyChange change = GFS__POLICY_CHANGE__INIT, *changes[] = {&change};
@@ -454,6 +494,8 @@ int main(void)
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_a_clone_of_a_read_only_snapshot_shows_no_later_change,
                                         setup, watch_teardown),
+        cmocka_unit_test_setup_teardown(test_a_rollback_of_many_files_runs_in_slices, setup,
+                                        watch_teardown),
         cmocka_unit_test_setup_teardown(test_no_look_at_all_files_holds_the_loop, setup_saved,
                                         watch_teardown),
         cmocka_unit_test_setup_teardown(test_nothing_about_the_trash_holds_the_loop, setup,
