@@ -34,7 +34,7 @@ import secrets
 import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from fsspec.callbacks import _DEFAULT_CALLBACK
 from fsspec.compression import compr
@@ -47,6 +47,7 @@ from fsspec.utils import isfilelike, stringify_path
 from . import _local_files, _paths
 from ._fsspec_files import BlockReader, CompressedWriter, Reader, TextWriter, Writer, info_of
 from .client import Client, _new_mode, check_options, connect, default_master
+from .errors import GfsError
 from .file import BUFFER_BYTES, RawFile
 from .values import OpenFlags
 
@@ -59,6 +60,7 @@ _WRITE = {
     "xb": OpenFlags.WRITE | OpenFlags.CREATE | OpenFlags.ATOMIC | OpenFlags.EXCLUSIVE,
     "ab": OpenFlags.WRITE | OpenFlags.CREATE,
 }
+_NOTHING_THERE = ("NOT_FOUND", "NOT_DIR", "ACCESS", "SYMLINK_LOOP", "BAD_PATH", "NAME_TOO_LONG")
 _TARGETS = {"overwrite": "wb", "create": "xb"}  # modes of put_file and pipe_file
 _CREATE = ("goal", "chunk_size", "permissions", "expected_bytes")  # options of Client.open_raw
 
@@ -235,6 +237,54 @@ class GFSFileSystem(AbstractFileSystem):
     def info(self, path: Any, **kwargs: Any) -> dict:
         path = self._strip_protocol(path)
         return info_of(path, self.client.stat(path))
+
+    def _type_of(self, path: Any) -> str | None:
+        """fsspec's own methods take every error, such as an outage, for a missing file."""
+        try:
+            return self.info(path)["type"]
+        except GfsError as error:
+            if error.name not in _NOTHING_THERE:
+                raise
+        except ValueError:
+            pass
+        return None
+
+    def exists(self, path: Any, **kwargs: Any) -> bool:
+        return self._type_of(path) is not None
+
+    def isdir(self, path: Any) -> bool:
+        return self._type_of(path) == "directory"
+
+    def isfile(self, path: Any) -> bool:
+        return self._type_of(path) == "file"
+
+    def walk(self, path: Any, maxdepth: int | None = None, topdown: bool = True,
+             on_error: str | Callable | None = None, **kwargs: Any) -> Iterator[tuple]:
+        """Without `on_error` it omits only the directories that are missing or forbidden."""
+        top, detail = self._strip_protocol(path), kwargs.get("detail", False)
+
+        def visit(directory: str, depth: int) -> Iterator[tuple]:
+            try:
+                listing = self.ls(directory)
+            except GfsError as error:
+                if callable(on_error):
+                    on_error(error)
+                elif on_error == "raise" or on_error is None and (
+                        error.name not in _NOTHING_THERE or depth > 1 and not self.exists(top)):
+                    raise
+                return
+            found: tuple[dict, dict] = ({}, {})
+            for info in listing:
+                name = "" if info["name"] == directory else info["name"].rpartition("/")[2]
+                found[info["type"] != "directory"][name] = info
+            dirs, files = found if detail else map(list, found)
+            if topdown:
+                yield directory, dirs, files
+            for name in list(dirs) if maxdepth is None or depth < maxdepth else ():
+                yield from visit(found[0][name]["name"], depth + 1)
+            if not topdown:
+                yield directory, dirs, files
+        return visit(top, 1)
 
     def ls(self, path: Any, detail: bool = True, **kwargs: Any) -> list:
         path = self._strip_protocol(path)

@@ -387,3 +387,38 @@ def test_numpy_takes_open_files(fs):
         assert numpy.array_equal(numpy.load(file), data)
     fs.open("/dropped", "wb").write(b"1")
     assert fs.cat_file("/dropped") == b"1"
+
+
+def test_a_directory_that_goes_during_its_listing_is_an_error(fs):
+    fs.mkdir("/d")
+    for number in range(2100):
+        fs.client.mkdir(f"/d/{number}")
+    entries = fs.client.scandir("/d")
+    next(entries)
+    fs.client.rename("/d", "/moved")
+    with pytest.raises(OSError, match="removed meanwhile"):
+        list(entries)
+
+
+def test_a_tree_that_goes_during_its_walk_is_an_error(fs):
+    fill(fs, "/r")
+    walk = fs.walk("/r")
+    next(walk)
+    fs.rm("/r/source", recursive=True)
+    assert [top for top, _, _ in walk] == ["/r/target"]
+    walk = fs.walk("/r")
+    next(walk)
+    fs.rm("/r", recursive=True)
+    with pytest.raises(FileNotFoundError):
+        list(walk)
+
+
+def test_an_outage_is_no_empty_tree(cluster):
+    fs = fsspec.filesystem("gfs", master=cluster.master.addr, timeout_ms=300)
+    fill(fs, "/r")
+    cluster.master.kill()
+    for call in fs.find, fs.exists, fs.isdir, fs.isfile, lambda top: fs.glob(f"{top}/*"):
+        with pytest.raises(OSError) as caught:
+            call("/r")
+        assert caught.value.may_pass
+    cluster.master.start()

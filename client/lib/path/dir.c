@@ -91,6 +91,10 @@ enum gfs_err gfs_readdir_inode(struct gfs_dir *dir, struct gfs_dirent *ret_entry
             return failure_set(GFS_ERR_NOT_FOUND, "list %s: no more entries", dir->path);
         }
         enum gfs_err err = page_fetch(dir);
+        if (err == GFS_ERR_NOT_FOUND) { /* the caller would take it for the end */
+            return failure_set(GFS_ERR_STALE_HANDLE, "list %s: it was moved or removed meanwhile",
+                               dir->path);
+        }
         if (err != GFS_OK) {
             return err;
         }
