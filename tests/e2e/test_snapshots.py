@@ -177,3 +177,21 @@ def test_old_and_present_permissions_both_apply(secure, authority):
     for command in ("snapshots create /d t", "snapshots remove /d s", "policy set /d snapshots=1h"):
         secure.fails(*bob, *command.split())
     assert names(secure) == ["s"]
+
+
+@pytest.mark.fuse
+def test_a_removed_snapshot_is_stale_and_not_empty(cluster, mount):
+    fill(cluster, "sub/f", "sub/g")
+    cluster.ok("snapshots", "create", "/d", "s")
+    directory = os.open(mount / "d/.snapshots/s/sub", os.O_RDONLY)
+    try:
+        cluster.ok("snapshots", "remove", "/d", "s")
+        for call in (lambda: os.listdir(directory), lambda: os.stat("f", dir_fd=directory),
+                     lambda: os.open("g", os.O_RDONLY, dir_fd=directory)):
+            with pytest.raises(OSError) as caught:
+                call()
+            assert caught.value.errno == errno.ESTALE
+        wait_until(lambda: not os.path.exists(f"/dev/fd/{directory}"), "stat fails too")
+    finally:
+        os.close(directory)
+    assert not os.path.exists(mount / "d/.snapshots/s/sub")

@@ -48,7 +48,7 @@ MOUNT_MUTANTS = [
     ("mounts: the second lookup of a missing name is refused", "client/mount/nodes/retries.c",
      "if (retry->state == MISSED && asks_again) {", "if (false) {"),
     ("mounts: fstat of a removed FIFO or directory fails", "client/mount/vfs/attrs.c",
-     "if (op->err == GFS_ERR_STALE_HANDLE && node->attr.mode != 0) {", "if (false) {"),
+     "op->err == GFS_ERR_STALE_HANDLE && node->attr.mode != 0", "false"),
     ("mounts: an abandoned listing leaks lookup counts", "client/mount/vfs/dirs.c",
      "if (op->err != GFS_OK || op->req->is_abandoned) {", "if (op->err != GFS_OK) {"),
     ("mounts: a change does not wait for name leases", "master/fs/sessions/name_leases.c",

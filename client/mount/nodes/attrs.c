@@ -46,8 +46,15 @@ void node_learn(struct node_table *table, const struct node_task *task, struct n
         copy_attr(table, node);
     }
     node->attr_ticket = task->ticket;
+    node->linked_ticket = inout_attr->nlink > 0 ? task->ticket : node->linked_ticket;
     node->learned_at = ++table->clock;
     node->no_xattrs_ticket = inout_attr->has_xattrs ? 0 : task->ticket;
+}
+
+/* The master does not announce their removal. rsync empties its target if stat still finds one. */
+static bool is_snapshot_dir(const struct node *node)
+{
+    return node->inode >> GFS_SNAPSHOTS_SHIFT != 0 && !node_is_file(node);
 }
 
 uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
@@ -83,7 +90,8 @@ uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
      * however it has got its descriptor. */
     bool is_followed = node_is_file(node) && node->handles != NULL && cache->is_size_assumed;
     bool is_unchanged = nodes_is_unchanged(table, task->ticket, node->inode, NULL);
-    return is_unchanged && !is_followed ? NODE_CACHE_S : 0;
+    uint32_t cache_s = is_snapshot_dir(node) ? 1 : NODE_CACHE_S;
+    return is_unchanged && !is_followed ? cache_s : 0;
 }
 
 /* A change of a name whose inodes are not known may have changed the number of links. */
@@ -112,7 +120,8 @@ bool node_knows_attr(const struct node_table *table, const struct node_task *tas
     const struct node *node = task->node;
     bool is_changing = task->has_place && task->queue == NODE_CHANGES;
     return node->running[NODE_CHANGES] == is_changing && node->interrupted == 0 &&
-           !node->sync.has_failed && !awaits_drop(node) && node_has_current_attr(table, node);
+           !node->sync.has_failed && !awaits_drop(node) && !is_snapshot_dir(node) &&
+           node_has_current_attr(table, node);
 }
 
 bool node_is_idle_chown(const struct node_table *table, const struct node_task *task,

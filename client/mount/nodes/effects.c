@@ -175,6 +175,11 @@ void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *w
     node_want(table, node, true, NODE_NO_PAGES);
 }
 
+bool node_may_be_lost(const struct node_table *table, const struct node *node)
+{
+    return node->linked_ticket < table->all_stamp;
+}
+
 static bool resume(struct node_task *task, struct node_effect *ret_effect)
 {
     if (task != NULL) {

@@ -193,6 +193,7 @@ struct node_version {
 struct node {
     uint64_t inode;
     uint64_t lookups;
+    uint64_t linked_ticket; /* of the last request that found it with a name */
     void *copy, *attr_copy; /* saved records; may be NULL */
     void *size_copy;        /* while it has handles, or is about to */
     uint64_t copied_sizes[4];
@@ -258,7 +259,7 @@ struct node_packed {
     struct gfs_inode_attr attr;
     uint64_t lookups;
     void *copy;
-    uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket;
+    uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket, linked_ticket;
     uint64_t attr_change, page_change, size, size_limit;
     bool has_attrs, has_pages, is_size_assumed, is_restored;
     UT_hash_handle hh;

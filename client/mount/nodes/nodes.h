@@ -56,6 +56,8 @@ void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups);
  * change: the inode's counter afterwards; 0: not known. */
 void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *what,
                       uint64_t change);
+/* It was last seen before everything was invalidated, so a restore may have dropped it. */
+bool node_may_be_lost(const struct node_table *table, const struct node *node);
 
 /* ---- replies that the kernel may not have handled ---- */
 

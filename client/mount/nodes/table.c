@@ -45,6 +45,7 @@ void node_pack(struct node_table *table, struct node *take_node)
         .changed_at = max_u64(take_node->learned_at, take_node->written_at),
         .attr_ticket = take_node->attr_ticket,
         .no_xattrs_ticket = take_node->no_xattrs_ticket,
+        .linked_ticket = take_node->linked_ticket,
         .attr_change = cache->attr_change,
         .page_change = cache->page_change,
         .size = cache->size,
@@ -70,6 +71,7 @@ static struct node *unpack(struct node_table *table, struct node_packed *take_pa
     node->learned_at = node->written_at = packed->changed_at;
     node->attr_ticket = packed->attr_ticket;
     node->no_xattrs_ticket = packed->no_xattrs_ticket;
+    node->linked_ticket = packed->linked_ticket;
     node->is_outdated = packed->packed_at < table->all_stamp;
     node->cache = (struct node_cache){
         .has_attrs = packed->has_attrs,

@@ -25,7 +25,7 @@ enum gfs_err op_stat(struct op *op)
 static void got_attr(struct op *op)
 {
     const struct node *node = op->task.node;
-    if (op->err == GFS_ERR_STALE_HANDLE && node->attr.mode != 0) {
+    if (op->err == GFS_ERR_STALE_HANDLE && node->attr.mode != 0 && !op_is_in_snapshot(op)) {
         op->attr = node->attr;
         op->attr.nlink = 0;
         op->err = GFS_OK;
@@ -231,7 +231,8 @@ static void got_xattr(struct op *op)
     const char *name = op->req->type == VFS_GETXATTR ? op->req->name : "";
     bool is_checked = strncmp(name, "system.", strlen("system.")) == 0 ||
                       strncmp(name, "security.", strlen("security.")) == 0;
-    end_get(op, op->err == GFS_ERR_STALE_HANDLE && (is_checked || !op->task.node->attr.has_xattrs));
+    bool has_none = (is_checked && !op_is_in_snapshot(op)) || !op->task.node->attr.has_xattrs;
+    end_get(op, op->err == GFS_ERR_STALE_HANDLE && has_none);
 }
 
 static void begin_get(struct op *op)

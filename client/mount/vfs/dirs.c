@@ -182,8 +182,10 @@ static void fetched(struct op *op)
 static void list(struct op *op)
 {
     if (op->err != GFS_OK || op->req->is_abandoned) {
-        /* ENOENT is what the C library takes for a removed directory. */
-        op_end(op, op->err == GFS_ERR_STALE_HANDLE ? GFS_ERR_NOT_FOUND : op->err);
+        /* The C library takes ENOENT for the end of a directory that was emptied and removed. */
+        bool was_emptied = op->err == GFS_ERR_STALE_HANDLE && !op_is_in_snapshot(op) &&
+                           !node_may_be_lost(op->vfs->nodes, op->task.node);
+        op_end(op, was_emptied ? GFS_ERR_NOT_FOUND : op->err);
         return;
     }
     enum gfs_err err = seek(op->handle->dir, op->req->offset);

@@ -99,7 +99,8 @@ static void found_nothing(struct op *op)
 static void looked_up(struct op *op)
 {
     const char *name = op->req->name;
-    bool is_missing = op->err == GFS_ERR_NOT_FOUND || op->err == GFS_ERR_STALE_HANDLE;
+    bool is_missing =
+        op->err == GFS_ERR_NOT_FOUND || (op->err == GFS_ERR_STALE_HANDLE && !op_is_in_snapshot(op));
     if (is_missing && is_dots(name)) {
         op_end(op, GFS_ERR_NOT_FOUND);
         return;

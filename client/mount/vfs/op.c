@@ -53,11 +53,16 @@ static void end_ordering(struct op *op)
     }
 }
 
+bool op_is_in_snapshot(const struct op *op)
+{
+    return op->req->inode >> GFS_SNAPSHOTS_SHIFT != 0;
+}
+
 /* A path that leads to a removed inode is resolved again. The second time, it has raced with the
  * removal. */
 static enum gfs_err stale_result(struct op *op)
 {
-    if (op->task.is_retry && op->task.thread != 0) {
+    if (op->task.is_retry && op->task.thread != 0 && !op_is_in_snapshot(op)) {
         return GFS_ERR_NOT_FOUND;
     }
     if (op->handle == NULL) {

@@ -455,6 +455,8 @@ void op_revalidate_lock(struct op *op);
 /* For a step that has its place and is about to give op->attr. True: `next` tries again soon. */
 bool op_pauses_reply(struct op *op, op_step_fn *next);
 enum vfs_answer op_is_repeated(const struct op *op);
+/* A snapshot is removed with its files in it, so they must not look deleted. */
+bool op_is_in_snapshot(const struct op *op);
 /* Whether ESTALE would make the caller start again. */
 bool op_may_refuse(const struct op *op);
 /* Ends it with ESTALE, because the caller has followed an outdated name. */
