@@ -340,8 +340,8 @@ GFS_API enum gfs_err gfs_create_many(struct gfs *fs, const char *const *paths, s
                                      enum gfs_err *ret_errs) GFS_MUST_CHECK;
 /*
  * Lists a directory in byte order of names, fetched in pages. gfs_readdir returns NOT_FOUND after
- * the last entry. An entry that changes while the listing runs is seen before or after, never
- * twice.
+ * the last entry, and STALE_HANDLE if the directory goes before that. An entry that changes while
+ * the listing runs is seen before or after, never twice.
  */
 GFS_API enum gfs_err gfs_opendir(struct gfs *fs, const char *path,
                                  struct gfs_dir **ret_dir) GFS_MUST_CHECK;

@@ -211,7 +211,10 @@ static void its_ids_lie_behind_those_of_the_lost_one(void **state)
 {
     struct namespace *ns;
     struct ns_options options = {.seed = 1};
-    struct ns_origin origin = {NS_ORIGIN_BACKUP, 5, 1000, true};
+    struct ns_origin origin = {.kind = NS_ORIGIN_BACKUP,
+                               .as_of_ms = 5,
+                               .epoch = 1000,
+                               .keeps_unknown = true};
     uint8_t cluster_id[GFS_UUID_BYTES] = {1};
     struct changes changes;
     uint64_t before, handle;

@@ -7,6 +7,7 @@
 #include "client/lib/ca/ca.h"
 #include "common/process/process.h"
 #include "gfs_tenant.h"
+#include "recovery.h"
 
 #define NAMES_AT_ONCE    1000U
 #define ACCOUNTS_AT_ONCE 100U
@@ -229,7 +230,8 @@ bool accounts_store(const struct run *run, bool removes)
         is_done = has_limit(wanted, had->limits[i]) || set_limit(ctl, had->limits[i], false);
     }
     for (size_t i = 0; is_done && i < wanted->n_limits; i++) {
-        is_done = set_limit(ctl, wanted->limits[i], true);
+        bool stays = recovery_keeps_target(run) && has_limit(had, wanted->limits[i]);
+        is_done = stays || set_limit(ctl, wanted->limits[i], true);
     }
     entry_free(had);
     return is_done;

@@ -37,7 +37,8 @@ static bool open_source(struct run *run, bool is_local)
     }
     run->origin = is_local ? ctl_format("archive:%s:%s", source->head->origin, source->inside)
                            : ctl_format("%s:%s", source->cluster, source->path);
-    run->is_restore = is_local || is_marked(source, RUN_ORIGIN_XATTR);
+    run->is_restore =
+        is_local || ctl_has(run->ctl, CTL_OPTION_UPDATE) || is_marked(source, RUN_ORIGIN_XATTR);
     if (entry_xattr(source->top, RUN_INCOMPLETE_XATTR).len > 0 ||
         (!is_local && is_marked(source, RUN_INCOMPLETE_XATTR))) {
         (void)ctl_fail(run->ctl,
@@ -88,7 +89,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     gfs_set_session_name(source.ctl->fs, "gfsctl mirror --archive");
     gfs_set_session_name(target.ctl->fs, "gfsctl mirror --archive");
     bool is_done = keys_read_passphrase(&run) && open_source(&run, source.is_local) &&
-                   accounts_load(&run, true) &&
+                   recovery_load(&run) && accounts_load(&run, true) &&
                    (target.is_local ? to_local_run(&run) : to_cluster_run(&run));
     if (is_done) {
         (ctl->json ? print_json : print_text)(&run);

@@ -10,6 +10,7 @@
 
 #include "client/gfsctl/archive_tree/archive_tree.h"
 #include "client/gfsctl/core/core.h"
+#include "recovery.h"
 #include "round.h"
 
 struct archive_operand {

@@ -9,6 +9,7 @@
 #include "common/base/base.h"
 #include "common/process/process.h"
 #include "gfs_object.h"
+#include "recovery.h"
 
 #define PASSPHRASE_MAX_BYTES 1024U
 #define BYTE_ORDER_MARK      "\xef\xbb\xbf"
@@ -125,6 +126,29 @@ static bool changes_passphrase(const struct run *run)
     return differs;
 }
 
+/* The archive's keys, and those of `keys` that it lacks. */
+static ProtobufCBinaryData pack_with_previous(const struct run *run,
+                                              const Gfs__AccessKeysReply *keys)
+{
+    Gfs__AccessKeysReply *all = open_keys(run->target.head, run->passphrase);
+    memory_check(all != NULL);
+    Gfs__AccessKeysReply *merged = new_list();
+    for (size_t i = 0, j = 0; i < all->n_keys || j < keys->n_keys;) {
+        int order = j == keys->n_keys ? -1 : 1;
+        if (i < all->n_keys && j < keys->n_keys) {
+            order = compare_id(all->keys[i]->access_key, &keys->keys[j]);
+        }
+        MEMORY_APPEND(merged->keys, merged->n_keys,
+                      entry_clone(order <= 0 ? all->keys[i] : keys->keys[j]));
+        i += order <= 0;
+        j += order >= 0;
+    }
+    const ProtobufCBinaryData packed = entry_pack(merged);
+    entry_free(merged);
+    entry_free(all);
+    return packed;
+}
+
 bool keys_encrypt(struct run *run, const Gfs__AccessKeysReply *keys, Gfs__ArchiveHead *head)
 {
     if (!ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && changes_passphrase(run)) {
@@ -132,7 +156,8 @@ bool keys_encrypt(struct run *run, const Gfs__AccessKeysReply *keys, Gfs__Archiv
                         run->target.path) == CTL_OK;
     }
     uint8_t salt[GFS_UUID_BYTES], key[AUTH_HMAC_BYTES];
-    const ProtobufCBinaryData plain = entry_pack(keys);
+    bool adds = run->only_adds && run->target.head->keys.len > AUTH_TAG_BYTES;
+    const ProtobufCBinaryData plain = adds ? pack_with_previous(run, keys) : entry_pack(keys);
     uuid_make(salt);
     head->keys_salt = entry_bytes(salt, sizeof salt);
     head->keys.len = plain.len + AUTH_TAG_BYTES;
@@ -283,7 +308,7 @@ bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
     }
     for (size_t i = 0; is_done && i < keys->n_keys; i++) {
         const Gfs__AccessKey *old = find(had, keys->keys[i]->access_key);
-        if (old != NULL && entry_equal(old, keys->keys[i])) {
+        if (old != NULL && (recovery_keeps_target(run) || entry_equal(old, keys->keys[i]))) {
             run->keys++;
         } else if (lacks_account(run, keys->keys[i])) {
             (void)ctl_fail(ctl,

@@ -38,6 +38,9 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
         const struct run_pair pair = {entry_path(dir->from, either), entry_path(dir->to, either),
                                       .source = source, .target = target};
         MEMORY_APPEND(level->pairs, level->count, pair);
+        if (run->filter != NULL) {
+            run->filter(run, level);
+        }
         i += source != NULL;
         j += target != NULL;
     }

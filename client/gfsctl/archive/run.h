@@ -10,6 +10,8 @@
 #define RUN_ORIGIN_XATTR     "trusted.gfs.backup"
 #define RUN_INCOMPLETE_XATTR "trusted.gfs.backup-incomplete"
 
+struct run_level;
+
 struct run {
     /* Set before the first job. */
     const struct ctl *ctl;
@@ -23,6 +25,9 @@ struct run {
     struct archive_round *round;    /* NULL: it is no replication */
     struct incremental incremental;
     bool deletes, is_dry, compares_all;
+    bool only_adds; /* see recovery.h */
+    /* May keep a level's last name from being copied or removed; may be NULL. */
+    void (*filter)(struct run *run, struct run_level *level);
 
     uint64_t new_directories, keys; /* the main thread's */
     bool keeps_unmarked; /* likewise: the target has files that the run has not looked at */

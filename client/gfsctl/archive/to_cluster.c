@@ -15,6 +15,7 @@
 #include "keys.h"
 #include "marks.h"
 #include "place.h"
+#include "recovery.h"
 #include "settings.h"
 
 /* A file with several names. */
@@ -248,6 +249,7 @@ static bool check_target(struct run *run)
     run->has_marks = run->updates_standby && entry_xattr(target->top, MARKS_XATTR).len > 0;
     free(had_origin);
     if (may_change) {
+        recovery_check_target(run);
         const struct run_pair top = run_top(run);
         buckets_keep_settings(run, &top);
         permissions_keep(run, &top);

@@ -17,6 +17,7 @@
 #include "common/base/base.h"
 #include "contents.h"
 #include "keys.h"
+#include "recovery.h"
 #include "view.h"
 
 struct backup {
@@ -226,6 +227,9 @@ static bool open_target(struct run *run)
     if (is_done && !is_new) {
         is_done = tree_read_head(target) && run_check_target(run, target->head->origin);
     }
+    if (is_done && !is_new) {
+        recovery_check_target(run);
+    }
     free(manifest);
     free(data);
     return is_done;
@@ -286,11 +290,12 @@ static bool walk_tree(struct backup *backup)
 static bool commit(struct backup *backup, Gfs__ArchiveHead *head)
 {
     struct run *run = backup->run;
-    if (run->incremental.name != NULL && !run->has_failed) {
+    if (run->incremental.name != NULL && !run->only_adds && !run->has_failed) {
         head->snapshot = run->incremental.name;
         head->compact_bytes =
             backup->base != 0 ? run->target.head->compact_bytes : backup->manifest.size_bytes;
     }
+    head->accounts = run->accounts;
     if (!tree_confirm(&run->source) || !manifest_commit(&backup->manifest, head)) {
         return false;
     }
@@ -311,7 +316,6 @@ bool to_local_run(struct run *run)
     Gfs__ArchiveHead head = GFS__ARCHIVE_HEAD__INIT;
     head.origin = run->origin;
     head.time_ms = (int64_t)time(NULL) * 1000;
-    head.accounts = run->accounts;
     head.top = run->source.top;
     bool is_done = open_target(run) && add_keys(run, &head) && begin_manifest(&backup) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, store_file, &backup);

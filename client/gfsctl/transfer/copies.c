@@ -433,7 +433,10 @@ static void run_removals(struct copies *copies)
         ctl_fail(copies->to.ctl, "--delete was skipped, because the source has unreadable files");
     }
     for (size_t i = 0; i < copies->removal_count; i++) {
-        if (!is_unsafe) {
+        if (!is_unsafe && copies->only_adds) {
+            ctl_fail(copies->to.ctl, "%s: kept, although the source lacks it", copies->removals[i]);
+            copies_failed(copies);
+        } else if (!is_unsafe) {
             remove_target(copies, copies->removals[i]);
         }
         free(copies->removals[i]);

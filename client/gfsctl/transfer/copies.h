@@ -20,6 +20,7 @@ struct copies {
     bool replaces;      /* overwrite targets that differ */
     bool keeps_private; /* an existing target never becomes readable to more users */
     bool deletes;       /* remove targets that are not in the source */
+    bool only_adds;     /* the source's recovery is unfinished, so targets that differ stay */
     bool ignores_time;  /* the same size and time are not enough */
     bool is_quiet;      /* prints a summary only as JSON */
     bool is_dry;        /* only says what it would do */

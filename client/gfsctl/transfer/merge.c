@@ -97,6 +97,21 @@ static bool merge_remove(const struct copies *copies, const char *to, struct sid
     return true;
 }
 
+static bool merge_must_keep(const struct copies *copies, const char *to,
+                            const struct side_entry *entry, const struct side_entry *there)
+{
+    if (!copies->only_adds || there->kind == SIDE_NOTHING) {
+        return false;
+    }
+    bool looks_same = entry->kind == there->kind &&
+                      (entry->kind == SIDE_DIR || (entry->size_bytes == there->size_bytes &&
+                                                   file_time_matches(entry->mtime, there->mtime)));
+    if (!looks_same) {
+        ctl_fail(copies->to.ctl, "%s: kept, although the source differs", to);
+    }
+    return !looks_same;
+}
+
 /* Whether the entry can be copied. Clears the way where a rename could not replace `there`. */
 static bool merge_prepare(struct merge_level *level, const char *from, const char *to,
                           const struct side_entry *entry, struct side_entry *there)
@@ -112,6 +127,9 @@ static bool merge_prepare(struct merge_level *level, const char *from, const cha
     }
     if (entry->kind == SIDE_UNKNOWN || there->kind == SIDE_UNKNOWN) {
         return false; /* the listing reported it */
+    }
+    if (merge_must_keep(copies, to, entry, there)) {
+        return false;
     }
     if (there->kind == SIDE_NOTHING || (entry->kind == SIDE_DIR) == (there->kind == SIDE_DIR)) {
         return true;

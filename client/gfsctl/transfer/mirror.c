@@ -5,6 +5,7 @@
 
 #include "client/gfsctl/archive/archive.h"
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "get_file.h"
 #include "losses.h"
 #include "merge.h"
@@ -119,6 +120,20 @@ static enum ctl_exit check_plain(const struct copies *copies, const char *from, 
     return check_source(copies, from, to);
 }
 
+static enum ctl_exit check_recovery(struct copies *copies, const char *to)
+{
+    const struct ctl *ctl = copies->from.ctl;
+    uint64_t id = 0;
+    enum ctl_exit result = ctl_report(ctl, status_recovery(ctl->fs, &id));
+    struct side_entry target;
+    if (id != 0 && (result = copies->to.ops->look(&copies->to, to, &target)) == CTL_OK &&
+        target.kind != SIDE_NOTHING) {
+        recovery_warn(ctl, to);
+        copies->only_adds = true;
+    }
+    return result;
+}
+
 static enum ctl_exit mirror_check(struct ctl *ctl)
 {
     bool is_from = in_cluster(ctl->args[0]) != NULL, is_to = in_cluster(ctl->args[1]) != NULL;
@@ -142,6 +157,12 @@ static enum ctl_exit mirror_check(struct ctl *ctl)
         return ctl_usage(ctl, "--incremental needs --archive, --delete and a local TARGET; for a "
                               "second cluster, see gfsctl replication");
     }
+    if (ctl_has(ctl, CTL_OPTION_UPDATE) &&
+        (!archives || !is_to || ctl_has(ctl, CTL_OPTION_DELETE))) {
+        return ctl_usage(ctl, "--update needs --archive and a TARGET in a cluster, and removes "
+                              "nothing; omit --delete");
+    }
+    ctl->options[CTL_OPTION_OVERWRITE] |= ctl_has(ctl, CTL_OPTION_UPDATE);
     const char *limit = ctl->values[CTL_OPTION_BWLIMIT];
     uint64_t rate = 0;
     enum ctl_exit result = limit ? number_size(ctl, "--bwlimit", limit, INT64_MAX, &rate) : CTL_OK;
@@ -169,6 +190,9 @@ static enum ctl_exit mirror_between(const struct ctl *ctl, const struct ctl *tar
     bool archives = ctl_has(ctl, CTL_OPTION_ARCHIVE);
     interrupt_install();
     enum ctl_exit result = archives ? CTL_OK : check_plain(&copies, merge.from, merge.to);
+    if (result == CTL_OK && from && !archives) {
+        result = check_recovery(&copies, merge.to);
+    }
     if (result == CTL_OK && ctl_ends_in_slash(target)) {
         result = make_parents(&copies, merge.from, merge.to);
     }
@@ -228,6 +252,6 @@ COMMAND(
     "gfsctl mirror --archive --delete gfs:/ /var/backups/site\n"
     "gfsctl mirror --archive /var/backups/site/backup gfs://10.0.0.1:7400/restored",
     (CTL_WITH(ARCHIVE), CTL_WITH(PASSPHRASE_FILE), CTL_WITH(TARGET_CREDENTIAL),
-     CTL_WITH(INCREMENTAL), CTL_WITH(BWLIMIT), CTL_WITH(OVERWRITE), CTL_WITH(UNENCRYPTED),
-     CTL_WITH(DELETE), CTL_WITH(DRY_RUN), CTL_WITH(BY_CRC)),
+     CTL_WITH(INCREMENTAL), CTL_WITH(UPDATE), CTL_WITH(BWLIMIT), CTL_WITH(OVERWRITE),
+     CTL_WITH(UNENCRYPTED), CTL_WITH(DELETE), CTL_WITH(DRY_RUN), CTL_WITH(BY_CRC)),
     2, 2, mirror_check, mirror_run, COPY, 3, .paths = CTL_PATHS_WITH_SCHEME);

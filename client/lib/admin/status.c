@@ -6,6 +6,7 @@
 #include "ca.pb-c.h"
 #include "client/lib/reply/reply_module.h"
 #include "common/pack/pack.h"
+#include "rebuild.pb-c.h"
 
 #define FEATURE   "list of gateways and mounts"
 #define RECORD_MS 5000U
@@ -162,4 +163,31 @@ enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const ch
                               .context = &NOT_TO_FIRST_RELEASE};
     enum gfs_err err = newer_call(fs, &call, "record of backups");
     return err == GFS_ERR_UNSUPPORTED ? GFS_OK : err;
+}
+
+enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id)
+{
+    Gfs__StatusRequest msg = GFS__STATUS_REQUEST__INIT;
+    Gfs__StatusReply *reply = NULL;
+    msg.needs_recovery = true;
+    const struct call call = {.type = GFS_MSG_STATUS,
+                              .msg = &msg.base,
+                              .what = "status",
+                              .budget_ms = fs->opts.shadow_reads ? SURVEY_MS : 0,
+                              .context = &NOT_TO_FIRST_RELEASE};
+    enum gfs_err err = newer_call_copy(fs, &call, FEATURE, &reply);
+    bool needs_no_leader = fs->opts.shadow_reads && gfs_err_class(err) == GFS_ERR_CLASS_RETRY;
+    if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED && !needs_no_leader) {
+        return err;
+    }
+    *ret_id = reply != NULL ? reply->recovery : 0;
+    gfs__status_reply__free_unpacked(reply, NULL);
+    return GFS_OK;
+}
+
+enum gfs_err status_finish_recovery(struct gfs *fs, uint64_t id)
+{
+    Gfs__RollbackRequest msg = GFS__ROLLBACK_REQUEST__INIT;
+    msg.finish = id;
+    return newer_ask(fs, GFS_MSG_ROLLBACK_ACCEPT, &msg.base, "rollback finish", NULL);
 }

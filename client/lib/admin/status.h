@@ -21,5 +21,9 @@ void status_release(struct status *status);
 enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared) GFS_MUST_CHECK;
 /* Call when a backup is complete. For administrators. An older master ignores it. */
 enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const char *path);
+/* The id of the restore, rebuild or accepted rollback that awaits `gfsctl rollback finish`, or all
+ * ones while the metadata is outdated. 0: there is none, or the master is of an older release. */
+enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
+enum gfs_err status_finish_recovery(struct gfs *fs, uint64_t id) GFS_MUST_CHECK;
 
 #endif

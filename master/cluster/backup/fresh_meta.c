@@ -146,6 +146,9 @@ enum gfs_err fresh_meta_finish(struct fresh_meta *fresh, const struct ns_origin 
     if (err != GFS_OK) {
         return failed(fresh, err, "cannot write EPOCH");
     }
+    uint8_t random[GFS_UUID_BYTES];
+    uuid_make(random);
+    again.recovery = le64_get(random) | 1;
     again.keeps_unknown = true;
     err = kv_flush(fresh->kv);
     if (err != GFS_OK) {

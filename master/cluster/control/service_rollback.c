@@ -152,15 +152,17 @@ static enum gfs_err begin_run(struct service *service)
     struct service_lineage *state = module_lineage(service);
     const struct ns_origin *before = ns_origin(service_ns(service));
     bool is_restore = service_lineage_is_restore(service);
+    uint64_t id = placement_random(service_random(service));
     const struct ns_origin origin = {
         .kind = is_restore ? before->kind : NS_ORIGIN_BACKUP,
         .as_of_ms =
             is_restore ? before->as_of_ms : lineage_as_of_ms(service_parts(service)->lineage),
         .epoch = service_parts(service)->epoch,
         .keeps_unknown = true,
+        .recovery = id | 1,
     };
     const struct lineage_start start = {
-        .id = placement_random(service_random(service)),
+        .id = id,
         .random = placement_random(service_random(service)),
         .now_ms = service_wall_ms(),
         .epoch = service_parts(service)->epoch,
@@ -254,9 +256,36 @@ static void service_rollback_init(struct service *service)
 
 /* ---- requests ------------------------------------------------------------------------------ */
 
+/* The id keeps a late request from finishing a later recovery. */
+static void serve_finish(struct service *service, struct rpc_request *take_request, uint64_t id)
+{
+    if (service_is_outdated(service)) {
+        service_refuse(take_request, GFS_ERR_OUTDATED, REFUSAL);
+        return;
+    }
+    struct op *op = service_is_full(service, take_request) ? NULL : op_new(service, take_request);
+    if (op == NULL) {
+        return;
+    }
+    if (service_unfinished_recovery(service) != id) {
+        op_finish(op);
+    } else if (ns_finish_recovery(service_ns(service), service_changes(service)) != GFS_OK) {
+        op_fail(op, GFS_ERR_NO_MEMORY, SERVICE_RETRY_MS, NULL);
+    } else {
+        service_event(service, EVENT_RECOVERY_FINISHED, "epoch=%u",
+                      ns_origin(service_ns(service))->epoch);
+        op_commit(op);
+    }
+}
+
 /* The client repeats the request until the acceptance is durable. */
 static void serve_rollback_accept(struct service *service, struct rpc_request *take_request)
 {
+    uint64_t finished = ((const Gfs__RollbackRequest *)take_request->msg)->finish;
+    if (finished != 0) {
+        serve_finish(service, take_request, finished);
+        return;
+    }
     if (service_is_outdated(service) && service_parts(service)->lineage != NULL) {
         module_lineage(service)->accepting = true;
         service_refuse(take_request, GFS_ERR_STARTING, "a rollback is being accepted");

@@ -22,6 +22,21 @@ bool service_may_export(const struct service *service)
     return module_lineage(service)->exports && !service_is_outdated(service);
 }
 
+uint64_t service_unfinished_recovery(const struct service *service)
+{
+    const struct ns_origin *origin = ns_origin(service_ns(service));
+    if (service_is_outdated(service)) {
+        return UINT64_MAX;
+    }
+    return origin->is_unfinished ? origin->recovery : 0;
+}
+
+bool service_may_be_outdated(const struct service *service)
+{
+    return !module_lineage(service)->confirmed && service_is_starting(service) &&
+           service_registry(service)->up_count == 0;
+}
+
 uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_known)
 {
     uint32_t missing = 0;

@@ -28,6 +28,12 @@ bool service_may_delete(const struct service *service);
 /* True if metadata may be copied to chunkservers. That begins earlier, once most servers have
  * reported: they hold nothing newer, and a rebuild needs current copies. */
 bool service_may_export(const struct service *service);
+/* A cluster that has lost history passes no deletion or replacement on to an archive, a mirror or a
+ * standby, because those may have the last copy. Returns the id of that recovery until the operator
+ * finishes it, all ones while the metadata is outdated, and otherwise 0. */
+uint64_t service_unfinished_recovery(const struct service *service);
+/* True while a starting master has heard of no chunkserver that could prove it outdated. */
+bool service_may_be_outdated(const struct service *service);
 /* The known servers that have not reported to this master, and all known ones. */
 uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_known);
 /* What keeps the master from writing or deleting, and what to do; "": nothing. */

@@ -5,6 +5,7 @@
 #include "common/process/process.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/repair/repair_module.h"
+#include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/sessions/sessions_module.h"
@@ -35,6 +36,10 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     const struct service *service = op->service;
     const struct master_options *options = service_options(service);
     Gfs__StatusReply *reply = op->reply;
+    if (msg->needs_recovery && service_may_be_outdated(service)) {
+        return op_refuse(op, GFS_ERR_STARTING, "chunkservers are reporting");
+    }
+    reply->recovery = service_unfinished_recovery(service);
     const struct space space = topology_space(service_topology(service), service_registry(service));
     reply->now_s = service_wall_ms() / 1000;
     reply->is_starting = service_is_starting(service);

@@ -125,6 +125,8 @@ enum gfs_err image_origin(struct image *image, const struct image_record *record
         .as_of_ms = stored->as_of_ms,
         .epoch = stored->epoch,
         .keeps_unknown = stored->keeps_unknown,
+        .recovery = stored->recovery,
+        .is_unfinished = stored->is_unfinished,
     };
     return GFS_OK;
 }

@@ -111,16 +111,14 @@ enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_B
 enum gfs_err ns_start(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
 
 /* Where the namespace came from, if it was restored or rebuilt. */
-enum ns_origin_kind {
-    NS_ORIGIN_OWN = 0,
-    NS_ORIGIN_BACKUP = 1,
-    NS_ORIGIN_CHUNKSERVERS = 2,
-};
+enum ns_origin_kind { NS_ORIGIN_OWN = 0, NS_ORIGIN_BACKUP = 1, NS_ORIGIN_CHUNKSERVERS = 2 };
 struct ns_origin {
     enum ns_origin_kind kind;
     int64_t as_of_ms;
     uint32_t epoch;     /* older epochs belong to the lost master, which knew more */
     bool keeps_unknown; /* chunks in no file may be lost data: do not delete them */
+    uint64_t recovery;  /* a random id; 0: none */
+    bool is_unfinished; /* archives, mirrors and standbys may have what it has lost */
 };
 /* For a restored or rebuilt namespace: moves its ids far past any that the lost master may have
  * given out. TOO_LARGE: there are none left. */
@@ -129,6 +127,7 @@ enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin
 const struct ns_origin *ns_origin(const struct namespace *ns);
 /* From now on unknown chunks are deleted as ever. */
 enum gfs_err ns_give_up_unknown(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
+enum gfs_err ns_finish_recovery(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
 void ns_cluster_id(const struct namespace *ns, uint8_t ret_id[GFS_UUID_BYTES]);
 struct chunkmap *ns_chunkmap(struct namespace *ns);
 /* Handles from here on were never given out. */

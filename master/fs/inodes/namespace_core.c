@@ -157,6 +157,7 @@ enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin
         ns->inode_ids.limit = ns->inode_ids.next;
         ns->handle_ids.limit = ns->handle_ids.next;
         ns->origin = *origin;
+        ns->origin.is_unfinished = origin->recovery != 0;
         record_put_super(ns, changes);
         record_put_origin(ns, changes);
     }
@@ -166,6 +167,16 @@ enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin
 const struct ns_origin *ns_origin(const struct namespace *ns)
 {
     return &ns->origin;
+}
+
+enum gfs_err ns_finish_recovery(struct namespace *ns, struct changes *changes)
+{
+    enum gfs_err err = changes_reserve(changes, RECORD_ORIGIN_MAX_BYTES);
+    if (err == GFS_OK) {
+        ns->origin.is_unfinished = false;
+        record_put_origin(ns, changes);
+    }
+    return err;
 }
 
 enum gfs_err ns_give_up_unknown(struct namespace *ns, struct changes *changes)

@@ -51,6 +51,8 @@ void record_put_origin(const struct namespace *ns, struct changes *changes)
     record.as_of_ms = ns->origin.as_of_ms;
     record.epoch = ns->origin.epoch;
     record.keeps_unknown = ns->origin.keeps_unknown;
+    record.recovery = ns->origin.recovery;
+    record.is_unfinished = ns->origin.is_unfinished;
     record_put(changes, &key, 1, &record.base);
 }
 

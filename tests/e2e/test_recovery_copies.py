@@ -1,0 +1,147 @@
+"""A side that knows less never overwrites one that knows more."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from pairs import WAIT_S, two_sides
+from test_backup import GFS_MASTER, backup_file
+from test_rebuild import REBUILD, wait_told
+from waiting import wait_until
+
+
+@pytest.fixture
+def sides(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("pass").write_text("correct horse")
+    with two_sides() as both:
+        yield both
+
+
+def remember(side, way):
+    """Returns the function that makes the side lose what follows; a rebuild loses only keys."""
+    master, old = side.masters[0], side.path("old-master")
+
+    def lose():
+        wait_told(side)
+        master.kill()
+        shutil.rmtree(master.data)
+        if way == "rebuild":
+            master.args += [*REBUILD, "1"]
+            master.start()
+            wait_until(lambda: side.ctl("--timeout", "2", "df").code == 0, "it serves", WAIT_S)
+        elif way == "restore":
+            subprocess.run([GFS_MASTER, "--data", master.data, "--restore", backup,
+                            "--credential", master.credential], check=True)
+            master.start()
+        else:
+            os.rename(old, master.data)
+            master.start()
+            wait_until(lambda: "outdated" in side.ctl("rollback").text, "it is outdated", WAIT_S)
+            assert "outdated" in side.fails("rollback", "finish").err
+            side.ok("rollback", "accept")
+        side.wait_servers_up(1)
+
+    if way == "restore":
+        backup = backup_file(side)
+    elif way == "rollback":
+        master.kill()
+        shutil.copytree(master.data, old)
+        master.start()
+        side.wait_servers_up(1)
+    return lose
+
+
+def put(side, **files):
+    for name, text in files.items():
+        side.put_bytes(text.encode(), f"/d/{name}", "--force")
+
+
+def files(side):
+    return {name: side.get_bytes(f"/d/{name}").decode() for name in side.ok("ls", "/d").lines}
+
+
+def local_files(path):
+    return {file.name: file.read_text() for file in Path(path).iterdir()}
+
+
+def add_key(side, user):
+    side.token(user)
+    return side.json("s3", "key", "add", user, "--uid", 5000 + len(user))["access_key"]
+
+
+def keys(side):
+    return {key["access_key"] for key in side.json("s3", "key", "ls")}
+
+
+def advice(side, check):
+    status = side.ctl("--json", "status").json()
+    return next((one["next"] for one in status["problems"] + status["hints"]
+                 if one["check"] == check), None)
+
+
+@pytest.mark.parametrize("way", ["restore", "rollback"])
+def test_archives_and_mirrors_keep_what_the_cluster_has_lost(sides, way):
+    a, b = sides
+    archive = ["mirror", "--archive", "--passphrase-file", "pass"]
+    jobs = [[*archive, "--delete", "gfs:/", "full"],
+            [*archive, "--delete", "--incremental", "gfs:/", "incremental"],
+            [*archive, "--delete", "--target-credential", b.admin,
+             "gfs:/", f"gfs://{b.master.addr}/"],
+            ["mirror", "--delete", "gfs:/d", "plain"]]
+
+    def copies():
+        return [files(b), *map(local_files, ["full/d", "incremental/d", "plain"])]
+
+    a.ok("mkdir", "/d")
+    put(a, same="same", changed="monday", later="monday")
+    lose = remember(a, way)
+    put(a, changed="on tuesday", lost="tuesday")
+    a.ok("chmod", "700", "/d")
+    lost_key = add_key(a, "bob")
+    for job in jobs:
+        a.ok(*job)
+    lose()
+    put(a, new="wednesday", later="on wednesday")
+    new_key = add_key(a, "carla")
+    a.ok("orphans", "give-up")
+    for job in jobs * 2:
+        result = a.ctl(*job)
+        assert result.code == 1 and "rollback finish" in result.err, result.err
+        assert "lost: kept" in result.err and "changed: kept" in result.err
+        assert "same: kept" not in result.err
+    kept = dict(same="same", changed="on tuesday", later="monday", lost="tuesday", new="wednesday")
+    assert copies() == [kept] * 4 and keys(b) == {lost_key, new_key}
+    assert b.ok("stat", "-c", "%a", "/d").lines == ["700"]
+
+    for _ in range(2):  # a new archive knows no more than the cluster
+        a.ok(*archive, "--delete", "gfs:/", "fresh")
+        a.ctl("rm", "/d/new")
+    assert "new" not in local_files("fresh/d")
+
+    fetch, finish = advice(a, "recovery_unfinished").split(", then ")
+    a.ok(*fetch.replace("FILE", "pass").replace("ARCHIVE", "full").split()[1:])
+    kept["later"] = "on wednesday"
+    assert files(a) == kept and keys(a) == {lost_key, new_key}
+    assert a.ok("stat", "-c", "%a", "/d").lines == ["700"]
+    a.ok(*finish.split()[1:])
+    a.ok("rm", "/d/same")
+    del kept["same"]
+    for job in jobs:
+        a.ok(*job)
+    assert copies() == [kept] * 4 and advice(a, "recovery_unfinished") is None
+
+
+def test_an_archive_keeps_the_keys_that_a_rebuild_has_lost(sides):
+    a, _ = sides
+    daily = ["mirror", "--archive", "--delete", "--passphrase-file", "pass", "gfs:/", "archive"]
+    a.put_bytes(b"data", "/f")
+    key = add_key(a, "bob")
+    a.ok(*daily)
+    remember(a, "rebuild")()
+    assert "rollback finish" in a.ok(*daily).err and not keys(a)
+    a.ok("mirror", "--archive", "--update", "--passphrase-file", "pass", "archive", "gfs:/")
+    assert keys(a) == {key}
