@@ -448,6 +448,8 @@ static void check_pairs(const Gfs__StatusReply *status, struct health *health)
         const Gfs__PairInfo *pair = status->pairs[i];
         if (pair->state != NULL && pair->state->has_two_primaries) {
             add(health, HEALTH_TWO_PRIMARIES, "%s", pair->path);
+        } else if (pair->state != NULL && pair->state->is_primary && pair->state->lost_history) {
+            add(health, HEALTH_STANDBY_PAUSED, "%s", pair->peer);
         } else if (pair->state != NULL && pair->state->missing_names > 0) {
             add(health, HEALTH_STANDBY_INCOMPLETE, "%s", pair->path);
         } else if (pair->is_late && pair->is_joined) {

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pairs import WAIT_S, two_sides
+from pairs import WAIT_S, Pair, two_sides
 from test_backup import GFS_MASTER, backup_file
 from test_rebuild import REBUILD, wait_told
 from waiting import wait_until
@@ -145,3 +145,97 @@ def test_an_archive_keeps_the_keys_that_a_rebuild_has_lost(sides):
     assert "rollback finish" in a.ok(*daily).err and not keys(a)
     a.ok("mirror", "--archive", "--update", "--passphrase-file", "pass", "archive", "gfs:/")
     assert keys(a) == {key}
+
+
+@pytest.mark.parametrize("way", ["restore", "rebuild", "rollback"])
+def test_a_standby_keeps_what_its_primary_has_lost(sides, way):
+    pair = Pair(sides, "/")
+    a, b = sides
+    a.ok("mkdir", "/d")
+    put(a, old="old")
+    pair.start()
+    lose = remember(a, way)
+    put(a, lost="lost")
+    key = add_key(a, "bob")
+    pair.sync()
+    lose()
+    put(a, new="new")
+    wait_until(lambda: "lost metadata" in b.pair("/")["error"], "it is refused", WAIT_S)
+    assert keys(b) == {key} and files(b) == dict(old="old", lost="lost")
+
+    fetch, finish = advice(a, "standby_paused").split(", then ")
+    for word, value in (("STANDBY.cred", b.admin), ("OWN.cred", a.admin), ("/DIR", "/"),
+                        ("STANDBY", b.master.addr)):
+        fetch = fetch.replace(word, value)
+    a.ok(*fetch.split()[1:])
+    a.ok(*finish.split()[1:])
+    pair.sync()
+    assert keys(a) == keys(b) == {key}
+    assert files(a) == files(b) == dict(old="old", lost="lost", new="new")
+
+
+def test_a_rebuilt_standby_gets_its_keys_again(sides):
+    pair = Pair(sides, "/")
+    key = add_key(pair.a, "bob")
+    pair.start()
+    remember(pair.b, "rebuild")()
+    wait_until(lambda: keys(pair.b) == {key}, "the keys are back", WAIT_S)
+    pair.switch(is_planned=True)
+    assert keys(pair.sync().b) == {key}
+
+
+@pytest.mark.fuse
+def test_a_lost_directory_is_stale_and_not_empty(sides):
+    a, _ = sides
+    top = a.files("/")
+    lose = remember(a, "restore")
+    a.ok("mkdir", "/d")
+    put(a, lost="lost")
+    directory = os.open(top / "d", os.O_RDONLY)
+    try:
+        lose()
+        wait_until(lambda: not os.path.exists(top / "d"), "the mount has noticed", WAIT_S)
+        with pytest.raises(OSError, match="Stale"):
+            os.listdir(directory)
+    finally:
+        os.close(directory)
+
+
+def fail_over(sides):
+    """The first site is back, but has not followed yet."""
+    pair = Pair(sides, "/d")
+    put(pair.a, old="old")
+    pair.start().a.kill_services()
+    pair.a.masters[0].kill()
+    pair.b.ok("replication", "promote", "/d")
+    put(pair.b, work="work")
+    pair.a.masters[0].start()
+    pair.a, pair.b = pair.b, pair.a
+    return pair
+
+
+def test_an_early_fail_back_needs_force(sides):
+    pair = fail_over(sides)
+    for side in sides:
+        side.ok("replication", "demote", "/d")
+    assert "changes that this one lacks" in pair.b.fails("replication", "promote", "/d").err
+    pair.a.ok("replication", "promote", "/d")
+    pair.b.serve()
+    pair.sync().switch(is_planned=True)
+    assert files(pair.a) == dict(old="old", work="work")
+
+
+def test_demoting_the_later_primary_needs_force(sides):
+    first, second = sides
+    fail_over(sides)
+    second.ok("replication", "demote", "/d")
+    wait_until(lambda: "took over later" in second.pair("/d")["error"], "it is refused", WAIT_S)
+    assert "work" in files(second)
+    second.ok("replication", "demote", "--force", "/d")
+    wait_until(lambda: not second.exists("/d/work"), "it follows", WAIT_S)
+
+    Pair(sides, "/d").sync()  # a rehearsal ends as before
+    second.ok("replication", "promote", "--force", "/d")
+    put(second, trial="trial")
+    second.ok("replication", "demote", "/d")
+    wait_until(lambda: not second.exists("/d/trial"), "it follows", WAIT_S)

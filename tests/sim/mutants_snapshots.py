@@ -36,4 +36,13 @@ SNAPSHOT_MUTANTS = [
     ("replication: a promotion needs no rollback", PAIR,
      "pair->applying != 0 && pair->applying != newest", "false"),
     ("replication: a restored primary is followed", PAIR, "peer->number > pair->number", "false"),
+    ("replication: an early fail-back needs no --force", PAIR,
+     "is_demoted(pair) && pair->has_changes && ", "false && "),
+    ("replication: an earlier primary replaces a later one's changes", PAIR,
+     "peer->term > pair->term", "false"),
+    ("replication: a promotion begins no term", PAIR,
+     "higher(higher(pair->term, pair->peer_term) + 1, (uint64_t)now_ms)",
+     "pair->term + 0 * now_ms"),
+    ("replication: a primary that has lost history offers it", PAIR,
+     "if (pair->lost_history) {", "if (false) {"),
 ]

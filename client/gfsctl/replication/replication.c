@@ -17,10 +17,10 @@ static const char replication_help[] =
     "PATH with that standby; TOKEN - is read from standard input, and --force skips its checks of "
     "access. promote makes a standby writable, as of its last complete round; --force does so "
     "while the primary runs. demote makes a primary the standby, and keeps its present files in a "
-    "snapshot. stop ends the pairing on this side; --force leaves an unfinished round as it is. "
-    "verify, on the standby, compares it with its primary by digest, and lists the files, S3 keys, "
-    "users and webhooks that a promotion would lack. redirect gives this side the other's new "
-    "MASTERS. "
+    "snapshot; --force lets an earlier primary replace its changes. stop ends the pairing on this "
+    "side; --force leaves an unfinished round as it is. verify, on the standby, compares it with "
+    "its primary by digest, and lists the files, S3 keys, users and webhooks that a promotion "
+    "would lack. redirect gives this side the other's new MASTERS. "
     "serve does the copying; gfsctl init and join run it beside every master. See "
     "docs/reference/replication.md.";
 
@@ -32,7 +32,7 @@ static const struct condition {
   TWO_PRIMARIES = {"two_primaries",
                    "both sides are primaries; run gfsctl replication demote on one"},
   UNSERVED = {"unserved", "waiting for gfsctl replication serve"}, FAILING = {"failing", NULL},
-  COMPARING = {"comparing", "too much was held for it, so all files will be compared"},
+  COMPARING = {"comparing", "its snapshots were dropped, so all files will be compared"},
   FIRST_COPY = {"first_copy", "the first copy is not complete"}, FOLLOWING = {"ok", ""};
 
 static const struct condition *condition_of(const Gfs__PairInfo *pair)
@@ -118,7 +118,7 @@ static const struct action {
     {"token", "[--force] PATH", 1, roles_token},
     {"start", "[--force] [--unencrypted] PATH TOKEN", 2, roles_start},
     {"promote", "[--force] PATH", 1, roles_promote},
-    {"demote", "PATH", 1, roles_demote},
+    {"demote", "[--force] PATH", 1, roles_demote},
     {"stop", "[--force] PATH", 1, roles_stop},
     {"verify", "PATH", 1, upkeep_verify},
     {"redirect", "PATH MASTERS", 2, upkeep_redirect},

@@ -14,6 +14,7 @@
 #define PROBE_MS        5000U
 #define NAME_TRIES      100U
 #define CATCH_UP_ROUNDS 3U /* a demoted primary has two snapshots to offer at most */
+#define OBJECTION_BYTES 256U
 #define PEER_NAME       AUTH_GROUP_PEER "-%016" PRIx64
 
 static bool is_forced(const struct ctl *ctl)
@@ -269,7 +270,8 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
     for (unsigned round = 0; round < CATCH_UP_ROUNDS; round++) {
         Gfs__ReplicationPullReply *reply = worker_greet(worker);
         if (reply == NULL) { /* its calls may still arrive here */
-            if (round > 0 || !worker_refresh(worker) || worker->info->is_peer_demoted) {
+            if (round > 0 || !worker_refresh(worker) || worker->info->is_peer_demoted ||
+                worker->info->state->peer_term > worker->info->state->term) {
                 break;
             }
             (void)ctl_fail(&worker->ctl, "warning: changes that have not arrived stay on the other "
@@ -277,6 +279,8 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
             return true;
         }
         const Gfs__PairState other = *reply->state, *own = worker->info->state;
+        char objection[OBJECTION_BYTES];
+        COPY_TEXT(objection, reply->objection);
         gfs__replication_pull_reply__free_unpacked(reply, NULL);
         if (other.is_primary) {
             (void)ctl_fail(&worker->ctl,
@@ -285,6 +289,10 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
             return false;
         }
         if (other.own == 0 || other.applying != 0 || (own->own != 0 && own->is_complete)) {
+            if (*objection != '\0') {
+                (void)ctl_fail(&worker->ctl, "%s", objection);
+                return false;
+            }
             *ret_has_all = other.own == 0 && other.common == own->common;
             if (own->missing_names > 0) {
                 (void)ctl_fail(&worker->ctl,
@@ -321,6 +329,7 @@ static enum ctl_exit make_primary(const struct ctl *ctl, const char *dir, struct
 {
     Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_PROMOTE, worker->pair);
     msg.writer = worker->writer;
+    msg.is_unforced = !is_forced(ctl);
     worker_warn_of_failures(worker);
     return worker_roll_back(worker) ? ctl_report(ctl, change(ctl, dir, msg)) : CTL_FAILED;
 }
@@ -355,12 +364,13 @@ enum ctl_exit roles_promote(const struct ctl *ctl, const char *dir, const Gfs__P
 
 enum ctl_exit roles_demote(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
-    if (!pair->state->is_primary) {
+    if (!pair->state->is_primary && !is_forced(ctl)) {
         return say_role(ctl, dir, "standby", "is a standby already");
     }
-    enum gfs_err err =
-        change_keeping(ctl, dir, request(GFS__PAIR_ACTION__PAIR_DEMOTE, pair->state->id),
-                       "before-demotion");
+    Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_DEMOTE, pair->state->id);
+    msg.is_forced = is_forced(ctl);
+    enum gfs_err err = pair->state->is_primary ? change_keeping(ctl, dir, msg, "before-demotion")
+                                               : change(ctl, dir, msg);
     return err == GFS_OK ? say_role(ctl, dir, "standby", "is now a read-only standby")
                          : ctl_report(ctl, err);
 }

@@ -2,10 +2,34 @@
 
 #include <assert.h>
 
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 bool pair_holds(const Gfs__PairState *pair, uint64_t snapshot)
 {
     return snapshot != 0 &&
            (snapshot == pair->common || snapshot == pair->next || snapshot == pair->own);
+}
+
+void pair_note_recovery(Gfs__PairState *pair, uint64_t recovery, bool is_unfinished, int64_t now_ms)
+{
+    if (pair->recovery != recovery) {
+        pair->recovery = recovery;
+        pair->lost_history = true;
+        pair->writer = 0; /* it would not copy the keys again */
+    }
+    if (pair->lost_history && pair->is_primary && !is_unfinished) {
+        pair->lost_history = false;
+        pair->number = higher(pair->number, (uint64_t)now_ms); /* past the lost rounds */
+        pair_drop_snapshots(pair);                             /* they may have lost files too */
+    }
+}
+
+static bool is_demoted(const Gfs__PairState *pair)
+{
+    return pair->own != 0 && pair->is_complete;
 }
 
 /* ---- the side that is asked ---- */
@@ -13,6 +37,10 @@ bool pair_holds(const Gfs__PairState *pair, uint64_t snapshot)
 void pair_hear(Gfs__PairState *pair, const Gfs__PairState *peer)
 {
     pair->has_two_primaries = pair->is_primary && peer->is_primary;
+    pair->peer_term = higher(pair->peer_term, peer->term);
+    if (!pair->is_primary && pair->own == 0) {
+        pair->term = higher(pair->term, pair->peer_term);
+    }
     if (pair->is_primary) {
         pair->missing_names = peer->is_primary ? 0 : peer->missing_names;
     }
@@ -31,14 +59,22 @@ void pair_hear(Gfs__PairState *pair, const Gfs__PairState *peer)
 
 const char *pair_check_offer(const Gfs__PairState *pair, const Gfs__PairState *peer)
 {
-    bool is_demoted = pair->own != 0 && pair->is_complete && pair->applying == 0;
-    bool is_peer_demoted = peer->own != 0 && peer->is_complete;
     if (peer->is_primary) {
         return "a primary takes no changes";
     }
-    if (!pair->is_primary && (!is_demoted || is_peer_demoted)) {
+    if (!pair->is_primary && (!is_demoted(pair) || pair->applying != 0 || is_demoted(peer))) {
         return "both sides are standbys; run gfsctl replication promote on the one that was to "
                "take over";
+    }
+    if (pair->lost_history) {
+        return "it has lost metadata, so the standby may have the last copy of files and keys; "
+               "follow gfsctl status there, or run gfsctl replication promote --force on the "
+               "standby and demote the other side";
+    }
+    if (is_demoted(peer) && peer->has_changes && !peer->was_forced && peer->term > pair->term) {
+        return "the standby took over later, and has changes that the primary lacks; demote the "
+               "primary and promote the standby, or give them up with gfsctl replication demote "
+               "--force on the standby";
     }
     if (peer->own == 0 && peer->number > pair->number) {
         return "the standby is newer than its primary, which was restored; run gfsctl replication "
@@ -47,13 +83,24 @@ const char *pair_check_offer(const Gfs__PairState *pair, const Gfs__PairState *p
     return NULL;
 }
 
+const char *pair_check_promotion(const Gfs__PairState *pair, const Gfs__PairState *peer)
+{
+    bool lacks_changes = is_demoted(pair) && pair->has_changes && pair->term >= peer->term &&
+                         !pair_holds(peer, pair->own);
+    bool lacks_rounds = peer->lost_history && !pair->lost_history && pair->is_complete;
+    return lacks_changes || lacks_rounds
+               ? "the other side has changes that this one lacks; promote that, and switch when "
+                 "this one has caught up, or give them up with --force"
+               : NULL;
+}
+
 Gfs__PairOffer pair_offer(Gfs__PairState *pair, const Gfs__ReplicationPullRequest *pull,
                           bool is_changed, uint64_t fresh, int64_t now_ms)
 {
     const Gfs__PairState *peer = pull->state;
     Gfs__PairOffer offer = GFS__PAIR_OFFER__INIT;
     assert(pair_check_offer(pair, peer) == NULL && fresh != 0);
-    offer.common = pair_holds(peer, pair->common) ? pair->common : 0;
+    offer.common = pair_holds(peer, pair->common) && !peer->lost_history ? pair->common : 0;
     bool is_peer_at_base = offer.common != 0 && peer->own == 0 && peer->applying == 0;
     if (pair->is_primary && pair->next == 0 && is_peer_at_base && !is_changed &&
         !pull->even_if_unchanged && pair->locked_names == 0) {
@@ -111,29 +158,32 @@ const char *pair_commit(Gfs__PairState *pair, const Gfs__ReplicationStepRequest 
     pair->common = snapshot;
     pair->next = pair->own = pair->applying = 0;
     pair->number = pair->applying_number;
+    pair->term = higher(pair->term, pair->peer_term);
     pair->synced_ms = pair->next_ms;
     pair->locked_names = step->locked_names;
     pair->missing_names = step->missing_names;
     pair->failed_names = step->failed_names;
     pair->is_complete = true;
-    pair->has_dropped_snapshots = false;
+    pair->has_dropped_snapshots = pair->lost_history = false;
     return NULL;
 }
 
 /* ---- roles ---- */
 
-const char *pair_demote(Gfs__PairState *pair, uint64_t fresh)
+const char *pair_demote(Gfs__PairState *pair, uint64_t fresh, bool is_changed, bool is_forced)
 {
+    pair->was_forced |= is_forced;
     if (!pair->is_primary) {
-        return "it is a standby already";
+        return is_forced ? NULL : "it is a standby already";
     }
+    pair->has_changes = is_changed;
     pair->is_primary = pair->has_two_primaries = false;
     pair->own = fresh;
     pair->writer = pair->missing_names = 0;
     return NULL;
 }
 
-const char *pair_promote(Gfs__PairState *pair, uint64_t writer)
+const char *pair_promote(Gfs__PairState *pair, uint64_t writer, bool is_forced, int64_t now_ms)
 {
     uint64_t newest = pair->own != 0 ? pair->own : pair->common;
     if (pair->is_primary) {
@@ -145,6 +195,9 @@ const char *pair_promote(Gfs__PairState *pair, uint64_t writer)
     if (pair->writer != writer || (pair->applying != 0 && pair->applying != newest)) {
         return "another process has changed it meanwhile; repeat the command";
     }
+    /* The clock orders only promotions that did not know of each other. */
+    pair->term = higher(higher(pair->term, pair->peer_term) + 1, (uint64_t)now_ms);
+    pair->was_forced = is_forced;
     pair->is_primary = true;
     pair->own = pair->applying = pair->writer = pair->missing_names = 0;
     return NULL;

@@ -14,12 +14,18 @@
 #include "replication.pb-c.h"
 
 bool pair_holds(const Gfs__PairState *pair, uint64_t snapshot);
+/* Call before any other use. A side that has lost history offers nothing until it has followed the
+ * other one, or the operator has finished its cluster's recovery. */
+void pair_note_recovery(Gfs__PairState *pair, uint64_t recovery, bool is_unfinished,
+                        int64_t now_ms);
 
 /* ---- the side that is asked ---- */
 
 /* Learns the other side's role, and what it has received. */
 void pair_hear(Gfs__PairState *pair, const Gfs__PairState *peer);
 const char *pair_check_offer(const Gfs__PairState *pair, const Gfs__PairState *peer);
+/* Whether the peer may be promoted without --force. REQUIRES: both are standbys. */
+const char *pair_check_promotion(const Gfs__PairState *pair, const Gfs__PairState *peer);
 /* is_changed: the files may differ from `common`. `fresh` is the id for a snapshot of the present.
  * REQUIRES: pair_hear and pair_check_offer. */
 Gfs__PairOffer pair_offer(Gfs__PairState *pair, const Gfs__ReplicationPullRequest *pull,
@@ -35,8 +41,8 @@ const char *pair_commit(Gfs__PairState *pair, const Gfs__ReplicationStepRequest 
 
 /* ---- roles ---- */
 
-const char *pair_demote(Gfs__PairState *pair, uint64_t fresh);
+const char *pair_demote(Gfs__PairState *pair, uint64_t fresh, bool is_changed, bool is_forced);
 /* An unfinished round must have been rolled back by this writer. */
-const char *pair_promote(Gfs__PairState *pair, uint64_t writer);
+const char *pair_promote(Gfs__PairState *pair, uint64_t writer, bool is_forced, int64_t now_ms);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "master/cluster/format/format_module.h"
+#include "master/cluster/lineage/lineage_module.h"
 #include "master/fs/snapshots/snapshots.h"
 #include "master/objects/keys/keys.h"
 #include "service_pairs.h"
@@ -24,6 +25,12 @@ struct pair_op {
 static enum gfs_err refuse_if(struct op *op, const char *why)
 {
     return why != NULL ? op_refuse(op, GFS_ERR_PERM, "%s", why) : GFS_OK;
+}
+
+static bool is_changed(struct op *op, const struct pair_draft *draft)
+{
+    uint64_t base = service_pairs_view(op->ns, draft->dir, draft->state.common);
+    return base == 0 || ns_view_is_outdated(service_ns(op->service), base);
 }
 
 static enum gfs_err step(struct op *op, struct ns_walk *walk, struct ns_snapshot *copy,
@@ -131,6 +138,7 @@ static enum gfs_err plan_new(struct op *op, const Gfs__ReplicationChangeRequest 
     }
     *ret_draft = (struct pair_draft){.state = GFS__PAIR_STATE__INIT, .dir = state->dir};
     ret_draft->state.id = msg->pair;
+    ret_draft->state.recovery = ns_origin(op->ns)->recovery;
     ret_draft->state.synced_ms = service_wall_ms();
     if (msg->action == GFS__PAIR_ACTION__PAIR_ADD_PRIMARY) {
         ret_draft->state.is_primary = ret_draft->state.is_complete = true;
@@ -156,14 +164,18 @@ static enum gfs_err plan_change(struct op *op, struct pair_draft *ret_draft)
     if (pair == NULL) {
         return op_refuse(op, GFS_ERR_PERM, NOT_PAIRED);
     }
-    *ret_draft = service_pairs_draft(pair);
+    *ret_draft = service_pairs_present(op->service, pair);
     switch (msg->action) {
     case GFS__PAIR_ACTION__PAIR_DEMOTE:
         ret_draft->keep = msg->keep;
-        return msg->keep[0] != '\0' ? refuse_if(op, pair_demote(&ret_draft->state, state->fresh))
-                                    : GFS_ERR_INVAL;
+        if (msg->keep[0] == '\0' && ret_draft->state.is_primary) {
+            return GFS_ERR_INVAL;
+        }
+        return refuse_if(op, pair_demote(&ret_draft->state, state->fresh, is_changed(op, ret_draft),
+                                         msg->is_forced));
     case GFS__PAIR_ACTION__PAIR_PROMOTE:
-        return refuse_if(op, pair_promote(&ret_draft->state, msg->writer));
+        return refuse_if(op, pair_promote(&ret_draft->state, msg->writer, !msg->is_unforced,
+                                          service_wall_ms()));
     case GFS__PAIR_ACTION__PAIR_REMOVE:
         ret_draft->is_removed = true;
         return GFS_OK;
@@ -229,7 +241,7 @@ static enum gfs_err plan_step(struct op *op, struct pair_draft *ret_draft)
     if (pair == NULL) {
         return op_refuse(op, GFS_ERR_PERM, NOT_PAIRED);
     }
-    *ret_draft = service_pairs_draft(pair);
+    *ret_draft = service_pairs_present(op->service, pair);
     Gfs__PairState *state = &ret_draft->state;
     if (msg->step == GFS__PAIR_STEP__STEP_TAKE_OVER ||
         (is_claim(msg) && !service_pairs_is_served(op->service, pair))) {
@@ -290,7 +302,7 @@ static enum gfs_err plan_pull(struct op *op, struct pair_draft *ret_draft)
         return op_refuse(op, GFS_ERR_ACCESS,
                          "the other cluster has stopped; run gfsctl replication stop here too");
     }
-    *ret_draft = service_pairs_draft(pair);
+    *ret_draft = service_pairs_present(op->service, pair);
     if (msg->state == NULL) { /* a primary that is about to join */
         return refuse_if(op, pair->record->credential.len > 0 ? "it has a primary already" : NULL);
     }
@@ -298,14 +310,15 @@ static enum gfs_err plan_pull(struct op *op, struct pair_draft *ret_draft)
         ret_draft->credential = msg->credential;
         ret_draft->state.synced_ms = service_wall_ms();
     }
+    if (msg->wants_offer && service_may_be_outdated(op->service)) {
+        return op_refuse(op, GFS_ERR_STARTING, "chunkservers are reporting");
+    }
     ret_draft->peer = msg->peer[0] != '\0' ? msg->peer : NULL;
     pair_hear(&ret_draft->state, msg->state);
     const char *why = msg->wants_offer ? pair_check_offer(&ret_draft->state, msg->state) : NULL;
     if (msg->wants_offer && why == NULL) {
-        uint64_t base = service_pairs_view(op->ns, ret_draft->dir, ret_draft->state.common);
-        bool is_changed = base == 0 || ns_view_is_outdated(service_ns(op->service), base);
-        state->offer =
-            pair_offer(&ret_draft->state, msg, is_changed, state->fresh, service_wall_ms());
+        state->offer = pair_offer(&ret_draft->state, msg, is_changed(op, ret_draft), state->fresh,
+                                  service_wall_ms());
     }
     return refuse_if(op, why);
 }
@@ -322,6 +335,8 @@ static enum gfs_err answer_pull(struct op *op, const struct pair_draft *draft)
     pair->peer_own = msg->state != NULL && msg->state->is_complete ? msg->state->own : 0;
     reply->state = service_pairs_state(op, pair);
     reply->path = service_pairs_path(op, draft->dir);
+    const char *why = msg->state != NULL ? pair_check_promotion(&draft->state, msg->state) : NULL;
+    reply->objection = why != NULL ? (char *)why : reply->objection;
     reply->offer = &state->offer;
     reply->snapshot_inode = service_pairs_view(op->ns, draft->dir, state->offer.snapshot);
     reply->common_inode = service_pairs_view(op->ns, draft->dir, state->offer.common);

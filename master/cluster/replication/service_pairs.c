@@ -155,6 +155,17 @@ struct pair_draft service_pairs_draft(const struct pair *pair)
     return draft;
 }
 
+struct pair_draft service_pairs_present(const struct service *service, const struct pair *pair)
+{
+    const struct ns_origin *origin = ns_origin(service_ns(service));
+    struct pair_draft draft = service_pairs_draft(pair);
+    if (origin->recovery != 0) {
+        pair_note_recovery(&draft.state, origin->recovery, origin->is_unfinished,
+                           service_wall_ms());
+    }
+    return draft;
+}
+
 static bool is_stored(const struct pair *pair, const struct pair_draft *draft)
 {
     const Gfs__PairState states[] = {service_pairs_draft(pair).state, draft->state};
@@ -248,7 +259,7 @@ Gfs__PairState *service_pairs_state(struct op *op, const struct pair *pair)
 {
     Gfs__PairState *state = op_make_message(op, &gfs__pair_state__descriptor);
     if (state != NULL) {
-        *state = service_pairs_draft(pair).state;
+        *state = service_pairs_present(op->service, pair).state;
         state->writer = 0;
     }
     return state;

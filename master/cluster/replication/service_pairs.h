@@ -40,6 +40,10 @@ uint64_t service_pairs_view(const struct namespace *ns, uint64_t dir, uint64_t s
 bool service_pairs_is_served(const struct service *service, const struct pair *pair);
 
 struct pair_draft service_pairs_draft(const struct pair *pair);
+/* The same with what a recovery of this cluster means for the pair. */
+struct pair_draft service_pairs_present(const struct service *service, const struct pair *pair);
+/* The module's hook check_moment. */
+enum gfs_err service_pairs_check_moment(struct op *op, const struct inode *top) GFS_MUST_CHECK;
 /* The snapshot that storing it would take, which needs a hold; 0: none. */
 uint64_t service_pairs_new_snapshot(const struct service *service, const struct pair_draft *draft);
 /* Takes and removes snapshots to match. The caller journals service_changes, also on an error. */

@@ -129,7 +129,9 @@ static enum gfs_err identify(struct service *service, struct request *request, c
     }
     const struct pair *pair = service_pairs_find_peer(service, request->rpc);
     if (pair != NULL) {
-        identify_peer(request, pair->record);
+        if (!service_pairs_present(service, pair).state.lost_history) { /* or it reads nothing */
+            identify_peer(request, pair->record);
+        }
         bool is_gone =
             ns_view_number(request->file.id) != 0 && !ns_view_exists(request->ns, request->file.id);
         return is_gone ? GFS_ERR_STALE_HANDLE : GFS_OK;
