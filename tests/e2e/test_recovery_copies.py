@@ -239,3 +239,21 @@ def test_demoting_the_later_primary_needs_force(sides):
     put(second, trial="trial")
     second.ok("replication", "demote", "/d")
     wait_until(lambda: not second.exists("/d/trial"), "it follows", WAIT_S)
+
+
+def test_no_copy_of_a_standby_shows_half_a_round(sides):
+    pair = Pair(sides, "/above/d")
+    pair.start().stall()
+    b = pair.b
+    copies = [("mirror", "--archive", "gfs:/above/d", "archive"),
+              ("mirror", "--archive", "gfs:/", "all"), ("snapshot", "/above", "/clone"),
+              ("mirror", "--archive", "--delete", "--incremental", "gfs:/", "incremental"),
+              ("snapshots", "create", "/", "s")]
+    for args in copies:
+        assert "between two states" in b.fails("--timeout", "1", *args).err, args
+    b.ok("snapshot", b.snapshots(pair.top, "replication-")[0], "/complete")
+    assert b.ok("ls", "/complete").lines == ["a"]
+    b.ok("unset", "replication_bytes_per_s")
+    for args in copies:
+        b.ok(*args)
+    assert os.listdir("archive/") and b.ok("ls", "/clone/d").lines == ["z"]

@@ -251,6 +251,9 @@ static enum gfs_err plan_step(struct op *op, struct pair_draft *ret_draft)
         return refuse_if(op, "another process replicates the directory");
     }
     if (msg->step == GFS__PAIR_STEP__STEP_BEGIN && msg->offer != NULL) {
+        if (state->applying == 0 && msg->offer->snapshot != 0 && loop_now_ms() < pair->awaited_ms) {
+            return op_refuse(op, GFS_ERR_STARTING, "a snapshot of the standby comes first");
+        }
         return refuse_if(op,
                          pair_begin(state, msg->offer, ns_inode_next(op->ns), service_wall_ms()));
     }

@@ -13,7 +13,8 @@ struct pair {
     uint64_t claimed_ms;         /* when its writer was last heard, by loop_now_ms */
     char error[PAIR_TEXT_BYTES]; /* of this cluster's last round */
     char peer_error[PAIR_TEXT_BYTES];
-    uint64_t peer_own; /* the last state of a demoted peer, as of its last call */
+    uint64_t peer_own;   /* the last state of a demoted peer, as of its last call */
+    uint64_t awaited_ms; /* no round begins before, so that a waiting snapshot gets its turn */
 };
 
 struct service_pairs {

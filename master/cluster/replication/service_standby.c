@@ -19,7 +19,7 @@ static enum service_pairing pairing(const struct service *service, const struct 
             continue;
         }
         if (!record->state->is_primary) {
-            return record->state->applying != 0 ? SERVICE_STANDBY_CHANGING : SERVICE_STANDBY;
+            return SERVICE_STANDBY;
         }
         found = SERVICE_PRIMARY;
     }
@@ -221,4 +221,5 @@ const struct master_module pairs_module = {
     .release = release,
     .identify = identify,
     .pairing = pairing,
+    .check_moment = service_pairs_check_moment,
 };

@@ -20,7 +20,6 @@ enum service_pairing {
     SERVICE_UNPAIRED,
     SERVICE_PRIMARY,
     SERVICE_STANDBY,
-    SERVICE_STANDBY_CHANGING, /* its files are between two snapshots */
 };
 
 /* All members are optional. Hooks run on the metadata loop, in the order of the table. */
@@ -93,6 +92,7 @@ struct master_module {
     bool (*keeps)(const struct namespace *ns, struct inode *inode);
     bool (*is_copying)(const struct service *service);
     enum service_pairing (*pairing)(const struct service *service, const struct inode *inode);
+    enum gfs_err (*check_moment)(struct op *op, const struct inode *top);
 
     /* ---- sessions ---- */
     /* A file at or below the inode that a mount has closed and is still writing; NULL: none. */

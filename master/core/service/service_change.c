@@ -154,3 +154,12 @@ enum service_pairing service_pairing(const struct service *service, const struct
     }
     return pairing;
 }
+
+enum gfs_err service_check_moment(struct op *op, const struct inode *top)
+{
+    enum gfs_err err = GFS_OK;
+    FOR_MODULES_WITH (check_moment) {
+        err = err == GFS_OK ? module->check_moment(op, top) : err;
+    }
+    return err;
+}

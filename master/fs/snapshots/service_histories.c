@@ -98,12 +98,8 @@ enum gfs_err service_histories_check(struct op *op, const struct inode *dir, str
     if (err != GFS_OK) {
         return op_refuse(op, err, "%s", why);
     }
-    bool is_writer = (op->exemptions & EXEMPT_STANDBY) != 0;
-    if (service_pairing(service, dir) == SERVICE_STANDBY_CHANGING && !is_writer &&
-        !history_is_of_pair(name)) {
-        return op_refuse(op, GFS_ERR_STARTING, "the standby is between two states of its primary");
-    }
-    return service_histories_check_now(op, dir);
+    err = history_is_of_pair(name) ? GFS_OK : service_check_moment(op, dir);
+    return err == GFS_OK ? service_histories_check_now(op, dir) : err;
 }
 
 enum gfs_err service_histories_check_now(struct op *op, const struct inode *dir)

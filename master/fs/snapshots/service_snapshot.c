@@ -182,6 +182,10 @@ static bool begin_copying(struct service_snapshot *snapshot)
     if (err == GFS_OK && snapshot->copy.walk.top != snapshot->root) {
         err = GFS_ERR_BUSY; /* the path names another inode by now */
     }
+    if (err == GFS_OK && service_check_moment(snapshot->op, request.paths[0].at.inode) != GFS_OK) {
+        snapshot_fail(snapshot, GFS_ERR_STARTING, snapshot->op->detail);
+        return false;
+    }
     if (err != GFS_OK) {
         snapshot_fail(snapshot, err, snapshot_detail(err));
         return false;
@@ -425,6 +429,9 @@ static void start(struct op *op, struct request *request)
         msg->range_length != 0
             ? snapshot_range_check(service, request, &why)
             : ns_snapshot_begin(request->ns, &request->paths[0].at, target_of(request), &checked);
+    if (err == GFS_OK && (err = service_check_moment(op, request->paths[0].at.inode)) != GFS_OK) {
+        why = op->detail; /* its hold would stop the round that it waits for */
+    }
     if (err != GFS_OK) {
         op_fail(op, err, 0, why != NULL ? why : snapshot_detail(err));
         return;
