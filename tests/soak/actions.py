@@ -121,8 +121,8 @@ def roll_back_to_snapshot(cluster, current, source):
     cluster.remove_tree(top)
 
 
-def replicate(cluster, current, source):
-    """A second site follows during the faults, and takes over at a random moment."""
+def start_pair(cluster):
+    """Returns the second site, and its gfsctl."""
     site = cluster.second_site = cluster.second_site or cluster.start_standby("second")
 
     def there(*args):
@@ -134,20 +134,32 @@ def replicate(cluster, current, source):
         token = cluster.insist("replication", "token", "--force", "/", run=there).strip()
         return cluster.ctl(*args, token)
 
-    def has_mark():
-        return any(site.folder.glob(f"mnt/.snapshots/replication-*/mark{current.number}"))
-
     cluster.insist("set", "replication_interval_ms", 1000, run=there)
     cluster.insist("replication", "start", "--force", "/", run=pair)
+    return site, there
+
+
+def wait_for_standby(cluster, name):
+    cluster.wait_for(lambda: any(cluster.second_site.folder.glob(
+        f"mnt/.snapshots/replication-*/{name}")), "the second site has caught up")
+
+
+def end_pair(cluster, there):
+    cluster.insist("replication", "stop", "/", done_if="not the top")
+    cluster.insist("replication", "stop", "/", run=there)
+
+
+def replicate(cluster, current, source):
+    """A second site follows during the faults, and takes over at a random moment."""
+    site, there = start_pair(cluster)
     pause(source.uniform(5, 20))
     begin = time.monotonic()
     cluster.insist("touch", f"/mark{current.number}")
-    cluster.wait_for(has_mark, "the second site has caught up")
+    wait_for_standby(cluster, f"mark{current.number}")
     pause(source.uniform(0, 3))
     cluster.insist("replication", "promote", "--force", "/", run=there)
     current.promoted = site.folder / "mnt", (begin, time.monotonic())
-    cluster.insist("replication", "stop", "/", done_if="not the top")
-    cluster.insist("replication", "stop", "/", run=there)
+    end_pair(cluster, there)
     cluster.insist("rm", "-f", f"/mark{current.number}")
 
 
@@ -418,11 +430,44 @@ def recover_from_chunkservers(cluster, rounds, source):
 
 
 def recover(cluster, source, way):
-    first, *others = masters = source.sample(cluster.masters(), cluster.features.masters)
-    saved, backups = cluster.folder / "master.cred", cluster.folder / "backups"
-    shutil.copy(first.credential("master"), saved)
+    """The daily archive and the pair go on meanwhile, and must keep a file that a backup lacks."""
+    there = start_pair(cluster)[1] if "replication" in cluster.features.names else None
+    late, folder = f"late{source.getrandbits(32)}", cluster.folder / "daily"
+    archive = ["mirror", "--archive", "--passphrase-file", cluster.passphrase]
+    daily = [*archive, "--delete", "gfs:/", folder]
+    backups = cluster.folder / "backups"
     backups.mkdir(exist_ok=True)
     cluster.insist("backup", backups)
+    cluster.insist("put", "--force", cluster.passphrase, f"/{late}")
+    cluster.insist(*daily)
+    if there:
+        wait_for_standby(cluster, late)
+    replace_masters(cluster, source, way, backups)
+    cluster.ctl(*daily)  # it fails if it keeps anything
+    if there:
+        pause(OUTDATED_S)
+        if there("test", "-e", f"/{late}").returncode != 0:
+            raise Wrong(1, f"the standby has lost /{late}")
+    cluster.insist(*archive, "--update", folder, "gfs:/")
+    if cluster.ctl("cat", f"/{late}").stdout != cluster.passphrase.read_text():
+        raise Wrong(1, f"/{late} is in neither the cluster nor its archive")
+    cluster.insist("rollback", "finish")
+    cluster.insist("mv", f"/{late}", f"/{late}.back", done_if="no such")
+    cluster.insist(*daily)
+    if there:
+        wait_for_standby(cluster, f"{late}.back")
+        end_pair(cluster, there)
+    cluster.insist("rm", "-f", f"/{late}.back")
+    checks.wait_healthy(cluster)
+    for hint in cluster.json("status")["hints"]:
+        if hint["check"] == "orphans_kept":
+            checks.follow_advice(cluster, hint)
+
+
+def replace_masters(cluster, source, way, backups):
+    first, *others = masters = source.sample(cluster.masters(), cluster.features.masters)
+    saved = cluster.folder / "master.cred"
+    shutil.copy(first.credential("master"), saved)
     cluster.wait_for(lambda: cluster.json("rebuild")["waiting"] == 0, "the metadata is copied")
     with reserved(cluster, *cluster.machines()):
         for client in cluster.clients:  # their sessions end with a restore
@@ -447,10 +492,6 @@ def recover(cluster, source, way):
             client.start()
     if way == "rebuild":
         cluster.add_keys()
-    checks.wait_healthy(cluster)
-    for hint in cluster.json("status")["hints"]:
-        if hint["check"] == "orphans_kept":
-            checks.follow_advice(cluster, hint)
 
 
 def finish_rebuild(cluster, first):
