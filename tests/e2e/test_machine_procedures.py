@@ -460,6 +460,9 @@ def test_a_snapshot_is_taken_and_rolled_back_to(site):
     first.run("gfsctl mkdir /films; echo film | gfsctl put - /films/a")
     site.type(create + "\n")
     first.run("gfsctl mv /films/a /films/b")
+    site.type(blocks("reference/snapshots.md", "Rolling back")[0])
+    assert first.run("gfsctl ls /films") == "a\n"
+    first.run("gfsctl mv /films/a /films/b")
     site.type(rest)
     assert first.run("gfsctl ls /films; gfsctl cat /films/a") == "a\nfilm\n"
 

@@ -314,17 +314,6 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
     return false;
 }
 
-/* The worker of the service could otherwise go on, or begin a round between these steps. */
-static struct worker *take_over(const struct ctl *ctl, const Gfs__PairInfo *pair)
-{
-    interrupt_install();
-    struct worker *worker = worker_new(ctl, pair->state->id, GFS__PAIR_STEP__STEP_TAKE_OVER);
-    if (worker == NULL) {
-        (void)ctl_fail_gfs(ctl, GFS_OK, NULL);
-    }
-    return worker;
-}
-
 static enum ctl_exit make_primary(const struct ctl *ctl, const char *dir, struct worker *worker)
 {
     Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_PROMOTE, worker->pair);
@@ -339,7 +328,7 @@ enum ctl_exit roles_promote(const struct ctl *ctl, const char *dir, const Gfs__P
     if (pair->state->is_primary) {
         return say_role(ctl, dir, "primary", "is the primary already");
     }
-    struct worker *worker = take_over(ctl, pair);
+    struct worker *worker = worker_take_over(ctl, pair->state->id);
     if (worker == NULL) {
         return CTL_FAILED;
     }
@@ -379,7 +368,7 @@ enum ctl_exit roles_stop(const struct ctl *ctl, const char *dir, const Gfs__Pair
 {
     enum ctl_exit result = CTL_OK;
     if (!pair->state->is_primary && pair->state->is_complete && !is_forced(ctl)) {
-        struct worker *worker = take_over(ctl, pair);
+        struct worker *worker = worker_take_over(ctl, pair->state->id);
         if (worker == NULL) {
             return CTL_FAILED;
         }

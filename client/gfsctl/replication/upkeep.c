@@ -4,23 +4,12 @@
 
 #include "worker.h"
 
-/* Only the process that works on a pair gets its credential, and keeps its snapshots in place. */
-static struct worker *take_over(const struct ctl *ctl, const Gfs__PairInfo *pair)
-{
-    interrupt_install();
-    struct worker *worker = worker_new(ctl, pair->state->id, GFS__PAIR_STEP__STEP_TAKE_OVER);
-    if (worker == NULL) {
-        (void)ctl_fail_gfs(ctl, GFS_OK, NULL);
-    }
-    return worker;
-}
-
 enum ctl_exit upkeep_verify(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
     if (pair->state->is_primary) {
         return ctl_fail(ctl, "%s is the primary; run this on the standby", dir);
     }
-    struct worker *worker = take_over(ctl, pair);
+    struct worker *worker = worker_take_over(ctl, pair->state->id);
     if (worker == NULL) {
         return CTL_FAILED;
     }
@@ -50,7 +39,7 @@ enum ctl_exit upkeep_verify(const struct ctl *ctl, const char *dir, const Gfs__P
 
 enum ctl_exit upkeep_redirect(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
-    struct worker *worker = take_over(ctl, pair);
+    struct worker *worker = worker_take_over(ctl, pair->state->id);
     if (worker == NULL) {
         return CTL_FAILED;
     }

@@ -94,6 +94,16 @@ struct worker *worker_new(const struct ctl *ctl, uint64_t pair, Gfs__PairStep st
     return worker;
 }
 
+struct worker *worker_take_over(const struct ctl *ctl, uint64_t pair)
+{
+    interrupt_install();
+    struct worker *worker = worker_new(ctl, pair, GFS__PAIR_STEP__STEP_TAKE_OVER);
+    if (worker == NULL) {
+        (void)ctl_fail_gfs(ctl, GFS_OK, NULL);
+    }
+    return worker;
+}
+
 void worker_free(struct worker *worker)
 {
     sem_post(&worker->stop);

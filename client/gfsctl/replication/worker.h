@@ -37,6 +37,9 @@ struct worker {
 
 /* step: a claim. NULL: see gfs_last_error. */
 struct worker *worker_new(const struct ctl *ctl, uint64_t pair, Gfs__PairStep step);
+/* Takes the claim from the service, which could otherwise begin a round between a command's steps
+ * and remove its snapshots. NULL: it has printed why not. */
+struct worker *worker_take_over(const struct ctl *ctl, uint64_t pair);
 /* Tells the other side this one's state, and returns its own. NULL: it failed. */
 Gfs__ReplicationPullReply *worker_greet(struct worker *worker);
 /* Tells this cluster the last error and a changed credential, after greeting the other one. */

@@ -110,7 +110,7 @@ enum gfs_err service_pairs_check_moment(struct op *op, const struct inode *top)
 {
     struct service_pairs *pairs = module_pairs(op->service);
     const struct namespace *ns = service_ns(op->service);
-    bool is_writer = op->request != NULL && rpc_standby_writer(op->request->peer_id) != 0;
+    bool is_writer = (op->exemptions & EXEMPT_STANDBY) != 0;
     if (is_writer || ns_is_view(top) || ns_file_format(top) != NS_FORMAT_DIR) {
         return GFS_OK;
     }
