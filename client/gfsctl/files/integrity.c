@@ -55,6 +55,7 @@ COMMAND("snapshot", "FROM TO", "make a copy-on-write snapshot of a file or tree"
         "the snapshot goes into it. Both sides stay writable, and a chunk is copied only when one "
         "side writes to it. FROM may be in a read-only snapshot; see gfsctl snapshots.",
         "gfsctl snapshot /films /films.monday\n"
+        "gfsctl snapshots create /home monday\n"
         "gfsctl snapshot /home/.snapshots/monday/ann /home/ann.monday",
         (0), 2, 2, ctl_no_check, integrity_snapshot, ORGANIZE, 5);
 
