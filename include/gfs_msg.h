@@ -41,6 +41,7 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 #define GFS_FEATURE_TENANTS   4096U /* tenant.proto */
 /* Also a bit of Hello.features: the peer supports ops.proto, and all that waits for format 4. */
 #define GFS_FEATURE_FORMAT_4 8192U
+#define GFS_FEATURE_FORMAT_5 16384U /* likewise for format 5 */
 
 /* The detail of an error that an APPEND or a WRITE got before it could have any effect. */
 #define GFS_APPEND_NOT_STARTED "the append was not started"

@@ -541,7 +541,8 @@ static bool start_net(struct master *master)
         .squash = &master->squash,
         .features = GFS_FEATURE_INODES | GFS_FEATURE_OBJECTS | GFS_FEATURE_NAMES |
                     GFS_FEATURE_CODING | GFS_FEATURE_ENCRYPTION | GFS_FEATURE_VERSIONS |
-                    GFS_FEATURE_RETENTION | GFS_FEATURE_TENANTS | GFS_FEATURE_FORMAT_4,
+                    GFS_FEATURE_RETENTION | GFS_FEATURE_TENANTS | GFS_FEATURE_FORMAT_4 |
+                    GFS_FEATURE_FORMAT_5,
     };
     struct rpc_events events = {
         .on_request = master->group != NULL ? group_on_request : alone_on_request,

@@ -10,7 +10,8 @@
 
 #include "common/base/base.h"
 
-#define SHARING_XATTR "system.s3.sharing"
+#define SHARING_XATTR  "system.s3.sharing"
+#define SHARING_FORMAT 4U /* of the metadata; from then on all gateways obey it, and each Deny */
 /* Values that ask the master for a new copy: from the owner, or from a gateway that found none. */
 #define SHARING_CURRENT "current"
 #define SHARING_FOUND   "found"

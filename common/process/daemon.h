@@ -16,7 +16,7 @@
 
 #define DAEMON_FORMAT_VERSION 1u
 /* Of a member of a group whose metadata has format 2: it keeps older releases from starting. */
-#define DAEMON_FORMAT_MASTER_MAX 4u
+#define DAEMON_FORMAT_MASTER_MAX 5u
 #define DAEMON_KEY_NAME          "KEY" /* the key file, see data_key.h */
 
 /* In a master's directory, with a term: at its next start it becomes the only member of a new

@@ -40,8 +40,8 @@ enum gfs_err rpc_hello_send(struct rpc_conn *conn)
     hello.version_max = GFS_PROTO_VERSION;
     hello.cluster_id = rpc_hello_uuid(identity.cluster_id);
     hello.role = identity.role;
-    hello.features =
-        GFS_FEATURE_CODING | GFS_FEATURE_ENCRYPTION | GFS_FEATURE_RETENTION | GFS_FEATURE_FORMAT_4;
+    hello.features = GFS_FEATURE_CODING | GFS_FEATURE_ENCRYPTION | GFS_FEATURE_RETENTION |
+                     GFS_FEATURE_FORMAT_4 | GFS_FEATURE_FORMAT_5;
     hello.peer_id = rpc_hello_uuid(identity.peer_id);
     hello.user = identity.user;
     hello.guest = auth_is_guest(identity.auth);

@@ -30,7 +30,7 @@ FORMAT_3 = [release for release in FORMAT_2 if release != "fe6a8277"]
 LAST_OF_FORMAT_3 = "7bab253e"
 # They have read-only snapshots, replication, accounts, events and webhooks.
 FORMAT_4 = [release for release in FORMAT_3 if release != LAST_OF_FORMAT_3]
-FORMAT = 4  # of a new cluster, and of one whose upgrade is finished
+FORMAT = 5  # of a new cluster, and of one whose upgrade is finished
 TEXT = b"first line\nsecond line\n"
 POLICY = b'{"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::a/*"}}'
 JWK = {"kty": "EC", "crv": "P-256", "kid": "1", "x": "MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4",

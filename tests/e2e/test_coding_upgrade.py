@@ -18,7 +18,7 @@ from masters import wait_refusal
 from released import FIRST, FORMAT, FORMAT_3, FORMAT_4, RELEASES, unpack
 from test_coded_recovery import overwrite
 from test_format_upgrade import LONG_TRASH, refusal, restart, upgrade_all_but_the_first
-from test_rolling_upgrade import built, running
+from test_rolling_upgrade import running
 from waiting import SLOW, wait_until
 
 OLD = "fe6a8277"  # the last release without erasure coding
@@ -64,16 +64,11 @@ def test_released_data_is_coded_and_decoded(folder, release, name):
             assert format_of(cluster) == FORMAT
             after = kept.seen(cluster, release)
             assert {**after, "policy": ""} == {**before, "policy": ""}
-        if release in FORMAT_4:  # the format has not moved, so the release runs again
-            for daemon in cluster.daemons():
-                restart(daemon, built(release, "bin"))
-            cluster.wait_servers_up(len(cluster.servers))
-            assert kept.seen(cluster, release) == after
         wrong = cluster.finish()
     finally:
         cluster.kill_all()
     assert not wrong, wrong
-    if name == "single" and release not in FORMAT_4:
+    if name == "single":
         assert "format" in refusal(release, "--data", masters[0].data, "--listen", "127.0.0.1:0")
 
 

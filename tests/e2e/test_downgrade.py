@@ -1,5 +1,4 @@
 """A release with an older format runs again until `gfsctl upgrade finish`, and not afterwards.
-One with today's format always does.
 
 `make test-upgrade` builds the releases into BUILD/releases.
 """
@@ -79,13 +78,11 @@ def test_the_release_serves_what_this_one_wrote(folder, make_site, group, releas
 
 @pytest.mark.parametrize("release", FORMAT_4)
 @pytest.mark.parametrize("group", [False, True], ids=["single", "group"])
-def test_a_release_with_this_format_serves_all_that_this_one_wrote(folder, make_site, group,
-                                                                   release):
+def test_a_release_of_format_4_serves_all_that_this_one_wrote(folder, make_site, group, release):
     with running(folder, release, servers=3, group=group) as cluster:
         restart_all(cluster, BIN)
         state = cluster.json("upgrade")
-        assert (state["finished"], state["format"]) == (True, FORMAT)
-        cluster.ok("upgrade", "finish")
+        assert (state["finished"], state["format"]) == (False, 4)
         kept.fill(cluster, release, "single")
         site = make_site(cluster).start()
         kept_s3.fill(cluster, site.gateway.client(site.key))
@@ -105,28 +102,25 @@ def test_a_release_with_this_format_serves_all_that_this_one_wrote(folder, make_
             restart_all(cluster, programs, site.gateway)
             assert seen() == before
             wait_until(lambda: cluster.ctl("fsck", "/").code == 0, "all is well", 60)
-        site.finish()
-
-
-@pytest.mark.parametrize("release", FORMAT_4)
-def test_daemons_with_this_format_do_not_hold_up_the_finish(folder, release):
-    with running(folder, LAST_OF_FORMAT_3, servers=1) as cluster:
-        master, _ = upgrade_all_but_the_first(cluster)
-        for daemon in (master, cluster.servers[0]):
-            restart(daemon, built(release, "bin"))
-        cluster.wait_servers_up(1)
         wait_until(lambda: cluster.ctl("upgrade", "finish").code == 0, "it is finished", 30)
-        assert cluster.json("masters", "format") == {"format": FORMAT}
+        assert seen() == before
+        site.finish()
+        master = cluster.wait_leader() if group else cluster.master
+        master.terminate()
+        assert "format" in refusal(release, "--data", master.data, "--listen", master.addr)
+        master.start()
 
 
-def test_each_daemon_with_an_older_format_holds_up_the_finish(folder):
-    with running(folder, LAST_OF_FORMAT_3, servers=1) as cluster:
+@pytest.mark.parametrize("release", [LAST_OF_FORMAT_3, *FORMAT_4])
+def test_each_daemon_with_an_older_format_holds_up_the_finish(folder, release):
+    with running(folder, release, servers=1) as cluster:
         master, _ = upgrade_all_but_the_first(cluster)
         for role, daemon in (("master", master), ("chunkserver", cluster.servers[0])):
             wait_refusal(cluster, f"{role} {daemon.addr} runs an older", "upgrade", "finish")
             restart(daemon, BIN)
         cluster.wait_servers_up(1)
         wait_until(lambda: cluster.ctl("upgrade", "finish").code == 0, "it is finished", 30)
+        assert cluster.json("masters", "format") == {"format": FORMAT}
 
 
 @pytest.mark.fuse

@@ -291,10 +291,7 @@ def test_the_guide_upgrades_machines(folder, release):
             stack.callback(node.run, "umount -l /mnt/gfs")
             files[node] = stack.enter_context(open(node.folder / "mnt/gfs" / node.ip, "wb", 0))
         install(first, BIN)
-        if release in FORMAT_4:
-            assert "No upgrade is pending" in first.run(finish)
-        else:
-            assert "older" in first.attempt(finish).stderr
+        assert "older" in first.attempt(finish).stderr
         install(first, built(release, "bin"))
 
         leader = re.search(r"leader ([\d.]+)", first.run("gfsctl status"))[1]
@@ -303,7 +300,7 @@ def test_the_guide_upgrades_machines(folder, release):
             report = node.run(f"{mount}\n{status}")
             files[node].write(b"still open")
             os.fsync(files[node].fileno())
-        assert ("next: gfsctl upgrade finish" in report) == (release not in FORMAT_4)
+        assert "next: gfsctl upgrade finish" in report
         first.run(finish)
         report = first.run(status)
         assert "upgrade" not in report and report.count(f"version {released.VERSION};") == 4

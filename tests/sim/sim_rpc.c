@@ -174,7 +174,7 @@ const char *rpc_conn_peer_user(const struct rpc_conn *conn)
 
 uint64_t rpc_conn_peer_features(const struct rpc_conn *conn)
 {
-    return GFS_FEATURE_CODING | GFS_FEATURE_FORMAT_4;
+    return GFS_FEATURE_CODING | GFS_FEATURE_FORMAT_4 | GFS_FEATURE_FORMAT_5;
 }
 
 const char *rpc_conn_local_addr(const struct rpc_conn *conn)

@@ -235,7 +235,8 @@ static enum ctl_exit upgrade_run(struct ctl *ctl)
         if (err == GFS_OK && is_of_older_leader(&status)) {
             return ctl_fail(ctl, OLDER_LEADER);
         }
-        if (err == GFS_OK && !status.is_finished && gfs_credential_end_ms(ctl->fs) != 0) {
+        if (err == GFS_OK && status.format < SHARING_FORMAT &&
+            gfs_credential_end_ms(ctl->fs) != 0) {
             err = visit_buckets(ctl->fs, record_sharing);
         }
         if (err == GFS_OK) {

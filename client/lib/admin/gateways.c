@@ -4,7 +4,6 @@
 #include "client/lib/reply/reply_module.h"
 #include "common/loop/loop.h"
 #include "common/objects/objects.h"
-#include "common/process/process.h"
 
 void gateways_outlast_caches(void)
 {
@@ -13,12 +12,11 @@ void gateways_outlast_caches(void)
 
 enum gfs_err gateways_check_rule(struct gfs *fs, const char *rule)
 {
-    uint32_t format = DAEMON_FORMAT_MASTER_MAX;
+    uint32_t format = SHARING_FORMAT;
     enum gfs_err err = rule != NULL ? gfs_metadata_format(fs, &format) : GFS_OK;
-    if (err == GFS_OK && format < DAEMON_FORMAT_MASTER_MAX) {
+    if (err == GFS_OK && format < SHARING_FORMAT) {
         return failure_set(GFS_ERR_UNSUPPORTED,
-                           "the previous release would not fully enforce %s " GFS_UPGRADE_ADVICE,
-                           rule);
+                           "release 0.4.0 would not fully enforce %s " GFS_UPGRADE_ADVICE, rule);
     }
     return err;
 }

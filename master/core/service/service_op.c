@@ -476,7 +476,7 @@ uint32_t service_peer_format(const struct rpc_conn *conn)
 {
     uint64_t features = rpc_conn_peer_features(conn);
     if ((features & GFS_FEATURE_FORMAT_4) != 0) {
-        return RECORD_FORMAT_4;
+        return (features & GFS_FEATURE_FORMAT_5) != 0 ? RECORD_FORMAT_5 : RECORD_FORMAT_4;
     }
     return (features & GFS_FEATURE_CODING) != 0 ? RECORD_FORMAT_CODING : RECORD_FORMAT_LINKS;
 }

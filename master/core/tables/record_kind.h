@@ -15,7 +15,8 @@
 #define RECORD_FORMAT_LINKS      2U /* links, special files, extended attributes, sessions, keys */
 #define RECORD_FORMAT_CODING     3U /* coded chunks, retention, and their policy keys */
 #define RECORD_FORMAT_4          4U /* what release 0.4.0 would misread or ignore */
-#define RECORD_FORMAT            4U /* the newest */
+#define RECORD_FORMAT_5          5U /* likewise for release 0.5.0 */
+#define RECORD_FORMAT            5U /* the newest */
 #define RECORD_NAME_KEY_BYTES    9u /* before the name; of chunks and inodes the whole */
 #define RECORD_SEGMENT_KEY_BYTES 13u
 

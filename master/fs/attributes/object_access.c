@@ -139,7 +139,8 @@ enum gfs_err object_access_bind(struct op *op, struct ns_draft *draft)
     const struct inode *bucket =
         bucket_with(op->ns, ns_parent(op->ns, draft->inode), SHARING_XATTR);
     char path[GFS_PATH_MAX_BYTES + 1] = "";
-    if (bucket == NULL || !object_acl_is_unbound(acl) || !ns_upgrade_is_finished(op->ns) ||
+    if (bucket == NULL || !object_acl_is_unbound(acl) ||
+        !ns_format_allows(op->ns, RECORD_FORMAT_4) ||
         ns_path(op->ns, bucket, path, sizeof(path) - 1) >= sizeof(path)) {
         return GFS_OK;
     }

@@ -26,7 +26,8 @@ static bool is_found_bucket(const struct request *request, const struct ns_xattr
 static void keep_private(const struct op *op, const struct request *request,
                          struct ns_xattr_edit *inout_edit, char text[SHARING_TEXT_BYTES])
 {
-    if (service_options(op->service)->auth == NULL || !ns_upgrade_is_finished(request->ns) ||
+    if (service_options(op->service)->auth == NULL ||
+        !ns_format_allows(request->ns, RECORD_FORMAT_4) ||
         !objects_text_is(inout_edit->name.data, inout_edit->name.len_bytes, SHARING_XATTR) ||
         !objects_text_is(inout_edit->value.data, inout_edit->value.len_bytes, SHARING_FOUND)) {
         return;

@@ -108,6 +108,7 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
     take_readers(&ns->readers[2], super->readers, super->n_readers);
     take_readers(&ns->readers[3], super->coding_readers, super->n_coding_readers);
     take_readers(&ns->readers[4], super->readers_4, super->n_readers_4);
+    take_readers(&ns->readers[5], super->readers_5, super->n_readers_5);
     ns->saved.rollback = rollback_of(super->rollback);
     ns->inode_ids.next = super->next_inode;
     ns->handle_ids.next = super->next_handle;

@@ -26,6 +26,8 @@ void record_put_super(const struct namespace *ns, struct changes *changes)
     record.coding_readers = (uint64_t *)(uintptr_t)ns->readers[3].ids;
     record.n_readers_4 = ns->readers[4].count;
     record.readers_4 = (uint64_t *)(uintptr_t)ns->readers[4].ids;
+    record.n_readers_5 = ns->readers[5].count;
+    record.readers_5 = (uint64_t *)(uintptr_t)ns->readers[5].ids;
     record.next_inode = ns->inode_ids.limit;
     record.next_handle = ns->handle_ids.limit;
     const struct ns_rollback *running = &ns->saved.rollback;

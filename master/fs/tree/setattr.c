@@ -170,7 +170,7 @@ static bool next_sharing(const struct namespace *ns, const struct inode *dir,
         return false; /* the whole change fails */
     }
     struct sharing now = sharing_of(args->set_uid ? args->uid : from->uid, gid, mode, &acl);
-    if (ns_upgrade_is_finished(ns)) {
+    if (ns_format_allows(ns, RECORD_FORMAT_4)) {
         sharing_narrow(ret_sharing, &now);
     } else {
         now.is_found = true;
