@@ -35,6 +35,8 @@ enum gfs_err signin_put(const struct signin_step *step, const Gfs__Account *acco
 /* REQUIRES: the token is verified. ACCESS. */
 enum gfs_err signin_person(const struct signin_step *step, const struct id_token *token,
                            const Gfs__Account **ret_person) GFS_MUST_CHECK;
+
+/* ---- signin_merge.c ---- */
 /* Takes what is newer in a record from a backup or another cluster. EXISTS: it conflicts. */
 enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other) GFS_MUST_CHECK;
 
