@@ -80,7 +80,8 @@ static bool is_safer(enum policy_number number, const Gfs__PolicyChange *wanted,
         return wanted == NULL || now->value < wanted->value;
     }
     if (number == NUMBER_GOAL || number == NUMBER_RACKS || number == NUMBER_TRASH_S ||
-        number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE) {
+        number == NUMBER_RETAIN_S || number == NUMBER_RETAIN_MODE ||
+        number == NUMBER_PRIVATE_SNAPSHOTS) {
         return wanted == NULL || now->value > wanted->value;
     }
     return number == NUMBER_CODE || number == NUMBER_SNAPSHOTS ||

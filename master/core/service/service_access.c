@@ -53,9 +53,11 @@ enum gfs_err request_authorize_targets(struct request *request)
     const struct request_file *file = &request->file;
     enum gfs_err err = GFS_OK;
     if (file->access != REQUEST_NO_FILE) {
-        err = request->open_file != NULL ? GFS_OK /* request_find_session has checked it */
-                                         : ns_access_file(request->ns, &request->user, file->id,
-                                                          file->access == REQUEST_FILE_WRITE);
+        /* request_find_session has checked an open file. */
+        bool is_open = request->open_file != NULL && !ns_view_is_private(request->ns, file->id);
+        err = is_open ? GFS_OK
+                      : ns_access_file(request->ns, &request->user, file->id,
+                                       file->access == REQUEST_FILE_WRITE);
     } else if (request->path_count == 0 && !request->historic) {
         err = GFS_ERR_ACCESS;
     }

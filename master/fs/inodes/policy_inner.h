@@ -20,7 +20,7 @@ struct policy {
 /* Quotas, retention and snapshots belong to the place, so they are not copied. */
 #define POLICY_OF_PLACE                                                            \
     (1U << POLICY_QUOTA_BYTES | 1U << POLICY_QUOTA_FILES | 1U << POLICY_RETAIN_S | \
-     1U << POLICY_RETAIN_MODE | 1U << POLICY_SNAPSHOTS)
+     1U << POLICY_RETAIN_MODE | 1U << POLICY_SNAPSHOTS | 1U << POLICY_PRIVATE_SNAPSHOTS)
 
 /* NULL: the directory sets nothing, except perhaps a goal. */
 struct policy *policy_at(const struct namespace *ns, const struct inode *dir);

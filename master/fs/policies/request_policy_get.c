@@ -45,7 +45,7 @@ static Gfs__PolicyGetReply *fill_policy(struct op *op, const struct inode *inode
         } else if (key == POLICY_SNAPSHOTS) {
             char word[SCHEDULE_TEXT_BYTES];
             said->word = op_copy_text(op, schedule_format(value.value, word));
-        } else if (key == POLICY_EVENTS) {
+        } else if (key == POLICY_EVENTS || key == POLICY_PRIVATE_SNAPSHOTS) {
             said->word = (char *)(value.value != 0 ? "on" : "off");
         } else if (key == POLICY_RETAIN_MODE) {
             said->word = (char *)retention_mode_name(value.value);

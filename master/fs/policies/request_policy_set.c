@@ -179,17 +179,21 @@ static enum gfs_err check_encryption(struct op *op, const struct inode *dir,
 static enum gfs_err check_snapshots(struct op *op, const struct request *request,
                                     const struct policy_change *list, size_t count)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (list[i].key != POLICY_SNAPSHOTS) {
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < count; i++) {
+        bool closes = list[i].key == POLICY_PRIVATE_SNAPSHOTS;
+        if (!closes && list[i].key != POLICY_SNAPSHOTS) {
             continue;
         }
         if (!request_is_privileged(request)) {
-            return op_refuse(op, GFS_ERR_ACCESS, "only administrators schedule snapshots");
+            return op_refuse(op, GFS_ERR_ACCESS, "only administrators %s snapshots",
+                             closes ? "close or open" : "schedule");
         }
-        return service_upgrade_check(op->service, RECORD_FORMAT_4, "read-only snapshots",
-                                     op->detail);
+        err =
+            service_upgrade_check(op->service, closes ? RECORD_FORMAT_5 : RECORD_FORMAT_4,
+                                  closes ? "private snapshots" : "read-only snapshots", op->detail);
     }
-    return GFS_OK;
+    return err;
 }
 
 static enum gfs_err check_events(struct op *op, const struct request *request,

@@ -3,6 +3,7 @@
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 #include "resolve.h"
+#include "views.h"
 
 #define MAY_READ   4u
 #define MAY_WRITE  2u
@@ -76,13 +77,17 @@ static bool mode_allows(const struct namespace *ns, const struct ns_user *user,
     return ns_permissions_allow(&ns->owners[inode->owner], inode->mode, user, rights);
 }
 
-/* The top of a snapshot has the permissions of then and those of today. */
+/* The top of a snapshot has the permissions of then and those of today, or none if it is private.
+ */
 static bool may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
                 unsigned rights)
 {
     const struct inode *above = inode->is_view ? inode_parent(ns, inode) : NULL;
-    return mode_allows(ns, user, inode, rights) &&
-           (above == NULL || above->id != inode->id || mode_allows(ns, user, above, rights));
+    if (above != NULL && above->id == inode->id && user->ids != NULL &&
+        (ns_view_is_private(ns, inode_id(inode)) || !mode_allows(ns, user, above, rights))) {
+        return false;
+    }
+    return mode_allows(ns, user, inode, rights);
 }
 
 bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
@@ -220,7 +225,8 @@ static bool may_use_base(const struct namespace *ns, const struct ns_user *user,
                          const struct ns_resolved *at)
 {
     const struct inode *base = at->base;
-    if (base == NULL || inode_id(base) == NS_ROOT_INODE || at->base_is_open) {
+    if (base == NULL || inode_id(base) == NS_ROOT_INODE ||
+        (at->base_is_open && !ns_view_is_private(ns, inode_id(base)))) {
         return true;
     }
     bool has_path = ns_is_below(ns, base, NS_ROOT_INODE);

@@ -1,5 +1,6 @@
 #include "views.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "master/fs/files/files.h"
@@ -17,6 +18,41 @@ bool ns_view_exists(const struct namespace *ns, uint64_t id)
 {
     return ns_view_number(id) == NS_VIEW_ENTRANCE ? saved_has_snapshots(ns, id & NS_ID_MAX)
                                                   : saved_by_number(ns, ns_view_number(id)) != NULL;
+}
+
+/* # stands for a hexadecimal digit. */
+static bool begins_like(ProtobufCBinaryData name, const char *pattern)
+{
+    size_t at = 0;
+    while (at < name.len && pattern[at] != '\0' &&
+           (pattern[at] == '#' ? isxdigit(name.data[at]) : name.data[at] == (uint8_t)pattern[at])) {
+        at++;
+    }
+    return pattern[at] == '\0';
+}
+
+bool ns_view_is_private(const struct namespace *ns, uint64_t id)
+{
+    /* By name, because release 0.5.0 and its gfsctl mark them in no other way. */
+    static const char *const AUTOMATIC[] = {
+        GFS_PAIR_SNAPSHOT_PREFIX "#",     "archive-############-",
+        "unfinished-####.##.##-",         "before-rollback-####.##.##-",
+        "before-replication-####.##.##-", "before-demotion-####.##.##-",
+    };
+    const struct inode *snapshot =
+        ns_view_number(id) != 0 ? saved_by_number(ns, ns_view_number(id)) : NULL;
+    if (snapshot == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(AUTOMATIC) / sizeof(*AUTOMATIC); i++) {
+        if (begins_like(rare_of(ns, snapshot)->snapshot->name, AUTOMATIC[i])) {
+            return true;
+        }
+    }
+    const struct inode *dir = inode_find(ns, saved_key_of(ns, inode_parent(ns, snapshot)));
+    struct policy_value policy;
+    return dir != NULL && ns_policy(ns, dir, POLICY_PRIVATE_SNAPSHOTS, &policy) &&
+           policy.value != 0;
 }
 
 uint64_t ns_view_by_name(const struct namespace *ns, uint64_t dir, struct path_name name)

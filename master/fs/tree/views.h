@@ -31,6 +31,10 @@ bool ns_is_view(const struct inode *inode);
 /* Whether the inode number belongs to a snapshot that exists. */
 bool ns_view_exists(const struct namespace *ns, uint64_t id);
 
+/* Whether it belongs to a snapshot that only administrators may read: one that the cluster's own
+ * programs took, or any under the policy `private_snapshots`. */
+bool ns_view_is_private(const struct namespace *ns, uint64_t id);
+
 /* The number of the directory in its snapshot of that name; 0: there is none. */
 uint64_t ns_view_by_name(const struct namespace *ns, uint64_t dir, struct path_name name);
 /* False: nothing at or below this directory of a snapshot has changed since. */
