@@ -114,7 +114,7 @@ static struct answer ask_s3(struct readers *self, struct request *request)
     }
     const struct access_verdict verdict = access_decide(request, &self->query);
     for (enum access_role role = ACCESS_AS_OWNER; role >= ACCESS_AS_CALLER; role--) {
-        access_assume(request, self->query.bucket, role);
+        access_assume(request, self->query.bucket, role, verdict.policy);
         if ((verdict.roles & role) != 0 && ask_files(self, request->call.caller).may_read) {
             return (struct answer){true,
                                    verdict.policy != NULL

@@ -330,7 +330,9 @@ static struct access_verdict decide_in_bucket(struct decision *self)
      * changing a lock. */
     bool sets_lock =
         query->action == IAM_PUT_OBJECT_RETENTION || query->action == IAM_PUT_OBJECT_LEGAL_HOLD;
-    bool has_access = self->is_owner || (self->uid != NULL && !sets_lock && mode_allows(self));
+    bool has_access = self->is_owner
+                          ? self->granted_by == NULL || *self->uid == self->bucket->dir_uid
+                          : self->uid != NULL && !sets_lock && mode_allows(self);
     bool prefers_owner =
         (roles & ACCESS_AS_OWNER) != 0 && !(has_access && (roles & ACCESS_AS_CALLER));
     return (struct access_verdict){.roles = self->lacks_tags ? 0 : roles,
@@ -409,6 +411,7 @@ struct access_verdict access_decide(struct request *request, const struct access
         uint32_t roles = self.uid != NULL ? ACCESS_AS_CALLER : 0;
         return (struct access_verdict){.roles = roles,
                                        .possible_roles = roles,
+                                       .policy = self.granted_by,
                                        .first = ACCESS_AS_CALLER};
     }
     if (!has_expected_owner(request, query)) {
@@ -422,28 +425,47 @@ struct access_verdict access_decide(struct request *request, const struct access
     return verdict;
 }
 
-void access_assume(struct request *request, const struct bucket *bucket, enum access_role role)
+void access_assume(struct request *request, const struct bucket *bucket, enum access_role role,
+                   const char *policy)
 {
     request->call.caller = &request->principal.caller;
-    if (role == ACCESS_AS_OWNER) {
-        struct gfs_caller *owner = request_alloc(request, sizeof(*owner));
-        *owner = (struct gfs_caller){.struct_size = sizeof(*owner),
-                                     .uid = bucket->uid,
-                                     .gid = bucket->sharing.gid,
-                                     .origin = request->principal.caller.origin};
-        request->call.caller = owner;
+    if (role != ACCESS_AS_OWNER) {
+        return;
     }
+    bool is_by_policy =
+        policy != NULL && request->bucket != NULL && request->bucket->inode == bucket->inode;
+    struct gfs_caller *owner =
+        is_by_policy ? &request->granted : request_alloc(request, sizeof(*owner));
+    /* The grants of a former owner end with chown. Those of an administrator do not. */
+    bool follows_chown = policy != NULL && bucket->dir_uid != bucket->uid && bucket->dir_uid != 0;
+    *owner = (struct gfs_caller){.struct_size = sizeof(*owner),
+                                 .uid = follows_chown ? bucket->dir_uid : bucket->uid,
+                                 .gid = follows_chown && bucket->gid != 0 ? bucket->gid
+                                                                          : bucket->sharing.gid,
+                                 .origin = request->principal.caller.origin};
+    request->call.caller = owner;
+    if (policy != NULL && bucket->dir_uid == 0 && request->gateway->has_credential) {
+        forbid(request,
+               "The bucket belongs to root, for whom no policy acts. An administrator runs: "
+               "gfsctl chown -R USER ",
+               bucket_path(request, bucket->name));
+    }
+}
+
+bool access_is_by_policy(const struct request *request)
+{
+    return request->call.caller == &request->granted;
 }
 
 enum s3_err access_check(struct request *request, const struct access_query *query)
 {
     struct access_verdict verdict = access_decide(request, query);
     if (verdict.roles == 0) {
-        access_assume(request, query->bucket, ACCESS_AS_CALLER);
+        access_assume(request, query->bucket, ACCESS_AS_CALLER, NULL);
         return S3_ERR_ACCESS_DENIED;
     }
     assert((verdict.roles & verdict.first) != 0);
-    access_assume(request, query->bucket, verdict.first);
+    access_assume(request, query->bucket, verdict.first, verdict.policy);
     return S3_OK;
 }
 
@@ -467,6 +489,11 @@ static struct access_verdict decide_also(struct request *request, enum iam_actio
                                        .key = request->key,
                                        .object = &new_object};
     return access_decide(request, &query);
+}
+
+bool access_is_granted(struct request *request)
+{
+    return decide_also(request, request->action).policy != NULL;
 }
 
 enum s3_err access_check_also(struct request *request, enum iam_action action)

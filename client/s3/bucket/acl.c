@@ -87,6 +87,16 @@ uint32_t acl_granted_to(const struct s3_acl *acl, enum acl_grantee grantee)
     return permissions;
 }
 
+size_t acl_count(const struct s3_acl *acl, struct acl_grant grant)
+{
+    size_t count = 0;
+    for (const struct acl_grant *each = acl->grants; each < acl->grants + acl->count; each++) {
+        count += each->grantee == grant.grantee && each->uid == grant.uid &&
+                 each->permission == grant.permission;
+    }
+    return count;
+}
+
 bool acl_is_public(const struct s3_acl *acl)
 {
     return acl_granted_to(acl, ACL_TO_ALL_USERS) != 0 ||

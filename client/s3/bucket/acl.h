@@ -54,6 +54,8 @@ bool acl_init_canned(struct s3_acl *acl, const char *name, uint32_t owner_uid,
 
 /* The permissions that the grants give to this grantee. */
 uint32_t acl_granted_to(const struct s3_acl *acl, enum acl_grantee grantee);
+/* How often it has this grant. */
+size_t acl_count(const struct s3_acl *acl, struct acl_grant grant);
 bool acl_is_public(const struct s3_acl *acl);
 /* Whether it grants something to anybody but its owner and that user. */
 bool acl_reaches_beyond(const struct s3_acl *acl, uint32_t uid);

@@ -5,6 +5,8 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "access.h"
+
 static const char *const GROUP_URIS[ACL_GRANTEE_COUNT] = {
     [ACL_TO_ALL_USERS] = "http://acs.amazonaws.com/groups/global/AllUsers",
     [ACL_TO_AUTHENTICATED_USERS] = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers",
@@ -23,6 +25,12 @@ static const struct {
     {"x-amz-grant-write-acp", ACL_CAN_WRITE_ACP},
     {"x-amz-grant-full-control", ACL_FULL_CONTROL},
 };
+
+/* Under a named policy users act for the owner, so their own id stands for the owner's. */
+static bool means_owner(const struct request *request, uint64_t uid)
+{
+    return access_is_by_policy(request) && uid == request->principal.caller.uid;
+}
 
 /* `type` is id, uri or emailAddress, in any case. */
 static enum s3_err add_grant(struct request *request, const char *type, const char *value,
@@ -87,6 +95,18 @@ const char *acl_request_canned(const struct request *request, const struct field
     return name != NULL && name[0] != '\0' ? name : NULL;
 }
 
+/* Those of `current`, which may be NULL, stay. */
+static void redirect_own_grants(const struct request *request, const struct s3_acl *current,
+                                struct s3_acl *acl)
+{
+    for (struct acl_grant *grant = acl->grants; grant < acl->grants + acl->count; grant++) {
+        if (grant->grantee == ACL_TO_USER && means_owner(request, grant->uid) &&
+            (current == NULL || acl_count(current, *grant) == 0)) {
+            *grant = (struct acl_grant){.grantee = ACL_TO_OWNER, .permission = grant->permission};
+        }
+    }
+}
+
 enum s3_err acl_request_from_fields(struct request *request, const struct fields *fields,
                                     uint32_t owner_uid, struct s3_acl **ret_acl)
 {
@@ -109,6 +129,7 @@ enum s3_err acl_request_from_fields(struct request *request, const struct fields
         if (err != S3_OK) {
             return err;
         }
+        redirect_own_grants(request, NULL, acl);
     }
     if (canned != NULL) {
         acl = request_alloc(request, sizeof(*acl));
@@ -136,14 +157,17 @@ static enum s3_err add_element(struct request *request, const struct xml_element
     return request_fail(request, S3_ERR_MALFORMED_ACL, "A Grant has a Grantee and a Permission.");
 }
 
-static enum s3_err parse_document(struct request *request, struct s3_acl *acl)
+static enum s3_err parse_document(struct request *request, const struct s3_acl *current,
+                                  struct s3_acl *acl)
 {
     const struct xml_element *list = xml_child(request->xml, "AccessControlList");
     if (list == NULL || strcmp(request->xml->name, "AccessControlPolicy") != 0) {
         return S3_ERR_MALFORMED_ACL;
     }
     const char *owner = xml_child_text(xml_child(request->xml, "Owner"), "ID");
-    if (owner != NULL && strcmp(owner, request_printf(request, "%" PRIu32, acl->owner_uid)) != 0) {
+    uint64_t uid = acl->owner_uid;
+    if ((owner != NULL && !text_parse_u64(owner, &uid)) ||
+        (uid != acl->owner_uid && !means_owner(request, uid))) {
         return request_fail(request, S3_ERR_ACCESS_DENIED, "An ACL cannot change the owner.");
     }
     enum s3_err err = S3_OK;
@@ -151,6 +175,7 @@ static enum s3_err parse_document(struct request *request, struct s3_acl *acl)
          grant = grant->next) {
         err = add_element(request, grant, acl);
     }
+    redirect_own_grants(request, current, acl);
     return err;
 }
 
@@ -185,8 +210,10 @@ enum s3_err acl_request_check_block(struct request *request, const struct s3_acl
                : S3_OK;
 }
 
-enum s3_err acl_request_parse(struct request *request, uint32_t owner_uid, struct s3_acl **ret_acl)
+enum s3_err acl_request_parse(struct request *request, const struct s3_acl *current,
+                              struct s3_acl **ret_acl)
 {
+    uint32_t owner_uid = current->owner_uid;
     if (request->bucket->access.ownership == BUCKET_OWNER_ENFORCED) {
         return S3_ERR_ACL_NOT_SUPPORTED;
     }
@@ -202,7 +229,7 @@ enum s3_err acl_request_parse(struct request *request, uint32_t owner_uid, struc
     if (acl == NULL) {
         acl = request_alloc(request, sizeof(*acl));
         acl->owner_uid = owner_uid;
-        err = parse_document(request, acl);
+        err = parse_document(request, current, acl);
     }
     if (err == S3_OK) {
         err = acl_request_check_block(request, acl);

@@ -13,7 +13,7 @@ enum s3_err acl_request_from_fields(struct request *request, const struct fields
                                     uint32_t owner_uid, struct s3_acl **ret_acl) GFS_MUST_CHECK;
 /* The ACL of a PutBucketAcl or PutObjectAcl, from its headers or its body, if request->bucket
  * accepts it. */
-enum s3_err acl_request_parse(struct request *request, uint32_t owner_uid,
+enum s3_err acl_request_parse(struct request *request, const struct s3_acl *current,
                               struct s3_acl **ret_acl) GFS_MUST_CHECK;
 /* Refuses a public ACL if request->bucket has BlockPublicAcls set. */
 enum s3_err acl_request_check_block(struct request *request,

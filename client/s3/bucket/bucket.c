@@ -457,7 +457,7 @@ static enum s3_err load(struct request *request, struct bucket *bucket)
         return S3_ERR_NO_SUCH_BUCKET;
     }
     bucket->inode = attr.inode;
-    bucket->uid = attr.uid;
+    bucket->uid = bucket->dir_uid = attr.uid;
     bucket->gid = attr.gid;
     bucket->mode = attr.mode & 07777;
     acl_init(&bucket->access.acl, attr.uid);

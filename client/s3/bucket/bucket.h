@@ -56,7 +56,8 @@ struct bucket {
     const char *name;
     uint64_t inode;
     uint8_t generation[BUCKET_GENERATION_BYTES]; /* from before the settings were read */
-    uint32_t uid; /* of the owner in S3, which chown does not change */
+    uint32_t uid;     /* of the owner in S3, which chown does not change */
+    uint32_t dir_uid; /* of the directory's owner */
     uint32_t gid;
     uint32_t mode;      /* of the directory */
     uint32_t file_mode; /* for new objects */

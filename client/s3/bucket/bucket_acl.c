@@ -18,7 +18,9 @@ static enum s3_err put_bucket_acl(struct request *request)
     struct s3_acl *acl = NULL;
     enum s3_err err = bucket_config_begin(request); /* the body may have taken long */
     if (err == S3_OK) {
-        err = acl_request_parse(request, request->bucket->uid, &acl);
+        struct s3_acl current = request->bucket->access.acl;
+        current.owner_uid = request->bucket->uid;
+        err = acl_request_parse(request, &current, &acl);
     }
     return err == S3_OK ? bucket_config_set_acl(request, acl) : err;
 }

@@ -136,12 +136,13 @@ void bucket_lock_take_bypass(struct request *request, const char *key, const cha
                                  .key = key,
                                  .version = version};
     /* One role must allow both, or a grant to bypass would also be one to delete. */
-    uint32_t roles = access_decide(request, &query).roles;
+    const struct access_verdict verdict = access_decide(request, &query);
     query.action = IAM_BYPASS_GOVERNANCE_RETENTION;
-    roles &= access_decide(request, &query).roles;
+    uint32_t roles = verdict.roles & access_decide(request, &query).roles;
     if (roles != 0) {
         access_assume(request, request->bucket,
-                      (roles & ACCESS_AS_CALLER) != 0 ? ACCESS_AS_CALLER : ACCESS_AS_OWNER);
+                      (roles & ACCESS_AS_CALLER) != 0 ? ACCESS_AS_CALLER : ACCESS_AS_OWNER,
+                      verdict.policy);
         request->call.flags |= GFS_CALL_BYPASS_GOVERNANCE;
     }
 }

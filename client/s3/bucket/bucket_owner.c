@@ -58,7 +58,8 @@ uint32_t bucket_shared_rights(const struct request *request, const struct bucket
 enum s3_err bucket_check_owner(struct request *request)
 {
     const struct gfs_caller *caller = request->call.caller;
-    bool is_granted = caller != &request->principal.caller && caller->uid == request->bucket->uid;
+    bool is_granted = caller == &request->granted ||
+                      (caller != &request->principal.caller && caller->uid == request->bucket->uid);
     return is_granted || bucket_is_owner(request, request->bucket)
                ? S3_OK
                : request_fail(request, S3_ERR_ACCESS_DENIED,

@@ -24,8 +24,9 @@ enum s3_err file_acl_for_upload(struct request *request, const struct fields *fi
     const char *canned = acl_request_canned(request, fields);
     bool is_handed_over = canned != NULL && strcmp(canned, "bucket-owner-full-control") == 0;
     uint32_t file_uid = request->call.caller->uid;
-    uint32_t owner_uid = request->principal.user != NULL ? request->principal.caller.uid : file_uid;
-    if (is_handed_over && ownership == BUCKET_OWNER_PREFERRED) {
+    bool is_writers = request->principal.user != NULL && !access_is_by_policy(request);
+    uint32_t owner_uid = is_writers ? request->principal.caller.uid : file_uid;
+    if (is_writers && is_handed_over && ownership == BUCKET_OWNER_PREFERRED) {
         owner_uid = bucket->uid;
     }
     struct s3_acl *acl = NULL;
@@ -35,8 +36,8 @@ enum s3_err file_acl_for_upload(struct request *request, const struct fields *fi
     }
     if (ownership == BUCKET_OWNER_ENFORCED) {
         /* Some clients send `private` with every upload. From the owner it changes nothing. */
-        bool is_owners =
-            canned != NULL && strcmp(canned, "private") == 0 && bucket_is_owner(request, bucket);
+        bool is_owners = canned != NULL && strcmp(canned, "private") == 0 &&
+                         (bucket_is_owner(request, bucket) || access_is_by_policy(request));
         if (acl != NULL && !is_handed_over && !is_owners) {
             return S3_ERR_ACL_NOT_SUPPORTED;
         }

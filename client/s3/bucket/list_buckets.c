@@ -18,6 +18,7 @@ struct page {
     uint64_t room;
     char position[NAME_MAX_BYTES + 1]; /* the last name that was examined */
     char last[NAME_MAX_BYTES + 1];     /* the last one that was written */
+    bool shows_all;
     bool is_truncated;
     bool is_done;
     enum s3_err err;
@@ -94,7 +95,7 @@ static void add_entry(struct page *page, const char *name, const struct gfs_inod
         return;
     }
     if (order != 0 || !S_ISDIR(attr->mode) || !text_is_utf8(name) ||
-        !(page->request->principal.is_admin || may_list(page, name, attr) ||
+        !(page->shows_all || may_list(page, name, attr) ||
           (!page->is_done && is_invited(page, name, attr)))) {
         return;
     }
@@ -143,6 +144,7 @@ static enum s3_err list_buckets(struct request *request)
         .request = request,
         .prefix = prefix != NULL ? prefix : "",
         .room = BUCKETS_MAX,
+        .shows_all = request->principal.is_admin || access_is_granted(request),
         .is_done = region != NULL && strcmp(region, request->gateway->options.region) != 0,
     };
     if (request_query_number(request, "max-buckets", &page.room) != S3_OK || page.room == 0 ||

@@ -51,7 +51,7 @@ enum s3_err object_access_find(struct request *request, const struct access_quer
         }
         bool is_allowed = (verdict.roles & roles[i]) != 0;
         struct access_object object = {0};
-        access_assume(request, query->bucket, roles[i]);
+        access_assume(request, query->bucket, roles[i], verdict.policy);
         enum s3_err err = lookup(arg, &object);
         if (err == S3_OK && !is_allowed) {
             err = check_object(request, query, roles[i], &object);
@@ -63,7 +63,7 @@ enum s3_err object_access_find(struct request *request, const struct access_quer
             return err;
         }
     }
-    access_assume(request, query->bucket, ACCESS_AS_CALLER);
+    access_assume(request, query->bucket, ACCESS_AS_CALLER, NULL);
     return S3_ERR_ACCESS_DENIED;
 }
 

@@ -32,7 +32,7 @@ static enum s3_err put_object_acl(struct request *request)
     struct s3_acl *acl = NULL;
     enum s3_err err = load(request, &object, &acl);
     if (err == S3_OK) {
-        err = acl_request_parse(request, acl->owner_uid, &acl);
+        err = acl_request_parse(request, acl, &acl);
     }
     if (err == S3_OK) {
         err = file_acl_store(request, &object->attr, NULL, acl);

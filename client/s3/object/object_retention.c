@@ -34,7 +34,7 @@ static enum s3_err store(struct request *request, const struct gfs_inode_attr *a
     enum s3_err err = find(request, &object);
     if (err == S3_ERR_ACCESS_DENIED && request->principal.user != NULL) {
         /* A grant acts as the bucket's owner, who may not reach the caller's own file. */
-        access_assume(request, request->bucket, ACCESS_AS_CALLER);
+        access_assume(request, request->bucket, ACCESS_AS_CALLER, NULL);
         err = find(request, &object);
     }
     if (err != S3_OK) {

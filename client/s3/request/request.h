@@ -103,6 +103,7 @@ struct request {
     const char *action_name; /* of STS or IAM, once it is known */
     struct principal principal;
     struct gfs_call call;        /* see access_assume; no links; copy it to add to it */
+    struct gfs_caller granted;   /* call.caller while it acts under a named policy in its bucket */
     struct signer *signer;       /* for signed chunks; NULL: the request has no SigV4 header */
     const struct bucket *bucket; /* NULL with OPERATION_NO_BUCKET, or for the service */
     struct payload *payload;
