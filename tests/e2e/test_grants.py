@@ -16,6 +16,12 @@ def site():
         yield made
 
 
+@pytest.fixture
+def closed_root(site):
+    yield lambda: site.ok("chmod", "755", "/buckets")
+    site.ok("chmod", "1777", "/buckets")
+
+
 def member(site, policy):
     user, s3 = site.user()
     site.ok("user", "attach", user, policy)
@@ -71,6 +77,25 @@ def test_a_member_copies_an_acl_from_an_own_bucket_as_s3cmd_does(site):
                           AccessControlPolicy=acl_of(s3.get_object_acl, Bucket=source, Key="k"))
         grants = s3.get_object_acl(Bucket=team, Key="copy")["Grants"]
         assert [grant["Grantee"]["ID"] for grant in grants] == ["2000"]
+
+
+def test_a_policy_creates_and_deletes_buckets_in_a_closed_root(site, closed_root):
+    stem, full, (_, plain) = unique("team"), site.bucket(), site.user()
+    user, s3 = member(site, site.add_policy(("Allow", "s3:CreateBucket", f"{stem}-*")))
+    (_, reader), (_, writer) = member(site, "readonly"), member(site, "readwrite")
+    closed_root()
+    for refused, name in (plain, f"{stem}-a"), (reader, f"{stem}-a"), (s3, f"{stem}x"):
+        assert code_of(refused.create_bucket, Bucket=name) == "AccessDenied"
+    s3.create_bucket(Bucket=f"{stem}-a", ObjectLockEnabledForBucket=True)
+    assert str(site.json("stat", f"/buckets/{stem}-a")["uid"]) == uid_of(site, user)
+    assert site.run_as(user, "mkdir", f"/buckets/{stem}-b").code == 1
+    assert code_of(writer.create_bucket, Bucket=full) == "BucketAlreadyExists"
+    assert code_of(s3.delete_bucket, Bucket=f"{stem}-a") == "AccessDenied"
+    assert code_of(writer.delete_bucket, Bucket=full) == "BucketNotEmpty"
+    writer.delete_object(Bucket=full, Key="k")
+    for name in full, f"{stem}-a":
+        writer.delete_bucket(Bucket=name)
+        assert not site.exists(f"/buckets/{name}")
 
 
 def test_a_policy_lists_all_buckets(site):

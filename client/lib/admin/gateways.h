@@ -9,7 +9,7 @@ void gateways_outlast_caches(void);
 /* For a rule that gateways of the previous release would not enforce; NULL: there is none.
  * UNSUPPORTED: the upgrade is not finished, and gfs_last_error names the rule. */
 enum gfs_err gateways_check_rule(struct gfs *fs, const char *rule) GFS_MUST_CHECK;
-/* NOT_FOUND: no access key that this gateway may use has a user of that name. */
+/* NOT_FOUND: the cluster has no user of that name. */
 enum gfs_err gateways_find_user(struct gfs *fs, const char *name) GFS_MUST_CHECK;
 
 #endif

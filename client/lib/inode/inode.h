@@ -228,6 +228,8 @@ void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 #define INODE_CALL_DIRECTORY (1U << 23)
 /* A flag of a call: Context.restores. */
 #define INODE_CALL_RESTORES (1U << 25)
+/* A flag of a synchronous call: call->arg is Context.granted_key. */
+#define INODE_CALL_GRANTED (1U << 26)
 /* A flag of a call, on a connection with a watcher: call->arg is a zeroed struct inode_extras. */
 #define INODE_CALL_EXTRAS (1U << 24)
 /* What spares further requests. An older master gives none of it. */
@@ -254,7 +256,7 @@ static inline bool inode_has_watcher(const struct inode_client *client)
 /* The INODE_CALL_ flags that its calls may have. */
 static inline uint32_t inode_call_flags(const struct inode_client *client)
 {
-    return INODE_CALL_RESTORES | INODE_CALL_DIRECTORY |
+    return INODE_CALL_RESTORES | INODE_CALL_GRANTED | INODE_CALL_DIRECTORY |
            (inode_has_watcher(client) ? INODE_CALL_EXTRAS : 0);
 }
 

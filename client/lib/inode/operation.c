@@ -278,6 +278,9 @@ static void init_context(struct operation *op)
     op->context.msg.after_invalidations = (op->options.flags & GFS_CALL_AFTER_INVALIDATIONS) != 0;
     op->context.msg.bypass_governance = (op->options.flags & GFS_CALL_BYPASS_GOVERNANCE) != 0;
     op->context.msg.restores = (op->options.flags & INODE_CALL_RESTORES) != 0;
+    if ((op->options.flags & INODE_CALL_GRANTED) != 0) {
+        op->context.msg.granted_key = op->options.arg;
+    }
     op->context.msg.wants_name_change = operation_extras(op) != NULL;
     if (of_file != NULL) {
         op->context.msg.session = of_file->msg.session;

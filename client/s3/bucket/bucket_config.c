@@ -6,6 +6,7 @@
 
 #include "access.h"
 #include "client/lib/admin/admin.h"
+#include "client/lib/inode/inode.h"
 #include "client/s3/request/s3_request.h"
 #include "tags.h"
 
@@ -63,6 +64,24 @@ enum s3_err bucket_config_remove(struct request *request, enum bucket_document w
         next.block = 0;
     }
     return without_content(request, bucket_config_set_access(request, which, NULL, &next));
+}
+
+enum gfs_err bucket_config_change_root(struct request *request, bool removes)
+{
+    struct gfs *fs = request->gateway->fs;
+    const char *path = bucket_path(request, request->bucket_name);
+    struct gfs_call call = request->call;
+    call.flags = 0; /* the root may be reached through links */
+    call.if_inode = removes && request->bucket != NULL ? request->bucket->inode : 0;
+    uint32_t now = request->action == IAM_CREATE_BUCKET ? GFS_REMOVE_NOW : 0; /* it has failed */
+    call.arg = (char *)request->principal.access_key;
+    for (;; call.flags = INODE_CALL_GRANTED) {
+        enum gfs_err err = removes ? gfs_remove_at(fs, 0, path, GFS_REMOVE_DIR | now, &call)
+                                   : gfs_mkdir_at(fs, 0, path, 0700, 0, NULL, &call);
+        if (err != GFS_ERR_ACCESS || call.flags != 0 || !access_is_granted(request)) {
+            return err;
+        }
+    }
 }
 
 /* ---- public access ------------------------------------------------------------------------- */

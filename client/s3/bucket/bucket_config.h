@@ -46,5 +46,8 @@ enum s3_err bucket_config_set_access(struct request *request, enum bucket_docume
                                      const char *text,
                                      const struct bucket_access *next) GFS_MUST_CHECK;
 enum s3_err bucket_config_set_acl(struct request *request, const struct s3_acl *acl) GFS_MUST_CHECK;
+/* Creates the private directory of the request's bucket, or removes the empty one. A named
+ * policy replaces the write permission on the root. */
+enum gfs_err bucket_config_change_root(struct request *request, bool removes) GFS_MUST_CHECK;
 
 #endif

@@ -127,22 +127,17 @@ static enum gfs_err make_root(struct request *request)
 
 static enum s3_err make_directory(struct request *request)
 {
-    struct gfs *fs = request->gateway->fs;
     const char *root = request->gateway->options.root;
-    const char *path = bucket_path(request, request->bucket_name);
-    struct gfs_call call = request->call;
-    call.flags = 0; /* the root may be reached through links */
-    enum gfs_err err = gfs_mkdir_at(fs, 0, path, 0700, 0, NULL, &call);
+    enum gfs_err err = bucket_config_change_root(request, false);
     if (err == GFS_ERR_NOT_FOUND) {
         err = make_root(request);
-        if (err == GFS_OK) {
-            err = gfs_mkdir_at(fs, 0, path, 0700, 0, NULL, &call);
-        }
+        err = err == GFS_OK ? bucket_config_change_root(request, false) : err;
     }
     if (err == GFS_ERR_ACCESS || err == GFS_ERR_PERM) {
         return request_fail(request, S3_ERR_ACCESS_DENIED,
                             "You may not create a directory in %s. To allow that, an "
-                            "administrator runs: gfsctl mkdir -p %s && gfsctl chmod 1777 %s",
+                            "administrator attaches a policy with s3:CreateBucket, or runs: "
+                            "gfsctl mkdir -p %s && gfsctl chmod 1777 %s",
                             root, root, root);
     }
     /* NOT_FOUND: the root is a link to nothing. */
@@ -199,11 +194,7 @@ static enum s3_err lock_or_remove(struct request *request)
 {
     enum s3_err err = bucket_lock_new(request);
     if (err != S3_OK) {
-        struct gfs_call call = request->call;
-        call.flags = 0;
-        enum gfs_err ignored =
-            gfs_remove_at(request->gateway->fs, 0, bucket_path(request, request->bucket_name),
-                          GFS_REMOVE_DIR | GFS_REMOVE_NOW, &call);
+        enum gfs_err ignored = bucket_config_change_root(request, true);
         (void)ignored;
         bucket_forget(request->bucket_name);
         return err;

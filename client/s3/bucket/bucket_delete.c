@@ -122,19 +122,10 @@ static enum gfs_err remove_leftovers(struct request *request, uint64_t versions,
     return err;
 }
 
-static enum gfs_err remove_directory(struct request *request)
-{
-    struct gfs_call call = request->call;
-    call.flags = 0;
-    call.if_inode = request->bucket->inode;
-    return gfs_remove_at(request->gateway->fs, 0, bucket_path(request, request->bucket_name),
-                         GFS_REMOVE_DIR, &call);
-}
-
 static enum s3_err delete_bucket(struct request *request)
 {
     /* The first attempt also shows whether the user may, before anything is removed. */
-    enum gfs_err removed = remove_directory(request);
+    enum gfs_err removed = bucket_config_change_root(request, true);
     if (removed == GFS_ERR_NOT_EMPTY) {
         uint64_t versions = 0;
         uint64_t uploads = 0;
@@ -146,7 +137,7 @@ static enum s3_err delete_bucket(struct request *request)
             return err;
         }
         removed = remove_leftovers(request, versions, uploads);
-        removed = removed == GFS_OK ? remove_directory(request) : removed;
+        removed = removed == GFS_OK ? bucket_config_change_root(request, true) : removed;
     }
     bucket_forget(request->bucket_name);
     /* NOT_DIR: an object has taken the name of a directory. */

@@ -1,6 +1,7 @@
 /* MKDIR: makes a directory, and on request the missing ones above it. */
 #include "master/core/service/core.h"
 #include "master/fs/attributes/attributes.h"
+#include "names.h"
 
 static void parse(struct request *request)
 {
@@ -56,4 +57,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_mkdir = {.parse = parse, .replay = set_reply, .apply = apply};
+const struct request_type request_mkdir = {
+    .parse = parse,
+    .authorize = granted_bucket_authorize,
+    .check = granted_bucket_check,
+    .replay = set_reply,
+    .apply = apply,
+};

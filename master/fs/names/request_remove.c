@@ -37,6 +37,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
 const struct request_type request_remove = {
     .flags = REQUEST_UNLINKS | REQUEST_KEEPS_DATA,
     .parse = parse,
+    .authorize = granted_bucket_authorize,
     .authorize_below = service_authorize_removal,
+    .check = granted_bucket_check,
     .apply = apply,
 };

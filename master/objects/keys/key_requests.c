@@ -134,6 +134,17 @@ bool key_requests_is_inside(const char *path, const char *directory)
     return strncmp(path, directory, len) == 0 && (path[len] == '/' || path[len] == '\0');
 }
 
+enum gfs_err key_requests_check_directory(struct op *op, const char *id, const struct inode *dir)
+{
+    const struct access_key *key = NULL;
+    char path[GFS_PATH_MAX_BYTES + 1] = "";
+    return fetch_for_gateway(op, id, &key) == GFS_OK &&
+                   ns_path(op->ns, dir, path, sizeof(path) - 1) < sizeof(path) &&
+                   key_requests_is_inside(path, key->record->directory)
+               ? GFS_OK
+               : GFS_ERR_ACCESS;
+}
+
 bool key_requests_manages(const struct op *op, const struct access_key *admin,
                           const struct access_key *key)
 {

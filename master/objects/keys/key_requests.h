@@ -8,6 +8,10 @@
 /* *ret_admin: the admin key; NULL if the sender is an administrator and names none. */
 enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
                                     const struct access_key **ret_admin) GFS_MUST_CHECK;
+/* Whether the sender is a gateway that may have the key, and `dir` is within the key's directory.
+ */
+enum gfs_err key_requests_check_directory(struct op *op, const char *id,
+                                          const struct inode *dir) GFS_MUST_CHECK;
 /* Without credentials, every client is one. */
 bool key_requests_is_gateway(const struct op *op);
 /* Why a gateway's credential may not have the key; NULL: it may. */
