@@ -1,5 +1,7 @@
 """What a named policy gives, what ends with it, and settings that are written back unchanged."""
 
+import json
+
 import pytest
 import requests
 from botocore.exceptions import ClientError
@@ -77,6 +79,56 @@ def test_a_member_copies_an_acl_from_an_own_bucket_as_s3cmd_does(site):
                           AccessControlPolicy=acl_of(s3.get_object_acl, Bucket=source, Key="k"))
         grants = s3.get_object_acl(Bucket=team, Key="copy")["Grants"]
         assert [grant["Grantee"]["ID"] for grant in grants] == ["2000"]
+
+
+def stored(site, path):
+    """The mode, and the attributes that decide about access."""
+    lines = site.ok("getfattr", "-d", "-m", "system", path).lines
+    private = 'system.s3.acl="grants Owner=FULL_CONTROL"'
+    return site.json("stat", path)["mode"], [line for line in lines if line != private]
+
+
+@pytest.mark.parametrize("state", ["private", "mode", "user", "both", "public", "blocked"])
+def test_writing_back_what_was_read_changes_nothing(site, state):
+    (user, _), s3, at = site.user(), site.owner, {"Bucket": site.bucket()}
+    path = f"/buckets/{at['Bucket']}"
+    site.ok("chmod", "777" if state in ("mode", "both") else "700", path)
+    if state in ("user", "both", "blocked"):
+        site.ok("setfacl", f"u:{user}:rwx", path)
+    site.ok("s3", "share", path)
+    s3.put_bucket_acl(**at, **{"both": {"GrantRead": f"uri={EVERY_KEY}"},
+                               "public": {"ACL": "public-read"}}.get(state, {"ACL": "private"}))
+    s3.put_bucket_ownership_controls(
+        **at, OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerPreferred"}]})
+    s3.put_public_access_block(**at, PublicAccessBlockConfiguration={
+        "BlockPublicAcls": state != "both", "IgnorePublicAcls": state == "blocked"})
+    s3.put_bucket_policy(**at, Policy=json.dumps({"Statement": [{
+        "Effect": "Deny", "Principal": {"AWS": user}, "Action": "s3:DeleteObject",
+        "Resource": f"arn:aws:s3:::{at['Bucket']}/*"}]}))
+    before = stored(site, path), stored(site, f"{path}/k")
+
+    for kind, name in (("bucket_ownership_controls", "OwnershipControls"),
+                       ("public_access_block", "PublicAccessBlockConfiguration"),
+                       ("bucket_policy", "Policy")):
+        getattr(s3, f"put_{kind}")(**at, **{name: getattr(s3, f"get_{kind}")(**at)[name]})
+    for kind, where in ("bucket", at), ("object", {**at, "Key": "k"}):
+        acl = acl_of(getattr(s3, f"get_{kind}_acl"), **where)
+        code = code_of(getattr(s3, f"put_{kind}_acl"), **where, AccessControlPolicy=acl)
+        assert code == ("AccessDenied" if state == "public" else "OK")
+    assert (stored(site, path), stored(site, f"{path}/k")) == before
+
+
+def test_a_grant_that_is_added_to_a_shared_bucket_is_stored_alone(site):
+    (user, s3), (_, other), bucket = site.user(), site.user(), site.bucket()
+    site.ok("chmod", "777", f"/buckets/{bucket}")
+    site.ok("s3", "share", f"/buckets/{bucket}")
+    acl = acl_of(site.owner.get_bucket_acl, Bucket=bucket)
+    acl["Grants"].append({"Grantee": {"Type": "CanonicalUser", "ID": uid_of(site, user)},
+                          "Permission": "READ"})
+    site.owner.put_bucket_acl(Bucket=bucket, AccessControlPolicy=acl)
+    site.ok("chmod", "700", f"/buckets/{bucket}")
+    assert [code_of(one.list_objects_v2, Bucket=bucket) for one in (s3, other)] == [
+        "OK", "AccessDenied"]
 
 
 def test_a_policy_creates_and_deletes_buckets_in_a_closed_root(site, closed_root):

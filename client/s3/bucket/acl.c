@@ -87,14 +87,38 @@ uint32_t acl_granted_to(const struct s3_acl *acl, enum acl_grantee grantee)
     return permissions;
 }
 
+static bool is_same_grant(struct acl_grant one, struct acl_grant other)
+{
+    return one.grantee == other.grantee && one.uid == other.uid &&
+           one.permission == other.permission;
+}
+
 size_t acl_count(const struct s3_acl *acl, struct acl_grant grant)
 {
     size_t count = 0;
-    for (const struct acl_grant *each = acl->grants; each < acl->grants + acl->count; each++) {
-        count += each->grantee == grant.grantee && each->uid == grant.uid &&
-                 each->permission == grant.permission;
+    for (size_t i = 0; i < acl->count; i++) {
+        count += is_same_grant(acl->grants[i], grant);
     }
     return count;
+}
+
+void acl_remove(struct s3_acl *acl, struct acl_grant grant)
+{
+    for (size_t i = acl->count; i-- > 0;) {
+        if (is_same_grant(acl->grants[i], grant)) {
+            memmove(&acl->grants[i], &acl->grants[i + 1], (--acl->count - i) * sizeof(grant));
+            return;
+        }
+    }
+}
+
+bool acl_is_same(const struct s3_acl *acl, const struct s3_acl *other)
+{
+    bool is_same = acl->count == other->count;
+    for (size_t i = 0; is_same && i < acl->count; i++) {
+        is_same = acl_count(acl, acl->grants[i]) == acl_count(other, acl->grants[i]);
+    }
+    return is_same;
 }
 
 bool acl_is_public(const struct s3_acl *acl)

@@ -48,6 +48,8 @@ void acl_init(struct s3_acl *acl, uint32_t owner_uid);
 /* False: the list is full. uid counts only for ACL_TO_USER. */
 bool acl_add(struct s3_acl *acl, enum acl_grantee grantee, uint32_t uid,
              enum acl_permission permission);
+/* Removes its last occurrence. */
+void acl_remove(struct s3_acl *acl, struct acl_grant grant);
 /* False: there is no canned ACL of that name. */
 bool acl_init_canned(struct s3_acl *acl, const char *name, uint32_t owner_uid,
                      uint32_t bucket_owner_uid);
@@ -56,6 +58,8 @@ bool acl_init_canned(struct s3_acl *acl, const char *name, uint32_t owner_uid,
 uint32_t acl_granted_to(const struct s3_acl *acl, enum acl_grantee grantee);
 /* How often it has this grant. */
 size_t acl_count(const struct s3_acl *acl, struct acl_grant grant);
+/* Whether they have the same grants, in any order. */
+bool acl_is_same(const struct s3_acl *acl, const struct s3_acl *other);
 bool acl_is_public(const struct s3_acl *acl);
 /* Whether it grants something to anybody but its owner and that user. */
 bool acl_reaches_beyond(const struct s3_acl *acl, uint32_t uid);

@@ -157,6 +157,54 @@ static enum s3_err add_element(struct request *request, const struct xml_element
     return request_fail(request, S3_ERR_MALFORMED_ACL, "A Grant has a Grantee and a Permission.");
 }
 
+/* A grant to the group with this URI, or to the user if that is NULL. */
+typedef void grant_fn(struct request *request, void *arg, const char *uri, uint32_t uid,
+                      enum acl_permission permission);
+
+static void visit_rights(struct request *request, grant_fn *visit, void *arg, const char *uri,
+                         uint32_t uid, unsigned rights)
+{
+    if ((rights & (S_IROTH | S_IXOTH)) != 0) {
+        visit(request, arg, uri, uid, ACL_CAN_READ);
+    }
+    if ((rights & S_IWOTH) != 0) {
+        visit(request, arg, uri, uid, ACL_CAN_WRITE);
+    }
+}
+
+/* The grants by which GetBucketAcl shows the sharing record. */
+static void visit_sharing(struct request *request, grant_fn *visit, void *arg)
+{
+    const struct sharing *sharing = &request->bucket->sharing;
+    const char *everybody = GROUP_URIS[ACL_TO_AUTHENTICATED_USERS];
+    if (!request->gateway->has_credential && sharing->other != 0) {
+        visit(request, arg, everybody, 0, ACL_FULL_CONTROL);
+        return;
+    }
+    visit_rights(request, visit, arg, everybody, 0, sharing->other);
+    for (size_t i = 0; i < sharing->count; i++) {
+        uint64_t entry = sharing->entries[i];
+        const char *group = request_printf(request, GID_URI "%" PRIu32, acl_id(entry));
+        visit_rights(request, visit, arg, acl_kind(entry) == ACL_USER ? NULL : group, acl_id(entry),
+                     acl_rights(entry));
+    }
+}
+
+/* Stored in the ACL, it would give more than the file permissions do, and outlast them. */
+static void drop_shared_grant(struct request *request, void *arg, const char *uri, uint32_t uid,
+                              enum acl_permission permission)
+{
+    struct s3_acl *acl = arg;
+    const struct acl_grant shown = {.uid = uid,
+                                    .grantee =
+                                        uri == NULL ? ACL_TO_USER : ACL_TO_AUTHENTICATED_USERS,
+                                    .permission = (uint8_t)permission};
+    if ((uri == NULL || !text_has_prefix(uri, GID_URI)) &&
+        acl_count(acl, shown) > acl_count(&request->bucket->access.acl, shown)) {
+        acl_remove(acl, shown);
+    }
+}
+
 static enum s3_err parse_document(struct request *request, const struct s3_acl *current,
                                   struct s3_acl *acl)
 {
@@ -174,6 +222,9 @@ static enum s3_err parse_document(struct request *request, const struct s3_acl *
     for (const struct xml_element *grant = list->child; err == S3_OK && grant != NULL;
          grant = grant->next) {
         err = add_element(request, grant, acl);
+    }
+    if (request->key == NULL) {
+        visit_sharing(request, drop_shared_grant, acl);
     }
     redirect_own_grants(request, current, acl);
     return err;
@@ -240,8 +291,7 @@ enum s3_err acl_request_parse(struct request *request, const struct s3_acl *curr
     return err;
 }
 
-/* To the group with this URI, or to the user if that is NULL. */
-static void write_grant(struct request *request, FILE *out, const char *uri, uint32_t uid,
+static void write_grant(struct request *request, void *out, const char *uri, uint32_t uid,
                         enum acl_permission permission)
 {
     fprintf(out,
@@ -256,33 +306,6 @@ static void write_grant(struct request *request, FILE *out, const char *uri, uin
     xml_close(out, "Grantee");
     xml_text(out, "Permission", acl_permission_name(permission));
     xml_close(out, "Grant");
-}
-
-static void write_rights(struct request *request, FILE *out, const char *uri, uint32_t uid,
-                         unsigned rights)
-{
-    if ((rights & (S_IROTH | S_IXOTH)) != 0) {
-        write_grant(request, out, uri, uid, ACL_CAN_READ);
-    }
-    if ((rights & S_IWOTH) != 0) {
-        write_grant(request, out, uri, uid, ACL_CAN_WRITE);
-    }
-}
-
-static void write_sharing(struct request *request, FILE *out, const struct sharing *sharing)
-{
-    const char *everybody = GROUP_URIS[ACL_TO_AUTHENTICATED_USERS];
-    if (!request->gateway->has_credential && sharing->other != 0) {
-        write_grant(request, out, everybody, 0, ACL_FULL_CONTROL);
-        return;
-    }
-    write_rights(request, out, everybody, 0, sharing->other);
-    for (size_t i = 0; i < sharing->count; i++) {
-        uint64_t entry = sharing->entries[i];
-        const char *group = request_printf(request, GID_URI "%" PRIu32, acl_id(entry));
-        write_rights(request, out, acl_kind(entry) == ACL_USER ? NULL : group, acl_id(entry),
-                     acl_rights(entry));
-    }
 }
 
 /* Groups come first, as in earlier releases. */
@@ -302,7 +325,7 @@ void acl_request_respond(struct request *request, const struct s3_acl *acl)
         }
     }
     if (request->key == NULL) {
-        write_sharing(request, out, &request->bucket->sharing);
+        visit_sharing(request, write_grant, out);
     }
     xml_close(out, "AccessControlList");
 }

@@ -76,7 +76,7 @@ static enum s3_err put_bucket_policy(struct request *request)
     const char *stored = NULL;
     err = bucket_get_text(request, BUCKET_POLICY, &stored);
     bool is_repeated = stored != NULL && strcmp(stored, text) == 0;
-    if (err == S3_OK) {
+    if (err == S3_OK && !is_repeated) {
         err = check_denied_users(request, parsed);
     }
     if (err == S3_OK && !is_repeated) {

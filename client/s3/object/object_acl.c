@@ -29,12 +29,14 @@ OPERATION_DEFINE(get_object_acl, get_object_acl, OPERATION_AUTHORIZES);
 static enum s3_err put_object_acl(struct request *request)
 {
     struct object *object = NULL;
+    struct s3_acl *current = NULL;
     struct s3_acl *acl = NULL;
-    enum s3_err err = load(request, &object, &acl);
+    enum s3_err err = load(request, &object, &current);
     if (err == S3_OK) {
-        err = acl_request_parse(request, acl, &acl);
+        err = acl_request_parse(request, current, &acl);
     }
-    if (err == S3_OK) {
+    /* Storing what GetObjectAcl has shown for a default ACL would hide the object. */
+    if (err == S3_OK && (request->xml == NULL || !acl_is_same(acl, current))) {
         err = file_acl_store(request, &object->attr, NULL, acl);
     }
     if (err == S3_OK) {
