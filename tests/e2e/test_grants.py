@@ -176,3 +176,12 @@ def test_a_policy_follows_chown_and_explains_a_bucket_of_root(site):
         s3.put_object(Bucket=bucket, Key="k")
     site.ok("chown", "-R", heir, f"/buckets/{bucket}")
     s3.put_object(Bucket=bucket, Key="k")
+
+
+def test_a_deny_may_name_a_user_who_has_only_a_login(site):
+    name, bucket = unique("user"), site.bucket()
+    site.login(site.token(name), name)
+    for user, code in (name, "OK"), ("misspelt", "MalformedPolicy"):
+        assert code == code_of(site.owner.put_bucket_policy, Bucket=bucket, Policy=json.dumps({
+            "Statement": [{"Effect": "Deny", "Principal": {"AWS": user}, "Action": "s3:*",
+                           "Resource": f"arn:aws:s3:::{bucket}/*"}]}))

@@ -43,8 +43,8 @@ static enum s3_err check_denied_users(struct request *request, const struct iam_
         enum gfs_err err = gateways_find_user(request->gateway->fs, name);
         if (err == GFS_ERR_NOT_FOUND) {
             return request_fail(request, S3_ERR_MALFORMED_POLICY,
-                                "Invalid principal in policy: no access key has the user '%.80s'. "
-                                "To deny a user who has no key yet, give the uid.",
+                                "Invalid principal in policy: the cluster has no user '%.80s'. "
+                                "To deny a user who has no name or key yet, give the uid.",
                                 name);
         }
         if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {

@@ -181,7 +181,7 @@ static const Gfs__AccessKeyRecord *key_at(const void *arg, size_t index)
     return index < keys->count ? keys->list[index].record : NULL;
 }
 
-static struct signin_step step_of(struct service *service, char *ret_detail)
+struct signin_step service_signin_step(struct service *service, char *ret_detail)
 {
     struct signin_step step = {.accounts = module_accounts(service),
                                .ca = service_ca_step(service, ret_detail),
@@ -194,7 +194,7 @@ static struct signin_step step_of(struct service *service, char *ret_detail)
 
 enum gfs_err service_signin_begin(struct op *op, struct signin_step *ret_step)
 {
-    *ret_step = step_of(op->service, op->detail);
+    *ret_step = service_signin_step(op->service, op->detail);
     return rpc_conn_subject(op->request->conn) != NULL && ca_state(ret_step->ca.ca) != NULL
                ? GFS_OK
                : op_refuse(op, GFS_ERR_UNSUPPORTED,
@@ -231,7 +231,7 @@ enum gfs_err service_signin_person(struct op *op, const char *text, const Gfs__A
 enum gfs_err service_signin_adopt(struct service *service, const struct change *record)
 {
     char detail[RPC_DETAIL_MAX_BYTES];
-    const struct signin_step step = step_of(service, detail);
+    const struct signin_step step = service_signin_step(service, detail);
     Gfs__Account *later = gfs__account__unpack(NULL, record->value_bytes, record->value);
     bool is_possible =
         later != NULL && ca_state(step.ca.ca) != NULL &&

@@ -16,5 +16,7 @@ enum gfs_err service_signin_person(struct op *op, const char *text, const Gfs__A
 const char *service_signin_problem(const struct service *service, const Gfs__Account *provider);
 /* A copy without the salt, in the op's memory. NULL: op->err is set. */
 Gfs__Account *service_signin_copy(struct op *op, const Gfs__Account *account);
+/* For a decision that changes nothing. The cluster need not have a CA. */
+struct signin_step service_signin_step(struct service *service, char *ret_detail);
 
 #endif

@@ -481,28 +481,7 @@ const struct request_type request_access_key_delete = {
     .apply = apply_delete,
 };
 
-/* ---- ACCESS_KEY_USER, ACCESS_KEY_GET ---- */
-
-static enum gfs_err apply_user(struct op *op, struct request *request)
-{
-    const Gfs__AccessKeyUserRequest *msg = request->msg;
-    const struct service_access_keys *keys = module_keys(op->service);
-    enum gfs_err err = check_gateway(op);
-    for (size_t i = 0; err == GFS_OK && i < keys->count; i++) {
-        const Gfs__AccessKeyRecord *record = keys->list[i].record;
-        if (strcmp(record->name, msg->name) == 0 &&
-            key_requests_check_reach(sender(op), record) == NULL) {
-            return GFS_OK;
-        }
-    }
-    return err == GFS_OK &&
-                   accounts_by_name(module_accounts(op->service), ACCOUNT_USER, msg->name) == NULL
-               ? GFS_ERR_NOT_FOUND
-               : err;
-}
-
-const struct request_type request_access_key_user = {.flags = REQUEST_READ_ONLY,
-                                                     .apply = apply_user};
+/* ---- ACCESS_KEY_GET ---- */
 
 static enum gfs_err apply_get(struct op *op, struct request *request)
 {
