@@ -197,6 +197,14 @@ uint32_t request_enter_snapshots(struct request *request)
     return mark;
 }
 
+void request_reopen_view(struct request *request, const struct ns_user *user)
+{
+    struct request_path *path = &request->paths[0];
+    if (ns_view_open(request->ns, path->address.base, may_see, user) == GFS_OK) {
+        ns_resolve_any(request->ns, &path->address, NULL, NULL, path->stored_path, &path->at);
+    }
+}
+
 enum gfs_err request_find_file(struct request *request)
 {
     struct request_file *file = &request->file;

@@ -295,6 +295,9 @@ enum gfs_err request_authorize(struct request *request, char buffer[REQUEST_DENI
 bool request_is_privileged(const struct request *request);
 /* Whether it comes from another cluster, even one that is no longer paired. */
 bool request_is_from_peer(const struct request *request);
+/* If the first path's base is a file of a snapshot, finds it again by a name that this user sees.
+ */
+void request_reopen_view(struct request *request, const struct ns_user *user);
 /* Decides request->exemptions. REQUIRES: its user is known. */
 unsigned request_find_exemptions(const struct request *request);
 /* Formats a denial, such as "may not read /a", and notes if root_squash applies to the sender. */

@@ -5,10 +5,38 @@
 #include "master/core/service/core.h"
 #include "master/objects/accounts/accounts_module.h"
 
+#define NAMES_MAX 200U /* of the longest kind, they still fit into a reply */
+
+/* Reading and writing follow a symbolic link, and removing does not. */
 static void parse(struct request *request)
 {
     const Gfs__AccessRequest *msg = request->msg;
-    request_add_path(request, msg->path, NS_ACCESS_STAT, REQUEST_READS);
+    uint64_t base = msg->for_report ? msg->inode : 0;
+    request_add_path_at(request, base, msg->path, GFS__FOLLOW__FOLLOW_ALL, NS_ACCESS_STAT,
+                        REQUEST_READS);
+    request_add_path_at(request, base, msg->path, GFS__FOLLOW__FOLLOW_PARENTS, NS_ACCESS_STAT,
+                        REQUEST_READS);
+    request->flags |= msg->for_report ? REQUEST_READS_SNAPSHOTS : 0;
+}
+
+static enum gfs_err list_names(struct op *op, const struct inode *inode)
+{
+    Gfs__AccessReply *reply = op->reply;
+    uint8_t path[GFS_PATH_MAX_BYTES];
+    reply->names = op_alloc(op, NAMES_MAX, sizeof(*reply->names));
+    for (uint32_t i = 0; reply->names != NULL && !ns_is_view(inode); i++) {
+        size_t bytes = ns_nth_path(op->ns, inode, i, path, sizeof(path));
+        if (bytes == 0) {
+            break;
+        }
+        if (i == NAMES_MAX) {
+            return op_refuse(op, GFS_ERR_TOO_LARGE, "it has more than %u hard links", NAMES_MAX);
+        }
+        if (bytes <= sizeof(path)) {
+            reply->names[reply->n_names++] = op_copy(op, path, bytes);
+        }
+    }
+    return GFS_OK;
 }
 
 /* Finds the user that the request asks about. */
@@ -19,6 +47,9 @@ static enum gfs_err take_user(struct op *op, struct auth_ids *ret_ids, struct ns
         return GFS_ERR_ACCESS;
     }
     *ret_user = service_user(op->request);
+    if (msg->for_report && ret_user->ids != NULL) {
+        return GFS_ERR_ACCESS;
+    }
     if (!msg->is_other) {
         return GFS_OK;
     }
@@ -51,7 +82,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
                  {"remove", NS_ACCESS_REMOVE},
                  {"own", NS_ACCESS_OWNER}};
     const size_t count = sizeof(modes) / sizeof(modes[0]);
-    const struct request_path *path = &request->paths[0];
+    const Gfs__AccessRequest *msg = request->msg;
     struct auth_ids ids = {0};
     struct ns_denial denial;
     struct ns_user user;
@@ -59,19 +90,29 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
+    const char *problem = user.ids == &ids ? service_accounts_admit(op->service, &ids) : NULL;
+    const struct ns_resolved *target = &request->paths[0].at;
+    if (msg->for_report && (target->err != GFS_OK || !msg->is_other)) {
+        return target->err != GFS_OK ? target->err : list_names(op, target->inode);
+    }
+    if (msg->for_report && ns_view_number(msg->inode) != 0) {
+        request_reopen_view(request, &user); /* through a directory that this user may enter */
+    }
     Gfs__AccessReply *reply = op->reply;
     Gfs__AccessRight **rights = op_make_list(op, &gfs__access_right__descriptor, count);
     if (rights == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    if (user.ids == &ids) {
-        (void)service_accounts_admit(op->service, &ids); /* for the present groups */
-    }
     for (size_t i = 0; i < count; i++) {
+        const struct request_path *path = &request->paths[modes[i].mode == NS_ACCESS_REMOVE];
         rights[i]->name = (char *)modes[i].name;
-
-        if (ns_access(request->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
+        if (problem != NULL && !msg->for_report) {
+            rights[i]->why = (char *)problem;
+        } else if (ns_access(op->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
             rights[i]->is_allowed = true;
+            rights[i]->why = msg->for_report
+                                 ? (char *)ns_deciding_permission(op->ns, &user, target->inode)
+                                 : rights[i]->why;
         } else if ((rights[i]->why = op_alloc(op, 1, SERVICE_ACCESS_BYTES)) != NULL) {
             service_denial_text(op->request, &denial, &path->address, rights[i]->why);
         }

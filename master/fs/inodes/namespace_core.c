@@ -359,11 +359,11 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
     slab_free(&ns->inodes, ref);
 }
 
-size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap)
+static size_t path_of(const struct namespace *ns, const struct dentry *dentry, void *ret_path,
+                      size_t cap)
 {
     size_t bytes = 0;
-    for (const struct dentry *at = inode_dentry(ns, inode); at->parent != 0;
-         at = dentry_above(ns, at)) {
+    for (const struct dentry *at = dentry; at->parent != 0; at = dentry_above(ns, at)) {
         bytes += 1 + (size_t)at->name_bytes;
     }
     bytes = bytes > 0 ? bytes : 1;
@@ -372,14 +372,29 @@ size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_
     }
     uint8_t *end = (uint8_t *)ret_path + bytes;
     *(uint8_t *)ret_path = '/';
-    for (const struct dentry *at = inode_dentry(ns, inode); at->parent != 0;
-         at = dentry_above(ns, at)) {
+    for (const struct dentry *at = dentry; at->parent != 0; at = dentry_above(ns, at)) {
         struct path_name name = dentry_name(ns, at);
         end -= name.len_bytes;
         memcpy(end, name.data, name.len_bytes);
         *--end = '/';
     }
     return bytes;
+}
+
+size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap)
+{
+    return path_of(ns, inode_dentry(ns, inode), ret_path, cap);
+}
+
+size_t ns_nth_path(const struct namespace *ns, const struct inode *inode, uint32_t nth,
+                   void *ret_path, size_t cap)
+{
+    if (nth >= inode_dentry_count(ns, inode)) {
+        return 0;
+    }
+    const struct dentry *dentry = inode_dentry_at(ns, inode, nth);
+    return dentry_is_live(ns, dentry, &(uint32_t){0}) ? path_of(ns, dentry, ret_path, cap)
+                                                      : SIZE_MAX;
 }
 
 bool ns_is_populated(const struct inode *inode)

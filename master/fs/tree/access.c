@@ -55,19 +55,41 @@ static bool list_may(const struct ns_owner *owner, const struct auth_ids *ids, u
     return !is_in_group && (mode & rights) == rights;
 }
 
+/* The values are shifts of the mode. */
+enum permission_class { CLASS_OTHERS = 0, CLASS_ACL = 1, CLASS_GROUP = 3, CLASS_OWNER = 6 };
+
 /* The user's first matching class decides, even if a later one allows more. */
+static enum permission_class class_of(const struct ns_owner *owner, const struct auth_ids *ids)
+{
+    if (owner->uid == auth_uid(ids)) {
+        return CLASS_OWNER;
+    }
+    if (owner->acl != NULL && (acl_kind(owner->acl->entries[0]) & ACL_DEFAULT) == 0) {
+        return CLASS_ACL;
+    }
+    return auth_has_gid(ids, owner->gid) ? CLASS_GROUP : CLASS_OTHERS;
+}
+
 bool ns_permissions_allow(const struct ns_owner *owner, uint32_t mode, const struct ns_user *user,
                           unsigned rights)
 {
     if (ns_is_privileged(user)) {
         return true;
     }
-    bool owns = owner->uid == auth_uid(user->ids);
-    if (!owns && owner->acl != NULL && (acl_kind(owner->acl->entries[0]) & ACL_DEFAULT) == 0) {
-        return list_may(owner, user->ids, mode, rights);
-    }
-    unsigned shift = owns ? 6 : auth_has_gid(user->ids, owner->gid) ? 3 : 0;
-    return (mode >> shift & rights) == rights;
+    enum permission_class class = class_of(owner, user->ids);
+    return class == CLASS_ACL ? list_may(owner, user->ids, mode, rights)
+                              : (mode >> class & rights) == rights;
+}
+
+const char *ns_deciding_permission(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *inode)
+{
+    static const char *const NAMES[] = {[CLASS_OTHERS] = "its mode for others",
+                                        [CLASS_ACL] = "its POSIX ACL",
+                                        [CLASS_GROUP] = "its group",
+                                        [CLASS_OWNER] = "its owner"};
+    return ns_is_privileged(user) ? "an administrator"
+                                  : NAMES[class_of(&ns->owners[inode->owner], user->ids)];
 }
 
 /* Checks this inode only. */

@@ -59,6 +59,9 @@ bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct
 struct ns_owner;
 bool ns_permissions_allow(const struct ns_owner *owner, uint32_t mode, const struct ns_user *user,
                           unsigned rights);
+/* Which of the inode's permissions apply to the user, such as "its group". */
+const char *ns_deciding_permission(const struct namespace *ns, const struct ns_user *user,
+                                   const struct inode *inode);
 /* Whether the user may do what Linux reserves for root: chown, device nodes, trusted.*. */
 bool ns_is_privileged(const struct ns_user *user);
 /* The mode of a new file of this group: only a member may make it run as the group. */
