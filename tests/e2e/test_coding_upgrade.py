@@ -18,7 +18,7 @@ from masters import wait_refusal
 from released import FIRST, FORMAT, FORMAT_3, FORMAT_4, RELEASES, unpack
 from test_coded_recovery import overwrite
 from test_format_upgrade import LONG_TRASH, refusal, restart, upgrade_all_but_the_first
-from test_rolling_upgrade import running
+from test_rolling_upgrade import built, running
 from waiting import SLOW, wait_until
 
 OLD = "fe6a8277"  # the last release without erasure coding

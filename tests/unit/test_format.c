@@ -113,7 +113,7 @@ static void a_member_that_reads_format_2_holds_back_only_format_3(void **state)
     assert_int_equal(formats_readers(&formats, RECORD_FORMAT_LINKS, &readers, detail,
                                      sizeof(detail)),
                      GFS_OK);
-    expect(&formats, &readers, GFS_ERR_UNSUPPORTED, 1, "format 4, but master b:1 runs an older");
+    expect(&formats, &readers, GFS_ERR_UNSUPPORTED, 1, "format 5, but master b:1 runs an older");
 }
 
 static void many_links_need_every_member(void **state)
