@@ -303,24 +303,25 @@ static enum gfs_err add_grants(const struct readers *self, const Gfs__Account *u
     return err;
 }
 
-/* A NULL user is anonymous. A person whose sign-in has expired can sign in again, so counts. */
-static void examine(struct readers *self, const Gfs__Account *user)
+/* For one set of ids; NULL: anonymous. A person whose sign-in has expired can sign in again, so
+ * counts. It keeps the answers that allow reading. */
+static void examine_ids(struct readers *self, const char *name, const Gfs__Account *user,
+                        struct answer *inout_files, struct answer *inout_s3)
 {
     struct gfs_s3_key stored = {.struct_size = sizeof(stored),
                                 .gid_count = 1,
                                 .gids = {AUTH_ID_NOBODY}};
     struct answer files = {false, user == NULL ? "it needs a credential" : user->problem};
+    struct answer s3 = files;
     struct known_key *key = NULL;
     struct request request;
     request_init(&request, &self->gateway);
     request.method = "GET";
     request.is_secure = request.is_hypothetical = true;
     if (user == NULL) {
-        print(self, "(anonymous)", files, ask_s3(self, &request));
-    } else if (*user->problem != '\0' && strstr(user->problem, "expired") == NULL) {
-        print(self, user->id + 1, files, files);
-    } else {
-        COPY_TEXT(stored.user, user->id + 1);
+        s3 = ask_s3(self, &request);
+    } else if (*user->problem == '\0' || user->has_expired) {
+        COPY_TEXT(stored.user, name);
         stored.uid = user->number;
         for (uint32_t i = 0; i < user->n_gids && i < GFS_ACCESS_KEY_GIDS_MAX;
              stored.gid_count = ++i) {
@@ -330,10 +331,33 @@ static void examine(struct readers *self, const Gfs__Account *user)
         self->err = add_grants(self, user, key);
         auth_act_for_key(&request, key);
         files = ask_files_and_snapshots(self, &request);
-        print(self, user->id + 1, files, ask_s3(self, &request));
+        s3 = ask_s3(self, &request);
+    }
+    if (inout_files->why == NULL || files.may_read > inout_files->may_read) {
+        *inout_files =
+            (struct answer){files.may_read, request_printf(&self->request, "%s", files.why)};
+    }
+    if (inout_s3->why == NULL || s3.may_read > inout_s3->may_read) {
+        *inout_s3 = (struct answer){s3.may_read, request_printf(&self->request, "%s", s3.why)};
     }
     request_release(&request);
     known_key_free(key);
+}
+
+static void examine(struct readers *self, const Gfs__Account *user)
+{
+    const char *name = user != NULL ? user->id + 1 : "(anonymous)";
+    struct answer files = {0}, s3 = {0};
+    if (user == NULL || user->n_variants == 0) {
+        examine_ids(self, name, user, &files, &s3);
+    }
+    for (size_t i = 0; user != NULL && self->err == GFS_OK && i < user->n_variants; i++) {
+        examine_ids(self, name, user->variants[i], &files, &s3);
+    }
+    if (user != NULL && user->is_admin && !files.may_read && *self->user != '\0') {
+        files = (struct answer){true, "an administrator"};
+    }
+    print(self, name, files, s3);
 }
 
 int readers_main(char **argv)

@@ -91,7 +91,12 @@ struct auth_subject {
     struct auth_ids ids;
     bool is_squashed; /* an administrator or root, mapped to nobody: see auth_squash */
     struct auth_delegation delegation;
+    /* Of a login with an identity provider, else 0. It rises when its user's sign-ins are ended. */
+    uint64_t sign_in;
 };
+
+#define AUTH_FIRST_SIGN_IN 1U
+#define AUTH_SIGN_IN_MAX_S (12 * 3600)
 
 bool auth_name_is_valid(const char *name); /* of a cluster, host, user or group */
 const char *auth_role_name(enum auth_role role);

@@ -211,6 +211,9 @@ static bool take_entry(const X509_NAME_ENTRY *entry, struct auth_subject *subjec
     if (nid == NID_description) {
         take_directory(entry, subject->delegation.directory);
     }
+    if (nid == NID_generationQualifier) {
+        return get_text(entry, 0, text) && value_parse_count(text, &subject->sign_in);
+    }
     if (nid != NID_organizationalUnitName)
         return true;
     if (begins(entry, "caller-")) {
@@ -250,6 +253,12 @@ enum gfs_err auth_subject_of(const X509 *cert, struct auth_subject *ret_subject,
                  "a certificate that acts for other users needs OU=gateway, OU=caller-uids:N-M, "
                  "OU=caller-gids:N-M and description=DIRECTORY, and no ids or groups of its own");
         return GFS_ERR_CREDENTIAL;
+    }
+    /* Only its short life tells a login of release 0.5.0 from other credentials. */
+    if (subject.sign_in == 0 && subject.groups[0] == '\0' &&
+        auth_time_s(X509_get0_notAfter(cert)) - auth_time_s(X509_get0_notBefore(cert)) <=
+            AUTH_BACKDATE_S + AUTH_SIGN_IN_MAX_S) {
+        subject.sign_in = AUTH_FIRST_SIGN_IN;
     }
     *ret_subject = subject;
     return GFS_OK;
@@ -308,6 +317,10 @@ X509_NAME *auth_subject_name(const struct auth_subject *subject)
     }
     if (done && auth_delegates(subject)) {
         done = add_delegation(name, &subject->delegation);
+    }
+    if (done && subject->sign_in != 0) {
+        snprintf(text, sizeof(text), "%llu", (unsigned long long)subject->sign_in);
+        done = add_entry(name, "generationQualifier", text);
     }
     if (done && add_entry(name, "CN", subject->name))
         return name;

@@ -6,6 +6,7 @@
 
 enum account_kind {
     ACCOUNT_GROUP = 'g',
+    ACCOUNT_KEY = 'k', /* an S3 key that was removed; with is_removed, it was imported again */
     ACCOUNT_PROVIDER = 'o',
     ACCOUNT_POLICY = 'p',
     ACCOUNT_USER = 'u',
@@ -16,6 +17,8 @@ enum account_kind {
 #define ACCOUNT_GRANTS_MAX      64U /* policies that apply to one user */
 #define ACCOUNT_SESSION_MAX_S   (12U * 3600)
 #define ACCOUNT_TOKEN_MAX_BYTES (12U << 10)
+/* Ids from here up are hashes. It is above the ranges of systemd, SSSD and auth_made_up_uid. */
+#define ACCOUNT_NUMBER_FIRST 2000200000U
 /* Begins the access key that stands for a person. No other key has a comma. */
 #define ACCOUNT_KEY_PREFIX "oidc,"
 

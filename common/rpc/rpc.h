@@ -109,6 +109,7 @@ struct rpc_request {
     const char *signs_in; /* likewise: the user who has signed in; NULL: none */
     /* The dispatcher's: for whom a credential with a delegation acts, or a user's present ids. */
     struct auth_ids caller;
+    bool is_identified; /* `caller` has the groups that its account gives it */
 };
 
 /* The time since the request arrived. */

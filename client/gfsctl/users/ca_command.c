@@ -106,7 +106,10 @@ static const char *state_of(const Gfs__CaCredential *credential, int64_t now_s)
     if (credential->awaited) {
         return "outdated";
     }
-    return credential->until_s <= now_s ? "expired" : "valid";
+    if (credential->until_s <= now_s) {
+        return "expired";
+    }
+    return credential->problem[0] != '\0' ? "refused" : "valid";
 }
 
 static int by_name(const void *one, const void *other)
@@ -137,7 +140,10 @@ static void print_credentials(const struct ctl *ctl, const Gfs__CaStatus *status
         cJSON *object = out_object();
         out_add_text(object, "name", credential->subject->name);
         out_add_text(object, "role", role_of(credential));
-        out_add_text(object, "groups", credential->subject->groups);
+        out_add_text(object, "groups",
+                     credential->is_identified ? credential->present_groups
+                                               : credential->subject->groups);
+        out_add_text(object, "problem", credential->problem);
         out_add_text(object, "directory", credential->subject->directory);
         out_add_text(object, "serial", credential->serial);
         out_add_text(object, "token", credential->token);

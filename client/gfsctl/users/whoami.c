@@ -5,6 +5,7 @@
 
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "users.h"
 
 static void print_json(const struct gfs_identity *identity)
@@ -54,6 +55,29 @@ COMMAND("whoami", "", "show the user and groups that the cluster sees",
 
 /* ---- access -------------------------------------------------------------------------------- */
 
+/* Gives the user the groups of all valid credentials and keys. True: one is an administrator's. */
+static bool add_listed(const struct ctl *ctl, const char *name, struct auth_ids *inout_ids)
+{
+    Gfs__Accounts *users = NULL;
+    bool is_admin = false;
+    if (account_list(ctl->fs, ACCOUNT_USER, &users) != GFS_OK) {
+        return false; /* only administrators may list them, and only with a CA */
+    }
+    for (size_t i = 0; i < users->n_accounts; i++) {
+        const Gfs__Account *user = users->accounts[i];
+        if (strcmp(user->id + 1, name) == 0 && user->number == inout_ids->uid &&
+            user->n_gids <= AUTH_GIDS_MAX) {
+            for (inout_ids->gid_count = 0; inout_ids->gid_count < user->n_gids;
+                 inout_ids->gid_count++) {
+                inout_ids->gids[inout_ids->gid_count] = user->gids[inout_ids->gid_count];
+            }
+            is_admin = user->is_admin;
+        }
+    }
+    gfs__accounts__free_unpacked(users, NULL);
+    return is_admin;
+}
+
 /* A name, or UID[:GID,GID]. */
 static enum ctl_exit find_user(const struct ctl *ctl, const char *text,
                                struct gfs_identity *ret_who)
@@ -70,7 +94,9 @@ static enum ctl_exit find_user(const struct ctl *ctl, const char *text,
     free(copy);
     if (result != CTL_OK)
         return result;
-    *ret_who = (struct gfs_identity){.uid = ids.uid, .gid_count = ids.gid_count};
+    bool is_admin = add_listed(ctl, text, &ids);
+    *ret_who =
+        (struct gfs_identity){.uid = ids.uid, .gid_count = ids.gid_count, .may_all = is_admin};
     memcpy(ret_who->gids, ids.gids, ids.gid_count * sizeof ids.gids[0]);
     return CTL_OK;
 }
@@ -92,14 +118,16 @@ static void print_right(const struct ctl *ctl, const struct gfs_right *right, st
 static enum ctl_exit whoami_access(struct ctl *ctl)
 {
     const char *user = ctl->arg_count > 1 ? ctl->args[1] : NULL;
-    struct gfs_identity who;
+    struct gfs_identity who = {0};
     struct gfs_right *rights;
     struct out_list list = {0};
     size_t count;
     enum ctl_exit result = user ? find_user(ctl, user, &who) : CTL_OK;
     if (result != CTL_OK)
         return result;
-    enum gfs_err err = gfs_access(ctl->fs, ctl->args[0], user ? &who : NULL, &rights, &count);
+    /* Only an administrator learns that another is one, and both may do the same. */
+    enum gfs_err err =
+        gfs_access(ctl->fs, ctl->args[0], user && !who.may_all ? &who : NULL, &rights, &count);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
     for (size_t i = 0; i < count; i++)

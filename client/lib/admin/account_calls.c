@@ -31,12 +31,9 @@ static enum gfs_err append(Gfs__Accounts *all, Gfs__Accounts *page)
     return GFS_OK;
 }
 
-enum gfs_err account_list(struct gfs *fs, enum account_kind kind, Gfs__Accounts **ret_all)
+static enum gfs_err list_pages(struct gfs *fs, Gfs__AccountsRequest msg, Gfs__Accounts **ret_all)
 {
-    Gfs__AccountsRequest msg = GFS__ACCOUNTS_REQUEST__INIT;
     Gfs__Accounts *all = NULL;
-    msg.after = (char[]){(char)kind, '\0'};
-    msg.as_stored = kind == 0;
     enum gfs_err err = newer_ask(fs, GFS_MSG_ACCOUNTS, &msg.base, ACCOUNT_FEATURE, &all);
     while (err == GFS_OK && all->next[0] != '\0') {
         Gfs__Accounts *page = NULL;
@@ -51,4 +48,19 @@ enum gfs_err account_list(struct gfs *fs, enum account_kind kind, Gfs__Accounts 
     }
     *ret_all = all;
     return GFS_OK;
+}
+
+enum gfs_err account_list(struct gfs *fs, enum account_kind kind, Gfs__Accounts **ret_all)
+{
+    Gfs__AccountsRequest msg = GFS__ACCOUNTS_REQUEST__INIT;
+    msg.after = (char[]){(char)kind, '\0'};
+    msg.as_stored = kind == 0;
+    return list_pages(fs, msg, ret_all);
+}
+
+enum gfs_err account_list_for_standby(struct gfs *fs, Gfs__Accounts **ret_all)
+{
+    Gfs__AccountsRequest msg = GFS__ACCOUNTS_REQUEST__INIT;
+    msg.as_stored = msg.for_standby = true;
+    return list_pages(fs, msg, ret_all);
 }

@@ -77,6 +77,26 @@ static void **page_of(const struct ca *ca, enum ca_kind kind, const char *after,
     return *ret_count > 0 ? &table->list[at] : NULL;
 }
 
+/* What its user's account makes of a credential. NULL: nothing refuses it. */
+static const char *identify(struct op *op, const Gfs__CaSubject *subject, char **ret_groups)
+{
+    struct auth_subject who = {0};
+    struct account_holder holder = account_holder_of(subject->uid, subject->gids, subject->n_gids);
+    holder.name = subject->name;
+    holder.ids.has_uid = subject->has_uid;
+    const struct account_identity identity = service_accounts_identify(op->service, &holder);
+    COPY_TEXT(who.groups, subject->groups);
+    *ret_groups = service_accounts_group_names(op, &who, &identity.ids);
+    return identity.refusal;
+}
+
+static bool is_admin(const Gfs__CaSubject *subject)
+{
+    struct auth_subject who = {0};
+    COPY_TEXT(who.groups, subject->groups);
+    return auth_is_in_group(&who, AUTH_GROUP_ADMIN);
+}
+
 static enum gfs_err apply_list(struct op *op, struct request *request)
 {
     const char *after = ((const Gfs__CaListRequest *)request->msg)->after;
@@ -101,6 +121,11 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     for (size_t i = 0; err == GFS_OK && i < status.n_credentials; i++) {
         Gfs__CaCredential *copy = ((const Gfs__CaStatus *)op->reply)->credentials[i];
         copy->awaited = ca_awaits(&call.step, copy);
+        if (copy->subject->role == AUTH_ROLE_USER && !is_admin(copy->subject)) {
+            const char *why = identify(op, copy->subject, &copy->present_groups);
+            copy->is_identified = true;
+            copy->problem = why != NULL ? (char *)why : copy->problem;
+        }
     }
     return err;
 }
@@ -117,6 +142,16 @@ static enum gfs_err apply_token_create(struct op *op, struct request *request)
     char id[AUTH_TOKEN_ID_CHARS + 1];
     struct issuer_call call;
     enum gfs_err err = service_ca_begin(op, &call);
+    const Gfs__Account *user =
+        msg->subject != NULL && is_admin(msg->subject)
+            ? accounts_by_name(module_accounts(op->service), ACCOUNT_USER, msg->subject->name)
+            : NULL;
+    if (err == GFS_OK && user != NULL && user->is_disabled) {
+        err = op_refuse(op, GFS_ERR_INVAL,
+                        "%s is disabled, but an administrator's credential would work; first run "
+                        "gfsctl user enable",
+                        user->id + 1);
+    }
     if (err == GFS_OK) {
         err = issuer_create_token(&call);
     }

@@ -56,8 +56,20 @@ static enum gfs_err reserve_ids(struct op *op, const Gfs__AccessKeyRecord *recor
     return err == GFS_ERR_TOO_LARGE ? GFS_OK : err;
 }
 
+static const Gfs__CaName *find_name(const struct service *service, const char *user)
+{
+    return ca_find(&module_ca(service)->issuer.ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_USER, user));
+}
+
+uint64_t service_ca_names_version(const struct service *service)
+{
+    const Gfs__CaState *state = ca_state(&module_ca(service)->issuer.ca);
+    return state != NULL ? state->names_version : 0;
+}
+
 static enum gfs_err service_ca_init(struct service *service)
 {
+    module_keys(service)->find_name = find_name;
     module_keys(service)->reserve_ids = reserve_ids;
     struct issuer *issuer = &module_ca(service)->issuer;
     issuer->auth = service_options(service)->auth;

@@ -14,5 +14,7 @@ struct ca_step service_ca_step(struct service *service, char *ret_detail);
 enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call) GFS_MUST_CHECK;
 /* After a restore: takes over what is new in a record of the CA from the metadata copies. */
 enum gfs_err service_ca_adopt(struct service *service, const struct change *record) GFS_MUST_CHECK;
+/* Rises when a user or group gets a name or other ids. */
+uint64_t service_ca_names_version(const struct service *service);
 
 #endif

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "master/cluster/ca/ca_module.h"
 #include "master/cluster/format/format_module.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/fs/snapshots/snapshots.h"
@@ -143,6 +144,7 @@ static enum gfs_err plan_new(struct op *op, const Gfs__ReplicationChangeRequest 
     if (msg->action == GFS__PAIR_ACTION__PAIR_ADD_PRIMARY) {
         ret_draft->state.is_primary = ret_draft->state.is_complete = true;
         ret_draft->state.allows_unencrypted = msg->allows_unencrypted;
+        ret_draft->state.checks_ids = msg->checks_ids;
         ret_draft->peer = msg->peer;
         ret_draft->credential = msg->credential;
         return GFS_OK;
@@ -345,7 +347,8 @@ static enum gfs_err answer_pull(struct op *op, const struct pair_draft *draft)
     reply->common_inode = service_pairs_view(op->ns, draft->dir, state->offer.common);
     reply->keys_version = ((uint64_t)service_parts(op->service)->epoch << 32) +
                           module_keys(op->service)->change_count +
-                          module_accounts(op->service)->change_count;
+                          module_accounts(op->service)->change_count +
+                          service_ca_names_version(op->service);
     reply->bytes_per_s = service_options(op->service)->replication_bytes_per_s;
     return GFS_OK;
 }

@@ -48,7 +48,9 @@ void shadow_read(struct shadow *shadow, struct rpc_request *take_request)
         service_refuse(take_request, GFS_ERR_BEHIND, FOREIGN_EMPTY_TEXT);
         return;
     }
-    if (request.user.ids != NULL && ns_may_have_account(shadow->ns, auth_uid(request.user.ids))) {
+    if (request.user.ids != NULL &&
+        ns_may_have_account(shadow->ns, auth_uid(request.user.ids),
+                            rpc_conn_subject(take_request->conn)->name)) {
         service_refuse(take_request, GFS_ERR_BEHIND, "only the leader knows the user's groups");
         return;
     }

@@ -61,9 +61,12 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
     }
     enum gfs_err err =
         msg->n_accounts <= PAGE_ACCOUNTS ? begin_change(op, "", &step) : GFS_ERR_TOO_LARGE;
+    unsigned flags = (request_is_exempt(request, EXEMPT_STANDBY) ? SIGNIN_FROM_PRIMARY : 0) |
+                     (msg->only_restrictions ? SIGNIN_ONLY_RESTRICTIONS : 0);
     for (size_t i = 0; err == GFS_OK && i < msg->n_accounts; i++) {
         uuid_make(step.random);
-        if (signin_merge(&step, msg->accounts[i]) != GFS_OK) {
+        if ((msg->accounts[i]->id[0] == ACCOUNT_KEY && !key_table_notes_removals(op->service)) ||
+            signin_merge(&step, msg->accounts[i], flags) != GFS_OK) {
             reply->accounts[reply->n_accounts++] = msg->accounts[i];
         }
     }
@@ -89,32 +92,62 @@ static char *group_name(const struct signin_step *step, uint32_t gid)
     return group != NULL ? group->id + 1 : NULL;
 }
 
+static void describe_variant(struct op *op, const struct signin_variant *variant,
+                             Gfs__Account *inout_user)
+{
+    const struct account_identity *identity = &variant->identity;
+    inout_user->number = identity->ids.uid;
+    inout_user->has_expired = identity->has_expired;
+    inout_user->problem =
+        (char *)(identity->refusal != NULL       ? identity->refusal
+                 : variant->grants.is_incomplete ? "the user has too many policies"
+                                                 : "");
+    inout_user->gids = (uint32_t *)op_copy(op, identity->ids.gids, sizeof(identity->ids.gids)).data;
+    inout_user->n_gids = inout_user->gids != NULL ? identity->ids.gid_count : 0;
+    inout_user->all_policies = op_alloc(op, variant->grants.count + 1, sizeof(char *));
+    inout_user->n_all_policies = inout_user->all_policies != NULL ? variant->grants.count : 0;
+    for (size_t i = 0; i < inout_user->n_all_policies; i++) {
+        inout_user->all_policies[i] = variant->grants.policies[i]->id + 1;
+    }
+}
+
+/* Adds the groups that it does not list yet. */
+static void add_groups(const struct signin_step *step, const struct auth_ids *ids,
+                       Gfs__Account *user, struct auth_ids *inout_seen)
+{
+    for (uint32_t i = 0; i < ids->gid_count && inout_seen->gid_count < AUTH_GIDS_MAX; i++) {
+        if (account_has_gid(inout_seen->gids, inout_seen->gid_count, ids->gids[i])) {
+            continue;
+        }
+        char *name = ids->gids[i] != ids->uid ? group_name(step, ids->gids[i]) : NULL;
+        inout_seen->gids[inout_seen->gid_count++] = ids->gids[i];
+        user->groups[user->n_groups] = name;
+        user->n_groups += name != NULL && (user->is_admin || strcmp(name, AUTH_GROUP_ADMIN) != 0);
+    }
+}
+
 static Gfs__Account *describe_user(struct op *op, const struct signin_step *step, const char *id)
 {
-    struct auth_ids ids = {0};
-    char *groups[AUTH_GIDS_MAX], *policies[ACCOUNT_GRANTS_MAX];
-    (void)signin_find_user(step, id + 1, &ids);
-    const Gfs__Account *stored = accounts_by_number(step->accounts, ACCOUNT_USER, ids.uid);
+    struct signin_description found;
+    signin_describe(step, id + 1, &found);
+    const Gfs__Account *stored =
+        accounts_by_number(step->accounts, ACCOUNT_USER, found.variants[0].identity.ids.uid);
     Gfs__Account user = stored != NULL ? *stored : (Gfs__Account)GFS__ACCOUNT__INIT;
-    const char *why = accounts_admit(step->accounts, step->ca.now_s, &ids);
-    const struct account_grants grants = accounts_grants(step->accounts, &ids);
+    struct auth_ids all = {0};
+    describe_variant(op, &found.variants[0], &user);
     user.id = (char *)id;
-    user.number = ids.uid;
-    user.problem = (char *)(why != NULL            ? why
-                            : grants.is_incomplete ? "the user has too many policies"
-                                                   : "");
-    user.gids = ids.gids;
-    user.n_gids = ids.gid_count;
-    user.groups = groups;
+    user.is_admin = found.is_admin;
+    user.n_settings = 0;
+    user.groups = (char *[AUTH_GIDS_MAX]){0};
     user.n_groups = 0;
-    for (uint32_t i = 0; i < ids.gid_count; i++) {
-        groups[user.n_groups] = ids.gids[i] != ids.uid ? group_name(step, ids.gids[i]) : NULL;
-        user.n_groups += groups[user.n_groups] != NULL;
+    user.variants = op_make_list(op, &gfs__account__descriptor, found.count);
+    user.n_variants = user.variants != NULL && found.count > 1 ? found.count : 0;
+    for (size_t i = 0; user.variants != NULL && i < found.count; i++) {
+        describe_variant(op, &found.variants[i], user.variants[i]);
+        add_groups(step, &found.variants[i].identity.ids, &user, &all);
     }
-    user.all_policies = policies;
-    for (user.n_all_policies = 0; user.n_all_policies < grants.count; user.n_all_policies++) {
-        policies[user.n_all_policies] = grants.policies[user.n_all_policies]->id + 1;
-    }
+    user.gids = all.gids;
+    user.n_gids = all.gid_count;
     return service_signin_copy(op, &user);
 }
 
@@ -162,6 +195,16 @@ static bool advance(const struct signin_step *step, bool as_stored,
     return next != NULL && account_id(inout_id, kind, next) != NULL;
 }
 
+/* top: the directory that the asking cluster replicates, or /. */
+static bool is_copied(const Gfs__AccountsRequest *msg, const char *top, const Gfs__Account *account)
+{
+    if (account->id[0] == ACCOUNT_KEY) {
+        return msg->for_standby && key_requests_is_inside(account->document, top);
+    }
+    return strcmp(top, "/") == 0 ? !account_is_built_in(account->id)
+                                 : account->id[0] == ACCOUNT_USER;
+}
+
 static enum gfs_err apply_list(struct op *op, struct request *request)
 {
     const Gfs__AccountsRequest *msg = request->msg;
@@ -171,16 +214,27 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     if ((reply->accounts = op_alloc(op, PAGE_ACCOUNTS, sizeof(void *))) == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    enum gfs_err err = request->peer_dir == NS_ROOT_INODE ? service_signin_begin(op, &step)
-                                                          : begin(op, msg->admin_key, &step);
-    /* Each user takes a pass over the keys. */
-    size_t most = PAGE_ACCOUNTS / (1 + module_keys(op->service)->count / 1000), bytes = 0;
+    char top[GFS_PATH_MAX_BYTES + 1] = "/";
+    bool is_for_peer = request->peer_dir == NS_ROOT_INODE ||
+                       (request->peer_dir != 0 && msg->as_stored && msg->for_standby);
+    enum gfs_err err =
+        is_for_peer ? service_signin_begin(op, &step) : begin(op, msg->admin_key, &step);
+    err = err == GFS_OK ? key_requests_peer_path(request, top) : err;
+    if (err != GFS_OK) {
+        return err;
+    }
+    /* Each user takes a pass over the keys and credentials. */
+    size_t passed = module_keys(op->service)->count + step.ca.ca->tables[CA_CREDENTIALS].count +
+                    step.ca.ca->tables[CA_TOKENS].count;
+    size_t most = msg->as_stored ? PAGE_ACCOUNTS : 1 + (PAGE_ACCOUNTS - 1) / (1 + passed / 1000);
+    size_t bytes = 0;
+    reply->has_removed_keys = msg->for_standby && key_table_notes_removals(op->service);
     COPY_TEXT(id, msg->after);
-    for (size_t count = 1; err == GFS_OK && advance(&step, msg->as_stored, id); count++) {
-        Gfs__Account *one = !msg->as_stored ? describe(op, &step, id)
-                            : account_is_built_in(id)
-                                ? NULL
-                                : service_signin_copy(op, accounts_stored(step.accounts, id));
+    for (size_t count = 1; advance(&step, msg->as_stored, id); count++) {
+        const Gfs__Account *stored = accounts_stored(step.accounts, id);
+        Gfs__Account *one = !msg->as_stored               ? describe(op, &step, id)
+                            : is_copied(msg, top, stored) ? service_signin_copy(op, stored)
+                                                          : NULL;
         if (one != NULL) {
             reply->accounts[reply->n_accounts++] = one;
             bytes += gfs__account__get_packed_size(one);
@@ -190,7 +244,7 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
             break;
         }
     }
-    return err;
+    return op->err;
 }
 
 const struct request_type request_accounts = {.flags = REQUEST_STATUS, .apply = apply_list};

@@ -70,6 +70,7 @@ static enum gfs_err apply_login(struct op *op, struct request *request)
                                            .uid = person->number,
                                            .gid_count = 1,
                                            .gids = {person->gid}};
+    issued.subject.sign_in = account_sign_in(person);
     err = issuer_grant_once(&call, issued, msg->proof);
     op->reply = call.reply;
     return err;

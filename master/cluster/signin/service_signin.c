@@ -188,6 +188,9 @@ struct signin_step service_signin_step(struct service *service, char *ret_detail
                                .now_ms = service_wall_ms(),
                                .key_at = key_at,
                                .arg = module_keys(service)};
+    struct inode *root = NULL;
+    step.is_standby = ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
+                      service_pairing(service, root) == SERVICE_STANDBY;
     uuid_make(step.random);
     return step;
 }
@@ -228,18 +231,37 @@ enum gfs_err service_signin_person(struct op *op, const char *text, const Gfs__A
     return err;
 }
 
+/* The record proves that the format was raised, even if this metadata is from before that. */
+static enum gfs_err adopt(struct service *service, const struct signin_step *step,
+                          const Gfs__Account *later)
+{
+    enum gfs_err err = service_upgrade_reserve(service, RECORD_FORMAT_4, step->ca.detail);
+    if (err != GFS_OK) {
+        return err;
+    }
+    service_format_raise(service, RECORD_FORMAT_4);
+    if (later->id[0] != ACCOUNT_KEY) {
+        return signin_merge(step, later, 0);
+    }
+    err = key_table_notes_removals(service) ? signin_merge(step, later, 0) : GFS_OK;
+    const struct access_key *key = key_table_find(service, later->alias);
+    bool was_removed =
+        key != NULL && !later->is_removed && key->record->created_ms < later->changed_ms;
+    return err == GFS_OK && was_removed
+               ? key_table_remove(service, later->alias, KEY_BY_ID | KEY_AS_COPY)
+               : err;
+}
+
 enum gfs_err service_signin_adopt(struct service *service, const struct change *record)
 {
     char detail[RPC_DETAIL_MAX_BYTES];
     const struct signin_step step = service_signin_step(service, detail);
     Gfs__Account *later = gfs__account__unpack(NULL, record->value_bytes, record->value);
-    bool is_possible =
-        later != NULL && ca_state(step.ca.ca) != NULL &&
-        service_upgrade_check(service, RECORD_FORMAT_4, "accounts", detail) == GFS_OK;
-    enum gfs_err err = is_possible ? signin_merge(&step, later) : GFS_OK;
+    enum gfs_err err =
+        later != NULL && ca_state(step.ca.ca) != NULL ? adopt(service, &step, later) : GFS_OK;
     gfs__account__free_unpacked(later, NULL);
     service_save_if_changed(service);
-    return err == GFS_ERR_NO_MEMORY ? err : GFS_OK;
+    return err == GFS_ERR_NO_MEMORY || err == GFS_ERR_STARTING ? err : GFS_OK;
 }
 
 Gfs__Account *service_signin_copy(struct op *op, const Gfs__Account *account)

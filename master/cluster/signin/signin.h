@@ -18,12 +18,15 @@ struct signin_step {
     /* Some users have only S3 keys. NULL: there are no more. */
     const Gfs__AccessKeyRecord *(*key_at)(const void *arg, size_t index);
     const void *arg;
+    bool is_standby; /* of a whole cluster */
 };
 
 /* ---- signin_names.c ---- */
 bool signin_is_reserved(const char *name);
 /* The ids that the user's credentials or keys have. False: there is no such user. */
 bool signin_find_user(const struct signin_step *step, const char *name, struct auth_ids *ret_ids);
+/* The same by the id of a user's or group's record. A group's number is in `uid`. */
+bool signin_find_ids(const struct signin_step *step, const char *id, struct auth_ids *ret_ids);
 /* As the number of a user or a group, or with only_uid of a user. */
 bool signin_is_taken(const struct signin_step *step, uint32_t number, bool only_uid);
 /* The same seed gives the same number in every cluster, unless that is taken. */
@@ -37,8 +40,30 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
                            const Gfs__Account **ret_person) GFS_MUST_CHECK;
 
 /* ---- signin_merge.c ---- */
-/* Takes what is newer in a record from a backup or another cluster. EXISTS: it conflicts. */
-enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other) GFS_MUST_CHECK;
+/* The record replaces the known one, except for later restrictions. */
+#define SIGNIN_FROM_PRIMARY 1U
+/* Nothing is granted. */
+#define SIGNIN_ONLY_RESTRICTIONS 2U
+/* Without flags, takes the later changes of a record from a backup. EXISTS: it conflicts. */
+enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other,
+                          unsigned flags) GFS_MUST_CHECK;
+
+/* ---- signin_describe.c ---- */
+#define SIGNIN_VARIANTS_MAX 32U
+
+struct signin_description {
+    const char *name;
+    bool is_admin; /* by a credential or token, which no account can refuse */
+    size_t count;
+    /* The first is for the ids that a new key would get. */
+    struct signin_variant {
+        struct account_identity identity;
+        struct account_grants grants;
+    } variants[SIGNIN_VARIANTS_MAX];
+};
+
+void signin_describe(const struct signin_step *step, const char *name,
+                     struct signin_description *ret_user);
 
 /* ---- signin_change.c ---- */
 enum gfs_err signin_change(const struct signin_step *step,

@@ -36,11 +36,8 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
     if (has_number ? signin_is_reserved(name) : account_is_built_in(edit->id)) {
         return INVALID("the %s %s is reserved, and cannot be changed", noun, name);
     }
-    const Gfs__CaName *group =
-        kind == ACCOUNT_GROUP ? ca_find(step->ca.ca, CA_NAMES, edit->id) : NULL;
-    edit->ids = (struct auth_ids){.has_uid = group != NULL, .uid = group != NULL ? group->id : 0};
-    bool is_named =
-        group != NULL || (kind == ACCOUNT_USER && signin_find_user(step, name, &edit->ids));
+    edit->ids = (struct auth_ids){0};
+    bool is_named = has_number && signin_find_ids(step, edit->id, &edit->ids);
     const Gfs__Account *stored =
         is_named ? accounts_by_number(step->accounts, kind, edit->ids.uid) : NULL;
     stored = stored != NULL ? stored : accounts_stored(step->accounts, edit->id);
@@ -55,12 +52,49 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
     return edit->exists || creates ? GFS_OK : INVALID("there is no %s %s", noun, name);
 }
 
+/* A standby may add what the primary lacks, but may give no user of the primary more. */
+static bool may_widen(const struct edit *edit, const Gfs__AccountSetting *setting,
+                      enum account_state state)
+{
+    const Gfs__Account *account = &edit->account;
+    const Gfs__Account *old = accounts_stored(edit->step->accounts, account->id);
+    if (setting->kind != SETTING_RECORD) {
+        return account_state(account, setting) != state &&
+               !accounts_only_restricts(edit->step->accounts, setting, state);
+    }
+    if (old != NULL && account->id[0] == ACCOUNT_PROVIDER) {
+        return !account->is_removed && (old->is_removed || old->number != account->number);
+    }
+    return old != NULL && !account_is_same(old, account);
+}
+
+static enum gfs_err save_setting(struct edit *edit, Gfs__AccountSetting setting,
+                                 enum account_state state)
+{
+    if (edit->step->is_standby && may_widen(edit, &setting, state)) {
+        return ca_refuse(
+            &edit->step->ca, GFS_ERR_STANDBY,
+            "a standby of / only takes access away; run this in the primary's cluster");
+    }
+    struct account_draft draft;
+    account_draft_init(&draft, &edit->account);
+    account_draft_change(&draft, &setting, state, edit->step->now_ms);
+    if (setting.kind == SETTING_POLICY && !account_is_whole(&draft.account)) {
+        return INVALID("a user or group has at most %u policies", ACCOUNT_POLICIES_MAX);
+    }
+    if (setting.kind == SETTING_GROUP &&
+        (!account_is_whole(&draft.account) ||
+         (state != ACCOUNT_LEFT &&
+          !accounts_set_groups(edit->step->accounts, &draft.account, &edit->ids)))) {
+        return INVALID("a user is in at most %u groups, and can have left %u", AUTH_GIDS_MAX,
+                       ACCOUNT_LEFT_MAX);
+    }
+    return signin_put(edit->step, &draft.account);
+}
+
 static enum gfs_err save(struct edit *edit)
 {
-    int64_t now_ms = edit->step->now_ms;
-    edit->account.changed_ms =
-        now_ms > edit->account.changed_ms ? now_ms : edit->account.changed_ms + 1;
-    return signin_put(edit->step, &edit->account);
+    return save_setting(edit, account_setting(SETTING_RECORD, 0, ""), ACCOUNT_UNSET);
 }
 
 static enum gfs_err set_alias(struct edit *edit, const char *alias)
@@ -82,29 +116,13 @@ static enum gfs_err remove_account(struct edit *edit)
     Gfs__Account rest = GFS__ACCOUNT__INIT;
     rest.id = edit->account.id;
     rest.number = edit->account.number;
-    rest.changed_ms = edit->account.changed_ms;
+    rest.changed_ms = edit->account.changed_ms + 1; /* later than each of its settings */
     rest.is_removed = true;
     edit->account = rest;
     return save(edit);
 }
 
 /* ---- users ---- */
-
-/* Such a credential is never refused here, so that nobody can lock all administrators out. */
-static bool has_admin_credential(const struct ca *ca, uint32_t uid)
-{
-    const struct ca_table *table = &ca->tables[CA_CREDENTIALS];
-    for (size_t i = 0; i < table->count; i++) {
-        const Gfs__CaCredential *one = table->list[i];
-        struct auth_subject who;
-        if (one->revoked_s == 0 && one->subject->has_uid && one->subject->uid == uid &&
-            COPY_TEXT(who.groups, one->subject->groups) &&
-            auth_is_in_group(&who, AUTH_GROUP_ADMIN)) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* A person whose provider is gone becomes a local user. */
 static enum gfs_err add_user(struct edit *edit)
@@ -117,17 +135,16 @@ static enum gfs_err add_user(struct edit *edit)
     return save(edit);
 }
 
+/* An administrator's credential is never refused, so that nobody can lock all of them out. */
 static enum gfs_err enable_user(struct edit *edit)
 {
-    Gfs__Account *user = &edit->account;
-    if (!edit->is_on && has_admin_credential(edit->step->ca.ca, user->number)) {
-        return INVALID("%s has an administrator's credential; run gfsctl ca revoke", user->id + 1);
+    struct signin_description user;
+    signin_describe(edit->step, edit->msg->name, &user);
+    if (!edit->is_on && user.is_admin) {
+        return INVALID("%s has an administrator's credential; run gfsctl ca revoke", user.name);
     }
-    if (user->is_disabled && user->claims != NULL) { /* earlier S3 sessions stay ended */
-        user->salt.data = (uint8_t *)edit->step->random;
-    }
-    user->is_disabled = !edit->is_on;
-    return save(edit);
+    return save_setting(edit, account_setting(SETTING_DISABLED, 0, ""),
+                        edit->is_on ? ACCOUNT_UNSET : ACCOUNT_ON);
 }
 
 /* ---- groups ---- */
@@ -138,46 +155,34 @@ static enum gfs_err add_group(struct edit *edit)
     return set_alias(edit, edit->msg->value[0] != '\0' ? edit->msg->value : usual);
 }
 
-/* Returns the new count. The result needs room for one more. */
-static size_t set_member(const uint32_t *gids, size_t count, uint32_t gid, bool is_member,
-                         uint32_t *ret_gids)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        ret_gids[kept] = gids[i];
-        kept += gids[i] != gid;
-    }
-    ret_gids[kept] = gid;
-    return kept + is_member;
-}
-
 static enum gfs_err join_group(struct edit *edit)
 {
     struct edit member = {.step = edit->step};
-    Gfs__Account *user = &member.account;
-    uint32_t gid = edit->account.number, joined[AUTH_GIDS_MAX + 1], left[ACCOUNT_LEFT_MAX + 1];
+    const Gfs__Account *user = &member.account;
+    const Gfs__AccountSetting setting = account_setting(SETTING_GROUP, edit->account.number, "");
     enum gfs_err err = open_account(&member, ACCOUNT_USER, edit->msg->value, false);
+    if (err == GFS_OK && accounts_stored(edit->step->accounts, edit->account.id) == NULL) {
+        err = save(edit);
+    }
     if (err != GFS_OK) {
         return err;
     }
-    /* Any earlier credential of a local user may name the group. */
-    bool is_claimed =
-        user->claims != NULL && account_has_gid(user->claims->gids, user->claims->n_gids, gid);
-    bool may_have_it = user->claims == NULL || is_claimed ||
-                       account_has_gid(member.ids.gids, member.ids.gid_count, gid);
-    bool only_returns = is_claimed && account_has_gid(user->left, user->n_left, gid);
-    user->n_joined =
-        set_member(user->joined, user->n_joined, gid, edit->is_on && !only_returns, joined);
-    user->n_left = set_member(user->left, user->n_left, gid, !edit->is_on && may_have_it, left);
-    user->joined = joined;
-    user->left = left;
-    if (!account_is_whole(user) ||
-        (edit->is_on && !accounts_set_groups(edit->step->accounts, user, &member.ids))) {
-        return INVALID("a user is in at most %u groups, and can have left %u", AUTH_GIDS_MAX,
-                       ACCOUNT_LEFT_MAX);
-    }
-    err = accounts_stored(edit->step->accounts, edit->account.id) == NULL ? save(edit) : GFS_OK;
-    return err == GFS_OK ? save(&member) : err;
+    /* A member by the token returns to that, and so still leaves at the provider. */
+    bool only_returns = user->claims != NULL && account_state(user, &setting) == ACCOUNT_LEFT &&
+                        account_has_gid(user->claims->gids, user->claims->n_gids, setting.gid);
+    return save_setting(&member, setting,
+                        !edit->is_on   ? ACCOUNT_LEFT
+                        : only_returns ? ACCOUNT_UNSET
+                                       : ACCOUNT_ON);
+}
+
+/* Without the record, leaving it would no longer count. */
+static bool keeps_out(const struct edit *edit, const Gfs__Account *user)
+{
+    const Gfs__Account *provider = accounts_provider_of(edit->step->accounts, user);
+    return provider != NULL && account_has_gid(user->left, user->n_left, edit->account.number) &&
+           (account_is_meant(&edit->account, provider->provider->admin_group) ||
+            account_is_meant(&edit->account, provider->provider->required_group));
 }
 
 /* Those who are members by their tokens leave with it. */
@@ -194,6 +199,10 @@ static enum gfs_err remove_group(struct edit *edit)
             (account_has_gid(name->gids, name->n_gids, gid) &&
              !account_has_gid(user->left, user->n_left, gid))) {
             return INVALID("the group still has members, such as %s", name->name + 1);
+        }
+        if (keeps_out(edit, user)) {
+            return INVALID("a provider names the group, and %s has left it, which would end",
+                           name->name + 1);
         }
     }
     return remove_account(edit);
@@ -241,25 +250,15 @@ static enum gfs_err remove_policy(struct edit *edit)
 
 static enum gfs_err attach_policy(struct edit *edit)
 {
-    char *names[ACCOUNT_POLICIES_MAX + 1], *name = edit->msg->value;
-    struct edit holder = *edit;
-    size_t count = 0;
-    for (size_t i = 0; i < edit->account.n_policies; i++) {
-        names[count] = edit->account.policies[i];
-        count += strcmp(names[count], name) != 0;
-    }
+    const char *name = edit->msg->value;
+    const Gfs__AccountSetting setting = account_setting(SETTING_POLICY, 0, name);
     if (edit->is_on && accounts_by_name(edit->step->accounts, ACCOUNT_POLICY, name) == NULL) {
         return INVALID("there is no policy %.64s", name);
     }
-    if (!edit->is_on && count == edit->account.n_policies) {
+    if (!edit->is_on && account_state(&edit->account, &setting) == ACCOUNT_UNSET) {
         return INVALID("the policy %.64s is not attached to %s itself", name, edit->msg->name);
     }
-    names[count] = name;
-    holder.account.policies = names;
-    holder.account.n_policies = count + edit->is_on;
-    return account_is_whole(&holder.account)
-               ? save(&holder)
-               : INVALID("a user or group has at most %u policies", ACCOUNT_POLICIES_MAX);
+    return save_setting(edit, setting, edit->is_on ? ACCOUNT_ON : ACCOUNT_UNSET);
 }
 
 /* ---- providers ---- */

@@ -3,6 +3,13 @@
 
 #include "signin.h"
 
+struct merge {
+    const struct accounts *accounts;
+    const Gfs__Account *known, *other;
+    unsigned flags;
+    struct account_draft result;
+};
+
 static bool conflicts(const struct signin_step *step, const Gfs__Account *other,
                       const Gfs__Account *known)
 {
@@ -17,36 +24,176 @@ static bool conflicts(const struct signin_step *step, const Gfs__Account *other,
         return false;
     }
     const Gfs__Account *holder = accounts_by_number(step->accounts, kind, other->number);
-    const Gfs__CaName *name = ca_find(step->ca.ca, CA_NAMES, other->id);
-    struct auth_ids ids = {.uid = name != NULL ? name->id : 0};
-    bool is_named =
-        name != NULL || (kind == ACCOUNT_USER && signin_find_user(step, other->id + 1, &ids));
+    struct auth_ids ids;
     return (holder != NULL && holder != known) ||
-           (is_named ? ids.uid != other->number
-                     : signin_is_taken(step, other->number, kind == ACCOUNT_USER));
+           (signin_find_ids(step, other->id, &ids)
+                ? ids.uid != other->number
+                : signin_is_taken(step, other->number, kind == ACCOUNT_USER));
 }
 
-enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other)
+/* ---- settings ---- */
+
+static bool restricts(const struct merge *merge, const Gfs__Account *account,
+                      const Gfs__AccountSetting *setting)
 {
-    const Gfs__Account *known = accounts_stored(step->accounts, other->id);
-    Gfs__Account merged = *other;
-    uint8_t salt[GFS_UUID_BYTES];
-    memcpy(salt, step->random, sizeof(salt));
-    merged.salt = (ProtobufCBinaryData){other->claims != NULL ? sizeof(salt) : 0, salt};
-    if (!account_is_whole(&merged) || conflicts(step, other, known)) {
+    enum account_state state = account_state(account, setting);
+    return (state != ACCOUNT_UNSET || account_find_setting(account, setting) != NULL) &&
+           accounts_only_restricts(merge->accounts, setting, state);
+}
+
+static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
+{
+    const Gfs__Account *known = merge->known, *other = merge->other;
+    int64_t known_ms = account_setting_ms(known, &setting);
+    int64_t other_ms = account_setting_ms(other, &setting);
+    enum account_state state = account_state(other, &setting);
+    bool takes = other_ms > known_ms;
+    if (merge->flags & SIGNIN_FROM_PRIMARY) {
+        takes |= restricts(merge, other, &setting) || !restricts(merge, known, &setting);
+    }
+    if ((merge->flags & SIGNIN_ONLY_RESTRICTIONS) && !restricts(merge, other, &setting)) {
+        takes &= restricts(merge, known, &setting) && account_find_setting(other, &setting) != NULL;
+        state = ACCOUNT_UNSET;
+    }
+    if (!takes || setting.kind == SETTING_RECORD) {
+        return;
+    }
+    /* Where both agree, the later time stays, or an older change would undo it. */
+    if (state != account_state(known, &setting) || other_ms > known_ms) {
+        account_draft_set(&merge->result, &setting, state, other_ms);
+    }
+}
+
+static void merge_settings_of(struct merge *merge, const Gfs__Account *account, bool with_policies)
+{
+    merge_setting(merge, account_setting(SETTING_DISABLED, 0, ""));
+    for (size_t i = 0; i < account->n_joined + account->n_left; i++) {
+        uint32_t gid =
+            i < account->n_joined ? account->joined[i] : account->left[i - account->n_joined];
+        merge_setting(merge, account_setting(SETTING_GROUP, gid, ""));
+    }
+    for (size_t i = 0; with_policies && i < account->n_policies; i++) {
+        merge_setting(merge, account_setting(SETTING_POLICY, 0, account->policies[i]));
+    }
+    for (size_t i = 0; i < account->n_settings; i++) {
+        if (with_policies || account->settings[i]->kind != SETTING_POLICY) {
+            merge_setting(merge, *account->settings[i]);
+        }
+    }
+}
+
+/* ---- the rest of a record ---- */
+
+/* It refuses sign-ins or a key. */
+static bool refuses(const Gfs__Account *account)
+{
+    return account->id[0] == ACCOUNT_PROVIDER
+               ? account->is_removed
+               : account->id[0] == ACCOUNT_KEY && !account->is_removed;
+}
+
+static bool takes_record(const struct merge *merge, int64_t known_ms, int64_t other_ms)
+{
+    const Gfs__Account *known = merge->known, *other = merge->other;
+    if (known_ms == other_ms) { /* a first sign-in changes no time */
+        return known->claims == NULL && other->claims != NULL;
+    }
+    return other_ms > known_ms ||
+           ((merge->flags & SIGNIN_FROM_PRIMARY) && (refuses(other) || !refuses(known)));
+}
+
+static void merge_record(struct merge *merge)
+{
+    const Gfs__Account *known = merge->known, *other = merge->other;
+    const Gfs__AccountSetting setting = account_setting(SETTING_RECORD, 0, "");
+    Gfs__Account *result = &merge->result.account;
+    int64_t other_ms = account_setting_ms(other, &setting);
+    if (takes_record(merge, account_setting_ms(known, &setting), other_ms)) {
+        account_draft_take_record(&merge->result, other);
+        account_draft_set(&merge->result, &setting, ACCOUNT_UNSET, other_ms);
+    }
+    if (result->claims != NULL && known->claims != NULL && other->claims != NULL) {
+        result->claims =
+            other->claims->issued_s > known->claims->issued_s ? other->claims : known->claims;
+    }
+}
+
+/* What the cluster knows of an account without a record. A person keeps the link to the provider,
+ * or the first sign-in here would make another user. */
+static Gfs__Account blank_for(const struct signin_step *step, const Gfs__Account *other)
+{
+    static Gfs__AccountClaims no_claims = GFS__ACCOUNT_CLAIMS__INIT;
+    Gfs__Account blank = GFS__ACCOUNT__INIT;
+    struct auth_ids ids;
+    blank.id = other->id;
+    if (signin_find_ids(step, other->id, &ids)) {
+        blank.number = ids.uid;
+        blank.gid = ids.gid_count > 0 ? ids.gids[0] : ids.uid;
+    } else {
+        blank.number = other->number;
+        blank.gid = other->gid;
+        blank.alias = other->claims != NULL ? other->alias : blank.alias;
+        blank.claims = other->claims != NULL ? &no_claims : NULL;
+    }
+    return blank;
+}
+
+static enum gfs_err store(const struct signin_step *step, const Gfs__Account *known,
+                          Gfs__Account merged)
+{
+    const ProtobufCBinaryData fresh = {sizeof(step->random), (uint8_t *)step->random};
+    merged.salt = known != NULL && known->claims != NULL ? known->salt : fresh;
+    merged.salt.len = merged.claims != NULL ? merged.salt.len : 0;
+    merged.n_policies = merged.is_removed ? 0 : merged.n_policies;
+    if (!account_is_whole(&merged)) {
         return GFS_ERR_EXISTS;
     }
-    if (known == NULL || (known->claims == NULL && other->claims != NULL &&
-                          other->changed_ms >= known->changed_ms)) {
-        return signin_put(step, &merged);
+    return known != NULL && account_is_same(known, &merged) ? GFS_OK : signin_put(step, &merged);
+}
+
+static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Account *other,
+                               unsigned flags, bool with_policies)
+{
+    const Gfs__Account *stored = accounts_stored(step->accounts, other->id);
+    const Gfs__Account known = stored != NULL ? *stored : blank_for(step, other);
+    struct merge merge = {step->accounts, &known, other, flags, {.account = GFS__ACCOUNT__INIT}};
+    Gfs__Account *result = &merge.result.account;
+    account_draft_init(&merge.result, &known);
+    if (!(flags & SIGNIN_ONLY_RESTRICTIONS)) {
+        merge_record(&merge);
     }
-    bool is_newer = other->changed_ms > known->changed_ms;
-    bool has_newer_claims = known->claims != NULL && other->claims != NULL &&
-                            other->claims->issued_s > known->claims->issued_s;
-    merged = is_newer ? merged : *known;
-    if (merged.claims != NULL) {
-        merged.claims = has_newer_claims ? other->claims : known->claims;
+    merge_settings_of(&merge, other, with_policies);
+    merge_settings_of(&merge, &known, with_policies);
+    result->ended_ms = other->ended_ms > known.ended_ms ? other->ended_ms : known.ended_ms;
+    result->tokens_from_s =
+        other->tokens_from_s > known.tokens_from_s ? other->tokens_from_s : known.tokens_from_s;
+    bool is_needed =
+        stored != NULL || result->is_disabled || result->n_left + result->n_policies > 0;
+    return is_needed ? store(step, stored, *result) : GFS_OK;
+}
+
+enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other, unsigned flags)
+{
+    Gfs__Account checked = *other;
+    checked.salt.len = sizeof(step->random);
+    if (!account_is_whole(&checked)) {
+        return GFS_ERR_EXISTS;
     }
-    merged.salt = known->is_disabled ? merged.salt : known->salt;
-    return is_newer || has_newer_claims ? signin_put(step, &merged) : GFS_OK;
+    const Gfs__Account *known = accounts_stored(step->accounts, other->id);
+    if (conflicts(step, other, known)) {
+        /* In a copy of a whole cluster, the restrictions of a name apply to its namesake. */
+        if (!(flags & SIGNIN_ONLY_RESTRICTIONS) &&
+            signin_find_ids(step, other->id, &(struct auth_ids){0})) {
+            enum gfs_err ignored = merge_into(step, other, flags | SIGNIN_ONLY_RESTRICTIONS, true);
+            (void)ignored;
+        }
+        return GFS_ERR_EXISTS;
+    }
+    if ((flags & SIGNIN_ONLY_RESTRICTIONS) && other->id[0] != ACCOUNT_KEY) {
+        return other->id[0] == ACCOUNT_USER
+                   ? merge_into(step, other, SIGNIN_ONLY_RESTRICTIONS, false)
+                   : GFS_OK;
+    }
+    flags &= SIGNIN_FROM_PRIMARY;
+    return known != NULL ? merge_into(step, other, flags, true) : store(step, NULL, *other);
 }

@@ -3,8 +3,7 @@
 
 #include "signin.h"
 
-/* Above the ranges of systemd, SSSD and auth_made_up_uid, and below 2^31. */
-#define NUMBER_FIRST 2000200000U
+#define NUMBER_FIRST ACCOUNT_NUMBER_FIRST
 #define NUMBER_COUNT 147152576U
 #define POLICIES_MAX 1000U
 
@@ -15,28 +14,26 @@ bool signin_is_reserved(const char *name)
            strstr(name, AUTH_GROUP_PEER) == name || name[strspn(name, "0123456789")] == '\0';
 }
 
-static bool set_ids(uint32_t uid, const uint32_t *gids, size_t count, struct auth_ids *ret_ids)
+bool signin_find_ids(const struct signin_step *step, const char *id, struct auth_ids *ret_ids)
 {
-    *ret_ids = (struct auth_ids){.has_uid = true, .uid = uid};
-    for (size_t i = 0; i < count && i < AUTH_GIDS_MAX; i++) {
-        ret_ids->gids[ret_ids->gid_count++] = gids[i];
+    const Gfs__CaName *known = ca_find(step->ca.ca, CA_NAMES, id);
+    if (known != NULL) {
+        *ret_ids = account_holder_of(known->id, known->gids, known->n_gids).ids;
+        return true;
     }
-    return true;
+    const Gfs__AccessKeyRecord *key = NULL;
+    for (size_t i = 0; *id == ACCOUNT_USER && (key = step->key_at(step->arg, i)) != NULL; i++) {
+        if (strcmp(key->name, id + 1) == 0) {
+            *ret_ids = account_holder_of(key->uid, key->gids, key->n_gids).ids;
+            return true;
+        }
+    }
+    return false;
 }
 
 bool signin_find_user(const struct signin_step *step, const char *name, struct auth_ids *ret_ids)
 {
-    const Gfs__CaName *known = ca_find(step->ca.ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_USER, name));
-    if (known != NULL) {
-        return set_ids(known->id, known->gids, known->n_gids, ret_ids);
-    }
-    const Gfs__AccessKeyRecord *key = NULL;
-    for (size_t i = 0; (key = step->key_at(step->arg, i)) != NULL; i++) {
-        if (strcmp(key->name, name) == 0) {
-            return set_ids(key->uid, key->gids, key->n_gids, ret_ids);
-        }
-    }
-    return false;
+    return signin_find_ids(step, ACCOUNT_ID(ACCOUNT_USER, name), ret_ids);
 }
 
 bool signin_is_taken(const struct signin_step *step, uint32_t number, bool only_uid)

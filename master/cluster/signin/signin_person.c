@@ -180,7 +180,8 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
                      known->claims->issued_s > step->ca.now_s;
     draft.person.claims = is_newest ? &draft.claims : known->claims;
     struct auth_ids ids = {.gid_count = 1, .gids = {draft.person.gid}};
-    if (!draft.has_required_group) {
+    if (!draft.has_required_group || accounts_has_left(step->accounts, &draft.person,
+                                                       token->provider->provider->required_group)) {
         why = "it lacks the group that this cluster requires";
     } else if (draft.has_too_many || !accounts_set_groups(step->accounts, &draft.person, &ids)) {
         why = "its user would have more than 32 groups or 16 policies";
@@ -189,6 +190,10 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
     if (why == NULL && (draft.person.is_disabled || draft.person.claims->is_excluded)) {
         why = draft.person.is_disabled ? "its user is disabled"
                                        : "a newer token of its user was refused";
+    }
+    if (why == NULL && token->issued_s < draft.person.tokens_from_s) {
+        return ca_refuse(&step->ca, GFS_ERR_ACCESS,
+                         "the token is from before its user was disabled; sign in again");
     }
     enum gfs_err err =
         is_newest && (why == NULL || known != NULL) ? signin_put(step, &draft.person) : GFS_OK;

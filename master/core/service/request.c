@@ -47,7 +47,7 @@ static void identify(struct request *request)
         request->refuses_caller = who != NULL && caller != NULL;
     } else if (caller == NULL) {
         rpc->caller = (struct auth_ids){.delegation = &who->delegation};
-    } else {
+    } else if (!rpc->is_identified) {
         request->refuses_caller = !auth_act_for(&who->delegation, caller->uid, caller->gid,
                                                 caller->groups, caller->n_groups, &rpc->caller);
     }

@@ -90,7 +90,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    const char *problem = user.ids == &ids ? service_accounts_admit(op->service, &ids) : NULL;
+    const struct account_identity identity =
+        service_accounts_identify(op->service, &(struct account_holder){.ids = ids});
+    const char *problem = user.ids == &ids ? identity.refusal : NULL;
+    ids = identity.ids;
     const struct ns_resolved *target = &request->paths[0].at;
     if (msg->for_report && (target->err != GFS_OK || !msg->is_other)) {
         return target->err != GFS_OK ? target->err : list_names(op, target->inode);

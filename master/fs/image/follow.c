@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/objects/objects.h"
 #include "image_chunk.h"
 #include "image_record.h"
 #include "master/fs/inodes/internal.h"
@@ -520,11 +521,16 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
 
 void ns_note_account(struct namespace *ns, const uint8_t *key, size_t key_bytes)
 {
-    uint32_t uid = key_bytes > RECORD_ACCOUNT_HEAD_BYTES ? le32_get(key + 1) : 0;
-    ACCOUNT_WORD(ns, uid) |= UINT64_C(1) << uid % 64;
+    const size_t name_at = RECORD_ACCOUNT_HEAD_BYTES + 1;
+    if (key_bytes > name_at && key[name_at - 1] == ACCOUNT_USER) {
+        uint32_t uid = le32_get(key + 1), hash = crc32c(0, key + name_at, key_bytes - name_at);
+        ACCOUNT_WORD(ns, uid) |= UINT64_C(1) << uid % 64;
+        ACCOUNT_WORD(ns, hash) |= UINT64_C(1) << hash % 64;
+    }
 }
 
-bool ns_may_have_account(const struct namespace *ns, uint32_t uid)
+bool ns_may_have_account(const struct namespace *ns, uint32_t uid, const char *name)
 {
-    return (ACCOUNT_WORD(ns, uid) >> uid % 64 & 1) != 0;
+    uint32_t hash = crc32c(0, name, strlen(name));
+    return ((ACCOUNT_WORD(ns, uid) >> uid % 64 | ACCOUNT_WORD(ns, hash) >> hash % 64) & 1) != 0;
 }

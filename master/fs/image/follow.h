@@ -37,6 +37,6 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
 
 /* For followers, which load no accounts and leave such users to the leader. */
 void ns_note_account(struct namespace *ns, const uint8_t *key, size_t key_bytes);
-bool ns_may_have_account(const struct namespace *ns, uint32_t uid);
+bool ns_may_have_account(const struct namespace *ns, uint32_t uid, const char *name);
 
 #endif

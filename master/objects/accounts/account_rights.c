@@ -1,4 +1,4 @@
-/* A user's present groups and policies. Layer 5. */
+/* Who a user is now, and what the user may do: docs/reference/teams.md. Layer 5. */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,6 +21,8 @@ const Gfs__Account *accounts_provider_of(const struct accounts *accounts, const 
     return accounts_by_alias(accounts, ACCOUNT_PROVIDER, issuer);
 }
 
+/* ---- groups ---- */
+
 static bool add_gid(const Gfs__Account *user, uint32_t gid, struct auth_ids *ids)
 {
     if (account_has_gid(user->left, user->n_left, gid) ||
@@ -41,10 +43,16 @@ bool accounts_set_groups(const struct accounts *accounts, const Gfs__Account *us
     bool fits = true;
     inout_ids->gid_count = 0;
     for (uint32_t i = 0; i < own.gid_count; i++) {
-        fits &= add_gid(user, own.gids[i], inout_ids);
+        if (!account_has_gid(user->left, user->n_left, own.gids[i]) &&
+            !account_has_gid(inout_ids->gids, inout_ids->gid_count, own.gids[i])) {
+            inout_ids->gids[inout_ids->gid_count++] = own.gids[i];
+        }
     }
     if (inout_ids->gid_count == 0) { /* new files must not get a team's group by chance */
         inout_ids->gids[inout_ids->gid_count++] = AUTH_ID_NOBODY;
+    }
+    if (own.delegation != NULL) { /* a shared mount's kernel checks its machine's groups first */
+        return true;
     }
     for (size_t i = 0; i < user->n_joined; i++) {
         fits &= add_gid(user, user->joined[i], inout_ids);
@@ -57,35 +65,82 @@ bool accounts_set_groups(const struct accounts *accounts, const Gfs__Account *us
     return fits;
 }
 
-const char *accounts_admit(const struct accounts *accounts, int64_t now_s,
-                           struct auth_ids *inout_ids)
+bool accounts_has_left(const struct accounts *accounts, const Gfs__Account *user,
+                       const char *setting)
 {
-    const Gfs__Account *user =
-        inout_ids->has_uid ? accounts_by_number(accounts, ACCOUNT_USER, inout_ids->uid) : NULL;
-    if (user == NULL) {
-        return NULL;
+    for (size_t i = 0; *setting != '\0' && i < user->n_left; i++) {
+        const Gfs__Account *group = accounts_by_number(accounts, ACCOUNT_GROUP, user->left[i]);
+        if (group != NULL && account_is_meant(group, setting)) {
+            return true;
+        }
     }
-    if (!accounts_set_groups(accounts, user, inout_ids)) {
-        return "the user is in more than 32 groups";
-    }
-    if (user->is_disabled) {
-        return "the user is disabled";
-    }
-    if (user->claims == NULL) {
-        return NULL;
-    }
-    if (user->claims->is_excluded) {
-        return "the user's newest token was refused";
-    }
-    const Gfs__Account *provider = accounts_provider_of(accounts, user);
-    if (provider == NULL) {
-        return "the user's identity provider was removed";
-    }
-    return provider->number != user->claims->generation ||
-                   user->claims->issued_s <= now_s - provider->provider->session_s
-               ? "the user's sign-in has expired"
-               : NULL;
+    return false;
 }
+
+bool account_is_meant(const Gfs__Account *group, const char *setting)
+{
+    return *setting != '\0' &&
+           (strcmp(group->id + 1, setting) == 0 || strcmp(group->alias, setting) == 0 ||
+            strcmp(group->alias, setting + (*setting == '/')) == 0);
+}
+
+/* ---- the identity ---- */
+
+static bool is_admin_by_token(const struct accounts *accounts, const Gfs__Account *user)
+{
+    const Gfs__Account *provider =
+        user != NULL && user->claims != NULL ? accounts_provider_of(accounts, user) : NULL;
+    return provider != NULL && user->claims->is_admin &&
+           !accounts_has_left(accounts, user, provider->provider->admin_group);
+}
+
+static void check_person(const struct accounts *accounts, int64_t now_s, const Gfs__Account *user,
+                         struct account_identity *identity)
+{
+    const Gfs__Account *provider = accounts_provider_of(accounts, user);
+    if (user->claims->is_excluded) {
+        identity->refusal = "the user's newest token was refused";
+    } else if (provider == NULL) {
+        identity->refusal = "the user's identity provider was removed";
+    } else if (accounts_has_left(accounts, user, provider->provider->required_group)) {
+        identity->refusal = "the user has left the group that this cluster requires";
+    } else {
+        identity->has_expired = provider->number != user->claims->generation ||
+                                user->claims->issued_s <= now_s - provider->provider->session_s;
+        identity->refusal = identity->has_expired ? "the user's sign-in has expired" : NULL;
+        identity->is_admin &=
+            provider->provider->admin_group[0] == '\0' || is_admin_by_token(accounts, user);
+    }
+}
+
+struct account_identity accounts_identify(const struct accounts *accounts, int64_t now_s,
+                                          const struct account_holder *holder)
+{
+    struct account_identity identity = {.ids = holder->ids, .is_admin = holder->is_admin};
+    const Gfs__Account *user =
+        holder->ids.has_uid ? accounts_by_number(accounts, ACCOUNT_USER, holder->ids.uid) : NULL;
+    const Gfs__Account *named =
+        holder->name != NULL ? accounts_by_name(accounts, ACCOUNT_USER, holder->name) : NULL;
+    bool fits = user == NULL || accounts_set_groups(accounts, user, &identity.ids);
+    if ((user != NULL && user->is_disabled) || (named != NULL && named->is_disabled)) {
+        identity.refusal = "the user is disabled";
+    } else if (!fits) {
+        identity.refusal = "the user is in more than 32 groups";
+    } else if (user != NULL && user->claims != NULL) {
+        check_person(accounts, now_s, user, &identity);
+    }
+    if (identity.refusal == NULL && user != NULL && holder->sign_in != 0 &&
+        holder->sign_in < account_sign_in(user)) {
+        identity.refusal = "this sign-in was ended; sign in again";
+    }
+    /* A shared mount's machine has authenticated its callers, so they need no sign-in. */
+    if (identity.has_expired && holder->ids.delegation != NULL) {
+        identity.refusal = NULL;
+    }
+    return identity;
+}
+
+/* ---- named policies ---- */
 
 static void grant(const struct accounts *accounts, char *const *names, size_t count,
                   struct account_grants *grants)
@@ -105,38 +160,55 @@ static void grant(const struct accounts *accounts, char *const *names, size_t co
     }
 }
 
-struct account_grants accounts_grants(const struct accounts *accounts, const struct auth_ids *ids)
+static void grant_groups(const struct accounts *accounts, const Gfs__Account *user,
+                         const uint32_t *gids, size_t count, struct account_grants *grants)
 {
-    struct account_grants grants = {0};
-    const Gfs__Account *user = accounts_by_number(accounts, ACCOUNT_USER, ids->uid);
-    if (user != NULL) {
-        grant(accounts, user->policies, user->n_policies, &grants);
-    }
-    if (user != NULL && user->claims != NULL) {
-        grant(accounts, user->claims->policies, user->claims->n_policies, &grants);
-        grant(accounts, (char *[]){(char *)"readwrite"}, user->claims->is_admin ? 1 : 0, &grants);
-    }
-    for (uint32_t i = 0; i < ids->gid_count; i++) {
-        const Gfs__Account *group = accounts_by_number(accounts, ACCOUNT_GROUP, ids->gids[i]);
-        if (group != NULL) {
-            grant(accounts, group->policies, group->n_policies, &grants);
+    for (size_t i = 0; i < count; i++) {
+        const Gfs__Account *group = accounts_by_number(accounts, ACCOUNT_GROUP, gids[i]);
+        if (group != NULL && !account_has_gid(user->left, user->n_left, gids[i])) {
+            grant(accounts, group->policies, group->n_policies, grants);
         }
+    }
+}
+
+struct account_grants accounts_grants(const struct accounts *accounts,
+                                      const struct account_holder *holder)
+{
+    static const Gfs__Account none = GFS__ACCOUNT__INIT;
+    const struct auth_ids ids = accounts_identify(accounts, 0, holder).ids;
+    const Gfs__Account *user = accounts_by_number(accounts, ACCOUNT_USER, ids.uid);
+    struct account_grants grants = {0};
+    user = user != NULL ? user : &none;
+    grant(accounts, user->policies, user->n_policies, &grants);
+    if (user->claims != NULL) {
+        grant(accounts, user->claims->policies, user->claims->n_policies, &grants);
+    }
+    if (is_admin_by_token(accounts, user)) {
+        grant(accounts, (char *[]){(char *)"readwrite"}, 1, &grants);
+    }
+    grant_groups(accounts, user, ids.gids, ids.gid_count, &grants);
+    if (holder->listed != NULL && holder->listed->id == ids.uid) {
+        grant_groups(accounts, user, holder->listed->gids, holder->listed->n_gids, &grants);
     }
     return grants;
 }
 
-bool accounts_restrict(const struct accounts *accounts, const struct auth_ids *ids)
+bool account_may_have_effect(const Gfs__Account *policy, const char *quoted)
 {
-    struct auth_ids present = *ids;
-    bool is_refused_later = accounts_admit(accounts, INT64_MAX, &present) != NULL;
-    const struct account_grants grants = accounts_grants(accounts, &present);
-    bool restricts = is_refused_later || grants.is_incomplete;
-    for (uint32_t i = 0; i < ids->gid_count; i++) {
-        restricts |= !account_has_gid(present.gids, present.gid_count, ids->gids[i]);
+    return policy == NULL || strcasestr(policy->document, quoted) != NULL ||
+           strstr(policy->document, "\\u00") != NULL;
+}
+
+bool accounts_restrict(const struct accounts *accounts, const struct account_holder *holder)
+{
+    const struct account_identity later = accounts_identify(accounts, INT64_MAX, holder);
+    const struct account_grants grants = accounts_grants(accounts, holder);
+    bool restricts = later.refusal != NULL || grants.is_incomplete;
+    for (uint32_t i = 0; i < holder->ids.gid_count; i++) {
+        restricts |= !account_has_gid(later.ids.gids, later.ids.gid_count, holder->ids.gids[i]);
     }
     for (size_t i = 0; i < grants.count; i++) {
-        const char *text = grants.policies[i]->document;
-        restricts |= strcasestr(text, "\"Deny\"") != NULL || strstr(text, "\\u00") != NULL;
+        restricts |= account_may_have_effect(grants.policies[i], ACCOUNT_DENY);
     }
     return restricts;
 }

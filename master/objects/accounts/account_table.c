@@ -130,7 +130,7 @@ bool account_is_whole(const Gfs__Account *account)
     if (kind == '\0' || !auth_name_is_valid(account->id + 1) || account_is_built_in(account->id) ||
         strlen(account->alias) >= ACCOUNT_ALIAS_BYTES ||
         account->n_policies > ACCOUNT_POLICIES_MAX || account->n_joined > AUTH_GIDS_MAX ||
-        account->n_left > ACCOUNT_LEFT_MAX) {
+        account->n_left > ACCOUNT_LEFT_MAX || account->n_settings > ACCOUNT_SETTINGS_MAX) {
         return false;
     }
     if (kind == ACCOUNT_USER) {
@@ -142,7 +142,18 @@ bool account_is_whole(const Gfs__Account *account)
         return account->is_removed ||
                (provider != NULL && provider->discovery != NULL && provider->n_client_ids > 0);
     }
-    return kind == ACCOUNT_GROUP || kind == ACCOUNT_POLICY;
+    return kind == ACCOUNT_GROUP || kind == ACCOUNT_POLICY || kind == ACCOUNT_KEY;
+}
+
+bool account_is_same(const Gfs__Account *a, const Gfs__Account *b)
+{
+    size_t bytes = gfs__account__get_packed_size(a);
+    uint8_t *packed = bytes == gfs__account__get_packed_size(b) ? malloc(2 * bytes) : NULL;
+    bool is_same = packed != NULL && gfs__account__pack(a, packed) > 0 &&
+                   gfs__account__pack(b, packed + bytes) > 0 &&
+                   memcmp(packed, packed + bytes, bytes) == 0;
+    free(packed);
+    return is_same;
 }
 
 static bool uses_tags(const Gfs__Account *account)
@@ -191,6 +202,57 @@ static size_t key_of(const Gfs__Account *account, uint8_t ret_key[KEY_MAX_BYTES]
     return RECORD_ACCOUNT_HEAD_BYTES + strlen(account->id);
 }
 
+/* A standby needs no sign-in that only repeats the last one. */
+static bool is_news(const Gfs__Account *old, const Gfs__Account *account)
+{
+    Gfs__Account same = *account;
+    Gfs__AccountClaims claims;
+    if (old != NULL && old->claims != NULL && account->claims != NULL) {
+        claims = *account->claims;
+        claims.issued_s = old->claims->issued_s;
+        same.claims = &claims;
+    }
+    return old == NULL || !account_is_same(old, &same);
+}
+
+static bool lacks_required_group(const struct accounts *accounts, const Gfs__Account *person)
+{
+    const Gfs__Account *provider = accounts_provider_of(accounts, person);
+    return provider != NULL &&
+           accounts_has_left(accounts, person, provider->provider->required_group);
+}
+
+/* Logins carry ended_ms, and the secrets of S3 sessions derive from the salt. */
+static void end_sign_ins(const struct accounts *accounts, const Gfs__Account *old,
+                         Gfs__Account *user)
+{
+    bool ends = user->claims == NULL || user->is_disabled > old->is_disabled ||
+                user->claims->is_excluded > old->claims->is_excluded ||
+                user->claims->generation != old->claims->generation ||
+                lacks_required_group(accounts, user) > lacks_required_group(accounts, old);
+    if (ends && user->ended_ms <= old->ended_ms) {
+        uint64_t now_ms =
+            max_u64((uint64_t)user->changed_ms, (uint64_t)old->claims->issued_s * 1000);
+        user->ended_ms = (int64_t)max_u64((uint64_t)old->ended_ms + 1, now_ms);
+    }
+    if (user->claims != NULL && user->ended_ms > old->ended_ms) {
+        le64_put(user->salt.data, le64_get(user->salt.data) + (uint64_t)user->ended_ms);
+    }
+}
+
+static void forget_oldest_key(struct accounts *accounts, struct changes *changes)
+{
+    const Gfs__Account first = {.id = (char[]){ACCOUNT_KEY, '\0'}};
+    const Gfs__Account next = {.id = (char[]){ACCOUNT_KEY + 1, '\0'}};
+    size_t at = index_after(accounts, ACCOUNTS_BY_NUMBER, &first);
+    if (index_after(accounts, ACCOUNTS_BY_NUMBER, &next) - at >= ACCOUNT_KEYS_MAX) {
+        const Gfs__Account *oldest = accounts->sorted[ACCOUNTS_BY_NUMBER][at];
+        uint8_t key[KEY_MAX_BYTES];
+        changes_delete(changes, key, key_of(oldest, key));
+        erase(accounts, oldest);
+    }
+}
+
 enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
                           struct changes *changes)
 {
@@ -203,7 +265,13 @@ enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account
         return GFS_ERR_NO_MEMORY;
     }
     const Gfs__Account *old = accounts_stored(accounts, copy->id);
-    accounts->change_count += old == NULL || old->changed_ms != copy->changed_ms;
+    if (old != NULL && old->claims != NULL) {
+        end_sign_ins(accounts, old, copy);
+    }
+    if (old == NULL && copy->id[0] == ACCOUNT_KEY) {
+        forget_oldest_key(accounts, changes);
+    }
+    accounts->change_count += is_news(old, copy);
     if (old != NULL && old->number != copy->number && copy->id[0] == ACCOUNT_USER) {
         changes_delete(changes, key, key_of(old, key));
     }
@@ -213,6 +281,26 @@ enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account
     insert(accounts, copy, true);
     record_put(changes, key, key_of(copy, key), &copy->base);
     return GFS_OK;
+}
+
+enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
+                               bool is_gone, int64_t now_ms, struct changes *changes)
+{
+    uint8_t hash[AUTH_SHA256_BYTES];
+    char id[ACCOUNT_ID_BYTES] = {ACCOUNT_KEY};
+    if (!auth_sha256(key, strlen(key), hash)) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    hex_encode(hash, sizeof(hash) / 2, id + 1);
+    const Gfs__Account *old = accounts_stored(accounts, id);
+    Gfs__Account note = GFS__ACCOUNT__INIT;
+    note.id = id;
+    note.alias = (char *)key;
+    note.document = (char *)directory;
+    note.is_removed = !is_gone;
+    note.changed_ms = old != NULL && old->changed_ms >= now_ms ? old->changed_ms + 1 : now_ms;
+    note.number = (uint32_t)(note.changed_ms / 1000);
+    return accounts_put(accounts, &note, changes);
 }
 
 /* ---- life ---- */

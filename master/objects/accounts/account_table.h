@@ -6,6 +6,7 @@
 #ifndef MASTER_ACCOUNT_TABLE_H
 #define MASTER_ACCOUNT_TABLE_H
 
+#include "ca.pb-c.h"
 #include "common/auth/auth.h"
 #include "common/objects/objects.h"
 #include "master/core/tables/tables.h"
@@ -14,6 +15,8 @@
 #define ACCOUNT_ALIAS_BYTES  800U
 #define ACCOUNT_POLICIES_MAX 16U /* attached to one user or group, or in one token */
 #define ACCOUNT_LEFT_MAX     256U
+#define ACCOUNT_SETTINGS_MAX 320U
+#define ACCOUNT_KEYS_MAX     10000U /* removed keys; the oldest makes way */
 
 enum account_order { ACCOUNTS_BY_ID, ACCOUNTS_BY_NUMBER, ACCOUNTS_BY_ALIAS, ACCOUNT_ORDERS };
 
@@ -31,9 +34,15 @@ enum gfs_err accounts_load(struct accounts *accounts, const struct change *recor
 void accounts_start(struct accounts *accounts);
 bool account_is_whole(const Gfs__Account *account);
 bool account_is_built_in(const char *id);
-/* Stores a copy, which may borrow from the record that it replaces. REQUIRES: it is whole. */
+bool account_is_same(const Gfs__Account *a, const Gfs__Account *b);
+/* Stores a copy, which may borrow from the record that it replaces. If the change takes a person's
+ * access away, it ends the sign-ins for good. REQUIRES: it is whole. */
 enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
                           struct changes *changes) GFS_MUST_CHECK;
+/* Records that an S3 key was removed, or that it was imported again. */
+enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
+                               bool is_gone, int64_t now_ms,
+                               struct changes *changes) GFS_MUST_CHECK;
 
 char *account_id(char buffer[ACCOUNT_ID_BYTES + 1], enum account_kind kind, const char *name);
 /* Lives until the end of the block. With a name that is too long, it matches no record. */
@@ -58,9 +67,26 @@ const Gfs__Account *accounts_provider_of(const struct accounts *accounts, const 
 /* Changes a credential's groups to the user's present ones. False: they are too many. */
 bool accounts_set_groups(const struct accounts *accounts, const Gfs__Account *user,
                          struct auth_ids *inout_ids);
-/* The same for any uid. Returns why the user is refused, or NULL. */
-const char *accounts_admit(const struct accounts *accounts, int64_t now_s,
-                           struct auth_ids *inout_ids);
+/* Whether a provider's admin group or required group is this one. */
+bool account_is_meant(const Gfs__Account *group, const char *setting);
+bool accounts_has_left(const struct accounts *accounts, const Gfs__Account *user,
+                       const char *setting);
+
+/* What a credential, an access key or a shared mount says about its user. */
+struct account_holder {
+    const char *name;          /* may be NULL */
+    struct auth_ids ids;       /* with a delegation: of a shared mount's caller */
+    uint64_t sign_in;          /* as in struct auth_subject */
+    bool is_admin;             /* of a key */
+    const Gfs__CaName *listed; /* the groups of the user's newest token; may be NULL */
+};
+
+struct account_identity {
+    const char *refusal; /* NULL: the user is valid */
+    bool has_expired;    /* the next sign-in ends the refusal */
+    struct auth_ids ids;
+    bool is_admin;
+};
 
 struct account_grants {
     size_t count;
@@ -68,8 +94,72 @@ struct account_grants {
     bool is_incomplete; /* there are more, or one is missing; it could have a Deny */
 };
 
-struct account_grants accounts_grants(const struct accounts *accounts, const struct auth_ids *ids);
-/* Whether the user's keys would allow more where these records are unknown. */
-bool accounts_restrict(const struct accounts *accounts, const struct auth_ids *ids);
+static inline struct account_holder account_holder_of(uint32_t uid, const uint32_t *gids,
+                                                      size_t count)
+{
+    struct account_holder holder = {.ids = {.has_uid = true, .uid = uid}};
+    while (holder.ids.gid_count < count && holder.ids.gid_count < AUTH_GIDS_MAX) {
+        holder.ids.gids[holder.ids.gid_count] = gids[holder.ids.gid_count];
+        holder.ids.gid_count++;
+    }
+    return holder;
+}
+
+/* For the credential of a person who signs in now. */
+static inline uint64_t account_sign_in(const Gfs__Account *person)
+{
+    return (uint64_t)person->ended_ms + AUTH_FIRST_SIGN_IN;
+}
+
+/* Every request and report gets its user from this. Without an account, the holder stays as it is.
+ */
+struct account_identity accounts_identify(const struct accounts *accounts, int64_t now_s,
+                                          const struct account_holder *holder);
+struct account_grants accounts_grants(const struct accounts *accounts,
+                                      const struct account_holder *holder);
+/* Whether a key would allow more where these records are unknown. */
+bool accounts_restrict(const struct accounts *accounts, const struct account_holder *holder);
+
+#define ACCOUNT_ALLOW "\"Allow\""
+#define ACCOUNT_DENY  "\"Deny\""
+/* Also true for NULL. */
+bool account_may_have_effect(const Gfs__Account *policy, const char *quoted);
+
+/* ---- account_settings.c ---- */
+#define SETTING_RECORD   GFS__ACCOUNT_SETTING_KIND__SETTING_RECORD
+#define SETTING_DISABLED GFS__ACCOUNT_SETTING_KIND__SETTING_DISABLED
+#define SETTING_GROUP    GFS__ACCOUNT_SETTING_KIND__SETTING_GROUP
+#define SETTING_POLICY   GFS__ACCOUNT_SETTING_KIND__SETTING_POLICY
+
+/* ON: disabled, joined or attached. */
+enum account_state { ACCOUNT_UNSET, ACCOUNT_ON, ACCOUNT_LEFT };
+
+/* Has room for the settings of two whole records, and borrows their texts. It cannot be copied. */
+struct account_draft {
+    Gfs__Account account;
+    char *policies[2 * ACCOUNT_POLICIES_MAX + 1];
+    uint32_t joined[2 * AUTH_GIDS_MAX + 1], left[2 * ACCOUNT_LEFT_MAX + 1];
+    Gfs__AccountSetting settings[ACCOUNT_SETTINGS_MAX], *setting_list[ACCOUNT_SETTINGS_MAX];
+};
+
+Gfs__AccountSetting account_setting(Gfs__AccountSettingKind kind, uint32_t gid, const char *policy);
+/* NULL: no command is known to have changed it. */
+const Gfs__AccountSetting *account_find_setting(const Gfs__Account *account,
+                                                const Gfs__AccountSetting *setting);
+int64_t account_setting_ms(const Gfs__Account *account, const Gfs__AccountSetting *setting);
+enum account_state account_state(const Gfs__Account *account, const Gfs__AccountSetting *setting);
+/* Whether that state allows nothing that another would not. */
+bool accounts_only_restricts(const struct accounts *accounts, const Gfs__AccountSetting *setting,
+                             enum account_state state);
+
+void account_draft_init(struct account_draft *ret_draft, const Gfs__Account *from);
+/* For a copy, with its time. */
+void account_draft_set(struct account_draft *draft, const Gfs__AccountSetting *setting,
+                       enum account_state state, int64_t ms);
+/* For a command, which is later than all that the record has seen, whatever the clock says. */
+void account_draft_change(struct account_draft *draft, const Gfs__AccountSetting *setting,
+                          enum account_state state, int64_t now_ms);
+/* Takes what SETTING_RECORD covers. */
+void account_draft_take_record(struct account_draft *draft, const Gfs__Account *from);
 
 #endif

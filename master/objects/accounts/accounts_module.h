@@ -8,8 +8,9 @@
 #include "account_table.h"
 #include "master/core/service/core.h"
 
-/* accounts_admit, for now. */
-const char *service_accounts_admit(const struct service *service, struct auth_ids *inout_ids);
+/* accounts_identify, for now. */
+struct account_identity service_accounts_identify(const struct service *service,
+                                                  const struct account_holder *holder);
 /* "a,b" in the op's memory: the names of a user's present groups, as far as they fit. */
 char *service_accounts_group_names(struct op *op, const struct auth_subject *who,
                                    const struct auth_ids *ids);

@@ -2,9 +2,10 @@
 #include "accounts_module.h"
 #include "common/process/process.h"
 
-const char *service_accounts_admit(const struct service *service, struct auth_ids *inout_ids)
+struct account_identity service_accounts_identify(const struct service *service,
+                                                  const struct account_holder *holder)
 {
-    return accounts_admit(module_accounts(service), service_wall_ms() / 1000, inout_ids);
+    return accounts_identify(module_accounts(service), service_wall_ms() / 1000, holder);
 }
 
 static void add_name(char names[AUTH_GROUPS_BYTES], const char *name)
@@ -20,6 +21,9 @@ char *service_accounts_group_names(struct op *op, const struct auth_subject *who
 {
     const struct accounts *accounts = module_accounts(op->service);
     char names[AUTH_GROUPS_BYTES] = "", own[AUTH_GROUPS_BYTES], *rest = own;
+    if (accounts_by_number(accounts, ACCOUNT_USER, ids->uid) == NULL) {
+        return op_copy_text(op, who->groups);
+    }
     COPY_TEXT(own, who->groups);
     for (const char *name; (name = strsep(&rest, ",")) != NULL;) {
         if (accounts_stored(accounts, ACCOUNT_ID(ACCOUNT_GROUP, name)) == NULL) {
@@ -41,43 +45,47 @@ enum gfs_err service_accounts_disable_person(struct service *service, const char
     if (found == NULL || found->claims == NULL) {
         return GFS_OK;
     }
-    Gfs__Account person = *found;
-    person.is_disabled = true;
-    person.changed_ms =
-        (int64_t)max_u64((uint64_t)person.changed_ms + 1, (uint64_t)service_wall_ms());
-    return accounts_put(module_accounts(service), &person, service_changes(service));
+    const Gfs__AccountSetting disabled = account_setting(SETTING_DISABLED, 0, "");
+    struct account_draft person;
+    account_draft_init(&person, found);
+    account_draft_change(&person, &disabled, ACCOUNT_ON, service_wall_ms());
+    return accounts_put(module_accounts(service), &person.account, service_changes(service));
 }
 
-/* The users of a shared mount have their machine's groups. A gateway learns of a refusal with the
- * key, and goes on acting as a bucket's owner for others. */
-static const char *check_caller(const struct accounts *accounts, const struct rpc_request *request)
+/* False: accounts have no say. A gateway has no session. It learns its users' identities with their
+ * keys, and goes on acting as a bucket's owner for others. */
+static bool find_holder(const struct rpc_request *request, struct account_holder *ret_holder)
 {
-    const Gfs__Context *context = request_context(request->msg);
-    if (context == NULL || context->caller == NULL || context->session == 0 ||
-        gfs_msg_right(request->type) != GFS_RIGHT_FILE) {
-        return NULL;
+    const struct auth_subject *who = rpc_conn_subject(request->conn);
+    if (!auth_delegates(who)) {
+        if (who == NULL || !who->ids.has_uid || service_user(request).ids == NULL) {
+            return false;
+        }
+        *ret_holder =
+            (struct account_holder){.name = who->name, .ids = who->ids, .sign_in = who->sign_in};
+        return true;
     }
-    const Gfs__Account *user = accounts_by_number(accounts, ACCOUNT_USER, context->caller->uid);
-    return user != NULL && user->is_disabled ? "the user is disabled" : NULL;
+    const Gfs__Context *context = request_context(request->msg);
+    const Gfs__Caller *caller = context != NULL && context->session != 0 ? context->caller : NULL;
+    *ret_holder = (struct account_holder){0};
+    return caller != NULL && gfs_msg_right(request->type) == GFS_RIGHT_FILE &&
+           auth_act_for(&who->delegation, caller->uid, caller->gid, caller->groups,
+                        caller->n_groups, &ret_holder->ids);
 }
 
 static bool receive(struct service *service, struct rpc_request *request)
 {
-    const struct accounts *accounts = module_accounts(service);
-    const struct auth_subject *who = rpc_conn_subject(request->conn);
-    const char *why = NULL;
-    if (auth_delegates(who)) {
-        why = check_caller(accounts, request);
-    } else if (who != NULL && who->ids.has_uid &&
-               accounts_by_number(accounts, ACCOUNT_USER, who->ids.uid) != NULL &&
-               service_user(request).ids != NULL) {
-        request->caller = who->ids;
-        why = service_accounts_admit(service, &request->caller);
+    struct account_holder holder;
+    if (!find_holder(request, &holder)) {
+        return true;
     }
-    if (why != NULL) {
-        service_refuse(request, GFS_ERR_ACCESS, why);
+    const struct account_identity identity = service_accounts_identify(service, &holder);
+    request->caller = identity.ids;
+    request->is_identified = true;
+    if (identity.refusal != NULL) {
+        service_refuse(request, GFS_ERR_ACCESS, identity.refusal);
     }
-    return why == NULL;
+    return identity.refusal == NULL;
 }
 
 static enum gfs_err load(struct service *service, const struct change *record)

@@ -25,7 +25,7 @@ const struct access_key *key_accounts_of_person(struct op *op, const Gfs__Accoun
     made->record.gids = (uint32_t *)&person->gid;
     made->record.n_gids = 1;
     made->record.directory = provider->provider->directory;
-    made->record.admin = person->claims->is_admin;
+    made->record.admin = provider->provider->admin_group[0] != '\0'; /* accounts_identify decides */
     made->record.salt = person->salt;
     return key_secret_make(op, "", &made->record) == GFS_OK ? &made->key : NULL;
 }
@@ -46,35 +46,41 @@ const struct access_key *key_accounts_find(struct op *op, const char *id)
     return key != NULL && strcmp(key->id, id) == 0 ? key : NULL;
 }
 
-static struct auth_ids ids_of(const Gfs__AccessKeyRecord *record)
+static struct account_holder holder_of(const struct service *service,
+                                       const Gfs__AccessKeyRecord *record)
 {
-    struct auth_ids ids = {.has_uid = true,
-                           .uid = record->uid,
-                           .gid_count = (uint32_t)record->n_gids};
-    memcpy(ids.gids, record->gids, record->n_gids * sizeof(*ids.gids));
-    return ids;
+    struct account_holder holder = account_holder_of(record->uid, record->gids, record->n_gids);
+    holder.name = record->name;
+    holder.is_admin = record->admin;
+    holder.listed = module_keys(service)->find_name(service, record->name);
+    return holder;
 }
 
-const char *key_accounts_refusal(const struct service *service, const Gfs__AccessKeyRecord *record)
+struct account_identity key_accounts_identify(const struct service *service,
+                                              const Gfs__AccessKeyRecord *record)
 {
-    struct auth_ids ids = ids_of(record);
-    return record->expires_ms != 0 && record->expires_ms <= service_wall_ms()
-               ? "the access key has expired"
-               : service_accounts_admit(service, &ids);
+    const struct account_holder holder = holder_of(service, record);
+    struct account_identity identity = service_accounts_identify(service, &holder);
+    if (record->expires_ms != 0 && record->expires_ms <= service_wall_ms()) {
+        identity.refusal = "the access key has expired";
+    }
+    return identity;
 }
 
 bool key_accounts_restrict(const struct service *service, const Gfs__AccessKeyRecord *record)
 {
-    const struct auth_ids ids = ids_of(record);
-    return accounts_restrict(module_accounts(service), &ids);
+    const struct account_holder holder = holder_of(service, record);
+    return accounts_restrict(module_accounts(service), &holder);
 }
 
 enum gfs_err key_accounts_describe(struct op *op, const Gfs__AccessKeyRecord *record,
                                    Gfs__AccessKey *inout_reply)
 {
-    struct auth_ids ids = ids_of(record);
-    (void)service_accounts_admit(op->service, &ids);
-    const struct account_grants grants = accounts_grants(module_accounts(op->service), &ids);
+    const struct account_holder holder = holder_of(op->service, record);
+    const struct account_identity identity = service_accounts_identify(op->service, &holder);
+    const struct account_grants grants = accounts_grants(module_accounts(op->service), &holder);
+    const struct auth_ids ids = identity.ids;
+    inout_reply->admin = identity.is_admin;
     if (grants.is_incomplete) {
         return op_refuse(op, GFS_ERR_NOT_FOUND,
                          "the user has more than %u policies, or one that is missing",

@@ -12,8 +12,9 @@ const struct access_key *key_accounts_of_person(struct op *op, const Gfs__Accoun
 /* A stored key, or such a one. */
 const struct access_key *key_accounts_find(struct op *op, const char *id);
 bool key_accounts_is_person(const struct access_key *key);
-/* Why the key does not work now; NULL: it does. */
-const char *key_accounts_refusal(const struct service *service, const Gfs__AccessKeyRecord *record);
+/* It also refuses a key that has expired. */
+struct account_identity key_accounts_identify(const struct service *service,
+                                              const Gfs__AccessKeyRecord *record);
 /* As accounts_restrict. */
 bool key_accounts_restrict(const struct service *service, const Gfs__AccessKeyRecord *record);
 /* Gives a gateway the user's present groups and policies. */

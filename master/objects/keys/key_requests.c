@@ -102,7 +102,7 @@ static enum gfs_err fetch_for_gateway(struct op *op, const char *id,
         return refuse_credential(op, why);
     }
     *ret_key = key;
-    why = key_accounts_refusal(op->service, key->record);
+    why = key_accounts_identify(op->service, key->record).refusal;
     return why != NULL ? op_refuse(op, GFS_ERR_NOT_FOUND, "%s", why) : GFS_OK;
 }
 
@@ -120,7 +120,8 @@ enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
                          "managing access keys requires membership of the group " AUTH_GROUP_ADMIN);
     }
     const struct access_key *admin = NULL;
-    if (fetch_for_gateway(op, admin_key, &admin) != GFS_OK || !admin->record->admin ||
+    if (fetch_for_gateway(op, admin_key, &admin) != GFS_OK ||
+        !key_accounts_identify(op->service, admin->record).is_admin ||
         key_secret_open(op, admin->record, NULL) != GFS_OK) {
         return op_refuse(op, GFS_ERR_ACCESS, "that is not an admin key of this gateway");
     }
@@ -143,6 +144,20 @@ enum gfs_err key_requests_check_directory(struct op *op, const char *id, const s
                    key_requests_is_inside(path, key->record->directory)
                ? GFS_OK
                : GFS_ERR_ACCESS;
+}
+
+enum gfs_err key_requests_peer_path(const struct request *request,
+                                    char inout_top[GFS_PATH_MAX_BYTES + 1])
+{
+    struct inode *paired = NULL;
+    if (request->peer_dir == 0) {
+        return GFS_OK;
+    }
+    enum gfs_err err = ns_inode(request->ns, request->peer_dir, &paired);
+    return err == GFS_OK &&
+                   ns_path(request->ns, paired, inout_top, GFS_PATH_MAX_BYTES) > GFS_PATH_MAX_BYTES
+               ? GFS_ERR_ACCESS
+               : err;
 }
 
 bool key_requests_manages(const struct op *op, const struct access_key *admin,
@@ -381,7 +396,8 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
         service_pairing(op->service, dir) >= SERVICE_STANDBY) {
         err = op_refuse(op, GFS_ERR_STANDBY, "it gets its keys from the primary");
     }
-    if (err == GFS_OK && has_secret(op, old, msg->secret_key)) {
+    bool keeps_secret = err == GFS_OK && has_secret(op, old, msg->secret_key);
+    if (keeps_secret) {
         record.created_ms = old->record->created_ms;
         record.salt = old->record->salt;
         record.check = old->record->check;
@@ -398,6 +414,12 @@ static enum gfs_err apply_add(struct op *op, struct request *request)
     }
     if (err == GFS_OK) {
         err = reply_with_key(op, &key, false);
+    }
+    /* An import ends the removal of that id, also one on a standby. */
+    if (err == GFS_OK && msg->secret_key[0] != '\0' && !keeps_secret &&
+        !request_is_exempt(request, EXEMPT_STANDBY) &&
+        (old != NULL || accounts_by_alias(module_accounts(op->service), ACCOUNT_KEY, key.id))) {
+        err = key_table_note(op->service, &key, false);
     }
     if (err == GFS_OK) {
         err = key_table_put(op->service, &key);
@@ -426,13 +448,17 @@ const struct request_type request_access_key_create = {
 
 /* ---- ACCESS_KEY_REMOVE, ACCESS_KEY_DELETE ---- */
 
-static enum gfs_err remove_keys(struct op *op, const char *name, bool is_id, const char *admin_key)
+static enum gfs_err remove_keys(struct op *op, const struct request *request, const char *name,
+                                bool is_id, const char *admin_key)
 {
     size_t count = is_id ? 1 : key_table_count_of_user(op->service, name);
     if (count == 0) {
         return GFS_ERR_NOT_FOUND;
     }
-    enum gfs_err err = key_table_remove(op->service, name, is_id);
+    enum gfs_err err =
+        key_table_remove(op->service, name,
+                         (is_id ? KEY_BY_ID : 0) |
+                             (request_is_exempt(request, EXEMPT_STANDBY) ? KEY_AS_COPY : 0));
     if (err == GFS_OK) {
         service_event(op->service, EVENT_ACCESS_KEY_REMOVED, "%s=%s count=%zu%s%s",
                       is_id ? "access_key" : "user", name, count,
@@ -453,7 +479,7 @@ static enum gfs_err apply_remove(struct op *op, struct request *request)
             "that is both an access key and the user of other keys; remove them one by "
             "one with gfsctl s3 key rm --access-key KEY");
     }
-    return remove_keys(op, msg->name, key != NULL, "");
+    return remove_keys(op, request, msg->name, key != NULL, "");
 }
 
 const struct request_type request_access_key_remove = {
@@ -473,7 +499,7 @@ static enum gfs_err apply_delete(struct op *op, struct request *request)
         return GFS_ERR_NOT_FOUND;
     }
     err = module_keys(op->service)->reserve_ids(op, key->record);
-    return err == GFS_OK ? remove_keys(op, msg->access_key, true, msg->admin_key) : err;
+    return err == GFS_OK ? remove_keys(op, request, msg->access_key, true, msg->admin_key) : err;
 }
 
 const struct request_type request_access_key_delete = {

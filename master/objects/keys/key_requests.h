@@ -12,6 +12,9 @@ enum gfs_err key_requests_authorize(struct op *op, const char *admin_key,
  */
 enum gfs_err key_requests_check_directory(struct op *op, const char *id,
                                           const struct inode *dir) GFS_MUST_CHECK;
+/* For a request from another cluster, replaces the "/" with the directory of its pair. */
+enum gfs_err key_requests_peer_path(const struct request *request,
+                                    char inout_top[GFS_PATH_MAX_BYTES + 1]) GFS_MUST_CHECK;
 /* Without credentials, every client is one. */
 bool key_requests_is_gateway(const struct op *op);
 /* Why a gateway's credential may not have the key; NULL: it may. */

@@ -6,6 +6,7 @@
 #include "common/objects/objects.h"
 #include "gfs_object.h"
 #include "key_secret.h"
+#include "master/objects/accounts/accounts_module.h"
 
 #define REVOKED_PER_TICK 16U
 
@@ -158,21 +159,37 @@ size_t key_table_count_of_user(const struct service *service, const char *user)
     return count;
 }
 
-static enum gfs_err remove_until(struct service *service, const char *name, bool is_id,
+bool key_table_notes_removals(const struct service *service)
+{
+    return ns_format_number(service_ns(service)) >= RECORD_FORMAT_5;
+}
+
+enum gfs_err key_table_note(struct service *service, const struct access_key *key, bool is_gone)
+{
+    return key_table_notes_removals(service)
+               ? accounts_note_key(module_accounts(service), key->id, key->record->directory,
+                                   is_gone, service_wall_ms(), service_changes(service))
+               : GFS_OK;
+}
+
+static enum gfs_err remove_until(struct service *service, const char *name, unsigned flags,
                                  int64_t until_ms)
 {
     struct service_access_keys *keys = module_keys(service);
-    size_t count = is_id ? 1 : key_table_count_of_user(service, name), kept = 0;
-    enum gfs_err err = changes_reserve(service_changes(service),
-                                       count * (CHANGES_HEAD_BYTES + RECORD_KEY_MAX_BYTES));
-    if (err != GFS_OK) {
-        return err;
-    }
+    enum gfs_err err = GFS_OK;
+    size_t kept = 0;
     for (size_t i = 0; i < keys->count; i++) {
         struct access_key *key = &keys->list[i];
         uint8_t stored[RECORD_KEY_MAX_BYTES];
-        if (strcmp(is_id ? key->id : key->record->name, name) == 0 &&
-            key->record->created_ms <= until_ms) {
+        bool goes = err == GFS_OK && key->record->created_ms <= until_ms &&
+                    strcmp(flags & KEY_BY_ID ? key->id : key->record->name, name) == 0;
+        if (goes && !(flags & KEY_AS_COPY)) {
+            err = key_table_note(service, key, true);
+        }
+        if (goes && err == GFS_OK) {
+            err = changes_reserve(service_changes(service), CHANGES_HEAD_BYTES + sizeof(stored));
+        }
+        if (goes && err == GFS_OK) {
             changes_delete(service_changes(service), stored, record_key(key->id, stored));
             keys->change_count++;
             keys->tag_policy_count -= uses_tags(key);
@@ -182,18 +199,18 @@ static enum gfs_err remove_until(struct service *service, const char *name, bool
         }
     }
     keys->count = kept;
-    return GFS_OK;
+    return err;
 }
 
-enum gfs_err key_table_remove(struct service *service, const char *name, bool is_id)
+enum gfs_err key_table_remove(struct service *service, const char *name, unsigned flags)
 {
-    return remove_until(service, name, is_id, INT64_MAX);
+    return remove_until(service, name, flags, INT64_MAX);
 }
 
 enum gfs_err key_table_revoke(struct service *service, const char *user, int64_t until_ms)
 {
     size_t before = module_keys(service)->count;
-    enum gfs_err err = remove_until(service, user, false, until_ms);
+    enum gfs_err err = remove_until(service, user, 0, until_ms);
     if (module_keys(service)->count < before) {
         service_event(service, EVENT_ACCESS_KEY_REMOVED, "user=%s count=%zu", user,
                       before - module_keys(service)->count);

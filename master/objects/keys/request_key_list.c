@@ -12,14 +12,10 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     const struct service_access_keys *keys = module_keys(op->service);
     const struct access_key *admin = NULL;
     char top[GFS_PATH_MAX_BYTES + 1] = "/";
-    struct inode *paired = NULL;
-    enum gfs_err err = request->peer_dir != 0 ? ns_inode(op->ns, request->peer_dir, &paired)
+    enum gfs_err err = request->peer_dir != 0 ? key_requests_peer_path(request, top)
                                               : key_requests_authorize(op, msg->admin_key, &admin);
     if (err != GFS_OK) {
         return err;
-    }
-    if (paired != NULL && ns_path(op->ns, paired, top, GFS_PATH_MAX_BYTES) > GFS_PATH_MAX_BYTES) {
-        return GFS_ERR_ACCESS;
     }
     Gfs__AccessKeysReply *reply = op->reply;
     Gfs__AccessKey **infos =
