@@ -1,152 +1,192 @@
-"""With credentials, the certificate says whose a file is, and whose an id is."""
+"""Taking access away works on every path, giving it back revives nothing, and reports agree."""
 
-import struct
+import subprocess
+import time
 
 import pytest
 
-import wire
-from authority import credentials
+from company import Provider, becomes, code_of, running_company, unique, web_identity
+from daemon import BIN
 from waiting import wait_until
 
-MKDIR, APPEND = 105, 204
-RECORD = 8  # bytes
+
+@pytest.fixture(scope="module")
+def site():
+    with running_company(3) as made:
+        yield made
+
+
+def configure(site, provider, *options):
+    site.ok("oidc", "add", provider.name, provider.url, "--client-id", "gfs", "--uid-claim", "uid",
+            "--admin-group", provider.admins, "--required-group", provider.staff, *options)
 
 
 @pytest.fixture
-def small(authority, make_cluster):
-    options = credentials(authority)
-    options["master_options"] += ["--goal", "1", "--min-replicas", "1"]
-    return make_cluster(servers=1, **options)
+def provider(site):
+    with Provider() as made:
+        made.name, made.admins, made.staff = unique("corp"), unique("ops"), unique("staff")
+        configure(site, made)
+        site.ok("group", "add", made.admins)
+        site.ok("group", "add", made.staff)
+        yield made
+        site.ctl("oidc", "rm", made.name)
 
 
-def owner(cluster, path):
-    attr = cluster.json("stat", path)
-    return attr["uid"], attr["gid"]
+class Person:
+    def __init__(self, site, provider, *groups):
+        self.site, self.provider, self.groups = site, provider, [provider.staff, *groups]
+        self.uid = int(unique("1000"))
+        self.name = f"person{self.uid}"
+        self.first = self.token(age_s=20)
+        self.s3 = site.sign_in(self.first)
+        assert site.log_in(self.first, self.name).code == 0
+
+    def token(self, age_s=0, **claims):
+        return self.provider.token(self.name, **{
+            "uid": self.uid, "groups": self.groups, "iat": int(time.time()) - age_s, **claims})
 
 
-def fixed(number, form, value):
-    return wire.varint(number << 3 | {"Q": 1, "I": 5}[form]) + struct.pack("<" + form, value)
+def readers(site, path):
+    return {one["user"]: (one["files"], one["s3"])
+            for one in site.json("readers", "--bin", BIN, path)}
 
 
-def test_what_an_administrator_creates_belongs_to_the_credential(small, authority):
-    admin = "--credential", authority.user("adm", "--groups", "admin", "--uid", "7001",
-                                           "--gids", "7002")
-    small.ok(*admin, "mkdir", "-p", "/d/e")
-    small.ok(*admin, "touch", "/d/touched", "/d/too")
-    small.ok(*admin, "put", "-", "/d/put", stdin=b"secret")
-    small.ok(*admin, "append", "/d/appended", stdin=b"secret")
-    small.ok(*admin, "cp", "/d/put", "/d/copied")
-    small.ok(*admin, "snapshot", "/d/put", "/d/snapshot")
-    small.ok(*admin, "put", "-r", authority.path, "/d/tree")
-    small.ok(*admin, "rm", "/d/too")
-    small.ok(*admin, "undelete", "/d/too", "--to", "/d/above/too")
-    paths = small.ok("find", "/d").lines
-    assert len(paths) > 10
-    assert {path: owner(small, path) for path in paths} == dict.fromkeys(paths, (7001, 7002))
-    small.ok(*admin, "chown", "5:6", "/d/put")
-    assert owner(small, "/d/put") == (5, 6)
-    small.ok("--credential", authority.issue("master"), "touch", "/of-a-master")
-    assert owner(small, "/of-a-master") == (0, 0)
+def take_away(site, provider, person, how):
+    """Returns a function that gives the access back."""
+    if how == "exclusion":
+        assert site.log_in(person.token(age_s=10, groups=[]), unique("refused")).code == 1
+        return lambda: None
+    if how == "leave":
+        site.ok("group", "leave", provider.staff, person.name)
+        return lambda: site.ok("group", "join", provider.staff, person.name)
+    if how == "provider":
+        site.ok("oidc", "rm", provider.name)
+        return lambda: configure(site, provider)
+    site.ok(*how.split(), person.name)
+    return lambda: site.ok("user", "enable", person.name)
 
 
-def test_an_operation_id_is_its_users_alone(small, authority):
-    small.ok("chmod", "777", "/")
-    bob, eve = authority.user("bob"), authority.user("eve")
-
-    def connect(credential):
-        return wire.Peer(small.master.port, wire.ROLE_CLIENT, credential)
-
-    def mkdir(peer, path):
-        peer.call(MKDIR, wire.field(1, path) + wire.field(4, bytes(range(16))))
-
-    first, second = connect(bob), connect(eve)  # with the same client id, too
-    mkdir(second, b"/eve")
-    mkdir(first, b"/bob")
-    assert small.exists("/bob")
-    small.master.kill()
-    small.master.start()
-    mkdir(connect(authority.user("bob")), b"/bob")  # a retry, with a renewed credential
-    mkdir(connect(authority.user("dora")), b"/dora")
-    assert small.exists("/dora")
+WAYS = ["user disable", "ca revoke", "exclusion", "leave", "provider"]
 
 
-class Writer:
-    """A user who calls itself producer 7, like all the others here."""
-
-    def __init__(self, cluster, credential, path):
-        self.cluster, self.credential = cluster, credential
-        self.inode = cluster.json("stat", path)["inode"]
-
-    def send(self, kind, data, more):
-        def attempt():
-            master = wire.Peer(self.cluster.master.port, wire.ROLE_CLIENT, self.credential)
-            server = wire.Peer(self.cluster.servers[0].port, wire.ROLE_CLIENT, self.credential)
-            try:
-                asked = wire.field(1, int(self.inode)) + wire.field(5, int(kind == APPEND))
-                lease = wire.fields(master.call(wire.LEASE, asked)[0][1])
-                head = wire.field(1, lease[1]) + wire.field(2, lease[2]) + wire.field(40, lease[40])
-                return [server.call(kind, head + more, data)[0]]
-            except wire.Refused:
-                return None  # the server has no token key yet, or has lost its lease
-            finally:
-                master.close()
-                server.close()
-        return wait_until(attempt, "the answer of the primary")[0]
-
-    def append(self, data):
-        """Returns (offset, whether it was taken for a retry)."""
-        reply = self.send(APPEND, data, wire.field(3, RECORD) + wire.field(4, data * 2) +
-                          fixed(5, "Q", 7) + wire.field(6, 1) + wire.field(8, 65536) +
-                          fixed(9, "I", wire.crc32c(data)))
-        return reply.get(1, 0), bool(reply.get(4))
-
-    def retry_write(self, data):
-        self.send(wire.WRITE, data, wire.field(4, RECORD) + wire.field(5, data * 2) +
-                  wire.field(7, 65536) + fixed(8, "I", wire.crc32c(data)) + fixed(9, "Q", 7) +
-                  wire.field(10, 1) + wire.field(11, 1))
+@pytest.mark.parametrize("how", WAYS)
+def test_a_new_sign_in_revives_no_earlier_one(site, provider, how):
+    person, fresh = Person(site, provider), unique("fresh")
+    take_away(site, provider, person, how)()
+    assert site.log_in(person.token(), fresh).code == site.run_as(fresh, "ls", "/").code == 0
+    for options in [], ["--shadow"]:
+        assert "sign-in was ended" in site.run_as(person.name, "ls", *options, "/").err
+    becomes("InvalidAccessKeyId", person.s3.list_buckets)
+    site.sign_in(person.token()).list_buckets()
+    if how in WAYS[:2]:
+        assert "before its user was disabled" in site.log_in(person.first, unique("again")).err
 
 
-def writers(cluster, authority, *names):
-    cluster.ok("chmod", "666", "/f")
-    return [Writer(cluster, authority.user(name), "/f") for name in names]
+def test_a_person_who_becomes_local_keeps_no_login(site, provider):
+    person, local = Person(site, provider), unique("local")
+    site.ok("oidc", "rm", provider.name)
+    site.ok("user", "add", person.name)
+    site.login(site.token(person.name), local)
+    assert [site.run_as(one, "ls", "/").code for one in (person.name, local)] == [1, 0]
 
 
-def restart_server(cluster):
-    cluster.servers[0].kill()
-    cluster.servers[0].start()
+def reads_on_mount(site, uid, path, gid=1000):
+    argv = ["setpriv", f"--reuid={uid}", f"--regid={gid}", "--clear-groups", "cat", path[1:]]
+    return subprocess.run(argv, cwd=site.files("/"), capture_output=True).stdout == b"data"
 
 
-def test_nobody_makes_another_users_append_count_as_done(small, authority):
-    small.ok("touch", "/f")
-    eve, bob = writers(small, authority, "eve", "bob")
-    assert eve.append(b"from eve") == (0, False)
-    assert bob.append(b"from bob") == (RECORD, False)
-    restart_server(small)
-    assert bob.append(b"from bob") == (RECORD, True)
-    assert small.get_bytes("/f") == b"from evefrom bob"
+def private_file(site, owner, mode):
+    path = unique("/file")
+    site.put_bytes(b"data", path)
+    site.ok("chown", owner, path)
+    site.ok("chmod", mode, path)
+    return path
 
 
-def test_nobody_makes_another_users_write_count_as_done(small, authority):
-    small.put_bytes(bytes(RECORD), "/f")
-    eve, bob = writers(small, authority, "eve", "bob")
-    for writer, data in (eve, b"from eve"), (bob, b"from bob"), (eve, b"from eve"):
-        writer.retry_write(data)
-    assert small.get_bytes("/f") == b"from bob"
+@pytest.mark.fuse
+@pytest.mark.parametrize("how", WAYS)
+def test_a_shared_mount_refuses_those_whom_readers_leaves_out(site, provider, how):
+    person = Person(site, provider)
+    before, after = (private_file(site, person.name, "600") for _ in range(2))
+    assert reads_on_mount(site, person.uid, before) and person.name in readers(site, before)
+    take_away(site, provider, person, how)
+    assert not reads_on_mount(site, person.uid, after) and person.name not in readers(site, after)
 
 
-def test_a_retry_is_found_while_older_chunkservers_come_and_go(small, authority):
-    def register_older_server():
-        peer = wire.Peer(small.master.port, wire.ROLE_CHUNKSERVER, authority.issue("chunkserver"))
-        peer.register()
-        return peer
+@pytest.mark.fuse
+def test_a_shared_mount_follows_leave_and_needs_no_sign_in(site, provider):
+    person, group = Person(site, provider), unique("team")
+    site.token(unique("founder"), "--groups", group)
+    gid, = (one["gid"] for one in site.json("group") if one["name"] == group)
+    configure(site, provider, "--groups-claim", "other")  # which ends the sign-in
+    for command, reads in ("leave", False), ("join", True):
+        site.ok("group", command, group, person.name)
+        path = private_file(site, f":{group}", "640")
+        assert reads_on_mount(site, person.uid, path, gid) == reads
 
-    small.ok("set", "dead_missed", "1000")  # the older server sends no heartbeats
-    older = register_older_server()
-    small.ok("touch", "/f")
-    bob, eve = writers(small, authority, "bob", "eve")
-    assert bob.append(b"from bob") == (0, False)
-    assert eve.append(b"from eve") == (0, True), "recorded so that the older server would find it"
-    older.close()
-    wait_until(lambda: small.count_up() == 1, "the end of the older server")
-    restart_server(small)
-    assert bob.append(b"from bob") == (0, True)
+
+def test_leaving_the_admin_group_ends_administration(site, provider):
+    person, at = Person(site, provider, provider.admins), {"Bucket": site.bucket(), "Key": "k"}
+    keys = [web_identity(site.sts, person.token()),
+            site.json("s3", "key", "add", person.name, "--admin")]
+    for command, code in ("leave", "AccessDenied"), ("join", "OK"):
+        site.ok("group", command, provider.admins, person.name)
+        becomes(code, person.s3.get_object, **at)
+        for key in keys:
+            becomes(code, site.gateway.client(key, service="iam").list_access_keys)
+    site.ok("group", "leave", provider.admins, person.name)
+    assert "has left it" in site.fails("group", "rm", provider.admins).err
+
+
+def test_a_disabled_user_gets_no_way_round(site):
+    name, _ = site.user()
+    site.ok("user", "disable", name)
+    site.login(site.token(name, "--uid", unique("3000")), other := unique("other"))
+    for _ in range(3):
+        for options in [], ["--shadow"]:
+            assert "disabled" in site.run_as(other, "ls", *options, "/").err
+    assert "user enable" in site.ctl("token", "create", name, "--groups", "admin").err
+    assert {one["state"] for one in site.json("ca", "ls") if one["name"] == name} == {"refused"}
+    site.token(boss := unique("boss"), "--groups", "admin")
+    assert "ca revoke" in site.fails("user", "disable", boss).err
+
+
+def test_reports_count_every_valid_credential(site):
+    finance, sales = unique("finance"), unique("sales")
+    name, _ = site.user("--groups", f"{finance},admin")
+    path = private_file(site, f":{finance}", "640")
+    site.token(name, "--groups", sales)
+
+    def reports():
+        members = [[one["name"] for one in site.json("group", "ls", group)]
+                   for group in (finance, "admin")]
+        return [name in readers(site, path), site.json("access", path, name)[1]["allowed"],
+                *(name in one for one in members)]
+
+    assert reports() == [True] * 4
+    site.ok("ca", "revoke", name)
+    assert reports() == [False] * 4
+
+
+def test_the_deny_of_a_group_reaches_an_older_key(site):
+    (name, s3), group = site.user(), unique("contractors")
+    at = {"Bucket": site.bucket(), "Key": "k"}
+    site.ok("user", "attach", name, "readonly")
+    site.token(name, "--groups", group)
+    site.ok("group", "attach", group, site.add_policy(("Deny", "s3:*", "*")))
+    assert code_of(s3.get_object, **at) == "AccessDenied"
+    assert name not in readers(site, f"/buckets/{at['Bucket']}/k")
+    site.ok("group", "leave", group, name)
+    becomes("OK", s3.get_object, **at)
+
+
+def test_a_restore_brings_no_removed_key_back_unless_forced(site, tmp_path):
+    (tmp_path / "phrase").write_text("a long passphrase")
+    mirror = "mirror", "--archive", "--passphrase-file", tmp_path / "phrase"
+    name, s3 = site.user()
+    site.ok(*mirror, "gfs:/buckets", tmp_path / "archive")
+    site.ok("s3", "key", "rm", name)
+    assert "removed here" in site.ok(*mirror, "--update", tmp_path / "archive", "gfs:/buckets").err
+    assert name not in [one["user"] for one in site.json("s3", "key", "ls")]
+    site.ok(*mirror, "--force", tmp_path / "archive", "gfs:/buckets")
+    wait_until(lambda: code_of(s3.list_buckets) == "OK", "the key works")

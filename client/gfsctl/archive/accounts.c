@@ -9,8 +9,9 @@
 #include "gfs_tenant.h"
 #include "recovery.h"
 
-#define NAMES_AT_ONCE    1000U
-#define ACCOUNTS_AT_ONCE 100U
+#define NAMES_AT_ONCE       1000U
+#define ACCOUNTS_AT_ONCE    100U
+#define RESTRICTIONS_FORMAT 5U
 
 static void add_limit(void *arg, const struct gfs_tenant_load *load)
 {
@@ -24,13 +25,13 @@ static void add_limit(void *arg, const struct gfs_tenant_load *load)
 }
 
 /* NULL: it failed. */
-static Gfs__ArchiveAccounts *fetch(const struct ctl *ctl)
+static Gfs__ArchiveAccounts *fetch(const struct ctl *ctl, bool with_limits)
 {
     Gfs__ArchiveAccounts *accounts =
         entry_clone(&(Gfs__ArchiveAccounts)GFS__ARCHIVE_ACCOUNTS__INIT);
     enum gfs_err err = ca_list(ctl->fs, GFS_MSG_CA_NAMES, &accounts->roster);
     if (err == GFS_OK || err == GFS_ERR_UNSUPPORTED) {
-        err = gfs_tenants(ctl->fs, true, add_limit, accounts);
+        err = with_limits ? gfs_tenants(ctl->fs, true, add_limit, accounts) : GFS_OK;
     }
     if (!data_check(ctl, err)) {
         entry_free(accounts);
@@ -39,18 +40,39 @@ static Gfs__ArchiveAccounts *fetch(const struct ctl *ctl)
     return accounts;
 }
 
-static bool fetch_teams(const struct ctl *ctl, Gfs__ArchiveAccounts *accounts)
+static bool is_whole(const struct run *run)
 {
-    enum gfs_err err = account_list(ctl->fs, 0, &accounts->teams);
-    return err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
+    return strcmp(run->target.path, "/") == 0 &&
+           (run->round == NULL || strcmp(run->source.path, "/") == 0);
+}
+
+/* Before format 5, a standby's masters may take every record for a whole one. A primary of
+ * release 0.5.0 lists them only for /. */
+static bool fetch_teams(const struct run *run)
+{
+    const struct ctl *ctl = run->source.ctl;
+    uint32_t format = 0;
+    enum gfs_err err = GFS_OK;
+    if (run->round != NULL &&
+        !data_check(run->ctl, gfs_metadata_format(run->target.ctl->fs, &format))) {
+        return false;
+    }
+    if (format >= RESTRICTIONS_FORMAT) {
+        err = account_list_for_standby(ctl->fs, &run->accounts->teams);
+    } else if (run->round == NULL || is_whole(run)) {
+        err = account_list(ctl->fs, 0, &run->accounts->teams);
+    }
+    return err == GFS_ERR_UNSUPPORTED ||
+           (err == GFS_ERR_ACCESS && run->round != NULL && !is_whole(run)) || data_check(ctl, err);
 }
 
 bool accounts_load(struct run *run, bool with_teams)
 {
     const struct tree *source = &run->source;
-    if (source->head == NULL && strcmp(source->path, "/") == 0) {
-        run->accounts = fetch(source->ctl);
-        return run->accounts != NULL && (!with_teams || fetch_teams(source->ctl, run->accounts));
+    bool has_limits = run->round != NULL ? is_whole(run) : strcmp(source->path, "/") == 0;
+    if (source->head == NULL && (has_limits || (run->round != NULL && with_teams))) {
+        run->accounts = fetch(source->ctl, has_limits);
+        return run->accounts != NULL && (!with_teams || fetch_teams(run));
     }
     if (source->head != NULL && source->head->accounts != NULL && *source->inside == '\0') {
         run->accounts = entry_clone(source->head->accounts);
@@ -71,18 +93,25 @@ static int compare_name(const void *name, const void *element)
     return strcmp(name, (*(Gfs__CaName *const *)element)->name);
 }
 
-static bool has_name(const Gfs__CaStatus *had, const Gfs__CaName *name)
+/* NULL: the target lacks the name, or has another id for it. */
+static const Gfs__CaName *find_name(const Gfs__CaStatus *had, const Gfs__CaName *name)
 {
     Gfs__CaName **found = had->n_names > 0 ? bsearch(name->name, had->names, had->n_names,
                                                      sizeof(void *), compare_name)
                                            : NULL;
-    return found != NULL && (*found)->id == name->id;
+    return found != NULL && (*found)->id == name->id ? *found : NULL;
 }
 
-/* Credentials of the target carry its ids, so those never change. */
-static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const Gfs__CaName *name)
+/* Credentials of the target carry its ids, so those never change. An id that is a hash needs no
+ * copy, and a person would lose it to a name without an account. */
+static bool is_new_name(const struct run *run, const Gfs__CaStatus *had, const Gfs__CaName *name)
 {
-    if (has_name(had, name)) {
+    const struct ctl *ctl = run->target.ctl;
+    const Gfs__CaName *same = find_name(had, name);
+    if (same != NULL) { /* its groups carry policies */
+        return run->round != NULL && is_whole(run) && !entry_equal(same, name);
+    }
+    if (!is_whole(run) && name->id >= ACCOUNT_NUMBER_FIRST) {
         return false;
     }
     for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
@@ -101,38 +130,52 @@ static bool is_new_name(const struct ctl *ctl, const Gfs__CaStatus *had, const G
     return true;
 }
 
-static bool check_id(const struct ctl *ctl, const Gfs__CaStatus *had, const Gfs__CaName *name)
+static bool check_id(const struct run *run, const Gfs__CaStatus *had, const Gfs__CaName *name)
 {
+    if (run->round != NULL && find_name(had, name) != NULL) {
+        return true; /* somebody has chosen the id since */
+    }
     for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
         const Gfs__CaName *other = had->names[i];
         if (*other->name == *name->name && other->id == name->id &&
             strcmp(other->name, name->name) != 0 && !is_machine_admin(other)) {
-            (void)ctl_fail(ctl,
+            (void)ctl_fail(run->ctl,
                            "%s of the standby would get the files of %s, because both have the id "
-                           "%u; add --force to accept that",
-                           other->name + 1, name->name + 1, name->id);
+                           "%u; %s",
+                           other->name + 1, name->name + 1, name->id,
+                           run->round == NULL
+                               ? "add --force to accept that"
+                               : "give one of them another, or pair again with --force");
             return false;
         }
     }
     return true;
 }
 
+static bool check_ids(const struct run *run, const Gfs__CaStatus *wanted, const Gfs__CaStatus *had)
+{
+    bool is_safe = true;
+    for (size_t i = 0; is_safe && i < wanted->n_names; i++) {
+        is_safe = check_id(run, had, wanted->names[i]);
+    }
+    return is_safe;
+}
+
 bool accounts_check_ids(const struct run *run)
 {
     Gfs__CaStatus *wanted = NULL, *had = NULL;
     bool is_safe = data_check(run->ctl, ca_list(run->source.ctl->fs, GFS_MSG_CA_NAMES, &wanted)) &&
-                   data_check(run->ctl, ca_list(run->target.ctl->fs, GFS_MSG_CA_NAMES, &had));
-    for (size_t i = 0; is_safe && i < wanted->n_names; i++) {
-        is_safe = check_id(run->ctl, had, wanted->names[i]);
-    }
+                   data_check(run->ctl, ca_list(run->target.ctl->fs, GFS_MSG_CA_NAMES, &had)) &&
+                   check_ids(run, wanted, had);
     entry_free(wanted);
     entry_free(had);
     return is_safe;
 }
 
-static bool store_names(const struct ctl *ctl, const Gfs__CaStatus *wanted,
+static bool store_names(const struct run *run, const Gfs__CaStatus *wanted,
                         const Gfs__CaStatus *had)
 {
+    const struct ctl *ctl = run->target.ctl;
     if (had == NULL) {
         (void)ctl_fail(ctl, "warning: the names of users and groups are not copied: the target's "
                             "masters hold no CA");
@@ -146,7 +189,7 @@ static bool store_names(const struct ctl *ctl, const Gfs__CaStatus *wanted,
     msg.op_id = (ProtobufCBinaryData){sizeof id, id};
     for (size_t i = 0; i < wanted->n_names; msg.names_version++) {
         for (msg.n_names = 0; i < wanted->n_names && msg.n_names < NAMES_AT_ONCE; i++) {
-            if (is_new_name(ctl, had, wanted->names[i])) {
+            if (is_new_name(run, had, wanted->names[i])) {
                 names[msg.n_names++] = wanted->names[i];
             }
         }
@@ -161,9 +204,12 @@ static bool store_names(const struct ctl *ctl, const Gfs__CaStatus *wanted,
 
 /* ---- groups, named policies, providers and people ---- */
 
-static bool store_teams(const struct ctl *ctl, const Gfs__Accounts *all)
+static bool store_teams(struct run *run, const Gfs__Accounts *all)
 {
+    const struct ctl *ctl = run->target.ctl;
     Gfs__Accounts msg = GFS__ACCOUNTS__INIT, *refused = NULL;
+    run->conflicts = entry_clone(&msg);
+    msg.only_restrictions = !is_whole(run);
     for (size_t at = 0; all != NULL && at < all->n_accounts;) {
         msg.accounts = all->accounts + at;
         msg.n_accounts = 0;
@@ -181,10 +227,46 @@ static bool store_teams(const struct ctl *ctl, const Gfs__Accounts *all)
             (void)ctl_fail(
                 ctl, "warning: the account %s is not copied: it conflicts with one of the target",
                 id + (*id != '\0'));
+            MEMORY_APPEND(run->conflicts->accounts, run->conflicts->n_accounts,
+                          entry_clone(refused->accounts[i]));
         }
         entry_free(refused);
     }
     return true;
+}
+
+bool accounts_store(struct run *run)
+{
+    const Gfs__ArchiveAccounts *wanted = run->accounts;
+    if (wanted == NULL) {
+        return true;
+    }
+    if (run->round == NULL && !is_whole(run)) {
+        if (wanted->roster != NULL || wanted->n_limits > 0) {
+            (void)ctl_fail(run->ctl, "warning: user names and rate limits are copied only to /");
+        }
+        return true;
+    }
+    Gfs__ArchiveAccounts *had = fetch(run->target.ctl, false);
+    bool is_done = had != NULL &&
+                   (wanted->roster == NULL || store_names(run, wanted->roster, had->roster)) &&
+                   (had->roster == NULL || store_teams(run, wanted->teams));
+    run->has_shared_id = is_done && run->round != NULL && run->round->checks_ids &&
+                         wanted->roster != NULL && had->roster != NULL &&
+                         !check_ids(run, wanted->roster, had->roster);
+    entry_free(had);
+    return is_done;
+}
+
+bool accounts_cover(const struct run *run, const char *user)
+{
+    bool covers = run->accounts != NULL && is_whole(run);
+    for (size_t i = 0; run->conflicts != NULL && i < run->conflicts->n_accounts; i++) {
+        const char *id = run->conflicts->accounts[i]->id;
+        covers &= *id == ACCOUNT_USER ? strcmp(id + 1, user) != 0
+                                      : *id != ACCOUNT_GROUP && *id != ACCOUNT_POLICY;
+    }
+    return covers;
 }
 
 /* ---- rate limits ---- */
@@ -209,23 +291,15 @@ static bool set_limit(const struct ctl *ctl, const Gfs__ArchiveRateLimit *limit,
     return err == GFS_ERR_NOT_FOUND || data_check(ctl, err);
 }
 
-bool accounts_store(const struct run *run, bool removes)
+bool accounts_store_limits(const struct run *run, bool removes)
 {
     const struct ctl *ctl = run->target.ctl;
     const Gfs__ArchiveAccounts *wanted = run->accounts;
-    if (wanted == NULL) {
+    if (wanted == NULL || !is_whole(run)) {
         return true;
     }
-    if (strcmp(run->target.path, "/") != 0) {
-        if (wanted->roster != NULL || wanted->n_limits > 0) {
-            (void)ctl_fail(ctl, "warning: user names and rate limits are copied only to /");
-        }
-        return true;
-    }
-    Gfs__ArchiveAccounts *had = fetch(ctl);
-    bool is_done = had != NULL &&
-                   (wanted->roster == NULL || store_names(ctl, wanted->roster, had->roster)) &&
-                   (had->roster == NULL || store_teams(ctl, wanted->teams));
+    Gfs__ArchiveAccounts *had = fetch(ctl, true);
+    bool is_done = had != NULL;
     for (size_t i = 0; is_done && removes && i < had->n_limits; i++) {
         is_done = has_limit(wanted, had->limits[i]) || set_limit(ctl, had->limits[i], false);
     }

@@ -1,16 +1,21 @@
 /*
- * accounts: the names and ids of users and groups, and the rate limits. They belong to no
- * directory, so they are copied only from / and restored only to /. Failures are printed.
+ * accounts: the names and ids of users and groups, their accounts, and the rate limits. They belong
+ * to no directory, so they are copied only from / and restored only to /. The standby of another
+ * directory gets just the names and the users' restrictions. Failures are printed.
  */
 #ifndef GFSCTL_ARCHIVE_ACCOUNTS_H
 #define GFSCTL_ARCHIVE_ACCOUNTS_H
 
 #include "run.h"
 
-/* Sets run->accounts, if the source is a whole cluster or an archive of one. */
+/* Sets run->accounts, if the run copies any. */
 bool accounts_load(struct run *run, bool with_teams);
-/* Into the target's cluster, after its S3 keys. removes: also lifts the other rate limits. */
-bool accounts_store(const struct run *run, bool removes);
+/* Into the target's cluster, before its S3 keys. Sets run->conflicts. */
+bool accounts_store(struct run *run);
+/* After its S3 keys. removes: also lifts the other rate limits. */
+bool accounts_store_limits(const struct run *run, bool removes);
+/* Whether the target has received all that may restrict this user. */
+bool accounts_cover(const struct run *run, const char *user);
 
 /* Refuses clusters in which one id stands for two users or groups. */
 bool accounts_check_ids(const struct run *run);

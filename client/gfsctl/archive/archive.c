@@ -108,6 +108,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     tree_close(&run.source);
     tree_close(&run.target);
     entry_free(run.accounts);
+    entry_free(run.conflicts);
     free(run.origin);
     free(run.passphrase);
     return is_done ? CTL_OK : CTL_FAILED;
@@ -132,26 +133,26 @@ bool archive_check_standby(struct archive_operand source, struct archive_operand
 /* They come first, so that a removed key does not wait for a long round. */
 static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
 {
-    bool has_new_keys = copied->keys == NULL || copied->keys_version != run->round->keys_version;
+    bool has_new_keys =
+        copied->accounts == NULL || copied->keys_version != run->round->keys_version;
     if (has_new_keys) {
         archive_accounts_release(copied);
         if (!keys_load(run, &copied->keys) || copied->keys == NULL) {
             return false;
         }
     }
-    if (!accounts_load(run, has_new_keys) ||
-        (has_new_keys && !keys_store(run, copied->keys, true))) {
+    if (!accounts_load(run, has_new_keys)) {
         return false;
     }
     if (run->accounts == NULL) {
-        copied->keys_version = run->round->keys_version;
         return true;
     }
     if (run->accounts->roster != NULL) {
         run->accounts->roster->now_s = 0;
     }
-    if ((copied->accounts == NULL || !entry_equal(copied->accounts, run->accounts)) &&
-        !accounts_store(run, true)) {
+    if ((has_new_keys || !entry_equal(copied->accounts, run->accounts)) &&
+        (!accounts_store(run) || (has_new_keys && !keys_store(run, copied->keys, true)) ||
+         !accounts_store_limits(run, true) || run->has_shared_id)) {
         return false;
     }
     entry_free(copied->accounts);
@@ -178,6 +179,7 @@ bool archive_replicate(struct archive_operand source, struct archive_operand tar
     tree_close(&run.source);
     tree_close(&run.target);
     entry_free(run.accounts);
+    entry_free(run.conflicts);
     return is_done;
 }
 

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "accounts.h"
+#include "client/lib/admin/admin.h"
 #include "client/lib/ca/ca.h"
 #include "common/base/base.h"
 #include "common/process/process.h"
@@ -292,42 +294,87 @@ static bool store(struct run *run, const Gfs__AccessKey *from, bool replaces,
 /* It would work although its user is disabled, or without the user's Deny. */
 static bool lacks_account(const struct run *run, const Gfs__AccessKey *key)
 {
-    return key->is_restricted && (run->accounts == NULL || strcmp(run->target.path, "/") != 0 ||
-                                  !has_credentials(&run->target, false));
+    return key->is_restricted &&
+           (!accounts_cover(run, key->name) || !has_credentials(&run->target, false));
+}
+
+static bool was_removed(const Gfs__Accounts *removed, const char *id)
+{
+    for (size_t i = 0; removed != NULL && i < removed->n_accounts; i++) {
+        if (strcmp(removed->accounts[i]->alias, id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A former primary has keys that the other side never got. It gives up only those that somebody
+ * has removed, and those whose restriction it lacks. */
+static bool must_go(const struct run *run, const Gfs__AccessKey *own, const Gfs__AccessKey *wanted,
+                    const Gfs__Accounts *removed)
+{
+    bool was_switched = run->round != NULL && run->round->was_switched;
+    if (wanted != NULL) {
+        return lacks_account(run, wanted) && !(was_switched && own->is_restricted);
+    }
+    const Gfs__Accounts *teams = was_switched ? run->accounts->teams : NULL;
+    return teams != NULL && teams->has_removed_keys ? was_removed(removed, own->access_key)
+                                                    : !(was_switched && own->is_restricted);
+}
+
+static bool add_keys(struct run *run, const Gfs__AccessKeysReply *keys,
+                     const Gfs__AccessKeysReply *had, const Gfs__Accounts *removed)
+{
+    const struct ctl *ctl = run->target.ctl;
+    Gfs__CaStatus *issued = NULL;
+    enum gfs_err err = run->is_restore && keys->n_keys > 0
+                           ? ca_list(ctl->fs, GFS_MSG_CA_CREDENTIALS, &issued)
+                           : GFS_OK;
+    bool is_done = err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
+    for (size_t i = 0; is_done && i < keys->n_keys; i++) {
+        const Gfs__AccessKey *key = keys->keys[i], *old = find(had, key->access_key);
+        if (old != NULL && (recovery_keeps_target(run) || entry_equal(old, key))) {
+            run->keys++;
+        } else if (lacks_account(run, key)) {
+            (void)ctl_fail(
+                ctl, "warning: the S3 key %s is not copied: its user %s is restricted, and %s",
+                key->access_key, key->name,
+                run->conflicts != NULL && run->conflicts->n_accounts > 0
+                    ? "an account conflicts"
+                    : "accounts come only with /");
+        } else if (old == NULL && was_removed(removed, key->access_key) &&
+                   !was_revoked(issued, key->name)) {
+            (void)ctl_fail(ctl, "warning: the S3 key %s is not copied: it was removed here%s",
+                           key->access_key,
+                           run->round == NULL ? "; --force without --update restores it" : "");
+        } else {
+            is_done = store(run, key, old != NULL, issued);
+        }
+    }
+    entry_free(issued);
+    return is_done;
 }
 
 bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
 {
     const struct ctl *ctl = run->target.ctl;
     Gfs__AccessKeysReply *had = fetch(&run->target);
-    Gfs__CaStatus *issued = NULL;
+    Gfs__Accounts *removed = NULL;
     bool is_done = had != NULL;
-    if (is_done && run->is_restore && keys->n_keys > 0) {
-        enum gfs_err err = ca_list(ctl->fs, GFS_MSG_CA_CREDENTIALS, &issued);
+    bool is_forced = ctl_has(ctl, CTL_OPTION_OVERWRITE) && !ctl_has(ctl, CTL_OPTION_UPDATE);
+    if (is_done && (run->round != NULL || (run->is_restore && !is_forced))) {
+        enum gfs_err err = account_list(ctl->fs, ACCOUNT_KEY, &removed);
         is_done = err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
     }
-    for (size_t i = 0; is_done && i < keys->n_keys; i++) {
-        const Gfs__AccessKey *old = find(had, keys->keys[i]->access_key);
-        if (old != NULL && (recovery_keeps_target(run) || entry_equal(old, keys->keys[i]))) {
-            run->keys++;
-        } else if (lacks_account(run, keys->keys[i])) {
-            (void)ctl_fail(ctl,
-                           "warning: the S3 key %s is not copied: its user %s is restricted, and "
-                           "accounts come only with /",
-                           keys->keys[i]->access_key, keys->keys[i]->name);
-        } else {
-            is_done = store(run, keys->keys[i], old != NULL, issued);
-        }
-    }
-    entry_free(issued);
+    is_done = is_done && add_keys(run, keys, had, removed);
     for (size_t i = 0; is_done && removes && i < had->n_keys; i++) {
         const char *id = had->keys[i]->access_key;
-        const Gfs__AccessKey *wanted = find(keys, id);
-        if (wanted == NULL || lacks_account(run, wanted)) {
+        if (must_go(run, had->keys[i], find(keys, id), removed)) {
             (void)ctl_fail(ctl, "removing the S3 key %s, which the source does not have", id);
             is_done = data_check(ctl, gfs_s3_key_remove(ctl->fs, NULL, id));
         }
     }
+    entry_free(removed);
     entry_free(had);
     return is_done;
 }

@@ -13,6 +13,8 @@ struct archive_round {
     uint64_t first_inode; /* the target's files from this number on are copies from `snapshot` */
     bool visits_all;      /* also the names that neither side has changed */
     bool allows_unencrypted;
+    bool checks_ids;
+    bool was_switched; /* the standby has been the primary, so it may have keys of its own */
     uint64_t keys_version;
     uint64_t
         known_failures; /* names that earlier rounds could not copy, and this one tries again */

@@ -30,6 +30,8 @@ struct run {
     void (*filter)(struct run *run, struct run_level *level);
 
     uint64_t new_directories, keys; /* the main thread's */
+    Gfs__Accounts *conflicts; /* likewise: accounts that the target has refused; may be NULL */
+    bool has_shared_id;  /* likewise: it stands for two users or groups, so no file may follow */
     bool keeps_unmarked; /* likewise: the target has files that the run has not looked at */
     bool keeps_settings; /* likewise: those of a bucket, which differ from the backup's */
 

@@ -303,8 +303,9 @@ static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
     bool removes = run->updates_standby && run->deletes && !has_failed;
-    return (keys == NULL || keys_store(run, keys, removes)) && accounts_store(run, removes) &&
-           (has_failed || staging_remove(&walk->staging)) && set_top(run, true);
+    return accounts_store(run) && (keys == NULL || keys_store(run, keys, removes)) &&
+           accounts_store_limits(run, removes) && (has_failed || staging_remove(&walk->staging)) &&
+           set_top(run, true);
 }
 
 bool to_cluster_run(struct run *run)

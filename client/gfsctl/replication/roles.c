@@ -181,6 +181,36 @@ static bool introduce(const struct ctl *ctl, const char *dir, struct peer *stand
     return is_done;
 }
 
+static void warn_of_keys(const struct ctl *ctl, const char *dir)
+{
+    size_t above = 0, restricted = 0;
+    char after[GFS_S3_ACCESS_KEY_MAX_BYTES + 1] = "";
+    Gfs__AccessKeysReply *page = NULL;
+    for (bool more = true; more && archive_call_keys(ctl->fs, after, &page) == GFS_OK;) {
+        for (size_t i = 0; i < page->n_keys; i++) {
+            const Gfs__AccessKey *key = page->keys[i];
+            bool is_inside = paths_inside(key->directory, dir) != NULL;
+            above += !is_inside && paths_inside(dir, key->directory) != NULL;
+            restricted += is_inside && key->is_restricted && strcmp(dir, "/") != 0;
+            COPY_TEXT(after, key->access_key);
+        }
+        more = page->more && page->n_keys > 0;
+        gfs__access_keys_reply__free_unpacked(page, NULL);
+    }
+    if (above > 0) {
+        (void)ctl_fail(ctl,
+                       "warning: the standby does not get %s for a directory above %s; replicate "
+                       "that directory, or add keys on the standby",
+                       OUT_COUNT(above, "S3 key"), dir);
+    }
+    if (restricted > 0) {
+        (void)ctl_fail(ctl,
+                       "warning: the standby does not get %s of restricted users, because "
+                       "accounts come only with /",
+                       OUT_COUNT(restricted, "S3 key"));
+    }
+}
+
 static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct peer *standby,
                                  const Gfs__ReplicationPullReply *reply)
 {
@@ -196,10 +226,14 @@ static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct 
     msg.peer = ctl_format("gfs://%s%s", standby->masters, reply->path);
     msg.credential = peer_credential(standby);
     msg.allows_unencrypted = ctl_has(ctl, CTL_OPTION_UNENCRYPTED);
+    msg.checks_ids = !is_forced(ctl);
     enum ctl_exit result = ctl_report(ctl, change(ctl, dir, msg));
     if (result == CTL_OK && !introduce(ctl, dir, standby, msg.pair)) {
         (void)unpair(ctl, dir, msg.pair);
         result = CTL_FAILED;
+    }
+    if (result == CTL_OK) {
+        warn_of_keys(ctl, dir);
     }
     char *text = ctl_format("is now replicated to %s; see gfsctl replication", msg.peer);
     result = result == CTL_OK ? say_role(ctl, dir, "primary", text) : result;

@@ -187,6 +187,8 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
         .visits_all = visits_all || reply->state->locked_names > 0,
         .allows_unencrypted =
             reply->state->allows_unencrypted || worker->info->state->allows_unencrypted,
+        .checks_ids = reply->state->checks_ids || worker->info->state->checks_ids,
+        .was_switched = reply->state->term != 0,
         .keys_version = reply->keys_version,
         .known_failures = visits_all ? worker->info->state->failed_names : 0,
     };

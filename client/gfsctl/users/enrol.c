@@ -16,8 +16,13 @@
 #include <unistd.h>
 
 #include "accounts.h"
+#include "client/lib/archive/archive_calls.h"
 #include "cluster_names.h"
 #include "roster.h"
+
+/* Above the ids from before the pairing, and below the end of the usual range of gateways. */
+#define PAIRED_ID_OFFSET 10000U
+#define PAIRED_ID_COUNT  89000U
 
 struct enrol {
     const struct ctl *ctl;
@@ -26,6 +31,7 @@ struct enrol {
     size_t issued_count;
     struct roster roster;
     struct roster keys; /* of S3; a CA in a directory does not know them */
+    bool is_paired;
 };
 
 static bool has_id(const struct auth_ids *ids, uint32_t id)
@@ -42,9 +48,13 @@ static bool is_taken(const struct enrol *enrol, uint32_t id)
            getpwuid(id) || getgrgid(id);
 }
 
-static uint32_t free_id(const struct enrol *enrol)
+/* Two clusters of a pair would both take the next id, so they start from the name instead. */
+static uint32_t free_id(const struct enrol *enrol, const char *name)
 {
     uint32_t id = AUTH_FREE_ID_FIRST;
+    if (enrol->is_paired) {
+        id += PAIRED_ID_OFFSET + crc32c(0, name, strlen(name)) % PAIRED_ID_COUNT;
+    }
     while (is_taken(enrol, id))
         id++;
     return id;
@@ -62,7 +72,7 @@ static uint32_t gid_of(struct enrol *enrol, const char *name)
     if (entry)
         return entry->ids.uid;
     const struct group *local = getgrnam(name);
-    uint32_t gid = local ? local->gr_gid : free_id(enrol);
+    uint32_t gid = local ? local->gr_gid : free_id(enrol, name);
     record_group(enrol, name, gid);
     return gid;
 }
@@ -109,7 +119,7 @@ static enum ctl_exit find_own_ids(struct enrol *enrol)
     if (accounts_take_options(ctl, &subject->ids) != CTL_OK) {
         return CTL_USAGE;
     }
-    uint32_t id = free_id(enrol);
+    uint32_t id = free_id(enrol, subject->name);
     if (!subject->ids.has_uid) {
         subject->ids.has_uid = true;
         subject->ids.uid = id;
@@ -271,6 +281,12 @@ static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
 enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject)
 {
     struct enrol enrol = {.ctl = ctl, .subject = subject};
+    const Gfs__ReplicationListRequest msg = GFS__REPLICATION_LIST_REQUEST__INIT;
+    Gfs__ReplicationListReply *list = NULL;
+    enrol.is_paired =
+        archive_call_pair(ctl->fs, GFS_MSG_REPLICATION_LIST, &msg.base, NULL, &list) == GFS_OK &&
+        list->n_pairs > 0;
+    gfs__replication_list_reply__free_unpacked(list, NULL);
     enum ctl_exit result = ca_report(ctl, cluster_names_of_keys(ctl->fs, &enrol.keys));
     if (result == CTL_OK) {
         result = cluster_names_edit(ctl, add_to_cluster, &enrol);

@@ -1,0 +1,191 @@
+"""Nobody has more access on a standby, or after a switch, than on the primary."""
+
+import json
+
+import pytest
+
+from company import becomes, unique
+from pairs import Pair, two_sides
+from waiting import wait_until
+
+DENY = json.dumps({"Statement": [{"Effect": "Deny", "Action": "s3:Delete*", "Resource": "*"}]})
+
+
+@pytest.fixture
+def sides():
+    with two_sides() as made:
+        yield made
+
+
+def user(side, name):
+    found, = side.json("user", "ls", name)
+    return found["problem"], found["groups"], found["policies"]
+
+
+def keys(side):
+    return {one["access_key"] for one in side.json("s3", "key", "ls")}
+
+
+def add_key(side, name, *options):
+    return side.json("s3", "key", "add", name, *options)["access_key"]
+
+
+def lose_primary(pair):
+    """The standby learns nothing more of it until the switch."""
+    pair.b.kill_services()
+
+
+def fail_over(pair):
+    pair.switch(is_planned=False)
+    pair.a.serve()
+    pair.b.ok("replication", "demote", pair.top)
+    pair.sync()
+
+
+def test_preparing_the_standby_lifts_and_grants_nothing(sides):
+    a, b = sides
+    for side in a, b:
+        side.ok("user", "add", "eve")
+        side.ok("user", "add", "bob")
+        side.ok("group", "add", "staff")
+        if side is a:
+            a.ok("user", "disable", "eve")
+            a.ok("group", "join", "staff", "bob")
+    b.ok("user", "attach", "bob", "readwrite")
+    pair = Pair(sides, "/").start("--force")
+    for _ in range(3):
+        for side in a, b:
+            assert user(side, "eve") == ("the user is disabled", [], [])
+            assert user(side, "bob") == ("", ["staff"], [])
+        pair.switch(is_planned=True)
+        pair.sync()
+
+
+def test_a_standby_of_the_root_only_takes_away(sides):
+    a, b = sides
+    for command in ("user add eve", "user add bob", "group add staff", "group add other",
+                    "group join staff bob", "user attach bob readonly", "user disable eve"):
+        a.ok(*command.split())
+    a.ok("s3", "policy", "add", "keep", "-", stdin=DENY.encode())
+    a.ok("user", "attach", "eve", "keep")
+    pair = Pair(sides, "/").start("--force")
+    for command in ("user enable eve", "user attach bob readwrite", "group join other bob",
+                    "user detach eve keep", "group attach staff readwrite"):
+        assert "primary's cluster" in b.fails(*command.split()).err
+    for command in ("user disable bob", "group leave staff bob", "user detach bob readonly",
+                    "user add eve"):
+        b.ok(*command.split())
+    a.ok("group", "join", "other", "bob")
+    pair.sync()
+    assert user(b, "bob") == ("the user is disabled", ["other"], [])
+    a.ok("user", "enable", "bob")
+    pair.sync().switch(is_planned=True)
+    pair.sync()
+    assert user(a, "bob") == user(b, "bob") == ("", ["other"], [])
+
+
+def test_a_lost_primary_keeps_its_last_restrictions_but_not_its_grants(sides):
+    a, b = sides
+    for name in "eve", "bob":
+        a.ok("user", "add", name)
+    leaked, old = add_key(a, "bob"), add_key(a, "bob")
+    pair = Pair(sides, "/").start("--force")
+    lose_primary(pair)
+    a.ok("user", "disable", "eve")
+    a.ok("user", "attach", "bob", "readwrite")
+    a.ok("s3", "key", "rm", "--access-key", leaked)
+    new = add_key(a, "bob")
+    b.ok("s3", "key", "rm", "--access-key", old)
+    fail_over(pair)
+    assert (keys(a), user(a, "bob")) == ({new}, ("", [], []))
+    pair.switch(is_planned=True)
+    pair.sync()
+    for side in a, b:
+        assert (keys(side), user(side, "eve")[0]) == ({new}, "the user is disabled")
+
+
+def test_a_key_that_was_removed_on_the_standby_stays_so_until_it_is_imported(sides):
+    a, b = sides
+    a.ok("user", "add", "ann")
+    a.ok("user", "add", "bob")
+    secret = "s3", "key", "add", "ann", "--access-key", "annsbackup", "--secret-key-file", "-"
+    a.ok(*secret, stdin=b"the first secret of ann")
+    pair = Pair(sides, "/buckets").start()
+    b.ok("s3", "key", "rm", "ann")
+    other = add_key(a, "bob")
+    b.kill_services()
+    b.serve()
+    pair.sync()
+    assert keys(b) == {other}
+    a.ok("s3", "key", "rm", "ann")
+    a.ok(*secret, stdin=b"the second secret of ann")
+    pair.sync()
+    assert keys(b) == {other, "annsbackup"}
+
+
+def test_a_switch_deletes_no_key_that_the_standby_lacks(sides):
+    a, b = sides
+    a.ok("user", "add", "app")
+    a.ok("s3", "policy", "add", "keep", "-", stdin=DENY.encode())
+    a.ok("user", "attach", "app", "keep")
+    key = add_key(a, "app")
+    a.ok("mkdir", "/buckets")
+    said = a.ok("replication", "start", "/buckets", b.ok("replication", "token", "/buckets").text)
+    assert "1 S3 key of restricted users" in said.err
+    pair = Pair(sides, "/buckets").sync()
+    for _ in range(2):
+        pair.switch(is_planned=True)
+        pair.sync()
+        assert (keys(a), keys(b)) == ({key}, set())
+
+
+def test_pairing_a_bucket_says_that_its_keys_stay_behind(sides):
+    a, b = sides
+    add_key(a, "ann", "--uid", 2000, "--bucket", "photos")
+    a.ok("mkdir", "-p", top := "/buckets/photos")
+    said = a.ok("replication", "start", top, b.ok("replication", "token", top).text)
+    assert "1 S3 key for a directory above" in said.err
+
+
+def test_a_namesake_with_another_id_gets_the_restrictions(sides):
+    a, b = sides
+    a.token("eve", "--uid", 1500, "--gids", 1500)
+    b.token("eve", "--uid", 1600, "--gids", 1600)
+    key = a.json("s3", "key", "add", "eve")
+    a.ok("mkdir", "/buckets")
+    pair = Pair(sides, "/").start("--force")
+    s3 = b.s3("/buckets", key)
+    becomes("OK", s3.list_buckets)
+    a.ok("user", "disable", "eve")
+    becomes("InvalidAccessKeyId", s3.list_buckets)
+    assert user(pair.sync().b, "eve")[0] == "the user is disabled"
+
+
+def test_the_pair_of_a_directory_shares_ids_and_restrictions_but_no_grants(sides):
+    a, b = sides
+    pair = Pair(sides).start()
+    a.token("carol")
+    a.ok("user", "attach", "carol", "readwrite")
+    pair.sync()
+    carol, intern = (b.login(b.token(name), unique(name)) for name in ("carol", "intern"))
+    a.token("dave")
+    uids = {one["name"]: one["uid"] for side in sides for one in side.json("user")}
+    assert uids["carol"] == a.json("user", "ls", "carol")[0]["uid"]
+    assert len({uids[name] for name in ("carol", "intern", "dave")}) == 3
+    assert user(b, "carol") == ("", [], [])
+    for command, code in ("disable", 1), ("enable", 0):
+        a.ok("user", command, "carol")
+        pair.sync()
+        assert [b.ctl("--credential", one, "ls", "/").code for one in (carol, intern)] == [code, 0]
+
+
+def test_no_file_follows_while_one_id_has_two_names(sides):
+    a, b = sides
+    pair = Pair(sides).start()
+    b.token("intern", "--uid", 1500, "--gids", 1500)
+    a.token("carol", "--uid", 1500, "--gids", 1501)
+    a.put_bytes(b"diary", pair / "diary")
+    wait_until(lambda: "would get the files of carol" in b.ok("replication").text, "it is told")
+    assert not b.exists(pair / "diary")
+    a.token("carol", "--uid", 1501)
+    assert pair.sync().b.exists(pair / "diary")
