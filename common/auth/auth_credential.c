@@ -371,7 +371,7 @@ static int64_t reread_from_s(struct auth *auth)
     bool is_gateway = auth->loaded->subject.role == AUTH_ROLE_GATEWAY;
     int64_t from_s = is_gateway ? 0 : auth->loaded->until_s;
     pthread_mutex_unlock(&auth->lock);
-    return from_s;
+    return auth_is_sign_in(auth) && auth->hints.was_refused ? 0 : from_s;
 }
 
 void auth_renew_if_ended(struct auth *auth)
@@ -382,7 +382,10 @@ void auth_renew_if_ended(struct auth *auth)
         auth_file_has_changed(auth)) {
         enum gfs_err err = auth_reload(auth, detail);
 
-        (void)err; /* the peer then says that the old one has expired */
+        /* After a failure, the peer says that the old one has expired. */
+        if (err == GFS_OK && auth_is_sign_in(auth)) {
+            auth->hints.was_refused = false;
+        }
     }
 }
 
@@ -492,10 +495,17 @@ int64_t auth_warning_s(struct auth *auth)
     return third_s > 0 && third_s < AUTH_WARNING_S ? third_s : AUTH_WARNING_S;
 }
 
+bool auth_is_sign_in(struct auth *auth)
+{
+    const struct auth_schedule schedule =
+        auth != NULL ? auth_schedule(auth) : (struct auth_schedule){0};
+    return schedule.version == 0 && schedule.lifetime_s > 0;
+}
+
 bool auth_renews_on_schedule(struct auth *auth)
 {
     if (auth != NULL && auth_schedule(auth).version == 0) {
-        return auth_schedule(auth).lifetime_s > 0; /* its user signs in again every day */
+        return auth_is_sign_in(auth); /* its user signs in again every day */
     }
     return auth != NULL && auth_until_s(auth) - (int64_t)time(NULL) >= auth_warning_s(auth);
 }
@@ -507,6 +517,10 @@ struct auth_hints *auth_hints(struct auth *auth)
 
 bool auth_note_refusal(struct auth *auth)
 {
+    if (auth_is_sign_in(auth)) { /* a mount waits for the next login */
+        auth->hints.was_refused = true;
+        return auth->hints.is_patient;
+    }
     int64_t from_s = auth->hints.retries_from_s;
     int64_t pause_s = from_s - (int64_t)time(NULL); /* longer if the clock was set back since */
     if (from_s == 0 || (pause_s > 0 && pause_s <= AUTH_REFUSAL_PAUSE_S) ||

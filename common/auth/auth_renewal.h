@@ -59,6 +59,9 @@ int64_t auth_warning_s(struct auth *auth);
 /* Whether it renews itself, and has at least that much time left. NULL is fine. */
 bool auth_renews_on_schedule(struct auth *auth);
 
+/* Whether it is from gfsctl login --oidc. NULL is fine. */
+bool auth_is_sign_in(struct auth *auth);
+
 /* In the detail of a refusal. All releases say so, and no code tells it from other refusals. */
 #define AUTH_REVOKED " was revoked"
 /* Begin the reason why a peer is down: we refuse its certificate, or it refuses ours by its clock.

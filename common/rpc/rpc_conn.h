@@ -280,8 +280,9 @@ static inline bool rpc_secure_is_guest(const struct rpc_conn *conn)
 void rpc_secure_admit_guest(struct rpc_conn *conn);
 /* Whether a guest may send the frame that has begun. */
 bool rpc_secure_guest_may(struct rpc_conn *conn);
-/* The error for the calls of an outgoing connection that failed in the handshake or hello. */
-enum gfs_err rpc_secure_refusal(const struct rpc_conn *conn, enum gfs_err err);
+/* Fails an outgoing connection that was refused in the handshake or hello. */
+void rpc_secure_fail_refused(struct rpc_conn *conn, enum gfs_err err, const char *what,
+                             const char *why);
 /* Tells the peer of our renewed certificate, and takes its own. */
 enum gfs_err rpc_secure_send_update(struct rpc_conn *conn) GFS_MUST_CHECK;
 void rpc_secure_take_update(struct rpc_conn *conn, const Gfs__Pong *pong);

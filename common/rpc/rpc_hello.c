@@ -243,8 +243,8 @@ static enum gfs_err rpc_hello_on_refusal(struct rpc_conn *conn, const Gfs__Error
     if (conn->secure && conn->secure->tls) {
         auth_tls_take_revocations(conn->secure->tls, reply->revocations);
     }
-    rpc_conn_fail(conn, rpc_secure_refusal(conn, err), "%s rejected the connection: %.350s",
-                  conn->peer_addr, reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));
+    rpc_secure_fail_refused(conn, err, " rejected the connection",
+                            reply->detail[0] != '\0' ? reply->detail : gfs_err_text(err));
     return err;
 }
 

@@ -104,7 +104,7 @@ enum gfs_err rpc_secure_shake(struct rpc_conn *conn, bool *ret_done)
     }
     if (!conn->is_outgoing)
         return GFS_OK; /* the peer is refused at hello */
-    rpc_conn_fail(conn, rpc_secure_refusal(conn, err), "%s: %s", conn->peer_addr, secure->refusal);
+    rpc_secure_fail_refused(conn, err, "", secure->refusal);
     return err;
 }
 
@@ -135,13 +135,19 @@ bool rpc_secure_guest_may(struct rpc_conn *conn)
            head->type == GFS_MSG_OIDC_LOGIN;
 }
 
-enum gfs_err rpc_secure_refusal(const struct rpc_conn *conn, enum gfs_err err)
+void rpc_secure_fail_refused(struct rpc_conn *conn, enum gfs_err err, const char *what,
+                             const char *why)
 {
-    if (err == GFS_ERR_CREDENTIAL && conn->secure &&
-        auth_note_refusal(conn->owner->identity.auth)) {
-        return GFS_ERR_CONN;
+    struct auth *auth =
+        err == GFS_ERR_CREDENTIAL && conn->secure ? conn->owner->identity.auth : NULL;
+    const char *advice = "";
+    if (auth_is_sign_in(auth)) {
+        /* The peer's own advice is about other credentials. */
+        why = auth_until_s(auth) <= (int64_t)time(NULL) ? "the sign-in has expired" : why;
+        advice = "; to sign in again, run gfsctl login --oidc";
     }
-    return err;
+    rpc_conn_fail(conn, auth != NULL && auth_note_refusal(auth) ? GFS_ERR_CONN : err,
+                  "%s%s: %.350s%s", conn->peer_addr, what, why, advice);
 }
 
 enum gfs_err rpc_secure_send_update(struct rpc_conn *conn)

@@ -33,6 +33,11 @@ static enum gfs_err beat(uint64_t id, const char *user, bool is_first)
     return frontends_heartbeat(&table, &info, is_first, &changes);
 }
 
+static bool is_never_excused(void *arg, const Gfs__Frontend *info)
+{
+    return false;
+}
+
 static void count_down(void *arg, const Gfs__Frontend *info)
 {
     ++*(unsigned *)arg;
@@ -43,7 +48,7 @@ static unsigned tick(unsigned times, int64_t now_s)
 {
     unsigned count = 0;
     for (unsigned i = 0; i < times; i++) {
-        frontends_tick(&table, now_s, &changes, count_down, &count);
+        frontends_tick(&table, now_s, &changes, is_never_excused, count_down, &count);
     }
     return count;
 }

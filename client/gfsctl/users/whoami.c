@@ -6,9 +6,10 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 #include "client/lib/admin/admin.h"
+#include "client/lib/ca/ca.h"
 #include "users.h"
 
-static void print_json(const struct gfs_identity *identity)
+static void print_json(const struct gfs_identity *identity, int64_t end_ms)
 {
     cJSON *object = out_object();
     out_add_text(object, "name", identity->name);
@@ -18,6 +19,9 @@ static void print_json(const struct gfs_identity *identity)
     out_add_text(object, "groups", identity->groups);
     out_add_u64(object, "uid", identity->uid);
     out_add_gids(object, identity->gids, identity->gid_count);
+    if (end_ms != 0) {
+        out_add_seconds(object, "expires", end_ms);
+    }
     out_json(object);
 }
 
@@ -27,8 +31,9 @@ static enum ctl_exit whoami_run(struct ctl *ctl)
     enum gfs_err err = gfs_whoami(ctl->fs, &identity);
     if (err != GFS_OK)
         return ctl_fail_gfs(ctl, err, NULL);
+    int64_t end_ms = ca_is_sign_in(ctl->fs) ? gfs_credential_end_ms(ctl->fs) : 0;
     if (ctl->json) {
-        print_json(&identity);
+        print_json(&identity, end_ms);
         return CTL_OK;
     }
     if (!identity.is_proven) {
@@ -39,6 +44,9 @@ static enum ctl_exit whoami_run(struct ctl *ctl)
     printf("%s uid=%u gids=", OUT_SAFE(identity.name), identity.uid);
     for (uint32_t i = 0; i < identity.gid_count; i++)
         printf("%s%u", i ? "," : "", identity.gids[i]);
+    if (end_ms != 0) {
+        printf(" expires=\"%s\"", OUT_TIME(end_ms));
+    }
     printf(" groups=%s%s\n", OUT_SAFE(identity.groups),
            identity.may_all ? " (may do everything)"
            : identity.is_squashed
@@ -50,7 +58,8 @@ static enum ctl_exit whoami_run(struct ctl *ctl)
 
 COMMAND("whoami", "", "show the user and groups that the cluster sees",
         "The name and groups come from your credential. The numeric ids determine which files you "
-        "own. See gfsctl help security.",
+        "own. After gfsctl login --oidc, it shows when the sign-in expires. See gfsctl help "
+        "security.",
         "gfsctl whoami", (0), 0, 0, ctl_no_check, whoami_run, USERS, 6);
 
 /* ---- access -------------------------------------------------------------------------------- */

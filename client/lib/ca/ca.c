@@ -98,6 +98,11 @@ bool ca_renews_on_schedule(const struct gfs *fs)
     return auth_renews_on_schedule(fs->auth);
 }
 
+bool ca_is_sign_in(const struct gfs *fs)
+{
+    return auth_is_sign_in(fs->auth);
+}
+
 int64_t ca_warning_s(const struct gfs *fs)
 {
     return auth_warning_s(fs->auth);

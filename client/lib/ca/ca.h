@@ -24,5 +24,6 @@ bool ca_issued_credential(const char *option);
 /* auth_warning_s of the client's credential. */
 int64_t ca_warning_s(const struct gfs *fs);
 bool ca_renews_on_schedule(const struct gfs *fs);
+bool ca_is_sign_in(const struct gfs *fs);
 
 #endif

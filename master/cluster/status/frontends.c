@@ -36,6 +36,7 @@ static bool drop(struct frontends *frontends, struct frontend *frontend, struct 
     }
     make_key(frontend->info.id, key);
     changes_delete(changes, key, sizeof(key));
+    assert((frontend->hh.prev == NULL) == (frontend == frontends->by_id));
     HASH_DEL(frontends->by_id, frontend);
     free(frontend);
     return true;
@@ -196,18 +197,19 @@ static bool has_successor(const struct frontends *frontends, const struct fronte
 }
 
 void frontends_tick(struct frontends *frontends, int64_t now_s, struct changes *changes,
+                    bool (*is_excused)(void *arg, const Gfs__Frontend *info),
                     void (*went_down)(void *arg, const Gfs__Frontend *info), void *arg)
 {
     for (struct frontend *at = frontends->by_id, *next;
          at != NULL && changes->count < TICK_CHANGES_MAX; at = next) {
         next = at->hh.next;
         if (at->info.down_since_s != 0) {
-            if (now_s - at->info.down_since_s > FRONTENDS_KEEP_S) {
+            if (now_s - at->info.down_since_s > FRONTENDS_KEEP_S || is_excused(arg, &at->info)) {
                 (void)drop(frontends, at, changes);
             }
         } else if (++at->silent_s <= at->info.timeout_s) {
             continue;
-        } else if (has_successor(frontends, at)) {
+        } else if (has_successor(frontends, at) || is_excused(arg, &at->info)) {
             (void)drop(frontends, at, changes);
         } else if (changes_reserve(changes, RECORD_MAX_BYTES) == GFS_OK) {
             at->info.down_since_s = now_s - at->silent_s;

@@ -45,8 +45,9 @@ enum gfs_err frontends_leave(struct frontends *frontends, uint64_t id, const cha
                              struct changes *changes) GFS_MUST_CHECK;
 /* Removes this one if it is down, or with id 0 all that are. Returns their number. */
 uint32_t frontends_clear(struct frontends *frontends, uint64_t id, struct changes *changes);
-/* Each second. */
+/* Each second. A silent one that is excused is removed, instead of being down. */
 void frontends_tick(struct frontends *frontends, int64_t now_s, struct changes *changes,
+                    bool (*is_excused)(void *arg, const Gfs__Frontend *info),
                     void (*went_down)(void *arg, const Gfs__Frontend *info), void *arg);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "common/health/health.h"
 #include "frontends.h"
+#include "master/objects/accounts/accounts_module.h"
 
 #define BACKUP_KINDS           2U
 #define LISTED_MAX             1000U /* so that a reply fits a message */
@@ -70,11 +71,23 @@ static void report_down(void *arg, const Gfs__Frontend *info)
                   is_gateway(info) ? "gateway" : "mount", info->ip, info->id);
 }
 
+/* The master refuses the heartbeats of such a mount, and nothing is wrong with the cluster. */
+static bool is_signed_out(void *arg, const Gfs__Frontend *info)
+{
+    const Gfs__Account *user = accounts_by_name(module_accounts(arg), ACCOUNT_USER, info->user);
+    if (user == NULL || is_gateway(info)) {
+        return false;
+    }
+    const struct account_holder holder = account_holder_of(user->number, NULL, 0);
+    return (user->claims != NULL && info->credential_until_s <= service_wall_ms() / 1000) ||
+           service_accounts_identify(arg, &holder).refusal != NULL;
+}
+
 static void service_status_tick(struct service *service)
 {
     if (!journal_full(service_journal(service))) { /* otherwise heartbeats are refused */
         frontends_tick(&module_status(service)->frontends, service_wall_ms() / 1000,
-                       service_changes(service), report_down, service);
+                       service_changes(service), is_signed_out, report_down, service);
         service_save_if_changed(service);
     }
 }
