@@ -62,8 +62,8 @@ static enum s3_err authorize(struct request *request)
 static enum s3_err admit(struct request *request)
 {
     /* These two learn their principal from the body. */
-    bool is_signed_later = request->operation == &operation_post_action ||
-                           request->operation == &operation_post_object;
+    bool is_signed_later =
+        request_is_action(request) || request->operation == &operation_post_object;
     enum s3_err err = is_signed_later ? S3_OK : throttle_admit(request);
     if (err != S3_OK) {
         return err;
@@ -252,7 +252,8 @@ static void write_s3_error(struct request *request, enum s3_err err)
 
 static void write_error(struct request *request, enum s3_err err)
 {
-    if (request->operation == &operation_post_action) {
+    if (request->operation == &operation_post_action ||
+        request->operation == &operation_get_action) {
         action_write_error(request, err);
     } else {
         write_s3_error(request, err);

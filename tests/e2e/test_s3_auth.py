@@ -33,7 +33,7 @@ ALL_ROWS = [Row(*found) for found in
             re.findall(r'^OPERATION\((\w+),\s*\w+,\s*(\w+),\s*(\w+),\s*"(.*)",\s*(\w+)\)',
                        TABLE, re.M)]
 # Browsers cannot sign preflights, and test_s3_admin_keys.py covers the actions of STS and IAM.
-ROWS = [row for row in ALL_ROWS if row.method != "OPTIONS" and row.name != "PostAction"]
+ROWS = [row for row in ALL_ROWS if row.method != "OPTIONS" and not row.name.endswith("Action")]
 
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 BODIES = {

@@ -1,6 +1,7 @@
 /*
  * PostAction: POST / with the parameters of an action as a form. The signature covers the body, but
  * clients send no hash of it in a header, so it is verified once the body has arrived.
+ * GetAction has the parameters in the query.
  */
 #include <string.h>
 
@@ -115,6 +116,7 @@ static enum s3_err run(struct request *request, const struct action *action,
     const char *result = request_printf(request, "%sResult", action->name);
     FILE *out = response_xml_in(request, request_printf(request, "%sResponse", action->name),
                                 action->xml_namespace);
+    response_header(request, "Cache-Control", "no-store"); /* it may have credentials */
     xml_open(out, result);
     enum s3_err err = action->run(request, parameters, out);
     xml_close(out, result);
@@ -157,6 +159,12 @@ static enum s3_err finish(struct request *request)
 }
 
 const struct operation operation_post_action = {
+    .flags = OPERATION_NO_BUCKET | OPERATION_UNSIGNED,
+    .begin = begin,
+    .finish = finish,
+};
+
+const struct operation operation_get_action = {
     .flags = OPERATION_NO_BUCKET | OPERATION_UNSIGNED,
     .begin = begin,
     .finish = finish,

@@ -1,6 +1,6 @@
 /*
  * s3_iam: the actions of STS and IAM that the gateway serves (docs/reference/s3-keys.md). They
- * reach it as the operation PostAction. Public header of client/s3/iam. Layer 7.
+ * reach it as PostAction or GetAction. Public header of client/s3/iam. Layer 7.
  */
 #ifndef S3_IAM_MODULE_H
 #define S3_IAM_MODULE_H

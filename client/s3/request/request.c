@@ -228,7 +228,9 @@ const char *request_object_url(struct request *request)
 
 bool request_is_action(const struct request *request)
 {
-    return request->bucket_name == NULL && strcmp(request->method, "POST") == 0;
+    bool is_query =
+        strcmp(request->method, "GET") == 0 && fields_get(&request->query, "Action") != NULL;
+    return request->bucket_name == NULL && (is_query || strcmp(request->method, "POST") == 0);
 }
 
 /* ---- errors ---- */
