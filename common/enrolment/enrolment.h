@@ -23,6 +23,8 @@ struct join_token {
     char masters[AUTH_MASTERS_BYTES];
 };
 
+/* Without padding. ret_text has room for bytes * 4 / 3 + 2 characters. */
+void join_token_base64url(const uint8_t *data, size_t bytes, char *ret_text);
 void join_token_format(const struct join_token *token, char ret_text[JOIN_TOKEN_TEXT_BYTES]);
 /* Ignores white space and a byte order mark. Returns what is wrong, or NULL. */
 const char *join_token_parse(const char *text, struct join_token *ret_token);
@@ -50,9 +52,10 @@ struct enrolment {
 enum gfs_err enrolment_run(const struct enrolment *enrolment,
                            char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* Writes one credential that does not renew itself. Without a token, the file that it replaces
- * names the cluster. With ret_providers and an empty id_token, it only asks for those. */
-enum gfs_err enrolment_sign_in(const struct enrolment *enrolment, const char *id_token,
-                               Gfs__CaGrant **ret_providers,
+ * names the cluster. With ret_answer and no ID token, it only asks: for the providers, or for the
+ * request's grant. */
+enum gfs_err enrolment_sign_in(const struct enrolment *enrolment, Gfs__OidcLoginRequest request,
+                               Gfs__CaGrant **ret_answer,
                                char ret_detail[AUTH_DETAIL_BYTES]) GFS_MUST_CHECK;
 /* A client's credential: `option`, or else the first of those that are looked for. "": none. */
 void enrolment_find_credential(const char *option, char ret_path[AUTH_PATH_BYTES]);

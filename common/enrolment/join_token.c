@@ -31,6 +31,16 @@ static uint32_t checksum(const struct packed *packed, size_t bytes)
     return htole32(crc32c(0, (const uint8_t *)packed + skip, bytes - skip));
 }
 
+void join_token_base64url(const uint8_t *data, size_t bytes, char *ret_text)
+{
+    for (size_t bit = 0; bit < 8 * bytes; bit += 6) {
+        unsigned pair =
+            (unsigned)data[bit / 8] << 8 | (bit / 8 + 1 < bytes ? data[bit / 8 + 1] : 0);
+        *ret_text++ = DIGITS[pair >> (10 - bit % 8) & 63];
+    }
+    *ret_text = '\0';
+}
+
 void join_token_format(const struct join_token *token, char ret_text[JOIN_TOKEN_TEXT_BYTES])
 {
     struct packed packed = {.role = (uint8_t)token->role};
@@ -41,12 +51,7 @@ void join_token_format(const struct join_token *token, char ret_text[JOIN_TOKEN_
     memcpy(packed.masters, token->masters, bytes - FIXED_BYTES);
     packed.crc = checksum(&packed, bytes);
     memcpy(data, &packed, sizeof(data));
-    char *at = stpcpy(ret_text, PREFIX);
-    for (size_t bit = 0; bit < 8 * bytes; bit += 6) {
-        unsigned pair = (unsigned)data[bit / 8] << 8 | data[bit / 8 + 1];
-        *at++ = DIGITS[pair >> (10 - bit % 8) & 63];
-    }
-    *at = '\0';
+    join_token_base64url(data, bytes, stpcpy(ret_text, PREFIX));
 }
 
 const char *join_token_parse(const char *text, struct join_token *ret_token)

@@ -30,10 +30,9 @@ static enum gfs_err open_files(const struct enrolment *enrolment, struct exchang
     return auth_file_open_pending(path, ".pending", &exchange->files[0], ret_detail);
 }
 
-enum gfs_err enrolment_sign_in(const struct enrolment *enrolment, const char *id_token,
-                               Gfs__CaGrant **ret_providers, char ret_detail[AUTH_DETAIL_BYTES])
+enum gfs_err enrolment_sign_in(const struct enrolment *enrolment, Gfs__OidcLoginRequest request,
+                               Gfs__CaGrant **ret_answer, char ret_detail[AUTH_DETAIL_BYTES])
 {
-    Gfs__OidcLoginRequest request = GFS__OIDC_LOGIN_REQUEST__INIT;
     Gfs__CaProof proof = GFS__CA_PROOF__INIT;
     Gfs__CaGrant *grant = NULL;
     struct exchange exchange = {.proofs = {&proof},
@@ -41,19 +40,18 @@ enum gfs_err enrolment_sign_in(const struct enrolment *enrolment, const char *id
                                 .type = GFS_MSG_OIDC_LOGIN,
                                 .msg = &request.base,
                                 .timeout_ms = enrolment->timeout_ms,
-                                .only_asks = ret_providers != NULL};
+                                .only_asks = ret_answer != NULL};
     request.proof = &proof;
-    request.id_token = (char *)id_token;
     enum gfs_err err = open_files(enrolment, &exchange, ret_detail);
     err = err == GFS_OK ? exchange_run(&exchange, &grant, ret_detail) : err;
-    if (err == GFS_OK && ret_providers == NULL) {
+    if (err == GFS_OK && ret_answer == NULL) {
         err = exchange_store(exchange.files[0], grant, 0, exchange.masters[0], ret_detail);
         exchange_free_grant(grant);
     } else {
         auth_file_discard_pending(exchange.files[0]);
     }
-    if (err == GFS_OK && ret_providers != NULL) {
-        *ret_providers = grant;
+    if (err == GFS_OK && ret_answer != NULL) {
+        *ret_answer = grant;
     }
     auth_file_free(exchange.files[0]);
     auth_file_free(exchange.existing[0]);

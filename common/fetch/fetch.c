@@ -132,6 +132,16 @@ static CURLcode perform(struct fetch *fetch, const struct fetch_request *request
     SET(XFERINFOFUNCTION, is_cancelled);
     SET(XFERINFODATA, request->cancels);
     SET(NOPROGRESS, (long)(request->cancels == NULL));
+    if (request->proxy != NULL && request->proxy[0] != '\0') {
+        SET(PROXY, strcmp(request->proxy, ACCOUNT_NO_PROXY) == 0 ? "" : request->proxy);
+        SET(NOPROXY, "");
+    }
+    if (request->user != NULL) { /* RFC 6749, 2.3.1 */
+        char *pair = encode_form((const char *[]){request->user, request->password, NULL});
+        pair[strcspn(pair, "=")] = ':';
+        SET(USERPWD, pair);
+        free(pair);
+    }
     if (strncmp(request->url, "http://", strlen("http://")) == 0 &&
         is_loopback(request->url + strlen("http://"))) {
         SET(PROXY, "");

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "accounts.pb-c.h"
+#include "common/objects/objects.h"
 
 #define FETCH_TIMEOUT_MS     10000U
 #define FETCH_BODY_MAX_BYTES (128U << 10)
@@ -21,8 +21,10 @@
 
 struct fetch_request {
     const char *url;
-    const char *ca;            /* PEM; "": those of the system */
-    const char *authorization; /* the header's value; may be NULL */
+    const char *ca;              /* PEM; "": those of the system */
+    const char *authorization;   /* the header's value; may be NULL */
+    const char *user, *password; /* instead, as an OAuth client sends them; may be NULL */
+    const char *proxy; /* a URL, or ACCOUNT_NO_PROXY; NULL or "": that of the environment */
     /* With one of these it is a POST. */
     const char *json;
     const char *const *form;    /* names and values, up to a NULL */
@@ -47,11 +49,12 @@ void fetch_release(struct fetch *fetch);
 
 /* ---- oidc.c ---- */
 
-/* "": there is no such string. The object may be NULL. */
-char *oidc_text(const cJSON *object, const char *name);
-/* NULL: it has failed. The text of an OAuth error begins with its code. */
-cJSON *oidc_ask(const struct fetch_request *request, char ret_error[FETCH_ERROR_BYTES]);
-Gfs__OidcDiscovery *oidc_discover(const char *issuer, const char *ca, const atomic_bool *cancels,
-                                  char ret_error[FETCH_ERROR_BYTES]);
+/* The caller frees the results of these two. `cancels` may be NULL. NULL: see ret_error. */
+Gfs__OidcDiscovery *oidc_discover(const char *issuer, const Gfs__OidcProvider *provider,
+                                  const atomic_bool *cancels, char ret_error[FETCH_ERROR_BYTES]);
+/* secrets: "", or a line for the first client, and maybe one for the second, which then serves the
+ * device flow. The reply has no access token and no refresh token. */
+Gfs__OidcGrantReply *oidc_grant(const Gfs__OidcProvider *provider, const char *secrets,
+                                const Gfs__OidcGrantRequest *request, const atomic_bool *cancels);
 
 #endif

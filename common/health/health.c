@@ -535,6 +535,9 @@ static void check_all(const struct health_input *input, struct health *health)
     check_backups(input->status, health);
     check_pairs(input->status, health);
     check_webhooks(input->status, health);
+    for (size_t i = 0; i < input->status->n_failing_providers; i++) {
+        add(health, HEALTH_PROVIDER_FAILING, "%s", input->status->failing_providers[i]);
+    }
     set(health, HEALTH_UPGRADE_UNFINISHED, input->status->upgrade_unfinished, "");
     if (input->status->is_insecure) {
         add(health, HEALTH_INSECURE, "the master");

@@ -12,11 +12,15 @@ enum account_kind {
     ACCOUNT_USER = 'u',
 };
 
-#define ACCOUNT_ID_BYTES        66U
-#define ACCOUNT_PROVIDERS_MAX   16U
-#define ACCOUNT_GRANTS_MAX      64U /* policies that apply to one user */
-#define ACCOUNT_SESSION_MAX_S   (12U * 3600)
-#define ACCOUNT_TOKEN_MAX_BYTES (12U << 10)
+#define ACCOUNT_ID_BYTES         66U
+#define ACCOUNT_PROVIDERS_MAX    16U
+#define ACCOUNT_GRANTS_MAX       64U /* policies that apply to one user */
+#define ACCOUNT_SESSION_MAX_S    (12U * 3600)
+#define ACCOUNT_TOKEN_MAX_BYTES  (12U << 10)
+#define ACCOUNT_SECRET_MAX_BYTES 1024U
+#define ACCOUNT_NO_PROXY         "none"
+/* In place of the subject of a person who has not signed in yet. The expected name follows. */
+#define ACCOUNT_AWAITED "(awaited) "
 /* Ids from here up are hashes. It is above the ranges of systemd, SSSD and auth_made_up_uid. */
 #define ACCOUNT_NUMBER_FIRST 2000200000U
 /* Begins the access key that stands for a person. No other key has a comma. */

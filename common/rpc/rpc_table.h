@@ -18,7 +18,7 @@ struct rpc_type {
     const char *to;   /* likewise */
 };
 
-#define RPC_TABLE_SIZE 512
+#define RPC_TABLE_SIZE 576
 
 /* NULL when the number is unknown. */
 const struct rpc_type *rpc_table_find(unsigned number);

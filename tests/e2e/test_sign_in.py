@@ -84,7 +84,8 @@ def test_a_name_gives_nothing(site, provider):
     for wanted in "bob", "owner", "boss", "root", "admin@host", "2000":
         other, name = identity(site, provider.token(wanted, sub=f"other-{wanted}"))
         assert other not in (uid, 2000, 0) and name.endswith(f"{wanted}-{other}")
-    assert identity(site, provider.token("Zoë <b>\n"))[1] == "Zo___b__"
+    other, name = identity(site, provider.token("Zoë <b>\n"))
+    assert name == f"Zoe__b__-{other}"
 
 
 def bad_tokens(provider):

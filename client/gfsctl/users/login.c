@@ -73,17 +73,36 @@ static char *choose_path(const struct ctl *ctl)
     return path;
 }
 
+/* 0: it is no sign-in. */
+static int64_t sign_in_end_ms(const char *path)
+{
+    char detail[AUTH_DETAIL_BYTES];
+    struct auth *auth = NULL;
+    int64_t end_s =
+        auth_new(path, &auth, detail) == GFS_OK && auth_is_sign_in(auth) ? auth_until_s(auth) : 0;
+    auth_free(auth);
+    return end_s * 1000;
+}
+
 static void print_result(const struct ctl *ctl, const struct enrolment_file *file)
 {
     const char *role = auth_role_name(file->subject.role);
+    int64_t end_ms = ctl_has(ctl, CTL_OPTION_OIDC) ? sign_in_end_ms(file->path) : 0;
     if (!ctl->json) {
         printf("%s is the credential of %s %s\n", OUT_SAFE(file->path), role, file->subject.name);
+        if (end_ms != 0) {
+            printf("The sign-in expires at %s; then run gfsctl login --oidc again.\n",
+                   OUT_TIME(end_ms));
+        }
         return;
     }
     cJSON *object = out_object();
     out_add_text(object, "path", file->path);
     out_add_text(object, "role", role);
     out_add_text(object, "name", file->subject.name);
+    if (end_ms != 0) {
+        out_add_seconds(object, "expires", end_ms);
+    }
     out_json(object);
 }
 
@@ -150,14 +169,16 @@ static enum ctl_exit fetch(const struct ctl *ctl, const struct join_token *token
                         "FILE, or remove the link",
                         file->path);
     }
-    char *id_token = NULL;
-    if (ctl_has(ctl, CTL_OPTION_OIDC) && (id_token = device_flow_token(ctl, &enrolment)) == NULL) {
+    Gfs__OidcLoginRequest msg = GFS__OIDC_LOGIN_REQUEST__INIT;
+    msg.id_token = NULL;
+    if (ctl_has(ctl, CTL_OPTION_OIDC) &&
+        (msg.id_token = device_flow_token(ctl, &enrolment)) == NULL) {
         return CTL_FAILED;
     }
     char *kept = has_old ? keep(file->path, old.name) : NULL;
-    enum gfs_err err = id_token != NULL ? enrolment_sign_in(&enrolment, id_token, NULL, detail)
-                                        : enrolment_run(&enrolment, detail);
-    free(id_token);
+    enum gfs_err err = msg.id_token != NULL ? enrolment_sign_in(&enrolment, msg, NULL, detail)
+                                            : enrolment_run(&enrolment, detail);
+    free(msg.id_token);
     bool is_done = err == GFS_OK && read_subject(file->path, &file->subject);
     if (kept != NULL && is_done && strcmp(old.name, file->subject.name) != 0) {
         fprintf(stderr, "gfsctl: the previous credential is now %s\n", OUT_SAFE(kept));

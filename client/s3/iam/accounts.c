@@ -29,32 +29,40 @@ enum s3_err action_list_providers(struct request *request, const struct fields *
             xml_text(out, "ClientId", provider->client_ids[0]);
             xml_text(out, "Scopes", provider->scopes);
             xml_text(out, "Url", provider->discovery->authorization_url);
+            xml_text(out, "LogoutUrl", provider->discovery->logout_url);
             xml_close(out, "member");
         }
     }
     return err;
 }
 
-static enum s3_err exchange(struct request *request, const Gfs__OidcProvider *provider,
+/* The master has the client secret, and is known to reach the provider. Only a provider that
+ * release 0.5.0 has added is called from here, since the master may be that old too. */
+static enum s3_err exchange(struct request *request, const Gfs__Account *account,
                             const struct fields *parameters, FILE *out)
 {
-    const struct fetch_request question = {
-        .url = provider->discovery->token_url,
-        .ca = provider->ca,
-        .cancels = &request->gateway->is_stopping,
-        .form =
-            (const char *[]){"grant_type", "authorization_code", "client_id",
-                             provider->client_ids[0], "code", fields_get_or(parameters, "Code", ""),
-                             "code_verifier", fields_get_or(parameters, "CodeVerifier", ""),
-                             "redirect_uri", fields_get_or(parameters, "RedirectUri", ""), NULL}};
-    char error[FETCH_ERROR_BYTES] = "it has sent no ID token";
-    cJSON *tokens = oidc_ask(&question, error);
-    bool has_token = *oidc_text(tokens, "id_token") != '\0';
-    xml_text(out, "IdToken", oidc_text(tokens, "id_token"));
-    cJSON_Delete(tokens);
-    return has_token
-               ? S3_OK
-               : request_fail(request, S3_ERR_IDP_COMMUNICATION_ERROR, "The provider: %s", error);
+    Gfs__OidcGrantRequest grant = GFS__OIDC_GRANT_REQUEST__INIT;
+    Gfs__SignInRequest msg = GFS__SIGN_IN_REQUEST__INIT;
+    Gfs__SignInReply local = GFS__SIGN_IN_REPLY__INIT, *reply = &local;
+    grant.provider = account->id + 1;
+    grant.code = (char *)fields_get_or(parameters, "Code", "");
+    grant.verifier = (char *)fields_get_or(parameters, "CodeVerifier", "");
+    grant.redirect_uri = (char *)fields_get_or(parameters, "RedirectUri", "");
+    msg.grant = &grant;
+    enum gfs_err err = GFS_OK;
+    if (account->provider->has_secret || account->provider->proxy[0] != '\0') {
+        err = action_ask(request, GFS_MSG_SIGN_IN, &msg.base, &reply);
+    } else {
+        local.grant = oidc_grant(account->provider, "", &grant, &request->gateway->is_stopping);
+        request_take_message(request, &local.grant->base);
+    }
+    if (err != GFS_OK || reply->grant == NULL) {
+        return err != GFS_OK ? action_result(request, err) : S3_ERR_SLOW_DOWN;
+    }
+    xml_text(out, "IdToken", reply->grant->id_token);
+    return reply->grant->error[0] == '\0' ? S3_OK
+                                          : request_fail(request, S3_ERR_IDP_COMMUNICATION_ERROR,
+                                                         "The provider: %s", reply->grant->error);
 }
 
 /* The page may call no other origin, and many providers would not let it. */
@@ -67,7 +75,7 @@ enum s3_err action_exchange_code(struct request *request, const struct fields *p
     for (size_t i = 0; reply != NULL && i < reply->n_providers; i++) {
         if (strcmp(reply->providers[i]->id + 1, fields_get_or(parameters, "Provider", "")) == 0) {
             err = running++ < EXCHANGES_MAX
-                      ? exchange(request, reply->providers[i]->provider, parameters, out)
+                      ? exchange(request, reply->providers[i], parameters, out)
                       : S3_ERR_SLOW_DOWN;
             running--;
             return err;
@@ -111,6 +119,7 @@ enum s3_err action_list_accounts(struct request *request, const struct fields *p
                  one->claims != NULL
                      ? request_printf(request, "%.*s", (int)strcspn(one->alias, " "), one->alias)
                      : one->alias);
+        xml_text(out, "DisplayName", one->claims != NULL ? one->claims->name : NULL);
         xml_bool(out, "Disabled", one->is_disabled);
         xml_text(out, "PolicyDocument", one->document);
         write_each(out, "Group", one->groups, one->n_groups);

@@ -6,7 +6,9 @@
 #define NESTING_MAX       16U
 #define KEYS_MAX          32U
 #define SUBJECT_MAX_BYTES 255U
-#define CLOCK_SKEW_S      60
+#define CLOCK_SKEW_S      ID_TOKEN_CLOCK_SKEW_S
+#define GOOGLE            "accounts.google.com"
+#define USABLE_KEY        "an RSA key of at least 2,048 bits or an EC key, meant for signatures"
 
 static const char *text_of(const json_t *object, const char *name)
 {
@@ -39,24 +41,6 @@ static json_t *decode(const char *part)
 
 /* ---- the signature ---- */
 
-const char *id_token_check_keys(const char *text)
-{
-    json_auto_t *set = strlen(text) <= ID_TOKEN_KEYS_MAX_BYTES ? parse(text, strlen(text)) : NULL;
-    const json_t *keys = json_object_get(set, "keys");
-    bool has_usable = false;
-    for (size_t i = 0; i < json_array_size(keys); i++) {
-        const json_t *key = json_array_get(keys, i);
-        if (*text_of(key, "d") != '\0' || *text_of(key, "k") != '\0') {
-            return "the JWK set has a secret key";
-        }
-        has_usable |=
-            strcmp(text_of(key, "kty"), "RSA") == 0 || strcmp(text_of(key, "kty"), "EC") == 0;
-    }
-    return has_usable && json_array_size(keys) <= KEYS_MAX
-               ? NULL
-               : "the keys are not a JWK set of at most 64 KiB, with 1 to 32 RSA or EC keys";
-}
-
 /* NULL: the algorithm is not one with a public key. */
 static const char *key_type_of(const char *algorithm)
 {
@@ -81,6 +65,78 @@ static void ignore_error(void *arg, const char *file, int line, uint64_t err, co
 {
 }
 
+static jose_cfg_t *new_quiet_config(void)
+{
+    jose_cfg_t *config = jose_cfg();
+    need_success(config != NULL);
+    jose_cfg_set_err_func(config, ignore_error, NULL);
+    return config;
+}
+
+/* libjose takes neither null members nor padded base64, and providers publish both. */
+static json_t *new_clean_key(json_t *published)
+{
+    json_t *key = json_object(), *value = NULL;
+    const char *name = NULL;
+    need_success(key != NULL);
+    json_object_foreach(published, name, value)
+    {
+        bool is_number = strlen(name) == 1 && strchr("nexy", *name) != NULL;
+        if (is_number && json_is_string(value)) {
+            const char *digits = json_string_value(value);
+            char *text = strndup(digits, strcspn(digits, "="));
+            need_success(text != NULL);
+            for (char *at = text; (at = strpbrk(at, "+/")) != NULL;) {
+                *at = *at == '+' ? '-' : '_';
+            }
+            need_success(json_object_set_new(key, name, json_string(text)) == 0);
+            free(text);
+        } else if (!json_is_null(value) &&
+                   !(json_is_string(value) && json_string_length(value) == 0)) {
+            need_success(json_object_set(key, name, value) == 0);
+        }
+    }
+    return key;
+}
+
+/* Asks libjose to begin a verification, so that no second set of rules can differ from its own. */
+static bool is_usable(const json_t *key)
+{
+    const char *algorithm = text_of(key, "alg"), *curve = text_of(key, "crv");
+    if (*algorithm == '\0') {
+        algorithm = strcmp(text_of(key, "kty"), "EC") != 0 ? "RS256"
+                    : strcmp(curve, "P-384") == 0          ? "ES384"
+                    : strcmp(curve, "P-521") == 0          ? "ES512"
+                                                           : "ES256";
+    }
+    const char *type = key_type_of(algorithm);
+    if (type == NULL || strcmp(type, text_of(key, "kty")) != 0) {
+        return false;
+    }
+    jose_cfg_auto_t *quiet = new_quiet_config();
+    json_auto_t *jws = json_pack("{s{ss}ss}", "header", "alg", algorithm, "signature", "");
+    jose_io_auto_t *verifier = jose_jws_ver_io(quiet, jws, jws, key, false);
+    return verifier != NULL;
+}
+
+const char *id_token_check_keys(const char *text)
+{
+    json_auto_t *set = strlen(text) <= ID_TOKEN_KEYS_MAX_BYTES ? parse(text, strlen(text)) : NULL;
+    const json_t *keys = json_object_get(set, "keys");
+    bool has_usable = false;
+    if (json_array_size(keys) == 0 || json_array_size(keys) > KEYS_MAX) {
+        return "the keys are not a JWK set of at most 64 KiB, with 1 to 32 RSA or EC keys";
+    }
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        json_auto_t *key = new_clean_key(json_array_get(keys, i));
+        if (*text_of(key, "d") != '\0' || *text_of(key, "k") != '\0') {
+            return "the JWK set has a secret key";
+        }
+        has_usable = has_usable || is_usable(key);
+    }
+    return has_usable ? NULL : "the JWK set needs " USABLE_KEY;
+}
+
 /* Keys and URLs in the header are never used. */
 static const char *check_signature(struct id_token *token, const json_t *header, const json_t *jws)
 {
@@ -93,16 +149,16 @@ static const char *check_signature(struct id_token *token, const json_t *header,
         return "its header has a critical extension";
     }
     json_auto_t *set = parse(text, strlen(text));
-    jose_cfg_auto_t *quiet = jose_cfg();
-    need_success(quiet != NULL);
-    jose_cfg_set_err_func(quiet, ignore_error, NULL);
+    jose_cfg_auto_t *quiet = new_quiet_config();
     const json_t *keys = json_object_get(set, "keys");
     const char *why = "its key is not one of the provider's";
     for (size_t i = 0; why != NULL && i < json_array_size(keys); i++) {
-        const json_t *key = json_array_get(keys, i);
+        json_auto_t *key = new_clean_key(json_array_get(keys, i));
         if (strcmp(text_of(key, "kty"), type) == 0 && agrees(key, header, "kid") &&
             agrees(key, header, "alg")) {
-            why = jose_jws_ver(quiet, jws, NULL, key, false) ? NULL : "its signature is wrong";
+            why = jose_jws_ver(quiet, jws, NULL, key, false) ? NULL
+                  : is_usable(key)                           ? "its signature is wrong"
+                                   : "the provider must sign it with " USABLE_KEY;
         }
     }
     token->may_have_new_key = why != NULL;
@@ -130,9 +186,11 @@ static const char *check_audience(const Gfs__OidcProvider *provider, const json_
         is_ours |= is_client(provider, json_array_get(audience, i));
     }
     if (!is_ours) {
-        return "its audience is another client";
+        return "its audience is another client; compare aud with gfsctl oidc ls";
     }
-    return party != NULL && !is_client(provider, party) ? "it was issued to another client" : NULL;
+    return party != NULL && !is_client(provider, party)
+               ? "it was issued to another client; compare azp with gfsctl oidc ls"
+               : NULL;
 }
 
 static const char *check_times(struct id_token *token, double now_s)
@@ -146,14 +204,15 @@ static const char *check_times(struct id_token *token, double now_s)
         return "its times are missing, or are not numbers";
     }
     if (json_number_value(end) <= now_s - CLOCK_SKEW_S) {
-        return "it has expired";
+        return "it has expired; sign in again";
     }
     if (issued_s > now_s + CLOCK_SKEW_S || json_number_value(start) > now_s + CLOCK_SKEW_S) {
         return "it is not valid yet; check the clocks";
     }
     if (issued_s <= now_s - token->provider->provider->session_s) {
-        return "it is older than a sign-in lasts";
+        return "it is older than a sign-in lasts; sign in again";
     }
+    token->stated_ms = (int64_t)(issued_s * 1000);
     token->issued_s = (int64_t)(issued_s < now_s ? issued_s : now_s);
     return NULL;
 }
@@ -163,6 +222,9 @@ static const char *check_claims(struct id_token *token, int64_t now_s)
     token->subject = text_of(token->claims, "sub");
     if (*token->subject == '\0' || strlen(token->subject) > SUBJECT_MAX_BYTES) {
         return "its subject is missing, or longer than 255 bytes";
+    }
+    if (strncmp(token->subject, ACCOUNT_AWAITED, strlen(ACCOUNT_AWAITED)) == 0) {
+        return "its subject is reserved";
     }
     if (json_object_get(token->claims, "events") != NULL) {
         return "it reports an event, such as a logout";
@@ -191,10 +253,13 @@ const char *id_token_verify(const struct accounts *accounts, const char *text, i
     if (header == NULL || jws == NULL || ret_token->claims == NULL) {
         return "its JSON is malformed, repeats a name, or is nested too deeply";
     }
-    ret_token->provider =
-        accounts_by_alias(accounts, ACCOUNT_PROVIDER, text_of(ret_token->claims, "iss"));
+    const char *issuer = text_of(ret_token->claims, "iss");
+    ret_token->provider = accounts_by_issuer(accounts, issuer);
+    if (ret_token->provider == NULL && strcmp(issuer, GOOGLE) == 0) { /* it uses both forms */
+        ret_token->provider = accounts_by_issuer(accounts, "https://" GOOGLE);
+    }
     if (ret_token->provider == NULL) {
-        return "its issuer is not a provider of this cluster";
+        return "its issuer is not a provider of this cluster; compare iss with gfsctl oidc ls";
     }
     const char *why = check_signature(ret_token, header, jws);
     return why != NULL ? why : check_claims(ret_token, now_s);

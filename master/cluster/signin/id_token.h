@@ -7,13 +7,15 @@
 #include "master/objects/accounts/account_table.h"
 
 #define ID_TOKEN_KEYS_MAX_BYTES (64U << 10)
+#define ID_TOKEN_CLOCK_SKEW_S   60
 
 struct id_token {
     json_t *claims;
     const Gfs__Account *provider; /* NULL: unknown */
-    const char *subject;
-    int64_t issued_s;      /* not in the future */
-    bool may_have_new_key; /* it was refused, but the provider may have changed its keys */
+    const char *subject;          /* NULL unless the signature is right */
+    int64_t stated_ms;            /* of its issue, by the provider's clock */
+    int64_t issued_s;             /* not in the future */
+    bool may_have_new_key;        /* it was refused, but the provider may have changed its keys */
 };
 
 /* Returns why it is refused, or NULL. Release the token in either case. */

@@ -39,6 +39,7 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
     const Gfs__AccountChangeRequest *msg = request->msg;
     struct signin_step step;
     enum gfs_err err = begin_change(op, msg->admin_key, &step);
+    err = err == GFS_OK ? service_signin_encrypt(op, msg->client_secret, &step) : err;
     err = err == GFS_OK ? signin_change(&step, msg) : err;
     if (err == GFS_OK) {
         service_event(op->service, EVENT_ACCOUNT_CHANGED, "change=%s name=%s", msg->action,
@@ -148,7 +149,7 @@ static Gfs__Account *describe_user(struct op *op, const struct signin_step *step
     }
     user.gids = all.gids;
     user.n_gids = all.gid_count;
-    return service_signin_copy(op, &user);
+    return service_signin_show(op, &user);
 }
 
 /* NULL: it is left out, like a user's private group. */
@@ -165,8 +166,7 @@ static Gfs__Account *describe(struct op *op, const struct signin_step *step, con
         shown.is_removed = signin_is_reserved(id + 1) || strstr(id, "gs3-") == id ||
                            ca_find(step->ca.ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_USER, id + 1)) != NULL;
     }
-    shown.problem = (char *)service_signin_problem(op->service, &shown);
-    return shown.is_removed ? NULL : service_signin_copy(op, &shown);
+    return shown.is_removed ? NULL : service_signin_show(op, &shown);
 }
 
 /* Advances to the next id; false: there is none. Each user and group with a record has a name. */

@@ -1,5 +1,5 @@
-/* SIGN_IN for gateways, and OIDC_LOGIN for gfsctl. Without a token, both list the providers.
- * Layer 6. */
+/* SIGN_IN for gateways, and OIDC_LOGIN for gfsctl. Without a token, both list the providers, or ask
+ * one for a token. OIDC_DISCOVER is for gfsctl oidc add. Layer 6. */
 #include "service_signin.h"
 
 /* Only what a client needs to get a token. */
@@ -20,7 +20,10 @@ static size_t list_providers(struct op *op, Gfs__Account ***ret_list)
         provider.n_client_ids = 1;
         provider.scopes = one->provider->scopes;
         provider.ca = one->provider->ca;
+        provider.has_secret = one->provider->has_secret;
+        provider.proxy = one->provider->proxy;
         account.provider = &provider;
+        account.alias = account_issuer(one);
         (*ret_list)[count++] = service_signin_copy(op, &account);
     }
     return count;
@@ -31,6 +34,9 @@ static enum gfs_err apply_sign_in(struct op *op, struct request *request)
     const Gfs__SignInRequest *msg = request->msg;
     const Gfs__Account *person = NULL;
     Gfs__SignInReply *reply = op->reply;
+    if (msg->grant != NULL) {
+        return service_signin_grant(op, msg->grant, &reply->grant);
+    }
     if (msg->id_token[0] == '\0') {
         reply->n_providers = list_providers(op, &reply->providers);
         return GFS_OK;
@@ -56,6 +62,9 @@ static enum gfs_err apply_login(struct op *op, struct request *request)
     struct issuer_call call;
     enum gfs_err err = service_ca_begin(op, &call);
     err = err == GFS_OK ? issuer_check_proof(&call, msg->proof) : err;
+    if (err == GFS_OK && msg->grant != NULL) {
+        return service_signin_grant(op, msg->grant, &((Gfs__CaGrant *)op->reply)->grant);
+    }
     if (err == GFS_OK && msg->id_token[0] == '\0') {
         Gfs__CaGrant *reply = op->reply;
         reply->n_providers = list_providers(op, &reply->providers);
@@ -77,3 +86,13 @@ static enum gfs_err apply_login(struct op *op, struct request *request)
 }
 
 const struct request_type request_oidc_login = {.apply = apply_login};
+
+static enum gfs_err apply_discover(struct op *op, struct request *request)
+{
+    Gfs__OidcDiscovery *found = NULL;
+    enum gfs_err err = service_signin_discover(op, request->msg, &found);
+    op->reply = err == GFS_OK ? found : op->reply;
+    return err;
+}
+
+const struct request_type request_oidc_discover = {.apply = apply_discover};

@@ -19,6 +19,8 @@ struct signin_step {
     const Gfs__AccessKeyRecord *(*key_at)(const void *arg, size_t index);
     const void *arg;
     bool is_standby; /* of a whole cluster */
+    bool has_format_5;
+    ProtobufCBinaryData encrypted_secret; /* the request's client_secret */
 };
 
 /* ---- signin_names.c ---- */
@@ -38,6 +40,31 @@ enum gfs_err signin_put(const struct signin_step *step, const Gfs__Account *acco
 /* REQUIRES: the token is verified. ACCESS. */
 enum gfs_err signin_person(const struct signin_step *step, const struct id_token *token,
                            const Gfs__Account **ret_person) GFS_MUST_CHECK;
+/* ACCESS. Names the token's person, if its signature is right. */
+enum gfs_err signin_refuse(const struct signin_step *step, const struct id_token *token,
+                           const char *why) GFS_MUST_CHECK;
+/* NULL: the signature is wrong, or the person has no account. */
+const Gfs__Account *signin_find_person(const struct signin_step *step,
+                                       const struct id_token *token);
+
+/* ---- signin_provider.c ----
+ * Each changes the account for one command, and the caller stores it. It then points into `parts`.
+ */
+struct signin_parts {
+    Gfs__OidcProvider provider;
+    Gfs__AccountClaims claims;
+    char alias[ACCOUNT_ALIAS_BYTES];
+};
+typedef enum gfs_err signin_draft_fn(const struct signin_step *step,
+                                     const Gfs__AccountChangeRequest *msg,
+                                     Gfs__Account *inout_account, struct signin_parts *parts);
+signin_draft_fn signin_add_provider, signin_remove_provider, signin_add_group, signin_link_person;
+/* Whether somebody is signed in with the provider, and has this group by a claim that is changing.
+ */
+bool signin_has_stale_members(const struct signin_step *step, const Gfs__Account *provider,
+                              const Gfs__Account *changed_group);
+/* The number that ends all sign-ins of a provider. */
+uint32_t signin_next_generation(const struct accounts *accounts);
 
 /* ---- signin_merge.c ---- */
 /* The record replaces the known one, except for later restrictions. */

@@ -5,9 +5,7 @@
 #include "gfs_object.h"
 #include "signin.h"
 
-#define ALIAS_MAX_BYTES    512U
-#define PROVIDER_MAX_BYTES (160U << 10)
-#define INVALID(...)       ca_refuse(&edit->step->ca, GFS_ERR_INVAL, __VA_ARGS__)
+#define INVALID(...) ca_refuse(&edit->step->ca, GFS_ERR_INVAL, __VA_ARGS__)
 
 struct edit {
     const struct signin_step *step;
@@ -62,10 +60,18 @@ static bool may_widen(const struct edit *edit, const Gfs__AccountSetting *settin
         return account_state(account, setting) != state &&
                !accounts_only_restricts(edit->step->accounts, setting, state);
     }
-    if (old != NULL && account->id[0] == ACCOUNT_PROVIDER) {
-        return !account->is_removed && (old->is_removed || old->number != account->number);
+    if (old == NULL || account->id[0] != ACCOUNT_PROVIDER || old->provider == NULL) {
+        return old != NULL && !account_is_same(old, account);
     }
-    return old != NULL && !account_is_same(old, account);
+    /* Each cluster has its own way to the provider. */
+    Gfs__OidcProvider provider = *account->provider;
+    Gfs__Account same = *account;
+    provider.encrypted_secret = old->provider->encrypted_secret;
+    provider.has_secret = old->provider->has_secret;
+    provider.proxy = old->provider->proxy;
+    provider.discovery = provider.has_fixed_keys ? provider.discovery : old->provider->discovery;
+    same.provider = &provider;
+    return !account->is_removed && !account_is_same(old, &same);
 }
 
 static enum gfs_err save_setting(struct edit *edit, Gfs__AccountSetting setting,
@@ -97,18 +103,12 @@ static enum gfs_err save(struct edit *edit)
     return save_setting(edit, account_setting(SETTING_RECORD, 0, ""), ACCOUNT_UNSET);
 }
 
-static enum gfs_err set_alias(struct edit *edit, const char *alias)
+static enum gfs_err save_draft(struct edit *edit, signin_draft_fn *draft)
 {
-    const Gfs__Account *other =
-        accounts_by_alias(edit->step->accounts, (enum account_kind)edit->id[0], alias);
-    if (strlen(alias) > ALIAS_MAX_BYTES) {
-        return INVALID("an issuer or claim has at most %u bytes", ALIAS_MAX_BYTES);
-    }
-    if (other != NULL && strcmp(other->id, edit->account.id) != 0) {
-        return INVALID("%s stands for %s already", other->id + 1, alias);
-    }
-    edit->account.alias = (char *)alias;
-    return save(edit);
+    struct signin_parts parts;
+    struct edit drafted = *edit;
+    enum gfs_err err = draft(edit->step, edit->msg, &drafted.account, &parts);
+    return err == GFS_OK ? save(&drafted) : err;
 }
 
 static enum gfs_err remove_account(struct edit *edit)
@@ -149,10 +149,48 @@ static enum gfs_err enable_user(struct edit *edit)
 
 /* ---- groups ---- */
 
+static bool keeps_out(const struct accounts *accounts, const Gfs__Account *group,
+                      const Gfs__Account *user)
+{
+    const Gfs__Account *provider = accounts_provider_of(accounts, user);
+    return provider != NULL && group->id[0] != '\0' &&
+           account_has_gid(user->left, user->n_left, group->number) &&
+           (account_is_meant(group, provider, provider->provider->admin_group) ||
+            account_is_meant(group, provider, provider->provider->required_group));
+}
+
+/* Leaving a provider's admin group or required group must not stop counting as a side effect. */
+static enum gfs_err check_leavers(const struct edit *edit, const Gfs__Account *before,
+                                  const Gfs__Account *after)
+{
+    const struct accounts *accounts = edit->step->accounts;
+    for (const Gfs__Account *user = accounts_after(accounts, ACCOUNT_ID(ACCOUNT_USER, ""));
+         user != NULL; user = accounts_after(accounts, user->id)) {
+        if (keeps_out(accounts, before, user) && !keeps_out(accounts, after, user)) {
+            return INVALID("a provider names the group, and %s has left it, which would end",
+                           user->id + 1);
+        }
+    }
+    return GFS_OK;
+}
+
+/* Members by a claim that no longer counts must not stay, so their provider's sign-ins end. */
 static enum gfs_err add_group(struct edit *edit)
 {
-    const char *usual = edit->account.alias[0] != '\0' ? edit->account.alias : edit->msg->name;
-    return set_alias(edit, edit->msg->value[0] != '\0' ? edit->msg->value : usual);
+    const struct accounts *accounts = edit->step->accounts;
+    struct signin_parts parts;
+    struct edit group = *edit, ended = *edit;
+    enum gfs_err err = signin_add_group(edit->step, edit->msg, &group.account, &parts);
+    err = err == GFS_OK ? check_leavers(edit, &edit->account, &group.account) : err;
+    const Gfs__Account *provider = NULL;
+    account_id(ended.id, ACCOUNT_PROVIDER, "");
+    while (err == GFS_OK && (provider = accounts_after(accounts, ended.id)) != NULL) {
+        COPY_TEXT(ended.id, provider->id);
+        ended.account = *provider;
+        ended.account.number = signin_next_generation(accounts);
+        err = signin_has_stale_members(edit->step, provider, &group.account) ? save(&ended) : err;
+    }
+    return err == GFS_OK ? save(&group) : err;
 }
 
 static enum gfs_err join_group(struct edit *edit)
@@ -176,15 +214,6 @@ static enum gfs_err join_group(struct edit *edit)
                                        : ACCOUNT_ON);
 }
 
-/* Without the record, leaving it would no longer count. */
-static bool keeps_out(const struct edit *edit, const Gfs__Account *user)
-{
-    const Gfs__Account *provider = accounts_provider_of(edit->step->accounts, user);
-    return provider != NULL && account_has_gid(user->left, user->n_left, edit->account.number) &&
-           (account_is_meant(&edit->account, provider->provider->admin_group) ||
-            account_is_meant(&edit->account, provider->provider->required_group));
-}
-
 /* Those who are members by their tokens leave with it. */
 static enum gfs_err remove_group(struct edit *edit)
 {
@@ -200,12 +229,9 @@ static enum gfs_err remove_group(struct edit *edit)
              !account_has_gid(user->left, user->n_left, gid))) {
             return INVALID("the group still has members, such as %s", name->name + 1);
         }
-        if (keeps_out(edit, user)) {
-            return INVALID("a provider names the group, and %s has left it, which would end",
-                           name->name + 1);
-        }
     }
-    return remove_account(edit);
+    enum gfs_err err = check_leavers(edit, &edit->account, &none);
+    return err == GFS_OK ? remove_account(edit) : err;
 }
 
 /* ---- policies ---- */
@@ -263,54 +289,25 @@ static enum gfs_err attach_policy(struct edit *edit)
 
 /* ---- providers ---- */
 
-static bool admits_the_same(const Gfs__OidcProvider *a, const Gfs__OidcProvider *b)
-{
-    return a != NULL && a->session_s >= b->session_s &&
-           strcmp(a->client_ids[0], b->client_ids[0]) == 0 &&
-           strcmp(a->admin_group, b->admin_group) == 0 &&
-           strcmp(a->required_group, b->required_group) == 0 &&
-           strcmp(a->groups_claim, b->groups_claim) == 0 &&
-           strcmp(a->policy_claim, b->policy_claim) == 0;
-}
-
-/* Above that of any other, since the issuer may come back under another name. */
-static uint32_t next_generation(const struct accounts *accounts)
-{
-    uint32_t next = 0;
-    for (const Gfs__Account *one =
-             accounts_stored_after(accounts, ACCOUNT_ID(ACCOUNT_PROVIDER, ""));
-         one != NULL && one->id[0] == ACCOUNT_PROVIDER;
-         one = accounts_stored_after(accounts, one->id)) {
-        next = one->number >= next ? one->number + 1 : next;
-    }
-    return next;
-}
-
 static enum gfs_err add_provider(struct edit *edit)
 {
-    const Gfs__OidcProvider *before = edit->account.provider;
-    const Gfs__OidcProvider *provider = edit->account.provider = edit->msg->provider;
-    const char *issuer = edit->msg->value;
-    if (!account_is_whole(&edit->account) || *issuer == '\0' || strchr(issuer, ' ') != NULL ||
-        gfs__oidc_provider__get_packed_size(provider) > PROVIDER_MAX_BYTES) {
-        return INVALID("a provider needs an issuer without spaces, a client id, and keys");
-    }
-    if (provider->session_s == 0 || provider->session_s > ACCOUNT_SESSION_MAX_S) {
-        return INVALID("a sign-in lasts at most 12 hours");
-    }
-    if (!auth_directory_is_valid(provider->directory)) {
-        return INVALID("a directory is an absolute path of at most 255 bytes, without . or ..");
-    }
-    if (edit->exists && strcmp(edit->account.alias, issuer) != 0) {
-        return INVALID(
-            "%s has another issuer, and its people would lose their files; remove it first",
-            edit->msg->name);
-    }
-    if (!admits_the_same(before, provider)) {
-        edit->account.number = next_generation(edit->step->accounts);
-    }
-    const char *why = id_token_check_keys(provider->discovery->keys);
-    return why != NULL ? INVALID("%s", why) : set_alias(edit, issuer);
+    return save_draft(edit, signin_add_provider);
+}
+
+static enum gfs_err remove_provider(struct edit *edit)
+{
+    return save_draft(edit, signin_remove_provider);
+}
+
+static enum gfs_err link_user(struct edit *edit)
+{
+    struct signin_description user;
+    signin_describe(edit->step, edit->msg->name, &user);
+    return user.is_admin
+               ? INVALID(
+                     "%s has an administrator's credential, which must not depend on a provider",
+                     edit->msg->name)
+               : save_draft(edit, signin_link_person);
 }
 
 static const struct {
@@ -333,7 +330,9 @@ static const struct {
     {"policy-add", ACCOUNT_POLICY, true, true, add_policy},
     {"policy-rm", ACCOUNT_POLICY, false, false, remove_policy},
     {"oidc-add", ACCOUNT_PROVIDER, true, true, add_provider},
-    {"oidc-rm", ACCOUNT_PROVIDER, false, false, remove_account},
+    {"oidc-move", ACCOUNT_PROVIDER, false, true, add_provider},
+    {"oidc-rm", ACCOUNT_PROVIDER, false, false, remove_provider},
+    {"user-link", ACCOUNT_USER, true, true, link_user},
 };
 
 enum gfs_err signin_change(const struct signin_step *step, const Gfs__AccountChangeRequest *msg)

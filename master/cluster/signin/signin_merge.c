@@ -15,9 +15,7 @@ static bool conflicts(const struct signin_step *step, const Gfs__Account *other,
 {
     enum account_kind kind = (enum account_kind)other->id[0];
     const Gfs__Account *namesake = accounts_by_alias(step->accounts, kind, other->alias);
-    if ((namesake != NULL && namesake != known) ||
-        (known != NULL && known->claims != NULL && other->claims != NULL &&
-         strcmp(known->alias, other->alias) != 0)) {
+    if (namesake != NULL && namesake != known) {
         return true;
     }
     if (kind != ACCOUNT_USER && kind != ACCOUNT_GROUP) {
@@ -96,7 +94,8 @@ static bool takes_record(const struct merge *merge, int64_t known_ms, int64_t ot
 {
     const Gfs__Account *known = merge->known, *other = merge->other;
     if (known_ms == other_ms) { /* a first sign-in changes no time */
-        return known->claims == NULL && other->claims != NULL;
+        return other->claims != NULL &&
+               (known->claims == NULL || account_is_awaited(known) > account_is_awaited(other));
     }
     return other_ms > known_ms ||
            ((merge->flags & SIGNIN_FROM_PRIMARY) && (refuses(other) || !refuses(known)));
@@ -112,9 +111,9 @@ static void merge_record(struct merge *merge)
         account_draft_take_record(&merge->result, other);
         account_draft_set(&merge->result, &setting, ACCOUNT_UNSET, other_ms);
     }
-    if (result->claims != NULL && known->claims != NULL && other->claims != NULL) {
-        result->claims =
-            other->claims->issued_s > known->claims->issued_s ? other->claims : known->claims;
+    if (known->claims != NULL && other->claims != NULL && strcmp(known->alias, other->alias) == 0) {
+        bool is_later = account_stated_ms(other->claims) > account_stated_ms(known->claims);
+        result->claims = is_later ? other->claims : known->claims;
     }
 }
 

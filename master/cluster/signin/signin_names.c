@@ -107,5 +107,16 @@ enum gfs_err signin_put(const struct signin_step *step, const Gfs__Account *acco
         request.names_version = ca_state(step->ca.ca)->names_version;
         err = ca_set_names(&step->ca, &request);
     }
-    return err == GFS_OK ? accounts_put(step->accounts, account, step->ca.changes) : err;
+    /* Neither a repeated command nor a copy from another cluster brings the client secret. */
+    const Gfs__Account *old = accounts_stored(step->accounts, account->id);
+    Gfs__Account stored = *account;
+    Gfs__OidcProvider provider;
+    if (account->provider != NULL && account->provider->has_secret &&
+        account->provider->encrypted_secret.len == 0 && old != NULL && old->provider != NULL &&
+        strcmp(old->alias, account->alias) == 0) {
+        provider = *account->provider;
+        provider.encrypted_secret = old->provider->encrypted_secret;
+        stored.provider = &provider;
+    }
+    return err == GFS_OK ? accounts_put(step->accounts, &stored, step->ca.changes) : err;
 }

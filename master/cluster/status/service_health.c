@@ -8,6 +8,7 @@
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/replication/replication.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/cluster/signin/signin_module.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/objects/watch/watch_module.h"
 #include "status.h"
@@ -54,6 +55,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     service_status_fill(op, hides_paths, reply);
     reply->n_pairs = service_pairs_list(op, hides_paths, &reply->pairs);
     reply->n_webhooks = service_webhooks_list(op, &reply->webhooks);
+    reply->n_failing_providers = service_signin_failing(op, &reply->failing_providers);
     return GFS_OK;
 }
 

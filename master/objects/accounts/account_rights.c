@@ -68,20 +68,14 @@ bool accounts_set_groups(const struct accounts *accounts, const Gfs__Account *us
 bool accounts_has_left(const struct accounts *accounts, const Gfs__Account *user,
                        const char *setting)
 {
-    for (size_t i = 0; *setting != '\0' && i < user->n_left; i++) {
+    const Gfs__Account *provider = user->n_left > 0 ? accounts_provider_of(accounts, user) : NULL;
+    for (size_t i = 0; provider != NULL && i < user->n_left; i++) {
         const Gfs__Account *group = accounts_by_number(accounts, ACCOUNT_GROUP, user->left[i]);
-        if (group != NULL && account_is_meant(group, setting)) {
+        if (group != NULL && account_is_meant(group, provider, setting)) {
             return true;
         }
     }
     return false;
-}
-
-bool account_is_meant(const Gfs__Account *group, const char *setting)
-{
-    return *setting != '\0' &&
-           (strcmp(group->id + 1, setting) == 0 || strcmp(group->alias, setting) == 0 ||
-            strcmp(group->alias, setting + (*setting == '/')) == 0);
 }
 
 /* ---- the identity ---- */

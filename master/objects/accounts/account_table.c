@@ -210,6 +210,7 @@ static bool is_news(const Gfs__Account *old, const Gfs__Account *account)
     if (old != NULL && old->claims != NULL && account->claims != NULL) {
         claims = *account->claims;
         claims.issued_s = old->claims->issued_s;
+        claims.stated_ms = old->claims->stated_ms;
         same.claims = &claims;
     }
     return old == NULL || !account_is_same(old, &same);
@@ -229,6 +230,7 @@ static void end_sign_ins(const struct accounts *accounts, const Gfs__Account *ol
     bool ends = user->claims == NULL || user->is_disabled > old->is_disabled ||
                 user->claims->is_excluded > old->claims->is_excluded ||
                 user->claims->generation != old->claims->generation ||
+                strcmp(user->alias, old->alias) != 0 ||
                 lacks_required_group(accounts, user) > lacks_required_group(accounts, old);
     if (ends && user->ended_ms <= old->ended_ms) {
         uint64_t now_ms =

@@ -60,6 +60,22 @@ const Gfs__Account *accounts_by_number(const struct accounts *accounts, enum acc
 const Gfs__Account *accounts_by_alias(const struct accounts *accounts, enum account_kind kind,
                                       const char *alias);
 
+/* ---- account_claims.c ---- */
+/* As in its tokens now. */
+char *account_issuer(const Gfs__Account *provider);
+const Gfs__Account *accounts_by_issuer(const struct accounts *accounts, const char *issuer);
+/* What tokens call the group, and whether those of this provider count. */
+char *account_claim(const Gfs__Account *group);
+bool account_counts_for(const Gfs__Account *group, const Gfs__Account *provider);
+const Gfs__Account *accounts_group_of_claim(const struct accounts *accounts,
+                                            const Gfs__Account *provider, const char *claim);
+/* Whether the person is known only by name, until the first sign-in. */
+bool account_is_awaited(const Gfs__Account *user);
+/* Orders a person's tokens. */
+int64_t account_stated_ms(const Gfs__AccountClaims *claims);
+/* Whether the provider's admin group or required group is this one. */
+bool account_is_meant(const Gfs__Account *group, const Gfs__Account *provider, const char *setting);
+
 /* ---- account_rights.c ---- */
 bool account_has_gid(const uint32_t *gids, size_t count, uint32_t gid);
 /* NULL: it was removed, or the user is no person. */
@@ -67,8 +83,7 @@ const Gfs__Account *accounts_provider_of(const struct accounts *accounts, const 
 /* Changes a credential's groups to the user's present ones. False: they are too many. */
 bool accounts_set_groups(const struct accounts *accounts, const Gfs__Account *user,
                          struct auth_ids *inout_ids);
-/* Whether a provider's admin group or required group is this one. */
-bool account_is_meant(const Gfs__Account *group, const char *setting);
+/* Whether a person has left the provider's admin group or required group. */
 bool accounts_has_left(const struct accounts *accounts, const Gfs__Account *user,
                        const char *setting);
 
