@@ -64,10 +64,14 @@ async function signOut() {
     return;
   }
   await cancelUploads();
+  const logoutUrl = session.logoutUrl();
   session.end();
   fill(byId('notices'));
   history.replaceState(null, '', location.pathname);
   show();
+  if (logoutUrl) {
+    location.assign(logoutUrl);
+  }
 }
 
 addEventListener('hashchange', () => show());

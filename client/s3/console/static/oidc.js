@@ -14,18 +14,26 @@ const base64url = (bytes) =>
 
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
+/** @param {string} address @param {Record<string, string>} parameters */
+function withQuery(address, parameters) {
+  const url = new URL(address);
+  Object.entries(parameters).forEach(([key, value]) => url.searchParams.set(key, value));
+  return url.href;
+}
+
 export const listProviders = () => callIam('ListSignInProviders', {}, true).then(
   (root) => [...root.getElementsByTagName('member')], () => []);
 
 /** @param {Element} provider */
 export function leaveFor(provider) {
-  const [name, issuer, clientId, scope, address] =
-    ['Name', 'Issuer', 'ClientId', 'Scopes', 'Url'].map((item) => xml.text(provider, item));
+  const [name, issuer, clientId, scope, address, logout] =
+    ['Name', 'Issuer', 'ClientId', 'Scopes', 'Url', 'LogoutUrl']
+      .map((item) => xml.text(provider, item));
   const [state, nonce, verifier] = [random(), random(), random()];
+  const place = location.hash;
   sessionStorage.setItem(STORAGE_NAME,
-    JSON.stringify({ name, issuer, state, nonce, verifier, place: location.hash }));
-  const url = new URL(address);
-  Object.entries({
+    JSON.stringify({ name, issuer, clientId, logout, state, nonce, verifier, place }));
+  location.assign(withQuery(address, {
     scope,
     state,
     nonce,
@@ -34,8 +42,7 @@ export function leaveFor(provider) {
     redirect_uri: REDIRECT_URI,
     code_challenge: base64url(sha256(verifier)),
     code_challenge_method: 'S256',
-  }).forEach(([key, value]) => url.searchParams.set(key, value));
-  location.assign(url.href);
+  }));
 }
 
 /** Begins the session if the provider has sent the browser back here, and says whether it has. */
@@ -66,6 +73,7 @@ export async function returnFromProvider() {
     throw new Error('The provider has answered another sign-in.');
   }
   session.begin(xml.text(root, 'AccessKeyId'), xml.text(root, 'SecretAccessKey'),
-    xml.text(root, 'SessionToken'));
+    xml.text(root, 'SessionToken'), asked.logout && withQuery(asked.logout,
+      { id_token_hint: token, client_id: asked.clientId, post_logout_redirect_uri: REDIRECT_URI }));
   return true;
 }

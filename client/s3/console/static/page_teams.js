@@ -103,8 +103,10 @@ export const TEAM_PAGES = {
       const verb = xml.text(item, 'Disabled') === 'true' ? 'Enable' : 'Disable';
       const toggle = () => formDialog({ title: `${verb} this user?`, verb },
         [h('p', {}, name(user))], () => change(`user-${verb.toLowerCase()}`, user).then(reload));
+      const called = xml.text(item, 'DisplayName');
       return [
         [name(xml.text(item, 'Identity') || 'keys or credentials'),
+          called && called !== user && h('span', { class: 'chip note' }, name(called)),
           verb === 'Enable' && h('span', { class: 'badge' }, 'disabled')],
         chips('group', user, texts(item, 'Group'),
           (group, isOn) => change(isOn ? 'group-join' : 'group-leave', group, user).then(reload)),

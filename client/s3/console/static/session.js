@@ -14,6 +14,7 @@ const STORAGE_NAME = 'gfs-console';
  * @property {Identity} [identity]
  * @property {string} accessKey
  * @property {string} token
+ * @property {string} logoutUrl Ends the provider's own session; may be empty.
  * @property {Record<string, number[]>} keys By day.
  */
 
@@ -48,10 +49,10 @@ export function setClock(date) {
 }
 
 /** @param {string} accessKey @param {string} secret @param {string} token */
-export function begin(accessKey, secret, token) {
+export function begin(accessKey, secret, token, logoutUrl = '') {
   const times = [now(), now() + DAY_MS].map(timestamp);
   const keys = times.map((time) => [time.slice(0, 8), [...signingKey(secret, time)]]);
-  session = { accessKey, token, keys: Object.fromEntries(keys) };
+  session = { accessKey, token, logoutUrl, keys: Object.fromEntries(keys) };
 }
 
 /**
@@ -66,6 +67,8 @@ export function keep(accepted) {
 /** @returns {Identity} */
 export const identity = () =>
   (session && session.identity) || { user: '', isAdmin: false, bucket: '', prefix: '' };
+
+export const logoutUrl = () => (session && session.logoutUrl) || '';
 
 export function end() {
   session = null;
