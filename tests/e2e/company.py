@@ -1,11 +1,14 @@
 """A cluster with a CA and a gateway, an identity provider, and a receiver of webhooks."""
 
+import base64
 import contextlib
+import hashlib
 import http.server
 import json
 import tempfile
 import threading
 import time
+import urllib.parse
 from pathlib import Path
 
 import jwt
@@ -41,10 +44,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status, reply = self.server.answer(self, body)
+        location, reply = (reply, None) if isinstance(reply, str) else ("/moved", reply)
         data = json.dumps(reply).encode() if reply else b""
         self.send_response(status)
         self.send_header("Content-Length", len(data))
-        self.send_header("Location", "/moved")
+        self.send_header("Location", location)
         self.end_headers()
         self.wfile.write(data)
 
@@ -120,6 +124,61 @@ class Provider(Server, Signer):
     def answer(self, request, body):
         return self.status, self.keys() if request.path == "/keys" else {
             "issuer": self.url, "jwks_uri": f"{self.url}/keys"}
+
+
+class LoginProvider(Provider):
+    """Signs `person` in at once, by the device flow or the code flow. Both need PKCE."""
+
+    HANG = 400, {"error": "too_late"}
+
+    def __init__(self, person, secret=None, method="client_secret_basic"):
+        self.person, self.secret, self.method = person, secret, method
+        self.faults = {"/device": [], "/token": []}  # the next answers; HANG waits for a time-out
+        self.asked, self.logouts = {}, []
+        super().__init__()
+
+    def knows_client(self, request, form):
+        if self.secret is None or self.method == "client_secret_post":
+            return (form["client_id"], form.get("client_secret")) == ("gfs", self.secret)
+        pair = base64.b64decode(request.headers.get("Authorization", "").removeprefix("Basic "))
+        return [urllib.parse.unquote(one) for one in pair.decode().split(":")] == [
+            "gfs", self.secret]
+
+    def grant(self, request, path, form):
+        if self.faults[path]:
+            fault = self.faults[path].pop(0)
+            if fault is self.HANG:
+                request.rfile.read()
+            return fault
+        if not self.knows_client(request, form):
+            return 401, {"error": "invalid_client", "error_description": f"got {form}"}
+        if path == "/device":
+            self.asked = form
+            return 200, {"device_code": "d", "user_code": "ABCD", "verification_url": self.url,
+                         "interval": "1", "expires_in": 600}
+        digest = hashlib.sha256(form.get("code_verifier", "").encode()).digest()
+        if (self.asked.get("code_challenge_method"), self.asked.get("code_challenge")) != (
+                "S256", jwt.utils.base64url_encode(digest).decode()):
+            return 400, {"error": "invalid_grant", "error_description": "PKCE"}
+        return 200, {"id_token": self.token(self.person, nonce=self.asked.get("nonce"))}
+
+    def answer(self, request, body):
+        path, _, query = request.path.partition("?")
+        form = dict(urllib.parse.parse_qsl(query or body.decode()))
+        if path in self.faults:
+            return self.grant(request, path, form)
+        if path == "/authorize":
+            self.asked = form
+            return 302, f"{form['redirect_uri']}?code=c&state={form['state']}"
+        if path == "/logout":
+            self.logouts.append(form)
+            return 302, form["post_logout_redirect_uri"]
+        status, reply = super().answer(request, body)
+        return status, reply if path == "/keys" else {
+            **reply, "token_endpoint_auth_methods_supported": [self.method],
+            **{f"{name}_endpoint": f"{self.url}/{end}" for name, end in [
+                ("authorization", "authorize"), ("token", "token"),
+                ("device_authorization", "device"), ("end_session", "logout")]}}
 
 
 def web_identity(sts, token, **args):

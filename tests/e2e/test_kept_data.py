@@ -160,6 +160,25 @@ def test_accounts_events_and_replication_go_on(folder, release):
             assert primary.ok("ls", f"/restored{top}") == primary.ok("ls", top)
 
 
+def test_rules_for_providers_wait_for_format_5(folder):
+    kept_secure.unpack("24a59daf", folder, "teams.tar.xz")
+    provider = f"corp {kept_teams.ISSUER}"
+    commands = [f"oidc add {provider} --client-secret-file passphrase",
+                f"oidc add {provider} --proxy http://proxy.invalid",
+                "group add editors --provider corp", "user add new --provider corp",
+                f"oidc move {provider}/moved"]
+    with kept_teams.running(folder, "primary") as (primary,):
+        for command in commands:
+            assert b"upgrade finish" in primary.ctl(*command.split()).stderr, command
+        wait_until(lambda: not primary.json("upgrade")["obstacle"], "it may be finished")
+        primary.ok("upgrade", "finish")
+        for command in commands[:3]:
+            primary.ok(*command.split())
+        check_sign_in(folder, primary)
+        for command in commands[3:]:
+            primary.ok(*command.split())
+
+
 @pytest.mark.parametrize("release", FORMAT_4)
 def test_an_incremental_archive_is_restored_with_its_accounts(folder, release):
     accounts = kept_secure.unpack(release, folder, "teams.tar.xz")["seen"]["accounts"]

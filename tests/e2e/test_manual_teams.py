@@ -15,6 +15,7 @@ def test_the_examples_work(tmp_path):
     lines = ["gfsctl user add ann", "gfsctl user add bob", "gfsctl mkdir /films"]
     for page, heading in [
         ("teams", "Groups and named policies"), ("sign-in", "Sign-in with OpenID Connect"),
+        ("sign-in", "Preparing, linking and blocking a person"),
         ("sign-in", "Kubernetes service accounts"), ("watch", "Following changes"),
         ("watch", "S3 notifications"),
     ]:

@@ -4,10 +4,12 @@ import io
 import json
 import zipfile
 
+import jwt
 import pytest
 
-from company import running_company
+from company import LoginProvider, running_company
 from test_s3_console import browser, page  # noqa: F401
+from waiting import wait_until
 
 FIRST_NAME = "document.querySelector('tbody bdi')?.textContent"
 
@@ -53,6 +55,29 @@ def test_an_administrator_builds_a_team(page, site):  # noqa: F811
     page.click("Disable")
     page.confirm("Disable")
     assert "disabled" in site.ok("user", "ls", "ann").text
+
+
+def test_a_client_secret_and_signing_out_at_the_provider(page, site):  # noqa: F811
+    with LoginProvider("Zoë", "s3cret") as provider:
+        site.ok("oidc", "add", "corp", provider.url, "--client-id", "gfs",
+                "--client-secret-file", "-", stdin=b"s3cret")
+        page.sign_in(site.gateway.url, site.owner_key)
+        page.click("Sign out")
+        page.click("Sign in with corp")
+        page.sees("Sign out")
+        assert provider.logouts == []
+        page.load(f"{site.gateway.url}/_console/")
+        page.click("Sign out")
+        wait_until(lambda: provider.logouts, "the provider ends its session")
+        hint = jwt.decode(provider.logouts[0]["id_token_hint"], provider.key.public_key(),
+                          ["RS256"], audience="gfs")
+        assert (hint["sub"], provider.logouts[0]["client_id"]) == ("id-Zoë", "gfs")
+        page.load(f"{site.gateway.url}/_console/")
+        page.sees("Sign in with corp")
+        site.ok("oidc", "rm", "corp")
+    admin = site.json("s3", "key", "add", "owner", "--admin", "--directory", "/")
+    page.sign_in(site.gateway.url, admin, "view=user")
+    page.sees("Zoë")
 
 
 def test_sorting_paging_tags_and_zip_files(page, site, tmp_path):  # noqa: F811

@@ -117,7 +117,7 @@ def test_completion_offers_every_action(make_cluster):
         "s3": "key policy share", "s3 key": "add ls rm", "s3 policy": "add ls show rm",
         "s3 share": "", "token": "create ls revoke", "masters": "add remove transfer format",
         "masters add": "", "ratelimit": "set unset", "ratelimit set": "user key",
-        "status": "clear", "upgrade": "finish", "oidc": "ls add rm token", "drill": "list all",
+        "status": "clear", "upgrade": "finish", "oidc": "ls add move rm token", "drill": "list all",
         "replication": "token start promote demote stop serve", "servers": "", "head": "",
     }.items():
         offered = cluster.ok("complete", "--", *typed.split(), "").text.split()

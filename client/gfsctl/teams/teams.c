@@ -3,13 +3,31 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum ctl_exit teams_need_format_5(const struct ctl *ctl, const char *feature)
+{
+    uint32_t format = 0;
+    enum gfs_err err = gfs_metadata_format(ctl->fs, &format);
+    if (err != GFS_OK || format >= 5) {
+        return ca_report(ctl, err);
+    }
+    return ctl_fail(
+        ctl, "%s would prevent a downgrade; when all daemons are upgraded, " GFS_UPGRADE_ADVICE,
+        feature);
+}
+
 enum ctl_exit teams_change(const struct ctl *ctl, int kind)
 {
     Gfs__AccountChangeRequest msg = GFS__ACCOUNT_CHANGE_REQUEST__INIT;
     const char *claim = ctl->values[CTL_OPTION_CLAIM];
-    enum ctl_exit result = CTL_OK;
-    msg.action =
-        ctl_format("%s-%s", kind == ACCOUNT_POLICY ? "policy" : ctl->command->name, ctl->args[0]);
+    bool has_provider = ctl_has(ctl, CTL_OPTION_OF_PROVIDER);
+    enum ctl_exit result = has_provider ? teams_need_format_5(ctl, "--provider") : CTL_OK;
+    if (result != CTL_OK) {
+        return result;
+    }
+    msg.action = ctl_format("%s-%s", kind == ACCOUNT_POLICY ? "policy" : ctl->command->name,
+                            has_provider && kind == ACCOUNT_USER ? "link" : ctl->args[0]);
+    msg.provider_name = (char *)ctl_value_or(ctl, CTL_OPTION_OF_PROVIDER, "");
+    msg.subject = (char *)ctl_value_or(ctl, CTL_OPTION_SUBJECT, "");
     msg.name = (char *)ctl->args[1];
     for (int i = 2; i == 2 || i < ctl->arg_count; i++) {
         msg.value = (char *)(i < ctl->arg_count ? ctl->args[i] : claim != NULL ? claim : "");
@@ -17,6 +35,20 @@ enum ctl_exit teams_change(const struct ctl *ctl, int kind)
     }
     free(msg.action);
     return result;
+}
+
+/* An empty variable in a script must not leave the account open to a mere name. */
+static enum ctl_exit add_account(const struct ctl *ctl, int kind)
+{
+    if (*ctl_value_or(ctl, CTL_OPTION_OF_PROVIDER, "any") == '\0' ||
+        *ctl_value_or(ctl, CTL_OPTION_SUBJECT, "any") == '\0') {
+        return ctl_usage(ctl, "--provider or --subject is empty");
+    }
+    int ways = ctl_has(ctl, CTL_OPTION_SUBJECT) + ctl_has(ctl, CTL_OPTION_CLAIM);
+    if (kind == ACCOUNT_USER && ways > (ctl_has(ctl, CTL_OPTION_OF_PROVIDER) ? 1 : 0)) {
+        return ctl_usage(ctl, "give --provider, with either --subject or --claim");
+    }
+    return teams_change(ctl, kind);
 }
 
 /* ---- listings ---- */
@@ -43,6 +75,8 @@ static cJSON *json_of(const Gfs__Account *account)
         out_add_text(object, "scopes", provider->scopes);
         out_add_text(object, "directory", provider->directory);
         out_add_u64(object, "session_s", provider->session_s);
+        out_add_text(object, "proxy", provider->proxy);
+        cJSON_AddBoolToObject(object, "has_secret", provider->has_secret);
         out_add_text(object, "problem", account->problem);
     } else if (account->id[0] == ACCOUNT_USER) {
         out_add_u64(object, "uid", account->number);
@@ -50,10 +84,13 @@ static cJSON *json_of(const Gfs__Account *account)
         add_names(object, "groups", account->groups, account->n_groups);
         add_names(object, "policies", account->all_policies, account->n_all_policies);
         out_add_text(object, "identity", account->alias);
+        out_add_text(object, "provider", account->provider_name);
+        out_add_text(object, "display_name", account->claims != NULL ? account->claims->name : "");
         out_add_text(object, "problem", account->problem);
     } else if (account->id[0] == ACCOUNT_GROUP) {
         out_add_u64(object, "gid", account->number);
         out_add_text(object, "claim", account->alias);
+        out_add_text(object, "provider", account->provider_name);
         add_names(object, "policies", account->policies, account->n_policies);
     } else {
         out_add_text(object, "document", account->document);
@@ -68,6 +105,13 @@ static void print_names(char *const *names, size_t count)
         width += printf("%s%s", i > 0 ? "," : "", OUT_SAFE(names[i]));
     }
     printf("%*s", width < 21 ? 21 - width : 0, "");
+}
+
+static void print_note(const char *before, const char *text, const char *after)
+{
+    if (*text != '\0') {
+        printf("%s%s%s", before, OUT_SAFE(text), after);
+    }
 }
 
 static void print_row(const Gfs__Account *account, bool is_first)
@@ -90,11 +134,16 @@ static void print_row(const Gfs__Account *account, bool is_first)
     if (is_user) {
         print_names(account->groups, account->n_groups);
     }
-    printf(" %s%s%s\n",
-           *account->alias ? OUT_SAFE(account->alias)
-           : is_user       ? "local"
-                           : "-",
-           *account->problem ? "; " : "", OUT_SAFE(account->problem));
+    printf(" %s", *account->alias ? OUT_SAFE(account->alias) : is_user ? "local" : "-");
+    if (account->provider != NULL) {
+        print_note("; requires the group ", account->provider->required_group, "");
+    } else if (!is_user) {
+        print_note(" (at ", account->provider_name, ")");
+    } else if (account->claims != NULL && strcmp(account->claims->name, account->id + 1) != 0) {
+        print_note(" (", account->claims->name, ")");
+    }
+    print_note("; ", account->problem, "");
+    putchar('\n');
 }
 
 static bool is_member(const Gfs__Account *user, const char *group)
@@ -149,7 +198,7 @@ enum ctl_exit teams_list(const struct ctl *ctl, int kind)
 
 static const struct ctl_action USER_ACTIONS[] = {
     {"ls", "[NAME]", 0, 1, false, ACCOUNT_USER, teams_list},
-    {"add", "NAME", 1, 1, false, ACCOUNT_USER, teams_change},
+    {"add", "NAME", 1, 1, true, ACCOUNT_USER, add_account},
     {"disable", "NAME", 1, 1, false, ACCOUNT_USER, teams_change},
     {"enable", "NAME", 1, 1, false, ACCOUNT_USER, teams_change},
     {"attach", "NAME POLICY...", 2, -1, false, ACCOUNT_USER, teams_change},
@@ -163,16 +212,20 @@ COMMAND(
     "user", "[ls|add|disable|enable|attach|detach] [NAME] [POLICY...]", "manage users",
     "ls lists the users, with their present groups and named policies. add makes a user, for "
     "gfsctl s3 key add or gfsctl token create. disable refuses a user's credentials, keys and "
-    "sign-ins, and keeps the files. attach grants a named policy in S3; see gfsctl s3 policy ls.",
+    "sign-ins, and keeps the files. attach grants a named policy in S3; see gfsctl s3 policy "
+    "ls.\n\n"
+    "With --provider, add prepares a person before the first sign-in, or links an existing user. "
+    "The account goes to the token with that --subject, or else to the first one with its name.",
     "gfsctl user add eve\n"
     "gfsctl user attach eve readonly\n"
     "gfsctl user disable eve\n"
     "gfsctl user ls",
-    (0), 0, -1, user_check, user_run, TEAMS, 1);
+    (CTL_WITH(OF_PROVIDER), CTL_WITH(SUBJECT), CTL_WITH(CLAIM)), 0, -1, user_check, user_run, TEAMS,
+    1);
 
 static const struct ctl_action GROUP_ACTIONS[] = {
     {"ls", "[NAME]", 0, 1, false, ACCOUNT_GROUP, teams_list},
-    {"add", "NAME", 1, 1, true, ACCOUNT_GROUP, teams_change},
+    {"add", "NAME", 1, 1, true, ACCOUNT_GROUP, add_account},
     {"rm", "NAME", 1, 1, false, ACCOUNT_GROUP, teams_change},
     {"join", "NAME USER...", 2, -1, false, ACCOUNT_GROUP, teams_change},
     {"leave", "NAME USER...", 2, -1, false, ACCOUNT_GROUP, teams_change},
@@ -184,14 +237,15 @@ static const struct ctl_action GROUP_ACTIONS[] = {
 CTL_ACTIONS_DEFINE(group, GROUP_ACTIONS)
 
 COMMAND("group", "[ls|add|rm|join|leave|attach|detach] [NAME] [USER|POLICY...]", "manage groups",
-        "join and leave change the members, who need no new credentials. People who sign in with a "
-        "provider are also members if their token names the group. ls NAME lists the members. "
+        "join and leave change the members, who need no new credentials. People who sign in with "
+        "the group's provider are also members if their token names the group. ls NAME lists the "
+        "members. "
         "attach grants them a named policy in S3.",
         "gfsctl group add editors\n"
         "gfsctl group join editors ann bob\n"
         "gfsctl group attach editors readwrite\n"
         "gfsctl group ls editors",
-        (CTL_WITH(CLAIM)), 0, -1, group_check, group_run, TEAMS, 2);
+        (CTL_WITH(CLAIM), CTL_WITH(OF_PROVIDER)), 0, -1, group_check, group_run, TEAMS, 2);
 
 static enum ctl_exit add_policy(const struct ctl *ctl, int kind)
 {
