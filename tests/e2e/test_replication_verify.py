@@ -75,7 +75,9 @@ def test_it_lists_what_a_promotion_would_lack(tmp_path):
         a.put_bytes(b"o" * MIB, pair / "box/old")
         pair.start()
         assert differences(pair) == set()
+        b.token("carl", "--uid", "5001")  # or the name would come along
         a.token("carl", "--uid", "5000")
+        a.ok("user", "add", "dora")
         a.ok("webhook", "add", "hook", "http://127.0.0.1:9/")
         a.ok("policy", "set", pair / "box", "label=encrypted")
         for name in "old", "new":
@@ -87,7 +89,8 @@ def test_it_lists_what_a_promotion_would_lack(tmp_path):
         found = differences(pair)
         assert found >= {("file", pair / "box/new", "missing"), ("key", "TAKENELSEWHERE", "missing"),
                          ("file", pair / "box/old", "contents differ"),
-                         ("user", "carl", "missing"), ("webhook", "hook", "missing")}
+                         ("user", "carl", "attributes differ"), ("user", "dora", "missing"),
+                         ("webhook", "hook", "missing")}
         assert key not in str(found)
         assert "webhook hook: missing" in b.ctl("replication", "verify", pair.top).text
 
