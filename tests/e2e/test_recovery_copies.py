@@ -135,6 +135,17 @@ def test_archives_and_mirrors_keep_what_the_cluster_has_lost(sides, way):
     assert copies() == [kept] * 4 and advice(a, "recovery_unfinished") is None
 
 
+def test_a_restore_brings_no_removed_key_and_no_disabled_user_back(sides):
+    a, _ = sides
+    kept, removed = add_key(a, "bob"), add_key(a, "carla")
+    lose = remember(a, "restore")
+    a.ok("s3", "key", "rm", removed)
+    a.ok("user", "disable", "bob")
+    lose()
+    wait_until(lambda: keys(a) == {kept} and "disabled" in a.ok("user", "ls").text,
+               "the later records are back", WAIT_S)
+
+
 def test_an_archive_keeps_the_keys_that_a_rebuild_has_lost(sides):
     a, _ = sides
     daily = ["mirror", "--archive", "--delete", "--passphrase-file", "pass", "gfs:/", "archive"]
@@ -172,6 +183,46 @@ def test_a_standby_keeps_what_its_primary_has_lost(sides, way):
     pair.sync()
     assert keys(a) == keys(b) == {key}
     assert files(a) == files(b) == dict(old="old", lost="lost", new="new")
+
+
+def test_a_standby_keeps_a_snapshot_if_the_recovery_is_finished_too_early(sides):
+    pair = Pair(sides, "/d").start()
+    a, b = sides
+    lose = remember(a, "restore")
+    put(a, lost="lost")
+    pair.sync()
+    lose()
+    a.ok("rollback", "finish")
+    pair.sync().sync()
+    kept = [one["path"] for one in b.json("snapshots", "list", "/d")
+            if "/before-recovery-" in one["path"]]
+    assert files(b) == {} and [b.get_bytes(f"{path}/lost") for path in kept] == [b"lost"]
+    assert "changes up to" in b.ok("replication", "stop", "/d").err
+
+
+def test_a_restored_primary_does_not_overwrite_the_side_that_took_over(sides):
+    pair = Pair(sides, "/d").start()
+    a, b = sides
+    lose = remember(a, "restore")
+    pair.switch(is_planned=True)
+    put(b, later="later")
+    pair.sync().sync()
+    lose()
+    a.ok("rollback", "finish")
+    b.ok("replication", "demote", "/d")
+    wait_until(lambda: "took over later" in b.pair("/d")["error"], "it is refused", WAIT_S)
+    assert files(b) == dict(later="later")
+
+
+def test_a_restored_standby_needs_force_while_the_other_side_is_silent(sides):
+    a, b = sides
+    Pair(sides, "/d").start()
+    lose = remember(b, "restore")
+    a.masters[0].kill()
+    lose()
+    result = b.ctl("--timeout", "2", "replication", "promote", "/d")
+    assert result.code == 1 and "lost metadata" in result.err
+    b.ok("replication", "promote", "--force", "/d")
 
 
 def test_a_rebuilt_standby_gets_its_keys_again(sides):

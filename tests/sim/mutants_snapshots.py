@@ -45,4 +45,6 @@ SNAPSHOT_MUTANTS = [
      "pair->term + 0 * now_ms"),
     ("replication: a primary that has lost history offers it", PAIR,
      "if (pair->lost_history) {", "if (false) {"),
+    ("replication: a standby keeps nothing of a lost history", PAIR,
+     "offer->recovery != pair->peer_recovery && ", "false && "),
 ]

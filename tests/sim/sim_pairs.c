@@ -29,6 +29,7 @@ struct side {
     enum { IDLE, OFFERED, COPYING } phase;
     Gfs__PairOffer offer;
     uint32_t copied;
+    uint32_t kept;             /* the files of its snapshots from before a recovery */
     Gfs__PairState late[LATE]; /* requests that may still arrive */
 };
 
@@ -115,6 +116,7 @@ static void work(struct side *side)
         ask(side);
     } else if (side->phase == OFFERED) {
         side->copied = 0;
+        side->kept |= pair_must_keep(&side->state, &side->offer) ? side->live.data[0] : 0;
         side->phase =
             pair_begin(&side->state, &side->offer, 0, 1) == NULL && id != 0 ? COPYING : IDLE;
     } else if (side->copied == FILES) {
@@ -255,7 +257,8 @@ static const char *const NAMES[COMMANDS] = {
 };
 
 static struct expected {
-    uint32_t files; /* acknowledged, and not given up */
+    uint32_t files;    /* acknowledged, and not given up */
+    uint32_t finished; /* given up by FINISH, so a snapshot must keep them */
     uint32_t file_count;
     struct {
         bool is_doomed; /* its writes may be lost: it was replaced, restored or forced */
@@ -311,7 +314,7 @@ static void take_over(struct side *side, enum command command)
 {
     const Gfs__PairState *state = &side->state;
     if (state->is_primary || (command == PROMOTE && !may_promote(side)) ||
-        (command == FAIL_OVER && state->peer_term > state->term)) {
+        (command == FAIL_OVER && (state->peer_term > state->term || state->lost_history))) {
         return;
     }
     promote(side, true, command == FORCE_PROMOTE);
@@ -329,6 +332,9 @@ static void run_command(struct side *side, enum command command)
 {
     size_t at = (size_t)(side - sides);
     bool is_primary = side->state.is_primary;
+    if (command >= DEMOTE && command <= RESTORE) {
+        expected.finished = 0;
+    }
     if (command == WRITE && is_primary) {
         uint32_t file = 1U << expected.file_count++;
         side->live.data[0] |= file;
@@ -348,6 +354,9 @@ static void run_command(struct side *side, enum command command)
         expected.sides[at].is_doomed = expected.sides[at].is_unfinished = true;
     } else if (command == FINISH && expected.sides[at].is_unfinished) {
         expected.sides[at].is_unfinished = false;
+        const Gfs__PairState *peer = &other(side)->state;
+        bool is_followed = is_primary && !peer->is_primary && peer->own == 0;
+        expected.finished |= is_followed ? expected.files & ~safe_files(side) : 0;
         expected.files &= safe_files(side);
     }
     pair_note_recovery(&side->state, expected.sides[at].recovery, expected.sides[at].is_unfinished,
@@ -359,7 +368,8 @@ static void try_command(uint32_t done, uint32_t choice)
     history[done] = choice;
     may_lack_common = true;
     run_command(&sides[choice / COMMANDS], choice % COMMANDS);
-    if ((expected.files & ~sides[0].live.data[0] & ~sides[1].live.data[0]) == 0) {
+    uint32_t lacking = ~sides[0].live.data[0] & ~sides[1].live.data[0];
+    if ((lacking & (expected.files | (expected.finished & ~sides[0].kept & ~sides[1].kept))) == 0) {
         return;
     }
     char text[sizeof(history) / sizeof(*history) * 24] = "", *end = text;

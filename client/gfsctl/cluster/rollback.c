@@ -116,7 +116,8 @@ COMMAND("rollback", "[accept|finish]", "show or accept outdated metadata, or fin
         "lost, and chunks that belong to none of its files are kept as orphans.\n\n"
         "After that, a restore or a rebuild, no deletion or replacement reaches an archive, mirror "
         "or standby. Fetch what is missing with gfsctl mirror --archive --update. finish then lets "
-        "them follow this cluster again, and lose what it still lacks.",
+        "them follow this cluster again, and lose what it still lacks. A standby first keeps its "
+        "files in a snapshot before-recovery-TIME.",
         "gfsctl rollback\n"
         "gfsctl rollback accept\n"
         "gfsctl rollback finish",

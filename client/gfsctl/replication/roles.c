@@ -308,6 +308,11 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
                 worker->info->state->peer_term > worker->info->state->term) {
                 break;
             }
+            if (worker->info->state->lost_history) {
+                (void)ctl_fail(&worker->ctl, "this side has lost metadata, and the other may have "
+                                             "the last copy; bring that back, or add --force");
+                return false;
+            }
             (void)ctl_fail(&worker->ctl, "warning: changes that have not arrived stay on the other "
                                          "side, where demote keeps them in a snapshot");
             return true;
@@ -414,6 +419,11 @@ enum ctl_exit roles_stop(const struct ctl *ctl, const char *dir, const Gfs__Pair
     result = result == CTL_OK ? unpair(ctl, dir, pair->state->id) : result;
     if (result == CTL_OK && !pair->state->is_primary) {
         archive_remove_partial_files(ctl, dir);
+    }
+    if (result == CTL_OK && !pair->state->is_primary && pair->state->is_complete &&
+        pair->state->own == 0) {
+        (void)ctl_fail(ctl, "note: %s has the primary's changes up to %s", dir,
+                       OUT_TIME(pair->state->synced_ms));
     }
     return result == CTL_OK ? say_role(ctl, dir, "none", "is writable, and no longer replicated")
                             : result;

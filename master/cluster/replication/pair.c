@@ -71,7 +71,8 @@ const char *pair_check_offer(const Gfs__PairState *pair, const Gfs__PairState *p
                "follow gfsctl status there, or run gfsctl replication promote --force on the "
                "standby and demote the other side";
     }
-    if (is_demoted(peer) && peer->has_changes && !peer->was_forced && peer->term > pair->term) {
+    bool lacks_changes = peer->has_changes || peer->peer_recovery != pair->recovery;
+    if (is_demoted(peer) && lacks_changes && !peer->was_forced && peer->term > pair->term) {
         return "the standby took over later, and has changes that the primary lacks; demote the "
                "primary and promote the standby, or give them up with gfsctl replication demote "
                "--force on the standby";
@@ -115,6 +116,7 @@ Gfs__PairOffer pair_offer(Gfs__PairState *pair, const Gfs__ReplicationPullReques
     }
     offer.snapshot = pair->next;
     offer.number = pair->number;
+    offer.recovery = pair->recovery;
     offer.age_ms = now_ms > pair->next_ms ? (uint64_t)(now_ms - pair->next_ms) : 0;
     return offer;
 }
@@ -128,6 +130,11 @@ void pair_drop_snapshots(Gfs__PairState *pair)
 
 /* ---- the standby ---- */
 
+bool pair_must_keep(const Gfs__PairState *pair, const Gfs__PairOffer *offer)
+{
+    return offer->recovery != 0 && offer->recovery != pair->peer_recovery && pair->own == 0;
+}
+
 const char *pair_begin(Gfs__PairState *pair, const Gfs__PairOffer *offer, uint64_t next_inode,
                        int64_t now_ms)
 {
@@ -137,6 +144,7 @@ const char *pair_begin(Gfs__PairState *pair, const Gfs__PairOffer *offer, uint64
     if (offer->common != 0 && !pair_holds(pair, offer->common)) {
         return "the offer is out of date";
     }
+    pair->peer_recovery = offer->recovery != 0 ? offer->recovery : pair->peer_recovery;
     if (offer->snapshot == 0) {
         pair->synced_ms = now_ms;
     } else if (pair->applying != offer->snapshot) {

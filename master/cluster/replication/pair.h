@@ -35,6 +35,9 @@ void pair_drop_snapshots(Gfs__PairState *pair);
 
 /* ---- the standby ---- */
 
+/* Whether its files need a snapshot before pair_begin: it may have rounds that the other side has
+ * lost, and nobody can tell whether the operator has fetched them. */
+bool pair_must_keep(const Gfs__PairState *pair, const Gfs__PairOffer *offer);
 const char *pair_begin(Gfs__PairState *pair, const Gfs__PairOffer *offer, uint64_t next_inode,
                        int64_t now_ms);
 const char *pair_commit(Gfs__PairState *pair, const Gfs__ReplicationStepRequest *step);

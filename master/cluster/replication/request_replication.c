@@ -5,6 +5,7 @@
  * first, and the plan is made again in the turn that stores it.
  */
 #include <string.h>
+#include <time.h>
 
 #include "master/cluster/ca/ca_module.h"
 #include "master/cluster/format/format_module.h"
@@ -21,6 +22,7 @@ struct pair_op {
     uint64_t fresh; /* the id for a new snapshot */
     uint64_t dir;
     Gfs__PairOffer offer;
+    char keep[48];
 };
 
 static enum gfs_err refuse_if(struct op *op, const char *why)
@@ -81,7 +83,7 @@ static void start(struct op *op, struct pair_op state)
     struct pair_draft draft;
     struct inode *dir = NULL;
     enum gfs_err err = state.plan(op, &draft);
-    if (err == GFS_OK && service_pairs_new_snapshot(op->service, &draft) != 0) {
+    if (err == GFS_OK && (draft.keep || service_pairs_new_snapshot(op->service, &draft) != 0)) {
         err = ns_inode_live(op->ns, draft.dir, &dir);
         err = err == GFS_OK ? service_histories_check_now(op, dir) : err;
     } else if (err == GFS_OK) {
@@ -169,7 +171,7 @@ static enum gfs_err plan_change(struct op *op, struct pair_draft *ret_draft)
     *ret_draft = service_pairs_present(op->service, pair);
     switch (msg->action) {
     case GFS__PAIR_ACTION__PAIR_DEMOTE:
-        ret_draft->keep = msg->keep;
+        ret_draft->keep = ret_draft->state.is_primary ? msg->keep : NULL;
         if (msg->keep[0] == '\0' && ret_draft->state.is_primary) {
             return GFS_ERR_INVAL;
         }
@@ -236,6 +238,14 @@ static bool is_claim(const Gfs__ReplicationStepRequest *msg)
     return msg->step == GFS__PAIR_STEP__STEP_CLAIM || msg->step == GFS__PAIR_STEP__STEP_TAKE_OVER;
 }
 
+static const char *name_kept_state(struct pair_op *state)
+{
+    const time_t now_s = service_wall_ms() / 1000;
+    (void)strftime(state->keep, sizeof(state->keep), "before-recovery-" GFS_SNAPSHOTS_TIME,
+                   gmtime_r(&now_s, &(struct tm){0}));
+    return state->keep;
+}
+
 static enum gfs_err plan_step(struct op *op, struct pair_draft *ret_draft)
 {
     const Gfs__ReplicationStepRequest *msg = (const void *)op->request->msg;
@@ -256,6 +266,7 @@ static enum gfs_err plan_step(struct op *op, struct pair_draft *ret_draft)
         if (state->applying == 0 && msg->offer->snapshot != 0 && loop_now_ms() < pair->awaited_ms) {
             return op_refuse(op, GFS_ERR_STARTING, "a snapshot of the standby comes first");
         }
+        ret_draft->keep = pair_must_keep(state, msg->offer) ? name_kept_state(op->state) : NULL;
         return refuse_if(op,
                          pair_begin(state, msg->offer, ns_inode_next(op->ns), service_wall_ms()));
     }

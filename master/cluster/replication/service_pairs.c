@@ -72,7 +72,7 @@ static enum gfs_err take_snapshots(struct op *op, const struct pair_draft *draft
 {
     uint64_t snapshot = service_pairs_new_snapshot(op->service, draft);
     enum gfs_err err = GFS_OK;
-    if (snapshot != 0 && draft->keep != NULL) {
+    if (draft->keep != NULL) {
         const struct path_name name = {(const uint8_t *)draft->keep, (uint32_t)strlen(draft->keep)};
         err = service_histories_take(op, draft->dir, name);
     }

@@ -38,6 +38,7 @@ bool ns_view_is_private(const struct namespace *ns, uint64_t id)
         GFS_PAIR_SNAPSHOT_PREFIX "#",     "archive-############-",
         "unfinished-####.##.##-",         "before-rollback-####.##.##-",
         "before-replication-####.##.##-", "before-demotion-####.##.##-",
+        "before-recovery-####.##.##-",
     };
     const struct inode *snapshot =
         ns_view_number(id) != 0 ? saved_by_number(ns, ns_view_number(id)) : NULL;
