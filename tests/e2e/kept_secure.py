@@ -75,11 +75,11 @@ def begin(machine, stack, name, *args):
 
 
 @contextlib.contextmanager
-def running(folder, is_new=False):
+def running(folder, is_new=False, how=("init",)):
     machine = Machines(folder)
     with open(FIXED_ADDRESSES_LOCK) as turn, contextlib.ExitStack() as stack:
         fcntl.flock(turn, fcntl.LOCK_EX)
-        first = begin(machine, stack, "a", "init", "--listen", IPS["a"], "--masters", "1")
+        first = begin(machine, stack, "a", *how, "--listen", IPS["a"], "--masters", "1")
         for name in "bc":
             token = [first["token"]] if is_new else []
             begin(machine, stack, name, "join", "--listen", IPS[name], *token)

@@ -17,6 +17,7 @@ from company import Receiver
 from daemon import BIN
 from masters import GroupCluster
 from released import FIRST, FORMAT, FORMAT_2, FORMAT_3, FORMAT_4, RELEASES, unpack
+from test_rebuild import wait_told
 from waiting import SLOW, wait_until
 
 
@@ -102,6 +103,23 @@ def test_machines_start_and_their_archive_is_restored(folder, release):
         unpack(release, "secure.tar.xz", os.path.join(folder, "again"))
         machines.ok("mirror", "--archive", "again/archive", "gfs:/restored")
         assert machines.files("/restored") == before["files"]
+
+
+def test_a_backup_from_before_the_finish_enables_no_user(folder):
+    def is_refused(machines):
+        return b"disabled" in machines.ctl("--credential", "bob", "ls", "/").stderr
+
+    kept_secure.unpack("7bab253e", folder)
+    os.mkdir(os.path.join(folder, "backups"))
+    with kept_secure.running(folder) as machines:
+        machines.ok("login", machines.json("token", "create", "bob")["token"], "--to", "bob")
+        machines.ok("backup", "backups")
+        wait_until(lambda: not machines.json("upgrade")["obstacle"], "it may be finished")
+        machines.ok("upgrade", "finish")
+        machines.ok("user", "disable", "bob")
+        wait_told(machines)
+    with kept_secure.running(folder, how=("recover", "--force", "--backup", "backups")) as machines:
+        wait_until(lambda: is_refused(machines), "the later record is back", 60)
 
 
 def part_like(new, old):
