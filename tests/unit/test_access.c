@@ -477,6 +477,66 @@ static void each_owner_of_a_full_table_is_found_in_few_steps(void **state)
     ns_free(ns);
 }
 
+/* ---- comparing permissions: against all users of a small world ---- */
+
+#define WORLD_IDS 4U /* of users and of groups; nothing names the last */
+
+static void draw_permissions(struct inode *dir)
+{
+    uint64_t changes[4] = {acl_entry(ACL_ALL, 0, ACL_REMOVE)};
+    struct acl acl = {0};
+    uint32_t mode = (uint32_t)(random() | random()) & 0777;
+    uint16_t owner = 0;
+    size_t count = 1 + (size_t)random() % 4;
+    for (size_t i = 1; i < count; i++) {
+        changes[i] = acl_entry(random() % 2 ? ACL_USER : ACL_NAMED_GROUP,
+                               (uint32_t)random() % (WORLD_IDS - 1), random() & ACL_RIGHTS);
+    }
+    assert_int_equal(acl_change(&acl, &mode, changes, count, true), GFS_OK);
+    assert_int_equal(ns_intern_owner(fx.ns, pick(0), pick(0), &acl, &owner), GFS_OK);
+    ns_set_owner(fx.ns, dir, owner);
+    dir->mode = mode;
+}
+
+static bool admits(const struct inode *dir, const struct ns_user *user, unsigned right)
+{
+    return dir == NULL || ns_owns(fx.ns, user, dir) || ns_may(fx.ns, user, dir, right);
+}
+
+static bool admits_another(const struct inode *dir, const struct inode *limit, unsigned right,
+                           bool with_owner)
+{
+    bool is_found = false;
+    for (uint32_t i = 0; i < WORLD_IDS << WORLD_IDS; i++) {
+        struct auth_ids ids = {.has_uid = true, .uid = i >> WORLD_IDS};
+        const struct ns_user user = {&ids};
+        for (uint32_t gid = 0; gid < WORLD_IDS; gid++) {
+            ids.gids[ids.gid_count] = gid;
+            ids.gid_count += i >> gid & 1;
+        }
+        is_found |= admits(dir, &user, right) && !admits(limit, &user, right) &&
+                    (with_owner || !ns_owns(fx.ns, &user, dir));
+    }
+    return is_found;
+}
+
+static void permissions_are_compared_for_every_user(void **state)
+{
+    struct inode *dir = find("/a"), *limit = find("/a/b");
+    for (unsigned trial = 0; trial < TRIALS; trial++) {
+        unsigned right = 1U << trial % 3;
+        draw_permissions(dir);
+        draw_permissions(limit);
+        bool is_wider = admits_another(dir, limit, right, true);
+        assert_int_equal(ns_admits_more(fx.ns, dir, limit, right), is_wider);
+        assert_int_equal(ns_admits_more(fx.ns, NULL, limit, right),
+                         admits_another(NULL, limit, right, true));
+        assert_int_equal(ns_narrow_mode(fx.ns, dir, dir), dir->mode);
+        dir->mode = ns_narrow_mode(fx.ns, dir, limit);
+        assert_false(admits_another(dir, limit, right, false));
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -488,6 +548,7 @@ int main(void)
         TEST(an_open_file_is_its_owners_whatever_its_mode),
         TEST(what_may_not_be_searched_does_not_say_what_it_has),
         TEST(new_files_belong_to_who_makes_them),
+        TEST(permissions_are_compared_for_every_user),
         cmocka_unit_test(each_owner_of_a_full_table_is_found_in_few_steps),
     };
 

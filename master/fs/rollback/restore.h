@@ -8,6 +8,8 @@
 #include "master/fs/inodes/internal.h"
 #include "master/fs/tree/tree.h"
 
+#define RESTORE_READING (NS_MAY_READ | NS_MAY_SEARCH) /* of a directory */
+
 struct restore {
     struct namespace *ns;
     struct changes *changes;

@@ -118,11 +118,9 @@ static bool shares_more(struct ns_bytes then, struct ns_bytes now)
 bool restore_admits_more(const struct namespace *ns, const struct inode *source,
                          const struct inode *dir)
 {
-    const struct ns_owner *then = &ns->owners[source->owner], *now = &ns->owners[dir->owner];
     const struct ns_bytes acl = setting(ns, dir, BUCKET_ACL_XATTR);
-    bool has_other_groups = now->gid != then->gid || (dir->owner != source->owner && now->acl);
-    return now->uid != then->uid || (dir->mode & ~source->mode & 055) != 0 ||
-           (has_other_groups && (dir->mode & 050) != 0) ||
+    return ns->owners[dir->owner].uid != ns->owners[source->owner].uid ||
+           ns_admits_more(ns, dir, source, RESTORE_READING) ||
            shares_more(setting(ns, source, SHARING_XATTR), setting(ns, dir, SHARING_XATTR)) ||
            (!are_equal(acl, bytes_of(OBJECT_PRIVATE_ACL)) &&
             may_have_opened(setting(ns, source, BUCKET_ACL_XATTR), acl, "", NULL)) ||

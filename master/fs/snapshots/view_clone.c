@@ -9,7 +9,6 @@
 
 #define SLICE_STEPS 256U         /* a step makes one view */
 #define SLICE_BYTES (256U << 10) /* of changes */
-#define MODE_OTHERS 077U         /* the group and others */
 
 struct slice {
     struct view_clone *clone;
@@ -64,14 +63,6 @@ static enum gfs_err adapt_policy(const struct slice *slice, const struct inode *
                      : GFS_OK;
 }
 
-/* The top of a snapshot admits only the users whom its directory admits today. With another owner,
- * group or ACL the bits mean other users, so only what everybody may do today counts. */
-static void narrow_mode(struct inode *copy, const struct inode *live)
-{
-    uint32_t everybody = live->mode & live->mode >> 3 & 07U;
-    copy->mode &= ~MODE_OTHERS | (copy->owner == live->owner ? live->mode : everybody * 011U);
-}
-
 static void adapt_file(const struct slice *slice, const struct inode *view,
                        const struct inode *live, struct inode *copy)
 {
@@ -99,8 +90,9 @@ static enum gfs_err adapt(const struct slice *slice, const struct inode *view, s
     } else if (copy->is_dir && live != NULL) {
         copy->goal = live->goal;
         copy->goal_is_set = live->goal_is_set;
+        /* The top of a snapshot admits only the users whom its directory admits today. */
         if (inode_parent(slice->ns, view)->id == view->id) {
-            narrow_mode(copy, live);
+            copy->mode = ns_narrow_mode(slice->ns, copy, live);
         }
     }
     if (copy->goal != view->goal || copy->goal_is_set != view->goal_is_set ||

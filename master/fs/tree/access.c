@@ -431,3 +431,93 @@ void ns_new_owner(const struct namespace *ns, const struct ns_user *user,
         *inout_gid = ns->owners[at->dir->owner].gid;
     }
 }
+
+/* ---- comparing permissions ----------------------------------------------------------------- */
+
+#define ID_STRANGER UINT32_MAX /* no user or group has it */
+
+struct permissions {
+    struct ns_owner owner;
+    uint32_t mode;
+};
+
+/* The users or groups that two sets of permissions name, after a stranger. */
+struct id_list {
+    uint32_t count;
+    uint32_t ids[1 + 2 * (1 + ACL_ENTRIES_MAX)];
+};
+
+static struct permissions permissions_of(const struct namespace *ns, const struct inode *inode)
+{
+    return inode != NULL ? (struct permissions){ns->owners[inode->owner], inode->mode}
+                         : (struct permissions){.mode = NS_MODE_MASK};
+}
+
+static void list_ids(const struct ns_owner *owner, struct id_list *users, struct id_list *groups)
+{
+    users->ids[users->count++] = owner->uid;
+    groups->ids[groups->count++] = owner->gid;
+    for (uint32_t i = 0; owner->acl != NULL && i < owner->acl->count; i++) {
+        uint64_t entry = owner->acl->entries[i];
+        if (acl_kind(entry) == ACL_USER || acl_kind(entry) == ACL_NAMED_GROUP) {
+            struct id_list *list = acl_kind(entry) == ACL_USER ? users : groups;
+            list->ids[list->count++] = acl_id(entry);
+        }
+    }
+}
+
+static unsigned rights_of(const struct permissions *of, const struct auth_ids *ids)
+{
+    unsigned rights = 0;
+    for (unsigned right = MAY_SEARCH; right <= MAY_READ; right <<= 1) {
+        if (of->owner.uid == ids->uid ||
+            ns_permissions_allow(&of->owner, of->mode, &(struct ns_user){ids}, right)) {
+            rights |= right;
+        }
+    }
+    return rights;
+}
+
+/* The rights that `one` gives to some user whom `limit` refuses them. One group of a user decides
+ * each of the two, so it tries users with two groups, or with one if either names the user. */
+static unsigned extra_rights(const struct permissions *one, const struct permissions *limit)
+{
+    struct id_list users = {1, {ID_STRANGER}}, groups = users;
+    struct auth_ids ids = {.has_uid = true, .gid_count = 2};
+    unsigned extra = 0;
+    list_ids(&one->owner, &users, &groups);
+    list_ids(&limit->owner, &users, &groups);
+    for (uint32_t user = 0; user < users.count; user++) {
+        for (uint32_t first = 0; first < groups.count; first++) {
+            for (uint32_t second = user == 0 ? 0 : first; second <= first; second++) {
+                ids.uid = users.ids[user];
+                ids.gids[0] = groups.ids[first];
+                ids.gids[1] = groups.ids[second];
+                extra |= rights_of(one, &ids) & ~rights_of(limit, &ids);
+            }
+        }
+    }
+    return extra;
+}
+
+bool ns_admits_more(const struct namespace *ns, const struct inode *inode,
+                    const struct inode *limit, unsigned rights)
+{
+    if (inode != NULL && inode->owner == limit->owner && inode->mode == limit->mode) {
+        return false;
+    }
+    const struct permissions own = permissions_of(ns, inode), other = permissions_of(ns, limit);
+    return (extra_rights(&own, &other) & rights) != 0;
+}
+
+uint32_t ns_narrow_mode(const struct namespace *ns, const struct inode *inode,
+                        const struct inode *limit)
+{
+    const struct permissions other = permissions_of(ns, limit);
+    struct permissions own = permissions_of(ns, inode);
+    own.owner.uid = other.owner.uid;
+    struct permissions without_group = own;
+    without_group.mode &= ~(ACL_RIGHTS << CLASS_GROUP);
+    own.mode &= ~extra_rights(&without_group, &other);
+    return own.mode & ~(extra_rights(&own, &other) << CLASS_GROUP);
+}

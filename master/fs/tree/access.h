@@ -50,8 +50,9 @@ bool ns_may_open(const struct namespace *ns, const struct ns_user *user, const s
 enum gfs_err ns_access_move(const struct namespace *ns, const struct ns_user *user,
                             const struct ns_resolved *from,
                             const struct ns_resolved *to) GFS_MUST_CHECK;
-#define NS_MAY_READ  4U
-#define NS_MAY_WRITE 2U
+#define NS_MAY_READ   4U
+#define NS_MAY_WRITE  2U
+#define NS_MAY_SEARCH 1U
 /* By the inode's own mode and ACL, without the exception for its owner. */
 bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct inode *inode,
             unsigned rights);
@@ -59,6 +60,14 @@ bool ns_may(const struct namespace *ns, const struct ns_user *user, const struct
 struct ns_owner;
 bool ns_permissions_allow(const struct ns_owner *owner, uint32_t mode, const struct ns_user *user,
                           unsigned rights);
+/* Whether the mode, owner, group and ACL of `inode` give one of the rights to any user whom those
+ * of `limit` refuse it. An owner has all rights, by chmod. `inode` NULL: one that admits everybody.
+ */
+bool ns_admits_more(const struct namespace *ns, const struct inode *inode,
+                    const struct inode *limit, unsigned rights);
+/* The inode's mode without the bits by which it admits more users than `limit`, its owner apart. */
+uint32_t ns_narrow_mode(const struct namespace *ns, const struct inode *inode,
+                        const struct inode *limit);
 /* Which of the inode's permissions apply to the user, such as "its group". */
 const char *ns_deciding_permission(const struct namespace *ns, const struct ns_user *user,
                                    const struct inode *inode);
