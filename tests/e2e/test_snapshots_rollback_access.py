@@ -3,7 +3,7 @@
 import pytest
 
 from test_snapshots import fill
-from test_snapshots_rollback import roll_back
+from test_snapshots_rollback import inode, roll_back
 
 CLOSINGS = [("chmod", "700"), ("setfacl", "u:100001:---"), ("setfacl", "g:3000:---")]
 
@@ -34,3 +34,20 @@ def test_the_clone_of_a_snapshot_is_as_closed_as_its_directory(secure, bob_reads
             secure.ok(*change, "/d")
         secure.ok("snapshot", "/d/.snapshots/s", f"/clone{number}")
         assert bob_reads(f"/clone{number}/f") == (closing not in CLOSINGS), closing
+
+
+def test_a_hard_link_outside_is_not_opened(secure, bob_reads):
+    fill(secure, "same", *(f"f{number}" for number in range(len(CLOSINGS))))
+    secure.ok("chmod", "700", "/d")
+    secure.ok("snapshots", "create", "/d", "s")
+    secure.ok("ln", "/d/same", "/same")
+    for turn in "first", "second":  # the second finds the copies that the first has made
+        for number, closing in enumerate(CLOSINGS):
+            secure.ok(*closing, f"/d/f{number}")
+            secure.ok("ln", f"/d/f{number}", f"/{turn}{number}")
+        roll_back(secure)
+        for number in range(len(CLOSINGS)):
+            assert not bob_reads(f"/{turn}{number}")
+            assert secure.json("stat", f"/d/f{number}")["mode"] == (
+                secure.json("stat", f"/d/.snapshots/s/f{number}")["mode"])
+    assert bob_reads("/same") and inode(secure, "/same") == inode(secure, "/d/same")

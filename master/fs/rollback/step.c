@@ -83,6 +83,24 @@ bool step_had_links(const struct step *step)
     return step->restore.source->has_links || (saved != NULL && saved->names > 1);
 }
 
+/* Whether a name of the file outlasts the rollback, whatever the snapshot has. */
+static bool is_pinned(const struct step *step, const struct inode *file)
+{
+    return !ns_has_lost_names(step->ns, file) &&
+           (restore_is_protected(&step->restore, file) || has_name(step, file, false) ||
+            step_is_foreign_standby(step, file));
+}
+
+/* The old permissions may have relied on a closed directory, which such a name is not in. */
+static bool would_open_link(const struct step *step, const struct inode *file)
+{
+    const struct inode *source = step->restore.source;
+    return file->has_links &&
+           (ns_admits_more(step->ns, source, file, ACL_RIGHTS) ||
+            (ns_setid_bits(source->mode) & ~ns_setid_bits(file->mode)) != 0) &&
+           is_pinned(step, file);
+}
+
 /* Its newer data may be overwritten only if the snapshot from just before has it. */
 static bool may_return_file(const struct step *step, const struct inode *file)
 {
@@ -90,11 +108,13 @@ static bool may_return_file(const struct step *step, const struct inode *file)
     bool is_same = restore_has_same_data(&step->restore, file);
     bool is_removed = ns_has_lost_names(step->ns, file);
     step->job->work += file->count / NS_SEGMENT;
+    if (would_open_link(step, file)) {
+        return false;
+    }
     if (is_same && file == step->present) {
         return true;
     }
-    if (!is_removed && (restore_is_protected(&step->restore, file) || has_name(step, file, false) ||
-                        step_is_foreign_standby(step, file))) {
+    if (is_pinned(step, file)) {
         return is_same && step_had_links(step) && has_name(step, file, true);
     }
     if (is_removed && !was_removed_here(step, file)) {
@@ -125,9 +145,10 @@ enum gfs_err step_check_removal(const struct step *step, const struct inode *ino
 /* Whether an earlier rollback may have made it in the place of the source. */
 static bool is_copy(const struct step *step, const struct inode *newer)
 {
-    return newer->is_dir ? restore_has_same_settings(&step->restore, newer)
-                         : (!newer->has_links || step_had_links(step)) &&
-                               restore_has_same_data(&step->restore, newer);
+    return newer->is_dir
+               ? restore_has_same_settings(&step->restore, newer)
+               : (!newer->has_links || step_had_links(step)) &&
+                     restore_has_same_data(&step->restore, newer) && !would_open_link(step, newer);
 }
 
 static struct inode *find_made(const struct step *step)
