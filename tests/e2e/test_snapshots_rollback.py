@@ -12,6 +12,7 @@ from botocore.exceptions import ClientError
 
 from cluster import MIB, random_bytes
 from coding import chunks
+from pairs import Pair, two_sides
 from test_snapshots import fill, names, overwrite
 from test_snapshots_features import group  # noqa: F401
 from waiting import wait_until
@@ -145,6 +146,33 @@ def test_a_newer_hold_is_no_difference(cluster):
     cluster.ok("retention", "set", "/d/f", "legal_hold=on")
     assert roll_back(cluster)["files"] == 0
     assert "hold" in cluster.fails("rm", "/d/f").err
+
+
+def test_paired_directories_and_those_above_keep_their_names():
+    with two_sides() as sides:
+        for side in sides:
+            side.ok("mkdir", "-p", "/d/cur", "/d/next")
+            side.ok("snapshots", "create", "/d", "s")
+            side.ok("mv", "/d/cur", "/d/old")
+            side.ok("mv", "/d/next", "/d/cur")
+            side.ok("mkdir", "-p", "/d/new/junk")
+        pairs = Pair(sides, "/d/cur/data"), Pair(sides, "/d/new/data")
+        for pair in pairs:
+            pair.a.put_bytes(b"data", pair / "f")
+            pair.start()
+        sides[1].kill_services()
+        for name, value in ("replication_max_held_bytes", "1"), ("replication_max_lag_s", "1"):
+            sides[0].ok("set", name, value)
+        sides[0].put_bytes(b"newer", "/d/new/data/f", "--force")
+        sides[0].ok("trash", "purge")
+        wait_until(lambda: not sides[0].snapshots("/d/new/data"), "no snapshot protects it", 60)
+        for side in sides:
+            for flags in ["--dry-run"], []:
+                result = side.ctl("snapshots", "rollback", *flags, "/d", "s")
+                assert result.code == 1 and "/d/cur: not replaced: it or a dir" in result.err
+            for pair in pairs:
+                assert side.pair(pair.top) and side.exists(pair / "f")
+            assert side.ok("ls", "/d/new").lines == ["data"]
 
 
 # ---- buckets ----

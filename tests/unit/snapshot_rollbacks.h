@@ -15,9 +15,9 @@ static inline const struct ns_bin *bin_of_world(void *arg, const struct ns_resol
     return world.bin;
 }
 
-static inline bool is_never(void *arg, const struct inode *inode)
+static inline enum rollback_pairing unpaired(void *arg, const struct inode *inode)
 {
-    return false;
+    return ROLLBACK_UNPAIRED;
 }
 
 static inline struct rollback job_for(const struct ns_rollback *target, bool is_dry)
@@ -27,7 +27,7 @@ static inline struct rollback job_for(const struct ns_rollback *target, bool is_
                              .is_dry = is_dry,
                              .report = count_finding,
                              .bin = bin_of_world,
-                             .is_standby = is_never};
+                             .pairing = unpaired};
 }
 
 /* In pages of one name, or at once. Returns the number of differences. */

@@ -49,6 +49,11 @@ static bool has_pair_below(const struct service *service, const struct inode *to
     return false;
 }
 
+static bool holds_pair(const struct service *service, const struct inode *dir)
+{
+    return has_pair_below(service, dir, false);
+}
+
 /* mkdir -p must find the directories that exist. */
 static bool changes_path(const struct request *request, const struct request_path *path)
 {
@@ -77,7 +82,7 @@ static enum gfs_err check_change(const struct service *service, const struct req
             continue;
         }
         if (request_changes_name(path) && path->access != NS_ACCESS_CREATE &&
-            has_pair_below(service, inode, false)) {
+            holds_pair(service, inode)) {
             *ret_why = "it or a directory below it is replicated; see gfsctl replication";
             return GFS_ERR_PERM;
         }
@@ -221,5 +226,6 @@ const struct master_module pairs_module = {
     .release = release,
     .identify = identify,
     .pairing = pairing,
+    .holds_pair = holds_pair,
     .check_moment = service_pairs_check_moment,
 };

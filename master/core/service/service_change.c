@@ -155,6 +155,15 @@ enum service_pairing service_pairing(const struct service *service, const struct
     return pairing;
 }
 
+bool service_holds_pair(const struct service *service, const struct inode *dir)
+{
+    bool holds = false;
+    FOR_MODULES_WITH (holds_pair) {
+        holds |= module->holds_pair(service, dir);
+    }
+    return holds;
+}
+
 enum gfs_err service_check_moment(struct op *op, const struct inode *top)
 {
     enum gfs_err err = GFS_OK;

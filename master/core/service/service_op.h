@@ -113,6 +113,8 @@ bool service_keeps(const struct service *service, struct inode *inode);
 /* True while a snapshot, or other work that holds a tree, is under way. */
 bool service_is_copying(const struct service *service);
 enum service_pairing service_pairing(const struct service *service, const struct inode *inode);
+/* Whether a replicated directory is at or below this one, which then keeps its name. */
+bool service_holds_pair(const struct service *service, const struct inode *dir);
 /* STARTING while a snapshot of the tree would show a state that never existed. */
 enum gfs_err service_check_moment(struct op *op, const struct inode *top) GFS_MUST_CHECK;
 /* True while a module works on this chunk, or is creating this handle. Its replicas must stay. */

@@ -68,6 +68,8 @@ static const char *cause_of(const struct run *run, const struct rollback_report 
                                                                                         : "";
     case GFS_ERR_NOT_EMPTY:
         return "it or a directory below it has snapshots";
+    case GFS_ERR_PERM:
+        return "it or a directory below it is replicated; see gfsctl replication";
     case GFS_ERR_ACCESS:
         return "the bucket admits more users than in the snapshot; close it, or add --force";
     default:
@@ -144,9 +146,17 @@ static const struct ns_bin *bin_for(void *arg, const struct ns_resolved *at, boo
                : service_own_bin(run->op->service, at, moves, &run->bins[moves]);
 }
 
-static bool is_standby(void *arg, const struct inode *inode)
+static enum rollback_pairing pairing_of(void *arg, const struct inode *inode)
 {
-    return service_pairing(((struct run *)arg)->op->service, inode) >= SERVICE_STANDBY;
+    const struct service *service = ((struct run *)arg)->op->service;
+    enum service_pairing pairing = service_pairing(service, inode);
+    if (pairing >= SERVICE_STANDBY) {
+        return ROLLBACK_STANDBY;
+    }
+    if (ns_file_format(inode) != NS_FORMAT_DIR || !service_holds_pair(service, inode)) {
+        return ROLLBACK_UNPAIRED;
+    }
+    return pairing == SERVICE_PRIMARY ? ROLLBACK_PRIMARY : ROLLBACK_ABOVE_PAIR;
 }
 
 static enum gfs_err run_init(struct run *run, struct op *op, const struct ns_rollback *target,
@@ -158,7 +168,7 @@ static enum gfs_err run_init(struct run *run, struct op *op, const struct ns_rol
                                 .arg = run,
                                 .report = add_report,
                                 .bin = bin_for,
-                                .is_standby = is_standby},
+                                .pairing = pairing_of},
                         .op = op,
                         .bins = {{.by = "rollback"}, {.by = "rollback"}}};
     Gfs__RollbackEntry **entries = op_make_list(op, &gfs__rollback_entry__descriptor, ENTRIES_MAX);

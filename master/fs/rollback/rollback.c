@@ -147,7 +147,8 @@ static enum gfs_err enter(struct step *step, uint64_t source, const struct inode
 static bool enter_to_empty(struct step *step, enum gfs_err err)
 {
     bool holds_more = step->present->is_dir && !saved_has_snapshots(step->ns, step->present->id) &&
-                      (err == GFS_ERR_RETAINED || err == GFS_ERR_NOT_EMPTY);
+                      (err == GFS_ERR_RETAINED || err == GFS_ERR_NOT_EMPTY ||
+                       step_pairing(step, step->present) == ROLLBACK_ABOVE_PAIR);
     if (!holds_more || !step->is_last || step->frame->was_entered ||
         enter(step, 0, step->present) != GFS_OK) {
         return false;
@@ -305,7 +306,7 @@ static enum gfs_err visit(struct step *step)
         return GFS_OK;
     }
     if (step->present != NULL && step->present->is_dir &&
-        step_is_foreign_standby(step, step->present)) {
+        step_pairing(step, step->present) == ROLLBACK_STANDBY) {
         return GFS_ERR_STANDBY;
     }
     if (step->restore.source != NULL) {

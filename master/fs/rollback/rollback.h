@@ -24,10 +24,18 @@ enum rollback_finding {
     ROLLBACK_KEEPS_SETTINGS,
 };
 
+/* What replication demands of an inode. */
+enum rollback_pairing {
+    ROLLBACK_UNPAIRED,   /* nothing; also below a primary */
+    ROLLBACK_ABOVE_PAIR, /* it keeps its name */
+    ROLLBACK_PRIMARY,    /* likewise, and it is not emptied instead */
+    ROLLBACK_STANDBY,    /* or in one: it does not change */
+};
+
 struct rollback_report {
     enum rollback_finding finding;
     const struct inode *present; /* what has the name; may be NULL */
-    /* RETAINED; NOT_EMPTY: it has snapshots; ACCESS: it admits more users; STANDBY; or a limit */
+    /* As step_check_removal; ACCESS: it admits more users; STANDBY; or a limit */
     enum gfs_err err;
     uint64_t files, bytes; /* that were restored */
 };
@@ -40,7 +48,7 @@ struct rollback {
     void *arg;
     void (*report)(void *arg, const struct rollback_report *report);
     const struct ns_bin *(*bin)(void *arg, const struct ns_resolved *at, bool moves);
-    bool (*is_standby)(void *arg, const struct inode *inode);
+    enum rollback_pairing (*pairing)(void *arg, const struct inode *inode);
 
     uint64_t work; /* so far, in lookups */
     bool is_done;

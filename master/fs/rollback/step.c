@@ -27,9 +27,10 @@ static bool is_inside(const struct step *step, const struct dentry *dentry)
     return dentry_is_below(step->ns, dentry, top->id);
 }
 
-bool step_is_foreign_standby(const struct step *step, const struct inode *inode)
+enum rollback_pairing step_pairing(const struct step *step, const struct inode *inode)
 {
-    return !ns_is_exempt(step->ns, EXEMPT_STANDBY) && step->job->is_standby(step->job->arg, inode);
+    return ns_is_exempt(step->ns, EXEMPT_STANDBY) ? ROLLBACK_UNPAIRED
+                                                  : step->job->pairing(step->job->arg, inode);
 }
 
 /* Whether it has a live name inside the rollback, or else one outside. */
@@ -88,7 +89,7 @@ static bool is_pinned(const struct step *step, const struct inode *file)
 {
     return !ns_has_lost_names(step->ns, file) &&
            (restore_is_protected(&step->restore, file) || has_name(step, file, false) ||
-            step_is_foreign_standby(step, file));
+            step_pairing(step, file) == ROLLBACK_STANDBY);
 }
 
 /* The old permissions may have relied on a closed directory, which such a name is not in. */
@@ -132,11 +133,14 @@ static bool may_return_dir(const struct step *step, const struct inode *dir)
     }
     return dir == step->present ||
            (has_name(step, dir, true) && !restore_is_protected(&step->restore, dir) &&
-            !step_is_foreign_standby(step, dir));
+            step_pairing(step, dir) == ROLLBACK_UNPAIRED);
 }
 
 enum gfs_err step_check_removal(const struct step *step, const struct inode *inode)
 {
+    if (inode->is_dir && step_pairing(step, inode) != ROLLBACK_UNPAIRED) {
+        return GFS_ERR_PERM;
+    }
     return restore_is_protected(&step->restore, inode) ? GFS_ERR_RETAINED
            : ns_has_snapshots_below(step->ns, inode)   ? GFS_ERR_NOT_EMPTY
                                                        : GFS_OK;

@@ -28,9 +28,10 @@ enum gfs_err step_note_copy(const struct step *step, const struct inode *file) G
 void step_forget_copies(struct rollback *job);
 /* Whether the source had several names. */
 bool step_had_links(const struct step *step);
-/* RETAINED. NOT_EMPTY: it has snapshots. */
+/* RETAINED. NOT_EMPTY: it has snapshots. PERM: it holds a replicated directory. */
 enum gfs_err step_check_removal(const struct step *step, const struct inode *inode) GFS_MUST_CHECK;
-bool step_is_foreign_standby(const struct step *step, const struct inode *inode);
+/* UNPAIRED in a standby's own rollback. */
+enum rollback_pairing step_pairing(const struct step *step, const struct inode *inode);
 bool step_is_in_snapshot(const struct step *step, uint32_t number, const struct inode *inode);
 /* Whether an object's newer data must go to its bucket's versions, which are not rolled back. */
 bool step_is_versioned_outside(const struct step *step, const struct inode *dir);
