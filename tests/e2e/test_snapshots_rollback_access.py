@@ -51,3 +51,62 @@ def test_a_hard_link_outside_is_not_opened(secure, bob_reads):
             assert secure.json("stat", f"/d/f{number}")["mode"] == (
                 secure.json("stat", f"/d/.snapshots/s/f{number}")["mode"])
     assert bob_reads("/same") and inode(secure, "/same") == inode(secure, "/d/same")
+
+
+@pytest.mark.parametrize("closing", CLOSINGS[:2], ids=["mode", "acl"])
+def test_a_directory_stays_closed_above_newer_files_that_stay(secure, bob_reads, closing):
+    tops = "/d/held", "/d/changed", "/d/snapped", "/d/plain"
+    secure.ok("mkdir", "-p", *(f"{top}/sub" for top in tops))
+    fill(secure, "changed/sub/f", "plain/f")
+    secure.ok("snapshots", "create", "/d", "s")
+    for top in tops:
+        secure.ok(*closing, top)
+        secure.put_bytes(b"secret", f"{top}/sub/f", "--force")
+    secrets = "/d/held/sub/f", "/d/changed/sub/f", "/d/snapped/sub/.snapshots/own/f"
+    for path in secrets[:2]:
+        secure.ok("retention", "set", path, "legal_hold=on")
+    secure.ok("snapshots", "create", "/d/snapped/sub", "own")
+    for flags in ["--dry-run"], []:
+        said = secure.ctl("snapshots", "rollback", *flags, "/d", "s").err
+        assert [top for top in tops if f"{top} does not get its old" in said] == list(tops[:3])
+    assert bob_reads("/d/plain/f") and not any(map(bob_reads, secrets))
+    secure.ctl("snapshots", "rollback", "--force", "/d", "s")
+    assert all(map(bob_reads, secrets))
+
+
+def test_a_directory_that_stays_closed_keeps_old_files_from_its_new_owner(secure, bob_reads):
+    fill(secure, "sub/old")
+    secure.ok("chown", "100002", "/d/sub")
+    secure.ok("chmod", "700", "/d/sub")
+    secure.ok("snapshots", "create", "/d", "s")
+    secure.ok("rm", "/d/sub/old")
+    secure.ok("chown", "100001", "/d/sub")
+    fill(secure, "sub/new")
+    secure.ok("retention", "set", "/d/sub/new", "legal_hold=on")
+    secure.ok("snapshots", "rollback", "/d", "s")
+    assert secure.exists("/d/sub/old") and not bob_reads("/d/sub/old")
+    assert secure.json("stat", "/d/sub")["uid"] == 0
+
+
+def test_snapshots_do_not_move_out_of_a_closed_directory(secure, bob_reads):
+    fill(secure, "sub/old")
+    secure.ok("mkdir", "/d/closed")
+    secure.ok("chmod", "700", "/d/closed")
+    secure.ok("snapshots", "create", "/d", "s")
+    secure.ok("mv", "/d/sub", "/d/closed/sub")
+    secure.put_bytes(b"secret", "/d/closed/sub/new")
+    secure.ok("snapshots", "create", "/d/closed/sub", "own")
+    assert "/d/closed/sub: not removed" in secure.ctl("snapshots", "rollback", "/d", "s").err
+    assert bob_reads("/d/sub/old") and not bob_reads("/d/sub/.snapshots/own/new")
+
+
+def test_a_dry_run_remembers_a_newer_file_from_page_to_page(cluster, tmp_path):
+    fill(cluster)
+    cluster.ok("snapshots", "create", "/d", "s")
+    (tmp_path / "many").mkdir()
+    for number in range(1100):
+        (tmp_path / "many" / str(number)).touch()
+    cluster.ok("mirror", tmp_path / "many", "gfs:/d/sub")
+    cluster.ok("chmod", "700", "/d/sub")
+    cluster.ok("retention", "set", "/d/sub/0", "legal_hold=on")
+    assert "/d/sub does not get" in cluster.ok("snapshots", "rollback", "--dry-run", "/d", "s").err

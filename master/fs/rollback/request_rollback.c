@@ -22,7 +22,8 @@
 #define ENTRIES_MAX       1000U
 #define ENTRIES_MAX_BYTES (40U << 10)
 #define CURSOR_MAX_BYTES  (16U << 10)
-#define TEXT_BYTES        (GFS_PATH_MAX_BYTES + RPC_DETAIL_MAX_BYTES + 64U)
+#define DEPTH_BYTES       2U
+#define TEXT_BYTES        (GFS_PATH_MAX_BYTES + RPC_DETAIL_MAX_BYTES + 128U)
 #define POLL_MS           20U
 #define OUTCOME(name)     GFS__ROLLBACK_OUTCOME__ROLLBACK_##name
 
@@ -88,6 +89,13 @@ static Gfs__RollbackOutcome describe(const struct run *run, const struct rollbac
     }
     if (report->finding == ROLLBACK_KEEPS_SETTINGS) {
         (void)snprintf(ret_text, TEXT_BYTES, "%s keeps its present settings", path);
+        return OUTCOME(WARNING);
+    }
+    if (report->finding == ROLLBACK_STAYS_CLOSED) {
+        (void)snprintf(ret_text, TEXT_BYTES,
+                       "%s does not get its old permissions, which would show newer files or "
+                       "snapshots below it to more users",
+                       path);
         return OUTCOME(WARNING);
     }
     if (is_leftover && report->err == GFS_ERR_RETAINED) {
@@ -303,6 +311,7 @@ static enum gfs_err find_target(struct op *op, struct ns_rollback *ret_target,
     return GFS_OK;
 }
 
+/* A cursor is the keeping_depth, in DEPTH_BYTES, and the path. */
 static enum gfs_err list_page(struct op *op, const struct ns_rollback *target)
 {
     const Gfs__SnapshotsRollbackRequest *msg = (const void *)op->request->msg;
@@ -310,9 +319,12 @@ static enum gfs_err list_page(struct op *op, const struct ns_rollback *target)
     size_t cursor_bytes = 0;
     struct run run;
     enum gfs_err err = run_init(&run, op, target, true);
-    if (err == GFS_OK && msg->after.len > 0) {
-        rollback_seek(&run.job, (struct ns_bytes){msg->after.data, msg->after.len},
+    if (err == GFS_OK && msg->after.len > DEPTH_BYTES) {
+        const uint8_t *after = msg->after.data;
+        rollback_seek(&run.job,
+                      (struct ns_bytes){after + DEPTH_BYTES, msg->after.len - DEPTH_BYTES},
                       service_wall_ms());
+        run.job.keeping_depth = min_u64(after[0] << 8 | after[1], run.job.depth);
         run.job.work = 0;
     }
     while (err == GFS_OK && !run.job.is_done && cursor_bytes == 0) {
@@ -320,7 +332,10 @@ static enum gfs_err list_page(struct op *op, const struct ns_rollback *target)
                   ? GFS_OK
                   : GFS_ERR_NO_MEMORY;
         if ((is_full(&run) || run.job.work >= SLICE_WORK) && rollback_is_between_names(&run.job)) {
-            cursor_bytes = rollback_path(&run.job, cursor, sizeof(cursor));
+            cursor[0] = (uint8_t)(run.job.keeping_depth >> 8);
+            cursor[1] = (uint8_t)run.job.keeping_depth;
+            cursor_bytes = DEPTH_BYTES + rollback_path(&run.job, cursor + DEPTH_BYTES,
+                                                       sizeof(cursor) - DEPTH_BYTES);
             err = cursor_bytes <= sizeof(cursor) ? err : GFS_ERR_NAME_TOO_LONG;
         }
     }

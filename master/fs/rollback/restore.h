@@ -19,6 +19,7 @@ struct restore {
     const struct inode *source; /* its saved copy, or itself if it is unchanged */
     bool is_new;                /* the inode was just made */
     bool is_todays;             /* the directory was there before the rollback, and is no standby */
+    bool stays_closed;          /* the directory must admit no user whom it refuses today */
     /* What the inode that had its name until now demanded. */
     uint32_t former_goal;
     bool was_encrypted, was_private;
@@ -28,6 +29,7 @@ enum restore_difference {
     RESTORE_TIMES = 1 << 0,
     RESTORE_ATTRS = 1 << 1,
     RESTORE_KEPT_SETTINGS = 1 << 2, /* of a bucket: they differ, but stay */
+    RESTORE_KEPT_CLOSED = 1 << 3,
 };
 
 bool restore_is_protected(const struct restore *restore, const struct inode *inode);

@@ -250,6 +250,20 @@ static void adjust_for_file(const struct restore *restore, struct wanted *wanted
     }
 }
 
+/* Admits only the users whom the directory admits both today and in the snapshot. */
+static void keep_closed(const struct restore *restore, struct wanted *wanted,
+                        const struct inode *dir)
+{
+    const struct namespace *ns = restore->ns;
+    wanted->mode = ns_narrow_mode(ns, dir, restore->source);
+    wanted->owner = dir->owner;
+    if (ns->owners[dir->owner].uid != ns->owners[restore->source->owner].uid &&
+        ns_admits_more(ns, NULL, restore->source, RESTORE_READING)) {
+        wanted->mode &= ~077U;
+        wanted->owner = 0; /* root, because neither owner may see all of it */
+    }
+}
+
 static enum gfs_err apply(const struct restore *restore, const struct wanted *wanted,
                           struct inode *inode, unsigned differences)
 {
@@ -301,7 +315,11 @@ enum gfs_err restore_attrs(const struct restore *restore, struct inode *inode,
         wanted.rare.retention = now.retention;
         wanted.mode = inode->mode;
         wanted.owner = inode->owner;
-    } else if (wanted.rare.retention == NULL) { /* object lock is for good */
+    } else if (restore->stays_closed) {
+        differences = RESTORE_KEPT_CLOSED;
+        keep_closed(restore, &wanted, inode);
+    }
+    if (inode->is_dir && wanted.rare.retention == NULL) { /* object lock is for good */
         wanted.rare.retention = now.retention;
     }
     if (restore->is_new || wanted.mode != inode->mode || wanted.owner != inode->owner ||
@@ -316,7 +334,8 @@ enum gfs_err restore_attrs(const struct restore *restore, struct inode *inode,
         differences |= RESTORE_TIMES;
     }
     enum gfs_err err = wanted.err;
-    if (err == GFS_OK && restore->changes != NULL && (differences & ~RESTORE_KEPT_SETTINGS) != 0) {
+    if (err == GFS_OK && restore->changes != NULL &&
+        (differences & (RESTORE_ATTRS | RESTORE_TIMES)) != 0) {
         err = apply(restore, &wanted, inode, differences);
     }
     free(wanted.edited);

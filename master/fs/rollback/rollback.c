@@ -322,14 +322,17 @@ static enum gfs_err leave(struct step *step)
 {
     struct rollback *job = step->job;
     unsigned differences = 0;
+    bool keeps_newer = job->keeping_depth >= job->depth;
     find_source(step, step->frame->source);
     step->present = step->dir;
     step->frame = --job->depth > 0 ? &job->frames[job->depth - 1] : NULL;
+    job->keeping_depth = min_u64(job->keeping_depth, job->depth);
     if (!step->is_last || step->dir == NULL || step->restore.source == NULL ||
         (job->depth == 0 && job->target.name_bytes > 0)) {
         return GFS_OK;
     }
     step->restore.is_todays = is_todays(step, step->dir);
+    step->restore.stays_closed = step_would_reopen(step, keeps_newer);
     enum gfs_err err = restore_attrs(&step->restore, step->dir, &differences);
     if (err == GFS_OK && step->restore.is_standby && !job->is_dry) {
         err = restore_policies(&step->restore, step->dir, GFS_PAIR_OWN_POLICIES);
@@ -339,6 +342,9 @@ static enum gfs_err leave(struct step *step)
     }
     if ((differences & RESTORE_KEPT_SETTINGS) != 0) {
         report(step, ROLLBACK_KEEPS_SETTINGS, GFS_OK);
+    }
+    if ((differences & RESTORE_KEPT_CLOSED) != 0) {
+        report(step, ROLLBACK_STAYS_CLOSED, GFS_OK);
     }
     return err;
 }
@@ -402,6 +408,7 @@ bool rollback_step(struct rollback *job, int64_t now_ms, struct changes *changes
     }
     job->filling = job->stalls = 0;
     if (err != GFS_OK) {
+        job->keeping_depth = job->depth;
         report(&step, step.restore.source != NULL ? ROLLBACK_NOT_RESTORED : ROLLBACK_NOT_REMOVED,
                err);
     }

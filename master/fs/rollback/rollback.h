@@ -22,6 +22,7 @@ enum rollback_finding {
     ROLLBACK_NOT_RESTORED, /* with an error */
     ROLLBACK_NOT_REMOVED,  /* likewise */
     ROLLBACK_KEEPS_SETTINGS,
+    ROLLBACK_STAYS_CLOSED, /* because newer files stay below it */
 };
 
 /* What replication demands of an inode. */
@@ -57,6 +58,7 @@ struct rollback {
     uint32_t stalls; /* steps in a row that have got nowhere */
     struct rollback_frame *frames;
     size_t depth, frame_cap;
+    size_t keeping_depth; /* so many frames have a newer file below them that stays */
     struct rollback_copy *copies;
     uint64_t filling; /* the file whose chunks below filling_end are yet to be restored; or 0 */
     uint32_t filling_end;

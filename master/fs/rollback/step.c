@@ -126,6 +126,51 @@ static bool may_return_file(const struct step *step, const struct inode *file)
     return is_same || (is_kept && !step_is_versioned_outside(step, inode_parent(step->ns, file)));
 }
 
+/* The --force of a promotion or demotion is about lost changes. */
+static bool may_expose(const struct step *step)
+{
+    return step->job->target.is_forced && !step->job->target.is_standby;
+}
+
+/* The directory's own snapshots do not count: they have its permissions of their time. */
+static bool has_newer_snapshots_below(const struct step *step, const struct inode *dir)
+{
+    const struct namespace *ns = step->ns;
+    const struct inode *histories = saved_section(ns, SAVED_HISTORIES);
+    for (const struct inode *at = NULL; (at = saved_next_child(ns, histories, at)) != NULL;) {
+        const struct inode *holder = inode_find(ns, saved_key_of(ns, at));
+        struct saved_span span;
+        step->job->work++;
+        if (holder != dir && ns_is_below(ns, holder, dir->id) &&
+            saved_span_init(&span, ns, at, NS_ID_MAX) &&
+            saved_span_oldest(&span)->id > saved_span_oldest(&step->span)->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool step_would_reopen(const struct step *step, bool keeps_newer)
+{
+    return !may_expose(step) &&
+           ns_admits_more(step->ns, step->restore.source, step->dir, RESTORE_READING) &&
+           (keeps_newer || has_newer_snapshots_below(step, step->dir));
+}
+
+/* Whether moving it to step->dir would take snapshots out of a closed directory. */
+static bool would_uncover(const struct step *step, const struct inode *dir)
+{
+    const struct namespace *ns = step->ns;
+    bool is_covered = false;
+    for (const struct inode *above = inode_parent(ns, dir);
+         above != NULL && above->id != step->job->target.dir &&
+         !ns_is_below(ns, step->dir, above->id);
+         above = inode_parent(ns, above)) {
+        is_covered |= ns_admits_more(ns, NULL, above, NS_MAY_SEARCH);
+    }
+    return is_covered && !may_expose(step) && ns_has_snapshots_below(ns, dir);
+}
+
 static bool may_return_dir(const struct step *step, const struct inode *dir)
 {
     if (ns_has_lost_names(step->ns, dir)) {
@@ -133,7 +178,7 @@ static bool may_return_dir(const struct step *step, const struct inode *dir)
     }
     return dir == step->present ||
            (has_name(step, dir, true) && !restore_is_protected(&step->restore, dir) &&
-            step_pairing(step, dir) == ROLLBACK_UNPAIRED);
+            step_pairing(step, dir) == ROLLBACK_UNPAIRED && !would_uncover(step, dir));
 }
 
 enum gfs_err step_check_removal(const struct step *step, const struct inode *inode)

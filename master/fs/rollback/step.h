@@ -33,6 +33,9 @@ enum gfs_err step_check_removal(const struct step *step, const struct inode *ino
 /* UNPAIRED in a standby's own rollback. */
 enum rollback_pairing step_pairing(const struct step *step, const struct inode *inode);
 bool step_is_in_snapshot(const struct step *step, uint32_t number, const struct inode *inode);
+/* Whether the old permissions of step->dir would show newer files to more users. keeps_newer: the
+ * walk has left one below it. */
+bool step_would_reopen(const struct step *step, bool keeps_newer);
 /* Whether an object's newer data must go to its bucket's versions, which are not rolled back. */
 bool step_is_versioned_outside(const struct step *step, const struct inode *dir);
 
