@@ -148,6 +148,25 @@ def test_a_newer_hold_is_no_difference(cluster):
     assert "hold" in cluster.fails("rm", "/d/f").err
 
 
+def test_it_warns_of_what_returns_unreadable(cluster):
+    fill(cluster, "good")
+    cluster.put_bytes(b"old", "/d/f", "--goal", "1")
+    cluster.ok("snapshot", "/d/f", "/d/sub/g")
+    cluster.ok("snapshots", "create", "/d", "s")
+    holder, = cluster.replicas("/d/f")[0]
+    cluster.ok("rm", "-r", "/d/sub")
+    fill(cluster, "sub/g")
+    for path in "/d/f", "/d/good":
+        cluster.put_bytes(b"readable", path, "--force")
+    command = "snapshots", "rollback", "/d", "s"
+    assert cluster.ok(*command, "--dry-run").err == ""
+    holder.kill()
+    wait_until(lambda: "/d/sub in the" in cluster.ok(*command, "--dry-run").err, "it is lost")
+    for flags in ["--dry-run"], []:
+        said = cluster.ok(*command, *flags).err
+        assert re.findall(r"(\S+) in the snapshot: .*unreadable", said) == ["/d/f", "/d/sub"]
+
+
 def test_paired_directories_and_those_above_keep_their_names():
     with two_sides() as sides:
         for side in sides:

@@ -57,6 +57,10 @@ struct redundancy redundancy_worse(struct redundancy one, struct redundancy othe
 struct repair_health;
 struct redundancy redundancy_of(const struct chunkmap *map, const struct chunk *chunk,
                                 const struct repair_health *health);
+/* Whether one of the file's first 20,000 chunks has no good replica now. Adds the number of chunks
+ * that it has looked at to *inout_chunks. */
+bool service_is_unreadable(const struct service *service, const struct inode *file,
+                           size_t *inout_chunks);
 /* NULL: no memory. */
 Gfs__CodingStatus *service_coding_status(struct op *op);
 

@@ -87,3 +87,27 @@ Gfs__CodingStatus *service_coding_status(struct op *op)
     fill_reason(op, from, status);
     return status;
 }
+
+#define UNREADABLE_CHUNKS_MAX 20000U
+
+bool service_is_unreadable(const struct service *service, const struct inode *file,
+                           size_t *inout_chunks)
+{
+    struct repair_view view;
+    struct inode_attr attr;
+    service_repair_view(service, &view);
+    ns_attr(service_ns(service), file, &attr);
+    uint32_t count = (uint32_t)min_u64(attr.chunk_count, UNREADABLE_CHUNKS_MAX);
+    *inout_chunks += count;
+    for (uint32_t index = 0; index < count; index++) {
+        const struct chunk *chunk = ns_chunk_at(service_ns(service), file, index);
+        struct repair_health health;
+        if (chunk != NULL && chunk->length_bytes > 0) {
+            repair_health(&view, chunk, &health);
+            if (redundancy_copies(redundancy_of(view.map, chunk, &health)) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}

@@ -4,7 +4,6 @@
 #include "archive.pb-c.h"
 #include "master/chunks/coding/coding_module.h"
 #include "master/chunks/placement/placement_module.h"
-#include "master/chunks/repair/repair.h"
 #include "master/chunks/repair/repair_module.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
@@ -147,25 +146,6 @@ static void fill_key(struct op *op, struct inode *dir, const struct ns_entry *li
     }
 }
 
-/* Returns the chunks looked at. */
-static uint32_t fill_unreadable(struct op *op, const struct inode *file, Gfs__ArchiveEntry *entry)
-{
-    struct repair_view view;
-    struct inode_attr attr;
-    service_repair_view(op->service, &view);
-    ns_attr(op->ns, file, &attr);
-    uint32_t count = MIN(attr.chunk_count, PAGE_CHUNKS);
-    for (uint32_t index = 0; index < count; index++) {
-        const struct chunk *chunk = ns_chunk_at(op->ns, file, index);
-        struct repair_health health;
-        if (chunk != NULL && chunk->length_bytes > 0) {
-            repair_health(&view, chunk, &health);
-            entry->unreadable |= redundancy_copies(redundancy_of(view.map, chunk, &health)) == 0;
-        }
-    }
-    return count;
-}
-
 /* A chunk that a snapshot holds never changes, so equal hashes mean equal bytes. Returns the chunks
  * looked at. */
 static uint32_t fill_hash(const struct op *op, const struct inode *file, Gfs__ArchiveEntry *entry)
@@ -213,7 +193,8 @@ static enum gfs_err reply_with(struct op *op, const struct ns_snapshot *snapshot
         if (is_file && is_live && service_is_retained(op->ns, entries[i].inode)) {
             fill_key(op, msg->itself ? NULL : asked, &entries[i], entry);
         }
-        chunks += is_file ? fill_unreadable(op, entries[i].inode, entry) : 0;
+        entry->unreadable =
+            is_file && service_is_unreadable(op->service, entries[i].inode, &chunks);
         if (is_file && msg->with_hashes) {
             chunks += fill_hash(op, entries[i].inode, entry);
             if (attrs->retention != NULL) {

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "master/chunks/coding/coding_module.h"
+#include "master/chunks/repair/repair_module.h"
 #include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/fs/snapshots/snapshots.h"
@@ -113,21 +114,13 @@ static Gfs__RollbackOutcome describe(const struct run *run, const struct rollbac
 
 static bool is_full(const struct run *run)
 {
-    return run->reply->n_entries + 2 >= ENTRIES_MAX || run->entry_bytes >= ENTRIES_MAX_BYTES;
+    return run->reply->n_entries + 3 >= ENTRIES_MAX || run->entry_bytes >= ENTRIES_MAX_BYTES;
 }
 
-static void add_report(void *arg, const struct rollback_report *report)
+static void add_entry(struct run *run, Gfs__RollbackOutcome outcome, const char *path,
+                      const char *text)
 {
-    struct run *run = arg;
     Gfs__SnapshotsRollbackReply *reply = run->reply;
-    char path[GFS_PATH_MAX_BYTES + 1], text[TEXT_BYTES];
-    reply->files += report->files;
-    reply->bytes += report->bytes;
-    reply->removed += report->finding == ROLLBACK_REMOVED;
-    if (!run->job.is_dry && report->finding <= ROLLBACK_REMOVED) {
-        return;
-    }
-    Gfs__RollbackOutcome outcome = describe(run, report, path_of(run, path), text);
     reply->failed += outcome == OUTCOME(FAILED);
     if (reply->n_entries < ENTRIES_MAX && (run->job.is_dry || !is_full(run))) {
         Gfs__RollbackEntry *entry = reply->entries[reply->n_entries++];
@@ -135,6 +128,39 @@ static void add_report(void *arg, const struct rollback_report *report)
         entry->path = op_copy(run->op, path, strlen(path));
         entry->text = op_copy_text(run->op, text);
         run->entry_bytes += strlen(path) + strlen(text);
+    }
+}
+
+/* NULL: it is not. The unchanged files of a directory that returns are never visited. */
+static const char *why_unreadable(struct run *run, const struct inode *source)
+{
+    const struct service *service = run->op->service;
+    if (ns_file_format(source) == NS_FORMAT_DIR) {
+        return service_replica_counts(service)->lost > 0
+                   ? "the cluster has lost chunks, so some of its files may be unreadable"
+                   : NULL;
+    }
+    size_t chunks = 0;
+    bool is_unreadable = service_is_unreadable(service, source, &chunks);
+    run->job.work += chunks;
+    return is_unreadable ? "it is unreadable, because a chunk has no good replica" : NULL;
+}
+
+static void add_report(void *arg, const struct rollback_report *report)
+{
+    struct run *run = arg;
+    char path[GFS_PATH_MAX_BYTES + 1], text[TEXT_BYTES];
+    const char *why = report->bytes > 0 ? why_unreadable(run, report->source) : NULL;
+    run->reply->files += report->files;
+    run->reply->bytes += report->bytes;
+    run->reply->removed += report->finding == ROLLBACK_REMOVED;
+    if (run->job.is_dry || report->finding > ROLLBACK_REMOVED) {
+        add_entry(run, describe(run, report, path_of(run, path), text), path, text);
+    }
+    if (why != NULL) {
+        (void)snprintf(text, sizeof(text), "%s in the snapshot: %s; see gfsctl fsck",
+                       path_of(run, path), why);
+        add_entry(run, OUTCOME(WARNING), path, text);
     }
 }
 

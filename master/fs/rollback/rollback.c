@@ -25,7 +25,7 @@ struct rollback_frame {
 
 static void report(const struct step *step, enum rollback_finding finding, enum gfs_err err)
 {
-    const struct rollback_report found = {finding, step->present, err, 0, 0};
+    const struct rollback_report found = {.finding = finding, .present = step->present, .err = err};
     if (step->is_last || finding == ROLLBACK_REMOVED) {
         step->job->report(step->job->arg, &found);
     }
@@ -36,7 +36,8 @@ static void report_restored(const struct step *step, struct dir_use use)
 {
     const struct rollback_report found = {.finding = ROLLBACK_RESTORED,
                                           .files = use.inodes - use.directories,
-                                          .bytes = use.bytes};
+                                          .bytes = use.bytes,
+                                          .source = step->restore.source};
     if (step->frame == NULL || !step->frame->was_restored) {
         step->job->report(step->job->arg, &found);
     }

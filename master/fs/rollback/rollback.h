@@ -38,7 +38,8 @@ struct rollback_report {
     const struct inode *present; /* what has the name; may be NULL */
     /* As step_check_removal; ACCESS: it admits more users; STANDBY; or a limit */
     enum gfs_err err;
-    uint64_t files, bytes; /* that were restored */
+    uint64_t files, bytes;      /* that were restored */
+    const struct inode *source; /* what the snapshot has, if it was restored */
 };
 
 /* Set the first part, and zero the rest. */
