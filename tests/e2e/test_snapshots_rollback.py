@@ -167,6 +167,30 @@ def test_it_warns_of_what_returns_unreadable(cluster):
         assert re.findall(r"(\S+) in the snapshot: .*unreadable", said) == ["/d/f", "/d/sub"]
 
 
+@pytest.mark.fuse
+@pytest.mark.parametrize("is_freed", [False, True], ids=["kept", "freed"])
+def test_an_archive_tells_later_bytes_from_undone_ones(cluster, mount, tmp_path, is_freed):
+    def deploy(data):
+        file = Path(mount.path, "d/f")
+        file.write_bytes(data)
+        os.utime(file, (1e9, 1e9))
+        cluster.ok("mirror", "--archive", "--delete", "gfs:/d", tmp_path / "archive")
+        cluster.ok("mirror", "--archive", tmp_path / "archive", f"gfs:/{data.decode()}")
+        assert cluster.get_bytes(f"/{data.decode()}/f") == data
+
+    fill(cluster)
+    deploy(b"1")
+    cluster.ok("snapshots", "create", "/d", "s")
+    for data in b"2", b"3", b"4":
+        deploy(data)
+        if is_freed:
+            count = cluster.json("df")["files"]
+            cluster.ok("rm", "--now", "/d/f")
+            wait_until(lambda count=count: cluster.json("df")["files"] < count, "it is freed")
+        roll_back(cluster)
+        assert cluster.json("snapshots", "diff", "/d", "s") == []
+
+
 def test_paired_directories_and_those_above_keep_their_names():
     with two_sides() as sides:
         for side in sides:
@@ -251,6 +275,19 @@ def test_one_prefix_of_a_versioned_bucket_keeps_its_newer_versions(site, s3, buc
     assert s3.get_object(Bucket=bucket, Key="a/k")["Body"].read() == b"1"
     for key, version in newer.items():
         assert s3.get_object(Bucket=bucket, Key=key, VersionId=version)["Body"].read() == b"2"
+
+
+def test_a_file_in_a_versioned_bucket_keeps_its_derived_etag_and_version(site, s3, bucket):
+    cluster, top = site.cluster, f"/buckets/{bucket}"
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    cluster.put_bytes(b"old", f"{top}/k")
+    cluster.ok("snapshots", "create", top, "s")
+    before = s3.head_object(Bucket=bucket, Key="k")
+    s3.delete_object(Bucket=bucket, Key="k", VersionId=before["VersionId"])
+    cluster.ok("trash", "purge")
+    roll_back(cluster, top)
+    after = s3.head_object(Bucket=bucket, Key="k")
+    assert (after["ETag"], after["VersionId"]) == (before["ETag"], before["VersionId"])
 
 
 # ---- other clients ----

@@ -20,7 +20,7 @@ SNAPSHOT_MUTANTS = [
     ("snapshots: a rollback loses its snapshot", "master/fs/snapshots/history.c",
      "snapshot == saved_by_number(ns, rollback->snapshot)", "false"),
     ("snapshots: a rollback keeps newer chunks", DATA,
-     "is_same = inode_chunk_held(ns, file, i) == inode_chunk_held(ns, source, i);", ""),
+     " && inode_has_same_chunks(ns, file, source)", ""),
     ("snapshots: a rollback does not journal a chunk's reference", DATA,
      "record_put_chunk(ns, wanted, restore->changes);", ""),
     ("snapshots: a rollback changes a file that has a name outside", "master/fs/rollback/step.c",

@@ -591,5 +591,7 @@ void inode_chunk_set_length(struct namespace *ns, struct chunk *chunk, uint32_t 
 /* Cuts the count: what lies behind must be holes already; gives memory back. */
 void inode_chunks_cut(struct namespace *ns, struct inode *file, uint32_t count);
 uint32_t inode_chunk_count(const struct inode *file);
+bool inode_has_same_chunks(const struct namespace *ns, const struct inode *one,
+                           const struct inode *other);
 
 #endif

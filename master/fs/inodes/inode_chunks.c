@@ -48,6 +48,17 @@ uint32_t inode_chunk_ref(const struct namespace *ns, const struct inode *file, u
     return chunk_index < inode_chunk_count(file) ? inode_chunk_held(ns, file, chunk_index) : 0;
 }
 
+bool inode_has_same_chunks(const struct namespace *ns, const struct inode *one,
+                           const struct inode *other)
+{
+    uint32_t count = inode_chunk_count(one);
+    bool is_same = count == inode_chunk_count(other);
+    for (uint32_t i = 0; is_same && one != other && i < count; i++) {
+        is_same = inode_chunk_held(ns, one, i) == inode_chunk_held(ns, other, i);
+    }
+    return is_same;
+}
+
 /* Doubles, so that a growing file costs little; what one write far out costs stays bounded by
  * NS_FILE_CHUNKS_MAX / NS_SEGMENT references. */
 static enum gfs_err inode_table_grow(struct namespace *ns, struct chunk_table *table,

@@ -176,6 +176,7 @@ struct wanted {
     uint32_t mode;
     uint16_t owner;
     const struct inode *times;
+    uint32_t mtime_sets;
     Gfs__RareRecord rare;
     uint8_t *edited; /* owns rare.xattrs, unless it is NULL */
     enum gfs_err err;
@@ -210,7 +211,30 @@ static void keep_xattrs(struct wanted *wanted, ProtobufCBinaryData now, const ch
     }
 }
 
-/* An ETag and a version id may be derived from the inode number. */
+static bool has_same_mtime(const struct inode *one, const struct inode *other)
+{
+    return one->mtime_ms == other->mtime_ms && one->mtime_extra_ns == other->mtime_extra_ns;
+}
+
+/* Archives and ETags identify a file's bytes by its inode, size, mtime and mtime_sets. If that
+ * counter went back, later bytes could pass for undone ones. A standby has its primary's. */
+static uint32_t next_mtime_sets(const struct restore *restore, const struct inode *times,
+                                const struct inode *inode)
+{
+    if (restore->is_standby || inode->mtime_sets == times->mtime_sets) {
+        return times->mtime_sets;
+    }
+    return inode->mtime_sets + !has_same_mtime(inode, times);
+}
+
+/* Whether the file would derive another ETag and version id than it had. */
+static bool changes_identity(const struct restore *restore, const struct inode *file)
+{
+    return file->id != restore->id ||
+           (next_mtime_sets(restore, restore->source, file) != restore->source->mtime_sets &&
+            !ns_identify(restore->ns, restore->source).is_recorded);
+}
+
 static void keep_identity(const struct restore *restore, struct wanted *wanted,
                           const struct inode *copy)
 {
@@ -237,7 +261,7 @@ static void adjust_for_file(const struct restore *restore, struct wanted *wanted
         keep_xattrs(wanted, now->xattrs, OBJECT_PREFIX);
         wanted->rare.retention = now->retention;
         wanted->times = file;
-    } else if (file->id != restore->id && ns_file_format(file) == NS_FORMAT_REGULAR) {
+    } else if (ns_file_format(file) == NS_FORMAT_REGULAR && changes_identity(restore, file)) {
         keep_identity(restore, wanted, file);
     }
     const struct ns_bytes acl = setting(ns, restore->source, BUCKET_ACL_XATTR);
@@ -283,6 +307,7 @@ static enum gfs_err apply(const struct restore *restore, const struct wanted *wa
     record.ctime_ms = inode->ctime_ms;
     record.ctime_extra_ns = inode->ctime_extra_ns;
     record.mode = wanted->mode;
+    record.mtime_sets = wanted->mtime_sets;
     attrs_from_record(inode, &record);
     ns_set_owner(ns, inode, wanted->owner);
     record_put_inode(ns, inode, changes);
@@ -327,9 +352,8 @@ enum gfs_err restore_attrs(const struct restore *restore, struct inode *inode,
         !have_same_retention(wanted.rare.retention, now.retention)) {
         differences |= RESTORE_ATTRS;
     }
-    if (wanted.times->mtime_ms != inode->mtime_ms ||
-        wanted.times->mtime_extra_ns != inode->mtime_extra_ns ||
-        wanted.times->mtime_sets != inode->mtime_sets ||
+    wanted.mtime_sets = next_mtime_sets(restore, wanted.times, inode);
+    if (!has_same_mtime(wanted.times, inode) || wanted.mtime_sets != inode->mtime_sets ||
         wanted.times->atime_ms != inode->atime_ms) {
         differences |= RESTORE_TIMES;
     }

@@ -4,7 +4,10 @@
 #include "master/fs/retention/retention.h"
 #include "restore.h"
 
-#define STEP_SEGMENTS 16U
+#define STEP_SEGMENTS  16U
+#define SETS_LEAP_MIN  1024U /* of the 4,096 values of mtime_sets */
+#define SETS_LEAP_SPAN 2039U /* a prime */
+#define SETS_LEAP_STEP 779U  /* spreads close ids over that span */
 
 bool restore_is_protected(const struct restore *restore, const struct inode *inode)
 {
@@ -24,10 +27,7 @@ bool restore_has_same_data(const struct restore *restore, const struct inode *fi
         file->length_bytes == source->length_bytes && file->chunk_shift == source->chunk_shift &&
         now->rdev == then->rdev && now->target.len == then->target.len &&
         (now->target.len == 0 || memcmp(now->target.data, then->target.data, now->target.len) == 0);
-    for (uint32_t i = 0; is_same && file != source && i < count; i++) {
-        is_same = inode_chunk_held(ns, file, i) == inode_chunk_held(ns, source, i);
-    }
-    return is_same;
+    return is_same && inode_has_same_chunks(ns, file, source);
 }
 
 enum gfs_err restore_create(const struct restore *restore, struct inode *dir, struct path_name name,
@@ -47,6 +47,10 @@ enum gfs_err restore_create(const struct restore *restore, struct inode *dir, st
     uint64_t id = keeps_id ? restore->id : ns_take_id(ns, &ns->inode_ids, changes);
     struct inode *inode = ns_add_inode(ns, id, restore->source->is_dir);
     attrs_copy(ns, inode, restore->source);
+    /* The counter of a freed file is lost, so it leaps, and in each rollback to another value. */
+    if (keeps_id && ns_file_format(inode) == NS_FORMAT_REGULAR && !restore->is_standby) {
+        inode->mtime_sets += SETS_LEAP_MIN + ns_rollback(ns)->id * SETS_LEAP_STEP % SETS_LEAP_SPAN;
+    }
     err = ns_save_arrival(ns, dir, name, inode, changes);
     err = err == GFS_OK ? entries_reserve(ns, name.len_bytes, 1) : err;
     if (err == GFS_OK) {

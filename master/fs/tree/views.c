@@ -321,10 +321,12 @@ enum gfs_err ns_view_open(struct namespace *ns, uint64_t id, ns_view_prefer_fn *
 
 /* ---- one inode at two moments ---- */
 
-static bool has_same_data(const struct inode *one, const struct inode *other)
+/* A rollback brings the chunks back, but not the counter. */
+static bool has_same_data(const struct namespace *ns, const struct inode *one,
+                          const struct inode *other)
 {
     return one->mtime_ms == other->mtime_ms && one->mtime_extra_ns == other->mtime_extra_ns &&
-           one->mtime_sets == other->mtime_sets &&
+           (one->mtime_sets == other->mtime_sets || inode_has_same_chunks(ns, one, other)) &&
            (one->is_dir || one->length_bytes == other->length_bytes);
 }
 
@@ -354,9 +356,10 @@ static bool is_same(const struct namespace *ns, const struct inode *one, const s
     struct ns_original rest[2];
     ns_original(ns, NULL, one, &rest[0]);
     ns_original(ns, NULL, other, &rest[1]);
-    return has_same_data(one, other) && one->mode == other->mode && one->owner == other->owner &&
-           one->atime_ms == other->atime_ms && one->goal == other->goal &&
-           has_same_policy(&rest[0], &rest[1]) && rest[0].has_retention == rest[1].has_retention &&
+    return has_same_data(ns, one, other) && one->mode == other->mode &&
+           one->owner == other->owner && one->atime_ms == other->atime_ms &&
+           one->goal == other->goal && has_same_policy(&rest[0], &rest[1]) &&
+           rest[0].has_retention == rest[1].has_retention &&
            has_same_retention(&rest[0].retention, &rest[1].retention) &&
            xattrs[0].len == xattrs[1].len &&
            (xattrs[0].len == 0 || memcmp(xattrs[0].data, xattrs[1].data, xattrs[0].len) == 0);
