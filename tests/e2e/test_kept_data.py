@@ -22,11 +22,13 @@ from waiting import SLOW, wait_until
 
 
 def check_snapshots_go_on(cluster):
-    """The second snapshot keeps what it shared with the first, and can be rolled back to."""
+    """The second snapshot keeps what it shared with the first, and can be rolled back to
+    before `gfsctl upgrade finish`."""
     cluster.put_bytes(b"replaced", "/home/same", "--force")
     assert cluster.get_bytes("/home/.snapshots/first/same") == b"same" * 100
     cluster.ok("snapshots", "remove", "/home", "first")
     cluster.ok("snapshots", "rollback", "/home", "second")
+    assert cluster.json("masters", "format") == {"format": 4}
     assert cluster.ok("ls", "/home").lines == cluster.ok("ls", kept.SNAPSHOTS[1]).lines
     assert cluster.get_bytes("/home/same") == b"same" * 100
     assert cluster.get_bytes("/home/sub/link") == b"removed" * 100
