@@ -6,6 +6,7 @@
 
 #include "master/fs/inodes/internal.h"
 #include "master/fs/rollback/rollback.h"
+#include "master/fs/snapshots/history.h"
 #include "sim_overload.h"
 #include "tests/unit/tree_dump.h"
 #include "work.h"
@@ -38,6 +39,20 @@ static void crash(void *arg)
     }
 }
 
+/* As a schedule does. A request for that would wait until the rollback has ended. */
+static void try_to_expire(const struct rollback *job, int64_t now_ms, struct changes *changes)
+{
+    const struct inode *snapshot = saved_by_number(job->ns, job->target.snapshot);
+    if (snapshot == NULL) {
+        return; /* the end of the rollback reports it */
+    }
+    const ProtobufCBinaryData name = ns_rare(job->ns, snapshot)->snapshot->name;
+    if (history_remove(job->ns, job->target.dir, (struct path_name){name.data, (uint32_t)name.len},
+                       now_ms, changes) == GFS_OK) {
+        sim_fail("a snapshot can expire while it is being restored");
+    }
+}
+
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 typeof(rollback_step) __real_rollback_step, __wrap_rollback_step;
 typeof(rollback_record) __real_rollback_record, __wrap_rollback_record;
@@ -47,6 +62,9 @@ bool __wrap_rollback_step(struct rollback *job, int64_t now_ms, struct changes *
 {
     bool goes_on = __real_rollback_step(job, now_ms, changes);
     job->work += UINT32_MAX;
+    if (!job->is_dry) {
+        try_to_expire(job, now_ms, changes);
+    }
     if (!job->is_dry && work_draw(CRASH_ONE_IN) == 0) {
         sim_after(NULL, work_draw(50 * SIM_MS), "crash in a rollback", crash, sim->current);
     }

@@ -32,7 +32,7 @@ struct world {
     char removed[PATH_BYTES];
     struct taken taken[SNAPSHOTS];
     uint64_t moved_out, compared, rolled_back;
-    uint32_t findings[ROLLBACK_KEEPS_SETTINGS + 1];
+    uint32_t findings[ROLLBACK_STAYS_CLOSED + 1];
     const struct ns_bin *bin;
 };
 

@@ -369,6 +369,35 @@ static void test_an_empty_directory_that_has_left_stays_empty(void **state)
     forget(&taken);
 }
 
+/* It returns under its old number, which the snapshot of another directory has too. */
+static void test_a_directory_that_returns_is_unchanged_in_other_snapshots(void **state)
+{
+    assert_int_equal(fixture_mkdir(fx, "/a/a", true), GFS_OK);
+    assert_int_equal(fixture_mkdir(fx, "/b", true), GFS_OK);
+    assert_non_null(create("/older"));
+    uint64_t id = at("/a/a")->id, tops[] = {at("/a")->id, at("/b")->id};
+    world.taken[0] = (struct taken){tops[0], "0", tree_dump(fx->ns, tops[0], NULL)};
+    take(at("/a"), "0", 0);
+    move("/a/a", "/b/a");
+    char *copy = tree_dump(fx->ns, tops[1], NULL);
+    take(at("/b"), "other", 0);
+    assert_int_equal(ns_remove(fx->ns, RESOLVED(fx->ns, "/b/a", 4), false, true, NULL, fx->now_ms,
+                               &fx->changes),
+                     GFS_OK);
+    tidy();
+    assert_null(inode_find(fx->ns, id));
+    while (inode_find(fx->ns, id) == NULL) { /* it may draw another name to roll back */
+        roll_back(&world.taken[0], &world.taken[1]);
+    }
+    move("/older", "/a/a/older");
+    char *shown = tree_dump(fx->ns, tops[1], "other");
+    assert_string_equal(shown, copy);
+    free(shown);
+    free(copy);
+    forget(&world.taken[0]);
+    forget(&world.taken[1]);
+}
+
 static void test_a_directory_with_snapshots_stays(void **state)
 {
     assert_int_equal(fixture_mkdir(fx, "/a/b", true), GFS_OK);
@@ -445,6 +474,7 @@ int main(void)
         CASE(test_each_replaced_chunk_is_held_once),
         CASE(test_files_that_arrive_later_share_no_chunks),
         CASE(test_an_empty_directory_that_has_left_stays_empty),
+        CASE(test_a_directory_that_returns_is_unchanged_in_other_snapshots),
         CASE(test_a_directory_with_snapshots_stays),
         CASE(test_a_schedule_goes_by_the_uptime),
         cmocka_unit_test(test_schedules_as_text),
