@@ -213,7 +213,6 @@ static uint64_t roll_back(const char *name, const char *keep)
     watch_begin();
     while ((err = rig_call(GFS_MSG_SNAPSHOTS_ROLLBACK, &msg, &answer)) == GFS_ERR_BUSY) {
         rig_free_msg(&answer);
-        usleep(20000);
     }
     watch_end("rollback");
     assert_int_equal(err, GFS_OK);

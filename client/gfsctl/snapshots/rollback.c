@@ -6,7 +6,6 @@
 #include "client/gfsctl/tree/tree.h"
 #include "client/lib/admin/admin.h"
 #include "gfs_limits.h"
-#include "snapshots.h"
 
 #define NAME_TRIES    100U
 #define OUTCOME(name) GFS__ROLLBACK_OUTCOME__ROLLBACK_##name

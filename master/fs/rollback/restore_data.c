@@ -219,7 +219,7 @@ enum gfs_err restore_safety(const struct restore *restore, struct inode *inode,
         inode->goal = max_u64(inode->goal, restore->former_goal);
         inode->encrypted |= restore->was_encrypted;
         if (rare_of(ns, restore->source)->retention == NULL && !inode->retained) {
-            retention_note_write(ns, inode);
+            ns_arrive_restored(ns, inode);
         }
     }
     record_put_inode(ns, inode, restore->changes);

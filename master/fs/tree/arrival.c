@@ -156,3 +156,8 @@ void ns_arrive_published(struct namespace *ns, struct inode *file, const struct 
         file->goal_is_set = there->goal_is_set && file->goal == there->goal;
     }
 }
+
+void ns_arrive_restored(struct namespace *ns, struct inode *file)
+{
+    retention_note_write(ns, file);
+}

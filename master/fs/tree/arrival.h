@@ -23,5 +23,7 @@ void ns_arrive_copied(struct namespace *ns, struct inode *copy, const struct ino
 /* It is an anonymous file, which was made with its goal, and replaces `there` (NULL: nothing). */
 void ns_arrive_published(struct namespace *ns, struct inode *file, const struct inode *to,
                          const struct inode *there);
+/* A rollback has given it old data, which counts as written today. */
+void ns_arrive_restored(struct namespace *ns, struct inode *file);
 
 #endif

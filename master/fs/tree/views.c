@@ -35,7 +35,7 @@ bool ns_view_is_private(const struct namespace *ns, uint64_t id)
 {
     /* By name, because release 0.5.0 and its gfsctl mark them in no other way. */
     static const char *const AUTOMATIC[] = {
-        GFS_PAIR_SNAPSHOT_PREFIX "#",     "archive-############-",
+        (GFS_PAIR_SNAPSHOT_PREFIX "#"),   "archive-############-",
         "unfinished-####.##.##-",         "before-rollback-####.##.##-",
         "before-replication-####.##.##-", "before-demotion-####.##.##-",
         "before-recovery-####.##.##-",
