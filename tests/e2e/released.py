@@ -118,9 +118,10 @@ def interface(release):
         return json.load(file)
 
 
-def check_commands(cluster, release):
+def check_commands(cluster, release, without=None):
     """The release's command lines end as they did with it. JSON may have more keys."""
-    commands = interface(release)["commands"]
+    commands = {line: outcome for line, outcome in interface(release)["commands"].items()
+                if without is None or without not in line}
     check_outcomes(commands, run_commands(cluster, commands))
 
 

@@ -407,7 +407,10 @@ def test_released_gfsctl_with_these_daemons_and_a_ca(monkeypatch, release):
 @pytest.mark.parametrize("release", RELEASES)
 def test_this_gfsctl_with_released_daemons(folder, release):
     with running(folder, release, servers=3, group=False) as cluster:
-        released.check_commands(cluster, release)
+        released.check_commands(cluster, release, without="snapshots rollback")
+        if release in released.FORMAT_4:  # the master makes a rollback, so it is upgraded first
+            assert "upgrade" in cluster.fails("snapshots", "rollback", "/mirror", "first").err
+            assert cluster.ok("ls", "/mirror").lines == ["b", "c"]
 
 
 def test_listing_the_past_ends_on_a_master_without_history(folder):

@@ -86,7 +86,7 @@ static void compare_dirs(struct level level, uint64_t from, uint64_t to)
     msg.only_from = level.paths[NEW] == NULL;
     msg.only_to = level.paths[OLD] == NULL;
     enum gfs_err err =
-        snapshots_call_diff(ctl->fs, level.paths[msg.only_from ? OLD : NEW], msg, visit, &level);
+        snapshots_call_compare(ctl->fs, level.paths[msg.only_from ? OLD : NEW], msg, visit, &level);
     if (!(err == GFS_ERR_ACCESS && implies_names(&level)) && ctl_report(ctl, err) != CTL_OK) {
         level.diff->result = CTL_FAILED;
     }
@@ -197,7 +197,7 @@ static bool is_top_modified(const struct diff *diff, const char *dir)
     msg.to_inode = diff->tops[NEW].inode;
     msg.only_self = true;
     return diff->tops[OLD].change != diff->tops[NEW].change &&
-           (snapshots_call_diff(diff->ctl->fs, dir, msg, take_self, &is_same) != GFS_OK ||
+           (snapshots_call_compare(diff->ctl->fs, dir, msg, take_self, &is_same) != GFS_OK ||
             !is_same);
 }
 

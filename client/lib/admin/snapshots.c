@@ -59,8 +59,8 @@ enum gfs_err snapshots_call_list(struct gfs *fs, const char *path, bool below,
     return GFS_OK;
 }
 
-enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
-                                 snapshots_difference_fn *each, void *arg)
+enum gfs_err snapshots_call_compare(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
+                                    snapshots_difference_fn *each, void *arg)
 {
     ProtobufCMessage *copy = NULL;
     for (bool more = true; more;) {

@@ -25,8 +25,8 @@ enum gfs_err snapshots_call_rollback(struct gfs *fs, const char *path,
 /* Returns false to stop. It may make further calls. */
 typedef bool snapshots_difference_fn(void *arg, const Gfs__SnapshotsDifference *difference);
 /* `path` is for error texts. */
-enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
-                                 snapshots_difference_fn *each, void *arg) GFS_MUST_CHECK;
+enum gfs_err snapshots_call_compare(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
+                                    snapshots_difference_fn *each, void *arg) GFS_MUST_CHECK;
 
 struct snapshots_space {
     uint64_t count, held_bytes;
