@@ -10,6 +10,7 @@
 #include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "gfs_limits.h"
+#include "refresher.h"
 
 #define VISIT_ALL_PAUSE 100U /* times as long as such a round has taken */
 #define VISIT_ALL_RETRY 10U
@@ -178,6 +179,17 @@ static bool discard_own_changes(struct worker *worker, const Gfs__PairOffer *off
     return !has_some || roll_back(worker, offer->common, NULL);
 }
 
+static bool copy(struct worker *worker, const char *from, struct archive_round *round)
+{
+    const struct archive_operand source = {.ctl = &worker->peer.ctl, .path = from};
+    const struct archive_operand target = {.ctl = &worker->ctl, .path = worker->info->path};
+    struct refresher refresher;
+    refresher_start(&refresher, source, target, round, worker->info->state);
+    bool is_done = archive_replicate(source, target, round, &worker->accounts);
+    refresher_stop(&refresher);
+    return is_done;
+}
+
 static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply, bool visits_all)
 {
     Gfs__PairOffer *offer = reply->offer;
@@ -197,11 +209,8 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
         (void)ctl_fail(&worker->ctl, "the primary lacks a snapshot that it has offered");
         return false;
     }
-    bool is_done =
-        discard_own_changes(worker, offer) && begin(worker, offer, &round) &&
-        archive_replicate((struct archive_operand){.ctl = &worker->peer.ctl, .path = reply->path},
-                          (struct archive_operand){.ctl = &worker->ctl, .path = worker->info->path},
-                          &round, &worker->accounts);
+    bool is_done = discard_own_changes(worker, offer) && begin(worker, offer, &round) &&
+                   copy(worker, reply->path, &round);
     if (round.failed_names > 0) {
         (void)snprintf(worker->first_failure, sizeof worker->first_failure, "%.200s (%.300s)",
                        round.first_failed, worker->failure.first);
