@@ -93,3 +93,24 @@ def test_the_snapshots_of_a_pair_are_for_administrators():
         kept, = a.snapshots(pair.top, "before-demotion")
         a.ok("stat", f"{kept}/f")
         assert "denied" in a.fails("--credential", a.path("bob"), "cat", f"{kept}/f").err
+
+
+def test_a_move_opens_no_snapshot(site, top):
+    site.ok("snapshots", "create", f"{top}/d", "monday")
+    site.ok("mkdir", f"{top}/plain")
+    site.ok("policy", "set", top, "private_snapshots=on")
+    assert "no longer be private" in site.fails("mv", f"{top}/d", f"{top}.d").err
+    site.ok("mv", f"{top}/plain", f"{top}.plain")
+    site.ok("mv", f"{top}/d", f"{top}/e")
+    site.ok("policy", "set", f"{top}/e", "private_snapshots=on")
+    site.ok("mv", f"{top}/e", f"{top}.d")
+
+
+def test_a_pair_below_the_policy_needs_force():
+    with two_sides() as (a, b):
+        a.ok("mkdir", "-p", "/top/d")
+        a.ok("policy", "set", "/top", "private_snapshots=on")
+        token = b.ok("replication", "token", "/top/d").text
+        assert "private_snapshots" in a.fails("replication", "start", "/top/d", token).err
+        a.ok("policy", "set", "/top/d", "private_snapshots=on")
+        a.ok("replication", "start", "/top/d", token)

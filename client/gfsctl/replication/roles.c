@@ -6,6 +6,7 @@
 
 #include "client/gfsctl/snapshots/snapshots.h"
 #include "client/gfsctl/users/users.h"
+#include "client/lib/admin/admin.h"
 #include "client/lib/ca/ca.h"
 #include "gfs_object.h"
 #include "worker.h"
@@ -211,6 +212,17 @@ static void warn_of_keys(const struct ctl *ctl, const char *dir)
     }
 }
 
+static void warn_of_people(const struct ctl *ctl, const char *dir)
+{
+    Gfs__Accounts *providers = NULL;
+    if (strcmp(dir, "/") != 0 && account_list(ctl->fs, ACCOUNT_PROVIDER, &providers) == GFS_OK &&
+        providers->n_accounts > 0) {
+        (void)ctl_fail(ctl, "warning: people who sign in at the standby have only that cluster's "
+                            "groups and named policies; attach each Deny there too");
+    }
+    gfs__accounts__free_unpacked(providers, NULL);
+}
+
 static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct peer *standby,
                                  const Gfs__ReplicationPullReply *reply)
 {
@@ -234,6 +246,7 @@ static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct 
     }
     if (result == CTL_OK) {
         warn_of_keys(ctl, dir);
+        warn_of_people(ctl, dir);
     }
     char *text = ctl_format("is now replicated to %s; see gfsctl replication", msg.peer);
     result = result == CTL_OK ? say_role(ctl, dir, "primary", text) : result;
@@ -265,6 +278,24 @@ static enum ctl_exit check_parents(const struct ctl *ctl, const char *dir)
     return result;
 }
 
+static enum ctl_exit check_private_snapshots(const struct ctl *ctl, const char *dir)
+{
+    struct gfs_policy *policy = NULL;
+    enum ctl_exit result = ctl_report(ctl, gfs_policy_get(ctl->fs, dir, &policy));
+    for (size_t i = 0; result == CTL_OK && i < policy->value_count; i++) {
+        const struct gfs_policy_value *one = &policy->values[i];
+        if (strcmp(one->key, "private_snapshots") == 0 && one->value != 0 &&
+            strcmp(one->from, dir) != 0) {
+            result = ctl_fail(ctl,
+                              "only %s has private_snapshots, and it is not copied; set that on %s "
+                              "itself, or add --force",
+                              one->from, dir);
+        }
+    }
+    gfs_free(policy);
+    return result;
+}
+
 /* The directory is checked first, because the token works once. */
 enum ctl_exit roles_start(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
@@ -277,6 +308,7 @@ enum ctl_exit roles_start(const struct ctl *ctl, const char *dir, const Gfs__Pai
     }
     if (result == CTL_OK && !is_forced(ctl)) {
         result = check_parents(ctl, dir);
+        result = result == CTL_OK ? check_private_snapshots(ctl, dir) : result;
     }
     if (result != CTL_OK) {
         return result;

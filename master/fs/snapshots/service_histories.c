@@ -338,10 +338,52 @@ static void release(struct service *service)
     free(module_histories(service)->sweep);
 }
 
+/* Whether moving the directory would take snapshots out of the policy private_snapshots. */
+static bool opens_snapshots(const struct namespace *ns, const struct inode *moved,
+                            const struct inode *to)
+{
+    struct policy_value policy;
+    if (moved == NULL || to == NULL || ns_file_format(moved) != NS_FORMAT_DIR ||
+        !ns_policy_above(ns, moved, POLICY_PRIVATE_SNAPSHOTS, &policy) || policy.value == 0) {
+        return false;
+    }
+    const struct inode *closer = policy.from;
+    if (ns_policy(ns, to, POLICY_PRIVATE_SNAPSHOTS, &policy) && policy.value != 0) {
+        return false;
+    }
+    for (uint64_t id = 0; (id = history_next_dir(ns, id)) != 0;) {
+        const Gfs__SnapshotRecord *records[GFS_SNAPSHOTS_MAX];
+        struct inode *dir = NULL;
+        if (ns_inode(ns, id, &dir) == GFS_OK && ns_is_below(ns, dir, inode_id(moved)) &&
+            ns_policy(ns, dir, POLICY_PRIVATE_SNAPSHOTS, &policy) && policy.from == closer &&
+            ns_snapshots_of(ns, id, records) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum gfs_err check(struct service *service, const struct request *request,
+                          char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    const struct ns_resolved *from = &request->paths[0].at, *to = &request->paths[1].at;
+    bool exchanges = request->change.if_taken == REQUEST_EXCHANGES_IT;
+    if (request->change.source != REQUEST_MOVED || request_is_exempt(request, EXEMPT_STANDBY) ||
+        !(opens_snapshots(request->ns, from->inode, to->dir) ||
+          (exchanges && opens_snapshots(request->ns, to->inode, from->dir)))) {
+        return GFS_OK;
+    }
+    (void)snprintf(ret_detail, RPC_DETAIL_MAX_BYTES,
+                   "its snapshots would no longer be private; an administrator must first set "
+                   "private_snapshots on it");
+    return GFS_ERR_PERM;
+}
+
 const struct master_module histories_module = {
     .state_bytes = sizeof(struct service_histories),
     .maintain = maintain,
     .release = release,
+    .check = check,
     .prepare = prepare,
     .before_change = before_change,
 };
