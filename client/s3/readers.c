@@ -320,7 +320,7 @@ static void examine_ids(struct readers *self, const char *name, const Gfs__Accou
     request.is_secure = request.is_hypothetical = true;
     if (user == NULL) {
         s3 = ask_s3(self, &request);
-    } else if (*user->problem == '\0' || user->has_expired) {
+    } else if (*user->problem == '\0' || user->has_expired || user->refuses_only_keys) {
         COPY_TEXT(stored.user, name);
         stored.uid = user->number;
         for (uint32_t i = 0; i < user->n_gids && i < GFS_ACCESS_KEY_GIDS_MAX;
@@ -331,7 +331,7 @@ static void examine_ids(struct readers *self, const char *name, const Gfs__Accou
         self->err = add_grants(self, user, key);
         auth_act_for_key(&request, key);
         files = ask_files_and_snapshots(self, &request);
-        s3 = ask_s3(self, &request);
+        s3 = user->refuses_only_keys ? s3 : ask_s3(self, &request);
     }
     if (inout_files->why == NULL || files.may_read > inout_files->may_read) {
         *inout_files =

@@ -35,7 +35,7 @@ def provider(site):
 class Person:
     def __init__(self, site, provider, *groups):
         self.site, self.provider, self.groups = site, provider, [provider.staff, *groups]
-        self.uid = int(unique("1000"))
+        self.uid = 100000 + int(unique(""))
         self.name = f"person{self.uid}"
         self.first = self.token(age_s=20)
         self.s3 = site.sign_in(self.first)
@@ -190,3 +190,82 @@ def test_a_restore_brings_no_removed_key_back_unless_forced(site, tmp_path):
     assert name not in [one["user"] for one in site.json("s3", "key", "ls")]
     site.ok(*mirror, "--force", tmp_path / "archive", "gfs:/buckets")
     wait_until(lambda: code_of(s3.list_buckets) == "OK", "the key works")
+
+
+def test_an_account_binds_each_uid_of_its_user(site):
+    group, at = unique("hr"), {"Bucket": site.bucket(), "Key": "k"}
+    name, s3 = site.user("--groups", group)
+    path = private_file(site, f":{group}", "640")
+    site.token(name, "--uid", unique("3000"), "--groups", unique("other"))
+    assert name in site.fails("group", "rm", group).err
+    site.ok("group", "leave", group, name)
+    assert site.run_as(name, "cat", path).code == 1
+    site.ok("user", "attach", name, "readonly")
+    becomes("OK", s3.get_object, **at)
+    site.ok("user", "attach", name, site.add_policy(("Deny", "s3:*", "*")))
+    becomes("AccessDenied", s3.get_object, **at)
+
+
+def test_too_many_policies_refuse_only_keys(site):
+    name, _ = site.user()
+    path = private_file(site, name, "600")
+    for group in (unique("team") for _ in range(5)):
+        site.ok("group", "add", group)
+        site.ok("group", "join", group, name)
+        site.ok("group", "attach", group,
+                *(site.add_policy(("Allow", "s3:GetObject", "x/*")) for _ in range(13)))
+    assert site.run_as(name, "cat", path).code == 0 and name in readers(site, path)
+
+
+def administers(site, key):
+    return code_of(site.gateway.client(key, service="iam").list_access_keys) == "OK"
+
+
+def test_a_former_administrators_key_stays_powerless(site, provider):
+    person = Person(site, provider, provider.admins)
+    key = site.json("s3", "key", "add", person.name, "--admin")
+    site.ok("oidc", "add", provider.name, provider.url, "--reset", "admin-group")
+    site.sign_in(person.token())
+    assert not administers(site, key)
+    site.ok("oidc", "rm", provider.name)
+    site.ok("user", "add", person.name)
+    assert not administers(site, key)
+
+
+def test_the_admin_group_stands_for_its_claim_alone(site, provider):
+    claim = unique("claim")
+    site.ok("group", "add", provider.admins, "--claim", claim)
+    for group, is_admin in (claim, True), (provider.admins, False):
+        key = web_identity(site.sts, Person(site, provider, group).token())
+        assert administers(site, key) == is_admin
+    assert "names the group" in site.fails("group", "rm", provider.admins).err
+
+
+def test_the_sessions_of_a_persons_key_end_with_the_sign_in(site, provider):
+    person = Person(site, provider)
+    sts = site.gateway.client(site.json("s3", "key", "add", person.name), service="sts")
+    got = sts.get_session_token()["Credentials"]
+    s3 = site.gateway.client({"access_key": got["AccessKeyId"], "token": got["SessionToken"],
+                              "secret_key": got["SecretAccessKey"]})
+    s3.list_buckets()
+    take_away(site, provider, person, "user disable")()
+    site.sign_in(person.token())
+    wait_until(lambda: code_of(s3.list_buckets) != "OK" and code_of(sts.get_session_token) == "OK",
+               "only the key works again")
+
+
+@pytest.mark.fuse
+def test_a_new_required_group_applies_on_a_shared_mount(site, provider):
+    site.ok("group", "add", few := unique("few"))
+    people = Person(site, provider, few), Person(site, provider)
+    site.ok("oidc", "add", provider.name, provider.url, "--required-group", few)
+    assert [reads_on_mount(site, one.uid, private_file(site, one.name, "600"))
+            for one in people] == [True, False]
+
+
+def test_a_linked_user_keeps_uid_and_groups(site, provider):
+    assert "--uid" in site.fails("user", "add", unique("new"), "--provider", provider.name).err
+    name, _ = site.user("--groups", group := unique("films"))
+    site.ok("user", "add", name, "--provider", provider.name)
+    assert site.log_in(provider.token(name, groups=[provider.staff]), f"{name}.oidc").code == 0
+    assert site.run_as(f"{name}.oidc", "cat", private_file(site, f":{group}", "640")).code == 0

@@ -1,10 +1,11 @@
 """Nobody has more access on a standby, or after a switch, than on the primary."""
 
 import json
+import time
 
 import pytest
 
-from company import becomes, unique
+from company import Provider, becomes, unique
 from pairs import Pair, two_sides
 from waiting import wait_until
 
@@ -189,3 +190,99 @@ def test_no_file_follows_while_one_id_has_two_names(sides):
     assert not b.exists(pair / "diary")
     a.token("carol", "--uid", 1501)
     assert pair.sync().b.exists(pair / "diary")
+
+
+def add_provider(side, provider, name="corp"):
+    return side.ctl("oidc", "add", name, provider.url, "--client-id", "gfs")
+
+
+def log_in(side, token, name):
+    return side.ctl("login", "--oidc", side.ok("oidc", "token").text.strip(), "--id-token", "-",
+                    "--to", side.path(name), stdin=token.encode())
+
+
+def test_a_standby_of_the_root_adds_nothing_that_grants(sides):
+    a, b = sides
+    with Provider() as provider, Provider() as other:
+        assert add_provider(a, provider).code == 0
+        a.token("ann", "--groups", "films")
+        a.token("boss", "--groups", "hr")
+        Pair(sides, "/").start("--force")
+        allow = DENY.replace("Deny", "Allow").encode()
+        for result in (b.ctl("token", "create", "ann", "--groups", "hr"), b.ctl("group", "add", "hr"),
+                       b.ctl("token", "create", "ann", "--uid", "4000"), add_provider(b, other, "x"),
+                       b.ctl("user", "add", "ann", "--provider", "corp", "--subject", "mallory"),
+                       b.ctl("s3", "policy", "add", "all", "-", stdin=allow)):
+            assert "primary's cluster" in result.err, result
+        b.token("ann", "--groups", "films,admin")
+        b.ok("s3", "policy", "add", "none", "-", stdin=DENY.encode())
+
+
+def test_a_repeated_sign_in_outdates_the_standbys(sides):
+    a, b = sides
+    with Provider() as provider:
+        assert add_provider(a, provider).code == 0
+        a.ok("group", "add", "hr")
+        pair = Pair(sides, "/").start("--force")
+        for age_s, side, groups in (30, a, []), (20, b, ["hr"]), (10, a, []):
+            token = provider.token("pam", groups=groups, iat=int(time.time()) - age_s)
+            assert log_in(side, token, f"pam{age_s}").code == 0
+            pair.sync()
+        assert user(b, "pam") == ("", [], [])
+
+
+def test_the_standby_of_a_directory_lifts_no_restriction_of_its_primary(sides):
+    a, b = sides
+    for command in "user add eve", "group add staff", "user disable eve", "group leave staff eve":
+        a.ok(*command.split())
+    b.ok("group", "add", "staff")
+    pair = Pair(sides, "/there").start()
+    back = Pair((b, a), "/back").start()
+    b.ok("user", "disable", "eve")
+    for command in "user enable eve", "group join staff eve":
+        assert "primary's cluster" in b.fails(*command.split()).err
+    back.sync()
+    a.ok("user", "enable", "eve")
+    for each in back, pair, back:
+        each.sync()
+    assert user(a, "eve")[0] == user(b, "eve")[0] == ""
+
+
+def test_the_standby_of_a_directory_knows_linked_people_and_joined_groups(sides):
+    a, b = sides
+    with Provider() as provider:
+        for side in a, b:
+            assert add_provider(side, provider).code == 0
+        a.token("dana", "--uid", "4000")
+        a.ok("user", "add", "dana", "--provider", "corp")
+        for command in "user add con", "group add outside", "group join outside con":
+            a.ok(*command.split())
+        add_key(a, "con")
+        assert log_in(a, provider.token("dana"), "dana").code == 0
+        pair = Pair(sides, "/buckets").start()
+        assert a.json("group")[-1]["gid"] in b.json("s3", "key", "ls")[0]["gids"]
+        assert log_in(b, provider.token("dana"), "dana").code == 0
+        a.ok("user", "disable", "dana")
+        pair.sync()
+        assert "disabled" in b.ctl("--credential", b.path("dana"), "ls", "/").err
+
+
+def test_restrictions_do_not_wait_for_the_end_of_a_round(sides):
+    a, b = sides
+    for name in "eve", "bob":
+        a.ok("user", "add", name)
+    add_key(a, "bob")
+    Pair(sides, "/").start("--force").stall()
+    a.ok("user", "disable", "eve")
+    a.ok("s3", "key", "rm", "bob")
+    wait_until(lambda: user(b, "eve")[0] != "" and not keys(b), "both have arrived")
+
+
+def test_a_provider_that_returns_shares_no_group(sides):
+    a, _ = sides
+    a.ok("group", "add", "staff")
+    with Provider() as corp, Provider() as partner:
+        assert add_provider(a, corp).code == 0
+        a.ok("oidc", "rm", "corp")
+        assert add_provider(a, partner, "partner").code == add_provider(a, corp).code == 0
+        assert [one["provider"] for one in a.json("group") if one["name"] == "staff"] == ["partner"]

@@ -77,7 +77,7 @@ def test_it_lists_what_a_promotion_would_lack(tmp_path):
         assert differences(pair) == set()
         b.token("carl", "--uid", "5001")  # or the name would come along
         a.token("carl", "--uid", "5000")
-        a.ok("user", "add", "dora")
+        a.ok("user", "add", "dora")  # an id that is a hash needs no copy
         a.ok("webhook", "add", "hook", "http://127.0.0.1:9/")
         a.ok("policy", "set", pair / "box", "label=encrypted")
         for name in "old", "new":
@@ -89,9 +89,9 @@ def test_it_lists_what_a_promotion_would_lack(tmp_path):
         found = differences(pair)
         assert found >= {("file", pair / "box/new", "missing"), ("key", "TAKENELSEWHERE", "missing"),
                          ("file", pair / "box/old", "contents differ"),
-                         ("user", "carl", "attributes differ"), ("user", "dora", "missing"),
+                         ("user", "carl", "attributes differ"),
                          ("webhook", "hook", "missing")}
-        assert key not in str(found)
+        assert key not in str(found) and "dora" not in str(found)
         assert "webhook hook: missing" in b.ctl("replication", "verify", pair.top).text
 
 
@@ -100,7 +100,10 @@ def test_a_whole_cluster_is_compared_with_its_accounts():
         a.ok("user", "add", "ann")
         a.ok("policy", "set", "/", "quota_files=99")
         a.put_bytes(b"data", "/f")
-        assert differences(Pair((a, b), "/").start("--force")) == set()
+        pair = Pair((a, b), "/").start("--force")
+        assert differences(pair) == set()
+        assert "primary's cluster too" in b.ok("user", "disable", "ann").err
+        assert differences(pair) == {("user_account", "ann", "attributes differ")}
 
 
 def move(side):

@@ -152,6 +152,46 @@ static void add_item(struct slice *slice, const struct tree *side, const char *k
     free(key);
 }
 
+static int compare_gids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint32_t));
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void sort(void *items, size_t count, size_t item_bytes,
+                 int (*compare)(const void *, const void *))
+{
+    if (count > 1) {
+        qsort(items, count, item_bytes, compare);
+    }
+}
+
+/* Compares what administrators have set, without times and sign-ins. */
+static void add_account(struct slice *slice, const struct tree *side, Gfs__Account *account)
+{
+    Gfs__Account set = GFS__ACCOUNT__INIT;
+    sort(account->joined, account->n_joined, sizeof(uint32_t), compare_gids);
+    sort(account->left, account->n_left, sizeof(uint32_t), compare_gids);
+    sort(account->policies, account->n_policies, sizeof(char *), compare_texts);
+    set.is_disabled = account->is_disabled;
+    set.joined = account->joined;
+    set.n_joined = account->n_joined;
+    set.left = account->left;
+    set.n_left = account->n_left;
+    set.policies = account->policies;
+    set.n_policies = account->n_policies;
+    set.document = account->provider ? account->provider->required_group : account->document;
+    const char *kind = account->id[0] == ACCOUNT_USER    ? "user_account"
+                       : account->id[0] == ACCOUNT_GROUP ? "group_account"
+                       : account->provider != NULL       ? "provider"
+                                                         : "policy";
+    add_item(slice, side, kind, account->id + 1, &set);
+}
+
 /* Only a pair of / may read the accounts. Webhooks matter only to buckets. */
 static bool add_items(struct slice *slice, const struct tree *side, bool has_buckets)
 {
@@ -162,18 +202,19 @@ static bool add_items(struct slice *slice, const struct tree *side, bool has_buc
     Gfs__CaStatus *roster = NULL;
     Gfs__StatusReply *status = NULL;
     Gfs__Accounts *accounts = NULL;
+    bool is_whole = strcmp(slice->run.source.path, "/") == 0;
     bool is_done =
         keys_load(&run, &keys) && keys != NULL &&
         data_check(run.ctl, ca_list(fs, GFS_MSG_CA_NAMES, &roster)) &&
         data_check(run.ctl, newer_ask(fs, GFS_MSG_STATUS, &msg.base, "status", &status)) &&
-        (strcmp(slice->run.source.path, "/") != 0 ||
-         data_check(run.ctl, account_list(fs, 0, &accounts)));
+        (!is_whole || data_check(run.ctl, account_list(fs, 0, &accounts)));
     for (size_t i = 0; is_done && i < keys->n_keys; i++) {
         add_item(slice, side, "key", keys->keys[i]->access_key, keys->keys[i]);
     }
     for (size_t i = 0; is_done && i < roster->n_names; i++) {
         const char *name = roster->names[i]->name;
-        if (*name != '\0' && strstr(name, "admin@") != name + 1 &&
+        bool is_copied = is_whole || roster->names[i]->id < ACCOUNT_NUMBER_FIRST;
+        if (is_copied && *name != '\0' && strstr(name, "admin@") != name + 1 &&
             strstr(name, AUTH_GROUP_PEER) != name + 1) {
             add_item(slice, side, *name == 'u' ? "user" : "group", name + 1, roster->names[i]);
         }
@@ -181,7 +222,7 @@ static bool add_items(struct slice *slice, const struct tree *side, bool has_buc
     for (size_t i = 0; accounts != NULL && i < accounts->n_accounts; i++) {
         const char *id = accounts->accounts[i]->id;
         if (*id != '\0' && !accounts->accounts[i]->is_removed) {
-            add_item(slice, side, "account", id + 1, NULL);
+            add_account(slice, side, accounts->accounts[i]);
         }
     }
     for (size_t i = 0; is_done && has_buckets && i < status->n_webhooks; i++) {

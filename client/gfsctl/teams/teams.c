@@ -33,6 +33,10 @@ enum ctl_exit teams_change(const struct ctl *ctl, int kind)
         msg.value = (char *)(i < ctl->arg_count ? ctl->args[i] : claim != NULL ? claim : "");
         result = ca_report(ctl, account_change(ctl->fs, msg)) == CTL_OK ? result : CTL_FAILED;
     }
+    if (result == CTL_OK &&
+        (strcmp(ctl->args[0], "disable") == 0 || strcmp(ctl->args[0], "leave") == 0)) {
+        enrol_warn_of_primary(ctl);
+    }
     free(msg.action);
     return result;
 }

@@ -278,15 +278,30 @@ static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
     return result;
 }
 
-enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject)
+static size_t count_pairs(const struct ctl *ctl, bool only_standbys)
 {
-    struct enrol enrol = {.ctl = ctl, .subject = subject};
     const Gfs__ReplicationListRequest msg = GFS__REPLICATION_LIST_REQUEST__INIT;
     Gfs__ReplicationListReply *list = NULL;
-    enrol.is_paired =
-        archive_call_pair(ctl->fs, GFS_MSG_REPLICATION_LIST, &msg.base, NULL, &list) == GFS_OK &&
-        list->n_pairs > 0;
+    enum gfs_err err = archive_call_pair(ctl->fs, GFS_MSG_REPLICATION_LIST, &msg.base, NULL, &list);
+    size_t count = 0;
+    for (size_t i = 0; err == GFS_OK && i < list->n_pairs; i++) {
+        count += !only_standbys || !list->pairs[i]->state->is_primary;
+    }
     gfs__replication_list_reply__free_unpacked(list, NULL);
+    return count;
+}
+
+void enrol_warn_of_primary(const struct ctl *ctl)
+{
+    if (count_pairs(ctl, true) > 0) {
+        (void)ctl_fail(ctl, "warning: a standby tells its primary nothing until a switch; run this "
+                            "in the primary's cluster too");
+    }
+}
+
+enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject)
+{
+    struct enrol enrol = {.ctl = ctl, .subject = subject, .is_paired = count_pairs(ctl, false) > 0};
     enum ctl_exit result = ca_report(ctl, cluster_names_of_keys(ctl->fs, &enrol.keys));
     if (result == CTL_OK) {
         result = cluster_names_edit(ctl, add_to_cluster, &enrol);

@@ -286,6 +286,7 @@ static enum ctl_exit remove_keys(const struct ctl *ctl)
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
+    enrol_warn_of_primary(ctl);
     return ctl->json ? list_keys(ctl) : CTL_OK;
 }
 

@@ -8,6 +8,7 @@
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
 #include "cluster_names.h"
+#include "enrol.h"
 #include "owner.h"
 #include "s3_key_files.h"
 #include "security.h"

@@ -54,6 +54,13 @@ static bool holds_pair(const struct service *service, const struct inode *dir)
     return has_pair_below(service, dir, false);
 }
 
+static bool has_standby(const struct service *service)
+{
+    struct inode *root = NULL;
+    return ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
+           has_pair_below(service, root, true);
+}
+
 /* mkdir -p must find the directories that exist. */
 static bool changes_path(const struct request *request, const struct request_path *path)
 {
@@ -226,6 +233,7 @@ const struct master_module pairs_module = {
     .release = release,
     .identify = identify,
     .pairing = pairing,
+    .has_standby = has_standby,
     .holds_pair = holds_pair,
     .check_moment = service_pairs_check_moment,
 };

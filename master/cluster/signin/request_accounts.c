@@ -99,6 +99,7 @@ static void describe_variant(struct op *op, const struct signin_variant *variant
     const struct account_identity *identity = &variant->identity;
     inout_user->number = identity->ids.uid;
     inout_user->has_expired = identity->has_expired;
+    inout_user->refuses_only_keys = identity->refusal == NULL && variant->grants.is_incomplete;
     inout_user->problem =
         (char *)(identity->refusal != NULL       ? identity->refusal
                  : variant->grants.is_incomplete ? "the user has too many policies"

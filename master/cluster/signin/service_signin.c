@@ -299,9 +299,8 @@ struct signin_step service_signin_step(struct service *service, char *ret_detail
                                .now_ms = service_wall_ms(),
                                .key_at = key_at,
                                .arg = module_keys(service)};
-    struct inode *root = NULL;
-    step.is_standby = ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
-                      service_pairing(service, root) == SERVICE_STANDBY;
+    step.is_standby = service_is_whole_standby(service);
+    step.has_standby = service_has_standby(service);
     char unused[RPC_DETAIL_MAX_BYTES];
     step.has_format_5 = service_upgrade_check(service, RECORD_FORMAT_5, "", unused) == GFS_OK;
     uuid_make(step.random);

@@ -18,7 +18,8 @@ struct signin_step {
     /* Some users have only S3 keys. NULL: there are no more. */
     const Gfs__AccessKeyRecord *(*key_at)(const void *arg, size_t index);
     const void *arg;
-    bool is_standby; /* of a whole cluster */
+    bool is_standby;  /* of a whole cluster */
+    bool has_standby; /* of any directory */
     bool has_format_5;
     ProtobufCBinaryData encrypted_secret; /* the request's client_secret */
 };
@@ -89,6 +90,9 @@ struct signin_description {
     } variants[SIGNIN_VARIANTS_MAX];
 };
 
+/* The name of a user who has the group by a join, or by a valid credential, token or key. NULL:
+ * there is none. */
+const char *signin_find_member(const struct signin_step *step, uint32_t gid);
 void signin_describe(const struct signin_step *step, const char *name,
                      struct signin_description *ret_user);
 

@@ -50,7 +50,13 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
     return edit->exists || creates ? GFS_OK : INVALID("there is no %s %s", noun, name);
 }
 
-/* A standby may add what the primary lacks, but may give no user of the primary more. */
+/* A record that a standby may add, because it gives nobody anything. */
+static bool is_harmless(const Gfs__Account *account)
+{
+    return account->id[0] == ACCOUNT_POLICY ? !account_may_have_effect(account, ACCOUNT_ALLOW)
+                                            : account->alias[0] == '\0';
+}
+
 static bool may_widen(const struct edit *edit, const Gfs__AccountSetting *setting,
                       enum account_state state)
 {
@@ -60,8 +66,8 @@ static bool may_widen(const struct edit *edit, const Gfs__AccountSetting *settin
         return account_state(account, setting) != state &&
                !accounts_only_restricts(edit->step->accounts, setting, state);
     }
-    if (old == NULL || account->id[0] != ACCOUNT_PROVIDER || old->provider == NULL) {
-        return old != NULL && !account_is_same(old, account);
+    if (old == NULL || old->provider == NULL || account->provider == NULL) {
+        return old == NULL ? !is_harmless(account) : !account_is_same(old, account);
     }
     /* Each cluster has its own way to the provider. */
     Gfs__OidcProvider provider = *account->provider;
@@ -77,6 +83,13 @@ static bool may_widen(const struct edit *edit, const Gfs__AccountSetting *settin
 static enum gfs_err save_setting(struct edit *edit, Gfs__AccountSetting setting,
                                  enum account_state state)
 {
+    const Gfs__AccountSetting *known = account_find_setting(&edit->account, &setting);
+    setting.is_copy = known != NULL && known->is_copy && edit->step->has_standby;
+    if (setting.is_copy && may_widen(edit, &setting, state)) {
+        return ca_refuse(&edit->step->ca, GFS_ERR_STANDBY,
+                         "a standby's primary has restricted the user; run this in the primary's "
+                         "cluster");
+    }
     if (edit->step->is_standby && may_widen(edit, &setting, state)) {
         return ca_refuse(
             &edit->step->ca, GFS_ERR_STANDBY,
@@ -217,17 +230,18 @@ static enum gfs_err join_group(struct edit *edit)
 /* Those who are members by their tokens leave with it. */
 static enum gfs_err remove_group(struct edit *edit)
 {
-    const struct ca_table *names = &edit->step->ca.ca->tables[CA_NAMES];
-    const Gfs__Account none = GFS__ACCOUNT__INIT;
-    uint32_t gid = edit->account.number;
-    for (size_t i = 0; i < names->count; i++) {
-        const Gfs__CaName *name = names->list[i];
-        const Gfs__Account *user = accounts_stored(edit->step->accounts, name->name);
-        user = user != NULL ? user : &none;
-        if (account_has_gid(user->joined, user->n_joined, gid) ||
-            (account_has_gid(name->gids, name->n_gids, gid) &&
-             !account_has_gid(user->left, user->n_left, gid))) {
-            return INVALID("the group still has members, such as %s", name->name + 1);
+    const struct accounts *accounts = edit->step->accounts;
+    const Gfs__Account none = GFS__ACCOUNT__INIT, *group = &edit->account;
+    const char *member = signin_find_member(edit->step, group->number);
+    if (member != NULL) {
+        return INVALID("the group still has members, such as %s", member);
+    }
+    for (const Gfs__Account *one = accounts_after(accounts, ACCOUNT_ID(ACCOUNT_PROVIDER, ""));
+         one != NULL; one = accounts_after(accounts, one->id)) {
+        if (account_counts_for(group, one) && strcmp(account_claim(group), group->id + 1) != 0 &&
+            (strcmp(one->provider->admin_group, group->id + 1) == 0 ||
+             strcmp(one->provider->required_group, group->id + 1) == 0)) {
+            return INVALID("the provider %s names the group; change that first", one->id + 1);
         }
     }
     enum gfs_err err = check_leavers(edit, &edit->account, &none);
@@ -303,11 +317,21 @@ static enum gfs_err link_user(struct edit *edit)
 {
     struct signin_description user;
     signin_describe(edit->step, edit->msg->name, &user);
-    return user.is_admin
-               ? INVALID(
-                     "%s has an administrator's credential, which must not depend on a provider",
-                     edit->msg->name)
-               : save_draft(edit, signin_link_person);
+    if (user.is_admin) {
+        return INVALID("%s has an administrator's credential, which must not depend on a provider",
+                       edit->msg->name);
+    }
+    /* A sign-in has no groups of its own, so those of the user's newest token become joins. */
+    const struct auth_ids ids = edit->account.claims == NULL ? edit->ids : (struct auth_ids){0};
+    enum gfs_err err = save_draft(edit, signin_link_person);
+    for (uint32_t i = 1; err == GFS_OK && i < ids.gid_count; i++) {
+        const Gfs__AccountSetting group = account_setting(SETTING_GROUP, ids.gids[i], "");
+        err = open_account(edit, ACCOUNT_USER, edit->msg->name, false);
+        if (err == GFS_OK && account_state(&edit->account, &group) == ACCOUNT_UNSET) {
+            err = save_setting(edit, group, ACCOUNT_ON);
+        }
+    }
+    return err;
 }
 
 static const struct {

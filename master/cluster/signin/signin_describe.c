@@ -36,6 +36,43 @@ static const Gfs__CaSubject *valid_subject(const struct ca_step *step, size_t in
     return token->revoked || is_used_up || token->until_s <= step->now_s ? NULL : token->subject;
 }
 
+static bool is_member(const struct signin_step *step, const char *name,
+                      struct account_holder holder, uint32_t gid)
+{
+    const Gfs__Account *user = accounts_by_number(step->accounts, ACCOUNT_USER, holder.ids.uid);
+    user = user != NULL ? user : accounts_by_name(step->accounts, ACCOUNT_USER, name);
+    return (user != NULL && account_has_gid(user->joined, user->n_joined, gid)) ||
+           (account_has_gid(holder.ids.gids, holder.ids.gid_count, gid) &&
+            (user == NULL || !account_has_gid(user->left, user->n_left, gid)));
+}
+
+const char *signin_find_member(const struct signin_step *step, uint32_t gid)
+{
+    const struct ca_table *tables = step->ca.ca->tables;
+    const Gfs__AccessKeyRecord *key = NULL;
+    for (size_t i = 0; i < tables[CA_NAMES].count; i++) {
+        const Gfs__CaName *one = tables[CA_NAMES].list[i];
+        if (one->name[0] == ACCOUNT_USER &&
+            is_member(step, one->name + 1, account_holder_of(one->id, one->gids, one->n_gids),
+                      gid)) {
+            return one->name + 1;
+        }
+    }
+    for (size_t i = 0; i < tables[CA_CREDENTIALS].count + tables[CA_TOKENS].count; i++) {
+        const Gfs__CaSubject *one = valid_subject(&step->ca, i);
+        if (one != NULL && one->role == AUTH_ROLE_USER &&
+            is_member(step, one->name, account_holder_of(one->uid, one->gids, one->n_gids), gid)) {
+            return one->name;
+        }
+    }
+    for (size_t i = 0; (key = step->key_at(step->arg, i)) != NULL; i++) {
+        if (is_member(step, key->name, account_holder_of(key->uid, key->gids, key->n_gids), gid)) {
+            return key->name;
+        }
+    }
+    return NULL;
+}
+
 void signin_describe(const struct signin_step *step, const char *name,
                      struct signin_description *ret_user)
 {

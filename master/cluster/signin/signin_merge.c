@@ -46,7 +46,14 @@ static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
     int64_t other_ms = account_setting_ms(other, &setting);
     enum account_state state = account_state(other, &setting);
     bool takes = other_ms > known_ms;
-    if (merge->flags & SIGNIN_FROM_PRIMARY) {
+    /* Each of two clusters may be the primary of a directory, and gets its own restrictions back.
+     */
+    const Gfs__AccountSetting *dated = account_find_setting(other, &setting);
+    bool is_echo = (merge->flags & SIGNIN_ONLY_RESTRICTIONS) && dated != NULL && dated->is_copy;
+    setting.is_copy = merge->flags == (SIGNIN_FROM_PRIMARY | SIGNIN_ONLY_RESTRICTIONS) &&
+                      restricts(merge, other, &setting) &&
+                      (!is_echo || state != account_state(known, &setting));
+    if ((merge->flags & SIGNIN_FROM_PRIMARY) && !is_echo) {
         takes |= restricts(merge, other, &setting) || !restricts(merge, known, &setting);
     }
     if ((merge->flags & SIGNIN_ONLY_RESTRICTIONS) && !restricts(merge, other, &setting)) {
@@ -166,8 +173,9 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
     result->ended_ms = other->ended_ms > known.ended_ms ? other->ended_ms : known.ended_ms;
     result->tokens_from_s =
         other->tokens_from_s > known.tokens_from_s ? other->tokens_from_s : known.tokens_from_s;
-    bool is_needed =
-        stored != NULL || result->is_disabled || result->n_left + result->n_policies > 0;
+    bool is_needed = stored != NULL || result->is_disabled ||
+                     result->n_left + result->n_policies > 0 ||
+                     (result->claims != NULL && accounts_provider_of(step->accounts, result));
     return is_needed ? store(step, stored, *result) : GFS_OK;
 }
 
@@ -180,6 +188,14 @@ enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *ot
     }
     const Gfs__Account *known = accounts_stored(step->accounts, other->id);
     if (conflicts(step, other, known)) {
+        const Gfs__Account *same_person =
+            other->claims != NULL ? accounts_by_alias(step->accounts, ACCOUNT_USER, other->alias)
+                                  : NULL;
+        if (same_person != NULL && (flags & SIGNIN_ONLY_RESTRICTIONS)) {
+            char id[ACCOUNT_ID_BYTES + 1];
+            checked.id = account_id(id, ACCOUNT_USER, same_person->id + 1);
+            return merge_into(step, &checked, flags, false);
+        }
         /* In a copy of a whole cluster, the restrictions of a name apply to its namesake. */
         if (!(flags & SIGNIN_ONLY_RESTRICTIONS) &&
             signin_find_ids(step, other->id, &(struct auth_ids){0})) {
@@ -189,9 +205,7 @@ enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *ot
         return GFS_ERR_EXISTS;
     }
     if ((flags & SIGNIN_ONLY_RESTRICTIONS) && other->id[0] != ACCOUNT_KEY) {
-        return other->id[0] == ACCOUNT_USER
-                   ? merge_into(step, other, SIGNIN_ONLY_RESTRICTIONS, false)
-                   : GFS_OK;
+        return other->id[0] == ACCOUNT_USER ? merge_into(step, other, flags, false) : GFS_OK;
     }
     flags &= SIGNIN_FROM_PRIMARY;
     return known != NULL ? merge_into(step, other, flags, true) : store(step, NULL, *other);

@@ -144,19 +144,23 @@ static json_t *list_of(json_t *claim)
     return list;
 }
 
-/* A setting names a group as tokens do, or as the cluster does. */
-static bool is_meant(const char *setting, const char *claim, const Gfs__Account *group)
+/* A setting is the name of one of the provider's groups, or else a claim. */
+static bool is_meant(const struct accounts *accounts, const Gfs__Account *provider,
+                     const char *setting, const char *claim)
 {
-    return *setting != '\0' &&
-           (strcmp(setting, claim) == 0 || (group != NULL && strcmp(setting, group->id + 1) == 0));
+    const Gfs__Account *named = accounts_by_name(accounts, ACCOUNT_GROUP, setting);
+    bool is_name = named != NULL && account_counts_for(named, provider);
+    return *setting != '\0' && strcmp(is_name ? account_claim(named) : setting, claim) == 0;
 }
 
 static void claim_group(const struct signin_step *step, const Gfs__Account *provider,
                         const char *name, struct draft *draft)
 {
     const Gfs__Account *group = accounts_group_of_claim(step->accounts, provider, name);
-    draft->claims.is_admin |= is_meant(provider->provider->admin_group, name, group);
-    draft->has_required_group |= is_meant(provider->provider->required_group, name, group);
+    draft->claims.is_admin |=
+        is_meant(step->accounts, provider, provider->provider->admin_group, name);
+    draft->has_required_group |=
+        is_meant(step->accounts, provider, provider->provider->required_group, name);
     if (group != NULL && !account_has_gid(draft->gids, draft->claims.n_gids, group->number)) {
         draft->has_too_many |= draft->claims.n_gids == AUTH_GIDS_MAX;
         if (!draft->has_too_many) {
@@ -176,6 +180,7 @@ static void read_claims(const struct signin_step *step, const struct id_token *t
     draft->claims.stated_ms = token->stated_ms;
     draft->claims.name = copy_printable(label_of(token), draft->label, sizeof(draft->label));
     draft->claims.generation = token->provider->number;
+    draft->claims.required_group = provider->required_group;
     draft->claims.gids = draft->gids;
     draft->claims.policies = draft->policies;
     draft->has_required_group = provider->required_group[0] == '\0';
@@ -327,6 +332,7 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
         why = make_person(step, token, &draft);
     }
     draft.person.alias = draft.alias;
+    draft.person.was_token_admin |= draft.claims.is_admin || (known && known->claims->is_admin);
     if (begins) {
         draft.person.salt = (ProtobufCBinaryData){sizeof(step->random), (uint8_t *)step->random};
     }

@@ -96,9 +96,10 @@ static void begin_provider(const struct signin_step *step, const char *issuer,
                            Gfs__Account *account)
 {
     const Gfs__Account *earlier = NULL;
-    bool has_other = false;
+    bool has_other = false, are_taken = false;
     for (const Gfs__Account *one = NULL; (one = next_stored(step->accounts, one)) != NULL;) {
         has_other |= !one->is_removed;
+        are_taken |= !one->is_removed && !one->provider->has_own_groups;
         if (one->provider != NULL && strcmp(account_issuer(one), issuer) == 0 &&
             (earlier == NULL || one->changed_ms > earlier->changed_ms)) {
             earlier = one;
@@ -106,7 +107,8 @@ static void begin_provider(const struct signin_step *step, const char *issuer,
     }
     account->alias = earlier != NULL ? earlier->alias : (char *)issuer;
     account->provider->has_own_groups =
-        earlier != NULL ? earlier->provider->has_own_groups : has_other && step->has_format_5;
+        (earlier != NULL && earlier->provider->has_own_groups) ||
+        (step->has_format_5 && (earlier != NULL ? are_taken : has_other));
 }
 
 enum gfs_err signin_add_provider(const struct signin_step *step,
@@ -271,6 +273,15 @@ enum gfs_err signin_link_person(const struct signin_step *step,
     }
     if (!step->has_format_5) {
         return await_upgrade(step, "linking a user to a provider");
+    }
+    bool is_new = !signin_find_user(step, msg->name, &(struct auth_ids){0});
+    if (is_new && provider->provider->uid_claim[0] != '\0') {
+        return INVALID("the provider's tokens have the uid, so first give that with gfsctl token "
+                       "create %s --uid",
+                       msg->name);
+    }
+    if (is_new && has_subject) { /* as at a first sign-in, also in another cluster */
+        user->number = user->gid = signin_free_number(step, parts->alias);
     }
     gfs__account_claims__init(&parts->claims); /* as if the sign-in had expired */
     user->claims = &parts->claims;

@@ -92,6 +92,7 @@ struct master_module {
     bool (*keeps)(const struct namespace *ns, struct inode *inode);
     bool (*is_copying)(const struct service *service);
     enum service_pairing (*pairing)(const struct service *service, const struct inode *inode);
+    bool (*has_standby)(const struct service *service);
     bool (*holds_pair)(const struct service *service, const struct inode *dir);
     enum gfs_err (*check_moment)(struct op *op, const struct inode *top);
 

@@ -155,6 +155,22 @@ enum service_pairing service_pairing(const struct service *service, const struct
     return pairing;
 }
 
+bool service_has_standby(const struct service *service)
+{
+    bool has = false;
+    FOR_MODULES_WITH (has_standby) {
+        has |= module->has_standby(service);
+    }
+    return has;
+}
+
+bool service_is_whole_standby(const struct service *service)
+{
+    struct inode *root = NULL;
+    return ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
+           service_pairing(service, root) == SERVICE_STANDBY;
+}
+
 bool service_holds_pair(const struct service *service, const struct inode *dir)
 {
     bool holds = false;

@@ -113,6 +113,8 @@ bool service_keeps(const struct service *service, struct inode *inode);
 /* True while a snapshot, or other work that holds a tree, is under way. */
 bool service_is_copying(const struct service *service);
 enum service_pairing service_pairing(const struct service *service, const struct inode *inode);
+bool service_has_standby(const struct service *service);
+bool service_is_whole_standby(const struct service *service);
 /* Whether a replicated directory is at or below this one, which then keeps its name. */
 bool service_holds_pair(const struct service *service, const struct inode *dir);
 /* STARTING while a snapshot of the tree would show a state that never existed. */

@@ -88,6 +88,20 @@ static bool is_admin_by_token(const struct accounts *accounts, const Gfs__Accoun
            !accounts_has_left(accounts, user, provider->provider->admin_group);
 }
 
+/* The provider may have got its required group after the person's last sign-in. */
+static bool has_shown_group(const struct accounts *accounts, const Gfs__Account *provider,
+                            const Gfs__AccountClaims *claims)
+{
+    const char *required = provider->provider->required_group;
+    bool has_shown = *required == '\0' || claims->generation == provider->number ||
+                     claims->issued_s == 0 || strcmp(claims->required_group, required) == 0;
+    for (size_t i = 0; !has_shown && i < claims->n_gids; i++) {
+        const Gfs__Account *group = accounts_by_number(accounts, ACCOUNT_GROUP, claims->gids[i]);
+        has_shown = group != NULL && account_is_meant(group, provider, required);
+    }
+    return has_shown;
+}
+
 static void check_person(const struct accounts *accounts, int64_t now_s, const Gfs__Account *user,
                          struct account_identity *identity)
 {
@@ -98,6 +112,8 @@ static void check_person(const struct accounts *accounts, int64_t now_s, const G
         identity->refusal = "the user's identity provider was removed";
     } else if (accounts_has_left(accounts, user, provider->provider->required_group)) {
         identity->refusal = "the user has left the group that this cluster requires";
+    } else if (!has_shown_group(accounts, provider, user->claims)) {
+        identity->refusal = "the user's newest token lacks the required group; sign in again";
     } else {
         identity->has_expired = provider->number != user->claims->generation ||
                                 user->claims->issued_s <= now_s - provider->provider->session_s;
@@ -107,12 +123,22 @@ static void check_person(const struct accounts *accounts, int64_t now_s, const G
     }
 }
 
+/* A user's credentials and keys may differ in their uids. NULL: there is no record. */
+static const Gfs__Account *account_of(const struct accounts *accounts,
+                                      const struct account_holder *holder)
+{
+    const Gfs__Account *user =
+        holder->ids.has_uid ? accounts_by_number(accounts, ACCOUNT_USER, holder->ids.uid) : NULL;
+    return user != NULL || holder->name == NULL
+               ? user
+               : accounts_by_name(accounts, ACCOUNT_USER, holder->name);
+}
+
 struct account_identity accounts_identify(const struct accounts *accounts, int64_t now_s,
                                           const struct account_holder *holder)
 {
     struct account_identity identity = {.ids = holder->ids, .is_admin = holder->is_admin};
-    const Gfs__Account *user =
-        holder->ids.has_uid ? accounts_by_number(accounts, ACCOUNT_USER, holder->ids.uid) : NULL;
+    const Gfs__Account *user = account_of(accounts, holder);
     const Gfs__Account *named =
         holder->name != NULL ? accounts_by_name(accounts, ACCOUNT_USER, holder->name) : NULL;
     bool fits = user == NULL || accounts_set_groups(accounts, user, &identity.ids);
@@ -127,6 +153,8 @@ struct account_identity accounts_identify(const struct accounts *accounts, int64
         holder->sign_in < account_sign_in(user)) {
         identity.refusal = "this sign-in was ended; sign in again";
     }
+    identity.is_admin &=
+        user == NULL || !user->was_token_admin || is_admin_by_token(accounts, user);
     /* A shared mount's machine has authenticated its callers, so they need no sign-in. */
     if (identity.has_expired && holder->ids.delegation != NULL) {
         identity.refusal = NULL;
@@ -170,7 +198,7 @@ struct account_grants accounts_grants(const struct accounts *accounts,
 {
     static const Gfs__Account none = GFS__ACCOUNT__INIT;
     const struct auth_ids ids = accounts_identify(accounts, 0, holder).ids;
-    const Gfs__Account *user = accounts_by_number(accounts, ACCOUNT_USER, ids.uid);
+    const Gfs__Account *user = account_of(accounts, holder);
     struct account_grants grants = {0};
     user = user != NULL ? user : &none;
     grant(accounts, user->policies, user->n_policies, &grants);

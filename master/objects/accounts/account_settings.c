@@ -147,6 +147,7 @@ static void note_time(Gfs__Account *account, const Gfs__AccountSetting *setting,
     }
     *slot = account_setting(setting->kind, setting->gid, setting->policy);
     slot->changed_ms = ms;
+    slot->is_copy = setting->is_copy;
     account->changed_ms = account->settings_ms =
         ms > account->changed_ms ? ms : account->changed_ms;
 }
@@ -190,6 +191,7 @@ void account_draft_take_record(struct account_draft *draft, const Gfs__Account *
     Gfs__Account *account = &draft->account;
     *account = *from;
     account->is_disabled = own.is_disabled;
+    account->was_token_admin |= own.was_token_admin;
     account->policies = own.policies;
     account->n_policies = own.n_policies;
     account->joined = own.joined;

@@ -202,20 +202,6 @@ static size_t key_of(const Gfs__Account *account, uint8_t ret_key[KEY_MAX_BYTES]
     return RECORD_ACCOUNT_HEAD_BYTES + strlen(account->id);
 }
 
-/* A standby needs no sign-in that only repeats the last one. */
-static bool is_news(const Gfs__Account *old, const Gfs__Account *account)
-{
-    Gfs__Account same = *account;
-    Gfs__AccountClaims claims;
-    if (old != NULL && old->claims != NULL && account->claims != NULL) {
-        claims = *account->claims;
-        claims.issued_s = old->claims->issued_s;
-        claims.stated_ms = old->claims->stated_ms;
-        same.claims = &claims;
-    }
-    return old == NULL || !account_is_same(old, &same);
-}
-
 static bool lacks_required_group(const struct accounts *accounts, const Gfs__Account *person)
 {
     const Gfs__Account *provider = accounts_provider_of(accounts, person);
@@ -273,7 +259,7 @@ enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account
     if (old == NULL && copy->id[0] == ACCOUNT_KEY) {
         forget_oldest_key(accounts, changes);
     }
-    accounts->change_count += is_news(old, copy);
+    accounts->change_count += (old == NULL || !account_is_same(old, copy));
     if (old != NULL && old->number != copy->number && copy->id[0] == ACCOUNT_USER) {
         changes_delete(changes, key, key_of(old, key));
     }

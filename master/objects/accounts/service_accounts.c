@@ -21,7 +21,8 @@ char *service_accounts_group_names(struct op *op, const struct auth_subject *who
 {
     const struct accounts *accounts = module_accounts(op->service);
     char names[AUTH_GROUPS_BYTES] = "", own[AUTH_GROUPS_BYTES], *rest = own;
-    if (accounts_by_number(accounts, ACCOUNT_USER, ids->uid) == NULL) {
+    if (accounts_by_number(accounts, ACCOUNT_USER, ids->uid) == NULL &&
+        accounts_by_name(accounts, ACCOUNT_USER, who->name) == NULL) {
         return op_copy_text(op, who->groups);
     }
     COPY_TEXT(own, who->groups);

@@ -67,6 +67,13 @@ static enum gfs_err apply_archive(struct op *op, struct request *request)
             err = key_secret_open(op, key->record, &secrets);
             info->secret_key = op_copy_text(op, secrets.secret_key);
             info->is_restricted = key_accounts_restrict(op->service, key->record);
+            /* That standby gets no joins, and an ACL may exclude a group. */
+            if (request->peer_dir != 0 && request->peer_dir != NS_ROOT_INODE &&
+                !info->is_restricted) {
+                const struct auth_ids ids = key_accounts_identify(op->service, key->record).ids;
+                info->gids = (uint32_t *)op_copy(op, ids.gids, sizeof(ids.gids)).data;
+                info->n_gids = info->gids != NULL ? ids.gid_count : 0;
+            }
         }
         explicit_bzero(&secrets, sizeof(secrets));
     }
