@@ -165,7 +165,7 @@ enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const ch
     return err == GFS_ERR_UNSUPPORTED ? GFS_OK : err;
 }
 
-enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id)
+enum gfs_err status_ask_recovery(struct gfs *fs, Gfs__StatusReply **ret_reply)
 {
     Gfs__StatusRequest msg = GFS__STATUS_REQUEST__INIT;
     Gfs__StatusReply *reply = NULL;
@@ -180,9 +180,19 @@ enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id)
     if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED && !needs_no_leader) {
         return err;
     }
-    *ret_id = reply != NULL ? reply->recovery : 0;
-    gfs__status_reply__free_unpacked(reply, NULL);
+    *ret_reply = reply;
     return GFS_OK;
+}
+
+enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id)
+{
+    Gfs__StatusReply *reply = NULL;
+    enum gfs_err err = status_ask_recovery(fs, &reply);
+    if (err == GFS_OK) {
+        *ret_id = reply != NULL ? reply->recovery : 0;
+    }
+    gfs__status_reply__free_unpacked(reply, NULL);
+    return err;
 }
 
 enum gfs_err status_finish_recovery(struct gfs *fs, uint64_t id)

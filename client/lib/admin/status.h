@@ -24,6 +24,8 @@ enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const ch
 /* The id of the restore, rebuild or accepted rollback that awaits `gfsctl rollback finish`, or all
  * ones while the metadata is outdated. 0: there is none, or the master is of an older release. */
 enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
+/* The whole reply that has it, to be freed; NULL from a master that cannot give one. */
+enum gfs_err status_ask_recovery(struct gfs *fs, Gfs__StatusReply **ret_reply) GFS_MUST_CHECK;
 enum gfs_err status_finish_recovery(struct gfs *fs, uint64_t id) GFS_MUST_CHECK;
 
 #endif

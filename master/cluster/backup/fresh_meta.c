@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/kv/kv.h"
+#include "common/loop/loop.h"
 #include "gfs_facts.h"
 #include "master/core/journal/journal.h"
 #include "master/fs/image/images.h"
@@ -150,6 +151,7 @@ enum gfs_err fresh_meta_finish(struct fresh_meta *fresh, const struct ns_origin 
     uuid_make(random);
     again.recovery = le64_get(random) | 1;
     again.keeps_unknown = true;
+    again.lost_until_ms = clock_wall_ms();
     err = kv_flush(fresh->kv);
     if (err != GFS_OK) {
         return failed(fresh, err, gfs_err_text(err));

@@ -160,6 +160,7 @@ static enum gfs_err begin_run(struct service *service)
         .epoch = service_parts(service)->epoch,
         .keeps_unknown = true,
         .recovery = id | 1,
+        .lost_until_ms = service_wall_ms(),
     };
     const struct lineage_start start = {
         .id = id,

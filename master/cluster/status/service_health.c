@@ -41,8 +41,11 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
         return op_refuse(op, GFS_ERR_STARTING, "chunkservers are reporting");
     }
     reply->recovery = service_unfinished_recovery(service);
+    reply->lost_from_ms = ns_origin(request->ns)->lost_from_ms;
+    reply->lost_until_ms = ns_origin(request->ns)->lost_until_ms;
     const struct space space = topology_space(service_topology(service), service_registry(service));
-    reply->now_s = service_wall_ms() / 1000;
+    reply->now_ms = service_wall_ms();
+    reply->now_s = reply->now_ms / 1000;
     reply->is_starting = service_is_starting(service);
     reply->awaits_count = service_count_is_pending(service);
     reply->sessions_awaited = sessions_counters(service_sessions(service))->unknown;

@@ -12,6 +12,7 @@
 
 struct origin {
     uint64_t copy, inode;
+    int64_t ctime_ms;
     struct ns_original *whole; /* NULL: the copy shows the rest */
 };
 
@@ -41,6 +42,7 @@ static void describe(const struct namespace *ns, const struct inode *inode,
     const Gfs__SavedRecord *extra = rare_of(ns, inode)->saved;
     *ret_original = (struct ns_original){
         .inode = inode->id,
+        .ctime_ms = inode->ctime_ms,
         .marks = {inode->mtime_sets, inode->implied, inode->retention_due},
         .has_links = inode->has_links || (extra != NULL && extra->names > 1),
         .has_retention = retention != NULL,
@@ -76,7 +78,7 @@ enum gfs_err origins_add(const struct namespace *ns, struct ns_snapshot *snapsho
         *origins = (struct origins){.count = count, .cap = cap};
         snapshot->origins = origins;
     }
-    struct origin origin = {.copy = copy->id, .inode = from->id};
+    struct origin origin = {.copy = copy->id, .inode = from->id, .ctime_ms = from->ctime_ms};
     assert(count == 0 || origins->list[count - 1].copy < origin.copy);
     if (from->has_policy || from->retention_due || rare_of(ns, from)->retention != NULL) {
         origin.whole = malloc(sizeof(*origin.whole));
@@ -132,6 +134,7 @@ void ns_original(const struct namespace *ns, const struct ns_snapshot *snapshot,
         *ret_original = *origin->whole;
     }
     ret_original->inode = origin->inode;
+    ret_original->ctime_ms = origin->ctime_ms;
 }
 
 enum gfs_err ns_set_marks(struct namespace *ns, struct inode *inode, struct ns_marks marks,

@@ -18,6 +18,7 @@ struct ns_marks {
 
 struct ns_original {
     uint64_t inode;
+    int64_t ctime_ms;
     struct ns_marks marks;
     bool has_links;
     bool is_unchanged; /* a view, which equals the live inode with all below it */

@@ -128,6 +128,8 @@ enum gfs_err image_origin(struct image *image, const struct image_record *record
         .keeps_unknown = stored->keeps_unknown,
         .recovery = stored->recovery,
         .is_unfinished = stored->is_unfinished,
+        .lost_from_ms = stored->lost_from_ms,
+        .lost_until_ms = stored->lost_until_ms,
     };
     return GFS_OK;
 }

@@ -55,6 +55,8 @@ void record_put_origin(const struct namespace *ns, struct changes *changes)
     record.keeps_unknown = ns->origin.keeps_unknown;
     record.recovery = ns->origin.recovery;
     record.is_unfinished = ns->origin.is_unfinished;
+    record.lost_from_ms = ns->origin.lost_from_ms;
+    record.lost_until_ms = ns->origin.lost_until_ms;
     record_put(changes, &key, 1, &record.base);
 }
 

@@ -13,7 +13,7 @@
 
 /* At most so many bytes of changes each, head and key included: for changes_reserve. */
 #define RECORD_SUPER_MAX_BYTES   (152u + GFS_NAME_MAX_BYTES + 4u * 8u * NS_READERS_MAX)
-#define RECORD_ORIGIN_MAX_BYTES  64u
+#define RECORD_ORIGIN_MAX_BYTES  96u
 #define RECORD_CHUNK_MAX_BYTES   (200u + 4u * LAYOUT_SERVERS_MAX)
 #define RECORD_INODE_MAX_BYTES   (205u + 8u * ACL_ENTRIES_MAX)
 #define RECORD_NAME_MAX_BYTES    (48u + GFS_NAME_MAX_BYTES)

@@ -101,6 +101,7 @@ static void fill_entry(struct op *op, const struct ns_snapshot *snapshot, const 
     ns_original(op->ns, snapshot, inode, &original);
     entry->inode = attr.inode;
     entry->origin = original.inode;
+    entry->ctime_ms = original.ctime_ms;
     entry->size = attr.length_bytes;
     entry->goal = archived_goal(op, snapshot, inode);
     entry->goal_is_set = attr.goal_is_set && attr.type != INODE_DIR;
