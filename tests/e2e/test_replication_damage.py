@@ -84,6 +84,32 @@ def test_an_unreadable_file_keeps_its_last_version_until_it_arrives(pair):
     pair.check()
 
 
+@pytest.mark.parametrize("old, new", [("dir", "moved"), ("dir/f", "f.1")])
+def test_a_renamed_file_keeps_its_last_copy_when_all_files_are_compared(pair, old, new):
+    a, b = pair.a, pair.b
+    a.ok("mkdir", pair / "dir")
+    a.put_bytes(b"last copy", pair / "dir/f")
+    a.put_bytes(random_bytes(2 * MIB), pair / "gone")
+    pair.start().b.kill_services()
+    a.ok("set", "replication_max_held_bytes", "1M")
+    a.ok("set", "replication_max_lag_s", "1")
+    a.ok("rm", "--now", pair / "gone")
+    pair.wait_state(a, "comparing")
+    a.ok("unset", "replication_max_held_bytes")
+    a.ok("unset", "replication_max_lag_s")
+    a.ok("mv", pair / old, pair / new)
+    path = pair / ("dir/f".replace(old, new))
+    lose(a, path)
+    if old == "dir/f":
+        a.put_bytes(b"successor", pair / old)
+    b.serve("--timeout", "3")
+    assert pair.sync().b.get_bytes(path) == b"last copy" and not b.exists(pair / "gone")
+    wait_missing(pair, 1)
+    bring_back(a)
+    wait_missing(pair, 0)
+    pair.check()
+
+
 def test_a_file_that_was_half_written_in_place_gets_its_last_version_back(pair):
     a, b, old = pair.a, pair.b, random_bytes(16 * MIB)
     a.put_bytes(old, pair / "f")

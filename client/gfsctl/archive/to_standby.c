@@ -10,6 +10,7 @@
  * That walk also tries again what has failed. A name that fails twice stays as it was.
  */
 
+#include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,8 @@
 #include "place.h"
 #include "settings.h"
 
-#define SECOND_TRY_US 5000000U /* so that a brief outage leaves no file behind */
+#define SECOND_TRY_US  5000000U /* so that a brief outage leaves no file behind */
+#define SEVERAL_INODES UINT64_MAX
 
 struct walk {
     struct run *run;
@@ -28,11 +30,13 @@ struct walk {
     struct baseline baseline;
     bool is_last, visits_all;
     bool needs_another, needs_all, retries;
+    bool finds_by_look;
     bool only_links; /* see link_versions */
     void **written;  /* the inodes that either walk has written in place */
     void *sources;   /* the files with several names, and the inodes of their copies */
     void *targets;   /* likewise of the target */
     void *fetched;   /* directories of the target: a listing may still show their old names */
+    void *looks;     /* the inodes of the files that were set aside, by look_of */
 };
 
 static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_t inode);
@@ -153,6 +157,73 @@ static bool is_copy_of_another(const struct walk *walk, const struct run_pair *p
            baseline_has_copy(&walk->baseline, pair->target);
 }
 
+/* ---- renames without a common snapshot ---- */
+
+/* Equal for a file and its copy, even one that is marked as stale. */
+static void look_of(const Gfs__ArchiveEntry *file, bool with_name, uint8_t ret_look[ENTRY_ID_BYTES])
+{
+    const Gfs__ArchiveAttrs *attrs = file->attrs;
+    char *text = ctl_format("%" PRIu64 " %" PRId64 " %u %u %.*s", file->size, attrs->mtime_ms,
+                            attrs->mtime_extra_ns / 2, attrs->uid, (int)file->name.len,
+                            with_name ? (const char *)file->name.data : "");
+    entry_make_id(text, ret_look);
+    free(text);
+}
+
+static bool note_looks(struct walk *walk, const Gfs__ArchiveEntry *dir)
+{
+    Gfs__ArchiveListing *listing = tree_list(&walk->run->target, NULL, dir);
+    bool is_done = listing != NULL;
+    for (size_t i = 0; is_done && i < listing->n_entries; i++) {
+        const Gfs__ArchiveEntry *entry = listing->entries[i];
+        is_done = !entry_is_dir(entry) || note_looks(walk, entry);
+        for (int with_name = 0; with_name <= 1 && entry_is_file(entry); with_name++) {
+            uint8_t look[ENTRY_ID_BYTES];
+            look_of(entry, with_name, look);
+            uint64_t *inode = seen_record(&walk->looks, look, sizeof look, sizeof *inode);
+            *inode = *inode == 0 || *inode == entry->inode ? entry->inode : SEVERAL_INODES;
+        }
+    }
+    entry_free(listing);
+    return is_done;
+}
+
+static bool load_looks(struct walk *walk)
+{
+    struct tree staging = {.ctl = walk->run->target.ctl, .path = walk->staging.path};
+    bool is_done = tree_open_live(&staging) && note_looks(walk, staging.top);
+    tree_close(&staging);
+    return is_done;
+}
+
+/* The first walk may have set aside the last copy of a file that has failed under a new name. That
+ * copy gets the name, and is returned. Its contents are then compared like any others. */
+static Gfs__ArchiveEntry *fetch_by_look(struct walk *walk, const struct place *place,
+                                        struct run_pair *pair)
+{
+    const uint64_t *inode = NULL;
+    if (walk->looks == NULL || !entry_is_file(pair->source) ||
+        (pair->target != NULL && entry_looks_same(pair->source, pair->target))) {
+        return NULL;
+    }
+    for (int with_name = 1; with_name >= 0 && inode == NULL; with_name--) {
+        uint8_t look[ENTRY_ID_BYTES];
+        look_of(pair->source, with_name, look);
+        inode = seen_find(walk->looks, look, sizeof look);
+    }
+    if (inode == NULL || *inode == SEVERAL_INODES || !link_name(walk, place, pair, *inode)) {
+        return NULL;
+    }
+    return tree_describe(&walk->run->target, pair->to, *inode);
+}
+
+/* Such a file may have been renamed, and another may have taken its name. */
+static bool may_be_needed_elsewhere(const struct walk *walk, const struct run_pair *pair)
+{
+    return walk->run->round->common[0] == 0 && !walk->is_last && entry_is_file(pair->target) &&
+           !entry_looks_same(pair->source, pair->target);
+}
+
 /* ---- files ---- */
 
 static bool has_same_chunks(const struct run_pair *pair)
@@ -218,7 +289,7 @@ static void visit_file(struct walk *walk, const struct place *place, struct run_
     struct place_job job = {.place = *place,
                             .copy = pair->source->has_links ? find_linked(walk, pair) : NULL};
     job.place.is_shared = is_copy_of_another(walk, pair);
-    if (job.place.is_shared && !has_lock(pair->target) &&
+    if ((job.place.is_shared || may_be_needed_elsewhere(walk, pair)) && !has_lock(pair->target) &&
         !check(walk, place, set_aside(walk, place, true))) {
         return;
     }
@@ -231,8 +302,10 @@ static void visit_file(struct walk *walk, const struct place *place, struct run_
         (pair->target->inode >= run->round->first_inode ||
          (walk->is_last && seen_find(*walk->written, &pair->target->inode, sizeof(uint64_t))));
     pair->is_same = (pair->is_same || is_new_copy) && entry_looks_same(pair->source, pair->target);
-    if (!pair->is_same && pair->base != NULL && !is_own_copy(pair) &&
-        (job.fetched = fetch(walk, place, pair)) != NULL) {
+    if (!pair->is_same && !is_own_copy(pair)) {
+        job.fetched = (pair->base != NULL ? fetch : fetch_by_look)(walk, place, pair);
+    }
+    if (job.fetched != NULL) {
         pair->target = job.fetched;
         job.place.is_shared = false;
     }
@@ -404,14 +477,15 @@ static bool walk_tree(struct walk *walk)
     run->has_torn_file = false;
     bool is_done =
         staging_open(&walk->staging, run) && tree_open_live(&run->target) &&
-        run->target.top != NULL &&
+        run->target.top != NULL && (!walk->finds_by_look || load_looks(walk)) &&
         (run->round->common[0] == 0 || baseline_load(&walk->baseline, run->round->common));
     if (is_done) {
         struct run_pair top = run_top(run);
         top.base = baseline_find(&walk->baseline, top.source);
         is_done = update_dir(walk, &top, top.target->inode) && !ctl_is_over(run->ctl);
-        walk->retries = !walk->is_last && (run->has_torn_file || run->tally.counts[TALLY_FAILED] >
-                                                                     run->round->known_failures);
+        uint64_t known = run->round->common[0] != 0 ? run->round->known_failures : 0;
+        walk->retries =
+            !walk->is_last && (run->has_torn_file || run->tally.counts[TALLY_FAILED] > known);
     }
     if (is_done && !walk->retries) {
         is_done = !run->has_torn_file && staging_remove(&walk->staging) &&
@@ -422,6 +496,7 @@ static bool walk_tree(struct walk *walk)
     tdestroy(walk->sources, free);
     tdestroy(walk->targets, free);
     tdestroy(walk->fetched, free);
+    tdestroy(walk->looks, free);
     return is_done;
 }
 
@@ -438,8 +513,10 @@ bool to_standby_run(struct run *run)
         clock_sleep_us(SECOND_TRY_US);
     }
     if (is_done && (first.needs_another || first.needs_all || first.retries)) {
+        bool finds_by_look = first.retries && run->round->common[0] == 0;
         is_done = walk_tree(&(struct walk){.run = run,
                                            .is_last = true,
+                                           .finds_by_look = finds_by_look,
                                            .written = &written,
                                            .visits_all = first.visits_all || first.needs_all});
     }
