@@ -12,16 +12,9 @@
 /* Whether the directory or one above it has the attribute. */
 static bool is_marked(const struct tree *tree, const char *name)
 {
-    char *path = ctl_join(tree->path, "");
-    char *value = NULL;
-    bool is_found = false;
-    for (char *slash; !is_found && (slash = strrchr(path, '/')) != NULL;) {
-        *slash = '\0';
-        is_found = gfs_getxattr_at(tree->ctl->fs, 0, *path ? path : "/", name, &value, &(size_t){0},
-                                   NULL) == GFS_OK;
-    }
-    gfs_free(value);
-    free(path);
+    char *value = tree_find_xattr(tree, name);
+    bool is_found = value != NULL;
+    free(value);
     return is_found;
 }
 

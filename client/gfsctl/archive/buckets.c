@@ -8,6 +8,11 @@
 #include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
 
+#define BUCKET_BLOCK_ALL                                                                   \
+    "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>"              \
+    "<IgnorePublicAcls>true</IgnorePublicAcls><BlockPublicPolicy>true</BlockPublicPolicy>" \
+    "<RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>"
+
 static bool is_setting(const char *name)
 {
     return strncmp(name, ARCHIVE_S3_XATTRS, strlen(ARCHIVE_S3_XATTRS)) == 0 &&
@@ -45,7 +50,7 @@ static void keep_xattrs(const struct run_pair *dir, const Gfs__ArchiveAttrs *nam
     for (size_t i = 0; i < named->n_xattrs; i++) {
         char *name = entry_text(named->xattrs[i]->name);
         const ProtobufCBinaryData now = entry_xattr(dir->target, name);
-        bool is_acl = strncmp(name, "system.posix_acl_", strlen("system.posix_acl_")) == 0;
+        bool is_acl = permissions_is_acl(name);
         if ((is_acl || is_setting(name)) &&
             entry_compare_bytes(now, entry_xattr(dir->source, name)) != 0) {
             entry_set_xattr(dir->source, name, now.len > 0 ? now.data : NULL, now.len);
@@ -58,7 +63,8 @@ static void keep_xattrs(const struct run_pair *dir, const Gfs__ArchiveAttrs *nam
 /* The directory's permissions count as settings, because the master narrows a share to them. */
 void buckets_keep_settings(struct run *run, const struct run_pair *dir)
 {
-    if (!run->is_restore || !entry_is_dir(dir->target) || !is_existing_bucket(run, dir)) {
+    if (!run->is_restore || run->update != NULL || !entry_is_dir(dir->target) ||
+        !is_existing_bucket(run, dir)) {
         return;
     }
     Gfs__ArchiveAttrs *wanted = dir->source->attrs, *archived = entry_clone(wanted);
@@ -195,6 +201,9 @@ static void bind_acl(const struct run *run, const struct run_pair *file)
 void buckets_keep_restrictions(const struct run *run, const struct run_pair *file)
 {
     bind_acl(run, file);
+    if (run->update != NULL) {
+        return;
+    }
     if (run->is_restore && file->target == NULL && is_blocked(run, file)) {
         entry_set_xattr(file->source, BUCKET_ACL_XATTR, OBJECT_PRIVATE_ACL,
                         strlen(OBJECT_PRIVATE_ACL));
@@ -264,4 +273,135 @@ bool buckets_set_dir_attrs(const struct run *run, const struct run_pair *dir, ui
     const struct ctl *ctl = run->target.ctl;
     keep_versioning(run, dir);
     return data_check(ctl, archive_call_set(ctl->fs, dir->to, inode, dir->source->attrs));
+}
+
+/* ---- settings that two sides have changed ---- */
+
+/* Each of these takes two different values, where an empty one stands for none. It returns the
+ * stricter one on the heap, and `a` if that will do. */
+typedef ProtobufCBinaryData stricter_fn(ProtobufCBinaryData a, ProtobufCBinaryData b);
+
+static ProtobufCBinaryData copy_of(ProtobufCBinaryData value)
+{
+    return entry_bytes(value.data, value.len);
+}
+
+static ProtobufCBinaryData copy_text(const char *text)
+{
+    return entry_bytes(text, strlen(text));
+}
+
+static bool has_word(ProtobufCBinaryData value, const char *word)
+{
+    return value.len > 0 && memmem(value.data, value.len, word, strlen(word)) != NULL;
+}
+
+static ProtobufCBinaryData private_acl(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return copy_text(OBJECT_PRIVATE_ACL);
+}
+
+/* A list of both policies loses neither text. It is no valid policy, so it admits only the owner.
+ */
+static ProtobufCBinaryData stricter_policy(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    if ((a.len > 0 && a.data[0] == '[') || (!has_word(a, "Allow") && !has_word(b, "Deny"))) {
+        return copy_of(a);
+    }
+    if (!has_word(b, "Allow") && !has_word(a, "Deny")) {
+        return copy_of(b);
+    }
+    char *first = entry_text(a), *second = entry_text(b);
+    char *both = ctl_format("[%s%s%s]", first, a.len > 0 && b.len > 0 ? "," : "", second);
+    free(first);
+    free(second);
+    return (ProtobufCBinaryData){strlen(both) + 1, (uint8_t *)both};
+}
+
+static ProtobufCBinaryData stricter_block(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    if (a.len == 0 || b.len == 0) {
+        return copy_of(a.len > 0 ? a : b);
+    }
+    return copy_text(BUCKET_BLOCK_ALL);
+}
+
+static ProtobufCBinaryData stricter_ownership(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return copy_of(has_word(b, "Enforced") ? b : a);
+}
+
+static ProtobufCBinaryData stricter_sharing(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    struct sharing sharing, limit;
+    char text[SHARING_TEXT_BYTES];
+    if (!sharing_parse(a.data, a.len, &sharing)) {
+        return copy_of(a);
+    }
+    if (!sharing_parse(b.data, b.len, &limit)) {
+        limit = (struct sharing){0};
+    }
+    bool is_found = sharing.is_found;
+    sharing_narrow(&sharing, &limit);
+    sharing.is_found = is_found;
+    return entry_bytes(text, sharing_format(&sharing, text));
+}
+
+static ProtobufCBinaryData stricter_versioning(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return copy_of(a.len == 0 || has_word(b, "Enabled") ? b : a);
+}
+
+/* A rule that one side has removed must not expire that side's objects. */
+static ProtobufCBinaryData no_rules(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return copy_text("");
+}
+
+static const struct {
+    const char *name;
+    stricter_fn *stricter;
+    bool gives_access;
+} merged_settings[] = {
+    {BUCKET_ACL_XATTR, private_acl, true},
+    {BUCKET_POLICY_XATTR, stricter_policy, true},
+    {BUCKET_BLOCK_XATTR, stricter_block, true},
+    {BUCKET_OWNERSHIP_XATTR, stricter_ownership, true},
+    {SHARING_XATTR, stricter_sharing, true},
+    {BUCKET_VERSIONING_XATTR, stricter_versioning, false},
+    {BUCKET_LIFECYCLE_XATTR, no_rules, false},
+};
+
+static ProtobufCBinaryData stricter_setting(size_t index, const Gfs__ArchiveEntry *a,
+                                            const Gfs__ArchiveEntry *b)
+{
+    const char *name = merged_settings[index].name;
+    const ProtobufCBinaryData first = entry_xattr(a, name), second = entry_xattr(b, name);
+    /* Unlike an object, a bucket without an ACL is private. */
+    bool is_private = first.len == 0 && entry_is_dir(a) && strcmp(name, BUCKET_ACL_XATTR) == 0;
+    return is_private || entry_compare_bytes(first, second) == 0
+               ? copy_of(first)
+               : merged_settings[index].stricter(first, second);
+}
+
+bool buckets_admit_more(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b)
+{
+    bool admits_more = false;
+    for (size_t i = 0; i < sizeof merged_settings / sizeof *merged_settings; i++) {
+        const ProtobufCBinaryData value = stricter_setting(i, a, b);
+        admits_more |= merged_settings[i].gives_access &&
+                       entry_compare_bytes(value, entry_xattr(a, merged_settings[i].name)) != 0;
+        free(value.data);
+    }
+    return admits_more;
+}
+
+void buckets_merge(const struct run_pair *pair, Gfs__ArchiveEntry *merged)
+{
+    for (size_t i = 0; i < sizeof merged_settings / sizeof *merged_settings; i++) {
+        const ProtobufCBinaryData value = stricter_setting(i, pair->target, pair->source);
+        entry_set_xattr(merged, merged_settings[i].name, value.len > 0 ? value.data : NULL,
+                        value.len);
+        free(value.data);
+    }
 }

@@ -39,6 +39,31 @@ void marks_prepare(const struct run *run, Gfs__ArchiveEntry *source)
     }
 }
 
+void marks_set_moment(Gfs__ArchiveEntry *top, int64_t as_of_ms)
+{
+    char *text = ctl_format("%" PRId64, as_of_ms);
+    entry_set_xattr(top, MARKS_XATTR, text, strlen(text));
+    free(text);
+}
+
+/* Earlier releases have stored 1. */
+static int64_t parse_moment(char *take_text)
+{
+    int64_t as_of_ms = take_text != NULL ? strtoll(take_text, NULL, 10) : 0;
+    free(take_text);
+    return as_of_ms > 1 ? as_of_ms : 0;
+}
+
+int64_t marks_moment_of(const Gfs__ArchiveEntry *dir)
+{
+    return parse_moment(entry_text(entry_xattr(dir, MARKS_XATTR)));
+}
+
+int64_t marks_moment(const struct tree *tree)
+{
+    return parse_moment(tree_find_xattr(tree, MARKS_XATTR));
+}
+
 bool marks_match(const struct run_pair *pair)
 {
     const ProtobufCBinaryData wanted = entry_xattr(pair->source, MARKS_XATTR);

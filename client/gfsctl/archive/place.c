@@ -232,6 +232,24 @@ static bool inherit_policy(const struct place *place)
     return true;
 }
 
+/* The cluster is in use during --update, which has decided from a listing. */
+static bool is_as_listed(const struct place *place)
+{
+    const struct ctl *ctl = place->run->target.ctl;
+    const Gfs__ArchiveEntry *listed = place->pair->target;
+    struct gfs_inode_attr now = {.struct_size = sizeof now};
+    enum gfs_err err = gfs_stat_at(ctl->fs, place->dir, ctl_basename(place->pair->to), &now, NULL);
+    if (err != GFS_OK) {
+        return err == GFS_ERR_NOT_FOUND || data_check(ctl, err);
+    }
+    if (listed == NULL || listed->inode != now.inode ||
+        listed->attrs->mtime_ms != now.mtime_s * 1000 + now.mtime_ns / 1000000) {
+        (void)ctl_fail(ctl, "%s: was written meanwhile; run the command again", place->pair->to);
+        return false;
+    }
+    return true;
+}
+
 static bool replace(const struct place *place, uint64_t *ret_inode)
 {
     const struct ctl *ctl = place->run->target.ctl;
@@ -242,7 +260,8 @@ static bool replace(const struct place *place, uint64_t *ret_inode)
         inherit_policy(place) ? staging_make(place->staging, place->pair, ret_inode) : NULL;
     bool is_raised = source->goal != goal;
     source->goal = goal;
-    if (path == NULL) {
+    if (path == NULL || (place->run->update != NULL && !is_as_listed(place))) {
+        free(path);
         return false;
     }
     enum gfs_err err = move_in(place, 0, path);

@@ -102,6 +102,9 @@ static uint64_t safer_in_target(const struct run_pair *dir)
 
 void policies_keep_safety(const struct run *run, const struct run_pair *dir)
 {
+    if (run->update != NULL) {
+        return;
+    }
     if (!run->is_restore) {
         /* A backup keeps snapshots on a schedule of its own. */
         (void)keep(dir, run->round != NULL ? GFS_PAIR_OWN_POLICIES : BIT(NUMBER_SNAPSHOTS));
@@ -115,6 +118,28 @@ void policies_keep_safety(const struct run *run, const struct run_pair *dir)
                        "gfsctl policy set",
                        dir->to);
     }
+}
+
+bool policies_merge(const struct run_pair *dir)
+{
+    uint64_t staying = safer_in_target(dir);
+    bool differs = false;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        enum policy_number number = keys[i].number;
+        const Gfs__PolicyChange *copied = find(dir->source, number);
+        const Gfs__PolicyChange *own = find(dir->target, number);
+        differs |= copied != NULL && own != NULL ? copied->value != own->value : copied != own;
+        if (own != NULL && !is_safer(number, own, copied)) {
+            staying |= BIT(number);
+        }
+    }
+    (void)keep(dir, staying);
+    return differs;
+}
+
+void policies_keep_own(const struct run_pair *dir)
+{
+    (void)keep(dir, GFS_PAIR_OWN_POLICIES);
 }
 
 bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas)

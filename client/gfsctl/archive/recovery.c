@@ -1,12 +1,11 @@
 #include "recovery.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "client/lib/admin/admin.h"
+#include "marks.h"
 #include "run.h"
-
-/* On the top directory of a copy: the unfinished recovery during which it was made. */
-#define RECOVERY_XATTR "trusted.gfs.backup-recovery"
 
 void recovery_warn(const struct ctl *ctl, const char *target)
 {
@@ -17,65 +16,74 @@ void recovery_warn(const struct ctl *ctl, const char *target)
                    target);
 }
 
+/* The moment that the tree shows as a backup; 0: it is none, or has not recorded it. */
+static int64_t moment_of_backup(const struct tree *tree)
+{
+    if (tree->head != NULL) {
+        return tree->head->as_of_ms != 0 ? tree->head->as_of_ms : tree->head->time_ms;
+    }
+    char *origin = tree_find_xattr(tree, RUN_ORIGIN_XATTR);
+    int64_t as_of_ms = origin != NULL ? marks_moment(tree) : 0;
+    free(origin);
+    return as_of_ms;
+}
+
+/* A standby shows the moment of its last round. For --update a promoted one does too, and any other
+ * live tree shows no known moment of the target's. */
+static int64_t moment_of_source(const struct run *run, const Gfs__StatusReply *status)
+{
+    bool is_update = ctl_has(run->ctl, CTL_OPTION_UPDATE);
+    const char *path = run->source.path;
+    int64_t as_of_ms = run->is_restore ? moment_of_backup(&run->source) : 0;
+    if (as_of_ms != 0 || status == NULL) {
+        return as_of_ms;
+    }
+    as_of_ms = is_update ? 0 : status->now_ms;
+    for (size_t i = 0; i < status->n_pairs; i++) {
+        const Gfs__PairState *state = status->pairs[i]->state;
+        const char *top = status->pairs[i]->path;
+        if (state == NULL || !state->is_complete || (state->is_primary && !is_update)) {
+            continue;
+        }
+        if (paths_inside(path, top) != NULL) {
+            return state->synced_ms;
+        }
+        if (paths_inside(top, path) != NULL) {
+            as_of_ms = MIN(as_of_ms, state->synced_ms);
+        }
+    }
+    return as_of_ms;
+}
+
 bool recovery_load(struct run *run)
 {
-    uint64_t id = 0;
-    uint8_t stored[sizeof id];
-    if (run->source.store == NULL && !data_check(run->ctl, status_recovery(run->ctl->fs, &id))) {
+    Gfs__StatusReply *status = NULL;
+    if (run->source.store == NULL &&
+        !data_check(run->ctl, status_ask_recovery(run->ctl->fs, &status))) {
         return false;
     }
+    uint64_t id = status != NULL ? status->recovery : 0;
+    uint8_t stored[sizeof id];
     le64_put(stored, id);
-    entry_set_xattr(run->source.top, RECOVERY_XATTR, id != 0 ? stored : NULL, sizeof stored);
+    entry_set_xattr(run->source.top, RUN_RECOVERY_XATTR, id != 0 ? stored : NULL, sizeof stored);
+    run->as_of_ms = moment_of_source(run, status);
+    run->recovered_ms = status != NULL ? status->lost_until_ms : 0;
+    entry_free(status);
     return true;
 }
 
-/* Gives the source the target's attributes and policies. --update still closes a directory that
- * the backup had closed, because it may add private files. */
-static void keep_directory(const struct run *run, Gfs__ArchiveEntry *source,
-                           const Gfs__ArchiveEntry *target)
+static bool only_add(struct run *run, const struct run_pair *dir, struct run_pair *pair)
 {
-    if (!run->only_adds && (target->attrs->mode & ~source->attrs->mode & (S_IRWXG | S_IRWXO))) {
-        return;
-    }
-    Gfs__ArchiveEntry *copy = entry_clone(target), old = *source;
-    source->attrs = copy->attrs;
-    source->policy = copy->policy;
-    source->n_policy = copy->n_policy;
-    copy->attrs = old.attrs;
-    copy->policy = old.policy;
-    copy->n_policy = old.n_policy;
-    entry_free(copy);
-}
-
-static bool is_older(const Gfs__ArchiveAttrs *a, const Gfs__ArchiveAttrs *b)
-{
-    return a->mtime_ms != b->mtime_ms ? a->mtime_ms < b->mtime_ms
-                                      : a->mtime_extra_ns < b->mtime_extra_ns;
-}
-
-/* The walk reports different types. A newer file may be unreadable only for the moment. */
-static bool needs_update(const Gfs__ArchiveEntry *source, const Gfs__ArchiveEntry *target)
-{
-    return entry_is_dir(source) != entry_is_dir(target) || is_older(target->attrs, source->attrs) ||
-           (target->unreadable && !is_older(source->attrs, target->attrs));
-}
-
-static void filter(struct run *run, struct run_level *level)
-{
-    struct run_pair *pair = &level->pairs[level->count - 1];
     const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
     if (target == NULL) {
-        return;
+        return true;
     }
     if (entry_is_dir(source) && entry_is_dir(target)) {
-        keep_directory(run, pair->source, target);
-        return;
+        run_keep_target_attrs(pair);
+        return true;
     }
-    if (source != NULL && !run->only_adds && needs_update(source, target)) {
-        return;
-    }
-    bool is_held = run->only_adds && (source != NULL ? !entry_looks_same(source, target)
-                                                     : ctl_has(run->ctl, CTL_OPTION_DELETE));
+    bool is_held =
+        source != NULL ? !entry_looks_same(source, target) : ctl_has(run->ctl, CTL_OPTION_DELETE);
     if (is_held) {
         (void)ctl_fail(run->ctl, "%s: kept, although the source %s", pair->to,
                        source == NULL ? "lacks it" : "differs");
@@ -84,28 +92,26 @@ static void filter(struct run *run, struct run_level *level)
         run_count(run, is_held ? TALLY_FAILED : TALLY_UNCHANGED, pair->to);
     }
     pair->source = NULL;
-    if (run->target.store == NULL) { /* a cluster need not visit it, but a manifest must list it */
-        run->keeps_unmarked = true;
-        free(pair->from);
-        free(pair->to);
-        level->count--;
-    }
+    return run->target.store != NULL; /* a cluster need not visit it, but a manifest must list it */
 }
 
 void recovery_check_target(struct run *run)
 {
-    const ProtobufCBinaryData id = entry_xattr(run->source.top, RECOVERY_XATTR);
+    const ProtobufCBinaryData id = entry_xattr(run->source.top, RUN_RECOVERY_XATTR);
     const Gfs__ArchiveEntry *top = run->target.top;
     const Gfs__ArchiveHead *head = run->target.head;
     bool is_copy = head != NULL || entry_xattr(top, RUN_ORIGIN_XATTR).len > 0;
     run->only_adds = id.len > 0 && is_copy && !ctl_has(run->ctl, CTL_OPTION_OVERWRITE) &&
-                     entry_compare_bytes(id, entry_xattr(top, RECOVERY_XATTR)) != 0;
-    if (recovery_keeps_target(run)) {
-        keep_directory(run, run->source.top, top);
-        run->filter = filter;
-    }
+                     entry_compare_bytes(id, entry_xattr(top, RUN_RECOVERY_XATTR)) != 0;
+    run->previous_ms = is_copy ? moment_of_backup(&run->target) : 0;
+    /* A recovered file may have later contents under its old size and time. */
+    run->compares_all |= is_copy && run->previous_ms < run->recovered_ms;
     if (run->only_adds) {
+        const struct run_pair tops = run_top(run);
         recovery_warn(run->ctl, run->target.path);
+        run_keep_target_attrs(&tops);
+        run->filter = only_add;
+        run->as_of_ms = run->previous_ms;
         run->compares_all = true; /* an incremental run would not list all names */
         run->deletes = false;
         entry_free(run->accounts); /* a new user may have the id of a lost one */
@@ -115,5 +121,5 @@ void recovery_check_target(struct run *run)
 
 bool recovery_keeps_target(const struct run *run)
 {
-    return run->only_adds || ctl_has(run->ctl, CTL_OPTION_UPDATE);
+    return run->only_adds || run->update != NULL;
 }

@@ -2,7 +2,7 @@
  * recovery: a side that knows less never overwrites one that knows more.
  *
  * A cluster that was restored, rebuilt or rolled back only adds to the copies that it made before,
- * until `gfsctl rollback finish`. --update is the way back: it fetches what the cluster lacks.
+ * until `gfsctl rollback finish`. The way back is in update.h.
  */
 #ifndef GFSCTL_ARCHIVE_RECOVERY_H
 #define GFSCTL_ARCHIVE_RECOVERY_H
@@ -14,11 +14,13 @@ struct run;
 
 /* Tells the user why the target keeps its files. Also for a plain mirror. */
 void recovery_warn(const struct ctl *ctl, const char *target);
-/* Asks the open source for its recovery, which a new copy records. Prints its failure. */
+/* Asks the open source for its recovery and its moment, which a new copy records. Prints its
+ * failure. */
 bool recovery_load(struct run *run);
-/* Sets run->only_adds if the open target is older than that recovery, and run->filter. */
+/* If the open target is older than that recovery, the run only adds to it. If it is older than a
+ * finished one, the run compares all contents. */
 void recovery_check_target(struct run *run);
-/* That, or --update: the files, keys and limits that the target has may be the newer ones. */
+/* That, or --update: the keys and limits that the target has may be the newer ones. */
 bool recovery_keeps_target(const struct run *run);
 
 #endif

@@ -35,11 +35,14 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
         if (either == NULL) {
             return;
         }
-        const struct run_pair pair = {entry_path(dir->from, either), entry_path(dir->to, either),
-                                      .source = source, .target = target};
-        MEMORY_APPEND(level->pairs, level->count, pair);
-        if (run->filter != NULL) {
-            run->filter(run, level);
+        struct run_pair pair = {entry_path(dir->from, either), entry_path(dir->to, either),
+                                .source = source, .target = target};
+        if (run->filter == NULL || run->filter(run, dir, &pair)) {
+            MEMORY_APPEND(level->pairs, level->count, pair);
+        } else {
+            run->keeps_unmarked = true;
+            free(pair.from);
+            free(pair.to);
         }
         i += source != NULL;
         j += target != NULL;
@@ -61,6 +64,19 @@ struct run_pair run_top(const struct run *run)
 {
     return (struct run_pair){(char *)run->source.path, (char *)run->target.path,
                              .source = run->source.top, .target = run->target.top};
+}
+
+void run_keep_target_attrs(const struct run_pair *pair)
+{
+    Gfs__ArchiveEntry *source = pair->source, *copy = entry_clone(pair->target), old = *source;
+    source->attrs = copy->attrs;
+    source->policy = copy->policy;
+    source->n_policy = copy->n_policy;
+    source->ctime_ms = copy->ctime_ms;
+    copy->attrs = old.attrs;
+    copy->policy = old.policy;
+    copy->n_policy = old.n_policy;
+    entry_free(copy);
 }
 
 bool run_check_target(struct run *run, const char *had_origin)
@@ -98,7 +114,8 @@ bool run_check_link(struct run *run, const struct run_pair *pair)
 
 bool run_check_type(struct run *run, const struct run_pair *pair)
 {
-    if (run->deletes || !pair->target || entry_is_dir(pair->source) == entry_is_dir(pair->target)) {
+    if (run->deletes || run->update != NULL || pair->target == NULL ||
+        entry_is_dir(pair->source) == entry_is_dir(pair->target)) {
         return true;
     }
     (void)ctl_fail(run->ctl, "%s: already exists, and is %sa directory; use --delete", pair->to,

@@ -9,8 +9,11 @@
 /* On the top directory of a backup in a cluster: its origin, and that a run has not ended. */
 #define RUN_ORIGIN_XATTR     "trusted.gfs.backup"
 #define RUN_INCOMPLETE_XATTR "trusted.gfs.backup-incomplete"
+/* On that of any copy: the unfinished recovery during which it was made. */
+#define RUN_RECOVERY_XATTR "trusted.gfs.backup-recovery"
 
-struct run_level;
+struct run_pair;
+struct update;
 
 struct run {
     /* Set before the first job. */
@@ -25,9 +28,13 @@ struct run {
     struct archive_round *round;    /* NULL: it is no replication */
     struct incremental incremental;
     bool deletes, is_dry, compares_all;
-    bool only_adds; /* see recovery.h */
-    /* May keep a level's last name from being copied or removed; may be NULL. */
-    void (*filter)(struct run *run, struct run_level *level);
+    bool only_adds;        /* see recovery.h */
+    int64_t as_of_ms;      /* the moment that the source shows; 0: unknown */
+    int64_t previous_ms;   /* likewise of the target, if that is a backup */
+    int64_t recovered_ms;  /* when the source's cluster was last recovered; 0: never */
+    struct update *update; /* NULL: without --update */
+    /* May amend a name of `dir`. False: the walk leaves it out. May be NULL. */
+    bool (*filter)(struct run *run, const struct run_pair *dir, struct run_pair *pair);
 
     uint64_t new_directories, keys; /* the main thread's */
     Gfs__Accounts *conflicts; /* likewise: accounts that the target has refused; may be NULL */
@@ -48,6 +55,13 @@ struct run_pair {
     /* Only with a common snapshot. */
     const struct baseline_node *base; /* of the source; may be NULL */
     bool is_same;                     /* they are known to have the same bytes */
+    /* Only with --update. */
+    bool is_exposed;     /* a directory above admits more users in the target than in the source */
+    bool is_moved;       /* the target's has been given the name of another since the recovery */
+    bool is_outdated;    /* the target has been updated from a later copy */
+    bool keeps_path;     /* it is deferred only because the target has got it since the listing */
+    uint64_t bucket;     /* the target's versioned bucket that it is in; 0: none */
+    size_t bucket_bytes; /* the length of its path */
 };
 
 /* The names of a directory in both trees, in byte order. */
@@ -62,6 +76,8 @@ void run_level_init(struct run_level *level, struct run *run, const struct run_p
                     const struct tree_names *names);
 void run_level_release(struct run_level *level);
 struct run_pair run_top(const struct run *run);
+/* Gives the source the target's attributes and policies, so that those stay. */
+void run_keep_target_attrs(const struct run_pair *pair);
 
 /* Refuses a target with files that is not a copy of the source. had_origin: what it is one of. */
 bool run_check_target(struct run *run, const char *had_origin);

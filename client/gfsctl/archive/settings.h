@@ -8,6 +8,11 @@
 
 /* If the source's could admit more users, gives it the target's owner, mode and ACLs, and warns. */
 void permissions_keep(struct run *run, const struct run_pair *pair);
+bool permissions_is_acl(const char *xattr_name);
+/* Whether the owner, group, mode and ACL of `a` give some user more than those of `b`. */
+bool permissions_admit_more(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b);
+/* Gives the source the target's owner, and permissions that are no wider than either side's. */
+void permissions_merge(const struct run_pair *pair);
 
 /* buckets: a restore does not change the settings of a bucket that exists. */
 
@@ -20,6 +25,10 @@ bool buckets_set_dir_attrs(const struct run *run, const struct run_pair *dir, ui
 void buckets_warn_of_sharing(const struct run *run, const struct run_pair *dir);
 /* Amends the source of a restore, so that it opens no object that was closed since. */
 void buckets_keep_restrictions(const struct run *run, const struct run_pair *file);
+/* Whether the S3 settings of a bucket or object `a` may admit more than those of `b`. */
+bool buckets_admit_more(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b);
+/* Gives `merged` S3 settings that admit no more, and keep no less, than either side's. */
+void buckets_merge(const struct run_pair *pair, Gfs__ArchiveEntry *merged);
 
 /* policies: what a directory itself sets. */
 
@@ -29,6 +38,11 @@ bool policies_keep_retention(const struct run_pair *dir);
 /* In a restore, likewise those of its policies that may keep files safer. Warns if they differed.
  */
 void policies_keep_safety(const struct run *run, const struct run_pair *dir);
+/* Gives the source the target's policies, except where its own are safer. Returns whether they
+ * differed. */
+bool policies_merge(const struct run_pair *dir);
+/* Gives the source those of the target that each side of a pair has for itself. */
+void policies_keep_own(const struct run_pair *dir);
 /* Gives the target the source's, even if its cluster cannot meet them now. Prints the failure. */
 bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas);
 

@@ -33,19 +33,18 @@ static enum gfs_err try_lock(struct staging *staging, struct gfs *fs, const char
 }
 
 /* Where users may write to the root, one of them could have made the directory. */
-static bool make_private_dir(const struct staging *staging)
+bool staging_make_private_dir(const struct ctl *ctl, const char *path)
 {
-    const struct ctl *ctl = staging->run->target.ctl;
     struct gfs_inode_attr attr = {.struct_size = sizeof attr};
-    enum gfs_err err = gfs_mkdir_at(ctl->fs, 0, staging->path, S_IRWXU, 0, &attr, &ARCHIVE_RESTORE);
+    enum gfs_err err = gfs_mkdir_at(ctl->fs, 0, path, S_IRWXU, 0, &attr, &ARCHIVE_RESTORE);
     if (err == GFS_ERR_EXISTS) {
-        err = gfs_stat_inode(ctl->fs, staging->path, NULL, &attr);
+        err = gfs_stat_inode(ctl->fs, path, NULL, &attr);
     }
     Gfs__ArchiveAttrs attrs = GFS__ARCHIVE_ATTRS__INIT;
     attrs.mode = S_IFDIR | S_IRWXU;
     attrs.mtime_ms = attrs.atime_ms = attr.mtime_s * 1000;
     return data_check(ctl, err) &&
-           data_check(ctl, archive_call_set(ctl->fs, staging->path, attr.inode, &attrs));
+           data_check(ctl, archive_call_set(ctl->fs, path, attr.inode, &attrs));
 }
 
 /* A default retention of the root would freeze the partial files. */
@@ -74,10 +73,10 @@ bool staging_open(struct staging *staging, struct run *run)
     staging->run = run;
     staging->path = staging_path(run->target.path);
     if (run->round != NULL) { /* its claim keeps others out, and no default retention applies */
-        return make_private_dir(staging);
+        return staging_make_private_dir(ctl, staging->path);
     }
     for (unsigned i = 0; i < LOCK_TRIES; i++) {
-        if (ctl_is_over(ctl) || !make_private_dir(staging)) {
+        if (ctl_is_over(ctl) || !staging_make_private_dir(ctl, staging->path)) {
             return false;
         }
         char *path = ctl_join(staging->path, "lock");

@@ -24,6 +24,8 @@ char *staging_make(const struct staging *staging, const struct run_pair *pair, u
 bool staging_remove(const struct staging *staging);
 void staging_close(struct staging *staging);
 
+/* Makes a directory that only administrators can enter, or closes one that exists. */
+bool staging_make_private_dir(const struct ctl *ctl, const char *path);
 /* Whether the target's chunks are of use for a copy of the source. */
 bool staging_can_reuse(const struct run_pair *pair);
 

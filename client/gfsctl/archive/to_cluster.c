@@ -17,6 +17,7 @@
 #include "place.h"
 #include "recovery.h"
 #include "settings.h"
+#include "update.h"
 
 /* A file with several names. */
 struct linked {
@@ -226,6 +227,23 @@ static void visit_entries(struct walk *walk, const struct run_pair *dir, uint64_
     run_level_release(&level);
 }
 
+/* Last, because the place of an earlier version may have come from the source too. */
+static void visit_deferred(struct walk *walk)
+{
+    struct run *run = walk->run;
+    run->filter = NULL;
+    for (size_t i = 0; i < run->update->deferred_count && !ctl_is_over(run->ctl); i++) {
+        struct run_pair *pair = &run->update->deferred[i];
+        uint64_t dir = 0;
+        if (update_find_place(run, pair, &dir)) {
+            Gfs__ArchiveEntry *target = pair->target;
+            visit(walk, pair, dir);
+            jobs_wait(run->tally.jobs);
+            entry_free(target);
+        }
+    }
+}
+
 /* ---- the beginning and the end ---- */
 
 static bool check_target(struct run *run)
@@ -238,6 +256,9 @@ static bool check_target(struct run *run)
         (paths_inside(source->path, target->path) || paths_inside(target->path, source->path))) {
         return ctl_fail(run->ctl, "%s and %s overlap in the same cluster", source->path,
                         target->path) == CTL_OK;
+    }
+    if (run->update != NULL) {
+        return update_begin(run);
     }
     if (target->top == NULL) {
         policies_keep_safety(run, &(struct run_pair){.source = source->top});
@@ -266,14 +287,21 @@ static void mark_top(struct run *run, bool is_end)
     entry_set_xattr(wanted, RUN_ORIGIN_XATTR, is_complete && run->is_restore ? NULL : run->origin,
                     strlen(run->origin));
     entry_set_xattr(wanted, RUN_INCOMPLETE_XATTR, is_complete ? NULL : "1", 1);
-    bool has_marks = run->has_marks || (is_complete && !run->is_restore && !run->keeps_unmarked);
-    entry_set_xattr(wanted, MARKS_XATTR, has_marks ? "1" : NULL, 1);
+    entry_set_xattr(wanted, MARKS_XATTR, NULL, 0);
+    if (run->has_marks || (is_complete && !run->is_restore && !run->keeps_unmarked)) {
+        marks_set_moment(wanted, is_end ? run->as_of_ms : run->previous_ms);
+    }
 }
 
-/* A quota of the root would also count the partial files, so it is off meanwhile. */
+/* A quota of the root would also count the partial files, so it is off meanwhile. After
+ * --update the target is no copy, and may be the only side that knows the quota. */
 static bool set_top(struct run *run, bool is_end)
 {
-    mark_top(run, is_end);
+    if (run->update == NULL) {
+        mark_top(run, is_end);
+    } else if (is_end) {
+        update_mark_top(run);
+    }
     if (!tree_open_live(&run->target)) {
         return false;
     }
@@ -281,7 +309,8 @@ static bool set_top(struct run *run, bool is_end)
     if (top.target == NULL) {
         return ctl_fail(run->ctl, "%s: was removed meanwhile", top.to) == CTL_OK;
     }
-    return policies_copy(run->target.ctl, &top, is_end || top.target->inode != TREE_ROOT_INODE) &&
+    bool has_quotas = is_end || run->update != NULL || top.target->inode != TREE_ROOT_INODE;
+    return policies_copy(run->target.ctl, &top, has_quotas) &&
            buckets_set_dir_attrs(run, &top, top.target->inode);
 }
 
@@ -311,14 +340,20 @@ static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
 bool to_cluster_run(struct run *run)
 {
     struct walk walk = {.run = run};
+    struct update update = {0};
     Gfs__AccessKeysReply *keys = NULL;
+    run->update = ctl_has(run->ctl, CTL_OPTION_UPDATE) ? &update : NULL;
     bool is_done = check_target(run) && cipher_check_cluster(run) && keys_load(run, &keys) &&
                    (run->is_dry || begin(&walk)) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, place_run_job, run);
     if (is_done) {
-        const struct run_pair top = run_top(run);
+        struct run_pair top = run->update != NULL ? update.top : run_top(run);
+        top.target = run->target.top; /* begin has read it again */
         buckets_warn_of_sharing(run, &top);
         visit_entries(&walk, &top, top.target != NULL ? top.target->inode : 0);
+        if (run->update != NULL) {
+            visit_deferred(&walk);
+        }
         run_end_jobs(run);
         is_done = !ctl_is_over(run->ctl) && (run->is_dry || finish(&walk, keys));
     }
@@ -329,5 +364,7 @@ bool to_cluster_run(struct run *run)
     tdestroy(walk.sources, free);
     tdestroy(walk.targets, free);
     entry_free(keys);
+    update_release(&update);
+    run->update = NULL;
     return is_done;
 }

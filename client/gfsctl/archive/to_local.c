@@ -296,6 +296,7 @@ static bool commit(struct backup *backup, Gfs__ArchiveHead *head)
             backup->base != 0 ? run->target.head->compact_bytes : backup->manifest.size_bytes;
     }
     head->accounts = run->accounts;
+    head->as_of_ms = run->as_of_ms;
     if (!tree_confirm(&run->source) || !manifest_commit(&backup->manifest, head)) {
         return false;
     }

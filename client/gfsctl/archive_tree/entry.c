@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "common/objects/objects.h"
 #include "common/pack/pack.h"
 
 ProtobufCBinaryData entry_pack(const void *msg)
@@ -169,7 +168,7 @@ void entry_set_xattr(Gfs__ArchiveEntry *entry, const char *name, const void *val
     entry_sort_xattrs(entry);
 }
 
-void entry_fix_identity(Gfs__ArchiveEntry *entry)
+struct version_id entry_fix_identity(Gfs__ArchiveEntry *entry)
 {
     const Gfs__ArchiveAttrs *attrs = entry->attrs;
     int64_t rest_ms = (attrs->mtime_ms % 1000 + 1000) % 1000;
@@ -193,4 +192,5 @@ void entry_fix_identity(Gfs__ArchiveEntry *entry)
         free(packed.data);
     }
     entry_free(former);
+    return identity.id;
 }

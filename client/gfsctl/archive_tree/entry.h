@@ -4,6 +4,7 @@
 
 #include "client/gfsctl/tree/tree.h"
 #include "client/lib/archive/archive_calls.h"
+#include "common/objects/objects.h"
 
 #define ENTRY_ID_BYTES      16U
 #define ENTRY_ID_TEXT_BYTES (2 * ENTRY_ID_BYTES + 1)
@@ -48,8 +49,9 @@ ProtobufCBinaryData entry_xattr(const Gfs__ArchiveEntry *entry, const char *name
 void entry_set_xattr(Gfs__ArchiveEntry *entry, const char *name, const void *value,
                      size_t len_bytes);
 void entry_sort_xattrs(Gfs__ArchiveEntry *entry);
-/* An ETag and a version id that derive from the inode's number are written into its record. */
-void entry_fix_identity(Gfs__ArchiveEntry *entry);
+/* An ETag and a version id that derive from the inode's number are written into its record.
+ * Returns the id. */
+struct version_id entry_fix_identity(Gfs__ArchiveEntry *entry);
 /* Another cluster or an archive must not lead a copy out of its directory. */
 bool entry_is_name(ProtobufCBinaryData name);
 

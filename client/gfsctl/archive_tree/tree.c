@@ -197,6 +197,22 @@ Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t i
     return entry;
 }
 
+char *tree_find_xattr(const struct tree *tree, const char *name)
+{
+    char *path = ctl_join(tree->path, "");
+    char *value = NULL, *text = NULL;
+    for (char *slash; text == NULL && (slash = strrchr(path, '/')) != NULL;) {
+        *slash = '\0';
+        if (gfs_getxattr_at(tree->ctl->fs, 0, *path ? path : "/", name, &value, &(size_t){0},
+                            NULL) == GFS_OK) {
+            text = ctl_format("%s", value);
+        }
+    }
+    gfs_free(value);
+    free(path);
+    return text;
+}
+
 static bool is_staging(const Gfs__ArchiveEntry *entry)
 {
     size_t at = strlen(TREE_STAGING_PREFIX);
