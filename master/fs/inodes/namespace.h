@@ -119,9 +119,7 @@ struct ns_origin {
     bool keeps_unknown; /* chunks in no file may be lost data: do not delete them */
     uint64_t recovery;  /* a random id; 0: none */
     bool is_unfinished; /* archives, mirrors and standbys may have what it has lost */
-    /* Changes between these times may be lost. ns_begin_again sets the first: to as_of_ms, or to
-     * that of an earlier recovery that is still unfinished. */
-    int64_t lost_from_ms, lost_until_ms;
+    int64_t lost_from_ms, lost_until_ms; /* of the lost changes; ns_begin_again sets the first */
 };
 /* For a restored or rebuilt namespace: moves its ids far past any that the lost master may have
  * given out. TOO_LARGE: there are none left. */

@@ -156,6 +156,7 @@ enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin
         ns->handle_ids.next += BEGIN_AGAIN_HANDLES;
         ns->inode_ids.limit = ns->inode_ids.next;
         ns->handle_ids.limit = ns->handle_ids.next;
+        /* What an unfinished recovery has lost is still missing. */
         int64_t from_ms = ns->origin.is_unfinished ? ns->origin.lost_from_ms : origin->as_of_ms;
         ns->origin = *origin;
         ns->origin.lost_from_ms = from_ms;
