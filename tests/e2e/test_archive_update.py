@@ -3,6 +3,7 @@
 import datetime
 import json
 import os
+import stat
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from archives import gfs
 from company import becomes, code_of
 from pairs import Pair
 from test_recovery_copies import files, put, remember, sides  # noqa: F401
+from waiting import wait_until
 
 # flake8: noqa: F811
 ARCHIVE = "mirror", "--archive", "--passphrase-file", "pass"
@@ -23,6 +25,7 @@ class Copy:
     def __init__(self, sides, kind):
         self.a, self.b = sides
         self.a.ok("mkdir", "-p", "/d")
+        self.a.ok("set", "session_timeout_ms", "3000")  # locks wait so long after a restore
         self.place = "archive" if kind == "local" else f"gfs://{self.b.master.addr}/d"
         self.pair = Pair(sides, "/d").start() if kind == "standby" else None
 
@@ -64,7 +67,7 @@ def state(side, top="/d"):
             found[path] = [st.st_mode, st.st_uid, st.st_gid,
                            {name: fs.getxattr(path, name) for name in fs.listxattr(path)
                             if name not in ("trusted.gfs.backup-of", "user.mark")}]
-            if side.ctl("test", "-d", path).code == 0:
+            if stat.S_ISDIR(st.st_mode):
                 found[path].append(side.ok("policy", "get", path).text)
             else:
                 found[path] += [fs.read(path), st.st_nlink, side.ok("retention", "get", path).text]
@@ -217,15 +220,17 @@ def test_the_first_backup_after_a_recovery_compares_contents(sides, kind):
     a = copy.a
     put(a, pages="monday.")
     copy.take()
+    wait_until(lambda: a.json("df")["files"] == 1, "no snapshot shares the chunk")
     lose = remember(a, "restore")
     with gfs.connect(a.master.addr, credential=a.admin) as fs, fs.open("/d/pages", "r+b") as file:
         file.write(b"tuesday")
     lose()
+    assert a.get_bytes("/d/pages") == b"tuesday"
     a.ctl(*ARCHIVE, "gfs:/d", "archive")  # it only adds, so it does not count
     a.ok("rollback", "finish")
     copy.take()
     kept = Path("archive/pages").read_bytes() if kind == "local" else copy.b.get_bytes("/d/pages")
-    assert kept == a.get_bytes("/d/pages") == b"tuesday"
+    assert kept == b"tuesday"
 
 
 # ---- buckets ----
