@@ -166,7 +166,8 @@ def test_a_policy_follows_chown_and_explains_a_bucket_of_root(site):
     s3.delete_object(Bucket=bucket, Key="k")
     assert [one["Key"] for one in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["dir/new"]
     assert str(site.json("stat", f"/buckets/{bucket}/dir/new")["uid"]) == uid_of(site, heir)
-    assert "yes: the policy" in site.ok("readers", "--bin", BIN, f"/buckets/{bucket}/dir/new", user).text
+    said = site.ok("readers", "--bin", BIN, f"/buckets/{bucket}/dir/new", user)
+    assert "yes: the policy" in said.text
     assert code_of(site.owner.get_object, Bucket=bucket, Key="dir/new") == "AccessDenied"
 
     bucket = unique("bucket")

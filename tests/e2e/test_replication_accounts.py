@@ -209,8 +209,9 @@ def test_a_standby_of_the_root_adds_nothing_that_grants(sides):
         a.token("boss", "--groups", "hr")
         Pair(sides, "/").start("--force")
         allow = DENY.replace("Deny", "Allow").encode()
-        for result in (b.ctl("token", "create", "ann", "--groups", "hr"), b.ctl("group", "add", "hr"),
-                       b.ctl("token", "create", "ann", "--uid", "4000"), add_provider(b, other, "x"),
+        for result in (b.ctl("token", "create", "ann", "--groups", "hr"),
+                       b.ctl("token", "create", "ann", "--uid", "4000"),
+                       b.ctl("group", "add", "hr"), add_provider(b, other, "x"),
                        b.ctl("user", "add", "ann", "--provider", "corp", "--subject", "mallory"),
                        b.ctl("s3", "policy", "add", "all", "-", stdin=allow)):
             assert "primary's cluster" in result.err, result

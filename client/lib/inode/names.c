@@ -6,6 +6,9 @@
 #include "attrs.h"
 #include "inode.pb-c.h"
 
+const struct gfs_call INODE_PLAIN = {.struct_size = sizeof(INODE_PLAIN),
+                                     .flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_NO_SESSION};
+
 struct name_op {
     struct operation op;
     union {

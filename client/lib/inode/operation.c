@@ -15,9 +15,6 @@
 #define OPERATION_SHOWN_BYTES  400 /* of a path in an error text */
 #define OPERATION_PAUSE_MS     100U
 
-const struct gfs_call INODE_PLAIN = {.struct_size = sizeof(INODE_PLAIN),
-                                     .flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_NO_SESSION};
-
 struct operation_block {
     struct operation_block *next;
     _Alignas(max_align_t) uint8_t data[];

@@ -452,11 +452,6 @@ void access_assume(struct request *request, const struct bucket *bucket, enum ac
     }
 }
 
-bool access_is_by_policy(const struct request *request)
-{
-    return request->call.caller == &request->granted;
-}
-
 enum s3_err access_check(struct request *request, const struct access_query *query)
 {
     struct access_verdict verdict = access_decide(request, query);

@@ -31,9 +31,6 @@ bool access_is_invited(struct request *request, const char *bucket,
 /* Sets the caller of request->call. `policy` is that of the verdict. */
 void access_assume(struct request *request, const struct bucket *bucket, enum access_role role,
                    const char *policy);
-/* Whether the request acts for the owner of its bucket because of a named policy. It then gains
- * nothing that would outlast the policy: what it writes is the owner's. */
-bool access_is_by_policy(const struct request *request);
 /* Whether a named policy allows the request's action. */
 bool access_is_granted(struct request *request);
 /* Both: ACCESS_DENIED, or the request's further calls have a role that allows the action. */

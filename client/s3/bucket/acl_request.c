@@ -5,8 +5,6 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "access.h"
-
 static const char *const GROUP_URIS[ACL_GRANTEE_COUNT] = {
     [ACL_TO_ALL_USERS] = "http://acs.amazonaws.com/groups/global/AllUsers",
     [ACL_TO_AUTHENTICATED_USERS] = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers",
@@ -29,7 +27,7 @@ static const struct {
 /* Under a named policy users act for the owner, so their own id stands for the owner's. */
 static bool means_owner(const struct request *request, uint64_t uid)
 {
-    return access_is_by_policy(request) && uid == request->principal.caller.uid;
+    return request_is_by_policy(request) && uid == request->principal.caller.uid;
 }
 
 /* `type` is id, uri or emailAddress, in any case. */

@@ -24,7 +24,7 @@ enum s3_err file_acl_for_upload(struct request *request, const struct fields *fi
     const char *canned = acl_request_canned(request, fields);
     bool is_handed_over = canned != NULL && strcmp(canned, "bucket-owner-full-control") == 0;
     uint32_t file_uid = request->call.caller->uid;
-    bool is_writers = request->principal.user != NULL && !access_is_by_policy(request);
+    bool is_writers = request->principal.user != NULL && !request_is_by_policy(request);
     uint32_t owner_uid = is_writers ? request->principal.caller.uid : file_uid;
     if (is_writers && is_handed_over && ownership == BUCKET_OWNER_PREFERRED) {
         owner_uid = bucket->uid;
@@ -37,7 +37,7 @@ enum s3_err file_acl_for_upload(struct request *request, const struct fields *fi
     if (ownership == BUCKET_OWNER_ENFORCED) {
         /* Some clients send `private` with every upload. From the owner it changes nothing. */
         bool is_owners = canned != NULL && strcmp(canned, "private") == 0 &&
-                         (bucket_is_owner(request, bucket) || access_is_by_policy(request));
+                         (bucket_is_owner(request, bucket) || request_is_by_policy(request));
         if (acl != NULL && !is_handed_over && !is_owners) {
             return S3_ERR_ACL_NOT_SUPPORTED;
         }

@@ -116,7 +116,7 @@ enum s3_err object_lock_end_grace(struct request *request, struct gfs_inode_attr
         return S3_OK;
     }
     const struct gfs_caller *caller = request->call.caller;
-    if (!access_is_by_policy(request)) {
+    if (!request_is_by_policy(request)) {
         access_assume(request, request->bucket, ACCESS_AS_OWNER, NULL);
     }
     enum gfs_err err = gfs_setattr_at(request->gateway->fs, inout_attr->inode, "", inout_attr,

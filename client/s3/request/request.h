@@ -222,4 +222,11 @@ void response_stream(struct request *request, uint64_t len_bytes, response_sourc
                      void *arg);
 void response_drop_body(struct request *request);
 
+/* Whether the request acts for the owner of its bucket because of a named policy. It then gains
+ * nothing that would outlast the policy: what it writes is the owner's. */
+static inline bool request_is_by_policy(const struct request *request)
+{
+    return request->call.caller == &request->granted;
+}
+
 #endif

@@ -8,6 +8,7 @@
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers.h"
 #include "master/cluster/servers/servers_module.h"
+#include "service_removed.h"
 
 /* ---- calls to chunkservers ----------------------------------------------------------------- */
 
@@ -352,7 +353,7 @@ static void resume(struct op *take_op, const struct lease_effect *answer)
 {
     enum gfs_err refusal = pipeline_check_waiter(take_op);
     if (refusal != GFS_OK) { /* the scan that ends such leases saw only the earlier ones */
-        service_removed_look_again(take_op->service);
+        module_removed(take_op->service)->again = true;
     }
     take_op->leased(take_op, refusal != GFS_OK ? refusal : answer->err, &answer->grant);
 }

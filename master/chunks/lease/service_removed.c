@@ -17,22 +17,10 @@
 #include "common/process/process.h"
 #include "lease.h"
 #include "lease_module.h"
+#include "service_removed.h"
 
 #define REMOVED_LOOK        2000u /* leases in one tick */
 #define REMOVED_SETTLES_MAX 64u   /* rounds at once */
-#define REMOVED_CHANGED_MAX 128u
-
-struct service_removed {
-    uint64_t seen;     /* removals, when the leases were collected */
-    uint64_t *handles; /* of the leases that are looked through */
-    size_t count, next;
-    uint32_t settling;
-    bool again; /* not all could be ended */
-    /* Roots of trees whose permissions changed. The first `covered` changed before the leases were
-     * collected. */
-    uint64_t changed[REMOVED_CHANGED_MAX];
-    size_t changed_count, covered;
-};
 
 /* A round's waiter: an op without a request. */
 struct removed_lease {

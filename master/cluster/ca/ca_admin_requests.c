@@ -158,6 +158,7 @@ static enum gfs_err apply_token_create(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
+    assert(msg->subject != NULL);
     ca_token_id(msg->secret_hash.data, id);
     service_event(op->service, EVENT_TOKEN_CREATED, "token=%s role=%s name=%s by=%s", id,
                   auth_role_name((enum auth_role)msg->subject->role), msg->subject->name,

@@ -1,4 +1,5 @@
-#include "attrs_record.h"
+/* Copies the attributes that every inode has, to and from its record and to a snapshot. Layer 5. */
+#include "record.h"
 
 #include "attrs.h"
 

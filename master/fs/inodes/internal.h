@@ -5,7 +5,6 @@
 #ifndef MASTER_FS_INODES_INTERNAL_H
 #define MASTER_FS_INODES_INTERNAL_H
 
-#include "attrs_record.h"
 #include "entries.h"
 #include "inode.h"
 #include "inodes.h"

@@ -42,5 +42,8 @@ bool ns_next_parent_below(const struct namespace *ns, const struct inode *inode,
                           uint32_t *inout_at, const struct inode **ret_dir);
 /* The directory that the entry is in; NULL: none. */
 const struct inode *ns_dentry_dir(const struct namespace *ns, const struct dentry *dentry);
+/* ns_path for each of a file's names. 0: there are no more. SIZE_MAX: this one was removed. */
+size_t ns_nth_path(const struct namespace *ns, const struct inode *inode, uint32_t nth,
+                   void *ret_path, size_t cap);
 
 #endif

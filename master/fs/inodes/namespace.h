@@ -194,9 +194,6 @@ bool ns_resolved_has_name(const struct ns_resolved *at);
 /* The inode's path, from the root or from the top of what was removed. Returns its length in bytes;
  * writes it when that is at most `cap`. */
 size_t ns_path(const struct namespace *ns, const struct inode *inode, void *ret_path, size_t cap);
-/* The same for each of a file's names. 0: there are no more. SIZE_MAX: this one was removed. */
-size_t ns_nth_path(const struct namespace *ns, const struct inode *inode, uint32_t nth,
-                   void *ret_path, size_t cap);
 /* A directory with entries. */
 bool ns_is_populated(const struct inode *inode);
 /* The entry of a directory that has exactly one; otherwise NULL. */

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "attrs_record.h"
 #include "entries.h"
 #include "link_table.h"
 #include "pending_table.h"

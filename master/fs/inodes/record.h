@@ -61,4 +61,15 @@ void record_put_history(const struct namespace *ns, struct changes *changes);
 void record_put_past(const struct past *past, struct changes *changes);
 void record_delete_past(const struct past *past, struct changes *changes);
 
+/* ---- attrs_record.c: the attributes that every inode has ---- */
+/* The record borrows the ACL. */
+void attrs_to_record(const struct namespace *ns, const struct inode *inode,
+                     Gfs__InodeRecord *record);
+/* Checks mode and times. */
+bool attrs_record_is_sane(const Gfs__InodeRecord *record);
+/* Sets mode and times. REQUIRES: attrs_record_is_sane. */
+void attrs_from_record(struct inode *inode, const Gfs__InodeRecord *record);
+/* Gives a new inode the attributes of another, except the rare ones. */
+void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *from);
+
 #endif
