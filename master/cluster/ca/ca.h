@@ -39,6 +39,7 @@ struct ca_step {
     int64_t now_s;
     uint64_t uptime_ms; /* monotonic */
     int64_t grace_s;    /* how long an expired credential may be renewed */
+    bool dates_names;   /* the format allows CaName.changed_s */
     struct changes *changes;
     char *detail; /* AUTH_DETAIL_BYTES */
 };

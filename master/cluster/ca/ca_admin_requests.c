@@ -118,6 +118,10 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     }
     err = issuer_reply_with_status(&call, status);
     op->reply = call.reply;
+    for (size_t i = 0; err == GFS_OK && i < status.n_names; i++) {
+        /* Names are copied between clusters, and older masters refuse unknown fields. */
+        ((const Gfs__CaStatus *)op->reply)->names[i]->changed_s = 0;
+    }
     for (size_t i = 0; err == GFS_OK && i < status.n_credentials; i++) {
         Gfs__CaCredential *copy = ((const Gfs__CaStatus *)op->reply)->credentials[i];
         copy->awaited = ca_awaits(&call.step, copy);
@@ -194,6 +198,7 @@ static enum gfs_err apply_set_names(struct op *op, struct request *request)
     const Gfs__CaSetNamesRequest *msg = request->msg;
     struct issuer_call call;
     enum gfs_err err = service_ca_begin(op, &call);
+    call.step.dates_names = ns_format_number(op->ns) >= RECORD_FORMAT_5;
     bool follows =
         service_is_whole_standby(op->service) && !request_is_exempt(request, EXEMPT_STANDBY);
     for (size_t i = 0; err == GFS_OK && follows && i < msg->n_names; i++) {

@@ -1,5 +1,6 @@
 /* After a restore: what the metadata copies say about the time since the backup. They come in any
- * order, and some are outdated, so a record is only ever added, used up or revoked. */
+ * order, and some are outdated, so a record is only ever added, used up, revoked, or replaced by
+ * one with a later time. */
 #include "ca_impl.h"
 
 static enum gfs_err add(const struct ca_step *step, enum ca_kind kind, const void *record)
@@ -34,10 +35,12 @@ static enum gfs_err adopt_credential(const struct ca_step *step, const Gfs__CaCr
     return err == GFS_OK ? ca_publish(step, *ca_state(step->ca)) : err;
 }
 
-/* Credentials with its id are in use, so no new user or group may get that. */
+/* Credentials with its id are in use, so no new user or group may get that. A user's later groups
+ * may have a Deny. */
 static enum gfs_err adopt_name(const struct ca_step *step, const Gfs__CaName *later)
 {
-    if (ca_find(step->ca, CA_NAMES, later->name) != NULL) {
+    const Gfs__CaName *known = ca_find(step->ca, CA_NAMES, later->name);
+    if (known != NULL && known->changed_s >= later->changed_s) {
         return GFS_OK;
     }
     Gfs__CaState state = *ca_state(step->ca);

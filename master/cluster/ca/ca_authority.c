@@ -85,6 +85,21 @@ enum gfs_err ca_configure(const struct ca_step *step, uint64_t lifetime_s, const
     return ca_publish(step, state);
 }
 
+/* The time tells a restore which of two records is the later one. */
+static enum gfs_err put_name(const struct ca_step *step, Gfs__CaName name)
+{
+    const Gfs__CaName *known = ca_find(step->ca, CA_NAMES, name.name);
+    name.changed_s = known != NULL ? known->changed_s : 0;
+    bool differs = known != NULL && (known->id != name.id || known->n_gids != name.n_gids);
+    for (size_t i = 0; known != NULL && !differs && i < name.n_gids; i++) {
+        differs = known->gids[i] != name.gids[i];
+    }
+    if (differs && step->dates_names) {
+        name.changed_s = step->now_s > name.changed_s ? step->now_s : name.changed_s + 1;
+    }
+    return ca_put(step, CA_NAMES, &name);
+}
+
 enum gfs_err ca_set_names(const struct ca_step *step, const Gfs__CaSetNamesRequest *request)
 {
     Gfs__CaState state = *ca_state(step->ca);
@@ -105,7 +120,7 @@ enum gfs_err ca_set_names(const struct ca_step *step, const Gfs__CaSetNamesReque
         err = ca_put(step, CA_STATE, &state);
     }
     for (size_t i = 0; err == GFS_OK && i < request->n_names; i++) {
-        err = ca_put(step, CA_NAMES, request->names[i]);
+        err = put_name(step, *request->names[i]);
     }
     return err;
 }
