@@ -171,14 +171,16 @@ static Gfs__Account *describe(struct op *op, const struct signin_step *step, con
 }
 
 /* Advances to the next id; false: there is none. Each user and group with a record has a name. */
-static bool advance(const struct signin_step *step, bool as_stored,
+static bool advance(const struct signin_step *step, const Gfs__AccountsRequest *msg,
                     char inout_id[ACCOUNT_ID_BYTES + 1])
 {
     enum account_kind kind = (enum account_kind)inout_id[0];
     const char *next = NULL;
-    if (as_stored || (kind != ACCOUNT_USER && kind != ACCOUNT_GROUP)) {
-        const Gfs__Account *found =
-            (as_stored ? accounts_stored_after : accounts_after)(step->accounts, inout_id);
+    if (msg->as_stored || (kind != ACCOUNT_USER && kind != ACCOUNT_GROUP)) {
+        const Gfs__Account *found = !msg->as_stored ? accounts_after(step->accounts, inout_id)
+                                    : msg->for_standby
+                                        ? accounts_copied_after(step->accounts, inout_id)
+                                        : accounts_stored_after(step->accounts, inout_id);
         return found != NULL &&
                account_id(inout_id, (enum account_kind)found->id[0], found->id + 1) != NULL;
     }
@@ -231,7 +233,7 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     size_t bytes = 0;
     reply->has_removed_keys = msg->for_standby && key_table_notes_removals(op->service);
     COPY_TEXT(id, msg->after);
-    for (size_t count = 1; advance(&step, msg->as_stored, id); count++) {
+    for (size_t count = 1; advance(&step, msg, id); count++) {
         const Gfs__Account *stored = accounts_stored(step.accounts, id);
         Gfs__Account *one = !msg->as_stored               ? describe(op, &step, id)
                             : is_copied(msg, top, stored) ? service_signin_copy(op, stored)

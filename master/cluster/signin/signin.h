@@ -64,8 +64,10 @@ signin_draft_fn signin_add_provider, signin_remove_provider, signin_add_group, s
  */
 bool signin_has_stale_members(const struct signin_step *step, const Gfs__Account *provider,
                               const Gfs__Account *changed_group);
-/* The number that ends all sign-ins of a provider. */
-uint32_t signin_next_generation(const struct accounts *accounts);
+/* Whether sign-ins under the settings `a` may go on under `b`. */
+bool signin_admits_the_same(const Gfs__OidcProvider *a, const Gfs__OidcProvider *b);
+/* Ends all sign-ins with the provider. */
+void signin_end_generation(const struct signin_step *step, Gfs__Account *inout_provider);
 
 /* ---- signin_merge.c ---- */
 /* The record replaces the known one, except for later restrictions. */

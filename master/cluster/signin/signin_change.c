@@ -80,6 +80,18 @@ static bool may_widen(const struct edit *edit, const Gfs__AccountSetting *settin
     return !account->is_removed && !account_is_same(old, &same);
 }
 
+/* For a command that a standby accepts. If one that restricts nothing got a time, it would lift
+ * what the primary has restricted meanwhile, after a switch. */
+static bool only_repeats(const struct edit *edit, const Gfs__AccountSetting *setting,
+                         enum account_state state)
+{
+    if (setting->kind != SETTING_RECORD) {
+        return !accounts_only_restricts(edit->step->accounts, setting, state);
+    }
+    return !edit->account.is_removed &&
+           accounts_stored(edit->step->accounts, edit->account.id) != NULL;
+}
+
 static enum gfs_err save_setting(struct edit *edit, Gfs__AccountSetting setting,
                                  enum account_state state)
 {
@@ -97,7 +109,13 @@ static enum gfs_err save_setting(struct edit *edit, Gfs__AccountSetting setting,
     }
     struct account_draft draft;
     account_draft_init(&draft, &edit->account);
-    account_draft_change(&draft, &setting, state, edit->step->now_ms);
+    if (edit->step->is_standby && only_repeats(edit, &setting, state)) {
+        if (setting.kind != SETTING_RECORD) {
+            return GFS_OK;
+        }
+    } else {
+        account_draft_change(&draft, &setting, state, edit->step->now_ms);
+    }
     if (setting.kind == SETTING_POLICY && !account_is_whole(&draft.account)) {
         return INVALID("a user or group has at most %u policies", ACCOUNT_POLICIES_MAX);
     }
@@ -200,7 +218,7 @@ static enum gfs_err add_group(struct edit *edit)
     while (err == GFS_OK && (provider = accounts_after(accounts, ended.id)) != NULL) {
         COPY_TEXT(ended.id, provider->id);
         ended.account = *provider;
-        ended.account.number = signin_next_generation(accounts);
+        signin_end_generation(edit->step, &ended.account);
         err = signin_has_stale_members(edit->step, provider, &group.account) ? save(&ended) : err;
     }
     return err == GFS_OK ? save(&group) : err;

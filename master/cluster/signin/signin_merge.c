@@ -39,6 +39,12 @@ static bool restricts(const struct merge *merge, const Gfs__Account *account,
            accounts_only_restricts(merge->accounts, setting, state);
 }
 
+/* The primary's setting may replace a later one. A backup with that must not bring it back. */
+static int64_t overriding_ms(int64_t known_ms, int64_t other_ms)
+{
+    return other_ms > known_ms ? other_ms : known_ms + 1;
+}
+
 static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
 {
     const Gfs__Account *known = merge->known, *other = merge->other;
@@ -65,7 +71,7 @@ static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
     }
     /* Where both agree, the later time stays, or an older change would undo it. */
     if (state != account_state(known, &setting) || other_ms > known_ms) {
-        account_draft_set(&merge->result, &setting, state, other_ms);
+        account_draft_set(&merge->result, &setting, state, overriding_ms(known_ms, other_ms));
     }
 }
 
@@ -97,6 +103,29 @@ static bool refuses(const Gfs__Account *account)
                : account->id[0] == ACCOUNT_KEY && !account->is_removed;
 }
 
+/* What an administrator has set with SETTING_RECORD. The result may point to *ret_provider. */
+static Gfs__Account record_of(const Gfs__Account *account, Gfs__OidcProvider *ret_provider)
+{
+    Gfs__Account record = GFS__ACCOUNT__INIT;
+    record.alias = account->alias;
+    record.is_removed = account->is_removed;
+    record.gid = account->gid;
+    record.document = account->document;
+    if (account->provider != NULL) {
+        *ret_provider = *account->provider;
+        ret_provider->encrypted_secret.len = 0;
+        record.provider = ret_provider;
+    }
+    return record;
+}
+
+static bool has_same_record(const Gfs__Account *a, const Gfs__Account *b)
+{
+    Gfs__OidcProvider providers[2];
+    const Gfs__Account records[] = {record_of(a, &providers[0]), record_of(b, &providers[1])};
+    return account_is_same(&records[0], &records[1]);
+}
+
 static bool takes_record(const struct merge *merge, int64_t known_ms, int64_t other_ms)
 {
     const Gfs__Account *known = merge->known, *other = merge->other;
@@ -105,7 +134,15 @@ static bool takes_record(const struct merge *merge, int64_t known_ms, int64_t ot
                (known->claims == NULL || account_is_awaited(known) > account_is_awaited(other));
     }
     return other_ms > known_ms ||
-           ((merge->flags & SIGNIN_FROM_PRIMARY) && (refuses(other) || !refuses(known)));
+           ((merge->flags & SIGNIN_FROM_PRIMARY) && (refuses(other) || !refuses(known)) &&
+            !has_same_record(known, other));
+}
+
+/* The same token may sign in again after its provider has changed. */
+static bool is_later(const Gfs__AccountClaims *a, const Gfs__AccountClaims *b)
+{
+    int64_t a_ms = account_stated_ms(a), b_ms = account_stated_ms(b);
+    return a_ms != b_ms ? a_ms > b_ms : a->generation > b->generation;
 }
 
 static void merge_record(struct merge *merge)
@@ -113,14 +150,31 @@ static void merge_record(struct merge *merge)
     const Gfs__Account *known = merge->known, *other = merge->other;
     const Gfs__AccountSetting setting = account_setting(SETTING_RECORD, 0, "");
     Gfs__Account *result = &merge->result.account;
+    int64_t known_ms = account_setting_ms(known, &setting);
     int64_t other_ms = account_setting_ms(other, &setting);
-    if (takes_record(merge, account_setting_ms(known, &setting), other_ms)) {
+    if (takes_record(merge, known_ms, other_ms)) {
         account_draft_take_record(&merge->result, other);
-        account_draft_set(&merge->result, &setting, ACCOUNT_UNSET, other_ms);
+        account_draft_set(&merge->result, &setting, ACCOUNT_UNSET,
+                          other_ms == known_ms ? other_ms : overriding_ms(known_ms, other_ms));
     }
     if (known->claims != NULL && other->claims != NULL && strcmp(known->alias, other->alias) == 0) {
-        bool is_later = account_stated_ms(other->claims) > account_stated_ms(known->claims);
-        result->claims = is_later ? other->claims : known->claims;
+        result->claims = is_later(other->claims, known->claims) ? other->claims : known->claims;
+    }
+}
+
+/* Whichever settings of a provider stay, the sign-ins that either side has ended stay ended. */
+static void merge_generation(const struct signin_step *step, struct merge *merge)
+{
+    const Gfs__Account *known = merge->known, *other = merge->other;
+    Gfs__Account *result = &merge->result.account;
+    if (known->ended_ms == other->ended_ms) {
+        result->number = merge->flags & SIGNIN_FROM_PRIMARY ? other->number : result->number;
+        return;
+    }
+    result->number = known->number > other->number ? known->number : other->number;
+    if (result->number == known->number && !known->is_removed && !result->is_removed &&
+        !signin_admits_the_same(known->provider, result->provider)) {
+        signin_end_generation(step, result);
     }
 }
 
@@ -173,6 +227,10 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
     result->ended_ms = other->ended_ms > known.ended_ms ? other->ended_ms : known.ended_ms;
     result->tokens_from_s =
         other->tokens_from_s > known.tokens_from_s ? other->tokens_from_s : known.tokens_from_s;
+    if (stored != NULL && stored->id[0] == ACCOUNT_PROVIDER &&
+        !(flags & SIGNIN_ONLY_RESTRICTIONS)) {
+        merge_generation(step, &merge);
+    }
     bool is_needed = stored != NULL || result->is_disabled ||
                      result->n_left + result->n_policies > 0 ||
                      (result->claims != NULL && accounts_provider_of(step->accounts, result));

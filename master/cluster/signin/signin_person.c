@@ -16,6 +16,10 @@ static const char LATIN[] = "AAAAAAACEEEEIIIIDNOOOOO_OUUUUYTsaaaaaaaceeeeiiiidno
                             "AaAaAaCcCcCcCcDdDdEeEeEeEeEeGgGgGgGgHhHhIiIiIiIiIiIiJjKkkLlLlLlL"
                             "lLlNnNnNnnNnOoOoOoOoRrRrRrSsSsSsSsTtTtTtUuUuUuUuUuUuWwYyYZzZzZzs";
 
+static const char LACKS_GROUP[] = "it lacks the group that this cluster requires; ask an "
+                                  "administrator, who finds the group and its claim with gfsctl "
+                                  "oidc ls";
+
 struct draft {
     Gfs__Account person;
     Gfs__AccountClaims claims;
@@ -296,14 +300,11 @@ static bool is_superseded(const struct signin_step *step, const struct id_token 
 }
 
 /* Why the token's groups keep its person out; NULL: they do not. */
-static const char *check_groups(const struct signin_step *step, const Gfs__Account *provider,
-                                const struct draft *draft)
+static const char *check_groups(const struct signin_step *step, const struct draft *draft)
 {
     struct auth_ids ids = {.gid_count = 1, .gids = {draft->person.gid}};
-    if (!draft->has_required_group ||
-        accounts_has_left(step->accounts, &draft->person, provider->provider->required_group)) {
-        return "it lacks the group that this cluster requires; ask an administrator, who finds the "
-               "group and its claim with gfsctl oidc ls";
+    if (!draft->has_required_group) {
+        return LACKS_GROUP;
     }
     return draft->has_too_many || !accounts_set_groups(step->accounts, &draft->person, &ids)
                ? "its user would have more than 32 groups or 16 policies; ask an administrator"
@@ -337,14 +338,22 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
         draft.person.salt = (ProtobufCBinaryData){sizeof(step->random), (uint8_t *)step->random};
     }
     draft.person.claims = is_newest ? &draft.claims : known->claims;
-    why = why != NULL ? why : check_groups(step, token->provider, &draft);
+    why = why != NULL ? why : check_groups(step, &draft);
     draft.claims.is_excluded = why != NULL; /* which ends the person's earlier sessions */
+    /* Leaving is the account's state, not the token's, and ends with the next join. */
+    if (why == NULL && accounts_has_left(step->accounts, &draft.person,
+                                         token->provider->provider->required_group)) {
+        why = LACKS_GROUP;
+    }
     if (why == NULL && (draft.person.is_disabled || draft.person.claims->is_excluded)) {
         why = draft.person.is_disabled ? "its user is disabled; ask an administrator"
                                        : "a newer token of its user was refused; sign in again";
     }
-    if (why == NULL && token->issued_s < draft.person.tokens_from_s) {
-        return signin_refuse(step, token, "it is from before its user was disabled; sign in again");
+    if (token->issued_s < draft.person.tokens_from_s) { /* it must not renew the sign-in either */
+        return signin_refuse(step, token,
+                             why != NULL
+                                 ? why
+                                 : "it is from before its user was disabled; sign in again");
     }
     enum gfs_err err =
         is_newest && (why == NULL || known != NULL) ? signin_put(step, &draft.person) : GFS_OK;

@@ -46,7 +46,7 @@ static const Gfs__Account *next_stored(const struct accounts *accounts, const Gf
 
 /* ---- providers ---- */
 
-static bool admits_the_same(const Gfs__OidcProvider *a, const Gfs__OidcProvider *b)
+bool signin_admits_the_same(const Gfs__OidcProvider *a, const Gfs__OidcProvider *b)
 {
     for (size_t i = 0; i < a->n_client_ids; i++) {
         bool stays = false;
@@ -65,13 +65,22 @@ static bool admits_the_same(const Gfs__OidcProvider *a, const Gfs__OidcProvider 
 }
 
 /* Above that of any other, since the issuer may come back under another name. */
-uint32_t signin_next_generation(const struct accounts *accounts)
+static uint32_t next_generation(const struct accounts *accounts)
 {
     uint32_t next = 0;
     for (const Gfs__Account *one = NULL; (one = next_stored(accounts, one)) != NULL;) {
         next = one->number >= next ? one->number + 1 : next;
     }
     return next;
+}
+
+/* With the time in it, two clusters do not use one number for different changes. */
+void signin_end_generation(const struct signin_step *step, Gfs__Account *inout_provider)
+{
+    inout_provider->number =
+        (uint32_t)max_u64(next_generation(step->accounts), (uint64_t)step->ca.now_s);
+    inout_provider->ended_ms =
+        (int64_t)max_u64((uint64_t)inout_provider->ended_ms + 1, (uint64_t)step->now_ms);
 }
 
 static const char *check_settings(const Gfs__OidcProvider *provider, const char *issuer)
@@ -144,8 +153,10 @@ enum gfs_err signin_add_provider(const struct signin_step *step,
     if (!step->has_format_5 && (provider->has_secret || has_proxy || *provider->moved_to != '\0')) {
         return await_upgrade(step, "a client secret, a proxy or a new issuer");
     }
-    if (old == NULL || !admits_the_same(old->provider, provider)) {
-        inout_account->number = signin_next_generation(step->accounts);
+    if (accounts_stored(step->accounts, inout_account->id) == NULL) {
+        inout_account->number = next_generation(step->accounts);
+    } else if (old == NULL || !signin_admits_the_same(old->provider, provider)) {
+        signin_end_generation(step, inout_account);
     }
     return check_alias(step, inout_account, accounts_by_issuer(step->accounts, msg->value),
                        msg->value);
@@ -160,6 +171,7 @@ enum gfs_err signin_remove_provider(const struct signin_step *step,
     parts->provider.has_own_groups = inout_account->provider->has_own_groups;
     inout_account->provider = &parts->provider;
     inout_account->is_removed = true;
+    signin_end_generation(step, inout_account);
     return GFS_OK;
 }
 

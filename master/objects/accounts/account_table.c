@@ -83,6 +83,22 @@ const Gfs__Account *accounts_stored_after(const struct accounts *accounts, const
     return at < accounts->count ? accounts->sorted[ACCOUNTS_BY_ID][at] : NULL;
 }
 
+const Gfs__Account *accounts_copied_after(const struct accounts *accounts, const char *id)
+{
+    const char first_policy[] = {ACCOUNT_POLICY, '\0'},
+               past_policies[] = {ACCOUNT_POLICY + 1, '\0'};
+    const Gfs__Account *next = accounts_stored_after(accounts, *id == '\0' ? first_policy : id);
+    if (*id == '\0' || *id == ACCOUNT_POLICY) {
+        if (next != NULL && next->id[0] == ACCOUNT_POLICY) {
+            return next;
+        }
+        next = accounts_stored_after(accounts, "");
+    }
+    return next != NULL && next->id[0] == ACCOUNT_POLICY
+               ? accounts_stored_after(accounts, past_policies)
+               : next;
+}
+
 const Gfs__Account *accounts_after(const struct accounts *accounts, const char *id)
 {
     return live_after(accounts, ACCOUNTS_BY_ID, &(Gfs__Account){.id = (char *)id});
@@ -219,8 +235,10 @@ static void end_sign_ins(const struct accounts *accounts, const Gfs__Account *ol
                 strcmp(user->alias, old->alias) != 0 ||
                 lacks_required_group(accounts, user) > lacks_required_group(accounts, old);
     if (ends && user->ended_ms <= old->ended_ms) {
-        uint64_t now_ms =
-            max_u64((uint64_t)user->changed_ms, (uint64_t)old->claims->issued_s * 1000);
+        /* Of the command or token that ends them, so that it exceeds another cluster's earlier. */
+        const Gfs__AccountClaims *newest = user->claims != NULL ? user->claims : old->claims;
+        uint64_t issued_s = max_u64((uint64_t)newest->issued_s, (uint64_t)old->claims->issued_s);
+        uint64_t now_ms = max_u64((uint64_t)user->changed_ms, issued_s * 1000);
         user->ended_ms = (int64_t)max_u64((uint64_t)old->ended_ms + 1, now_ms);
     }
     if (user->claims != NULL && user->ended_ms > old->ended_ms) {

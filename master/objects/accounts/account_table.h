@@ -48,9 +48,12 @@ char *account_id(char buffer[ACCOUNT_ID_BYTES + 1], enum account_kind kind, cons
 /* Lives until the end of the block. With a name that is too long, it matches no record. */
 #define ACCOUNT_ID(kind, name) account_id((char[ACCOUNT_ID_BYTES + 1]){0}, kind, name)
 
-/* These return NULL if there is none. Only the first two return removed records. */
+/* These return NULL if there is none. Only the first three return removed records. */
 const Gfs__Account *accounts_stored(const struct accounts *accounts, const char *id);
 const Gfs__Account *accounts_stored_after(const struct accounts *accounts, const char *id);
+/* The same for a standby, from the id "" on. Policies come first, because their documents decide
+ * which settings of groups and users are restrictions. */
+const Gfs__Account *accounts_copied_after(const struct accounts *accounts, const char *id);
 /* The next one of the same kind; the id may be only its letter. */
 const Gfs__Account *accounts_after(const struct accounts *accounts, const char *id);
 const Gfs__Account *accounts_by_name(const struct accounts *accounts, enum account_kind kind,
