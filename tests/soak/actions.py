@@ -551,6 +551,7 @@ CHORES = [
     Action(revoke_user),
     Action(teams.follow_events),
     Action(teams.change_teams),
+    Action(teams.disable_user),
     Action(replicate, feature="replication"),
 ]
 DURING = [

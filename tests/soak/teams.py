@@ -94,3 +94,35 @@ def change_teams(cluster, current, source):
         elif read_as(cluster, token) == 200 or as_person("ls", top).returncode == 0:
             raise Wrong(3, f"{name} reads with the groups {groups}, after '{command}'")
     cluster.insist("oidc", "rm", name, done_if="no provider")
+
+
+def disable_user(cluster, current, source):
+    """A local user loses a group or is disabled, and then gets the access back."""
+    name, group = f"member{current.number}", f"crew{current.number}"
+    cluster.log_in(name, cluster.token(name))
+    key = cluster.json("s3", "key", "add", name)
+    for command in (f"group add {group}", f"group attach {group} readonly", f"mkdir -p /{group}",
+                    f"chown :{group} /{group}", f"chmod 770 /{group}"):
+        cluster.insist(*command.split())
+
+    def successes():
+        """As a file and in S3."""
+        try:
+            with cluster.clients[0].host.entered():
+                s3 = S3([key["access_key"], key["secret_key"]])
+                status = s3.send("GET", "/private/secret")[0]
+        except OSError:
+            status = None
+        return cluster.ctl("ls", f"/{group}", user=name).returncode == 0, status == 200
+
+    join = f"group join {group} {name}"
+    takes, gives = source.choice([(f"user disable {name}", f"user enable {name}"),
+                                  (f"group leave {group} {name}", join)])
+    for command in join, takes, gives:
+        cluster.insist(*command.split())
+        if command != takes:
+            cluster.wait_for(lambda: all(successes()), f"{name} reads after '{command}'")
+            continue
+        pause(KEY_CACHE_S)
+        if any(successes()):
+            raise Wrong(3, f"{name} reads after '{command}'")
