@@ -188,7 +188,7 @@ $(call obj,common/base/version.c): $(VERSION_H)
 
 # Likewise the list of sources. When one is removed, every archive and program is made again.
 SOURCES := $(sort $(filter-out client/examples/%,$(shell find $(wildcard common master chunkserver client bench \
-           $(addprefix tests/,unit sim raft fuzz)) -name '*.c')))
+           $(addprefix tests/,unit sim raft fuzz access)) -name '*.c')))
 SOURCE_LIST := $(BUILD)/sources
 ifneq ($(strip $(file <$(SOURCE_LIST))),$(SOURCES))
 .PHONY: $(SOURCE_LIST)
@@ -332,6 +332,19 @@ $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client: $(LIBGFS_A)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(PKG_LIBS)
 
+# The cores that decide about access, for tests/access/cores.py.
+ACCESS_O := $(call obj,$(wildcard tests/access/*.c))
+$(BUILD)/tests/access_driver: $(ACCESS_O) $(MASTER_A) $(COMMON_A)
+	@mkdir -p $(@D)
+	$(call say,LINK)
+	$(Q)$(call link_roles)
+# For tests/access/mutants.py.
+.PHONY: print-ACCESS_LINK print-ACCESS_OBJECTS
+print-ACCESS_LINK:
+	@echo $(CC) $(CPPFLAGS) $(CFLAGS) $(PKG_CFLAGS) $(LDFLAGS)
+print-ACCESS_OBJECTS:
+	@echo $(ACCESS_O) $(MASTER_A) $(COMMON_A) $(PKG_LIBS) $(RAFT_LIBS)
+
 # The simulator of a group of masters, see tests/raft/raft_sim.h: the core alone.
 RAFT_SIM_O := $(call obj,$(wildcard tests/raft/raft_sim*.c))
 RAFT_CORE_O := $(call obj,$(wildcard master/cluster/raft/raft_co*.c master/cluster/raft/raft_lib*.c) \
@@ -416,7 +429,7 @@ headers: $(PROTO_H) $(MSG_H) $(VERSION_H) $(BUILD)/proto/csi.pb-c.h
 unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
 replayers: $(REPLAY_BIN)
-e2e-programs: all $(QUICK_CTL)
+e2e-programs: all $(QUICK_CTL) $(BUILD)/tests/access_driver
 tests: e2e-programs unit replayers
 # Everything that a test can execute, compiled but not linked. make check compares it.
 objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(SOURCES))
@@ -434,7 +447,7 @@ MINUTES ?= 5
 MASTERS ?= 1
 
 .PHONY: test-python-current fresh fuzz test-stalls fuzz-afl soak soak-mutants sweep sim sim-run sim-mutants \
-        raft-sim test-long check coverage
+        raft-sim access-run access-mutants test-long check coverage
 # tools/suites.py says what each of these runs. The runner builds what its tests need.
 SUITES := test test-unit test-e2e test-faults test-python test-load test-upgrade test-peers test-segments \
           test-insecure test-threads test-asan test-asan-segments test-tsan test-tsan-mount bench-limits \
@@ -490,6 +503,12 @@ sim-mutants: $(BUILD)/.deps-build $(BUILD)/.deps-test
 raft-sim: $(BUILD)/.deps-build
 	@$(submake) $(BUILD)/tests/raft_sim
 	@$(BUILD)/tests/raft_sim --seed $(SEED) --seeds $(SEEDS)
+access-run: $(BUILD)/.deps-build
+	@$(submake) $(BUILD)/tests/access_driver
+	@BUILD=$(BUILD) $(PYTHON) -B tests/access/cores.py --seed $(SEED) --seeds $(SEEDS) --jobs $(JOBS)
+access-mutants: $(BUILD)/.deps-build
+	@$(submake) $(BUILD)/tests/access_driver
+	@BUILD=$(BUILD) $(PYTHON) -B tests/access/mutants.py
 soak: $(BUILD)/.deps-build $(BUILD)/.deps-test
 	@$(submake) all $(BUILD)/tests/check_history $(BUILD)/tests/chaos_client
 	@BUILD=$(BUILD) $(PYTHON) tests/soak/soak.py --seed $(SEED) --minutes $(MINUTES) $(SOAK_ARGS) \
@@ -669,6 +688,8 @@ help:
 	@echo "make sim-run       many: SEEDS=10000 from SEED=1 on; what fails is shown with its trace"
 	@echo "make sim-mutants   bugs planted in the code: each must be found within 2000 seeds, or by its unit test"
 	@echo "make raft-sim      the simulator of the replicated log alone, SEEDS=10000 from SEED=1 on"
+	@echo "make access-run    random histories of who may read what, against a model: SEEDS=10000 from SEED=1 on"
+	@echo "make access-mutants  bugs planted in the rules of access: those histories must find each"
 	@echo "make soak          users, an operator and faults on a whole cluster: SEED=1 MINUTES=5 SOAK_ARGS=--help (root)"
 	@echo "make soak-mutants  bugs planted in the code: the soak test must find each (root)"
 	@echo "make figure3       Figure 3 of the GFS paper: 33 hosts of 100 Mbit/s (root, 5 min)"

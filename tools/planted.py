@@ -14,8 +14,9 @@ def replacements(root: str) -> list[tuple[str, str, str]]:
     sys.path.insert(0, os.path.join(root, "tests/sim"))
     sim = runpy.run_path(os.path.join(root, "tests/sim/mutants.py"))
     soak = runpy.run_path(os.path.join(root, "tests/soak/mutants.py"))
+    access = runpy.run_path(os.path.join(root, "tests/access/mutants.py"))
     rows = sim["MUTANTS"] + sim["GROUP_MUTANTS"] + sim["RAFT_MUTANTS"]
-    mutants = [sim["Mutant"](*row) for row in rows] + soak["MUTANTS"]
+    mutants = [sim["Mutant"](*row) for row in rows] + soak["MUTANTS"] + access["MUTANTS"]
     return [(mutant.name, mutant.file, mutant.old) for mutant in mutants if mutant.file]
 
 

@@ -44,7 +44,7 @@ IDLE_LOOK_S = 0.5
 # Files whose tests take long go first and in parts, so that none runs alone at the end.
 E2E_LONG = {"machine_procedures": 2, "kept_data": 2, "released_interface": 1,
             "replication": 1, "replication_features": 1, "recovery_copies": 1,
-            "replication_damage": 2, "replication_verify": 1,
+            "replication_damage": 2, "replication_verify": 1, "access_processes": 1,
             "walk_through": 2, "ca_renewal": 2, "init_join": 1, "archive": 3, "health": 1, "tenants": 1,
             "server_faults": 4, "integrity": 2, "rolling_upgrade": 3, "partitions": 2, "corruption": 2, "hostile": 1,
             "full_links": 1, "drill": 1, "repair": 1, "interrupt": 1, "tail": 1, "records": 1,

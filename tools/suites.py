@@ -87,8 +87,9 @@ MODES = QUICK_MODES | {
 E2E = names("tests/e2e/test_*.py")
 # A cross-section, which lets `make test` end within seven minutes in a new clone.
 QUICK = listed("""
-    admin check face files json kept_data lint lint_new manual masters_failover mount python_abi
-    python_inodes released_interface retention s3_objects s3_versions serve status users""")
+    access_cores admin check face files json kept_data lint lint_new manual masters_failover mount
+    python_abi python_inodes released_interface retention s3_objects s3_versions serve status
+    users""")
 # Their packages (pandas, dask, a browser, Prometheus, S3 clients, gRPC) take a minute to install.
 PYTHON = listed("""
     python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet
@@ -170,7 +171,7 @@ NO_SUITES = {
     "packages", "image", "install", "uninstall", "clean", "help", "format", "docs", "abi",
     "kept-data", "demo", "mapreduce-demo", "cluster", "cluster-stop",
     "print-SIM_COMPILE", "print-SIM_LINK", "print-SIM_OBJECTS",
-    "print-RAFT_SIM_LINK", "print-RAFT_SIM_OBJECTS",
+    "print-RAFT_SIM_LINK", "print-RAFT_SIM_OBJECTS", "print-ACCESS_LINK", "print-ACCESS_OBJECTS",
     "sim", "test-unit", "test-e2e", "check",  # parts of other suites
     "coverage",
     "test-long",  # `.ci/run long` itself

@@ -92,10 +92,10 @@ class Side(EnrolledCluster):
 
 
 @contextlib.contextmanager
-def two_sides(prepare=None, **options):
+def two_sides(prepare=None, kind=Side, **options):
     """prepare(side) fills its master's directory."""
     with tempfile.TemporaryDirectory(prefix="gfs-pair-") as folder, contextlib.ExitStack() as stack:
-        a, b = Side(f"{folder}/a", **options), Side(f"{folder}/b", **options)
+        a, b = kind(f"{folder}/a", **options), kind(f"{folder}/b", **options)
         a.other, b.other = b, a
         for side in a, b:
             stack.callback(side.kill_all)
