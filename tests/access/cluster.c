@@ -31,6 +31,7 @@ struct signin_step cluster_step(struct cluster *cluster)
                                .key_at = key_at,
                                .arg = cluster,
                                .is_standby = cluster != &world.clusters[world.primary],
+                               .has_standby = cluster != &world.clusters[world.primary],
                                .has_format_5 = true};
     for (size_t i = 0; i < sizeof(step.random); i++) {
         step.random[i] = (uint8_t)rand_r(&world.seed);

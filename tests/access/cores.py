@@ -50,6 +50,7 @@ LINES = {
     "add_credential": lambda way: [("credential", way.number, way.user, words(way.groups))],
     "add_caller": lambda way: [("caller", way.number, way.user, words(way.groups))],
     "add_key": lambda way: [("key", way.number, way.user)],
+    "add_session": lambda way: [("session", way.number, way.user, way.key.number)],
     "remove_key": lambda key: [("key-rm", key.number)],
     "sign_in": lambda way, token: [("sign-in", way.number, way.user, way.kind, PROVIDER,
                                     token.issued, words(token.groups), words(token.policies))],
@@ -84,8 +85,6 @@ class Cores:
         name, *args = step
         if name in LINES:
             return all(self.ask(args[0], *line) for line in LINES[name](*args[1:]))
-        if name == "add_session":
-            return bool(self.show(args[0], [args[1].key.number])[0])
         lines = {"wait": [], "follow": ["follow"],
                  "switch": ["follow"] * any(args) + ["promote", "follow"]}[name]
         return all(self.ask(0, line) for line in lines)
@@ -95,10 +94,8 @@ class Cores:
         return self.said.split(";")
 
     def reads(self, at, ways):
-        """The gateway checks a session's expiry, and then asks for its key."""
-        answers = self.show(at, [(way.key or way).number for way in ways])
-        return {way: paths_of(way.user, "" if way.key and self.model.now >= way.until else answer,
-                              way.is_s3) for way, answer in zip(ways, answers)}
+        answers = self.show(at, [way.number for way in ways])
+        return {way: paths_of(way.user, answer, way.is_s3) for way, answer in zip(ways, answers)}
 
     def readers(self, at):
         return {user: (paths_of(user, answer, False), paths_of(user, answer, True))

@@ -10,17 +10,18 @@
 
 #define DRIVER_WAYS_MAX 256U
 
-enum way_kind { WAY_NONE, WAY_CREDENTIAL, WAY_LOGIN, WAY_KEY, WAY_WEB, WAY_MOUNT };
+enum way_kind { WAY_NONE, WAY_CREDENTIAL, WAY_LOGIN, WAY_KEY, WAY_SESSION, WAY_WEB, WAY_MOUNT };
 
 /* What a client holds. */
 struct way {
     enum way_kind kind;
     char id[41], user[AUTH_NAME_BYTES];
     struct auth_ids ids;
-    uint64_t sign_in;             /* of a login */
+    uint64_t sign_in;             /* of a login or session */
     uint8_t salt[GFS_UUID_BYTES]; /* of a web session */
-    int64_t until_s;              /* of these two */
+    int64_t until_s;              /* of these three */
     Gfs__AccessKeyRecord record;  /* of a key */
+    const struct way *key;        /* of a session */
 };
 
 struct cluster {
@@ -64,6 +65,7 @@ enum gfs_err ways_add_key(struct cluster *cluster, struct way *way);
 enum gfs_err ways_sign_in(struct cluster *cluster, struct way *way, enum way_kind kind,
                           const char *issuer, int64_t issued_s, const char *groups,
                           const char *policies);
+enum gfs_err ways_add_session(struct cluster *cluster, struct way *way, const struct way *key);
 void ways_add_caller(struct cluster *cluster, struct way *way, char *groups);
 enum gfs_err ways_revoke(struct cluster *cluster, const char *user);
 /* Both print a word for each identity that is not refused: its groups, a slash, its policies. */

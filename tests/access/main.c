@@ -88,6 +88,11 @@ static enum gfs_err sign_in(struct cluster *cluster, char **args)
                         args[3], strtoll(args[4], NULL, 10), args[5], args[6]);
 }
 
+static enum gfs_err add_session(struct cluster *cluster, char **args)
+{
+    return ways_add_session(cluster, new_way(args), &world.ways[way_number(args[2])]);
+}
+
 static enum gfs_err add_caller(struct cluster *cluster, char **args)
 {
     ways_add_caller(cluster, new_way(args), args[2]);
@@ -163,6 +168,7 @@ static const struct {
     {"credential", issue},      /* WAY USER GROUPS */
     {"key", add_key},           /* WAY USER */
     {"sign-in", sign_in},       /* WAY USER login|web PROVIDER ISSUED GROUPS POLICIES */
+    {"session", add_session},   /* WAY USER KEY */
     {"caller", add_caller},     /* WAY USER GROUPS */
     {"key-rm", remove_key},     /* WAY */
     {"revoke", revoke_user},    /* USER */

@@ -39,7 +39,7 @@ class Way:
     user: str
     groups: frozenset[str] = NOTHING
     made: int = 0
-    generation: int = 0  # of a login or web session: when its provider had last changed
+    generation: int = 0  # of a person's login or session: when its provider had last changed
     until: float = float("inf")
     key: "Way | None" = None  # of a session
     may_have_ended: bool = False
@@ -50,7 +50,7 @@ class Way:
 
     @property
     def is_sign_in(self):
-        return self.kind in ("login", "web")
+        return self.kind in ("login", "web", "session") and self.user in PEOPLE
 
 
 def allowed(user, groups, documents=NOTHING):
@@ -212,7 +212,11 @@ class Model:
         return self.set(at, ("provider",), False)
 
     def add_credential(self, at, way):
-        self.clusters[at].settings["listed", way.user] = way.groups, self.now
+        cluster = self.clusters[at]
+        listed = cluster.get("listed", way.user) or NOTHING
+        if at != self.primary and way.groups - listed - cluster.groups(way.user, listed):
+            return False
+        cluster.settings["listed", way.user] = way.groups, self.now
         return self.add_caller(at, way)
 
     def add_caller(self, at, way):
@@ -233,7 +237,8 @@ class Model:
         return exists
 
     def add_session(self, at, way):
-        way.groups, way.until = way.key.groups, self.now + SIGN_IN_S
+        way.groups, way.made, way.until = way.key.groups, self.now, self.now + SIGN_IN_S
+        way.generation = self.clusters[at].changed("generation")
         return self.clusters[at].works(way.key, self.now) and self.add_caller(at, way)
 
     def sign_in(self, at, way, token):

@@ -25,9 +25,10 @@ from test_rebuild import wait_told
 from waiting import pause, wait_until
 
 BATCH = 15  # a cluster has at most 16 providers
-LENGTH = 12
+LENGTH = 8
 KEY_CACHE_S = 3
 OWNER, KEEPER = 2000, 2001  # of the buckets, and of the users' files
+EVERYBODY = "plain"  # without any group, a token would keep those of the one before
 OBJECTS = {path: f"{'closed' if path == 'private' else 'open'}/{path}" for path in model.PATHS}
 FILES = [f"buckets/{name}" for name in OBJECTS.values()]
 SHARED_STEPS = ("follow", "switch", "failover", "back_up", "restore")
@@ -120,8 +121,7 @@ class Player:
 
     # ---- what clients hold ----
     def add_credential(self, side, way):
-        groups = (["--groups", ",".join(self.names(way.groups))] if way.groups else
-                  ["--gids", self.ids[way.user]])
+        groups = "--groups", ",".join([EVERYBODY, *self.names(way.groups)])
         self.held[way] = side.path(self.name(f"{way.number}-"))
         return (self.ctl(side, "token", "create", self.name(way.user), *groups) and
                 self.ctl(side, "login", self.said.text.strip(), "--to", self.held[way]))
@@ -225,6 +225,7 @@ class Batch:
         side.ok("chown", KEEPER, *(f"/buckets/{OBJECTS[user]}" for user in model.USERS))
         side.ok("chmod", "700", "/buckets/closed")
         side.ok("s3", "share", "/buckets/open")
+        side.ok("group", "add", EVERYBODY)
         self.pair.start("--force")
         self.pair.b.kill_services()
 

@@ -33,6 +33,19 @@ static enum gfs_err list_groups(const struct ca_step *step, struct way *way)
     return ca_set_names(step, &request);
 }
 
+static bool has_further_group(const struct cluster *cluster, const struct way *way)
+{
+    const Gfs__CaName *name = find_name(cluster, ACCOUNT_USER, way->user);
+    const struct account_holder holder = account_holder_of(name->id, name->gids, name->n_gids);
+    const struct auth_ids now = accounts_identify(&cluster->accounts, world.now_s, &holder).ids;
+    bool has = false;
+    for (size_t i = 0; i < way->ids.gid_count; i++) {
+        has |= !account_has_gid(name->gids, name->n_gids, way->ids.gids[i]) &&
+               !account_has_gid(now.gids, now.gid_count, way->ids.gids[i]);
+    }
+    return has;
+}
+
 enum gfs_err ways_issue(struct cluster *cluster, struct way *way, char *groups)
 {
     const struct ca_step step = cluster_step(cluster).ca;
@@ -41,6 +54,9 @@ enum gfs_err ways_issue(struct cluster *cluster, struct way *way, char *groups)
     struct ca_applicant applicant = {.subject = &subject};
     way->kind = WAY_CREDENTIAL;
     set_ids(cluster, way, groups);
+    if (cluster != &world.clusters[world.primary] && has_further_group(cluster, way)) {
+        return GFS_ERR_STANDBY;
+    }
     subject.role = AUTH_ROLE_USER;
     subject.name = way->user;
     subject.has_uid = true;
@@ -98,6 +114,19 @@ enum gfs_err ways_sign_in(struct cluster *cluster, struct way *way, enum way_kin
     way->until_s = issued_s + token.provider->provider->session_s;
     memcpy(way->salt, person->salt.data, sizeof(way->salt));
     return GFS_OK;
+}
+
+enum gfs_err ways_add_session(struct cluster *cluster, struct way *way, const struct way *key)
+{
+    const struct account_holder holder = {.name = key->user, .ids = key->ids};
+    way->kind = WAY_SESSION;
+    way->key = key;
+    way->ids = key->ids;
+    way->sign_in = account_sign_in(accounts_by_name(&cluster->accounts, ACCOUNT_USER, key->user));
+    way->until_s = world.now_s + ACCOUNT_SESSION_MAX_S;
+    return accounts_identify(&cluster->accounts, world.now_s, &holder).refusal == NULL
+               ? GFS_OK
+               : GFS_ERR_ACCESS;
 }
 
 void ways_add_caller(struct cluster *cluster, struct way *way, char *groups)
@@ -163,6 +192,9 @@ static bool is_authentic(const struct cluster *cluster, const struct way *way)
         return world.now_s < way->until_s;
     case WAY_KEY:
         return cluster->has_key[way - world.ways];
+    case WAY_SESSION:
+        return world.now_s < way->until_s && cluster->has_key[way->key - world.ways] &&
+               way->sign_in == account_sign_in(user);
     case WAY_WEB:
         return world.now_s < way->until_s &&
                accounts_provider_of(&cluster->accounts, user) != NULL &&
