@@ -18,7 +18,7 @@ SEEDS = 2000
 Mutant = collections.namedtuple("Mutant", "name file old new")
 MUTANTS = [
     Mutant("enabling a person revives the earlier logins",
-           "master/objects/accounts/account_table.c",
+           "master/objects/accounts/account_put.c",
            "user->is_disabled > old->is_disabled ||", ""),
     Mutant("leaving the admin group keeps its policy",
            "master/objects/accounts/account_rights.c",

@@ -35,14 +35,10 @@ void accounts_start(struct accounts *accounts);
 bool account_is_whole(const Gfs__Account *account);
 bool account_is_built_in(const char *id);
 bool account_is_same(const Gfs__Account *a, const Gfs__Account *b);
-/* Stores a copy, which may borrow from the record that it replaces. If the change takes a person's
- * access away, it ends the sign-ins for good. REQUIRES: it is whole. */
-enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
-                          struct changes *changes) GFS_MUST_CHECK;
-/* Records that an S3 key was removed, or that it was imported again. */
-enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
-                               bool is_gone, int64_t now_ms,
-                               struct changes *changes) GFS_MUST_CHECK;
+/* For accounts_put. Stores a copy, which may borrow from the record that it replaces.
+ * REQUIRES: it is whole. */
+enum gfs_err accounts_replace(struct accounts *accounts, const Gfs__Account *account,
+                              struct changes *changes) GFS_MUST_CHECK;
 
 char *account_id(char buffer[ACCOUNT_ID_BYTES + 1], enum account_kind kind, const char *name);
 /* Lives until the end of the block. With a name that is too long, it matches no record. */
@@ -62,6 +58,16 @@ const Gfs__Account *accounts_by_number(const struct accounts *accounts, enum acc
                                        uint32_t number);
 const Gfs__Account *accounts_by_alias(const struct accounts *accounts, enum account_kind kind,
                                       const char *alias);
+
+/* ---- account_put.c ---- */
+/* Like accounts_replace. If the change takes a person's access away, it ends the sign-ins for good.
+ */
+enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
+                          struct changes *changes) GFS_MUST_CHECK;
+/* Records that an S3 key was removed, or that it was imported again. */
+enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
+                               bool is_gone, int64_t now_ms,
+                               struct changes *changes) GFS_MUST_CHECK;
 
 /* ---- account_claims.c ---- */
 /* As in its tokens now. */

@@ -1,0 +1,69 @@
+/* What follows from the change of a record: a person's sign-ins may end. Layer 5. */
+#include <assert.h>
+#include <string.h>
+
+#include "account_table.h"
+
+static bool lacks_required_group(const struct accounts *accounts, const Gfs__Account *person)
+{
+    const Gfs__Account *provider = accounts_provider_of(accounts, person);
+    return provider != NULL &&
+           accounts_has_left(accounts, person, provider->provider->required_group);
+}
+
+/* Logins carry ended_ms, and the secrets of S3 sessions derive from the salt. */
+static void end_sign_ins(const struct accounts *accounts, const Gfs__Account *old,
+                         Gfs__Account *user)
+{
+    bool ends = user->claims == NULL || user->is_disabled > old->is_disabled ||
+                user->claims->is_excluded > old->claims->is_excluded ||
+                user->claims->generation != old->claims->generation ||
+                strcmp(user->alias, old->alias) != 0 ||
+                lacks_required_group(accounts, user) > lacks_required_group(accounts, old);
+    if (ends && user->ended_ms <= old->ended_ms) {
+        /* Of the command or token that ends them, so that it exceeds another cluster's earlier. */
+        const Gfs__AccountClaims *newest = user->claims != NULL ? user->claims : old->claims;
+        uint64_t issued_s = max_u64((uint64_t)newest->issued_s, (uint64_t)old->claims->issued_s);
+        uint64_t now_ms = max_u64((uint64_t)user->changed_ms, issued_s * 1000);
+        user->ended_ms = (int64_t)max_u64((uint64_t)old->ended_ms + 1, now_ms);
+    }
+    if (user->claims != NULL && user->ended_ms > old->ended_ms) {
+        le64_put(user->salt.data, le64_get(user->salt.data) + (uint64_t)user->ended_ms);
+    }
+}
+
+enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
+                          struct changes *changes)
+{
+    assert(account_is_whole(account));
+    const Gfs__Account *old = accounts_stored(accounts, account->id);
+    Gfs__Account changed = *account;
+    uint8_t salt[GFS_UUID_BYTES];
+    if (old != NULL && old->claims != NULL) {
+        if (changed.salt.len == sizeof(salt)) {
+            changed.salt.data = memcpy(salt, account->salt.data, sizeof(salt));
+        }
+        end_sign_ins(accounts, old, &changed);
+    }
+    return accounts_replace(accounts, &changed, changes);
+}
+
+enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
+                               bool is_gone, int64_t now_ms, struct changes *changes)
+{
+    uint8_t hash[AUTH_SHA256_BYTES];
+    char id[ACCOUNT_ID_BYTES] = {ACCOUNT_KEY};
+    if (!auth_sha256(key, strlen(key), hash)) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    hex_encode(hash, sizeof(hash) / 2, id + 1);
+    const Gfs__Account *old = accounts_stored(accounts, id);
+    Gfs__Account note = GFS__ACCOUNT__INIT;
+    note.id = id;
+    note.alias = (char *)key;
+    note.document = (char *)directory;
+    note.is_removed = !is_gone;
+    note.changed_ms = old != NULL && old->changed_ms >= now_ms ? old->changed_ms + 1 : now_ms;
+    note.number = (uint32_t)(note.changed_ms / 1000);
+    return accounts_put(accounts, &note, changes);
+}
