@@ -17,6 +17,7 @@ struct way {
     enum way_kind kind;
     char id[41], user[AUTH_NAME_BYTES];
     struct auth_ids ids;
+    uint64_t epoch;               /* of a session */
     uint64_t sign_in;             /* of a login or session */
     uint8_t salt[GFS_UUID_BYTES]; /* of a web session */
     int64_t until_s;              /* of these three */

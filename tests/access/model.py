@@ -213,11 +213,10 @@ class Model:
 
     def add_credential(self, at, way):
         cluster = self.clusters[at]
+        if at == self.primary:
+            cluster.settings["listed", way.user] = way.groups, self.now
         listed = cluster.get("listed", way.user) or NOTHING
-        if at != self.primary and way.groups - listed - cluster.groups(way.user, listed):
-            return False
-        cluster.settings["listed", way.user] = way.groups, self.now
-        return self.add_caller(at, way)
+        return way.groups <= listed and self.add_caller(at, way)
 
     def add_caller(self, at, way):
         self.clusters[at].ways.append(way)

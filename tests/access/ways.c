@@ -33,30 +33,15 @@ static enum gfs_err list_groups(const struct ca_step *step, struct way *way)
     return ca_set_names(step, &request);
 }
 
-static bool has_further_group(const struct cluster *cluster, const struct way *way)
-{
-    const Gfs__CaName *name = find_name(cluster, ACCOUNT_USER, way->user);
-    const struct account_holder holder = account_holder_of(name->id, name->gids, name->n_gids);
-    const struct auth_ids now = accounts_identify(&cluster->accounts, world.now_s, &holder).ids;
-    bool has = false;
-    for (size_t i = 0; i < way->ids.gid_count; i++) {
-        has |= !account_has_gid(name->gids, name->n_gids, way->ids.gids[i]) &&
-               !account_has_gid(now.gids, now.gid_count, way->ids.gids[i]);
-    }
-    return has;
-}
-
 enum gfs_err ways_issue(struct cluster *cluster, struct way *way, char *groups)
 {
-    const struct ca_step step = cluster_step(cluster).ca;
+    struct ca_step step = cluster_step(cluster).ca;
+    step.keeps_users = cluster != &world.clusters[world.primary];
     Gfs__CaSubject subject = GFS__CA_SUBJECT__INIT;
     Gfs__CaTokenRequest token = GFS__CA_TOKEN_REQUEST__INIT;
     struct ca_applicant applicant = {.subject = &subject};
     way->kind = WAY_CREDENTIAL;
     set_ids(cluster, way, groups);
-    if (cluster != &world.clusters[world.primary] && has_further_group(cluster, way)) {
-        return GFS_ERR_STANDBY;
-    }
     subject.role = AUTH_ROLE_USER;
     subject.name = way->user;
     subject.has_uid = true;
@@ -122,7 +107,7 @@ enum gfs_err ways_add_session(struct cluster *cluster, struct way *way, const st
     way->kind = WAY_SESSION;
     way->key = key;
     way->ids = key->ids;
-    way->sign_in = account_sign_in(accounts_by_name(&cluster->accounts, ACCOUNT_USER, key->user));
+    way->epoch = accounts_session_epoch(&cluster->accounts, key->id, key->ids.uid);
     way->until_s = world.now_s + ACCOUNT_SESSION_MAX_S;
     return accounts_identify(&cluster->accounts, world.now_s, &holder).refusal == NULL
                ? GFS_OK
@@ -194,7 +179,7 @@ static bool is_authentic(const struct cluster *cluster, const struct way *way)
         return cluster->has_key[way - world.ways];
     case WAY_SESSION:
         return world.now_s < way->until_s && cluster->has_key[way->key - world.ways] &&
-               way->sign_in == account_sign_in(user);
+               way->epoch == accounts_session_epoch(&cluster->accounts, way->key->id, way->ids.uid);
     case WAY_WEB:
         return world.now_s < way->until_s &&
                accounts_provider_of(&cluster->accounts, user) != NULL &&

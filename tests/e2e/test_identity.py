@@ -269,3 +269,16 @@ def test_a_linked_user_keeps_uid_and_groups(site, provider):
     site.ok("user", "add", name, "--provider", provider.name)
     assert site.log_in(provider.token(name, groups=[provider.staff]), f"{name}.oidc").code == 0
     assert site.run_as(f"{name}.oidc", "cat", private_file(site, f":{group}", "640")).code == 0
+
+
+def test_a_new_group_is_no_users_private_one(site):
+    name, _ = site.user()
+    assert "private group" in site.fails("group", "add", name).err
+
+
+def test_an_outsider_takes_no_prepared_account(site, provider):
+    site.token(name := unique("dana"))
+    site.ok("user", "add", name, "--provider", provider.name)
+    assert site.log_in(provider.token(name, sub="outsider"), unique("outsider")).code == 1
+    assert site.log_in(provider.token(name, groups=[provider.staff]), name).code == 0
+    assert site.run_as(name, "whoami").text.startswith(f"{name} ")

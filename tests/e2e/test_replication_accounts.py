@@ -287,3 +287,41 @@ def test_a_provider_that_returns_shares_no_group(sides):
         a.ok("oidc", "rm", "corp")
         assert add_provider(a, partner, "partner").code == add_provider(a, corp).code == 0
         assert [one["provider"] for one in a.json("group") if one["name"] == "staff"] == ["partner"]
+
+
+@pytest.mark.parametrize("top", ["/", "/films"])
+def test_a_token_on_the_standby_has_the_users_ids_and_groups(sides, top):
+    a, b = sides
+    for command in "user add eve", "group add staff", "token create eve --groups staff":
+        a.ok(*command.split())
+    Pair(sides, top).start("--force")
+    ids = [side.json("--credential", side.login(side.token("eve"), "eve"), "whoami")
+           for side in (a, b)]
+    assert [(one["uid"], one["gids"]) for one in ids] == [(ids[0]["uid"], ids[0]["gids"])] * 2
+    assert len(ids[0]["gids"]) == 2
+
+
+def test_leaving_a_group_on_the_standby_escapes_no_later_deny(sides):
+    a, b = sides
+    a.token("ann", "--groups", "interns")
+    a.ok("group", "add", "interns")
+    pair = Pair(sides, "/").start("--force")
+    b.ok("group", "leave", "interns", "ann")
+    a.ok("s3", "policy", "add", "keep", "-", stdin=DENY.encode())
+    pair.sync()
+    assert user(b, "ann") == ("", [], [])
+    a.ok("group", "attach", "interns", "keep")
+    pair.sync()
+    assert user(b, "ann") == user(a, "ann") == ("", ["interns"], ["keep"])
+
+
+def test_a_standby_keeps_its_own_proxy(sides):
+    a, b = sides
+    with Provider() as provider:
+        assert add_provider(a, provider).code == 0
+        pair = Pair(sides, "/").start("--force")
+        b.ok("oidc", "add", "corp", provider.url, "--proxy", "http://127.0.0.1:9")
+        a.ok("oidc", "add", "corp", provider.url, "--required-group", "staff")
+        pair.sync()
+        found, = b.json("oidc", "ls")
+        assert (found["proxy"], found["required_group"]) == ("http://127.0.0.1:9", "staff")

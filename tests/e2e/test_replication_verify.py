@@ -77,7 +77,7 @@ def test_it_lists_what_a_promotion_would_lack(tmp_path):
         assert differences(pair) == set()
         b.token("carl", "--uid", "5001")  # or the name would come along
         a.token("carl", "--uid", "5000")
-        a.ok("user", "add", "dora")  # an id that is a hash needs no copy
+        a.ok("user", "add", "dora")
         a.ok("webhook", "add", "hook", "http://127.0.0.1:9/")
         a.ok("policy", "set", pair / "box", "label=encrypted")
         for name in "old", "new":

@@ -102,8 +102,8 @@ static const Gfs__CaName *find_name(const Gfs__CaStatus *had, const Gfs__CaName 
     return found != NULL && (*found)->id == name->id ? *found : NULL;
 }
 
-/* Credentials of the target carry its ids, so those never change. An id that is a hash needs no
- * copy, and a person would lose it to a name without an account. */
+/* Credentials of the target carry its ids, so those never change. Without the accounts, a person
+ * would lose the uid to the bare name. */
 static bool is_new_name(const struct run *run, const Gfs__CaStatus *had, const Gfs__CaName *name)
 {
     const struct ctl *ctl = run->target.ctl;
@@ -111,7 +111,7 @@ static bool is_new_name(const struct run *run, const Gfs__CaStatus *had, const G
     if (same != NULL) { /* its groups carry policies */
         return run->round != NULL && is_whole(run) && !entry_equal(same, name);
     }
-    if (!is_whole(run) && name->id >= ACCOUNT_NUMBER_FIRST) {
+    if (!is_whole(run) && run->accounts->teams == NULL && name->id >= ACCOUNT_NUMBER_FIRST) {
         return false;
     }
     for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
@@ -208,7 +208,7 @@ static bool store_teams(struct run *run, const Gfs__Accounts *all)
 {
     const struct ctl *ctl = run->target.ctl;
     Gfs__Accounts msg = GFS__ACCOUNTS__INIT, *refused = NULL;
-    run->conflicts = entry_clone(&msg);
+    run->conflicts = run->conflicts != NULL ? run->conflicts : entry_clone(&msg);
     msg.only_restrictions = !is_whole(run);
     for (size_t at = 0; all != NULL && at < all->n_accounts;) {
         msg.accounts = all->accounts + at;
@@ -235,6 +235,41 @@ static bool store_teams(struct run *run, const Gfs__Accounts *all)
     return true;
 }
 
+static int compare_id(const void *id, const void *element)
+{
+    return strcmp(id, (*(Gfs__Account *const *)element)->id);
+}
+
+/* A standby must also learn that a user has no record, or its own settings would stay unchecked.
+ * The records of users come last, in order. */
+static bool store_blanks(struct run *run, const Gfs__ArchiveAccounts *wanted)
+{
+    const Gfs__Accounts *teams = wanted->teams;
+    if (run->round == NULL || !is_whole(run) || wanted->roster == NULL || teams == NULL ||
+        !teams->has_removed_keys) {
+        return true;
+    }
+    size_t first = teams->n_accounts;
+    while (first > 0 && teams->accounts[first - 1]->id[0] == ACCOUNT_USER) {
+        first--;
+    }
+    Gfs__Accounts *blanks = entry_clone(&(Gfs__Accounts)GFS__ACCOUNTS__INIT);
+    for (size_t i = 0; i < wanted->roster->n_names; i++) {
+        Gfs__Account blank = GFS__ACCOUNT__INIT;
+        blank.id = wanted->roster->names[i]->name;
+        blank.number = wanted->roster->names[i]->id;
+        if (*blank.id == ACCOUNT_USER &&
+            (first == teams->n_accounts ||
+             !bsearch(blank.id, teams->accounts + first, teams->n_accounts - first, sizeof(void *),
+                      compare_id))) {
+            MEMORY_APPEND(blanks->accounts, blanks->n_accounts, entry_clone(&blank));
+        }
+    }
+    bool is_done = store_teams(run, blanks);
+    entry_free(blanks);
+    return is_done;
+}
+
 bool accounts_store(struct run *run)
 {
     const Gfs__ArchiveAccounts *wanted = run->accounts;
@@ -248,9 +283,9 @@ bool accounts_store(struct run *run)
         return true;
     }
     Gfs__ArchiveAccounts *had = fetch(run->target.ctl, false);
-    bool is_done = had != NULL &&
-                   (wanted->roster == NULL || store_names(run, wanted->roster, had->roster)) &&
-                   (had->roster == NULL || store_teams(run, wanted->teams));
+    bool is_done =
+        had != NULL && (wanted->roster == NULL || store_names(run, wanted->roster, had->roster)) &&
+        (had->roster == NULL || (store_teams(run, wanted->teams) && store_blanks(run, wanted)));
     run->has_shared_id = is_done && run->round != NULL && run->round->checks_ids &&
                          wanted->roster != NULL && had->roster != NULL &&
                          !check_ids(run, wanted->roster, had->roster);

@@ -213,8 +213,7 @@ static bool add_items(struct slice *slice, const struct tree *side, bool has_buc
     }
     for (size_t i = 0; is_done && i < roster->n_names; i++) {
         const char *name = roster->names[i]->name;
-        bool is_copied = is_whole || roster->names[i]->id < ACCOUNT_NUMBER_FIRST;
-        if (is_copied && *name != '\0' && strstr(name, "admin@") != name + 1 &&
+        if (*name != '\0' && strstr(name, "admin@") != name + 1 &&
             strstr(name, AUTH_GROUP_PEER) != name + 1) {
             add_item(slice, side, *name == 'u' ? "user" : "group", name + 1, roster->names[i]);
         }

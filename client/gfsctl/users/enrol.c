@@ -223,6 +223,30 @@ static struct auth_subject subject_of(const struct roster *roster, const struct 
     return subject;
 }
 
+static enum ctl_exit take_listed_groups(void *arg, struct roster *roster)
+{
+    struct auth_subject *subject = arg;
+    const struct roster_entry *found = roster_by_name(roster, ROSTER_USER, subject->name);
+    const struct roster_entry *admins = roster_by_name(roster, ROSTER_GROUP, AUTH_GROUP_ADMIN);
+    if (found == NULL) {
+        return CTL_OK;
+    }
+    struct roster_entry user = *found;
+    user.ids.gid_count = 0;
+    for (uint32_t i = 0; i < found->ids.gid_count; i++) {
+        if (i == 0 || admins == NULL || found->ids.gids[i] != admins->ids.uid) {
+            user.ids.gids[user.ids.gid_count++] = found->ids.gids[i];
+        }
+    }
+    COPY_TEXT(subject->groups, subject_of(roster, &user).groups);
+    return CTL_OK;
+}
+
+enum ctl_exit enrol_take_listed_groups(const struct ctl *ctl, struct auth_subject *subject)
+{
+    return cluster_names_edit(ctl, take_listed_groups, subject);
+}
+
 /* A new user gets another's files only with --uid. */
 static enum ctl_exit check_uid(const struct enrol *enrol)
 {

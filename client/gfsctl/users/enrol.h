@@ -12,6 +12,8 @@ enum ctl_exit enrol_user(const struct ctl *ctl, const char *dir, struct auth_sub
                                                 const struct auth_subject *subject));
 /* The same for the CA in the masters, without making a credential. */
 enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subject);
+/* Sets subject->groups to those in the masters' roster, without the administrators'. */
+enum ctl_exit enrol_take_listed_groups(const struct ctl *ctl, struct auth_subject *subject);
 /* Says that a restriction stays in this cluster, if that has a standby. */
 void enrol_warn_of_primary(const struct ctl *ctl);
 

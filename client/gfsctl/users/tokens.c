@@ -187,7 +187,13 @@ static bool note_groups(const Gfs__CaSubject *other, const char *name, const cha
     return strcmp(*groups, other->groups) == 0;
 }
 
-/* Takes the groups of the user's valid tokens and unrevoked credentials. */
+static bool has_name(const Gfs__CaSubject *subject, const char *name)
+{
+    return subject != NULL && strcmp(subject->name, name) == 0;
+}
+
+/* Takes the groups of the user's valid tokens and unrevoked credentials. A user who has never had
+ * either here has come from a backup or a primary, and keeps the groups from there. */
 static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *subject)
 {
     Gfs__CaStatus *tokens = NULL, *issued = NULL;
@@ -200,13 +206,15 @@ static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *
         return ca_report(ctl, err);
     }
     const char *groups = NULL;
-    bool agree = true;
+    bool agree = true, is_known = false;
     for (size_t i = 0; agree && i < tokens->n_tokens; i++) {
+        is_known |= has_name(tokens->tokens[i]->subject, subject->name);
         if (strcmp(state_of(tokens->tokens[i], tokens->now_s), "valid") == 0) {
             agree = note_groups(tokens->tokens[i]->subject, subject->name, &groups);
         }
     }
     for (size_t i = 0; agree && i < issued->n_credentials; i++) {
+        is_known |= has_name(issued->credentials[i]->subject, subject->name);
         if (issued->credentials[i]->revoked_s == 0) {
             agree = note_groups(issued->credentials[i]->subject, subject->name, &groups);
         }
@@ -218,6 +226,9 @@ static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *
         return ctl_fail(ctl,
                         "the credentials and tokens of %s have different groups; give --groups",
                         subject->name);
+    }
+    if (!is_known && enrol_take_listed_groups(ctl, subject) != CTL_OK) {
+        return CTL_FAILED;
     }
     if (subject->groups[0] != '\0') {
         fprintf(stderr, "gfsctl: %s keeps the groups %s\n", subject->name,

@@ -40,6 +40,7 @@ struct ca_step {
     uint64_t uptime_ms; /* monotonic */
     int64_t grace_s;    /* how long an expired credential may be renewed */
     bool dates_names;   /* the format allows CaName.changed_s */
+    bool keeps_users;   /* on a standby of /, their ids are the primary's, and may carry a Deny */
     struct changes *changes;
     char *detail; /* AUTH_DETAIL_BYTES */
 };

@@ -173,41 +173,13 @@ static enum gfs_err apply_token_create(struct op *op, struct request *request)
 
 const struct request_type request_ca_token_create = {.apply = apply_token_create};
 
-/* Each cluster has its own administrators. */
-static bool gives_more(const struct op *op, const struct ca *ca, const Gfs__CaName *name)
-{
-    const Gfs__CaName *known = name->name[0] == 'u' ? ca_find(ca, CA_NAMES, name->name) : NULL;
-    const Gfs__CaName *admins = ca_find(ca, CA_NAMES, "g" AUTH_GROUP_ADMIN);
-    if (known == NULL) {
-        return false;
-    }
-    struct account_holder holder = account_holder_of(known->id, known->gids, known->n_gids);
-    const struct auth_ids present = service_accounts_identify(op->service, &holder).ids;
-    bool gives = known->id != name->id;
-    for (size_t i = 0; i < name->n_gids; i++) {
-        uint32_t gid = name->gids[i];
-        gives |= !account_has_gid(known->gids, known->n_gids, gid) &&
-                 !account_has_gid(present.gids, present.gid_count, gid) &&
-                 (admins == NULL || admins->id != gid);
-    }
-    return gives;
-}
-
 static enum gfs_err apply_set_names(struct op *op, struct request *request)
 {
-    const Gfs__CaSetNamesRequest *msg = request->msg;
     struct issuer_call call;
     enum gfs_err err = service_ca_begin(op, &call);
     call.step.dates_names = ns_format_number(op->ns) >= RECORD_FORMAT_5;
-    bool follows =
+    call.step.keeps_users =
         service_is_whole_standby(op->service) && !request_is_exempt(request, EXEMPT_STANDBY);
-    for (size_t i = 0; err == GFS_OK && follows && i < msg->n_names; i++) {
-        if (gives_more(op, call.step.ca, msg->names[i])) {
-            err = op_refuse(op, GFS_ERR_STANDBY,
-                            "a standby of / gives a user no other uid and no further group; run "
-                            "this in the primary's cluster");
-        }
-    }
     return err == GFS_OK ? ca_set_names(&call.step, request->msg) : err;
 }
 

@@ -100,6 +100,28 @@ static enum gfs_err put_name(const struct ca_step *step, Gfs__CaName name)
     return ca_put(step, CA_NAMES, &name);
 }
 
+static bool is_kept(const struct ca_step *step, const Gfs__CaName *name)
+{
+    return step->keeps_users && name->name[0] == 'u' &&
+           ca_find(step->ca, CA_NAMES, name->name) != NULL;
+}
+
+/* Each cluster has its own administrators. */
+static bool gives_more(const struct ca *ca, const Gfs__CaName *name)
+{
+    const Gfs__CaName *known = ca_find(ca, CA_NAMES, name->name);
+    const Gfs__CaName *admins = ca_find(ca, CA_NAMES, "g" AUTH_GROUP_ADMIN);
+    bool gives = known->id != name->id;
+    for (size_t i = 0; i < name->n_gids; i++) {
+        bool is_allowed = admins != NULL && admins->id == name->gids[i];
+        for (size_t j = 0; j < known->n_gids; j++) {
+            is_allowed |= known->gids[j] == name->gids[i];
+        }
+        gives |= !is_allowed;
+    }
+    return gives;
+}
+
 enum gfs_err ca_set_names(const struct ca_step *step, const Gfs__CaSetNamesRequest *request)
 {
     Gfs__CaState state = *ca_state(step->ca);
@@ -113,6 +135,11 @@ enum gfs_err ca_set_names(const struct ca_step *step, const Gfs__CaSetNamesReque
             name->n_gids > AUTH_GIDS_MAX || name->base.n_unknown_fields > 0) {
             return ca_refuse(step, GFS_ERR_INVAL, "a user or group has an invalid name");
         }
+        if (is_kept(step, name) && gives_more(step->ca, name)) {
+            return ca_refuse(step, GFS_ERR_STANDBY,
+                             "a standby of / gives a user no other uid and no further group; run "
+                             "this in the primary's cluster");
+        }
         unknown += ca_find(step->ca, CA_NAMES, name->name) == NULL;
     }
     enum gfs_err err = ca_make_room(step, CA_NAMES, unknown);
@@ -120,7 +147,7 @@ enum gfs_err ca_set_names(const struct ca_step *step, const Gfs__CaSetNamesReque
         err = ca_put(step, CA_STATE, &state);
     }
     for (size_t i = 0; err == GFS_OK && i < request->n_names; i++) {
-        err = put_name(step, *request->names[i]);
+        err = is_kept(step, request->names[i]) ? GFS_OK : put_name(step, *request->names[i]);
     }
     return err;
 }

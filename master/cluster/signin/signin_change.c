@@ -211,6 +211,13 @@ static enum gfs_err add_group(struct edit *edit)
     const struct accounts *accounts = edit->step->accounts;
     struct signin_parts parts;
     struct edit group = *edit, ended = *edit;
+    struct auth_ids namesake;
+    if (edit->account.alias[0] == '\0' &&
+        signin_find_user(edit->step, edit->msg->name, &namesake) &&
+        namesake.uid == edit->account.number && auth_has_gid(&namesake, namesake.uid)) {
+        return INVALID("%s is the private group of that user; choose another name",
+                       edit->msg->name);
+    }
     enum gfs_err err = signin_add_group(edit->step, edit->msg, &group.account, &parts);
     err = err == GFS_OK ? check_leavers(edit, &edit->account, &group.account) : err;
     const Gfs__Account *provider = NULL;

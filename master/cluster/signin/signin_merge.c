@@ -8,6 +8,7 @@ struct merge {
     const Gfs__Account *known, *other;
     unsigned flags;
     struct account_draft result;
+    Gfs__OidcProvider provider; /* the result's may point here */
 };
 
 static bool conflicts(const struct signin_step *step, const Gfs__Account *other,
@@ -114,6 +115,7 @@ static Gfs__Account record_of(const Gfs__Account *account, Gfs__OidcProvider *re
     if (account->provider != NULL) {
         *ret_provider = *account->provider;
         ret_provider->encrypted_secret.len = 0;
+        ret_provider->proxy = (char *)"";
         record.provider = ret_provider;
     }
     return record;
@@ -154,6 +156,12 @@ static void merge_record(struct merge *merge)
     int64_t other_ms = account_setting_ms(other, &setting);
     if (takes_record(merge, known_ms, other_ms)) {
         account_draft_take_record(&merge->result, other);
+        if ((merge->flags & SIGNIN_FROM_PRIMARY) && other->provider != NULL &&
+            known->provider != NULL && !known->is_removed) { /* each cluster has its own proxy */
+            merge->provider = *other->provider;
+            merge->provider.proxy = known->provider->proxy;
+            result->provider = &merge->provider;
+        }
         account_draft_set(&merge->result, &setting, ACCOUNT_UNSET,
                           other_ms == known_ms ? other_ms : overriding_ms(known_ms, other_ms));
     }
@@ -182,20 +190,29 @@ static void merge_generation(const struct signin_step *step, struct merge *merge
  * or the first sign-in here would make another user. */
 static Gfs__Account blank_for(const struct signin_step *step, const Gfs__Account *other)
 {
-    static Gfs__AccountClaims no_claims = GFS__ACCOUNT_CLAIMS__INIT;
+    static Gfs__AccountClaims placeholder = GFS__ACCOUNT_CLAIMS__INIT;
     Gfs__Account blank = GFS__ACCOUNT__INIT;
     struct auth_ids ids;
     blank.id = other->id;
+    blank.number = other->number;
+    blank.gid = other->gid;
     if (signin_find_ids(step, other->id, &ids)) {
         blank.number = ids.uid;
         blank.gid = ids.gid_count > 0 ? ids.gids[0] : ids.uid;
-    } else {
-        blank.number = other->number;
-        blank.gid = other->gid;
-        blank.alias = other->claims != NULL ? other->alias : blank.alias;
-        blank.claims = other->claims != NULL ? &no_claims : NULL;
+    }
+    if (other->claims != NULL && blank.number == other->number &&
+        accounts_by_alias(step->accounts, ACCOUNT_USER, other->alias) == NULL) {
+        placeholder.is_placeholder = true;
+        blank.alias = other->alias;
+        blank.claims = &placeholder;
     }
     return blank;
+}
+
+/* It stands for a user of the primary who has no record, and so no settings. */
+static bool is_blank(const Gfs__Account *account)
+{
+    return account->id[0] == ACCOUNT_USER && account->changed_ms == 0 && account->claims == NULL;
 }
 
 static enum gfs_err store(const struct signin_step *step, const Gfs__Account *known,
@@ -216,10 +233,13 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
 {
     const Gfs__Account *stored = accounts_stored(step->accounts, other->id);
     const Gfs__Account known = stored != NULL ? *stored : blank_for(step, other);
-    struct merge merge = {step->accounts, &known, other, flags, {.account = GFS__ACCOUNT__INIT}};
+    struct merge merge = {.accounts = step->accounts,
+                          .known = &known,
+                          .other = other,
+                          .flags = flags};
     Gfs__Account *result = &merge.result.account;
     account_draft_init(&merge.result, &known);
-    if (!(flags & SIGNIN_ONLY_RESTRICTIONS)) {
+    if (!(flags & SIGNIN_ONLY_RESTRICTIONS) && !is_blank(other)) {
         merge_record(&merge);
     }
     merge_settings_of(&merge, other, with_policies);
@@ -232,8 +252,7 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
         merge_generation(step, &merge);
     }
     bool is_needed = stored != NULL || result->is_disabled ||
-                     result->n_left + result->n_policies > 0 ||
-                     (result->claims != NULL && accounts_provider_of(step->accounts, result));
+                     result->n_left + result->n_policies > 0 || result->claims != NULL;
     return is_needed ? store(step, stored, *result) : GFS_OK;
 }
 
@@ -245,6 +264,9 @@ enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *ot
         return GFS_ERR_EXISTS;
     }
     const Gfs__Account *known = accounts_stored(step->accounts, other->id);
+    if (known == NULL && is_blank(other)) {
+        return GFS_OK;
+    }
     if (conflicts(step, other, known)) {
         const Gfs__Account *same_person =
             other->claims != NULL ? accounts_by_alias(step->accounts, ACCOUNT_USER, other->alias)

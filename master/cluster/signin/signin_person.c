@@ -355,8 +355,10 @@ enum gfs_err signin_person(const struct signin_step *step, const struct id_token
                                  ? why
                                  : "it is from before its user was disabled; sign in again");
     }
+    /* An outsider's token must not take a prepared account. */
+    bool is_theirs = known != NULL && !(account_is_awaited(known) && draft.claims.is_excluded);
     enum gfs_err err =
-        is_newest && (why == NULL || known != NULL) ? signin_put(step, &draft.person) : GFS_OK;
+        is_newest && (why == NULL || is_theirs) ? signin_put(step, &draft.person) : GFS_OK;
     if (why != NULL) {
         return signin_refuse(step, token, why);
     }

@@ -92,7 +92,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     }
     const struct account_identity identity =
         service_accounts_identify(op->service, &(struct account_holder){.ids = ids});
-    const char *problem = user.ids == &ids ? identity.refusal : NULL;
+    const char *problem = user.ids == &ids && !identity.has_expired ? identity.refusal : NULL;
     ids = identity.ids;
     const struct ns_resolved *target = &request->paths[0].at;
     if (msg->for_report && (target->err != GFS_OK || !msg->is_other)) {

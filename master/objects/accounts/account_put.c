@@ -48,16 +48,28 @@ enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account
     return accounts_replace(accounts, &changed, changes);
 }
 
+static char *note_id(const char *key, char buffer[ACCOUNT_ID_BYTES])
+{
+    uint8_t hash[AUTH_SHA256_BYTES];
+    need_success(auth_sha256(key, strlen(key), hash));
+    buffer[0] = ACCOUNT_KEY;
+    hex_encode(hash, sizeof(hash) / 2, buffer + 1);
+    return buffer;
+}
+
+uint64_t accounts_session_epoch(const struct accounts *accounts, const char *key, uint32_t uid)
+{
+    const Gfs__Account *note = accounts_stored(accounts, note_id(key, (char[ACCOUNT_ID_BYTES]){0}));
+    const Gfs__Account *user = accounts_by_number(accounts, ACCOUNT_USER, uid);
+    return (uint64_t)(note != NULL ? note->changed_ms : 0) +
+           (uint64_t)(user != NULL ? user->ended_ms : 0);
+}
+
 enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
                                bool is_gone, int64_t now_ms, struct changes *changes)
 {
-    uint8_t hash[AUTH_SHA256_BYTES];
-    char id[ACCOUNT_ID_BYTES] = {ACCOUNT_KEY};
-    if (!auth_sha256(key, strlen(key), hash)) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    hex_encode(hash, sizeof(hash) / 2, id + 1);
-    const Gfs__Account *old = accounts_stored(accounts, id);
+    char id[ACCOUNT_ID_BYTES] = "";
+    const Gfs__Account *old = accounts_stored(accounts, note_id(key, id));
     Gfs__Account note = GFS__ACCOUNT__INIT;
     note.id = id;
     note.alias = (char *)key;

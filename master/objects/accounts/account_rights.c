@@ -106,6 +106,9 @@ static void check_person(const struct accounts *accounts, int64_t now_s, const G
                          struct account_identity *identity)
 {
     const Gfs__Account *provider = accounts_provider_of(accounts, user);
+    if (provider == NULL && user->claims->is_placeholder) {
+        return;
+    }
     if (user->claims->is_excluded) {
         identity->refusal = "the user's newest token was refused";
     } else if (provider == NULL) {

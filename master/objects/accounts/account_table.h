@@ -64,6 +64,8 @@ const Gfs__Account *accounts_by_alias(const struct accounts *accounts, enum acco
  */
 enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
                           struct changes *changes) GFS_MUST_CHECK;
+/* Changes when the sessions of an S3 key end: with a person's sign-ins, or by a new import. */
+uint64_t accounts_session_epoch(const struct accounts *accounts, const char *key, uint32_t uid);
 /* Records that an S3 key was removed, or that it was imported again. */
 enum gfs_err accounts_note_key(struct accounts *accounts, const char *key, const char *directory,
                                bool is_gone, int64_t now_ms,

@@ -80,11 +80,11 @@ enum gfs_err key_accounts_describe(struct op *op, const Gfs__AccessKeyRecord *re
     const struct account_identity identity = service_accounts_identify(op->service, &holder);
     const struct account_grants grants = accounts_grants(module_accounts(op->service), &holder);
     const struct auth_ids ids = identity.ids;
-    const Gfs__Account *user =
-        accounts_by_number(module_accounts(op->service), ACCOUNT_USER, record->uid);
     uint8_t *session_key = inout_reply->session_key.data;
-    if (user != NULL && session_key != NULL) { /* its sessions end with a person's sign-ins */
-        le64_put(session_key, le64_get(session_key) + (uint64_t)user->ended_ms);
+    if (op->err == GFS_OK && session_key != NULL) {
+        le64_put(session_key, le64_get(session_key) +
+                                  accounts_session_epoch(module_accounts(op->service),
+                                                         inout_reply->access_key, record->uid));
     }
     inout_reply->admin = identity.is_admin;
     if (grants.is_incomplete) {
