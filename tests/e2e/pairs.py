@@ -69,6 +69,16 @@ class Side(EnrolledCluster):
                                  ["--credential", credential, "-o", "allow_other"])
         return Path(self.mounted.wait_mounted().path + path)
 
+    @contextlib.contextmanager
+    def private_files(self, path):
+        """The path on an administrator's mount, which may enter private snapshots."""
+        mount = Mount(self.master.addr, self.path(f"admin{next(NUMBERS)}"),
+                      ["--credential", self.admin])
+        try:
+            yield Path(mount.wait_mounted().path + path)
+        finally:
+            assert mount.finish() == 0
+
     def s3(self, root, key, *options):
         name = f"s3-{next(NUMBERS)}"
         args = ["--credential", self.delegate(name, root), "--root", root, *options]

@@ -17,7 +17,7 @@ def test_the_examples_work(tmp_path):
         ("teams", "Groups and named policies"), ("sign-in", "Sign-in with OpenID Connect"),
         ("sign-in", "Preparing, linking and blocking a person"),
         ("sign-in", "Kubernetes service accounts"), ("watch", "Following changes"),
-        ("watch", "S3 notifications"),
+        ("watch", "S3 notifications"), ("snapshots", "Private snapshots"),
     ]:
         lines += blocks(f"reference/{page}.md", heading)
     lines.append("aws s3 cp jwks.json s3://photos/cat.jpg")

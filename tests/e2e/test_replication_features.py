@@ -287,7 +287,8 @@ def test_a_promoted_standby_shows_one_moment_after_any_kill(pair, seed):
             job.result()
         common, = pair.a.snapshots(pair.top, "replication-")
         top = pair.a.files(pair.top)
-        assert_equal(pair.b.files(common), top)
+        with pair.b.private_files(common) as shown:
+            assert_equal(shown, top)
         assert {one[:3] for one in versions(s3[pair.a])} <= {one[:3] for one in versions(s3[pair.b])}
         have = counts(top, s3[pair.a])
         assert have >= least and have[0] >= have[1] >= have[2] >= have[0] - 1
