@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "exemptions.h"
 #include "links.h"
 #include "pending_table.h"
 
@@ -517,4 +518,21 @@ bool ns_is_kept(const struct namespace *ns, const struct inode *inode)
         return top->inode == ns->saved.top;
     }
     return top->kept && (!inode->has_links || inode_live_dentry(ns, inode, NULL) == NULL);
+}
+
+unsigned ns_add_exemptions(struct namespace *ns, unsigned exemptions)
+{
+    unsigned former = ns->exemptions;
+    ns->exemptions |= exemptions;
+    return former;
+}
+
+void ns_reset_exemptions(struct namespace *ns, unsigned former)
+{
+    ns->exemptions = former;
+}
+
+bool ns_is_exempt(const struct namespace *ns, enum exemption exemption)
+{
+    return (ns->exemptions & exemption) != 0;
 }

@@ -4,7 +4,6 @@
 
 #include "attrs.h"
 #include "entries.h"
-#include "exemptions.h"
 #include "inode.h"
 #include "link_table.h"
 #include "pending_table.h"
@@ -475,21 +474,4 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
                                            dentry_inode(ns, entries[i]), entries[i]};
     }
     return GFS_OK;
-}
-
-unsigned ns_add_exemptions(struct namespace *ns, unsigned exemptions)
-{
-    unsigned former = ns->exemptions;
-    ns->exemptions |= exemptions;
-    return former;
-}
-
-void ns_reset_exemptions(struct namespace *ns, unsigned former)
-{
-    ns->exemptions = former;
-}
-
-bool ns_is_exempt(const struct namespace *ns, enum exemption exemption)
-{
-    return (ns->exemptions & exemption) != 0;
 }
