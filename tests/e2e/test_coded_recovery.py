@@ -86,7 +86,7 @@ def test_a_rebuild_finds_parts_overlays_and_shared_stripes(make_cluster):
     report = rebuild(cluster)
     assert (report["chunks"], report["chunks_coded"]) == (4, 4)
     assert (report["chunks_lost"], report["chunks_of_no_file"]) == (0, 0)
-    assert cluster.json("masters", "format") == {"format": 4}
+    assert cluster.json("masters", "format") == {"format": 5}
     check_after_giving_up(cluster, files)
     set_code(cluster, "2+2")
     for path in files:

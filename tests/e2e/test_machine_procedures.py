@@ -573,12 +573,14 @@ def test_the_commands_that_status_advises_run(add):
     node = add()
     node.begin("gfsctl init --masters 1 a b c").banner()
     node.run("""mkdir DIR; cp -p a/credentials/admin/credential FILE
+        echo passphrase >pass; gfsctl mirror --archive --passphrase-file pass gfs:/ ARCHIVE
         gfsctl security init ca name; gfsctl security issue ca --role master one""")
     token = node.run("gfsctl token create ann").strip()
     node.run("gfsctl s3 key add ann; gfsctl webhook add hook http://hook.invalid")
     operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca",
                 "s3 key rm": "ann", "webhook clear": "hook"}
     advised -= {"join", "join --install TOKEN", "masters add", "forget"}
+    advised = {one.replace("-file FILE", "-file pass") for one in advised if "STANDBY" not in one}
     assert len(advised) >= 28
     for command in sorted(advised, reverse=True):  # the archive needs an empty DIR
         typed = re.sub(r"\bN$", "50000", command.replace("SIZE", "1G").replace("set DIR", "set /"))
