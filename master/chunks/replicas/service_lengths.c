@@ -105,11 +105,21 @@ static void grow(struct service *service, const struct chunk *chunk, uint32_t le
     }
 }
 
+static bool is_freeing(const struct service *service)
+{
+    struct ns_counters counters;
+    ns_counters(service_ns(service), &counters);
+    return counters.trash > 0;
+}
+
 /* False: more reports are awaited. */
 static bool decide(struct service *service, const struct service_length *length, bool awaited)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     const struct chunk *chunk = chunkmap_find(map, length->handle);
+    if (chunk != NULL && chunk->references > 1 && is_freeing(service)) {
+        return false; /* such as the snapshot of an archive that has ended just before the backup */
+    }
     if (chunk == NULL || chunk->references != 1 || chunk->cuts != length->cuts ||
         length->shortest_bytes <= chunk->length_bytes) {
         return true;
