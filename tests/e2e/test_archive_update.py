@@ -114,7 +114,7 @@ def test_what_the_cluster_has_not_changed_follows_a_later_copy(copy):
         assert state(a) == before and not rescued(a)
 
 
-def test_an_older_copy_brings_only_what_is_missing(copy):
+def test_an_older_copy_changes_nothing_and_saves_what_was_removed(copy):
     a = copy.a
     a.ok("mkdir", "/d/home")
     a.ok("chmod", "700", "/d/home")
@@ -125,11 +125,11 @@ def test_an_older_copy_brings_only_what_is_missing(copy):
     a.ok("chown", "2005:3000", "/d/home")
     a.ok("chmod", "770", "/d/home")
     a.ok("policy", "set", "/d/home", "quota_files=500")
-    before = state(a)
     a.ok("rm", "/d/missing")
+    before = state(a)
     remember(a, "restore")()
     assert "admits more users" in copy.fetch().err
-    assert state(a) == before and rescued(a) == {"d/home/secret": "secret"}
+    assert state(a) == before and rescued(a) == {"d/home/secret": "secret", "d/missing": "missing"}
 
 
 def test_what_both_have_changed_is_kept_and_opened_to_nobody(copy):
@@ -197,6 +197,75 @@ def test_an_older_copy_changes_nothing_back_after_a_later_one(sides):
     standby.fetch()
     a.ok(*ARCHIVE, "--update", "archive", "gfs:/")
     assert files(a) == {"f": "wednesday"} and mode(a, "/d") == "755" and not rescued(a)
+
+
+def test_an_incremental_archive_is_fetched_and_restored_in_place(sides):
+    a, daily = sides[0], (*ARCHIVE, "--delete", "--incremental", "gfs:/", "archive")
+    a.ok("mkdir", "/d")
+    put(a, monday="1")
+    a.ok(*daily)
+    lose = remember(a, "restore")
+    put(a, tuesday="2")
+    a.ok(*daily)
+    lose()
+    a.ok(*ARCHIVE, "--update", "archive", "gfs:/")
+    assert files(a) == dict(monday="1", tuesday="2")
+    put(a, monday="damaged")
+    a.ok(*ARCHIVE, "--force", "archive/d", "gfs:/d")
+    assert files(a) == dict(monday="1", tuesday="2")
+
+
+def test_a_directory_that_was_swapped_in_comes_although_its_files_look_the_same(local):
+    a = local.a
+    a.ok("mkdir", "/d/current", "/d/next")
+    put_old(a, "1.1", "/d/next/version")
+    put_old(a, "1.0", "/d/current/version")
+    lose = remember(a, "restore")
+    a.ok("mv", "/d/current", "/d/previous")
+    a.ok("mv", "/d/next", "/d/current")
+    local.take()
+    lose()
+    local.fetch()
+    assert a.get_bytes("/d/current/version") == b"1.1"
+
+
+def test_the_good_copy_of_a_file_that_was_written_in_place_is_saved(local):
+    a = local.a
+    put(a, pages="monday.")
+    local.take()
+    wait_until(lambda: a.json("df")["files"] == 1, "no snapshot shares the chunk")
+    lose = remember(a, "restore")
+    with gfs.connect(a.master.addr, credential=a.admin) as fs, fs.open("/d/pages", "r+b") as file:
+        file.write(b"tues")
+    lose()
+    assert "/d/pages" in local.fetch().err
+    assert files(a) == dict(pages="tuesay.") and rescued(a) == {"d/pages": "monday."}
+
+
+def test_so_is_that_of_a_file_that_had_grown_into_a_lost_chunk(local):
+    a = local.a
+    a.put_bytes(b"monday", "/d/pages", "--chunk-size", "1M")
+    local.take()
+    wait_until(lambda: a.json("df")["files"] == 1, "no snapshot shares the chunk")
+    lose = remember(a, "restore")
+    with gfs.connect(a.master.addr, credential=a.admin) as fs, fs.open("/d/pages", "r+b") as file:
+        file.write(b"t" * 1500000)
+    lose()
+    wait_until(lambda: len(a.get_bytes("/d/pages")) == 1 << 20, "the known chunk has grown")
+    local.fetch()
+    assert rescued(a) == {"d/pages": "monday"}
+
+
+def test_appends_survive_a_backup_right_after_an_archive(local):
+    a = local.a
+    put(a, log="monday")
+    local.take()
+    lose = remember(a, "restore")
+    wait_until(lambda: a.json("df")["files"] == 1, "no snapshot shares the chunk")
+    with gfs.connect(a.master.addr, credential=a.admin) as fs, fs.open("/d/log", "ab") as file:
+        file.write(b" tuesday")
+    lose()
+    wait_until(lambda: files(a) == dict(log="monday tuesday"), "the append is found")
 
 
 def test_a_failed_update_leaves_the_check_of_the_operands_in_force(local):

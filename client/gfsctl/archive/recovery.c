@@ -62,6 +62,10 @@ bool recovery_load(struct run *run)
         !data_check(run->ctl, status_ask_recovery(run->ctl->fs, &status))) {
         return false;
     }
+    for (size_t i = 0; status != NULL && i < status->n_pairs; i++) {
+        const Gfs__PairState *state = status->pairs[i]->state;
+        run->has_stale_files |= state != NULL && state->failed_names > 0;
+    }
     uint64_t id = status != NULL ? status->recovery : 0;
     uint8_t stored[sizeof id];
     le64_put(stored, id);

@@ -30,6 +30,7 @@ struct run {
     bool deletes, is_dry, compares_all;
     bool only_adds;        /* see recovery.h */
     int64_t as_of_ms;      /* the moment that the source shows; 0: unknown */
+    bool has_stale_files;  /* the source is a standby that could not copy them all */
     int64_t previous_ms;   /* likewise of the target, if that is a backup */
     int64_t recovered_ms;  /* when the source's cluster was last recovered; 0: never */
     struct update *update; /* NULL: without --update */
@@ -58,7 +59,9 @@ struct run_pair {
     /* Only with --update. */
     bool is_exposed;     /* a directory above admits more users in the target than in the source */
     bool is_moved;       /* the target's has been given the name of another since the recovery */
+    bool is_replaced;    /* the source's was given the name of another before the recovery */
     bool is_outdated;    /* the target has been updated from a later copy */
+    bool was_removed;    /* by the target, after the moment of the source */
     bool keeps_path;     /* it is deferred only because the target has got it since the listing */
     uint64_t bucket;     /* the target's versioned bucket that it is in; 0: none */
     size_t bucket_bytes; /* the length of its path */

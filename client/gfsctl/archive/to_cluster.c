@@ -182,10 +182,6 @@ static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
         run->keeps_unmarked |= !is_removed;
         return;
     }
-    if (pair->source->is_unchanged && pair->target != NULL &&
-        pair->target->inode == pair->source->origin) {
-        return;
-    }
     marks_prepare(run, pair->source);
     if (pair->target != NULL && entry_is_dir(pair->source) != entry_is_dir(pair->target)) {
         if (!run_check_type(run, pair) || !remove_target(walk, &place)) {

@@ -144,8 +144,9 @@ static void update_dir(struct run *run, struct run_pair *dir)
     dir->is_outdated |= marks_moment_of(dir->target) > run->as_of_ms;
     bool follows = follows_copy(run->update, dir);
     /* A rename does not move the ctimes below the directory. */
-    dir->is_moved |=
-        !follows && run->update->has_same_inodes && copied->origin != dir->target->inode;
+    bool is_another = run->update->has_same_inodes && copied->origin != dir->target->inode;
+    dir->is_moved |= is_another && !follows;
+    dir->is_replaced |= is_another && follows;
     if (run->source.store == NULL) {
         policies_keep_own(dir);
     }
@@ -263,7 +264,8 @@ static enum verdict judge_missing(const struct run *run, struct run_pair *pair)
     struct object object;
     struct gfs_version newest;
     if (!identify(pair, &object)) {
-        return pair->is_exposed ? IS_DEFERRED : IS_COPIED;
+        pair->was_removed = update->knows_removals && !is_later(update, pair);
+        return pair->is_exposed || pair->was_removed ? IS_DEFERRED : IS_COPIED;
     }
     if (!object.is_current && version_id_is_marker(object.id)) {
         if (!is_changed_in_copy(update, pair)) {
@@ -321,18 +323,46 @@ static bool judge_by_ids(const struct run *run, const struct run_pair *pair,
     return true;
 }
 
+/* Writes after the metadata have left later bytes under the old size and time. If they went on into
+ * a chunk that the recovery does not know, the file has grown only to the end of the last one. */
+static bool may_be_torn(struct run *run, const struct run_pair *pair)
+{
+    const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
+    if (run->update->lost_from_ms == INT64_MAX || pair->is_outdated || !entry_is_file(source) ||
+        !entry_is_file(target)) {
+        return false;
+    }
+    return is_changed_here(run->update, target)
+               ? target->size > source->size && target->chunk_size > 0 &&
+                     target->size % target->chunk_size == 0
+               : looks_same(pair) && !has_same_data(run, pair);
+}
+
 static enum verdict judge_existing(struct run *run, const struct run_pair *pair)
 {
     const Gfs__ArchiveEntry *target = pair->target;
     bool follows = follows_copy(run->update, pair);
     bool is_changed = is_changed_in_copy(run->update, pair);
-    if (!is_changed && !target->unreadable && (!follows || looks_same(pair))) {
-        return STAYS;
+    if (!is_changed && !target->unreadable && !(follows && pair->is_replaced)) {
+        if (may_be_torn(run, pair)) {
+            return IS_DEFERRED;
+        }
+        /* An archive keeps its last version of a file that it could not read. */
+        if (!follows || looks_same(pair) || pair->source->ctime_ms < target->ctime_ms) {
+            return STAYS;
+        }
+    }
+    if (run->has_stale_files && !target->unreadable && entry_is_file(target) &&
+        pair->source->attrs->mtime_ms < target->attrs->mtime_ms) {
+        return IS_DEFERRED;
     }
     if (target->is_protected && target->bucket == 0 && (target->unreadable || !looks_same(pair))) {
         return IS_DEFERRED;
     }
     if (follows && !pair->is_exposed) {
+        if (run->update->replaced == NULL && entry_is_file(target) && !looks_same(pair)) {
+            run->update->replaced = ctl_escape(pair->to, false);
+        }
         const struct run_pair alone = {pair->from, pair->to, .target = pair->target};
         return entry_is_dir(target) && has_own_entries(run, &alone) ? IS_DEFERRED : IS_COPIED;
     }
@@ -353,6 +383,7 @@ static bool filter(struct run *run, const struct run_pair *dir, struct run_pair 
 {
     pair->is_exposed = dir->is_exposed;
     pair->is_moved = dir->is_moved;
+    pair->is_replaced = dir->is_replaced;
     pair->is_outdated = dir->is_outdated;
     pair->bucket = dir->bucket;
     pair->bucket_bytes = dir->bucket_bytes;
@@ -387,8 +418,9 @@ static char *make_rescue_path(const struct run *run, const struct run_pair *pair
     const struct ctl *ctl = run->target.ctl;
     char *path = ctl_format(LOST_FOUND "/update-%" PRId64 "%s", run->as_of_ms, pair->to);
     (void)ctl_fail(ctl, "warning: the copy's %s goes to %s, because %s", pair->to, path,
-                   pair->is_exposed ? "its directory admits more users here than in the copy"
-                                    : "the cluster's own stays");
+                   pair->is_exposed    ? "its directory admits more users here than in the copy"
+                   : pair->was_removed ? "the cluster has removed or moved it since"
+                                       : "the cluster's own stays");
     if (run->is_dry) {
         return path;
     }
@@ -488,6 +520,7 @@ bool update_begin(struct run *run)
     update->own_from_ms =
         may_know_more ? MIN(status->lost_from_ms + ROUNDING_MS, status->lost_until_ms) : 0;
     update->is_later = run->as_of_ms > update->lost_from_ms;
+    update->knows_removals = may_know_more && run->as_of_ms != 0 && !status->was_rebuilt;
     entry_free(status);
     update->has_same_inodes =
         run->source.head != NULL && strstr(run->source.head->origin, run->target.cluster) != NULL;
@@ -507,6 +540,13 @@ bool update_begin(struct run *run)
 void update_mark_top(const struct run *run)
 {
     Gfs__ArchiveEntry *top = run->source.top;
+    if (run->update->replaced != NULL && !run->is_dry) {
+        (void)
+            ctl_fail(run->ctl,
+                     "warning: files such as %s now have the copy's contents; any later writes in "
+                     "place are in the trash",
+                     run->update->replaced);
+    }
     if (is_later(run->update, &run->update->top) && run->tally.counts[TALLY_FAILED] == 0 &&
         entry_xattr(top, RUN_ORIGIN_XATTR).len == 0) {
         marks_set_moment(top, run->as_of_ms);
@@ -521,5 +561,6 @@ void update_release(struct update *update)
         entry_free(update->deferred[i].source);
     }
     free(update->deferred);
+    free(update->replaced);
     tdestroy(update->unchanged, free);
 }

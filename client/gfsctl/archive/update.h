@@ -8,9 +8,10 @@
  *   otherwise, if the copy has changed it                   the two are merged
  *   otherwise                                               it stays
  *
- * Missing names come, and none is removed. A merge admits no more users than either side. Data that
- * cannot have its name, or would be open to more users there than in the copy, is *deferred*: it
- * becomes an earlier version, or goes to /lost+found.
+ * Missing names come, unless the cluster has removed them since the copy. None is removed. A merge
+ * admits no more users than either side. Data that cannot have its name, or would be open to more
+ * users there than in the copy, is *deferred*: it becomes an earlier version, or goes to
+ * /lost+found.
  */
 #ifndef GFSCTL_ARCHIVE_UPDATE_H
 #define GFSCTL_ARCHIVE_UPDATE_H
@@ -20,6 +21,8 @@
 /* The main thread's. Zero it first. */
 struct update {
     bool is_later;
+    bool knows_removals;       /* its metadata is whole, and the copy's moment is known */
+    char *replaced;            /* the first file that has got other contents; on the heap */
     bool has_same_inodes;      /* the copy knows the cluster's inode numbers */
     int64_t lost_from_ms;      /* a ctime in the copy from then on is of a lost change */
     int64_t own_from_ms;       /* a ctime in the cluster after that is of its own change */
