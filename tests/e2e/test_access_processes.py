@@ -1,6 +1,6 @@
 """Random histories of access on real clusters: see tests/access/processes.py.
 
-ACCESS_HISTORIES=200 plays that many, from the seed ACCESS_SEED on.
+ACCESS_HISTORIES=50 plays that many, from the seed ACCESS_SEED on.
 """
 
 import os
