@@ -32,7 +32,8 @@ static int begin(void **state)
 {
     const Gfs__CaAuthority first = authority_of(&(uint8_t){0});
     changes_init(&journal);
-    step = (struct ca_step){&ca, 1000000, 0, LIFETIME_S, &journal, detail};
+    step = (struct ca_step){
+        .ca = &ca, .now_s = 1000000, .grace_s = LIFETIME_S, .changes = &journal, .detail = detail};
     assert_int_equal(ca_import(&step, &first, NULL, 0), GFS_OK);
     assert_int_equal(ca_configure(&step, LIFETIME_S, ""), GFS_OK);
     return 0;
