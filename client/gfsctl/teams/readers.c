@@ -15,7 +15,7 @@ static enum ctl_exit readers_run(struct ctl *ctl)
         return CTL_FAILED;
     }
     char *program = ctl_join(bin, "gfs-s3"), *path = ctl_strip(ctl->args[0]);
-    char *root = ctl_strip(ctl_value_or(ctl, CTL_OPTION_ROOT, "/buckets"));
+    char *root = paths_resolve(ctl->cwd, ctl_value_or(ctl, CTL_OPTION_ROOT, "/buckets"));
     const char *argv[] = {program,
                           "readers",
                           masters,
