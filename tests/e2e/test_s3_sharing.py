@@ -246,7 +246,7 @@ def test_a_deny_names_users_who_exist(at):
     bucket = "box"
     at.ann.create_bucket(Bucket=bucket)
     for name in "bbo", "Bob", "arn:aws:iam:::user/bbo":
-        with pytest.raises(at.ann.exceptions.ClientError, match="MalformedPolicy.*no access key"):
+        with pytest.raises(at.ann.exceptions.ClientError, match="MalformedPolicy.*has no user"):
             put_policy(at, bucket, statement("Deny", {"AWS": ["eve", name]}, "s3:GetObject"))
     put_policy(at, bucket, statement("Deny", {"AWS": ["bob", "1777"]}, "s3:*"),
                statement("Allow", {"AWS": ["bob", "newcomer"]}, "s3:ListBucket", ""))

@@ -118,7 +118,8 @@ def test_completion_offers_every_action(make_cluster):
         "s3 share": "", "token": "create ls revoke", "masters": "add remove transfer format",
         "masters add": "", "ratelimit": "set unset", "ratelimit set": "user key",
         "status": "clear", "upgrade": "finish", "oidc": "ls add move rm token", "drill": "list all",
-        "replication": "token start promote demote stop serve", "servers": "", "head": "",
+        "replication": "token start promote demote stop verify redirect serve",
+        "servers": "", "head": "",
     }.items():
         offered = cluster.ok("complete", "--", *typed.split(), "").text.split()
         assert [word for word in offered if word != ":files"] == actions.split(), typed
