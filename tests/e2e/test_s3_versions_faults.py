@@ -251,8 +251,8 @@ def test_a_version_keeps_its_id_when_its_mount_is_lost(make_cluster, make_site, 
 
     with open(mount / "buckets/logs/log", "wb") as writer:
         writer.write(b"line")
-        reader = open(writer.name, "rb")  # it makes the session keep the writer's handle
-    with reader:
+        second = open(writer.name, "r+b")  # so the session still has the file open for writing
+    with second:
         before = head()
         daemon = mount.daemon_pid()
         os.kill(daemon, signal.SIGSTOP)
