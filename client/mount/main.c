@@ -415,7 +415,9 @@ static bool serve(struct mount *mount)
         spin_set_limit_us(mount->options.never_polls ? 0 : BUSY_POLL_US);
         supervised_ready(retire, mount);
         fuse_loop_cfg_set_max_threads(config, READERS_MAX);
-        served = fuse_session_loop_mt(mount->session, config) >= 0;
+        /* An unmount that overtakes the reading of a request gives this instead of ENODEV. */
+        int result = fuse_session_loop_mt(mount->session, config);
+        served = result >= 0 || result == -ECONNABORTED;
     }
     fuse_loop_cfg_destroy(config);
     if (!served && mount->daemon.is_successor) {
