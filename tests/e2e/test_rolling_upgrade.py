@@ -409,7 +409,7 @@ def test_this_gfsctl_with_released_daemons(folder, release):
     with running(folder, release, servers=3, group=False) as cluster:
         released.check_commands(cluster, release, without="snapshots rollback")
         if release in released.FORMAT_4:  # the master makes a rollback, so it is upgraded first
-            assert "upgrade" in cluster.fails("snapshots", "rollback", "/mirror", "first").err
+            assert "release" in cluster.fails("snapshots", "rollback", "/mirror", "first").err
             assert cluster.ok("ls", "/mirror").lines == ["b", "c"]
 
 

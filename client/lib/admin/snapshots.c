@@ -117,3 +117,12 @@ enum gfs_err snapshots_call_space(struct gfs *fs, const char *path,
     }
     return err;
 }
+
+enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, const uint64_t dirs[2],
+                                 snapshots_difference_fn *each, void *arg)
+{
+    Gfs__SnapshotsDiffRequest msg = GFS__SNAPSHOTS_DIFF_REQUEST__INIT;
+    msg.from_inode = dirs[0];
+    msg.to_inode = dirs[1];
+    return snapshots_call_compare(fs, path, msg, each, arg);
+}

@@ -27,6 +27,9 @@ typedef bool snapshots_difference_fn(void *arg, const Gfs__SnapshotsDifference *
 /* `path` is for error texts. */
 enum gfs_err snapshots_call_compare(struct gfs *fs, const char *path, Gfs__SnapshotsDiffRequest msg,
                                     snapshots_difference_fn *each, void *arg) GFS_MUST_CHECK;
+/* The same for two directories, as the objects of gfsctl 0.5.0 call it. */
+enum gfs_err snapshots_call_diff(struct gfs *fs, const char *path, const uint64_t dirs[2],
+                                 snapshots_difference_fn *each, void *arg) GFS_MUST_CHECK;
 
 struct snapshots_space {
     uint64_t count, held_bytes;
