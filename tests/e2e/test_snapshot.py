@@ -1,10 +1,14 @@
 """Snapshots: instant, writable on both sides, sharing what nobody wrote since."""
 
+import itertools
 import os
 import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from archives import gfs
 from cluster import BLOCK, MIB, random_bytes
 from daemon import BUILD, ROOT
 from test_libgfs import build_with_pkg_config
@@ -199,3 +203,28 @@ def test_what_cannot_be_done_changes_nothing(cluster, source, target, word):
     assert word != "exist" or f"{source} to {target}" in failed.err
     assert cluster.ok("ls", "-R", "/").out == before
     assert cluster.get_bytes("/g") == b"g" and cluster.get_bytes("/d/in") == b"in"
+
+
+def test_a_sync_ends_although_snapshots_follow_each_other(cluster):
+    def connect():
+        return gfs.connect(cluster.master.addr)
+
+    def take_snapshots():
+        with connect() as fs:
+            for number in itertools.count():
+                if done.wait(0.002):
+                    return
+                fs.snapshot("/d", f"/copy{number}")
+
+    cluster.ok("mkdir", "/d")
+    done, blocks = threading.Event(), [random_bytes(BLOCK) for _ in range(30)]
+    with ThreadPoolExecutor() as pool, connect() as fs, fs.open("/d/f", "wb", 0) as file:
+        snapshots = pool.submit(take_snapshots)
+        try:
+            for block in blocks:
+                file.write(block)
+                file.sync()
+        finally:
+            done.set()
+        snapshots.result()
+    assert cluster.get_bytes("/d/f") == b"".join(blocks)

@@ -309,11 +309,13 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
         if (err != GFS_ERR_STALE_VERSION ||
             !fs_retry(writer->fs, &retry, GFS_ERR_BUSY, 0, &wait_ms))
             return err;
+        /* A pause after follow_chunks would let the next snapshot share the chunks again. */
+        if (retry.tries > 1) {
+            call_sleep_ms(wait_ms);
+        }
         err = follow_chunks(writer, list, count);
         if (err != GFS_OK)
             return err;
-        if (retry.tries > 1)
-            call_sleep_ms(wait_ms);
     }
 }
 
