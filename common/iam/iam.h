@@ -54,6 +54,8 @@ enum gfs_err iam_parse_identity(const char *json, size_t len_bytes, struct iam_p
 /* Checks a new one, and removes a byte order mark and the white space outside of its strings. */
 enum gfs_err iam_compact_identity(char *inout_json,
                                   char ret_message[IAM_MESSAGE_BYTES]) GFS_MUST_CHECK;
+/* A stored policy with only its Deny statements, on the heap; NULL: it has none. */
+enum gfs_err iam_copy_denials(const char *json, char **ret_json) GFS_MUST_CHECK;
 /* A NULL bucket skips the checks that only catch mistakes, such as a Resource in another bucket. */
 enum gfs_err iam_parse_bucket(const char *json, size_t len_bytes, const char *bucket,
                               struct iam_policy **ret_policy,

@@ -195,6 +195,31 @@ enum gfs_err iam_compact_identity(char *inout_json, char ret_message[IAM_MESSAGE
     return GFS_OK;
 }
 
+static bool is_denial(const cJSON *statement)
+{
+    const char *effect =
+        cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(statement, "Effect"));
+    return effect != NULL && strcmp(effect, "Deny") == 0;
+}
+
+enum gfs_err iam_copy_denials(const char *json, char **ret_json)
+{
+    cJSON *root = cJSON_Parse(json);
+    cJSON *element = cJSON_GetObjectItemCaseSensitive(root, "Statement");
+    for (cJSON *next = cJSON_IsArray(element) ? element->child : NULL; next != NULL;) {
+        cJSON *statement = next;
+        next = next->next;
+        if (!is_denial(statement)) {
+            cJSON_Delete(cJSON_DetachItemViaPointer(element, statement));
+        }
+    }
+    bool has_any = is_denial(document_first(element));
+    *ret_json = has_any ? cJSON_PrintUnformatted(root) : NULL;
+    bool has_failed = root == NULL || (has_any && *ret_json == NULL);
+    cJSON_Delete(root);
+    return has_failed ? GFS_ERR_NO_MEMORY : GFS_OK;
+}
+
 enum gfs_err iam_parse_bucket(const char *json, size_t len_bytes, const char *bucket,
                               struct iam_policy **ret_policy, char ret_message[IAM_MESSAGE_BYTES])
 {

@@ -12,6 +12,15 @@ enum account_kind {
     ACCOUNT_USER = 'u',
 };
 
+static inline const char *account_noun(enum account_kind kind)
+{
+    return kind == ACCOUNT_USER     ? "user"
+           : kind == ACCOUNT_GROUP  ? "group"
+           : kind == ACCOUNT_POLICY ? "policy"
+           : kind == ACCOUNT_KEY    ? "key"
+                                    : "provider";
+}
+
 #define ACCOUNT_ID_BYTES         66U
 #define ACCOUNT_PROVIDERS_MAX    16U
 #define ACCOUNT_GRANTS_MAX       64U /* policies that apply to one user */

@@ -254,7 +254,10 @@ class Batch:
         self.pair.switch(is_planned)
         if not is_planned:
             new.serve()
-            old.ok("replication", "demote", "/")
+            demoted = old.ctl("replication", "demote", "/")
+            if demoted.code != 0:
+                assert "may take access away" in demoted.err, demoted
+                old.ok("replication", "demote", "--force", "/")
         self.pair.sync()
         old.kill_services()
 

@@ -1,6 +1,7 @@
 """Nobody has more access on a standby, or after a switch, than on the primary."""
 
 import json
+import re
 import time
 
 import pytest
@@ -21,6 +22,11 @@ def sides():
 def user(side, name):
     found, = side.json("user", "ls", name)
     return found["problem"], found["groups"], found["policies"]
+
+
+def document(*statements):
+    return json.dumps({"Statement": [dict(zip(("Effect", "Action", "Resource"), one))
+                                     for one in statements]}).encode()
 
 
 def keys(side):
@@ -103,6 +109,40 @@ def test_a_lost_primary_keeps_its_last_restrictions_but_not_its_grants(sides):
     pair.sync()
     for side in a, b:
         assert (keys(side), user(side, "eve")[0]) == ({new}, "the user is disabled")
+
+
+def test_a_demotion_names_the_unsent_restrictions_that_it_would_undo(sides):
+    def put(side, name, *statements):
+        side.ok("s3", "policy", "add", name, "-", stdin=document(*statements))
+
+    a, b = sides
+    allow, deny = ("Allow", "s3:*", "*"), ("Deny", "s3:GetObject", "arn:aws:s3:::secret/*")
+    put(a, "team", allow)
+    put(a, "mixed", allow, deny)
+    for command in ("user add ann", "group add blocked", "group add open", "user add bob",
+                    "group attach blocked mixed"):
+        a.ok(*command.split())
+    a.token("eve")  # without an account
+    with Provider() as provider:
+        assert add_provider(a, provider).code == 0
+        pair = Pair(sides, "/").start("--force")
+        lose_primary(pair)
+        changes = {
+            "provider corp": lambda side: add_provider(side, provider, "--required-group", "staff"),
+            "policy team": lambda side: put(side, "team", ("Allow", "s3:Get*", "*")),
+            "user ann": lambda side: side.ok("user", "attach", "ann", "mixed"),
+            "user eve": lambda side: side.ok("group", "join", "blocked", "eve")}
+        for change in changes.values():
+            change(a)
+        a.ok("group", "join", "open", "bob")
+        pair.switch(is_planned=False)
+        while changes:
+            refusal = a.fails("replication", "demote", "/").err
+            assert set(re.findall(r" the (\w+ \w+)[,;]", refusal)) == set(changes), refusal
+            changes.popitem()[1](b)
+    a.ok("replication", "demote", "/")
+    pair.sync()
+    assert user(a, "eve") == ("", ["blocked"], ["mixed"]) and user(a, "bob") == ("", [], [])
 
 
 def test_a_key_that_was_removed_on_the_standby_stays_so_until_it_is_imported(sides):
@@ -192,8 +232,8 @@ def test_no_file_follows_while_one_id_has_two_names(sides):
     assert pair.sync().b.exists(pair / "diary")
 
 
-def add_provider(side, provider, name="corp"):
-    return side.ctl("oidc", "add", name, provider.url, "--client-id", "gfs")
+def add_provider(side, provider, *options, name="corp"):
+    return side.ctl("oidc", "add", name, provider.url, "--client-id", "gfs", *options)
 
 
 def log_in(side, token, name):
@@ -211,7 +251,7 @@ def test_a_standby_of_the_root_adds_nothing_that_grants(sides):
         allow = DENY.replace("Deny", "Allow").encode()
         for result in (b.ctl("token", "create", "ann", "--groups", "hr"),
                        b.ctl("token", "create", "ann", "--uid", "4000"),
-                       b.ctl("group", "add", "hr"), add_provider(b, other, "x"),
+                       b.ctl("group", "add", "hr"), add_provider(b, other, name="x"),
                        b.ctl("user", "add", "ann", "--provider", "corp", "--subject", "mallory"),
                        b.ctl("s3", "policy", "add", "all", "-", stdin=allow)):
             assert "primary's cluster" in result.err, result
@@ -268,6 +308,38 @@ def test_the_standby_of_a_directory_knows_linked_people_and_joined_groups(sides)
         assert "disabled" in b.ctl("--credential", b.path("dana"), "ls", "/").err
 
 
+def test_the_standby_of_a_directory_copies_each_deny_and_no_allow(sides):
+    def copies(side):
+        return [side.ok("s3", "policy", "show", name).json() for name in user(side, "dana")[2]]
+
+    a, b = sides
+    allow, deny = ("Allow", "s3:*", "*"), ("Deny", "s3:GetObject", "arn:aws:s3:::secret/*")
+    names = "m" * 63 + "1", "m" * 63 + "2"
+    for name in names:
+        a.ok("s3", "policy", "add", name, "-", stdin=document(allow, deny))
+    a.ok("group", "add", "blocked")
+    a.ok("group", "attach", "blocked", names[0])
+    with Provider() as provider:
+        assert add_provider(a, provider).code == 0
+        assert log_in(a, provider.token("dana", groups=["blocked"]), "dana").code == 0
+    a.ok("user", "attach", "dana", "readwrite")
+    a.ok("user", "attach", "dana", names[1])
+    pair, back = Pair(sides, "/there").start(), Pair((b, a), "/back").start()
+    assert copies(b) == [json.loads(document(deny))] * 2
+    a.ok("user", "detach", "dana", names[1])
+    a.ok("s3", "policy", "add", names[0], "-", stdin=DENY.encode())
+    for each in back, pair, back:
+        each.sync()
+    assert copies(b) == [json.loads(DENY)]
+    assert sorted(user(a, "dana")[2]) == [names[0], "readwrite"]
+    for number in range(16):
+        a.ok("s3", "policy", "add", f"no{number}", "-", stdin=DENY.encode())
+        holder = ("group", "blocked") if number % 2 else ("user", "dana")
+        a.ok(holder[0], "attach", holder[1], f"no{number}")
+    pair.sync()
+    assert user(b, "dana")[0] == "the user is disabled"
+
+
 def test_restrictions_do_not_wait_for_the_end_of_a_round(sides):
     a, b = sides
     for name in "eve", "bob":
@@ -285,7 +357,7 @@ def test_a_provider_that_returns_shares_no_group(sides):
     with Provider() as corp, Provider() as partner:
         assert add_provider(a, corp).code == 0
         a.ok("oidc", "rm", "corp")
-        assert add_provider(a, partner, "partner").code == add_provider(a, corp).code == 0
+        assert add_provider(a, partner, name="partner").code == add_provider(a, corp).code == 0
         assert [one["provider"] for one in a.json("group") if one["name"] == "staff"] == ["partner"]
 
 

@@ -204,12 +204,14 @@ static bool store_names(const struct run *run, const Gfs__CaStatus *wanted,
 
 /* ---- groups, named policies, providers and people ---- */
 
-static bool store_teams(struct run *run, const Gfs__Accounts *all)
+static bool store_teams(struct run *run, const Gfs__Accounts *all, bool only_checks)
 {
     const struct ctl *ctl = run->target.ctl;
     Gfs__Accounts msg = GFS__ACCOUNTS__INIT, *refused = NULL;
     run->conflicts = run->conflicts != NULL ? run->conflicts : entry_clone(&msg);
     msg.only_restrictions = !is_whole(run);
+    msg.only_checks = only_checks;
+    msg.pair = run->round != NULL ? run->round->pair : 0;
     for (size_t at = 0; all != NULL && at < all->n_accounts;) {
         msg.accounts = all->accounts + at;
         msg.n_accounts = 0;
@@ -224,9 +226,12 @@ static bool store_teams(struct run *run, const Gfs__Accounts *all)
         }
         for (size_t i = 0; i < refused->n_accounts; i++) {
             const char *id = refused->accounts[i]->id;
-            (void)ctl_fail(
-                ctl, "warning: the account %s is not copied: it conflicts with one of the target",
-                id + (*id != '\0'));
+            if (!only_checks) {
+                (void)ctl_fail(
+                    ctl,
+                    "warning: the account %s is not copied: it conflicts with one of the target",
+                    id + (*id != '\0'));
+            }
             MEMORY_APPEND(run->conflicts->accounts, run->conflicts->n_accounts,
                           entry_clone(refused->accounts[i]));
         }
@@ -242,7 +247,7 @@ static int compare_id(const void *id, const void *element)
 
 /* A standby must also learn that a user has no record, or its own settings would stay unchecked.
  * The records of users come last, in order. */
-static bool store_blanks(struct run *run, const Gfs__ArchiveAccounts *wanted)
+static bool store_blanks(struct run *run, const Gfs__ArchiveAccounts *wanted, bool only_checks)
 {
     const Gfs__Accounts *teams = wanted->teams;
     if (run->round == NULL || !is_whole(run) || wanted->roster == NULL || teams == NULL ||
@@ -265,7 +270,7 @@ static bool store_blanks(struct run *run, const Gfs__ArchiveAccounts *wanted)
             MEMORY_APPEND(blanks->accounts, blanks->n_accounts, entry_clone(&blank));
         }
     }
-    bool is_done = store_teams(run, blanks);
+    bool is_done = store_teams(run, blanks, only_checks);
     entry_free(blanks);
     return is_done;
 }
@@ -283,14 +288,46 @@ bool accounts_store(struct run *run)
         return true;
     }
     Gfs__ArchiveAccounts *had = fetch(run->target.ctl, false);
-    bool is_done =
-        had != NULL && (wanted->roster == NULL || store_names(run, wanted->roster, had->roster)) &&
-        (had->roster == NULL || (store_teams(run, wanted->teams) && store_blanks(run, wanted)));
+    bool is_done = had != NULL &&
+                   (wanted->roster == NULL || store_names(run, wanted->roster, had->roster)) &&
+                   (had->roster == NULL ||
+                    (store_teams(run, wanted->teams, false) && store_blanks(run, wanted, false)));
     run->has_shared_id = is_done && run->round != NULL && run->round->checks_ids &&
                          wanted->roster != NULL && had->roster != NULL &&
                          !check_ids(run, wanted->roster, had->roster);
     entry_free(had);
     return is_done;
+}
+
+/* Masters before format 5, where no record has removed keys, would import instead of checking. */
+bool accounts_check_demotion(struct run *run)
+{
+    if (!accounts_load(run, true)) {
+        return false;
+    }
+    const Gfs__Accounts *teams = run->accounts->teams;
+    if (teams == NULL || !teams->has_removed_keys) {
+        return true;
+    }
+    if (!store_teams(run, teams, true) || !store_blanks(run, run->accounts, true)) {
+        return false;
+    }
+    char *list = NULL;
+    for (size_t i = 0; i < run->conflicts->n_accounts; i++) {
+        const char *id = run->conflicts->accounts[i]->id;
+        char *longer = ctl_format("%s%sthe %s %s", i > 0 ? list : "", i > 0 ? ", " : "",
+                                  account_noun((enum account_kind)id[0]), id + 1);
+        free(list);
+        list = longer;
+    }
+    if (list != NULL) {
+        (void)ctl_fail(run->ctl,
+                       "the other side lacks changes that may take access away, of %s; "
+                       "repeat them there, or give them up with --force",
+                       list);
+    }
+    free(list);
+    return run->conflicts->n_accounts == 0;
 }
 
 bool accounts_cover(const struct run *run, const char *user)

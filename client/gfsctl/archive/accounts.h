@@ -19,5 +19,7 @@ bool accounts_cover(const struct run *run, const char *user);
 
 /* Refuses clusters in which one id stands for two users or groups. */
 bool accounts_check_ids(const struct run *run);
+/* Refuses a target whose later restrictions the source's accounts would undo. */
+bool accounts_check_demotion(struct run *run);
 
 #endif

@@ -123,6 +123,16 @@ bool archive_check_standby(struct archive_operand source, struct archive_operand
     return cipher_check_cluster(&run) && (allows_any_ids || accounts_check_ids(&run));
 }
 
+bool archive_check_demotion(struct archive_operand source, struct archive_operand target)
+{
+    struct run run = run_between(source, target);
+    run.round = &(struct archive_round){0};
+    bool is_safe = accounts_check_demotion(&run);
+    entry_free(run.accounts);
+    entry_free(run.conflicts);
+    return is_safe;
+}
+
 /* They come first, so that a removed key does not wait for a long round. */
 static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
 {

@@ -31,6 +31,8 @@ bool archive_replicate(struct archive_operand source, struct archive_operand tar
 bool archive_compare(struct archive_operand source, struct archive_operand target,
                      const Gfs__AccessKeysReply *keys, struct archive_comparison *comparison);
 void archive_accounts_release(struct archive_accounts *copied);
+/* Refuses a target whose later restrictions of accounts the source's would undo. Both are /. */
+bool archive_check_demotion(struct archive_operand source, struct archive_operand target);
 /* Refuses a target that lacks the source's encryption, or whose users have the ids of others. */
 bool archive_check_standby(struct archive_operand source, struct archive_operand target,
                            bool allows_any_ids);

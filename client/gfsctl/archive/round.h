@@ -7,6 +7,7 @@
 #define ARCHIVE_NAME_BYTES 256U
 
 struct archive_round {
+    uint64_t pair;
     /* Snapshots are given by the directory's inode number in them. */
     uint64_t snapshot;    /* of the source; 0: no file has changed */
     uint64_t common[2];   /* one that both have, the source's first; 0: there is none */

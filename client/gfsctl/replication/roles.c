@@ -212,17 +212,6 @@ static void warn_of_keys(const struct ctl *ctl, const char *dir)
     }
 }
 
-static void warn_of_people(const struct ctl *ctl, const char *dir)
-{
-    Gfs__Accounts *providers = NULL;
-    if (strcmp(dir, "/") != 0 && account_list(ctl->fs, ACCOUNT_PROVIDER, &providers) == GFS_OK &&
-        providers->n_accounts > 0) {
-        (void)ctl_fail(ctl, "warning: people who sign in at the standby have only that cluster's "
-                            "groups and named policies; attach each Deny there too");
-    }
-    gfs__accounts__free_unpacked(providers, NULL);
-}
-
 static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct peer *standby,
                                  const Gfs__ReplicationPullReply *reply)
 {
@@ -246,7 +235,6 @@ static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct 
     }
     if (result == CTL_OK) {
         warn_of_keys(ctl, dir);
-        warn_of_people(ctl, dir);
     }
     char *text = ctl_format("is now replicated to %s; see gfsctl replication", msg.peer);
     result = result == CTL_OK ? say_role(ctl, dir, "primary", text) : result;
@@ -422,10 +410,36 @@ enum ctl_exit roles_promote(const struct ctl *ctl, const char *dir, const Gfs__P
     return result;
 }
 
+/* The unsent files of a former primary stay in a snapshot, but its accounts are replaced. */
+static bool check_accounts(const struct ctl *ctl, uint64_t pair)
+{
+    struct worker *worker = worker_take_over(ctl, pair);
+    if (worker == NULL) {
+        return false;
+    }
+    struct ctl *peer = &worker->peer.ctl;
+    peer->timeout_ms = ctl->timeout_ms != 0 ? ctl->timeout_ms : PROBE_MS;
+    Gfs__ReplicationPullReply *reply = worker_greet(worker);
+    bool is_safe = reply == NULL || !reply->state->is_primary || strcmp(reply->path, "/") != 0 ||
+                   archive_check_demotion((struct archive_operand){.ctl = peer, .path = "/"},
+                                          (struct archive_operand){.ctl = ctl, .path = "/"});
+    if (reply == NULL) {
+        (void)ctl_fail(ctl, "warning: if it has been promoted, repeat there the changes of users, "
+                            "groups, policies and providers that it lacks");
+    }
+    gfs__replication_pull_reply__free_unpacked(reply, NULL);
+    worker_free(worker);
+    return is_safe;
+}
+
 enum ctl_exit roles_demote(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
     if (!pair->state->is_primary && !is_forced(ctl)) {
         return say_role(ctl, dir, "standby", "is a standby already");
+    }
+    if (!is_forced(ctl) && pair->is_joined && strcmp(dir, "/") == 0 &&
+        !check_accounts(ctl, pair->state->id)) {
+        return CTL_FAILED;
     }
     Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_DEMOTE, pair->state->id);
     msg.is_forced = is_forced(ctl);

@@ -194,6 +194,7 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
 {
     Gfs__PairOffer *offer = reply->offer;
     struct archive_round round = {
+        .pair = worker->pair,
         .snapshot = reply->snapshot_inode,
         .common = {reply->common_inode},
         .visits_all = visits_all || reply->state->locked_names > 0,

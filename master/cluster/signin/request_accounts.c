@@ -1,4 +1,7 @@
 /* Administrators list, change and import accounts. Layer 6. */
+#include <stdlib.h>
+
+#include "common/iam/iam.h"
 #include "common/process/process.h"
 #include "master/cluster/format/format_module.h"
 #include "service_signin.h"
@@ -64,11 +67,15 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
         msg->n_accounts <= PAGE_ACCOUNTS ? begin_change(op, "", &step) : GFS_ERR_TOO_LARGE;
     unsigned flags = (request_is_exempt(request, EXEMPT_STANDBY) ? SIGNIN_FROM_PRIMARY : 0) |
                      (msg->only_restrictions ? SIGNIN_ONLY_RESTRICTIONS : 0);
+    step.pair = msg->only_restrictions ? msg->pair : 0;
     for (size_t i = 0; err == GFS_OK && i < msg->n_accounts; i++) {
+        Gfs__Account *one = msg->accounts[i];
         uuid_make(step.random);
-        if ((msg->accounts[i]->id[0] == ACCOUNT_KEY && !key_table_notes_removals(op->service)) ||
-            signin_merge(&step, msg->accounts[i], flags) != GFS_OK) {
-            reply->accounts[reply->n_accounts++] = msg->accounts[i];
+        if (msg->only_checks
+                ? signin_would_lift(&step, one)
+                : (one->id[0] == ACCOUNT_KEY && !key_table_notes_removals(op->service)) ||
+                      signin_merge(&step, one, flags) != GFS_OK) {
+            reply->accounts[reply->n_accounts++] = one;
         }
     }
     return err;
@@ -198,14 +205,48 @@ static bool advance(const struct signin_step *step, const Gfs__AccountsRequest *
     return next != NULL && account_id(inout_id, kind, next) != NULL;
 }
 
-/* top: the directory that the asking cluster replicates, or /. */
-static bool is_copied(const Gfs__AccountsRequest *msg, const char *top, const Gfs__Account *account)
+static Gfs__Account *copy_policy(struct op *op, Gfs__Account policy)
 {
-    if (account->id[0] == ACCOUNT_KEY) {
-        return msg->for_standby && key_requests_is_inside(account->document, top);
+    char *denials = NULL;
+    if (iam_copy_denials(policy.document, &denials) != GFS_OK) {
+        op->err = GFS_ERR_NO_MEMORY;
     }
-    return strcmp(top, "/") == 0 ? !account_is_built_in(account->id)
-                                 : account->id[0] == ACCOUNT_USER;
+    policy.document = denials != NULL ? denials : (char *)"{}";
+    Gfs__Account *copy = service_signin_copy(op, &policy);
+    free(denials);
+    return copy;
+}
+
+static Gfs__Account *copy_user(struct op *op, const struct signin_step *step, Gfs__Account user)
+{
+    struct account_holder holder = account_holder_of(user.number, &user.gid, 1);
+    holder.listed = ca_find(step->ca.ca, CA_NAMES, user.id);
+    const struct account_grants grants = accounts_grants(step->accounts, &holder);
+    user.all_policies = (char *[ACCOUNT_GRANTS_MAX]){0};
+    user.n_all_policies = 0;
+    for (size_t i = 0; i < grants.count; i++) {
+        if (signin_passes_on(grants.policies[i])) {
+            user.all_policies[user.n_all_policies++] = grants.policies[i]->id + 1;
+        }
+    }
+    return service_signin_copy(op, &user);
+}
+
+/* top: the directory that the asking cluster replicates, or /. NULL: the record is left out. */
+static Gfs__Account *copy(struct op *op, const struct signin_step *step,
+                          const Gfs__AccountsRequest *msg, const char *top, Gfs__Account account)
+{
+    bool is_copied = !account_is_built_in(account.id);
+    if (account.id[0] == ACCOUNT_KEY) {
+        is_copied = msg->for_standby && key_requests_is_inside(account.document, top);
+    } else if (strcmp(top, "/") != 0 && account.id[0] == ACCOUNT_USER) {
+        return copy_user(op, step, account);
+    } else if (strcmp(top, "/") != 0) {
+        return account.id[0] == ACCOUNT_POLICY && signin_passes_on(&account)
+                   ? copy_policy(op, account)
+                   : NULL;
+    }
+    return is_copied ? service_signin_copy(op, &account) : NULL;
 }
 
 static enum gfs_err apply_list(struct op *op, struct request *request)
@@ -234,10 +275,9 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     reply->has_removed_keys = msg->for_standby && key_table_notes_removals(op->service);
     COPY_TEXT(id, msg->after);
     for (size_t count = 1; advance(&step, msg, id); count++) {
-        const Gfs__Account *stored = accounts_stored(step.accounts, id);
-        Gfs__Account *one = !msg->as_stored               ? describe(op, &step, id)
-                            : is_copied(msg, top, stored) ? service_signin_copy(op, stored)
-                                                          : NULL;
+        Gfs__Account *one = msg->as_stored
+                                ? copy(op, &step, msg, top, *accounts_stored(step.accounts, id))
+                                : describe(op, &step, id);
         if (one != NULL) {
             reply->accounts[reply->n_accounts++] = one;
             bytes += gfs__account__get_packed_size(one);

@@ -21,6 +21,7 @@ struct signin_step {
     bool is_standby;  /* of a whole cluster */
     bool has_standby; /* of any directory */
     bool has_format_5;
+    uint64_t pair; /* of a directory, while the records of its primary are merged; or 0 */
     ProtobufCBinaryData encrypted_secret; /* the request's client_secret */
 };
 
@@ -77,6 +78,22 @@ void signin_end_generation(const struct signin_step *step, Gfs__Account *inout_p
 /* Without flags, takes the later changes of a record from a backup. EXISTS: it conflicts. */
 enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other,
                           unsigned flags) GFS_MUST_CHECK;
+/* Whether the primary's record would undo a later change here that may have taken access away. */
+bool signin_would_lift(const struct signin_step *step, const Gfs__Account *other);
+
+/* ---- signin_denials.c ---- */
+struct signin_denials {
+    char names[ACCOUNT_POLICIES_MAX][AUTH_NAME_BYTES];
+};
+
+/* Whether the standby of a directory gets the Deny statements of this policy. */
+bool signin_passes_on(const Gfs__Account *policy);
+/* These two take the primary's records. The draft then borrows from *ret_denials. A user who has no
+ * room for the copies is disabled. */
+enum gfs_err signin_copy_denials(const struct signin_step *step,
+                                 const Gfs__Account *policy) GFS_MUST_CHECK;
+void signin_attach_denials(const struct signin_step *step, const Gfs__Account *other,
+                           struct account_draft *draft, struct signin_denials *ret_denials);
 
 /* ---- signin_describe.c ---- */
 #define SIGNIN_VARIANTS_MAX 32U

@@ -22,10 +22,7 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
                                  bool creates)
 {
     const struct signin_step *step = edit->step;
-    const char *noun = kind == ACCOUNT_USER     ? "user"
-                       : kind == ACCOUNT_GROUP  ? "group"
-                       : kind == ACCOUNT_POLICY ? "policy"
-                                                : "provider";
+    const char *noun = account_noun(kind);
     bool has_number = kind == ACCOUNT_USER || kind == ACCOUNT_GROUP;
     if (!auth_name_is_valid(name)) {
         return INVALID("the name of a %s has up to 64 letters, digits and . _ - @ :", noun);
@@ -321,7 +318,9 @@ static enum gfs_err attach_policy(struct edit *edit)
         return INVALID("there is no policy %.64s", name);
     }
     if (!edit->is_on && account_state(&edit->account, &setting) == ACCOUNT_UNSET) {
-        return INVALID("the policy %.64s is not attached to %s itself", name, edit->msg->name);
+        return INVALID("the policy %.64s is not attached to %s itself; if only a standby has it, "
+                       "attach and detach it here",
+                       name, edit->msg->name);
     }
     return save_setting(edit, setting, edit->is_on ? ACCOUNT_ON : ACCOUNT_UNSET);
 }

@@ -7,6 +7,7 @@ struct merge {
     const struct accounts *accounts;
     const Gfs__Account *known, *other;
     unsigned flags;
+    bool lifts; /* it undoes a later change, which may have taken access away */
     struct account_draft result;
     Gfs__OidcProvider provider; /* the result's may point here */
 };
@@ -70,6 +71,9 @@ static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
     if (!takes || setting.kind == SETTING_RECORD) {
         return;
     }
+    merge->lifts |=
+        known_ms > other_ms &&
+        accounts_may_widen(merge->accounts, &setting, account_state(known, &setting), state);
     /* Where both agree, the later time stays, or an older change would undo it. */
     if (state != account_state(known, &setting) || other_ms > known_ms) {
         account_draft_set(&merge->result, &setting, state, overriding_ms(known_ms, other_ms));
@@ -155,6 +159,7 @@ static void merge_record(struct merge *merge)
     int64_t known_ms = account_setting_ms(known, &setting);
     int64_t other_ms = account_setting_ms(other, &setting);
     if (takes_record(merge, known_ms, other_ms)) {
+        merge->lifts |= known_ms > other_ms && !other->is_removed;
         account_draft_take_record(&merge->result, other);
         if ((merge->flags & SIGNIN_FROM_PRIMARY) && other->provider != NULL &&
             known->provider != NULL && !known->is_removed) { /* each cluster has its own proxy */
@@ -215,6 +220,14 @@ static bool is_blank(const Gfs__Account *account)
     return account->id[0] == ACCOUNT_USER && account->changed_ms == 0 && account->claims == NULL;
 }
 
+/* A copy has no salt. */
+static bool is_valid(const struct signin_step *step, const Gfs__Account *other)
+{
+    Gfs__Account checked = *other;
+    checked.salt.len = sizeof(step->random);
+    return account_is_whole(&checked);
+}
+
 static enum gfs_err store(const struct signin_step *step, const Gfs__Account *known,
                           Gfs__Account merged)
 {
@@ -228,6 +241,28 @@ static enum gfs_err store(const struct signin_step *step, const Gfs__Account *kn
     return known != NULL && account_is_same(known, &merged) ? GFS_OK : signin_put(step, &merged);
 }
 
+static void merge_parts(struct merge *merge, bool with_policies)
+{
+    account_draft_init(&merge->result, merge->known);
+    if (!(merge->flags & SIGNIN_ONLY_RESTRICTIONS) && !is_blank(merge->other)) {
+        merge_record(merge);
+    }
+    merge_settings_of(merge, merge->other, with_policies);
+    merge_settings_of(merge, merge->known, with_policies);
+}
+
+bool signin_would_lift(const struct signin_step *step, const Gfs__Account *other)
+{
+    struct merge merge = {.accounts = step->accounts,
+                          .known = accounts_stored(step->accounts, other->id),
+                          .other = other,
+                          .flags = SIGNIN_FROM_PRIMARY};
+    if (merge.known != NULL && is_valid(step, other) && !conflicts(step, other, merge.known)) {
+        merge_parts(&merge, true);
+    }
+    return merge.lifts;
+}
+
 static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Account *other,
                                unsigned flags, bool with_policies)
 {
@@ -238,12 +273,11 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
                           .other = other,
                           .flags = flags};
     Gfs__Account *result = &merge.result.account;
-    account_draft_init(&merge.result, &known);
-    if (!(flags & SIGNIN_ONLY_RESTRICTIONS) && !is_blank(other)) {
-        merge_record(&merge);
+    struct signin_denials denials;
+    merge_parts(&merge, with_policies);
+    if (step->pair != 0 && other->id[0] == ACCOUNT_USER) {
+        signin_attach_denials(step, other, &merge.result, &denials);
     }
-    merge_settings_of(&merge, other, with_policies);
-    merge_settings_of(&merge, &known, with_policies);
     result->ended_ms = other->ended_ms > known.ended_ms ? other->ended_ms : known.ended_ms;
     result->tokens_from_s =
         other->tokens_from_s > known.tokens_from_s ? other->tokens_from_s : known.tokens_from_s;
@@ -258,10 +292,11 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
 
 enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *other, unsigned flags)
 {
-    Gfs__Account checked = *other;
-    checked.salt.len = sizeof(step->random);
-    if (!account_is_whole(&checked)) {
+    if (!is_valid(step, other)) {
         return GFS_ERR_EXISTS;
+    }
+    if (step->pair != 0 && other->id[0] == ACCOUNT_POLICY) {
+        return signin_copy_denials(step, other);
     }
     const Gfs__Account *known = accounts_stored(step->accounts, other->id);
     if (known == NULL && is_blank(other)) {
@@ -273,8 +308,9 @@ enum gfs_err signin_merge(const struct signin_step *step, const Gfs__Account *ot
                                   : NULL;
         if (same_person != NULL && (flags & SIGNIN_ONLY_RESTRICTIONS)) {
             char id[ACCOUNT_ID_BYTES + 1];
-            checked.id = account_id(id, ACCOUNT_USER, same_person->id + 1);
-            return merge_into(step, &checked, flags, false);
+            Gfs__Account renamed = *other;
+            renamed.id = account_id(id, ACCOUNT_USER, same_person->id + 1);
+            return merge_into(step, &renamed, flags, false);
         }
         /* In a copy of a whole cluster, the restrictions of a name apply to its namesake. */
         if (!(flags & SIGNIN_ONLY_RESTRICTIONS) &&

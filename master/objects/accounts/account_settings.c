@@ -88,6 +88,15 @@ bool accounts_only_restricts(const struct accounts *accounts, const Gfs__Account
     return setting->kind == SETTING_DISABLED && state == ACCOUNT_ON;
 }
 
+bool accounts_may_widen(const struct accounts *accounts, const Gfs__AccountSetting *setting,
+                        enum account_state from, enum account_state to)
+{
+    if (setting->kind == SETTING_GROUP && from == ACCOUNT_ON) {
+        to = to == ACCOUNT_UNSET ? ACCOUNT_LEFT : to; /* either may end the membership */
+    }
+    return from != to && !accounts_only_restricts(accounts, setting, to);
+}
+
 /* ---- drafts ---- */
 
 void account_draft_init(struct account_draft *ret_draft, const Gfs__Account *from)

@@ -177,6 +177,9 @@ enum account_state account_state(const Gfs__Account *account, const Gfs__Account
 /* Whether that state allows nothing that another would not. */
 bool accounts_only_restricts(const struct accounts *accounts, const Gfs__AccountSetting *setting,
                              enum account_state state);
+/* Whether the state `to` may allow something that `from` does not. */
+bool accounts_may_widen(const struct accounts *accounts, const Gfs__AccountSetting *setting,
+                        enum account_state from, enum account_state to);
 
 void account_draft_init(struct account_draft *ret_draft, const Gfs__Account *from);
 /* For a copy, with its time. */
