@@ -10,6 +10,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import model
+import world
 from histories import Difference, History, events
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -23,23 +24,24 @@ def words(names):
 
 
 def document(name):
-    effect = "Deny" if name in model.DENIES else "Allow"
+    effect = "Deny" if name in world.DENIES else "Allow"
     statement = {"Sid": name, "Effect": effect, "Action": "s3:GetObject", "Resource": "*"}
     return json.dumps({"Statement": [statement]}, separators=(",", ":"))
 
 
 def change_policy(action, holder, policy):
-    return [("change", f"{'user' if holder in model.USERS else 'group'}-{action}", holder, policy)]
+    return [("change", f"{'user' if holder in world.USERS else 'group'}-{action}", holder, policy)]
 
 
 # The driver's commands for a step, from its arguments after the cluster.
 LINES = {
-    "add_provider": lambda client: [("provider", PROVIDER, client, model.REQUIRED, model.ADMINS)],
+    "add_provider": lambda client: [("provider", PROVIDER, client, world.REQUIRED, world.ADMINS)],
     "remove_provider": lambda: [("change", "oidc-rm", PROVIDER)],
-    "add_groups": lambda: [("change", "group-add", one) for one in model.GROUPS],
+    "add_groups": lambda: [("change", "group-add", one) for one in world.GROUPS],
     "add_user": lambda user: [("change", "user-add", user)],
     "prepare": lambda user: [("change", "user-link", user, PROVIDER)],
     "add_policy": lambda name, kind: [("change", "policy-add", name, document(kind))],
+    "remove_policy": lambda name: [("change", "policy-rm", name)],
     "disable": lambda user: [("change", "user-disable", user)],
     "enable": lambda user: [("change", "user-enable", user)],
     "revoke": lambda user: [("revoke", user)],
@@ -52,6 +54,7 @@ LINES = {
     "add_key": lambda way: [("key", way.number, way.user)],
     "add_session": lambda way: [("session", way.number, way.user, way.key.number)],
     "remove_key": lambda key: [("key-rm", key.number)],
+    "import_key": lambda key: [("key", key.number, key.user)],
     "sign_in": lambda way, token: [("sign-in", way.number, way.user, way.kind, PROVIDER,
                                     token.issued, words(token.groups), words(token.policies))],
     "failover": lambda: [("failover",)],
@@ -99,7 +102,7 @@ class Cores:
 
     def readers(self, at):
         return {user: (paths_of(user, answer, False), paths_of(user, answer, True))
-                for user, answer in zip(model.USERS, self.show(at, model.USERS))}
+                for user, answer in zip(world.USERS, self.show(at, world.USERS))}
 
 
 def play(driver, history, script):

@@ -64,7 +64,7 @@ void cluster_follow(struct cluster *standby, struct cluster *primary);
 enum gfs_err ways_issue(struct cluster *cluster, struct way *way, char *groups);
 enum gfs_err ways_add_key(struct cluster *cluster, struct way *way);
 enum gfs_err ways_sign_in(struct cluster *cluster, struct way *way, enum way_kind kind,
-                          const char *issuer, int64_t issued_s, const char *groups,
+                          const char *provider, int64_t issued_s, const char *groups,
                           const char *policies);
 enum gfs_err ways_add_session(struct cluster *cluster, struct way *way, const struct way *key);
 void ways_add_caller(struct cluster *cluster, struct way *way, char *groups);

@@ -8,15 +8,15 @@ import itertools
 import random
 
 import model
-from model import ADMINS, GROUPS, LOCALS, PEOPLE, POLICIES, REQUIRED, TEAMS, USERS, Token, Way
+from world import ADMINS, GROUPS, LOCALS, PEOPLE, POLICIES, REQUIRED, TEAMS, USERS, Token, Way
 
 START_S = 1800000000
 STEP_S = 10
 WAIT_S = 7 * 3600  # two of them end a sign-in
 MACHINE_GROUPS = frozenset(TEAMS[:1])
 EVENTS = {"follow": 5, "planned": 1, "forced": 3, "failover": 2, "back_up": 2, "restore": 3}
-COMMANDS = {"user": 5, "revoke": 1, "member": 7, "policy": 6, "document": 1, "provider": 2,
-            "credential": 2, "key": 1, "remove_key": 1, "session": 1, "sign_in": 8}
+COMMANDS = {"user": 5, "revoke": 1, "member": 7, "policy": 6, "document": 2, "provider": 2,
+            "credential": 2, "key": 1, "remove_key": 2, "import_key": 2, "session": 2, "sign_in": 8}
 
 
 class Difference(AssertionError):
@@ -48,8 +48,9 @@ def events(seed, length, is_real):
 
 
 class History:
-    def __init__(self, seed):
+    def __init__(self, seed, is_real=False):
         self.seed, self.source = seed, random.Random(seed)
+        self.clients = ["first", "first", "second"] + ([] if is_real else ["moved"])
         self.model, self.steps = model.Model(), []
         self.model.now = START_S
         self.numbers, self.tokens = itertools.count(), ([], [])
@@ -114,17 +115,23 @@ class History:
         if name == "policy":
             what = choose([user, choose(self.groups)]), choose(self.policies)
             return toggle(cluster.get("attached", *what), "attach", "detach"), at, *what
+        if name == "document" and self.source.random() < 0.4:
+            return "remove_policy", at, "custom"
         if name == "document":
             return "add_policy", at, "custom", choose(["allow", "deny"])
         if name == "provider":
             if cluster.get("provider") and self.source.random() < 0.4:
                 return "remove_provider", at
-            return "add_provider", at, choose(["first", "first", "second"])
+            return "add_provider", at, choose(self.clients)
         if name == "credential":
             user = user if user in LOCALS else LOCALS[0]
             return "add_credential", at, self.way(name, user, groups=self.some(TEAMS, 0.5))
         if name == "remove_key" and keys:
             return name, at, choose(keys)
+        removed = [key for key in self.ways(at) if cluster.get("removed", key)
+                   and key.groups == (cluster.get("listed", key.user) or frozenset())]
+        if name == "import_key" and removed:
+            return name, at, choose(removed)
         if name == "session" and keys:
             key = choose(keys)
             return "add_session", at, self.way(name, key.user, key=key)

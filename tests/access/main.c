@@ -41,12 +41,15 @@ static enum gfs_err add_provider(struct cluster *cluster, char **args)
     Gfs__AccountChangeRequest msg = GFS__ACCOUNT_CHANGE_REQUEST__INIT;
     Gfs__OidcProvider provider = GFS__OIDC_PROVIDER__INIT;
     Gfs__OidcDiscovery discovery = GFS__OIDC_DISCOVERY__INIT;
+    const Gfs__Account *old = accounts_stored(step.accounts, ACCOUNT_ID(ACCOUNT_PROVIDER, args[0]));
+    bool has_moved = strcmp(args[1], "moved") == 0;
     msg.action = (char *)"oidc-add";
-    msg.name = msg.value = args[0];
+    msg.name = args[0];
+    msg.value = old != NULL ? account_issuer(old) : args[0];
     msg.provider = &provider;
     discovery.keys = provider_keys;
     provider.discovery = &discovery;
-    provider.client_ids = &args[1];
+    provider.client_ids = (char *[]){has_moved ? (char *)"first" : args[1]};
     provider.n_client_ids = 1;
     provider.required_group = args[2];
     provider.admin_group = args[3];
@@ -55,7 +58,11 @@ static enum gfs_err add_provider(struct cluster *cluster, char **args)
     provider.name_claim = (char *)"name";
     provider.groups_claim = (char *)"groups";
     provider.policy_claim = (char *)"policies";
-    return signin_change(&step, &msg);
+    /* A removed provider returns at its last issuer, or it would be another one. */
+    enum gfs_err err = old == NULL || old->is_removed ? signin_change(&step, &msg) : GFS_OK;
+    msg.action = (char *)"oidc-move";
+    msg.value = has_moved ? args[1] : args[0];
+    return err == GFS_OK ? signin_change(&step, &msg) : err;
 }
 
 static size_t way_number(const char *word)
@@ -164,7 +171,7 @@ static const struct {
 } COMMANDS[] = {
     {"reset", reset},           /* SEED */
     {"change", change},         /* ACTION NAME [VALUE], as in an AccountChangeRequest */
-    {"provider", add_provider}, /* NAME CLIENT REQUIRED_GROUP ADMIN_GROUP */
+    {"provider", add_provider}, /* NAME CLIENT|moved REQUIRED_GROUP ADMIN_GROUP */
     {"credential", issue},      /* WAY USER GROUPS */
     {"key", add_key},           /* WAY USER */
     {"sign-in", sign_in},       /* WAY USER login|web PROVIDER ISSUED GROUPS POLICIES */

@@ -4,53 +4,13 @@ There are two clusters, and one is a standby of the other's `/`. Each step has i
 command returns whether it is accepted. Change this file only together with the manual.
 """
 
-from dataclasses import dataclass
+from dataclasses import replace
 
-LOCALS, PEOPLE = ("ann", "bob"), ("pat", "quinn")
-USERS = LOCALS + PEOPLE
-TEAMS, REQUIRED, ADMINS = ("red", "blue"), "staff", "ops"
-GROUPS = (*TEAMS, REQUIRED, ADMINS)
-# Every file is also an object. Each user and each team has one that nobody else can read.
-# `private` is in a bucket that only its owner can enter; the others are in a shared one.
-PATHS = frozenset({*USERS, *TEAMS, "public", "private"})
-OF_BUCKET_OWNER = PATHS - set(USERS)
-# By document. The policy `custom` has one of the first two; the others have their namesake.
-ALLOWS = {"allow": {"private", "blue"}, "readonly": PATHS, "readwrite": PATHS}
-DENIES = {"deny": {"red", "public", "private"}}
-POLICIES = ("allow", "deny", "custom", "readonly")
+from world import (ADMINS, ALLOWS, DENIES, GROUPS, LOCALS, NOTHING, OF_BUCKET_OWNER, PATHS, PEOPLE,
+                   POLICIES, REQUIRED, Token)
+
 LATEST_STAYS = ("token", "ended", "old tokens", "generation")
 SIGN_IN_S = 12 * 3600
-NOTHING: frozenset[str] = frozenset()
-
-
-@dataclass(frozen=True)
-class Token:
-    user: str
-    issued: int
-    groups: frozenset[str] = NOTHING
-    policies: frozenset[str] = NOTHING
-
-
-@dataclass(eq=False)
-class Way:
-    """A credential, login, key, session of a key, web session, or caller on a shared mount."""
-    number: int
-    kind: str
-    user: str
-    groups: frozenset[str] = NOTHING
-    made: int = 0
-    generation: int = 0  # of a person's login or session: when its provider had last changed
-    until: float = float("inf")
-    key: "Way | None" = None  # of a session
-    may_have_ended: bool = False
-
-    @property
-    def is_s3(self):
-        return self.kind in ("key", "session", "web")
-
-    @property
-    def is_sign_in(self):
-        return self.kind in ("login", "web", "session") and self.user in PEOPLE
 
 
 def allowed(user, groups, documents=NOTHING):
@@ -63,7 +23,7 @@ def allowed(user, groups, documents=NOTHING):
 class Cluster:
     def __init__(self):
         self.settings = {}  # name: (value, time of the change)
-        self.ways, self.keys, self.removed_keys = [], set(), set()
+        self.ways, self.keys = [], set()
         self.backup = None
 
     def get(self, *name):
@@ -108,6 +68,8 @@ class Cluster:
             return False
         if way.kind in ("key", "session") and (way.key or way) not in self.keys:
             return False
+        if way.kind == "session" and way.made < self.changed("ended", way.key):
+            return False
         if way.is_sign_in and (way.made < self.changed("ended", way.user)
                                or way.generation != self.changed("generation")
                                or way.until - SIGN_IN_S < self.changed("old tokens", way.user)):
@@ -134,12 +96,16 @@ class Cluster:
 
     def is_restriction(self, name, value):
         if name[0] == "attached":
-            return value == (self.document(name[2]) in DENIES)
+            document = self.document(name[2])
+            return document != "removed" and value == (document in DENIES)
         if name[0] == "member":
             return value == "left" and not any(
                 self.get("attached", name[2], one) and self.document(one) in DENIES
                 for one in POLICIES)
-        return (name[0], value) in (("disabled", True), ("provider", False))
+        return (name[0], value) in (("disabled", True), ("provider", False), ("removed", True))
+
+    def keep_keys(self, keys):
+        self.keys = {one for one in keys if not self.get("removed", one)}
 
 
 class Model:
@@ -173,10 +139,9 @@ class Model:
         cluster = self.clusters[at]
         ended = {one for one in (*cluster.ways, *cluster.keys)
                  if one.user == user and one.kind in ("credential", "key") and one.until}
-        cluster.removed_keys |= cluster.keys & ended
-        cluster.keys -= ended
-        for one in ended - cluster.removed_keys:
-            one.until = 0
+        for one in ended:
+            if not self.remove_key(at, one):
+                one.until = 0
         return self.disable(at, user) if user in PEOPLE else bool(ended)
 
     def join(self, at, group, user):
@@ -188,7 +153,8 @@ class Model:
         return self.set(at, ("member", user, group), "left")
 
     def attach(self, at, holder, policy):
-        return self.set(at, ("attached", holder, policy), True)
+        exists = self.clusters[at].document(policy) != "removed"
+        return exists and self.set(at, ("attached", holder, policy), True)
 
     def detach(self, at, holder, policy):
         name = "attached", holder, policy
@@ -197,8 +163,17 @@ class Model:
     def add_policy(self, at, policy, document):
         return self.set(at, ("document", policy), document)
 
+    def remove_policy(self, at, policy):
+        cluster = self.clusters[at]
+        if cluster.document(policy) == "removed" or any(
+                cluster.get("attached", one, policy) for one in (*LOCALS, *PEOPLE, *GROUPS)):
+            return False
+        return not any(policy in one.policies and self.now < one.issued + SIGN_IN_S
+                       for one in map(cluster.token, PEOPLE)
+                       ) and self.set(at, ("document", policy), "removed")
+
     def add_provider(self, at, client):
-        """Another client stands for any change after which everybody signs in again."""
+        """Another client stands for any change that ends all sign-ins, such as a move."""
         cluster = self.clusters[at]
         if at == self.primary and cluster.get("provider") not in (client, None):
             cluster.settings["generation",] = True, self.now
@@ -230,10 +205,14 @@ class Model:
 
     def remove_key(self, at, key):
         cluster = self.clusters[at]
-        exists = key in cluster.keys
-        cluster.removed_keys |= cluster.keys & {key}
-        cluster.keys -= {key}
+        exists = key in cluster.keys and self.set(at, ("removed", key), True)
+        cluster.keep_keys(cluster.keys)
         return exists
+
+    def import_key(self, at, key):
+        if at == self.primary:
+            self.clusters[at].settings["ended", key] = True, self.now
+        return self.add_key(at, key) and self.set(at, ("removed", key), False)
 
     def add_session(self, at, way):
         way.groups, way.made, way.until = way.key.groups, self.now, self.now + SIGN_IN_S
@@ -246,7 +225,9 @@ class Model:
             return False
         before, way.generation = {user: cluster.refusals(user)}, cluster.changed("generation")
         if token.issued >= cluster.token(user).issued:
-            cluster.settings["token", user] = token, (token.issued, way.generation)
+            known = {one for one in token.policies if cluster.document(one) != "removed"}
+            cluster.settings["token", user] = (replace(token, policies=frozenset(known)),
+                                               (token.issued, way.generation))
         self.end_sign_ins(cluster, before)
         way.made, way.until = self.now, token.issued + SIGN_IN_S
         return (REQUIRED in token.groups and cluster.works(way, self.now)
@@ -270,10 +251,11 @@ class Model:
         for way in standby.ways:
             way.may_have_ended |= way.is_sign_in and bool(
                 standby.changed("ended", way.user) or standby.changed("generation"))
-        standby.removed_keys |= primary.removed_keys
-        if not self.was_switched:
-            standby.removed_keys |= standby.keys - primary.keys
-        standby.keys = (standby.keys | primary.keys) - standby.removed_keys
+            way.may_have_ended |= any(own.get((one, way.key)) != standby.settings.get((one, way.key))
+                                      for one in ("removed", "ended"))
+        standby.keep_keys(standby.keys | primary.keys)
+        for key in () if self.was_switched else standby.keys - primary.keys:
+            self.remove_key(1 - self.primary, key)
 
     def switch(self, is_planned):
         if is_planned:
@@ -288,6 +270,6 @@ class Model:
         """The later change of each setting stays, and no removed key comes back."""
         cluster = self.clusters[at]
         keys, time = cluster.backup
-        cluster.keys = keys - cluster.removed_keys
+        cluster.keep_keys(keys)
         for way in cluster.ways:
             way.may_have_ended |= way.is_sign_in and way.made > time

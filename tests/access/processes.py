@@ -14,7 +14,7 @@ import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 from xml.sax.saxutils import unescape
 
-import model
+import world
 from company import Company, Provider
 from daemon import BIN
 from histories import History, events
@@ -29,13 +29,13 @@ LENGTH = 8
 KEY_CACHE_S = 3
 OWNER, KEEPER = 2000, 2001  # of the buckets, and of the users' files
 EVERYBODY = "plain"  # without any group, a token would keep those of the one before
-OBJECTS = {path: f"{'closed' if path == 'private' else 'open'}/{path}" for path in model.PATHS}
+OBJECTS = {path: f"{'closed' if path == 'private' else 'open'}/{path}" for path in world.PATHS}
 FILES = [f"buckets/{name}" for name in OBJECTS.values()]
 SHARED_STEPS = ("follow", "switch", "failover", "back_up", "restore")
 
 
 def document(name):
-    effect, paths = ("Deny", model.DENIES) if name in model.DENIES else ("Allow", model.ALLOWS)
+    effect, paths = ("Deny", world.DENIES) if name in world.DENIES else ("Allow", world.ALLOWS)
     resources = [f"arn:aws:s3:::{OBJECTS[path]}" for path in sorted(paths[name])]
     return json.dumps({"Statement": [
         {"Effect": effect, "Action": "s3:GetObject", "Resource": resources}]}).encode()
@@ -78,14 +78,14 @@ class Player:
     def add_provider(self, side, client):
         return self.ctl(side, "oidc", "add", self.name("corp"), self.provider.url, "--client-id",
                         client, "--policy-claim", "policies", "--required-group",
-                        self.name(model.REQUIRED), "--admin-group", self.name(model.ADMINS))
+                        self.name(world.REQUIRED), "--admin-group", self.name(world.ADMINS))
 
     def remove_provider(self, side):
         return self.ctl(side, "oidc", "rm", self.name("corp"))
 
     def add_groups(self, side):
         return all(self.ctl(side, "group", "add", name, "--provider", self.name("corp"))
-                   for name in self.names(model.GROUPS))
+                   for name in self.names(world.GROUPS))
 
     def add_user(self, side, user):
         return self.ctl(side, "user", "add", self.name(user))
@@ -96,6 +96,9 @@ class Player:
 
     def add_policy(self, side, name, kind):
         return self.ctl(side, "s3", "policy", "add", self.name(name), "-", stdin=document(kind))
+
+    def remove_policy(self, side, name):
+        return self.ctl(side, "s3", "policy", "rm", self.name(name))
 
     def disable(self, side, user):
         return self.ctl(side, "user", "disable", self.name(user))
@@ -113,7 +116,7 @@ class Player:
         return self.ctl(side, "group", "leave", self.name(group), self.name(user))
 
     def attach(self, side, holder, policy, action="attach"):
-        kind = "user" if holder in model.USERS else "group"
+        kind = "user" if holder in world.USERS else "group"
         return self.ctl(side, kind, action, self.name(holder), self.name(policy))
 
     def detach(self, side, holder, policy):
@@ -136,6 +139,11 @@ class Player:
 
     def remove_key(self, side, key):
         return self.ctl(side, "s3", "key", "rm", "--access-key", self.held[key]["access_key"])
+
+    def import_key(self, side, key):
+        held = self.held[key]
+        return self.ctl(side, "s3", "key", "add", self.name(key.user), "--secret-key-file", "-",
+                        "--access-key", held["access_key"], stdin=held["secret_key"].encode())
 
     def ask_sts(self, side, way, key, **form):
         query = urllib.parse.urlencode({"RoleArn": "arn:aws:iam::0:role/any", **form,
@@ -197,9 +205,9 @@ class Player:
                 pause(0.3)
 
         ways = sorted(self.history.ways(at), key=lambda way: way.is_s3)
-        readers = {user: tuple({path for path in model.PATHS
+        readers = {user: tuple({path for path in world.PATHS
                                 if listed[path].get(self.name(user), {}).get(how)}
-                               for how in ("files", "s3")) for user in model.USERS}
+                               for how in ("files", "s3")) for user in world.USERS}
         self.history.compare(at, {way: settled(way) for way in ways}, readers)
 
 
@@ -222,7 +230,7 @@ class Batch:
             side.put_bytes(f"{path}\n".encode(), f"/buckets/{name}")
             side.ok("chmod", "644" if path == "public" else "600", f"/buckets/{name}")
         side.ok("chown", "-R", f"{OWNER}:{OWNER}", "/buckets/open", "/buckets/closed")
-        side.ok("chown", KEEPER, *(f"/buckets/{OBJECTS[user]}" for user in model.USERS))
+        side.ok("chown", KEEPER, *(f"/buckets/{OBJECTS[user]}" for user in world.USERS))
         side.ok("chmod", "700", "/buckets/closed")
         side.ok("s3", "share", "/buckets/open")
         side.ok("group", "add", EVERYBODY)
@@ -233,10 +241,10 @@ class Batch:
         side = self.pair.a
         ids = {one["name"]: one["uid"] for one in side.json("user")}
         ids |= {one["name"]: one["gid"] for one in side.json("group")}
-        for name in *model.USERS, *model.TEAMS:
+        for name in *world.USERS, *world.TEAMS:
             for player in self.players:
                 player.ids[name] = ids[player.name(name)]
-            entries = [f"{'u' if name in model.USERS else 'g'}:{player.ids[name]}:r"
+            entries = [f"{'u' if name in world.USERS else 'g'}:{player.ids[name]}:r"
                        for player in self.players]
             side.ok("setfacl", ",".join(entries), f"/buckets/{OBJECTS[name]}")
 
@@ -332,5 +340,6 @@ def play(seeds):
     print("the events of whole clusters:", [event for event in shared if event])
     with contextlib.ExitStack() as stack:
         sides = stack.enter_context(two_sides(kind=Company, count=masters))
-        players = [Player(sides, History(seed), stack.enter_context(Provider())) for seed in seeds]
+        players = [Player(sides, History(seed, is_real=True), stack.enter_context(Provider()))
+                   for seed in seeds]
         Batch(sides, players, stack.enter_context(ThreadPoolExecutor(3))).play(shared)

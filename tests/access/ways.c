@@ -72,19 +72,23 @@ enum gfs_err ways_add_key(struct cluster *cluster, struct way *way)
     way->record.gids = way->ids.gids;
     way->record.n_gids = way->ids.gid_count;
     cluster->has_key[way - world.ways] = true;
-    return GFS_OK;
+    return accounts_by_alias(&cluster->accounts, ACCOUNT_KEY, way->id) == NULL
+               ? GFS_OK
+               : accounts_note_key(&cluster->accounts, way->id, "/buckets", false,
+                                   world.now_s * 1000, &cluster->journal);
 }
 
 /* The signature is taken as right. */
 enum gfs_err ways_sign_in(struct cluster *cluster, struct way *way, enum way_kind kind,
-                          const char *issuer, int64_t issued_s, const char *groups,
+                          const char *provider, int64_t issued_s, const char *groups,
                           const char *policies)
 {
     const struct signin_step step = cluster_step(cluster);
     json_auto_t *claims =
         json_pack("{ssssss}", "name", way->user, "groups", groups, "policies", policies);
     const struct id_token token = {.claims = claims,
-                                   .provider = accounts_by_issuer(step.accounts, issuer),
+                                   .provider =
+                                       accounts_by_name(step.accounts, ACCOUNT_PROVIDER, provider),
                                    .subject = way->user,
                                    .stated_ms = issued_s * 1000,
                                    .issued_s = issued_s};

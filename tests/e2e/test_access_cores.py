@@ -10,7 +10,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "access"))
 
 import cores  # noqa: E402
 from histories import History  # noqa: E402
-from model import REQUIRED, Token  # noqa: E402
+from world import REQUIRED, Token  # noqa: E402
 
 FORCED, PLANNED, FOLLOW = ("switch", False), ("switch", True), ("follow",)
 
