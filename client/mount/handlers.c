@@ -210,8 +210,9 @@ static uint32_t flags_to_open(const struct request *request, const struct fuse_f
 {
     const struct mount *mount = request->mount;
     bool is_hidden = request->op.thread == 0 || !mount->sees_callers;
-    bool bypasses = is_hidden && mount->maps_uncached && mount->options.at_ms == 0 &&
-                    (info->flags & O_ACCMODE) != O_WRONLY;
+    bool reads_directly = (info->flags & (O_ACCMODE | O_DIRECT)) == (O_RDONLY | O_DIRECT);
+    bool bypasses = (is_hidden || reads_directly) && mount->maps_uncached &&
+                    mount->options.at_ms == 0 && (info->flags & O_ACCMODE) != O_WRONLY;
     return (uint32_t)info->flags | (bypasses ? VFS_UNCACHED : 0);
 }
 

@@ -18,7 +18,7 @@ import pytest
 from data_model import LIBC, opened
 from mounts import read, write
 from turns_model import AT_FDCWD, FIRST_CALLS, SIZE_MAX, Place, by_read, keep, truncate
-from waiting import SLOW, wait_until
+from waiting import SLOW, pause, wait_until
 
 pytestmark = pytest.mark.fuse
 
@@ -326,3 +326,43 @@ def test_reads_while_the_writers_of_the_same_mount_come_and_go(mount, access):
 
         race(add_line, read_last_line, lambda: os.fsync(reader), lambda: os.stat(path))
     assert read(path) == LINE * (ROUNDS + 1)
+
+
+DIRECT_READER = """
+import fcntl, mmap, os, sys
+at_open = os.O_DIRECT if sys.argv[2] == "open" else 0
+fd, buffer = os.open(sys.argv[1], os.O_RDONLY | at_open), mmap.mmap(-1, 8192)
+fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT)
+print(flush=True)
+while True:
+    try:
+        assert 0 not in buffer[:os.preadv(fd, [buffer], 0)]
+    except InterruptedError:
+        pass
+"""
+
+
+@pytest.mark.parametrize("set_by", ["open", "fcntl"])
+def test_direct_readers_get_no_zeros_while_another_mount_truncates(mount, other_mount, set_by):
+    def rewrite(name):
+        with opened(mount / name, os.O_WRONLY) as fd:
+            for number in range(ROUNDS):
+                os.pwrite(fd, b"x" * 16384, 0)
+                os.fsync(fd)
+                pause(number % 20 / 1000)
+                os.ftruncate(fd, 0)
+                for _ in range(3):
+                    os.write(fd, LINE)
+                    os.fsync(fd)
+                os.lseek(fd, 0, os.SEEK_SET)
+
+    with contextlib.ExitStack() as stack:
+        readers = []
+        for name in "fgh":
+            write(mount / name, b"")
+            command = [sys.executable, "-c", DIRECT_READER, other_mount / name, set_by]
+            readers.append(stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE)))
+            stack.callback(readers[-1].kill)
+            readers[-1].stdout.readline()
+        list(stack.enter_context(ThreadPoolExecutor()).map(rewrite, "fgh"))
+        assert [reader.poll() for reader in readers] == [None] * 3

@@ -140,15 +140,12 @@ bool node_is_idle_chown(const struct node_table *table, const struct node_task *
 }
 
 uint64_t node_read_end(const struct node_table *table, const struct node_task *task,
-                       uint64_t offset, uint64_t end, enum node_read_kind kind)
+                       uint64_t offset, uint64_t end)
 {
     const struct node *node = task->node;
     uint64_t size_bytes = node->attr.size_bytes;
     bool is_last = offset < size_bytes && size_bytes < end && node->cache.size_max == size_bytes;
-    return is_last && kind != NODE_READ_DIRECT && !node->sync.is_wanted &&
-                   node_knows_attr(table, task)
-               ? size_bytes
-               : end;
+    return is_last && !node->sync.is_wanted && node_knows_attr(table, task) ? size_bytes : end;
 }
 
 void node_changed_to(struct node_table *table, const struct node_task *task, struct node *node,

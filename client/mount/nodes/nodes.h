@@ -209,9 +209,9 @@ void node_begin_truncation(struct node_task *task);
 void node_set_size(struct node_table *table, const struct node_task *task, uint64_t inode,
                    uint64_t size_bytes);
 
+/* Only reads that fill pages concern the core. */
 enum node_read_kind {
-    NODE_READ_DIRECT, /* it may bypass the pages */
-    NODE_READ_PAGE,   /* one page, so the caller may be waiting for this very request */
+    NODE_READ_PAGE, /* one page, so the caller may be waiting for this very request */
     NODE_READ_AHEAD,
 };
 /* No invalidation may cross the repetition of a failed read. */
@@ -219,14 +219,14 @@ void node_begin_read(struct node_task *task, uint64_t offset, uint64_t end,
                      enum node_read_kind kind);
 /* Where to end a read. libgfs would ask the master about any bytes behind the end of the file. */
 uint64_t node_read_end(const struct node_table *table, const struct node_task *task,
-                       uint64_t offset, uint64_t end, enum node_read_kind kind);
+                       uint64_t offset, uint64_t end);
 enum node_read_result {
     NODE_READ_GOOD,
     NODE_READ_AGAIN,  /* the size has grown past its end */
     NODE_READ_LATER,  /* again, after NODE_REPLY_MS */
     NODE_READ_REFUSE, /* the kernel would take zeros for the rest, and repeats it if it fails */
 };
-/* The read was asked for up to `end`, and got to `got_end`. A direct one is never refused. */
+/* The read was asked for up to `end`, and got to `got_end`. */
 enum node_read_result node_end_read(struct node_table *table, struct node_task *task,
                                     uint64_t offset, uint64_t end, uint64_t got_end,
                                     enum node_read_kind kind);

@@ -301,7 +301,7 @@ static bool is_unfilled(const struct node_cache *cache, uint64_t offset)
 void node_begin_read(struct node_task *task, uint64_t offset, uint64_t end,
                      enum node_read_kind kind)
 {
-    if (kind != NODE_READ_DIRECT && task->read.prev == NULL) {
+    if (task->read.prev == NULL) {
         task->read.offset = offset;
         task->read.end = end;
         DL_APPEND2(task->node->page_reads, task, read.prev, read.next);
@@ -342,8 +342,8 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
                        enum node_read_kind kind)
 {
     const struct node_cache *cache = &task->node->cache;
-    if (kind != NODE_READ_PAGE) {
-        return kind == NODE_READ_AHEAD;
+    if (kind == NODE_READ_AHEAD) {
+        return true;
     }
     /* The kernel may have ignored a reply with the smaller size. */
     bool is_repeated = is_unfilled(cache, offset);
@@ -407,8 +407,7 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
                                             enum node_read_kind kind)
 {
     struct node *node = task->node;
-    if (kind != NODE_READ_DIRECT &&
-        (is_truncating(table, node) || follows_lower_read(table, task, offset))) {
+    if (is_truncating(table, node) || follows_lower_read(table, task, offset)) {
         return NODE_READ_LATER;
     }
     note_reply(table, &node->cache, 0);
@@ -441,15 +440,14 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
     const struct node_page_write *write = &task->node->page_write;
     cache->has_pages = true;
     /* The kernel has dropped a page that it had already written to. */
-    if (kind != NODE_READ_DIRECT && offset < write->end && write->offset < end &&
-        write->task != NULL) {
+    if (offset < write->end && write->offset < end && write->task != NULL) {
         return NODE_READ_LATER;
     }
     if (task->read.written_at > task->ticket) {
         return NODE_READ_AGAIN;
     }
     /* Or it may have, and that write is still on its way. */
-    if (kind != NODE_READ_DIRECT && write->is_next_dropped && task->thread != write->next_thread &&
+    if (write->is_next_dropped && task->thread != write->next_thread &&
         nodes_kernel_ms(table) < write->next_ms + NODE_REPLY_MS) {
         return NODE_READ_LATER;
     }
@@ -476,9 +474,7 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
         cache->lowered_to = got_end;
     }
     limit_size(cache, got_end);
-    if (kind != NODE_READ_DIRECT) {
-        node_add_resizer(table, task->node, task->thread);
-    }
+    node_add_resizer(table, task->node, task->thread);
     return NODE_READ_GOOD;
 }
 
@@ -487,7 +483,7 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
                                     enum node_read_kind kind)
 {
     enum node_read_result result = end_read(table, task, offset, end, got_end, kind);
-    if (kind != NODE_READ_DIRECT && (result == NODE_READ_GOOD || result == NODE_READ_REFUSE)) {
+    if (result == NODE_READ_GOOD || result == NODE_READ_REFUSE) {
         unlock_pages(table, task, offset);
     }
     return result;

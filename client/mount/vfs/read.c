@@ -1,5 +1,4 @@
 /* Reading a file. Layer 6. */
-#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -35,19 +34,21 @@ static enum gfs_err read_range(struct op *op)
     return err == GFS_ERR_WOULD_BLOCK && is_late ? GFS_ERR_NO_REPLICA : err;
 }
 
+/* O_DIRECT does not tell: after a short direct read, the kernel goes on through its pages. */
+static bool fills_pages(const struct op *op)
+{
+    return !(op->req->flags & VFS_UNCACHED);
+}
+
 static enum node_read_kind kind_of(const struct op *op)
 {
-    /* With O_DIRECT alone it fills a page, for a mapping or for splice. */
-    if (op->req->flags & (VFS_UNCACHED | O_DIRECT)) {
-        return NODE_READ_DIRECT;
-    }
     return op->req->len_bytes > (uint64_t)getpagesize() ? NODE_READ_AHEAD : NODE_READ_PAGE;
 }
 
 static void was_read(struct op *op)
 {
     const struct vfs_op *req = op->req;
-    if (req->flags & VFS_UNCACHED) {
+    if (!fills_pages(op)) {
         op_complete(op);
         return;
     }
@@ -75,15 +76,18 @@ static void was_read(struct op *op)
 static void begin_read(struct op *op)
 {
     const struct vfs_op *req = op->req;
-    op->read.len_bytes = node_read_end(op->vfs->nodes, &op->task, req->offset,
-                                       req->offset + req->len_bytes, kind_of(op)) -
-                         req->offset;
+    uint64_t end = req->offset + req->len_bytes;
+    end = fills_pages(op) ? node_read_end(op->vfs->nodes, &op->task, req->offset, end) : end;
+    op->read.len_bytes = end - req->offset;
     op->may_stall = true;
     op_work(op, read_range, was_read);
 }
 
 void op_read(struct op *op)
 {
-    node_begin_read(&op->task, op->req->offset, op->req->offset + op->req->len_bytes, kind_of(op));
+    const struct vfs_op *req = op->req;
+    if (fills_pages(op)) {
+        node_begin_read(&op->task, req->offset, req->offset + req->len_bytes, kind_of(op));
+    }
     op_queue(op, NODE_READS, begin_read);
 }
