@@ -50,7 +50,7 @@ static const char IGNORED[] =
     /* always in effect */
     "default_permissions nonempty use_ino big_writes hard intr nomand acl user_xattr "
     /* the mount chooses its request sizes */
-    "max_read max_write max_readahead ";
+    "max_read max_write ";
 
 static const struct {
     const char *names;

@@ -15,7 +15,7 @@
 #define ANCESTORS_MAX   256U
 #define READER_CPU_MS   2U /* in which a thread gets from a page to the size */
 #define READER_POLL_US  500U
-#define STARVED_US      100000U
+#define WAIT_MAX_US     300000U /* a thread of idle priority may not run for seconds */
 #define RUNNERS_MAX     256U
 #define GENERATIONS_MAX 16U
 
@@ -95,29 +95,18 @@ struct runners {
         uint64_t cpu_ms;
     } list[RUNNERS_MAX];
     size_t count;
-    const struct mount *mount;
-    uint64_t inode;
+    uint64_t until_us;
 };
 
-/* It looks at open files only late, because /proc may then wait for an execve. */
 static void await_runners(struct runners *runners)
 {
-    const struct mount *mount = runners->mount;
-    uint64_t look_us = clock_now_us() + STARVED_US;
     while (runners->count > 0) {
         const struct runner *runner = &runners->list[--runners->count];
-        bool has_looked = false;
-        for (uint64_t cpu_ms = 0;
-             signals_thread_state(runner->thread, &cpu_ms) == NODE_THREAD_RUNNABLE &&
-             cpu_ms < runner->cpu_ms + READER_CPU_MS;
-             clock_sleep_us(READER_POLL_US)) {
-            if (has_looked || clock_now_us() < look_us) {
-                continue;
-            }
-            has_looked = true;
-            if (!has_open(mount, runner->thread, runners->inode, mount->options.allow_other)) {
-                break;
-            }
+        uint64_t cpu_ms = 0;
+        while (clock_now_us() < runners->until_us &&
+               signals_thread_state(runner->thread, &cpu_ms) == NODE_THREAD_RUNNABLE &&
+               cpu_ms < runner->cpu_ms + READER_CPU_MS) {
+            clock_sleep_us(READER_POLL_US);
         }
     }
 }
@@ -173,9 +162,10 @@ static bool add_process(struct runners *runners, uint32_t process, uint32_t gene
 /* It looks at the openers and their descendants, or at all processes if one has ended. */
 void holders_await_readers(void *arg, uint64_t inode, const uint32_t *openers, size_t count)
 {
-    struct runners runners = {.mount = arg, .inode = inode};
+    const struct mount *mount = arg;
+    struct runners runners = {.until_us = clock_now_us() + WAIT_MAX_US};
     bool is_known = true;
-    for (size_t i = 0; runners.mount->sees_callers && is_known && i < count; i++) {
+    for (size_t i = 0; mount->sees_callers && is_known && i < count; i++) {
         if (i == 0 || openers[i] != openers[i - 1]) {
             is_known = add_process(&runners, openers[i], GENERATIONS_MAX);
         }

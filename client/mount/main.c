@@ -39,8 +39,6 @@
 #define NAMES_MAX       500000U
 #define WRITE_MAX_BYTES (1U << 20)
 
-#define READ_AHEAD_BYTES (4U << 20)
-
 /* Of Linux 6.6 and 6.9, which Debian 12's header lacks. */
 #define FLAGS2_MAPS_DIRECT (1U << 4)
 #define FLAGS2_NO_EXPORT   (1U << 6)
@@ -57,7 +55,7 @@ static void on_init(void *arg, struct fuse_conn_info *conn)
                    FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_PARALLEL_DIROPS |
                    (mount->acts_for_callers ? FUSE_CAP_POSIX_ACL : 0));
     conn->max_write = WRITE_MAX_BYTES;
-    conn->max_readahead = READ_AHEAD_BYTES;
+    conn->max_readahead = mount->options.read_ahead_bytes;
     conn->max_background = BACKGROUND_MAX;
     mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
     if (!mount->can_expire) {
@@ -365,7 +363,7 @@ static bool detach(const struct mount *mount)
 
 /* The kernel reads 128 KiB ahead, which the FUSE protocol can only lower. Does nothing
  * without root. REQUIRES: just mounted, and INIT is not answered yet. */
-static void raise_read_ahead(const char *mountpoint)
+static void raise_read_ahead(const char *mountpoint, uint32_t bytes)
 {
     /* An ordinary stat would wait for this daemon. */
     struct statx st;
@@ -376,7 +374,7 @@ static void raise_read_ahead(const char *mountpoint)
     snprintf(path, sizeof(path), "/sys/class/bdi/0:%u/read_ahead_kb", st.stx_dev_minor);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd >= 0) {
-        dprintf(fd, "%u\n", READ_AHEAD_BYTES >> 10);
+        dprintf(fd, "%u\n", bytes >> 10);
         close(fd);
     }
 }
@@ -388,7 +386,7 @@ static bool announce(const struct mount *mount)
     if (!generic_after_mount(&options->flags, options->mountpoint) || !detach(mount)) {
         return false;
     }
-    raise_read_ahead(options->mountpoint);
+    raise_read_ahead(options->mountpoint, options->read_ahead_bytes);
     if (!options->foreground) {
         log_event(LOG_INFO, "mounted", "path=\"%s\" master=%s dir=\"%s\"", options->mountpoint,
                   options->master, options->subdir);

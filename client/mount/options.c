@@ -29,9 +29,11 @@
 #define HELPER_EXIT_USAGE   1
 #define HELPER_EXIT_FAILURE 32
 
-#define MEMORY_MIN_BYTES     (2U << 20)
-#define MEMORY_DEFAULT_BYTES (512U << 20)
-#define CACHE_DEFAULT_BYTES  (UINT64_C(10) << 30)
+#define MEMORY_MIN_BYTES         (2U << 20)
+#define MEMORY_DEFAULT_BYTES     (512U << 20)
+#define READ_AHEAD_DEFAULT_BYTES (4U << 20)
+#define READ_AHEAD_MAX_BYTES     (256U << 20)
+#define CACHE_DEFAULT_BYTES      (UINT64_C(10) << 30)
 
 static const char USAGE[] =
     "usage: gfs-mount [--master ADDR] [-f] [-o OPTION,...] [gfs:/SUBDIR] MOUNTPOINT\n"
@@ -63,6 +65,8 @@ static const char USAGE[] =
     "  -o memory=SIZE      for written data that is not durable yet (default: 512M)\n"
     "  -o cache_dir=DIR    keep data that was read in this local directory\n"
     "  -o cache_size=SIZE  the limit of that cache (default: 10G)\n"
+    "  -o max_readahead=SIZE\n"
+    "                      how far the kernel reads ahead (default: 4M)\n"
     "  -o lookupcache=positive|all|none\n"
     "                      cache names that exist (default), also missing ones, or\n"
     "                      none\n"
@@ -146,6 +150,17 @@ static uint64_t parse_size(const char *text, uint64_t min_bytes, const char *ref
     return bytes;
 }
 
+/* Earlier releases have ignored the option, so no value is an error. */
+static uint32_t parse_read_ahead(const char *text)
+{
+    uint64_t bytes;
+    if (text == NULL || !value_parse_size(text, &bytes)) {
+        log_plain("gfs-mount: warning: max_readahead is ignored; give a size, such as 128K");
+        return READ_AHEAD_DEFAULT_BYTES;
+    }
+    return (uint32_t)min_u64(bytes, READ_AHEAD_MAX_BYTES);
+}
+
 static const char *parse_cache_dir(const char *text)
 {
     if (text[0] != '/') {
@@ -181,6 +196,8 @@ static void parse_option(struct options *options, const char *name, char *value)
             parse_size(value, CACHE_MIN_BYTES,
                        "cache_size must be a size of at least 4M, such as " VALUE_SIZE_FORMS
                        ", not");
+    } else if (strcmp(name, "max_readahead") == 0) {
+        options->read_ahead_bytes = parse_read_ahead(value);
     } else if (value != NULL && strcmp(name, "idmap") == 0) {
         options->shows_cluster_ids = strcmp(value, "none") == 0;
         if (!options->shows_cluster_ids && strcmp(value, "user") != 0) {
@@ -291,6 +308,7 @@ void options_parse(int argc, char **argv, struct options *ret_options)
     struct options options = {.subdir = "/",
                               .timeout_ms = TIMEOUT_MAX_MS,
                               .memory_bytes = MEMORY_DEFAULT_BYTES,
+                              .read_ahead_bytes = READ_AHEAD_DEFAULT_BYTES,
                               .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                               .is_helper = runs_as_helper(),
                               .failure_status = runs_as_helper() ? HELPER_EXIT_FAILURE : 1};

@@ -27,6 +27,7 @@ struct options {
     uint64_t memory_bytes; /* of unsynced data */
     const char *cache_dir; /* NULL: no disk cache */
     uint64_t cache_bytes;
+    uint32_t read_ahead_bytes;
     bool async_close;
     bool async;                /* which includes it */
     bool never_polls;          /* nobusy_poll */

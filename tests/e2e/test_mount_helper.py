@@ -271,3 +271,11 @@ def test_the_past_is_mounted_read_only(cluster, mount, make_mount):  # noqa: F81
         with pytest.raises(OSError) as refusal:
             attempt()
         assert refusal.value.errno == code
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("option, kib", [("rw", 4096), ("max_readahead=32768", 32),
+                                         ("max_readahead=16M", 16384), ("max_readahead=x", 4096)])
+def test_the_read_ahead_can_be_chosen(cluster, make_mount, option, kib):  # noqa: F811
+    device = os.stat(make_mount(cluster, "-o", option).path).st_dev
+    assert int(read(f"/sys/class/bdi/0:{os.minor(device)}/read_ahead_kb")) == kib

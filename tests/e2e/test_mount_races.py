@@ -366,3 +366,30 @@ def test_direct_readers_get_no_zeros_while_another_mount_truncates(mount, other_
             readers[-1].stdout.readline()
         list(stack.enter_context(ThreadPoolExecutor()).map(rewrite, "fgh"))
         assert [reader.poll() for reader in readers] == [None] * 3
+
+
+SPINNER = "import sys; held = open(sys.argv[1]); print(flush=True)\nwhile True: pass"
+
+
+def test_an_open_does_not_wait_until_a_holder_of_idle_priority_has_run(mount, other_mount):
+    def has_run_during_an_open(pid):
+        def ran_ns():
+            return int(read(f"/proc/{pid}/schedstat").split()[0])
+
+        before = ran_ns()
+        append(mount / "log", LINE)
+        assert read(other_mount / "log") == read(mount / "log")
+        return ran_ns() > before
+
+    write(mount / "log", LINE)
+    with contextlib.ExitStack() as stack:
+        for path in os.devnull, os.devnull, other_mount / "log":
+            job = stack.enter_context(subprocess.Popen([sys.executable, "-c", SPINNER, path],
+                                                       stdout=subprocess.PIPE))
+            stack.callback(job.kill)
+            job.stdout.readline()
+            os.sched_setaffinity(job.pid, [min(os.sched_getaffinity(0))])
+        assert read(other_mount / "log") == LINE
+        os.sched_setscheduler(job.pid, os.SCHED_IDLE, os.sched_param(0))
+        stack.callback(os.sched_setaffinity, job.pid, os.sched_getaffinity(0))
+        assert not all(has_run_during_an_open(job.pid) for _ in range(8))
