@@ -5,9 +5,9 @@
  *   SYNC_CHUNK -> DIGEST of the source, with its window   (rpc)
  *              -> our own digest                          (storage thread)
  *              -> SHA-256 of the blocks with equal CRCs, here and there            (pull.c)
+ *              -> REPAIR without data: window entries that only one side has, as unknown (store)
  *              -> for each run of blocks that differ: READ from the source, REPAIR   (pull.c)
- *              -> window entries: REPAIR without data     (store): the source's, and as unknown
- *                 those that only we have
+ *              -> REPAIR without data: the source's window entries                   (store)
  *              -> ADOPT: serial, length, whole again      (store) -> answer
  *
  * Nobody writes meanwhile: the version was raised and is not granted, and a lease would make us
@@ -39,6 +39,8 @@ struct sync {
     struct store_append *window; /* to be taken over */
     size_t window_count;
     size_t window_next;
+    size_t unknown_count; /* the first entries, which are stored before any block */
+    bool has_blocks;
     struct clone_origin origin;
     uint8_t current[(GFS_CHUNK_SIZE_MAX_BYTES >> GFS_BLOCK_SHIFT) / 8]; /* see struct pull */
 };
@@ -98,7 +100,8 @@ static void sync_submit(struct sync *sync, enum store_op op)
 
 static void window_next(struct sync *sync)
 {
-    size_t count = min_u64(sync->window_count - sync->window_next, STORE_WINDOW_MAX);
+    size_t end = sync->has_blocks ? sync->window_count : sync->unknown_count;
+    size_t count = min_u64(end - sync->window_next, STORE_WINDOW_MAX);
 
     memset(&sync->mutation, 0, sizeof sync->mutation);
     sync->mutation.window = sync->window + sync->window_next;
@@ -107,7 +110,6 @@ static void window_next(struct sync *sync)
     sync_submit(sync, STORE_OP_REPAIR);
 }
 
-/* Runs once the blocks match the source's. */
 static void sync_step(struct sync *sync)
 {
     if (loop_now_ms() >= sync->request->deadline_ms || sync->cs->closed) {
@@ -118,7 +120,9 @@ static void sync_step(struct sync *sync)
         sync_end(sync, GFS_ERR_STALE_VERSION); /* the master has gone on */
         return;
     }
-    if (sync->window_next < sync->window_count) {
+    if (!sync->has_blocks && sync->window_next == sync->unknown_count) {
+        pull_run(&sync->pull);
+    } else if (sync->window_next < sync->window_count) {
         window_next(sync);
     } else {
         memset(&sync->mutation, 0, sizeof sync->mutation);
@@ -132,6 +136,7 @@ static void pulled(struct pull *pull, enum gfs_err err)
 {
     struct sync *sync = container_of(pull, struct sync, pull);
 
+    sync->has_blocks = true;
     if (err != GFS_OK)
         sync_end(sync, err);
     else
@@ -161,7 +166,7 @@ static void compared(struct loop_task *task)
     if (sync->step.err != GFS_OK)
         sync_end(sync, sync->step.err);
     else
-        pull_run(&sync->pull);
+        sync_step(sync);
 }
 
 /* The order in which store_window returns entries. */
@@ -174,38 +179,54 @@ static int window_order(const void *a, const void *b)
     return left->sequence < right->sequence ? -1 : left->sequence > right->sequence;
 }
 
+/* Adds the entries of `from` that `other` lacks, with length 0, which means unknown. */
+static struct store_append *add_unknown(struct store_append *end, const struct store_append *from,
+                                        size_t count, const struct store_append *other,
+                                        size_t other_count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (other_count == 0 ||
+            !bsearch(&from[i], other, other_count, sizeof *other, window_order)) {
+            *end = from[i];
+            end->offset_bytes = end->length_bytes = 0;
+            end++;
+        }
+    }
+    return end;
+}
+
 /*
- * An append or write that only we have was never acknowledged, and its bytes will be replaced. (If
- * we were ahead, we are corrupt.) Length 0 marks its entry as unknown.
+ * An append or write that only one side has was never acknowledged. (If we were ahead, we are
+ * corrupt.) If the sync stops halfway, we may or may not have its bytes, and can still become the
+ * source of the next round. A retry must then be neither applied nor confirmed. An incoming replica
+ * is never a source.
  */
 static enum gfs_err window_unknow(struct sync *sync)
 {
-    struct store_append *entries;
-    struct store_append *grown;
-    size_t count, extra = 0;
-    enum gfs_err err = store_window(sync->cs->store, request_of(sync)->handle, &entries, &count);
+    struct store_append *ours;
+    size_t count, theirs = sync->window_count;
+    enum gfs_err err = store_window(sync->cs->store, request_of(sync)->handle, &ours, &count);
 
-    if (err != GFS_OK)
+    if (err != GFS_OK) {
         return err;
-    for (size_t i = 0; i < count; i++) {
-        if (sync->window_count > 0 &&
-            bsearch(&entries[i], sync->window, sync->window_count, sizeof *entries, window_order))
-            continue;
-        entries[extra] = entries[i];
-        entries[extra].offset_bytes = 0;
-        entries[extra++].length_bytes = 0;
     }
-    grown = extra ? realloc(entries, (extra + sync->window_count) * sizeof *entries) : NULL;
-    if (!grown) {
-        free(entries);
-        return extra ? GFS_ERR_NO_MEMORY : GFS_OK;
+    struct store_append *all = malloc((count + 2 * theirs + 1) * sizeof *all);
+    if (all == NULL) {
+        free(ours);
+        return GFS_ERR_NO_MEMORY;
     }
-    /* The source's entries come last, so they win. */
-    if (sync->window_count > 0)
-        memcpy(grown + extra, sync->window, sync->window_count * sizeof *grown);
+    struct store_append *end = add_unknown(all, ours, count, sync->window, theirs);
+    if (!sync->pull.ours.chunk.incoming) {
+        end = add_unknown(end, sync->window, theirs, ours, count);
+    }
+    if (theirs > 0) {
+        memcpy(end, sync->window, theirs * sizeof *all);
+    }
+    free(ours);
     free(sync->window);
-    sync->window = grown;
-    sync->window_count += extra;
+    sync->window = all;
+    sync->unknown_count = (size_t)(end - all);
+    sync->window_count = sync->unknown_count + theirs;
     return GFS_OK;
 }
 

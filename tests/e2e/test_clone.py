@@ -2,6 +2,7 @@
 
 import hashlib
 import struct
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -75,13 +76,13 @@ class Servers:
         self.masters[0].call(wire.GRANT_LEASE, wire.field(1, HANDLE) + wire.field(2, version) +
                              wire.field(8, 1))
 
-    def write(self, version, offset, part):
+    def write(self, version, offset, part, more=b""):
         self.data[offset:offset + len(part)] = part
         self.clients[0].call(
             wire.WRITE, wire.field(1, HANDLE) + wire.field(2, version) + wire.field(3, offset) +
             wire.field(4, len(part)) + wire.field(5, bytes(16)) +
             wire.field(7, BLOCK - offset % BLOCK) +
-            wire.field(8, struct.pack("<I", wire.crc32c(part))), part)
+            wire.field(8, struct.pack("<I", wire.crc32c(part))) + more, part)
 
     def write_first_block(self, version, block):
         self.data[:BLOCK] = block
@@ -162,6 +163,34 @@ def test_slices_go_on_after_a_kill_and_a_round_makes_the_replica_good(servers):
     assert refused.value.code == EXISTS
     servers.restart_target()
     assert servers.read(1, 3, unsettled=1) == bytes(servers.data)
+
+
+def test_a_replica_knows_of_a_write_before_a_round_copies_its_bytes(make_cluster):
+    """If the round failed then and this replica were the last, it would apply a retry again."""
+    def look():
+        reply, window = servers.clients[1].call(wire.DIGEST,
+                                                wire.field(1, HANDLE) + wire.field(6, 1))
+        return reply[5], {entry[:2]: entry[3] for entry in struct.iter_unpack("<QQII", window)}
+
+    servers = Servers(make_cluster(servers=2))
+    servers.clone_all(1, 1 << 20)
+    servers.join(2)
+    servers.grant(2)
+    for sequence, offset in enumerate((0, 20 * BLOCK), 1):
+        producer = wire.varint(9 << 3 | 1) + struct.pack("<Q", 77)
+        servers.write(2, offset, b"new", producer + wire.field(10, sequence))
+    servers.revoke(2)
+    servers.daemons[0].kill()
+    servers.daemons[0].args += ["--debug-delay", "0:200"]
+    servers.start_source()
+    servers.masters[0] = wire.Peer(servers.daemons[0].port, wire.ROLE_MASTER)
+    old_blocks, _ = look()
+    with ThreadPoolExecutor(1) as pool:
+        joined = pool.submit(servers.join, 3)
+        wait_until(lambda: look()[0] != old_blocks, "a block has been copied")
+        assert set(look()[1]) == {(77, 1), (77, 2)}
+        assert joined.result() == 2
+    assert look()[1] == {(77, 1): 3, (77, 2): 3}
 
 
 def test_what_a_relative_has_is_not_fetched(servers):
