@@ -358,6 +358,7 @@ void work_mounts_play(struct gfs *fs)
         work_mounts_crash_play();
     }
     work_mounts_run(0, work_mounts_miss_alone);
+    work_mounts_run(0, work_mounts_reopen);
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);
     }

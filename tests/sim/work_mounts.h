@@ -7,6 +7,7 @@
  *   work_mounts_data.c   close-to-open and lock hand-over of data and size; followers of a log
  *   work_mounts_names.c  close-to-open of names; races of O_CREAT; interrupted changes
  *   work_mounts_missing.c  missing names and attributes that a daemon answers by itself
+ *   work_mounts_reopen.c  opens under a delegation
  *   work_mounts_stuck.c  unavailable files hold up nobody else
  *   work_mounts_replay.c early replies survive the death of leaders
  *   work_mounts_restart.c  crashes and upgrades of the daemons
@@ -73,6 +74,8 @@ void work_mounts_names_check_end(struct process *process);
 void work_mounts_miss_alone(struct process *process);
 void work_mounts_miss_prepare(struct process *process);
 void work_mounts_miss(struct process *process);
+/* REQUIRES: no other work runs. */
+void work_mounts_reopen(struct process *process);
 
 /* For mounts with early replies. It has faults of its own. */
 void work_mounts_replay_play(struct gfs *fs);

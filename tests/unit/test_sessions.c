@@ -363,6 +363,45 @@ static void no_cache_stays_stale_through_evictions_and_lost_replies(void **state
     assert_int_equal(counters->watches + counters->open_files + counters->invalidations, 0);
 }
 
+static struct session *hold_delegation(uint64_t id, uint64_t file, uint64_t dir)
+{
+    struct sessions_limits roomy = LIMITS;
+    roomy.open_files = roomy.user_open_files = roomy.session_open_files = 100;
+    sessions_set_limits(table, &roomy);
+    struct session *session = open_session(id, ANN);
+    assert_int_equal(session_open_file(table, session, 1, file, OPEN_READ), GFS_OK);
+    assert_true(session_delegate(table, session, file) && session_grant_lease(table, session));
+    session_delegate_below(session, dir);
+    return session;
+}
+
+static void a_delegation_outlasts_its_session_and_its_leader_by_one_lease(void **state)
+{
+    session_end(table, hold_delegation(1, 50, 5), SESSION_ENDING);
+    for (int round = 0; round < 2; round++) {
+        assert_false(sessions_recall_delegations(table, 50, NULL));
+        assert_false(sessions_recall_delegations_below(table, 5, NULL));
+        pass(SESSION_NAME_LEASE_MS);
+        assert_true(sessions_recall_delegations(table, 50, NULL));
+        assert_true(sessions_recall_delegations_below(table, 5, NULL));
+        inherit(2 + round, false);
+    }
+}
+
+static void only_a_change_above_a_delegated_file_begins_an_epoch(void **state)
+{
+    struct session *session = hold_delegation(1, 50, 5);
+    uint64_t epoch = session_delegation_epoch(session);
+    assert_true(sessions_recall_delegations_below(table, 6, NULL));
+    assert_true(sessions_recall_delegations_below(table, 5, session));
+    assert_int_equal(session_delegation_epoch(session), epoch);
+    assert_false(sessions_recall_delegations_below(table, 5, NULL));
+    assert_true(session_delegation_epoch(session) > epoch);
+    assert_false(session_grant_lease(table, session));
+    pass(SESSION_NAME_LEASE_MS);
+    assert_true(sessions_recall_delegations_below(table, 5, NULL));
+}
+
 static void a_record_is_read_back_or_refused(void **state)
 {
     struct session_record record = {.id = UINT64_MAX, .owner = UINT64_MAX, .ended = true};
@@ -544,6 +583,8 @@ int main(void)
         TEST(only_invalidations_of_own_changes_may_wait),
         TEST(a_name_lease_outlasts_its_watches_its_session_and_its_leader),
         TEST(a_long_lease_holds_back_only_its_directories_and_paths),
+        TEST(a_delegation_outlasts_its_session_and_its_leader_by_one_lease),
+        TEST(only_a_change_above_a_delegated_file_begins_an_epoch),
         TEST(a_record_is_read_back_or_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

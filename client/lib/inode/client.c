@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "delegations.h"
 #include "keepalive.h"
 #include "save.h"
 #include "session.pb-c.h"
@@ -47,6 +48,7 @@ static void client_stop(struct fs_extension *extension)
     uint64_t released[CLIENT_RELEASED_MAX];
     size_t released_count = 0;
     if (session != NULL) {
+        delegations_return(session, 0);
         for (const struct handle *handle = session->released;
              handle != NULL && released_count < CLIENT_RELEASED_MAX; handle = handle->next) {
             released[released_count++] = handle->context.msg.handle;

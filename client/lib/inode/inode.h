@@ -80,6 +80,15 @@ struct inode_client {
 
 struct reclaim_part;
 
+/* See delegations.h. */
+struct delegations {
+    uint64_t epoch;      /* the latest of this leader */
+    uint64_t returns;    /* counts events that may outdate the delegation in a reply */
+    bool is_leased;      /* the name lease covers them */
+    struct handle *idle; /* oldest first; the list has a reference to each */
+    uint32_t idle_count;
+};
+
 struct client_session {
     /* constant */
     struct inode_client *client;
@@ -98,6 +107,7 @@ struct client_session {
 
     struct renewal name_lease;
     uint32_t pace_ms; /* of the last KeepaliveReply */
+    struct delegations delegations;
 
     /* keepalive.c */
     struct loop_task task;
@@ -129,6 +139,10 @@ struct handle {
     bool read, write;
     ProtobufCBinaryData proof;
     struct saved_file *saved; /* may be NULL */
+
+    uint64_t delegated_change; /* the file's counter, if it is delegated; or 0 */
+    uint64_t idle_ms;          /* since when it has no descriptor; 0: it is not in that list */
+    struct handle *prev_idle, *next_idle;
 
     uint32_t refs; /* descriptor and cache */
     struct handle *prev, *next;
@@ -214,6 +228,13 @@ enum gfs_err inode_watch_at_once(struct gfs *fs,
 /* The watcher could use a name lease on the directory now, and for a while. */
 void inode_want_name_lease(struct gfs *fs, uint64_t dir);
 
+/* Opens a file for reading without a request, if this caller has a delegation of it. `attr` is what
+ * the watcher knows; NULL: that may be outdated. */
+bool inode_reopen(struct gfs *fs, uint64_t inode, const struct gfs_inode_attr *attr,
+                  const struct gfs_caller *caller, struct gfs_file **ret_file);
+/* For this client's own changes, which the master recalls nothing for. Inode 0: of all files. */
+void inode_return_delegations(struct gfs *fs, uint64_t inode);
+
 /* Begins a session unless there is one, and returns its id. */
 enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;
 /* The same within that time, and before other calls. BUSY: a limit on sessions is reached. */
@@ -230,10 +251,12 @@ void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 #define INODE_CALL_RESTORES (1U << 25)
 /* A flag of a synchronous call: call->arg is Context.granted_key. */
 #define INODE_CALL_GRANTED (1U << 26)
-/* A flag of a call, on a connection with a watcher: call->arg is a zeroed struct inode_extras. */
+/* A flag of a call, on a connection with a watcher: call->arg is a struct inode_extras with zeroed
+ * results. */
 #define INODE_CALL_EXTRAS (1U << 24)
 /* What spares further requests. An older master gives none of it. */
 struct inode_extras {
+    bool wants_delegation; /* set by the caller of an open for reading */
 
     /* Of a change of names, if has_dirs. Inode 0: none. */
     bool has_dirs;

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "delegations.h"
 #include "notify.h"
 #include "reclaim.h"
 #include "replay.h"
@@ -105,6 +106,8 @@ static void keepalive_done(void *arg, const struct rpc_answer *answer)
         session->acknowledged = reply->sequence;
         session->leader_takes_releases = reply->takes_releases;
         session->pace_ms = reply->pace_ms;
+        delegations_note_epoch(session, reply->delegation_epoch);
+        delegations_expire(session, loop_now_ms());
         replay_confirm(session, reply->durable);
         fs_sample_clock(session->client->fs, reply->wall_ms);
         if (reply->invalidate_all) {
@@ -129,6 +132,7 @@ static void send_keepalive(struct client_session *session)
     msg.acknowledged = session->acknowledged;
     msg.early_replies = session->client->wants_early_replies;
     msg.delays_own = inode_has_watcher(session->client);
+    msg.idle_handles = session->delegations.idle_count;
     /* After a failure the lease is short, and a reply is needed at once. */
     bool may_wait = session->is_healthy && !session->was_in_jeopardy;
     msg.wait_ms = may_wait ? renewal_plan_poll(session->timeout_ms, session->pace_ms).wait_ms : 0;
@@ -199,7 +203,7 @@ static void reclaim_done(void *arg, const struct rpc_answer *answer)
     } else {
         forget_reclaim(session);
         session->must_reclaim = false;
-        session->acknowledged = 0;
+        session->acknowledged = session->delegations.epoch = 0;
         notify_all(session); /* the new leader does not know what is cached */
     }
     pump_and_leave(session);
@@ -211,6 +215,7 @@ static void send_reclaim(struct client_session *session)
         session->reclaims++;
         session->leader_takes_releases = false;
         notify_lease(session, 0);
+        delegations_return(session, 0);
         session->parts = reclaim_parts_new(session);
     }
     const struct reclaim_part *part = session->parts;
@@ -262,6 +267,8 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
     pthread_mutex_lock(&session->client->lock);
     if (renewal_answered(&session->name_lease, answer->err == GFS_OK ? reply : NULL) &&
         !session->has_ended) {
+        delegations_note_epoch(session, reply->delegation_epoch);
+        session->delegations.is_leased = reply->delegation_epoch != 0;
         notify_lease(session, session->name_lease.until_ms);
     }
     pump_and_leave(session);

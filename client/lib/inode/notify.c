@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "delegations.h"
+
 /* If the application falls further behind, it is told to invalidate everything. */
 #define NOTIFY_QUEUE_MAX 16384U
 
@@ -110,6 +112,9 @@ void notify_one(struct client_session *session, const Gfs__Invalidation *invalid
     }
     if (invalidation->data || invalidation->name.len > 0) {
         notify_lease(session, 0);
+        delegations_return(session, invalidation->inode);
+    } else {
+        delegations_note_change(session, invalidation->inode, invalidation->change);
     }
     if (!may_queue(client) && !is_watched_at_once(client)) {
         return;
@@ -127,7 +132,7 @@ void notify_one(struct client_session *session, const Gfs__Invalidation *invalid
     notice->what.inode = invalidation->inode;
     notice->what.data = invalidation->data;
     notice->what.no_xattrs = invalidation->no_xattrs;
-    /* "/" only recalls the name lease. */
+    /* "/" only recalls the name lease, or a delegation. */
     if (name_bytes > 0 && invalidation->name.data[0] != '/') {
         notice->what.name = memcpy(notice->name, invalidation->name.data, name_bytes);
     }
@@ -147,5 +152,6 @@ void notify_all(struct client_session *session)
     }
     session->data_changes++;
     notify_lease(session, 0);
+    delegations_return(session, 0);
     queue_all(session->client);
 }

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 
 #include "attrs.h"
+#include "client.h"
+#include "delegations.h"
 #include "gfs_object.h"
 #include "locks.h"
 #include "open_table.h"
@@ -40,6 +42,8 @@ struct open_op {
     uint64_t room_bytes;
     struct locations_reply locations; /* of a small object, or from OPEN */
     uint64_t data_changes;            /* of the session, before the request */
+    uint64_t returns;                 /* of its delegations, likewise */
+    uint64_t delegation_epoch;        /* 0: none was granted */
 };
 
 static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
@@ -60,7 +64,7 @@ static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
     }
     file_release(file);
     shared_cache_close(descriptor->shared, descriptor->handle);
-    handle_unref(descriptor->handle);
+    delegations_close(descriptor->handle);
     free(descriptor);
     return err;
 }
@@ -87,6 +91,7 @@ static enum gfs_err open_take(void *arg, const ProtobufCMessage *msg)
     enum gfs_err err = attr_take_inode(reply->attr, &self->op.attr);
     if (err == GFS_OK) {
         self->has_quota = reply->has_quota;
+        self->delegation_epoch = reply->delegation_epoch;
         err = reply->proof.len > 0 ? keep_proof(self, &reply->proof) : GFS_ERR_PROTO;
     }
     locations_drop(&self->locations);
@@ -143,6 +148,7 @@ static enum gfs_err open_bind(struct operation *op)
     self->opening.released = op->context.msg.released;
     self->opening.n_released = op->context.msg.n_released;
     self->data_changes = open_table_data_changes(op->session);
+    self->returns = self->open.wants_delegation ? delegations_returns(op->session) : 0;
     self->create.context = self->open.context = &self->opening;
     return GFS_OK;
 }
@@ -259,23 +265,46 @@ static enum gfs_err descriptor_new(struct handle *handle, const struct file_cach
     return GFS_OK;
 }
 
-enum gfs_err open_resumed(struct handle *take_handle, struct gfs_file **ret_file)
+static enum gfs_err open_again(struct handle *take_handle, uint32_t chunk_size_bytes,
+                               uint64_t size_bytes, struct gfs_file **ret_file)
 {
     char path[32];
     snprintf(path, sizeof(path), "inode %" PRIu64, take_handle->inode->number);
     const struct file_cache_args args = {
         .path = path,
         .inode = take_handle->inode->number,
-        .chunk_size_bytes = take_handle->saved->chunk_size_bytes,
+        .chunk_size_bytes = chunk_size_bytes,
+        .size_bytes = size_bytes,
         .flags =
             (take_handle->read ? GFS_OPEN_READ : 0) | (take_handle->write ? GFS_OPEN_WRITE : 0),
         .room_bytes = UINT64_MAX,
     };
-    enum gfs_err err = descriptor_new(take_handle, &args, ret_file);
+    return descriptor_new(take_handle, &args, ret_file);
+}
+
+enum gfs_err open_resumed(struct handle *take_handle, struct gfs_file **ret_file)
+{
+    enum gfs_err err = open_again(take_handle, take_handle->saved->chunk_size_bytes, 0, ret_file);
     if (err == GFS_OK) {
         writer_note_quota((*ret_file)->cache->writer); /* its first write asks */
     }
     return err;
+}
+
+bool inode_reopen(struct gfs *fs, uint64_t inode, const struct gfs_inode_attr *attr,
+                  const struct gfs_caller *caller, struct gfs_file **ret_file)
+{
+    struct inode_client *client = inode_client_of(fs);
+    struct handle *handle =
+        client != NULL ? delegations_take(client, inode, attr != NULL ? attr->change : 0, caller)
+                       : NULL;
+    assert(handle == NULL || attr != NULL);
+    if (handle != NULL &&
+        open_again(handle, attr->chunk_size_bytes, attr->size_bytes, ret_file) != GFS_OK) {
+        handle_unref(handle);
+        return false;
+    }
+    return handle != NULL;
 }
 
 static enum gfs_err give_descriptor(struct open_op *self, struct gfs_file **ret_file)
@@ -291,6 +320,10 @@ static enum gfs_err give_descriptor(struct open_op *self, struct gfs_file **ret_
         shared_cache_locate(descriptor_of(file)->shared, &self->locations, self->data_changes, 0);
     }
     save_handle_opened(self->handle, args.chunk_size_bytes);
+    if (self->delegation_epoch != 0) {
+        delegations_accept(self->handle, self->delegation_epoch, self->op.attr.change,
+                           self->returns);
+    }
     self->handle = NULL;
     if (self->has_quota) {
         writer_note_quota(file->cache->writer);
@@ -455,6 +488,8 @@ static struct open_op *open_new(struct gfs *fs, uint64_t base, const char *path,
     gfs__open_request__init(&self->open);
     self->open.inode = base;
     self->open.locates = operation_locates(op);
+    self->open.wants_delegation =
+        operation_extras(op) != NULL && operation_extras(op)->wants_delegation;
     self->locations.fs = fs;
     self->open.read = (flags & GFS_OPEN_READ) != 0;
     self->open.write = (flags & GFS_OPEN_WRITE) != 0;

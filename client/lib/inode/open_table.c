@@ -57,14 +57,9 @@ static void detach(struct handle *handle)
     }
 }
 
-void handle_unref(struct handle *handle)
+void handle_unref_locked(struct handle *handle)
 {
-    if (handle == NULL) {
-        return;
-    }
     struct client_session *session = handle->session;
-    struct inode_client *client = session->client;
-    pthread_mutex_lock(&client->lock);
     if (--handle->refs == 0) {
         if (handle->inode != NULL) {
             detach(handle);
@@ -72,6 +67,16 @@ void handle_unref(struct handle *handle)
         keepalive_release_handle(handle);
         keepalive_unref(session);
     }
+}
+
+void handle_unref(struct handle *handle)
+{
+    if (handle == NULL) {
+        return;
+    }
+    struct inode_client *client = handle->session->client;
+    pthread_mutex_lock(&client->lock);
+    handle_unref_locked(handle);
     pthread_mutex_unlock(&client->lock);
 }
 
@@ -148,7 +153,7 @@ struct handle *handle_find(struct client_session *session, uint64_t inode,
     HASH_FIND(hh, session->inodes, &inode, sizeof(inode), open);
     struct handle *handle = NULL;
     for (struct handle *at = open != NULL ? open->handles : NULL; at != NULL; at = at->next) {
-        if ((caller == NULL || at->context.caller.uid == caller->uid) &&
+        if (at->idle_ms == 0 && (caller == NULL || at->context.caller.uid == caller->uid) &&
             (handle == NULL || (at->write && !handle->write))) {
             handle = at;
         }

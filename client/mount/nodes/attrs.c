@@ -124,6 +124,12 @@ bool node_knows_attr(const struct node_table *table, const struct node_task *tas
            node_has_current_attr(table, node);
 }
 
+bool node_may_reopen(const struct node_table *table, const struct node_task *task)
+{
+    return node_knows_attr(table, task) && !task->node->sync.is_wanted &&
+           node_has_lease(table, task);
+}
+
 bool node_is_idle_chown(const struct node_table *table, const struct node_task *task,
                         uint32_t which, const struct gfs_inode_attr *wanted)
 {

@@ -124,6 +124,8 @@ bool node_is_latest(const struct node_table *table, const struct node_task *task
                     const struct gfs_inode_attr *attr);
 /* Whether the task may show node->attr, with the unsynced writes, instead of asking the master. */
 bool node_knows_attr(const struct node_table *table, const struct node_task *task);
+/* Whether an open may use node->attr, if the file is delegated. */
+bool node_may_reopen(const struct node_table *table, const struct node_task *task);
 /* Whether these changes would only set the ctime of a new file, within a tick of its creation. */
 bool node_is_idle_chown(const struct node_table *table, const struct node_task *task,
                         uint32_t which, const struct gfs_inode_attr *wanted);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <utlist.h>
 
 #include "op.h"
@@ -44,12 +45,26 @@ static void *copy_name(const char *name)
     return copy(name, name != NULL ? strlen(name) + 1 : 0);
 }
 
+/* It changes a directory's permissions, or may move one. */
+static bool may_close_path(const struct op *op)
+{
+    const struct vfs_op *req = op->req;
+    if (req->type == VFS_RENAME) {
+        return req->inode != req->inode2;
+    }
+    bool changes_access = req->type == VFS_SETATTR
+                              ? (req->flags & (GFS_SET_MODE | GFS_SET_UID | GFS_SET_GID)) != 0
+                              : req->type == VFS_SETXATTR || req->type == VFS_REMOVEXATTR;
+    return changes_access && !S_ISREG(op->task.node->attr.mode);
+}
+
 static void enter(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     op_step_fn *first = TYPES[op->req->type].first;
     op->is_changing = (op->flags & OP_CHANGE) == OP_CHANGE && op->req->type != VFS_SETLK;
     op->vfs->changing_count += op->is_changing;
+    op->ends_delegations = may_close_path(op);
     if ((op->flags & OP_NAMES) && node_is_path_outdated(nodes, &op->task) && op_may_refuse(op)) {
         op_refuse_path(op);
     } else if ((op->flags & OP_AFTER_DEFERRED) && op->task.node->deferred != NULL) {

@@ -278,6 +278,19 @@ void op_worked(struct op *op, enum gfs_err err)
     vfs_unlock(vfs);
 }
 
+/* A removed file must not stay open at the master. */
+static void return_delegations(const struct op *op)
+{
+    if (op->ends_delegations) {
+        inode_return_delegations(op->vfs->fs, 0);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        if (op->extras.named[i] != 0) {
+            inode_return_delegations(op->vfs->fs, op->extras.named[i]);
+        }
+    }
+}
+
 static void run_job(struct job *job)
 {
     struct op *op = container_of(job, struct op, job);
@@ -289,6 +302,7 @@ static void run_job(struct job *job)
         op->req != NULL && op->req->type == VFS_OPEN && (op->open.flags & GFS_OPEN_WRITE);
     inode_set_guard(op->is_changing || opens_writer ? op_guard : NULL, op);
     enum gfs_err err = op->work(op);
+    return_delegations(op);
     inode_set_guard(NULL, NULL);
     inode_set_request(0);
     op_worked(op, err);

@@ -128,7 +128,8 @@ struct mknod_state {
 
 /* Also of CREATE, which alone uses the last three. */
 struct open_state {
-    int flags; /* enum gfs_open_flags */
+    int flags;       /* enum gfs_open_flags */
+    bool knows_attr; /* op->attr is what the master would give */
     bool dir_has_no_xattrs, wants_chunk, was_created;
 };
 
@@ -204,6 +205,7 @@ struct op {
     /* For the calls of libgfs. */
     struct gfs_cancel_token *cancel; /* NULL: they cannot be cancelled */
     bool wants_lease;                /* a name lease would have spared them */
+    bool ends_delegations;           /* they may change who can open any file */
     struct gfs_inode_attr attr;
     struct inode_extras extras;
     struct gfs_file *new_file; /* closed at the end, unless a step takes it */

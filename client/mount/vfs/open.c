@@ -37,6 +37,11 @@ static enum gfs_err open_inode(struct op *op)
 {
     struct op_call storage;
     struct gfs_call *call = op_call_with_extras(op, &storage);
+    if (op->extras.wants_delegation &&
+        inode_reopen(op->vfs->fs, op->req->inode, op->open.knows_attr ? &op->attr : NULL,
+                     call->caller, &op->new_file)) {
+        return GFS_OK;
+    }
     call->flags |= GFS_CALL_AFTER_INVALIDATIONS;
     return gfs_open_at(op->vfs->fs, op->req->inode, "", op->open.flags, NULL, &op->new_file,
                        &op->attr, call);
@@ -68,6 +73,15 @@ static void opened(struct op *op)
     }
 }
 
+static void begin_open(struct op *op)
+{
+    const struct node_table *nodes = op->vfs->nodes;
+    op->extras.wants_delegation = op->open.flags == GFS_OPEN_READ && op->vfs->options.names_max > 0;
+    op->open.knows_attr = node_may_reopen(nodes, &op->task);
+    op->attr = op->open.knows_attr ? op->task.node->attr : op->attr;
+    op_work(op, open_inode, opened);
+}
+
 void op_open(struct op *op)
 {
     const struct node *node = op->task.node;
@@ -77,7 +91,7 @@ void op_open(struct op *op)
         ((pin->flags & GFS_OPEN_WRITE) &&
          inode_file_session(pin->file) != op->vfs->guarded_session)) {
         op->handle2 = pin;
-        op_run(op, NODE_QUERIES, open_inode, opened);
+        op_queue(op, NODE_QUERIES, begin_open);
         return;
     }
     /* The lookup was part of this call, so its result is recent enough. */

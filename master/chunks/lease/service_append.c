@@ -8,6 +8,7 @@
 #include "lease_module.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "master/fs/wait/wait.h"
 
 #define APPENDED_MAX 4096u
@@ -28,6 +29,11 @@ static enum gfs_err append_one(struct service *service, uint16_t slot,
     const struct inode *file = ns_chunk_owner(service_ns(service), chunk);
     if (file != NULL && service_check_write(service, file, NULL) != GFS_OK) {
         return GFS_ERR_STALE_VERSION; /* the producer asks for a lease, and learns why */
+    }
+    if (file != NULL &&
+        !sessions_recall_delegations(service_sessions(service), inode_id(file), NULL)) {
+        session_polls_wake(service);
+        return GFS_ERR_STALE_VERSION; /* the next primary reports the records again */
     }
     return service_append_commit(service, chunk, told->length, ret_inode);
 }

@@ -278,6 +278,8 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_ca_revoke = {.parse = request_parse_op_id, .apply = apply_revoke};
+const struct request_type request_ca_revoke = {.flags = REQUEST_CHANGES_USERS,
+                                               .parse = request_parse_op_id,
+                                               .apply = apply_revoke};
 const struct request_type request_ca_token_revoke = {.parse = request_parse_op_id,
                                                      .apply = apply_revoke};

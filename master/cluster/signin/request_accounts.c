@@ -51,7 +51,8 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_account_change = {.parse = request_parse_op_id,
+const struct request_type request_account_change = {.flags = REQUEST_CHANGES_USERS,
+                                                    .parse = request_parse_op_id,
                                                     .apply = apply_change};
 
 /* The reply has those that were left out. */
@@ -81,7 +82,8 @@ static enum gfs_err apply_import(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_accounts_import = {.apply = apply_import};
+const struct request_type request_accounts_import = {.flags = REQUEST_CHANGES_USERS,
+                                                     .apply = apply_import};
 
 /* ---- ACCOUNTS ---- */
 

@@ -50,7 +50,13 @@ static enum gfs_err apply_sign_in(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_sign_in = {.apply = apply_sign_in};
+static void parse_sign_in(struct request *request)
+{
+    request->flags |=
+        ((const Gfs__SignInRequest *)request->msg)->id_token[0] != '\0' ? REQUEST_CHANGES_USERS : 0;
+}
+
+const struct request_type request_sign_in = {.parse = parse_sign_in, .apply = apply_sign_in};
 
 /* The certificate has only the primary group, and the CA keeps no record by which it could renew.
  */
@@ -85,7 +91,14 @@ static enum gfs_err apply_login(struct op *op, struct request *request)
     return err;
 }
 
-const struct request_type request_oidc_login = {.apply = apply_login};
+static void parse_login(struct request *request)
+{
+    request->flags |= ((const Gfs__OidcLoginRequest *)request->msg)->id_token[0] != '\0'
+                          ? REQUEST_CHANGES_USERS
+                          : 0;
+}
+
+const struct request_type request_oidc_login = {.parse = parse_login, .apply = apply_login};
 
 static enum gfs_err apply_discover(struct op *op, struct request *request)
 {

@@ -23,7 +23,7 @@ static void describe(struct op *op, const struct session *session, Gfs__SessionI
     info->pid = record->pid;
     info->opened_ms = record->opened_ms;
     info->silent_ms = session_silent_ms(service_sessions(op->service), session);
-    info->open_files = session->open_count;
+    info->open_files = session->open_count - min_u64(session->idle_handles, session->open_count);
     info->locks = service_locks_count(op->service, record->id);
     info->state = op_copy_text(op, state_text(session->state));
 }

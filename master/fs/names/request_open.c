@@ -29,6 +29,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err == GFS_OK && msg->locates && msg->read) {
         reply->chunks = service_first_chunk(op, request, request->file.inode);
     }
+    if (err == GFS_OK && msg->wants_delegation && !msg->write) {
+        reply->delegation_epoch = service_delegate_file(op, request);
+    }
     return err;
 }
 

@@ -52,6 +52,7 @@ void session_orphan_lease(struct sessions *table, struct session *session)
         table->ended_long_ms = max_u64(table->ended_long_ms, until_ms);
     }
     table->ended_leases_ms = max_u64(table->ended_leases_ms, session->lease.short_until_ms);
+    session_forget_delegations(table, session);
     session_return_lease(table, session);
 }
 
@@ -111,6 +112,12 @@ static bool recall(struct sessions *table, struct session *session, struct watch
         invalidations_add(table, watch, (const uint8_t *)"/", 1, false);
     }
     return true;
+}
+
+bool session_recall_short_lease(struct sessions *table, struct session *session,
+                                struct watch *watch)
+{
+    return table->clock_ms < session->lease.short_until_ms && recall(table, session, watch, 0);
 }
 
 /* Leases of ended and unknown sessions cannot be recalled. */

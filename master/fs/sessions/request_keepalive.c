@@ -70,6 +70,7 @@ static void answer(struct service *service, struct session *session,
     reply->wall_ms = service_wall_ms();
     reply->takes_releases = true;
     reply->pace_ms = session_pace_ms(service);
+    reply->delegation_epoch = session_delegation_epoch(session);
     if (session->replay != NULL) {
         reply->durable = replay_tell(session->replay, journal_durable(service_journal(service)));
     }
@@ -158,6 +159,7 @@ static void serve(struct service *service, struct rpc_request *take_request)
     session->client_release = is_current ? SESSION_CLIENT_CURRENT : SESSION_CLIENT_OLDER;
     session->wants_early_replies = msg->early_replies;
     session->delays_own = msg->delays_own;
+    session->idle_handles = msg->idle_handles;
     session_acknowledge(service_sessions(service), session, msg->acknowledged);
     session_poll_answer(service, session); /* the client has given that one up */
     session_barrier_release(service, session);

@@ -1,10 +1,9 @@
-/* NAME_LEASE, and the changes that have to wait for such leases. Layer 6. */
+/* NAME_LEASE, and the changes that have to wait for such leases and their delegations. Layer 6. */
 
 #include "sessions_impl.h"
 #include "sessions_shell.h"
 
-#define RECALL_RETRY_MS 1U
-#define RENEW_PERCENT   85U /* the client uses nine tenths of a lease */
+#define RENEW_PERCENT 85U /* the client uses nine tenths of a lease */
 
 static void grant(struct service *service, struct session *session,
                   const Gfs__NameLeaseRequest *msg, Gfs__NameLeaseReply *reply)
@@ -16,6 +15,8 @@ static void grant(struct service *service, struct session *session,
     if (long_ms <= SESSION_NAME_LEASE_MS || inode_filter_is_empty(&dirs) ||
         !session_cover_dirs(service, session, &dirs)) {
         reply->duration_ms = session_grant_lease(table, session) ? SESSION_NAME_LEASE_MS : 0;
+        reply->delegation_epoch =
+            session_may_delegate(service) ? session_delegation_epoch(session) : 0;
     } else if (session_grant_long_lease(table, session, long_ms)) {
         reply->duration_ms = long_ms;
         reply->is_long = true;
@@ -85,6 +86,30 @@ static bool recall_for_path(struct sessions *table, const struct request *reques
     return may_change;
 }
 
+/* An open for writing has recalled the delegations of its file. */
+static bool recall_delegations(struct sessions *table, const struct request *request)
+{
+    bool may_change = !request_has(request, REQUEST_CHANGES_USERS) ||
+                      sessions_recall_delegations_below(table, 0, NULL);
+    if ((request->file.access == REQUEST_FILE_WRITE || request->file.changes) &&
+        !request->is_open_to_write) {
+        may_change &= sessions_recall_delegations(table, request->file.id, request->session);
+    }
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        const struct inode *inode = request->paths[i].at.inode;
+        if (request->paths[i].effect == REQUEST_READS || inode == NULL) {
+            continue;
+        }
+        if (ns_file_format(inode) != NS_FORMAT_DIR) {
+            may_change &= sessions_recall_delegations(table, inode_id(inode), request->session);
+        } else if (request->change.source != REQUEST_NEW_DIR) {
+            may_change &=
+                sessions_recall_delegations_below(table, inode_id(inode), request->session);
+        }
+    }
+    return may_change;
+}
+
 bool service_leases_admit(struct op *take_op, const struct request *request)
 {
     struct service *service = take_op->service;
@@ -93,9 +118,9 @@ bool service_leases_admit(struct op *take_op, const struct request *request)
     for (uint32_t i = 0; i < request->path_count; i++) {
         may_change &= recall_for_path(service_sessions(service), request, &request->paths[i]);
     }
+    may_change &= recall_delegations(service_sessions(service), request);
     if (!may_change) {
-        op_set_failure(take_op, GFS_ERR_BUSY, RECALL_RETRY_MS,
-                       "a mount is giving up its cache of the directory");
+        op_set_failure(take_op, GFS_ERR_BUSY, SESSION_RECALL_RETRY_MS, SESSION_RECALL_TEXT);
         op_finish_after(take_op, 0);
     }
     return may_change;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/audit/audit.h"
 #include "master/fs/wait/wait.h"
 #include "sessions_shell.h"
 
@@ -98,8 +99,13 @@ static enum gfs_err check_open(struct op *op, const struct request *request,
     if (access == OPEN_READ) {
         return GFS_OK;
     }
-    return attr.type == INODE_DIR ? GFS_ERR_IS_DIR
-                                  : service_check_write(op->service, inode, op->detail);
+    enum gfs_err err = attr.type == INODE_DIR ? GFS_ERR_IS_DIR
+                                              : service_check_write(op->service, inode, op->detail);
+    if (err == GFS_OK && !created &&
+        !sessions_recall_delegations(service_sessions(op->service), attr.inode, request->session)) {
+        return op_refuse(op, GFS_ERR_BUSY, SESSION_RECALL_TEXT);
+    }
+    return err;
 }
 
 enum gfs_err service_open_file(struct op *op, const struct request *request, struct inode *inode,
@@ -123,6 +129,32 @@ enum gfs_err service_open_file(struct op *op, const struct request *request, str
         *ret_proof = (ProtobufCBinaryData){PROOF_BYTES, proof};
     }
     return err;
+}
+
+/* An earlier release would not recall them, and the audit log would miss opens. */
+bool session_may_delegate(const struct service *service)
+{
+    return ns_format_allows(service_ns(service), RECORD_FORMAT_5) &&
+           service_options(service)->audit != AUDIT_ALL && session_pace_ms(service) == 0;
+}
+
+uint64_t service_delegate_file(struct op *op, const struct request *request)
+{
+    const struct inode *file = request->file.inode;
+    if (!session_may_delegate(op->service) || request->file.id >> GFS_SNAPSHOTS_SHIFT != 0 ||
+        ns_file_format(file) != NS_FORMAT_REGULAR || ns_is_removed(request->ns, file) ||
+        !session_delegate(service_sessions(op->service), request->session, request->file.id)) {
+        return 0;
+    }
+    struct inode_attr attr;
+    ns_attr(request->ns, file, &attr);
+    if (attr.nlink > 1) {
+        session_delegate_below(request->session, 0);
+    }
+    for (const struct inode *dir = file; (dir = ns_parent(request->ns, dir)) != NULL;) {
+        session_delegate_below(request->session, inode_id(dir));
+    }
+    return session_delegation_epoch(request->session);
 }
 
 enum gfs_err session_reclaim_files(struct op *op, struct session *session,

@@ -39,6 +39,7 @@ void sessions_free(struct sessions *table)
         return;
     }
     for (uint32_t i = 0; i < table->counters.sessions; i++) {
+        session_forget_delegations(table, table->by_id[i]);
         free_session(table, table->by_id[i]);
     }
     open_files_release(table);

@@ -135,6 +135,13 @@ struct name_lease {
     struct session *prev, *next;
 };
 
+/* See delegations.c. */
+struct session_delegations {
+    uint64_t recalls;          /* of all at once */
+    struct inode_filter *dirs; /* above their files; NULL: it is not in the list of holders */
+    struct session *prev, *next;
+};
+
 struct session {
     struct session_record record;
     enum session_state state;
@@ -147,6 +154,7 @@ struct session {
     enum { SESSION_CLIENT_UNKNOWN, SESSION_CLIENT_OLDER, SESSION_CLIENT_CURRENT } client_release;
     bool delays_own; /* see session_has_urgent */
     bool wants_early_replies;
+    uint32_t idle_handles; /* as in KeepaliveRequest */
     void *shell;
     struct replay_session *replay; /* NULL: it has had no early replies */
     uint64_t early_sequence; /* the last entry with is_early that changes a name that it watches */
@@ -161,6 +169,7 @@ struct session {
     struct auth_delegation delegation;              /* to which their ids may point */
     struct invalidation_queue queue;
     struct name_lease lease;
+    struct session_delegations delegations;
     bool is_ready;
     struct session *ready_prev, *ready_next;
 };
@@ -320,6 +329,22 @@ bool sessions_recall_leases(struct sessions *table, uint64_t dir, const struct s
 /* The same for a change that may also affect paths through the directory. */
 bool sessions_recall_path_leases(struct sessions *table, uint64_t dir,
                                  const struct session *origin);
+
+/* ---- delegations.c ------------------------------------------------------------------------- */
+static inline uint64_t session_delegation_epoch(const struct session *session)
+{
+    return session->delegations.recalls + 1;
+}
+/* For a file that the session has open. True: call session_delegate_below for each directory above
+ * it, or with 0 if any may be. */
+bool session_delegate(struct sessions *table, struct session *session, uint64_t file);
+void session_delegate_below(struct session *session, uint64_t dir);
+/* Call before another client may change the file. Otherwise as sessions_recall_leases. */
+bool sessions_recall_delegations(struct sessions *table, uint64_t file,
+                                 const struct session *origin);
+/* The same before a change of who may open the files below the directory; 0: any file. */
+bool sessions_recall_delegations_below(struct sessions *table, uint64_t dir,
+                                       const struct session *origin);
 
 /* ---- session_record.c ---------------------------------------------------------------------- */
 #define SESSION_RECORD_MAX_BYTES                             \

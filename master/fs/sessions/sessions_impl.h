@@ -22,6 +22,7 @@ struct watched_inode {
     struct watch *watches;
     uint32_t open_count;  /* of all sessions */
     uint32_t write_count; /* those of them that are open for writing */
+    uint64_t barred_ms;   /* until when no delegation is granted */
     uint32_t index_next;
     uint32_t ref;
 };
@@ -37,6 +38,7 @@ struct watch {
     uint32_t ref;
     uint8_t viewer; /* index of the one who was shown it last */
     bool is_locked;
+    bool is_delegated, is_recalled; /* only while it is open */
 };
 
 struct queued_change {
@@ -77,6 +79,8 @@ struct sessions {
     uint64_t ended_leases_ms;      /* likewise those that have ended */
     uint64_t inherited_long_ms, ended_long_ms; /* the same for long leases */
     struct inode_filter ended_dirs;
+    struct session *delegation_holders;
+    uint64_t ended_delegations_ms; /* until when sessions that have ended may use theirs */
 
     struct scope_counts awaited[SCOPE_COUNT];
 };
@@ -136,6 +140,12 @@ static inline void session_lose_watch(struct sessions *table, struct session *se
 
 /* The session has ended, but its client may use its lease until that runs out. */
 void session_orphan_lease(struct sessions *table, struct session *session);
+/* Recalls a lease that is not long. False: it has none. `watch` carries that, and may be NULL. */
+bool session_recall_short_lease(struct sessions *table, struct session *session,
+                                struct watch *watch);
+
+/* ---- delegations.c ---- */
+void session_forget_delegations(struct sessions *table, struct session *session);
 
 /* ---- open_files.c ---- */
 void open_files_init(struct sessions *table);

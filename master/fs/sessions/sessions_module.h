@@ -53,6 +53,12 @@ enum gfs_err session_reclaim_files(struct op *op, struct session *session,
 enum gfs_err service_open_file(struct op *op, const struct request *request, struct inode *inode,
                                unsigned access, bool created,
                                ProtobufCBinaryData *ret_proof) GFS_MUST_CHECK;
+/* After that, for reading. Returns the epoch; 0: the file is not delegated. */
+uint64_t service_delegate_file(struct op *op, const struct request *request);
+
+/* ---- request_keepalive.c ---- */
+/* Call when sessions may have got invalidations. */
+void session_polls_wake(struct service *service);
 
 /* ---- session_scopes.c ---- */
 /* Call before the session gets a lock on an inode that it has open. WOULD_BLOCK: call again when

@@ -77,13 +77,13 @@ bool session_cover_dirs(struct service *service, struct session *session,
 void session_narrow_scopes(struct service *service, struct session *session);
 
 /* ---- request_name_lease.c ---- */
+#define SESSION_RECALL_RETRY_MS 1U
+#define SESSION_RECALL_TEXT     "a mount is giving up what it has cached"
 /* For a change that is about to be applied. False: it has refused the op with BUSY, and recalls the
- * name leases that are in the way. */
+ * name leases and delegations that are in the way. */
 bool service_leases_admit(struct op *take_op, const struct request *request);
 
 /* ---- request_keepalive.c ---- */
-/* Call when sessions may have got invalidations. */
-void session_polls_wake(struct service *service);
 /* The function of answer_timer. */
 void session_polls_on_timer(struct loop_timer *timer);
 /* Answers the session's waiting KEEPALIVE now, if it has one. */
@@ -103,6 +103,7 @@ void session_barrier_release(struct service *service, struct session *session);
 void session_barrier_expire(struct service *service, struct session *session, uint64_t now_ms);
 
 /* ---- session_files.c ---- */
+bool session_may_delegate(const struct service *service);
 void session_close_file(struct service *service, struct session *session, uint64_t handle);
 
 /* ---- session_life.c ---- */

@@ -267,6 +267,7 @@ void watch_unpin(struct sessions *table, struct watch *watch)
     assert(watch->open_count > 0 && watch->of->open_count >= watch->open_count);
     watch->of->open_count--;
     if (--watch->open_count == 0) {
+        watch->is_delegated = watch->is_recalled = false;
         if (watch->is_locked) {
             watch->is_locked = false;
             DL_DELETE(watch->session->locked, watch);
