@@ -13,6 +13,7 @@ import tarfile
 import time
 from collections.abc import Callable
 
+import peers_delay
 from figure3_warm import Warm
 from peers_machine import MIB, REPLICAS, Failure, Figures, run
 from peers_systems import (MASTER, READ_BYTES, READ_WARM_ROUNDS, SMALL_BYTES, START_TIMEOUT_S,
@@ -68,15 +69,26 @@ class Mounted(System):
 
     @abc.abstractmethod
     def mount_command(self) -> list[object]:
-        """Mounts self.root and stays in the foreground."""
+        """Lacks the directory. It stays in the foreground."""
+
+    def used(self) -> Figures:
+        delayed = {"packets": peers_delay.packets()} if self.plan.round_trip_us else {}
+        return super().used() | delayed
+
+    def mount(self, root: pathlib.Path) -> None:
+        prefix = peers_delay.AS_CLIENT if self.plan.round_trip_us else ()
+        self.spawn(root.name, *prefix, *self.mount_command(), root)
+        self.wait_until(root.is_mount, "it is mounted")
+
+    def unmount(self, root: pathlib.Path) -> None:
+        run("umount", root)
+        expect("the mount's exit status", self.daemons.pop(root.name).wait(START_TIMEOUT_S), 0)
 
     def remount(self) -> None:
         """Empties the caches of the kernel and the client, but not those of the servers."""
-        if "mount" in self.daemons:
-            run("umount", self.root)
-            expect("the mount's exit status", self.daemons.pop("mount").wait(START_TIMEOUT_S), 0)
-        self.spawn("mount", *self.mount_command())
-        self.wait_until(self.root.is_mount, "it is mounted")
+        if self.root.name in self.daemons:
+            self.unmount(self.root)
+        self.mount(self.root)
 
     def read_tree(self, tree_bytes: int) -> None:
         said = run("sh", "-c", 'find "$0" -type f -exec cat {} + | wc -c', self.tree)
@@ -199,12 +211,17 @@ class Mounted(System):
                 (("write", "read", "randread", "randwrite"), self.measure_large_file)):
             if self.plan.wants(*rows):
                 figures |= measure()
+        if self.plan.round_trip_us:
+            figures["round_trip_ms"] = peers_delay.round_trip_ms()
         self.check_daemons()
         return figures
 
     def measure(self) -> Figures:
         self.root.mkdir()
         self.start()
+        if self.plan.round_trip_us:
+            self.spawn("delay", *peers_delay.prepare(self.folder, self.plan.round_trip_us))
+            self.wait_until(peers_delay.is_ready, "packets are delayed")
         self.remount()
         rounds = [self.measure_round() for _ in range(self.plan.rounds)]
         return {name: Rounds(found[name] for found in rounds) for name in rounds[0]}
@@ -220,11 +237,15 @@ class GfsMount(Mounted, Ours):
         self.command = self.start_mounted_cluster()
 
     def mount_command(self) -> list[object]:
-        return [*self.command, *self.options, self.root]
+        # A FUSE mount admits only its own user and group by default.
+        shared = ["-o", "allow_other"] if self.plan.round_trip_us and not self.is_secure else []
+        return [*self.command, *shared, *self.options]
 
     def measure_read(self, name: str) -> Figures:
         import gfs  # loads libgfs, which `bench/peers --help` does without
         figures = super().measure_read(name)
+        if self.plan.round_trip_us:  # this process would read without it
+            return figures
         with gfs.connect(MASTER) as fs:
             return figures | {"libgfs_read_mb_per_s": self.read_rate(fs.open_raw(f"/{name}"))}
 
@@ -236,5 +257,4 @@ class MooseFSMount(Mounted):
         self.daemons |= servers.daemons
 
     def mount_command(self) -> list[object]:
-        return ["mfsmount", "-f", "-H", MooseFS.HOST, "-o", "mfsnice=0,mfsallowoomkiller",
-                self.root]
+        return ["mfsmount", "-f", "-H", MooseFS.HOST, "-o", "mfsnice=0,mfsallowoomkiller"]

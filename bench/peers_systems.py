@@ -38,6 +38,7 @@ class Plan:
     size: int  # a multiple of OBJECT_BYTES
     files: int
     rounds: int
+    round_trip_us: int = 0  # added between a mount and its servers
 
     def wants(self, *rows: str) -> bool:
         return any(row in self.rows for row in rows)

@@ -116,7 +116,8 @@ def targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
     return sorted(found, key=lambda target: ROWS.index(target.row))
 
 
-def mount_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
+def mount_targets(figures: dict[str, Figures], rows: list[str],
+                  round_trip_us: int = 0) -> list[Target]:
     found, peer = [], figures.get("moosefs", {})
     for row, what, name, target, async_target in MOUNT_TARGETS:
         for system, other, goal in (("gfs", "moosefs", target), ("async", "moosefs", async_target),
@@ -131,6 +132,8 @@ def mount_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
         found.append(Target("read", "sequential read, gfs / libgfs", speed, 0.7))
         speed = ratio(ours.get("read_mb_per_s"), peer.get("read_mb_per_s"))
         found.append(Target("read", "sequential read, gfs / moosefs", speed, None))
+    if round_trip_us:
+        found = [dataclasses.replace(target, target=None) for target in found]
     return [target for target in found if target.row in rows]
 
 

@@ -123,6 +123,7 @@ def test_misleading_figures_get_a_warning():
 @pytest.mark.parametrize("option, message", [
     ("--size=5M", "not a multiple of 4M"), ("--rounds=0", "not a positive whole number"),
     ("--systems=leveldb,hdfs", "'hdfs' is not one of"), ("--old=absent", "no gfs-bench in absent"),
+    ("--round-trip=1s", "not a time below 100 ms"), ("--round-trip=0", "only with --mount"),
     ("--dir=absent", "absent is not a directory")])
 def test_a_bad_option_is_named(folder, option, message):
     done = subprocess.run([sys.executable, "-B", os.path.join(ROOT, "bench", "peers"), option],
