@@ -9,8 +9,9 @@ import urllib.request
 from peers_machine import Figures, run
 
 # Parts of the names of programs. The others are the benchmark's own.
-ROLES = {"master": ("master", "ceph-mon"), "servers": ("chunkserver", "ceph-osd", "minio", "weed"),
-         "client": ("mount", "gfs-s3")}
+ROLES = {"master": ("master", "ceph-mon", "ceph-mds"),
+         "servers": ("chunkserver", "ceph-osd", "minio", "weed"),
+         "client": ("mount", "gfs-s3", "ceph-fuse", "passthrough")}
 # Their number depends on time, and no call waits for them.
 TIMED = ("HEARTBEAT", "KEEPALIVE", "NAME_LEASE", "FRONTEND_HEARTBEAT", "TENANT_REPORT", "PING")
 METRICS_ADDRESS = re.compile(r"127\.0\.0\.\d+:(?:7480|7501)")  # of masters and chunkservers

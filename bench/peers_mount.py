@@ -1,4 +1,4 @@
-"""bench/peers --mount: unmodified programs on gfs-mount and on MooseFS's mount.
+"""bench/peers --mount: unmodified programs on gfs-mount, MooseFS, CephFS and FUSE alone.
 
 The methods run in a player of peers_turns, whose end is also that of their daemons and mounts.
 """
@@ -9,6 +9,7 @@ import mmap
 import os
 import pathlib
 import random
+import resource
 import tarfile
 import time
 from collections.abc import Callable
@@ -17,7 +18,7 @@ import peers_delay
 from figure3_warm import Warm
 from peers_machine import MIB, REPLICAS, Failure, Figures, run
 from peers_systems import (MASTER, READ_BYTES, READ_WARM_ROUNDS, SMALL_BYTES, START_TIMEOUT_S,
-                           WRITE_BYTES, MooseFS, Ours, Plan, System)
+                           WRITE_BYTES, Ceph, MooseFS, Ours, Plan, System)
 from peers_turns import Rounds
 
 FILES_PER_DIRECTORY = 20
@@ -55,7 +56,7 @@ def expect(what: str, found: object, expected: object) -> None:
 
 
 class Mounted(System):
-    PROGRAMS = ("tar", "git", "sqlite3", "umount")
+    PROGRAMS: tuple[str, ...] = ("tar", "git", "sqlite3", "umount")
 
     def __init__(self, plan: Plan, folder: pathlib.Path):
         super().__init__(plan, folder)
@@ -258,3 +259,38 @@ class MooseFSMount(Mounted):
 
     def mount_command(self) -> list[object]:
         return ["mfsmount", "-f", "-H", MooseFS.HOST, "-o", "mfsnice=0,mfsallowoomkiller"]
+
+
+class CephFSMount(Mounted):
+    PROGRAMS = (*Ceph.PROGRAMS, "ceph-mds", "ceph-fuse")
+
+    def start(self) -> None:
+        servers = Ceph(self.plan, self.folder)
+        servers.start()
+        self.daemons |= servers.daemons
+        run("ceph", "osd", "pool", "create", "metadata", 8)
+        run("ceph", "fs", "new", "bench", "metadata", "bench")
+        self.spawn("mds", "ceph-mds", "-f", "-i", "a")
+        self.wait_until(lambda: "up:active" in run("ceph", "mds", "stat"), "the MDS is active")
+
+    def mount_command(self) -> list[object]:
+        return ["ceph-fuse", "-f"]
+
+
+class FuseAlone(Mounted):
+    """libfuse's example on tmpfs, with all of the kernel's caches: the cost of FUSE itself."""
+
+    PROGRAMS = ("cc", "pkg-config")
+    SOURCE = pathlib.Path("/usr/share/doc/libfuse3-dev/examples/passthrough_ll.c")
+
+    def start(self) -> None:
+        run("cc", "-O2", "-o", self.folder / "passthrough_ll", self.SOURCE,
+            *run("pkg-config", "--cflags", "--libs", "fuse3").split())
+        (self.folder / "memory").mkdir()
+        run("mount", "-t", "tmpfs", "tmpfs", self.folder / "memory")
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]  # it keeps each cached inode open
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+
+    def mount_command(self) -> list[object]:
+        return [self.folder / "passthrough_ll", "-f", "-o",
+                f"source={self.folder / 'memory'},cache=always"]

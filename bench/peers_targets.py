@@ -9,7 +9,8 @@ from peers_turns import ratio
 BACKENDS = ("leveldb", "segment")
 PEERS = ("moosefs", "ceph")
 ROWS = ("bytes", "write", "read", "tls", "small", "single", "append")
-MOUNTS = ("gfs", "async", "insecure", "moosefs")
+OUR_MOUNTS = ("gfs", "async", "insecure")
+MOUNTS = (*OUR_MOUNTS, "moosefs", "cephfs", "fuse")
 SMALL_FILE_ROWS = ("untar", "cat", "commit", "rm", "sqlite")
 # Row, label, figure, and how many times as fast as MooseFS: by default, and with -o async.
 MOUNT_TARGETS = (
@@ -121,7 +122,8 @@ def mount_targets(figures: dict[str, Figures], rows: list[str],
     found, peer = [], figures.get("moosefs", {})
     for row, what, name, target, async_target in MOUNT_TARGETS:
         for system, other, goal in (("gfs", "moosefs", target), ("async", "moosefs", async_target),
-                                    ("gfs", "insecure", 0.9 if row in SMALL_FILE_ROWS else None)):
+                                    ("gfs", "insecure", 0.9 if row in SMALL_FILE_ROWS else None),
+                                    ("gfs", "cephfs", None), ("gfs", "fuse", None)):
             if system in figures and (other == "moosefs" or other in figures):
                 pair = figures[system].get(name), figures.get(other, {}).get(name)
                 speed = ratio(*pair) if name.endswith("_per_s") else ratio(*reversed(pair))
