@@ -13,6 +13,7 @@ import resource
 import tarfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import peers_delay
 from figure3_warm import Warm
@@ -61,6 +62,7 @@ class Mounted(System):
     def __init__(self, plan: Plan, folder: pathlib.Path):
         super().__init__(plan, folder)
         self.root = folder / "mount"
+        self.roots = (self.root, folder / "second-mount")
         self.tree = self.root / "tree"
         self.round = 0
 
@@ -203,12 +205,48 @@ class Mounted(System):
         database.unlink()
         return figures
 
+    def take_turns(self, count: int) -> None:
+        """Each mount in turn opens the file, reads the other's number, and writes the next."""
+        for number in range(count):
+            with open(self.roots[number % 2] / "shared/counter", "r+b", buffering=0) as file:
+                expect("the other mount's number", int(os.pread(file.fileno(), 8, 0)), number)
+                file.write(b"%08d" % (number + 1))
+
+    def create_on_both(self, each: int) -> None:
+        def create(root: pathlib.Path) -> None:
+            for number in range(each):
+                (root / f"shared/{root.name}-{number}").write_bytes(block)
+        block = os.urandom(SMALL_BYTES)
+        with ThreadPoolExecutor(len(self.roots)) as pool:
+            list(pool.map(create, self.roots))
+
+    def measure_two_mounts(self) -> Figures:
+        """The second mount exists only here, so that a mount is alone in the other rows."""
+        def rate(name: str, count: int, work: Callable[[], object]) -> float:
+            return count / self.step(name, count, lambda: seconds_of(work))
+        figures, shared = {}, self.root / "shared"
+        turns, each = max(self.plan.files // 10, 2), max(self.plan.files // 10, 1)
+        shared.mkdir()
+        (shared / "counter").write_bytes(b"%08d" % 0)
+        self.roots[1].mkdir(exist_ok=True)
+        self.mount(self.roots[1])
+        if self.plan.wants("alternate"):
+            figures["turns_per_s"] = rate("alternate", turns, lambda: self.take_turns(turns))
+        if self.plan.wants("create"):
+            figures["creates_per_s"] = rate("create", 2 * each, lambda: self.create_on_both(each))
+        self.unmount(self.roots[1])
+        self.remount()
+        expect("new files", len(os.listdir(shared)) - 1, 2 * each * self.plan.wants("create"))
+        run("rm", "-rf", shared)
+        return figures
+
     def measure_round(self) -> Figures:
         figures: Figures = {}
         self.round += 1
         for rows, measure in (
                 (("untar", "ls", "cat", "commit", "status", "rm"), self.measure_tree),
                 (("sqlite",), self.measure_sqlite),
+                (("alternate", "create"), self.measure_two_mounts),
                 (("write", "read", "randread", "randwrite"), self.measure_large_file)):
             if self.plan.wants(*rows):
                 figures |= measure()
@@ -294,3 +332,7 @@ class FuseAlone(Mounted):
     def mount_command(self) -> list[object]:
         return [self.folder / "passthrough_ll", "-f", "-o",
                 f"source={self.folder / 'memory'},cache=always"]
+
+    def measure_two_mounts(self) -> Figures:
+        """Neither mount would see the changes of the other."""
+        return {}

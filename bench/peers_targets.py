@@ -25,6 +25,8 @@ MOUNT_TARGETS = (
     ("randwrite", "random write with fsync", "random_writes_per_s", 1, None),
     ("randread", "random direct read", "random_reads_per_s", 1.3, None),
     ("sqlite", "SQLite", "sqlite_s", 1.1, 1.3),
+    ("alternate", "two mounts, one file", "turns_per_s", None, None),
+    ("create", "two mounts, one directory", "creates_per_s", None, None),
 )
 MOUNT_ROWS = (*dict.fromkeys(target[0] for target in MOUNT_TARGETS), "read")
 GATEWAYS = ("gfs", "coded", "seaweedfs", "minio")
