@@ -10,7 +10,8 @@ BACKENDS = ("leveldb", "segment")
 PEERS = ("moosefs", "ceph")
 ROWS = ("bytes", "write", "read", "tls", "small", "single", "append")
 OUR_MOUNTS = ("gfs", "async", "insecure")
-MOUNTS = (*OUR_MOUNTS, "moosefs", "cephfs", "fuse")
+PEER_MOUNTS = ("moosefs", "cephfs", "fuse")
+MOUNTS = OUR_MOUNTS + PEER_MOUNTS
 SMALL_FILE_ROWS = ("untar", "cat", "commit", "rm", "sqlite")
 # Row, label, figure, and how many times as fast as MooseFS: by default, and with -o async.
 MOUNT_TARGETS = (
@@ -28,6 +29,14 @@ MOUNT_TARGETS = (
     ("alternate", "two mounts, one file", "turns_per_s", None, None),
     ("create", "two mounts, one directory", "creates_per_s", None, None),
 )
+GOALS_ROUND_TRIP_US = 500
+# By figure, system and the other system: times as fast, or for fuse a multiple of its time.
+ROUND_TRIP_GOALS = {
+    ("cat_again_s", "gfs", "fuse"): 1.2,
+    ("cat_cold_s", "gfs", "fuse"): 3.5,
+    ("untar_s", "gfs", "moosefs"): 2,
+    ("sqlite_s", "gfs", "moosefs"): 2.5,
+}
 MOUNT_ROWS = (*dict.fromkeys(target[0] for target in MOUNT_TARGETS), "read")
 GATEWAYS = ("gfs", "coded", "seaweedfs", "minio")
 GATEWAY_ROWS = ("large", "small", "memory")
@@ -119,25 +128,42 @@ def targets(figures: dict[str, Figures], rows: list[str]) -> list[Target]:
     return sorted(found, key=lambda target: ROWS.index(target.row))
 
 
+def mount_pairs(figures: dict[str, Figures]) -> Iterator[tuple[str, str]]:
+    """Each of this build's mounts with credentials, and what it is compared with."""
+    for system in figures:
+        if system not in ("insecure", *PEER_MOUNTS, "old", "old-async", "machine"):
+            own = {"gfs": ("insecure", "old"), "async": ("old-async",)}.get(system, ("gfs", "old"))
+            yield system, "moosefs"
+            yield from ((system, other) for other in ("cephfs", "fuse", *own) if other in figures)
+
+
+def mount_goals(round_trip_us: int) -> dict[tuple[str, str, str], float | None]:
+    goals: dict[tuple[str, str, str], float | None] = {
+        (name, "gfs", "old"): 0.9 for name in ("turns_per_s", "creates_per_s")}
+    if round_trip_us:
+        return goals | (ROUND_TRIP_GOALS if round_trip_us == GOALS_ROUND_TRIP_US else {})
+    for row, _, name, target, async_target in MOUNT_TARGETS:
+        goals[name, "gfs", "moosefs"], goals[name, "async", "moosefs"] = target, async_target
+        goals[name, "gfs", "insecure"] = 0.9 if row in SMALL_FILE_ROWS else None
+    return goals
+
+
 def mount_targets(figures: dict[str, Figures], rows: list[str],
                   round_trip_us: int = 0) -> list[Target]:
-    found, peer = [], figures.get("moosefs", {})
-    for row, what, name, target, async_target in MOUNT_TARGETS:
-        for system, other, goal in (("gfs", "moosefs", target), ("async", "moosefs", async_target),
-                                    ("gfs", "insecure", 0.9 if row in SMALL_FILE_ROWS else None),
-                                    ("gfs", "cephfs", None), ("gfs", "fuse", None)):
-            if system in figures and (other == "moosefs" or other in figures):
-                pair = figures[system].get(name), figures.get(other, {}).get(name)
-                speed = ratio(*pair) if name.endswith("_per_s") else ratio(*reversed(pair))
-                found.append(Target(row, f"{what}, {system} / {other}", speed, goal))
+    found, peer, goals = [], figures.get("moosefs", {}), mount_goals(round_trip_us)
+    for row, what, name, *_ in MOUNT_TARGETS:
+        for system, other in mount_pairs(figures):
+            pair = figures[system].get(name), figures.get(other, {}).get(name)
+            is_time = other == "fuse"  # nothing is faster, so a multiple of its time says more
+            value = ratio(*pair) if name.endswith("_per_s") != is_time else ratio(*reversed(pair))
+            found.append(Target(row, f"{what}, {'time of ' * is_time}{system} / {other}", value,
+                                goals.get((name, system, other)), at_most=is_time))
     if "gfs" in figures:
         ours = figures["gfs"]
         speed = ratio(ours.get("read_mb_per_s"), ours.get("libgfs_read_mb_per_s"))
         found.append(Target("read", "sequential read, gfs / libgfs", speed, 0.7))
         speed = ratio(ours.get("read_mb_per_s"), peer.get("read_mb_per_s"))
         found.append(Target("read", "sequential read, gfs / moosefs", speed, None))
-    if round_trip_us:
-        found = [dataclasses.replace(target, target=None) for target in found]
     return [target for target in found if target.row in rows]
 
 

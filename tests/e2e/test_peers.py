@@ -105,6 +105,21 @@ def test_a_mount_is_faster_with_fewer_seconds_or_a_higher_rate():
     ]
 
 
+def test_a_round_trip_has_its_own_targets_and_fuse_alone_is_compared_by_time():
+    figures = {"gfs": {"cat_again_s": 3, "turns_per_s": 80}, "nobusy_poll": {"cat_again_s": 6},
+               "moosefs": {"cat_again_s": 6}, "old": {"turns_per_s": 100},
+               "fuse": {"cat_again_s": 2}, "machine": {}}
+    found = mount_targets(figures, ["cat", "alternate"], 500)
+    assert [(target.what, target.ratio, target.verdict) for target in found if target.ratio] == [
+        ("read all files again, gfs / moosefs", 2, "no target"),
+        ("read all files again, time of gfs / fuse", 1.5, "missed"),
+        ("read all files again, nobusy_poll / moosefs", 1, "no target"),
+        ("read all files again, time of nobusy_poll / fuse", 3, "no target"),
+        ("read all files again, nobusy_poll / gfs", 0.5, "no target"),
+        ("two mounts, one file, gfs / old", 0.8, "missed"),
+    ]
+
+
 @pytest.mark.parametrize("source, name", [("bench_read.c", "READ_WARM_ROUNDS"),
                                           ("bench_small.c", "SMALL_WARM_SHARE")])
 def test_the_peers_warm_up_as_gfs_bench_does(source, name):
@@ -124,6 +139,7 @@ def test_misleading_figures_get_a_warning():
     ("--size=5M", "not a multiple of 4M"), ("--rounds=0", "not a positive whole number"),
     ("--systems=leveldb,hdfs", "'hdfs' is not one of"), ("--old=absent", "no gfs-bench in absent"),
     ("--round-trip=1s", "not a time below 100 ms"), ("--round-trip=0", "only with --mount"),
+    ("--option=fuse", "names a system"), ("--option=ro", "only with --mount"),
     ("--dir=absent", "absent is not a directory")])
 def test_a_bad_option_is_named(folder, option, message):
     done = subprocess.run([sys.executable, "-B", os.path.join(ROOT, "bench", "peers"), option],
