@@ -12,6 +12,7 @@
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/fs/snapshots/snapshots.h"
 #include "master/objects/keys/keys.h"
+#include "master/objects/watch/watch_module.h"
 #include "service_pairs.h"
 
 #define NOT_PAIRED "the directory is not replicated; see gfsctl replication"
@@ -196,6 +197,10 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
     if (pair != NULL) {
         pair->error[0] = pair->peer_error[0] = '\0';
         pair->peer_own = 0;
+    }
+    if (msg->action == GFS__PAIR_ACTION__PAIR_PROMOTE ||
+        (draft->is_removed && !draft->state.is_primary)) {
+        service_watch_take_over(op->service);
     }
     if (opwindow_reserve(service_changes(op->service)) == GFS_OK) {
         op_record_done(op, msg->op_id, &(struct opwindow_result){.kind = op->request->type});

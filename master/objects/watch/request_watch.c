@@ -37,13 +37,13 @@ static enum gfs_err begin_reading(const struct request *request, struct reader *
     return GFS_OK;
 }
 
-/* Whether one of the two paths is at or below the other. */
+/* Whether the event is below the directory, or reaches it from above. */
 static bool is_related(const struct reader *reader, const struct change_entry *entry)
 {
     const char *path = (const char *)entry->packed + entry->path_at;
     size_t len = entry->path_bytes > 1 ? entry->path_bytes : 0,
            shared = min_u64(len, reader->path_bytes);
-    return memcmp(path, reader->path, shared) == 0 &&
+    return (len > shared || entry->reaches_below) && memcmp(path, reader->path, shared) == 0 &&
            (len == reader->path_bytes || (len > shared ? path : reader->path)[shared] == '/');
 }
 
@@ -57,16 +57,28 @@ static bool is_shown(const struct reader *reader, const Gfs__ChangeEvent *event)
                              reader->path_bytes);
 }
 
-static void read_page(struct op *op, const struct reader *reader, Gfs__WatchReply *reply)
+/* False: an event that concerns the reader has expired. */
+static bool read_page(struct op *op, const struct reader *reader, Gfs__WatchReply *reply)
 {
     const struct change_log *log = &module_watch(op->service)->log;
-    uint64_t durable = service_watch_durable(op->service),
-             last = min_u64(durable, reply->cursor + WATCH_PAGE_SCANS);
-    for (size_t count = 0, bytes = 0;
-         reply->cursor < last && count < WATCH_PAGE_EVENTS && bytes < WATCH_PAGE_BYTES;) {
-        const struct change_entry *entry = change_log_at(log, ++reply->cursor);
-        Gfs__ChangeEvent *event =
-            is_related(reader, entry) ? service_watch_unpack(op, entry) : NULL;
+    uint64_t durable = service_watch_durable(op->service);
+    for (size_t scans = 0, count = 0, bytes = 0;
+         reply->cursor < durable && scans < WATCH_PAGE_SCANS && count < WATCH_PAGE_EVENTS &&
+         bytes < WATCH_PAGE_BYTES;
+         scans++) {
+        const struct change_entry *entry = change_log_after(log, reply->cursor);
+        if (reply->cursor < log->floor && (entry == NULL || entry->number > log->floor)) {
+            reply->cursor = log->floor;
+            continue;
+        }
+        reply->cursor = entry->number;
+        if (!is_related(reader, entry)) {
+            continue;
+        }
+        if (entry->number <= log->floor) {
+            return false;
+        }
+        Gfs__ChangeEvent *event = service_watch_unpack(op, entry);
         if (event == NULL) {
             continue;
         }
@@ -78,6 +90,7 @@ static void read_page(struct op *op, const struct reader *reader, Gfs__WatchRepl
         }
     }
     reply->more = reply->cursor < durable;
+    return true;
 }
 
 static void wait_for_events(struct op *take_op, const struct request *request)
@@ -112,17 +125,16 @@ static enum gfs_err apply(struct op *op, struct request *request)
     reply->cursor = msg->cursor == GFS_WATCH_NOW      ? service_watch_durable(op->service)
                     : msg->cursor == GFS_WATCH_OLDEST ? log->floor
                                                       : msg->cursor;
-    if (reply->cursor < log->floor || reply->cursor > log->last) {
-        return op_refuse(op, GFS_ERR_EVENTS_LOST,
-                         "the cursor is too old, or from another cluster or from before a restore");
-    }
+    uint64_t most = log->last - min_u64(reply->cursor, log->last);
     reply->events =
-        (Gfs__ChangeEvent **)op_alloc(op, min_u64(log->last - reply->cursor, WATCH_PAGE_EVENTS) + 1,
-                                      sizeof(void *));
+        (Gfs__ChangeEvent **)op_alloc(op, min_u64(most, WATCH_PAGE_EVENTS) + 1, sizeof(void *));
     if (reply->events == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    read_page(op, &reader, reply);
+    if (!change_log_has_cursor(log, reply->cursor) || !read_page(op, &reader, reply)) {
+        return op_refuse(op, GFS_ERR_EVENTS_LOST,
+                         "the cursor is too old, or from another cluster or from before a restore");
+    }
     if (msg->waits && msg->cursor > GFS_WATCH_OLDEST && reply->n_events == 0 && !reply->more &&
         !request->has_waited) {
         if (watch->waiter_count == WATCH_WAITERS_MAX ||

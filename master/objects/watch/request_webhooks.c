@@ -176,15 +176,16 @@ static void add_events(struct op *op, struct webhook *webhook, Gfs__WebhookPullR
     if (reply->events == NULL) {
         return;
     }
-    uint64_t number = first->number, end = min_u64(last, number + WATCH_PAGE_SCANS);
-    for (; number <= end && reply->n_events < most && bytes < WATCH_PAGE_BYTES; number++) {
-        const struct change_entry *entry = change_log_at(log, number);
+    const struct change_entry *entry = first;
+    for (size_t scans = 0; entry != NULL && entry->number <= last && scans < WATCH_PAGE_SCANS &&
+                           reply->n_events < most && bytes < WATCH_PAGE_BYTES;
+         scans++, entry = change_log_after(log, entry->number)) {
         if ((entry->targets >> webhook->record->slot & 1) != 0) {
             reply->events[reply->n_events++] = service_watch_unpack(op, entry);
             bytes += entry->len_bytes;
         }
     }
-    reply->more = number <= last && reply->n_events < backlog;
+    reply->more = entry != NULL && entry->number <= last && reply->n_events < backlog;
 }
 
 /* It waits for no other client's changes. */

@@ -22,6 +22,12 @@ uint64_t service_watch_durable(const struct service *service)
                               journal_durable(service_journal(service)));
 }
 
+void service_watch_take_over(struct service *service)
+{
+    const struct change_batch batch = service_watch_batch(service);
+    change_log_leap(&module_watch(service)->log, &batch);
+}
+
 Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry *entry)
 {
     Gfs__ChangeEvent *event =

@@ -11,5 +11,8 @@
 /* In the op's memory, and without their settings. */
 size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list);
 uint64_t service_webhooks_backlog(const struct service *service);
+/* A directory takes over from another cluster, so its events must outnumber that one's. Adds to
+ * service_changes. */
+void service_watch_take_over(struct service *service);
 
 #endif

@@ -216,12 +216,13 @@ struct change_entry *webhook_next(struct webhook *webhook, const struct change_l
                                   uint64_t last)
 {
     Gfs__Webhook *record = webhook->record;
-    record->cursor = max_u64(record->cursor, log->backlog[record->slot] > 0 ? log->floor : last);
-    for (; record->cursor < last; record->cursor++) {
-        struct change_entry *entry = change_log_at(log, record->cursor + 1);
+    record->cursor = max_u64(record->cursor, log->backlog[record->slot] > 0 ? log->stale : last);
+    for (struct change_entry *entry;
+         (entry = change_log_after(log, record->cursor)) != NULL && entry->number <= last;) {
         if ((entry->targets >> record->slot & 1) != 0) {
             return entry;
         }
+        record->cursor = entry->number;
     }
     return NULL;
 }

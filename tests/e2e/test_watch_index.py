@@ -1,0 +1,146 @@
+"""An index that is built from events ends with what its consumer could list."""
+
+import json
+
+import pytest
+
+from company import Company, Receiver, running_company, unique
+from indexes import WatchIndex, webhook_index
+from pairs import Pair, two_sides
+from waiting import wait_until
+
+pytestmark = pytest.mark.fuse
+
+
+@pytest.fixture(scope="module")
+def site():
+    with running_company() as made:
+        made.reader, _ = made.user("--uid", 2500, "--gids", 2500)
+        yield made
+
+
+def watch(site, top, cursor):
+    done = site.run_as(site.reader, "watch", "--no-follow", "--from", cursor, top)
+    assert done.code == 0, done
+    return done.lines
+
+
+def listing(site, top):
+    found = site.run_as(site.reader, "--json", "find", "--type", "f", top).text
+    return {one["path"]: (one["size"], None) for one in json.loads(found or "[]")}
+
+
+class Tree(WatchIndex):
+    """TOP/in has events, and an ordinary user follows them. Commands say @ for TOP."""
+
+    def __init__(self, site):
+        self.site, self.top = site, unique("/tree")
+        self.watched = f"{self.top}/in"
+        super().__init__(lambda cursor: watch(site, self.watched, cursor),
+                         lambda path: listing(site, path))
+        self.run("mkdir -p @/in; policy set @/in events=on; mkdir @/in/d; touch @/in/d/first")
+        self.check()
+
+    def run(self, commands):
+        for command in commands.split(";"):
+            self.site.ok(*command.replace("@", self.top).split(), stdin=b"data")
+
+    def check(self):
+        def sizes(files):
+            return {path: size for path, (size, _) in files.items()}
+        wanted = sizes(listing(self.site, self.watched))
+        wait_until(lambda: sizes(self.update()) == wanted, f"the index is {wanted}")
+
+
+@pytest.fixture
+def tree(site):
+    return Tree(site)
+
+
+class Bucket:
+    def __init__(self, site, receiver):
+        self.s3, self.receiver, self.name = site.owner, receiver, unique("bucket")
+        self.top = f"/buckets/{self.name}"
+        [arn] = site.ok("webhook", "add", self.name, receiver.url).lines
+        self.s3.create_bucket(Bucket=self.name)
+        rule = {"QueueArn": arn, "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}
+        self.s3.put_bucket_notification_configuration(
+            Bucket=self.name, NotificationConfiguration={"QueueConfigurations": [rule]})
+
+    def put(self, key, body=b"data"):
+        self.s3.put_object(Bucket=self.name, Key=key, Body=body)
+
+    def check(self):
+        wanted = {one["Key"]: (one["Size"], one["ETag"].strip('"'))
+                  for one in self.s3.list_objects_v2(Bucket=self.name).get("Contents", [])}
+        wait_until(lambda: webhook_index(self.receiver.messages) == wanted, str(wanted))
+
+
+@pytest.fixture
+def bucket(site):
+    with Receiver() as receiver:
+        made = Bucket(site, receiver)
+        yield made
+        site.ok("webhook", "rm", made.name)
+
+
+@pytest.fixture
+def small_log(site):
+    """Its function makes enough events in another directory to fill the log."""
+    def flood():
+        top = unique("/busy")
+        site.ok("mkdir", top)
+        site.ok("policy", "set", top, "events=on")
+        site.ok("mkdir", f"{top}/first")
+        cursor = json.loads(watch(site, top, "oldest")[0])["cursor"]
+        site.ok("mkdir", *(f"{top}/{number:0200}" for number in range(400)))
+        wait_until(lambda: "list the directory again" in site.ctl(
+            "watch", "--no-follow", "--from", cursor, top).err, "the log has overflowed")
+
+    site.ok("set", "watch_memory", "64K")
+    yield flood
+    site.ok("unset", "watch_memory")
+
+
+def test_other_directories_do_not_evict_a_backlog(site, bucket, small_log):
+    bucket.receiver.status = 503
+    for key in "a", "b":
+        bucket.put(key)
+        small_log()
+    site.fail_over()
+    bucket.receiver.status = 200
+    bucket.check()
+    assert site.json("webhook", "ls")[0]["lost"] == 0
+
+
+def test_other_directories_do_not_end_the_cursor_of_a_quiet_one(site, tree, small_log):
+    small_log()
+    site.fail_over()
+    tree.run("put - @/in/f")
+    tree.check()
+    tree.run("put - @/in/d/missed")
+    small_log()
+    assert "list the directory again" in site.ctl(
+        "watch", "--no-follow", "--from", tree.cursor, tree.watched).err
+
+
+def test_numbers_rise_across_switches_and_cursors_stay_valid():
+    def events(side, cursor="oldest"):
+        lines = side.ok("watch", "--no-follow", "--from", cursor, pair.top).lines
+        return {one["path"]: one["cursor"] for one in map(json.loads, lines)}
+
+    with two_sides(kind=Company) as sides:
+        pair, cursors = Pair(sides), []
+        for side in sides:
+            side.ok("policy", "set", "/", "events=on")
+        pair.start()
+        for name in "abc":
+            if cursors:
+                pair.sync().switch(is_planned=True)
+            pair.a.ok("mkdir", pair / name)
+            cursors.append(events(pair.a)[pair / name])
+        assert cursors == sorted(cursors)
+        pair.a.fail_over()
+        assert {pair / "b", pair / "c"} <= set(events(pair.a, cursors[0]))
+        assert "another cluster" in pair.a.fails(
+            "watch", "--no-follow", "--from", cursors[1], pair.top).err
