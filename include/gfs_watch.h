@@ -30,6 +30,7 @@ struct gfs_change {
     const char *version;
     const char *user;
     bool is_incomplete; /* files below it have changed too, without events of their own */
+    const char *etag;   /* of a regular file, as in S3; empty if it has left. Since 0.6.0 */
 };
 #define GFS_WATCH_NOW    0U
 #define GFS_WATCH_OLDEST 1U

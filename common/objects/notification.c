@@ -50,6 +50,7 @@ bool notification_of(const Gfs__ChangeEvent *event, size_t bucket_bytes,
                       event->kind == GFS__CHANGE_KIND__CHANGE_MOVED_FROM;
     Gfs__ChangeKind kind =
         loses_name && event->is_versioned ? GFS__CHANGE_KIND__CHANGE_DELETE_MARKER : event->kind;
+    kind = event->changes_object ? GFS__CHANGE_KIND__CHANGE_MODIFIED : kind;
     for (const struct type *type = TYPES; type < TYPES_END; type++) {
         if (type->kind == kind &&
             (type->operation == NULL || strcmp(type->operation, event->operation) == 0)) {

@@ -237,6 +237,7 @@ class Change:
     version: Text
     user: Text
     is_incomplete: Bool
+    etag: Text
 
 
 @structure("gfs_trash_entry")

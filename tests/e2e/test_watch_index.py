@@ -1,6 +1,7 @@
 """An index that is built from events ends with what its consumer could list."""
 
 import json
+import os
 
 import pytest
 
@@ -100,6 +101,108 @@ def small_log(site):
     site.ok("set", "watch_memory", "64K")
     yield flood
     site.ok("unset", "watch_memory")
+
+
+# The index is checked after each step.
+HISTORIES = {
+    "chmod": ["chmod 700 @/in/d", "put - @/in/d/f", "chmod 755 @/in/d"],
+    "chown": ["chmod 750 @/in/d", "chown 2500 @/in/d", "chown 0 @/in/d", "chown :2500 @/in/d"],
+    "acl": ["setfacl u:2500:x @/in/d", "put - @/in/d/f", "setfacl u:2500:rx @/in/d"],
+    "recursive": ["mkdir -p @/in/d/e/f; put - @/in/d/e/f/g", "chmod -R 700 @/in/d",
+                  "chmod -R 755 @/in/d"],
+    "emptied and closed": ["rm @/in/d/first; chmod 700 @/in/d"],
+    "replaced by a closed one": ["mv @/in/d @/out; mkdir @/in/d; chmod 700 @/in/d"],
+    "top was closed": ["chmod 700 @/in; put - @/in/f; rm @/in/d/first; chmod 755 @/in"],
+    "parent was closed": ["chmod 700 @; put - @/in/f; rm @/in/d/first; chmod 755 @"],
+    "parent is replaced": ["mkdir -p @.new/in; put - @.new/in/f; policy set @.new/in events=on;"
+                           "mv @ @.old; mv @.new @"],
+    "top is replaced": ["rm -r @/in; mkdir @/in; put - @/in/f; policy set @/in events=on"],
+    "events were off": ["policy set @/in/d events=off", "put - @/in/d/f; rm @/in/d/first;"
+                        "policy set @/in/d events="],
+    "links": ["ln @/in/d/first @/link; ln @/link @/in/second", "append @/link",
+              "rm @/in/d/first; truncate 1 @/in/second"],
+    "rollback of a link": ["put - @/in/a; ln @/in/a @/in/b; snapshots create @/in s",
+                           "rm @/in/a; truncate 1 @/in/b", "snapshots rollback @/in s"],
+    "rollback of a mode": ["snapshots create @/in s; chmod 700 @/in/d",
+                           "snapshots rollback --force @/in s"],
+}
+
+
+@pytest.mark.parametrize("name", HISTORIES)
+def test_a_reader_follows(tree, name):
+    for step in HISTORIES[name]:
+        tree.run(step)
+        tree.check()
+
+
+def test_only_a_reader_whose_view_changes_lists_again(tree):
+    tree.run("chmod 775 @/in/d; chmod 775 @/in; chmod 711 @; chown 7 @/in/d; put - @/in/f")
+    tree.check()
+    assert tree.listings == 0
+
+
+@pytest.mark.parametrize("closed", ["@", "@/in", "@/in/d"])
+def test_names_from_a_private_time_stay_hidden(site, tree, closed):
+    tree.run(f"chmod 700 {closed}; touch @/in/d/secret; rm @/in/d/secret; chmod 755 {closed}")
+    assert "secret" not in "".join(watch(site, tree.watched, "oldest"))
+
+
+def test_closing_a_directory_hides_its_earlier_names(site, tree):
+    tree.run("chmod 700 @/in/d")
+    assert "first" not in "".join(watch(site, tree.watched, "oldest"))
+
+
+def test_a_file_that_is_linked_while_it_is_written_is_announced(site, tree):
+    top = site.files(tree.watched)
+    with open(top / "new", "wb", buffering=0) as file:
+        file.write(b"data")
+        os.fsync(file.fileno())
+        os.link(top / "new", top / "final")
+        os.unlink(top / "new")
+    tree.check()
+
+
+def test_each_of_many_names_follows_its_file(site, tree):
+    top = site.files(tree.watched)
+    for number in range(300):
+        os.link(top / "d/first", top / str(number))
+    tree.run("truncate 5 @/in/0")
+    tree.check()
+
+
+@pytest.mark.parametrize("versioning", [None, "Enabled"])
+def test_a_new_mtime_announces_the_new_etag(site, bucket, versioning):
+    if versioning:
+        bucket.s3.put_bucket_versioning(Bucket=bucket.name,
+                                        VersioningConfiguration={"Status": versioning})
+    bucket.put("k")
+    for times in None, (5, 5):
+        os.utime(site.files(bucket.top) / "k", times)
+        bucket.check()
+
+
+@pytest.mark.parametrize("changes", [False, True])
+def test_a_rollback_announces_a_key_that_became_a_folder(site, bucket, changes):
+    bucket.put("logs")
+    site.ok("snapshots", "create", bucket.top, "s")
+    bucket.put("logs/today")
+    if changes:
+        site.ok("truncate", 1, f"{bucket.top}/.s3f-logs")
+    bucket.check()
+    site.ok("snapshots", "rollback", bucket.top, "s")
+    bucket.put("end")
+    bucket.check()
+
+
+def test_a_key_with_two_files_follows_the_one_that_it_shows(site, bucket):
+    bucket.put("k")
+    bucket.put("k/inside")
+    bucket.s3.delete_object(Bucket=bucket.name, Key="k/inside")
+    site.put_bytes(b"plain", f"{bucket.top}/k")
+    for command in ["truncate", 1, f"{bucket.top}/.s3f-k"], ["rm", f"{bucket.top}/k"]:
+        site.ok(*command)
+        bucket.put(unique("mark"))
+        bucket.check()
 
 
 def test_other_directories_do_not_evict_a_backlog(site, bucket, small_log):

@@ -42,6 +42,9 @@ static void print_change(const struct gfs_change *change)
     out_add_u64(object, "inode", change->inode);
     out_add_u64(object, "size", change->size_bytes);
     out_add_text(object, "user", change->user);
+    if (change->etag[0] != '\0') {
+        out_add_text(object, "etag", change->etag);
+    }
     if (change->version[0] != '\0') {
         out_add_text(object, "version", change->version);
     }

@@ -47,6 +47,12 @@ static void policy_set_one(const struct namespace *ns, struct inode *dir, struct
     }
 }
 
+static bool has_events(const struct namespace *ns, const struct inode *dir)
+{
+    struct policy_value value;
+    return ns_policy(ns, dir, POLICY_EVENTS, &value) && value.value != 0;
+}
+
 static bool ends_events(const struct namespace *ns, const struct inode *dir,
                         const struct policy_change *change)
 {
@@ -80,6 +86,7 @@ enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
         return err;
     }
     uint32_t was_set = policy->set;
+    bool had_events = has_events(ns, dir);
     for (size_t i = 0; i < count; i++) {
         if (ends_events(ns, dir, &list[i])) {
             NS_OBSERVE(ns, NS_EVENTS_ENDING, inode_dentry(ns, dir), changes);
@@ -90,6 +97,9 @@ enum gfs_err ns_policy_set(struct namespace *ns, struct inode *dir,
     record_put_policy(policy, changes);
     if (policy->set == 0) {
         policy_drop(ns, dir);
+    }
+    if (!had_events && has_events(ns, dir)) {
+        NS_OBSERVE(ns, NS_EVENTS_BEGUN, inode_dentry(ns, dir), changes);
     }
     ns_stamp(ns, dir, NS_STAMP_CTIME, now_ms);
     record_put_inode(ns, dir, changes);

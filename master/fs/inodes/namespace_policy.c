@@ -356,6 +356,22 @@ bool ns_says_events(const struct namespace *ns)
     return ns->events_count > 0;
 }
 
+bool ns_may_have_events_below(const struct namespace *ns, const struct inode *dir)
+{
+    enum { SEARCHED_MAX = 256 };
+    if (!ns_is_populated(dir) || HASH_COUNT(ns->policies) > SEARCHED_MAX) {
+        return dir->has_policy || ns_is_populated(dir);
+    }
+    for (const struct policy *policy = ns->policies; policy != NULL; policy = policy->hh.next) {
+        const struct inode *holder =
+            (policy->set >> POLICY_EVENTS & 1) != 0 ? inode_find(ns, policy->inode) : NULL;
+        if (holder != NULL && ns_is_below(ns, holder, dir->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void ns_set_observer(struct namespace *ns, ns_observer_fn *observer, void *arg)
 {
     ns->observer = observer;

@@ -120,9 +120,10 @@ enum ns_activity {
     NS_NAME_ADDED,
     NS_NAME_LEAVING,
     NS_DATA_CHANGED,
-    NS_PERMISSIONS_CHANGED,
-    NS_ATTRIBUTES_CHANGED, /* also by the master's own bookkeeping */
-    NS_EVENTS_ENDING,      /* for this directory */
+    NS_PERMISSIONS_CHANGING, /* these two come before the change */
+    NS_ATTRIBUTES_CHANGING,  /* also by the master's own bookkeeping */
+    NS_EVENTS_ENDING,        /* for this directory */
+    NS_EVENTS_BEGUN,
 };
 
 /* The tree is in the middle of the change. The entry may be any name of the inode, and need not be
@@ -134,6 +135,8 @@ typedef void ns_observer_fn(void *arg, enum ns_activity activity, const struct d
 void ns_set_observer(struct namespace *ns, ns_observer_fn *observer, void *arg);
 /* Whether any directory sets `events`, be it to off. */
 bool ns_says_events(const struct namespace *ns);
+/* Whether the directory, or one below it, sets `events`. Among many policies it assumes so. */
+bool ns_may_have_events_below(const struct namespace *ns, const struct inode *dir);
 
 #define NS_OBSERVE(ns, activity, dentry, changes)                        \
     ((ns)->events_count > 0 && (ns)->observer != NULL                    \

@@ -301,6 +301,10 @@ static enum gfs_err apply(const struct restore *restore, const struct wanted *wa
         rare_cancel(&rare, changes);
         return err;
     }
+    bool is_visible = !inode->is_dir || (differences & RESTORE_ATTRS) != 0;
+    if (is_visible) {
+        NS_OBSERVE(ns, NS_PERMISSIONS_CHANGING, inode_dentry(ns, inode), changes);
+    }
     Gfs__InodeRecord record = GFS__INODE_RECORD__INIT;
     ns_stamp(ns, inode, NS_STAMP_CTIME, restore->now_ms);
     attrs_to_record(ns, wanted->times, &record);
@@ -312,10 +316,7 @@ static enum gfs_err apply(const struct restore *restore, const struct wanted *wa
     ns_set_owner(ns, inode, wanted->owner);
     record_put_inode(ns, inode, changes);
     rare_apply(ns, inode, &rare, changes);
-    if (!inode->is_dir || (differences & RESTORE_ATTRS) != 0) {
-        ns->bucket_changes += is_bucket(ns, inode);
-        NS_OBSERVE(ns, NS_PERMISSIONS_CHANGED, inode_dentry(ns, inode), changes);
-    }
+    ns->bucket_changes += is_visible && is_bucket(ns, inode);
     return GFS_OK;
 }
 

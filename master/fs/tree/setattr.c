@@ -121,6 +121,8 @@ enum gfs_err ns_setattr_prepare(struct namespace *ns, const struct inode *inode,
 void ns_setattr_apply(struct namespace *ns, struct inode *inode, struct ns_attr_change *change,
                       int64_t now_ms, struct changes *changes)
 {
+    NS_OBSERVE(ns, ns_sets_rights(change->args) ? NS_PERMISSIONS_CHANGING : NS_ATTRIBUTES_CHANGING,
+               inode_dentry(ns, inode), changes);
     changes_unhold(changes, RECORD_INODE_MAX_BYTES);
     if (change->owner != inode->owner || change->mode != inode->mode ||
         change->args->rare != NULL) {
@@ -137,8 +139,6 @@ void ns_setattr_apply(struct namespace *ns, struct inode *inode, struct ns_attr_
     if (change->args->rare != NULL) {
         rare_apply(ns, inode, &change->rare, changes);
     }
-    NS_OBSERVE(ns, ns_sets_rights(change->args) ? NS_PERMISSIONS_CHANGED : NS_ATTRIBUTES_CHANGED,
-               inode_dentry(ns, inode), changes);
 }
 
 void ns_setattr_cancel(struct namespace *ns, struct ns_attr_change *change, struct changes *changes)

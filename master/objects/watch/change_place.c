@@ -1,11 +1,14 @@
 #include "change_place.h"
 
+#include <stdio.h>
+
 #include "common/objects/objects.h"
 #include "master/fs/inodes/internal.h"
 
 #define MAY_SEARCH 1U
 #define MAY_LIST   5U
 #define ALL_LIST   0555U
+#define ESCAPE     ".s3f-"
 
 static bool is_bucket_storage(const struct namespace *ns, const struct dentry *dentry)
 {
@@ -16,20 +19,35 @@ static bool is_bucket_storage(const struct namespace *ns, const struct dentry *d
            xattr_list_find(ns_rare(ns, ns_dentry_dir(ns, dentry))->xattrs, mark, &value);
 }
 
-bool change_is_watched(const struct namespace *ns, const struct dentry *dentry)
+static bool is_listed(const struct namespace *ns, const struct dentry *dentry)
 {
-    const struct inode *inode = dentry_inode(ns, dentry);
-    const struct inode *dir = inode->is_dir ? inode : ns_dentry_dir(ns, dentry);
-    struct policy_value policy;
-    if (dir == NULL || !ns_policy(ns, dir, POLICY_EVENTS, &policy) || policy.value == 0) {
-        return false;
-    }
     for (; dentry->parent != 0; dentry = inode_dentry(ns, ns_dentry_dir(ns, dentry))) {
         if (is_bucket_storage(ns, dentry)) {
             return false;
         }
     }
     return dentry_inode(ns, dentry)->id == NS_ROOT_INODE;
+}
+
+bool change_is_watched(const struct namespace *ns, const struct dentry *dentry)
+{
+    const struct inode *inode = dentry_inode(ns, dentry);
+    const struct inode *dir = inode->is_dir ? inode : ns_dentry_dir(ns, dentry);
+    struct policy_value policy;
+    return dir != NULL && ns_policy(ns, dir, POLICY_EVENTS, &policy) && policy.value != 0 &&
+           is_listed(ns, dentry);
+}
+
+bool change_is_parent_watched(const struct namespace *ns, const struct dentry *dentry)
+{
+    return dentry->parent != 0 &&
+           change_is_watched(ns, inode_dentry(ns, ns_dentry_dir(ns, dentry)));
+}
+
+bool change_is_above_watched(const struct namespace *ns, const struct dentry *dentry)
+{
+    const struct inode *inode = dentry_inode(ns, dentry);
+    return inode->is_dir && is_listed(ns, dentry) && ns_may_have_events_below(ns, inode);
 }
 
 bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir)
@@ -40,8 +58,42 @@ bool change_is_watched_inside(const struct namespace *ns, const struct inode *di
              policy.value == 0);
 }
 
-static bool has_permissions(const struct change_restriction *restriction,
-                            const struct ns_owner *owner, uint32_t mode)
+bool change_is_escaped(const char *path)
+{
+    return strncmp(strrchr(path, '/') + 1, ESCAPE, strlen(ESCAPE)) == 0;
+}
+
+const struct inode *change_find_twin(const struct namespace *ns, const char *path,
+                                     char ret_path[GFS_PATH_MAX_BYTES + 1])
+{
+    const char *name = strrchr(path, '/') + 1;
+    bool is_escaped = change_is_escaped(path);
+    int len = snprintf(ret_path, GFS_PATH_MAX_BYTES + 1, "%.*s%s%s", (int)(name - path), path,
+                       is_escaped ? "" : ESCAPE, is_escaped ? name + strlen(ESCAPE) : name);
+    struct inode *twin = NULL;
+    return (size_t)len <= GFS_PATH_MAX_BYTES &&
+                   ns_lookup(ns, ret_path, (size_t)len, &twin) == GFS_OK &&
+                   ns_file_format(twin) == NS_FORMAT_REGULAR
+               ? twin
+               : NULL;
+}
+
+void change_restriction_init(struct change_restriction *ret_restriction,
+                             const struct ns_owner *owner, uint32_t mode)
+{
+    Gfs__ChangeRestriction *msg = &ret_restriction->msg;
+    gfs__change_restriction__init(msg);
+    msg->uid = owner->uid;
+    msg->gid = owner->gid;
+    msg->mode = mode;
+    if (owner->acl != NULL) {
+        msg->n_acl = owner->acl->count;
+        msg->acl = memcpy(ret_restriction->acl, owner->acl->entries, msg->n_acl * sizeof(uint64_t));
+    }
+}
+
+bool change_restriction_is(const struct change_restriction *restriction,
+                           const struct ns_owner *owner, uint32_t mode)
 {
     const Gfs__ChangeRestriction *msg = &restriction->msg;
     return msg->uid == owner->uid && msg->gid == owner->gid && msg->mode == mode &&
@@ -57,25 +109,16 @@ static void restrict_by(struct change_place *place, const struct ns_owner *owner
     uint32_t count = place->at.restriction_count, before_bytes = place->at.last_restricted_bytes;
     place->at.last_restricted_bytes = place->at.path_bytes;
     if (count == CHANGE_RESTRICTIONS_MAX ||
-        (count > 0 && has_permissions(&place->restrictions[count - 1], owner, mode))) {
+        (count > 0 && change_restriction_is(&place->restrictions[count - 1], owner, mode))) {
         return;
     }
     if (count > 0) {
         place->restrictions[count - 1].msg.path_bytes = before_bytes;
     }
     bool is_last = ++place->at.restriction_count == CHANGE_RESTRICTIONS_MAX;
-    struct change_restriction *added = &place->restrictions[count];
-    owner = is_last ? &root : owner;
-    gfs__change_restriction__init(&added->msg);
-    added->msg.uid = owner->uid;
-    added->msg.gid = owner->gid;
-    added->msg.mode = is_last ? 0 : mode;
-    if (owner->acl != NULL) {
-        added->msg.n_acl = owner->acl->count;
-        added->msg.acl =
-            memcpy(added->acl, owner->acl->entries, owner->acl->count * sizeof(uint64_t));
-    }
-    place->list[count] = &added->msg;
+    change_restriction_init(&place->restrictions[count], is_last ? &root : owner,
+                            is_last ? 0 : mode);
+    place->list[count] = &place->restrictions[count].msg;
 }
 
 void change_place_enter(struct change_place *place, const struct namespace *ns,
@@ -131,46 +174,112 @@ void change_place_fill(struct change_place *place, Gfs__ChangeEvent *inout_event
     }
 }
 
+/* ---- readers ---- */
+
+static bool allows(const Gfs__ChangeRestriction *dir, const struct ns_user *user, bool is_above_top)
+{
+    struct acl acl = {0};
+    for (; acl.count < dir->n_acl && acl.count < ACL_ENTRIES_MAX; acl.count++) {
+        acl.entries[acl.count] = dir->acl[acl.count];
+    }
+    const struct ns_owner owner = {.uid = dir->uid,
+                                   .gid = dir->gid,
+                                   .acl = acl.count > 0 ? &acl : NULL};
+    return ns_permissions_allow(&owner, dir->mode, user, is_above_top ? MAY_SEARCH : MAY_LIST);
+}
+
 bool change_was_visible(const Gfs__ChangeEvent *event, const struct ns_user *user, size_t top_bytes)
 {
     for (size_t i = 0; i < event->n_restrictions; i++) {
         const Gfs__ChangeRestriction *dir = event->restrictions[i];
-        struct acl acl = {0};
-        for (; acl.count < dir->n_acl && acl.count < ACL_ENTRIES_MAX; acl.count++) {
-            acl.entries[acl.count] = dir->acl[acl.count];
-        }
-        const struct ns_owner owner = {.uid = dir->uid,
-                                       .gid = dir->gid,
-                                       .acl = acl.count > 0 ? &acl : NULL};
-        if (!ns_permissions_allow(&owner, dir->mode, user,
-                                  dir->path_bytes < top_bytes ? MAY_SEARCH : MAY_LIST)) {
+        if (!allows(dir, user, dir->path_bytes < top_bytes)) {
             return false;
         }
     }
     return true;
 }
 
-bool change_is_visible(const struct namespace *ns, const Gfs__ChangeEvent *event,
-                       const struct ns_user *user, const struct inode *top, size_t top_bytes)
+/* A reader that has named its directory by inode may have no permissions above it. */
+static bool comes_from_root(const struct change_reader *reader)
 {
-    struct path path;
-    struct path_name name;
-    const char *below = event->path + top_bytes;
-    if (ns_is_privileged(user)) {
-        return true;
+    const struct inode *dir = reader->top;
+    while (dir != NULL && dir->id != NS_ROOT_INODE) {
+        dir = inode_parent(reader->ns, dir);
+        dir = dir != NULL && ns_may(reader->ns, reader->user, dir, MAY_SEARCH) ? dir : NULL;
     }
-    if (path_init_relative(&path, below, strlen(below)) != GFS_OK) {
-        return false;
+    return dir != NULL;
+}
+
+/* Leaves out the restriction that stands for all further ones. */
+static bool could_list(const struct change_reader *reader, Gfs__ChangeEvent event)
+{
+    event.n_restrictions = min_u64(event.n_restrictions, CHANGE_RESTRICTIONS_MAX - 1);
+    while (event.n_restrictions > 0 && event.restrictions[0]->path_bytes < reader->path_bytes &&
+           !comes_from_root(reader)) {
+        event.n_restrictions--;
+        event.restrictions++;
     }
-    const struct inode *dir = top;
-    for (uint32_t depth = 1; dir != NULL && depth < path.depth && path_next(&path, &name);
-         depth++) {
-        dir = entries_find(ns, dir, &name);
-        dir = dir != NULL && dir->is_dir ? dir : NULL;
-        if (dir != NULL && !ns_may(ns, user, dir, MAY_LIST)) {
-            return false;
+    return change_was_visible(&event, reader->user, reader->path_bytes);
+}
+
+/* The event is to say only that something below the directory has changed. */
+static void make_incomplete(Gfs__ChangeEvent *inout_event, char *path, const struct inode *dir)
+{
+    Gfs__ChangeEvent event = GFS__CHANGE_EVENT__INIT;
+    event.path = path;
+    event.number = inout_event->number;
+    event.time_ms = inout_event->time_ms;
+    event.inode = dir->id;
+    event.kind = GFS__CHANGE_KIND__CHANGE_MODIFIED;
+    event.format = NS_FORMAT_DIR;
+    event.is_incomplete = true;
+    *inout_event = event;
+}
+
+/* Hides the event behind the first directory of its path that the reader cannot list today. */
+static void hide_if_closed(const struct change_reader *reader, Gfs__ChangeEvent *inout_event)
+{
+    char *name = inout_event->path + reader->path_bytes + 1;
+    const struct inode *dir = reader->top;
+    for (char *end; (end = strchr(name, '/')) != NULL; name = end + 1) {
+        dir = entries_find(reader->ns, dir,
+                           &(struct path_name){(const uint8_t *)name, (uint32_t)(end - name)});
+        if (dir == NULL || !dir->is_dir) {
+            return;
+        }
+        if (!ns_may(reader->ns, reader->user, dir, MAY_LIST)) {
+            *end = '\0';
+            make_incomplete(inout_event, inout_event->path, dir);
+            return;
         }
     }
-    return (dir != NULL && dir->id == event->directory) ||
-           change_was_visible(event, user, top_bytes);
+}
+
+bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event)
+{
+    Gfs__ChangeEvent *event = inout_event;
+    size_t path_bytes = event->path[1] != '\0' ? strlen(event->path) : 0;
+    bool is_above_top = path_bytes < reader->path_bytes;
+    bool changes_view = event->before != NULL && event->after != NULL &&
+                        allows(event->before, reader->user, is_above_top) !=
+                            allows(event->after, reader->user, is_above_top);
+    if (path_bytes <= reader->path_bytes) {
+        if (changes_view || (event->is_above && event->is_incomplete)) {
+            make_incomplete(event, reader->path, reader->top);
+        }
+        return event->is_incomplete || event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED;
+    }
+    if (event->is_above || !could_list(reader, *event)) {
+        return false;
+    }
+    if (event->n_restrictions >= CHANGE_RESTRICTIONS_MAX && !ns_is_privileged(reader->user)) {
+        make_incomplete(event, reader->path, reader->top);
+        return true;
+    }
+    if (changes_view) {
+        event->kind = GFS__CHANGE_KIND__CHANGE_MODIFIED;
+        event->is_incomplete = true;
+    }
+    hide_if_closed(reader, event);
+    return true;
 }

@@ -1,8 +1,9 @@
 /*
  * change_place: the path of an event, and who may see it. Layer 5.
  *
- * Its directories may be gone by the time it is read, so an event keeps the permissions of those
- * that not everybody could list.
+ * An event keeps the permissions of the directories that not everybody could list. A reader gets it
+ * if these and today's permissions both allow that. Where the reader's view changes without events
+ * for the files, it gets an incomplete event for their directory.
  */
 #ifndef MASTER_CHANGE_PLACE_H
 #define MASTER_CHANGE_PLACE_H
@@ -10,7 +11,12 @@
 #include "master/fs/tree/tree.h"
 #include "watch.pb-c.h"
 
-#define CHANGE_RESTRICTIONS_MAX 16U /* an event with more is only for administrators */
+#define CHANGE_RESTRICTIONS_MAX 16U /* only administrators get an event with as many */
+
+struct change_restriction {
+    Gfs__ChangeRestriction msg;
+    uint64_t acl[ACL_ENTRIES_MAX];
+};
 
 struct change_place {
     char path[GFS_PATH_MAX_BYTES + 1];
@@ -21,17 +27,34 @@ struct change_place {
         uint64_t directory;
         bool is_cut; /* the path is too long, so this is a directory above */
     } at;
-    struct change_restriction {
-        Gfs__ChangeRestriction msg;
-        uint64_t acl[ACL_ENTRIES_MAX];
-    } restrictions[CHANGE_RESTRICTIONS_MAX];
+    struct change_restriction restrictions[CHANGE_RESTRICTIONS_MAX];
     Gfs__ChangeRestriction *list[CHANGE_RESTRICTIONS_MAX];
+};
+
+struct change_reader {
+    const struct namespace *ns;
+    const struct ns_user *user;
+    const struct inode *top; /* the directory that it watches */
+    char *path;
+    size_t path_bytes; /* 0 for the root */
 };
 
 /* Whether the entry is reachable, has the policy, and is not a part of a bucket's own storage. */
 bool change_is_watched(const struct namespace *ns, const struct dentry *dentry);
-/* The same for the contents of a directory whose parent is watched. */
+bool change_is_parent_watched(const struct namespace *ns, const struct dentry *dentry);
+/* Whether it is a directory at or below which a policy may turn events on. */
+bool change_is_above_watched(const struct namespace *ns, const struct dentry *dentry);
+/* As change_is_watched, for the contents of a directory whose parent is watched. */
 bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir);
+/* Whether the last name of the path is the escaped one of a key. */
+bool change_is_escaped(const char *path);
+/* The regular file beside that path with the other name of the same key; NULL: there is none. */
+const struct inode *change_find_twin(const struct namespace *ns, const char *path,
+                                     char ret_path[GFS_PATH_MAX_BYTES + 1]);
+void change_restriction_init(struct change_restriction *ret_restriction,
+                             const struct ns_owner *owner, uint32_t mode);
+bool change_restriction_is(const struct change_restriction *restriction,
+                           const struct ns_owner *owner, uint32_t mode);
 void change_place_init(struct change_place *ret_place, const struct namespace *ns,
                        const struct dentry *dentry);
 /* Goes from `dir` to a name in it. A NULL dir does not exist. To go back, restore place->at. */
@@ -43,8 +66,8 @@ void change_place_fill(struct change_place *place, Gfs__ChangeEvent *inout_event
  * long. */
 bool change_was_visible(const Gfs__ChangeEvent *event, const struct ns_user *user,
                         size_t top_bytes);
-/* By today's permissions, as far as its directories still exist. */
-bool change_is_visible(const struct namespace *ns, const Gfs__ChangeEvent *event,
-                       const struct ns_user *user, const struct inode *top, size_t top_bytes);
+/* Turns an event that is below the reader's directory, or reaches it from above, into the one that
+ * the reader gets. False: it gets none. The result may borrow the reader's path. */
+bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event);
 
 #endif

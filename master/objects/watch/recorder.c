@@ -7,6 +7,7 @@
 #include "master/objects/versions/versions.h"
 
 #define NAMES_MAX    256U     /* of a file, that get an event when it changes */
+#define SEARCHED_MAX 2000U    /* of its names, among which these are sought */
 #define PENDING_MAX  1000000U /* further files get an event for each commit */
 #define EXPIRE_SLICE 1000U
 #define QUIET_MS     500
@@ -22,6 +23,9 @@ struct change_note {
     char version[VERSION_ID_TEXT_BYTES];
     struct change_actor actor;
     struct change_place *place; /* NULL: it is about all names of the inode */
+    bool is_requested;          /* false: the master changes the attributes for its own purposes */
+    struct object_identity identity;       /* of a regular file, before its attributes changed */
+    struct change_restriction permissions; /* likewise of a directory */
     struct change_note *prev, *next;
 };
 
@@ -144,13 +148,54 @@ static struct change_note *add_note(struct recorder *recorder, struct change_not
 static const struct dentry *next_name(const struct namespace *ns, const struct inode *inode,
                                       uint32_t *inout_at)
 {
-    while (inode != NULL && *inout_at < min_u64(inode_dentry_count(ns, inode), NAMES_MAX)) {
+    while (inode != NULL && *inout_at < min_u64(inode_dentry_count(ns, inode), SEARCHED_MAX)) {
         const struct dentry *dentry = inode_dentry_at(ns, inode, (*inout_at)++);
         if (change_is_watched(ns, dentry)) {
             return dentry;
         }
     }
     return NULL;
+}
+
+/* Whether an event about the inode's data or attributes may have a reader. */
+static bool has_watched_name(const struct namespace *ns, const struct inode *inode)
+{
+    return inode_dentry_count(ns, inode) > SEARCHED_MAX ||
+           next_name(ns, inode, &(uint32_t){0}) != NULL;
+}
+
+static void note_attributes(struct recorder *recorder, struct change_note draft,
+                            const struct dentry *dentry, bool sets_permissions)
+{
+    const struct namespace *ns = recorder->ns;
+    const struct inode *inode = dentry_inode(ns, dentry);
+    const struct change_note *last = recorder->notes != NULL ? recorder->notes->prev : NULL;
+    draft.is_requested = sets_permissions || draft.actor.sets_attributes;
+    draft.event.is_above = !has_watched_name(ns, inode);
+    if (draft.event.is_above && !(sets_permissions && change_is_above_watched(ns, dentry))) {
+        return;
+    }
+    if (last != NULL && last->what == draft.what && last->event.inode == inode->id &&
+        last->changes == draft.changes) {
+        recorder->notes->prev->is_requested |= draft.is_requested;
+        return;
+    }
+    struct change_note *note = add_note(recorder, draft, draft.event.is_above ? dentry : NULL);
+    if (inode->is_dir) {
+        change_restriction_init(&note->permissions, &ns->owners[inode->owner], inode->mode);
+    } else if (draft.event.format == NS_FORMAT_REGULAR) {
+        note->identity = ns_identify(ns, inode);
+    }
+}
+
+/* The directory's contents change without events of their own. */
+static void note_incomplete(struct recorder *recorder, struct change_note draft,
+                            const struct dentry *dentry, bool is_above)
+{
+    draft.what = NOTE_OTHER;
+    draft.event.is_incomplete = true;
+    draft.event.is_above = draft.event.is_side_effect = is_above;
+    add_note(recorder, draft, dentry);
 }
 
 void recorder_note(struct recorder *recorder, enum ns_activity activity,
@@ -160,29 +205,39 @@ void recorder_note(struct recorder *recorder, enum ns_activity activity,
     static const struct {
         int what;
         Gfs__ChangeKind kind;
-        bool is_of_name;
     } ROWS[] = {
-        [NS_NAME_ADDED] = {NOTE_ADDED, KIND(CREATED), true},
-        [NS_NAME_LEAVING] = {NOTE_LEFT, KIND(REMOVED), true},
-        [NS_DATA_CHANGED] = {NOTE_WRITTEN, KIND(MODIFIED), false},
-        [NS_PERMISSIONS_CHANGED] = {NOTE_ATTRIBUTES, KIND(ATTRIBUTES), false},
-        [NS_ATTRIBUTES_CHANGED] = {NOTE_ATTRIBUTES, KIND(ATTRIBUTES), false},
-        [NS_EVENTS_ENDING] = {NOTE_OTHER, KIND(DISABLED), true},
+        [NS_NAME_ADDED] = {NOTE_ADDED, KIND(CREATED)},
+        [NS_NAME_LEAVING] = {NOTE_LEFT, KIND(REMOVED)},
+        [NS_DATA_CHANGED] = {NOTE_WRITTEN, KIND(MODIFIED)},
+        [NS_PERMISSIONS_CHANGING] = {NOTE_ATTRIBUTES, KIND(ATTRIBUTES)},
+        [NS_ATTRIBUTES_CHANGING] = {NOTE_ATTRIBUTES, KIND(ATTRIBUTES)},
+        [NS_EVENTS_ENDING] = {NOTE_OTHER, KIND(DISABLED)},
+        [NS_EVENTS_BEGUN] = {NOTE_OTHER, KIND(MODIFIED)},
     };
-    const struct inode *inode = dentry_inode(recorder->ns, dentry);
-    bool is_of_name = ROWS[activity].is_of_name;
-    if ((activity == NS_ATTRIBUTES_CHANGED && !actor->sets_attributes) ||
-        (is_of_name ? !change_is_watched(recorder->ns, dentry)
-                    : next_name(recorder->ns, inode, &(uint32_t){0}) == NULL)) {
-        return;
-    }
+    const struct namespace *ns = recorder->ns;
+    const struct inode *inode = dentry_inode(ns, dentry);
     struct change_note note = {.what = ROWS[activity].what,
                                .changes = changes,
                                .event = event_of(inode, ROWS[activity].kind),
                                .has_entries = ns_is_populated(inode),
                                .actor = *actor};
     note.event.is_side_effect = actor->changes_versions;
-    add_note(recorder, note, is_of_name ? dentry : NULL);
+    if (note.what == NOTE_ATTRIBUTES) {
+        note_attributes(recorder, note, dentry, activity == NS_PERMISSIONS_CHANGING);
+    } else if (activity == NS_EVENTS_BEGUN) {
+        if (note.has_entries && change_is_parent_watched(ns, dentry)) {
+            note_incomplete(recorder, note, dentry, false);
+        }
+    } else if (note.what == NOTE_WRITTEN ? has_watched_name(ns, inode)
+                                         : change_is_watched(ns, dentry)) {
+        add_note(recorder, note, note.what == NOTE_WRITTEN ? NULL : dentry);
+    }
+    /* What takes its path will have no events, if its parent has none. */
+    if (activity == NS_NAME_LEAVING && inode->is_dir &&
+        !(change_is_watched(ns, dentry) && change_is_parent_watched(ns, dentry)) &&
+        change_is_above_watched(ns, dentry)) {
+        note_incomplete(recorder, note, dentry, true);
+    }
 }
 
 void recorder_note_version(struct recorder *recorder, const struct ns_resolved *at,
@@ -228,8 +283,8 @@ static bool is_departure(const Gfs__ChangeEvent *event)
 }
 
 /* has_version: false if the file is yet to get its id as a version. */
-static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct change_place *place,
-                 const struct change_actor *actor, bool has_version)
+static void emit_filled(const struct flush *flush, Gfs__ChangeEvent event,
+                        const struct change_actor *actor, bool has_version)
 {
     const struct recorder *recorder = flush->recorder;
     const struct inode *file = event.format == NS_FORMAT_REGULAR && !is_departure(&event)
@@ -248,29 +303,60 @@ static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct chang
     event.address = (char *)actor->address;
     event.operation = (char *)actor->operation;
     event.request_id = (char *)actor->request_id;
-    change_place_fill(place, &event);
     recorder->emit(recorder->arg, flush->batch, &event);
 }
 
-static void emit_for_names(const struct flush *flush, uint64_t id, Gfs__ChangeKind kind,
-                           const struct change_actor *actor)
+/* A key shows the file with its plain name, and otherwise the one with its escaped name. */
+static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct change_place *place,
+                 const struct change_actor *actor, bool has_version)
+{
+    char path[GFS_PATH_MAX_BYTES + 1];
+    change_place_fill(place, &event);
+    bool is_escaped = change_is_escaped(event.path);
+    const struct inode *twin = event.format == NS_FORMAT_REGULAR && event.inode != 0 &&
+                                       !event.is_side_effect && (is_escaped || is_departure(&event))
+                                   ? change_find_twin(flush->recorder->ns, event.path, path)
+                                   : NULL;
+    event.is_side_effect |= twin != NULL;
+    emit_filled(flush, event, actor, has_version);
+    if (twin != NULL && !is_escaped) {
+        event.path = path;
+        event.kind = KIND(MODIFIED);
+        event.inode = twin->id;
+        event.is_side_effect = false;
+        emit_filled(flush, event, actor, true);
+    }
+}
+
+static void emit_for_names(const struct flush *flush, const struct inode *inode,
+                           Gfs__ChangeEvent event, const struct change_actor *actor)
 {
     const struct namespace *ns = flush->recorder->ns;
-    const struct inode *inode = inode_find(ns, id);
     struct change_place place;
     uint32_t at = 0;
-    for (const struct dentry *name; (name = next_name(ns, inode, &at)) != NULL;) {
-        Gfs__ChangeEvent event = event_of(inode, kind);
+    const struct dentry *name = NULL;
+    for (uint32_t count = 0; count < NAMES_MAX && (name = next_name(ns, inode, &at)) != NULL;
+         count++) {
         event.is_versioned = ns_versioned_bucket(ns, ns_dentry_dir(ns, name)) != NULL;
         change_place_init(&place, ns, name);
         emit(flush, event, &place, actor, true);
+    }
+    if (inode_dentry_count(ns, inode) > at) { /* the others may be anywhere */
+        event = event_of(inode_find(ns, NS_ROOT_INODE), KIND(MODIFIED));
+        event.path = (char *)"/";
+        event.is_incomplete = event.is_above = event.is_side_effect = true;
+        emit_filled(flush, event, actor, false);
     }
 }
 
 static void complete(const struct flush *flush, struct change_pending *take_pending)
 {
-    emit_for_names(flush, take_pending->inode,
-                   take_pending->is_new ? KIND(CREATED) : KIND(MODIFIED), &take_pending->actor);
+    const struct inode *file = inode_find(flush->recorder->ns, take_pending->inode);
+    if (file != NULL) {
+        emit_for_names(flush, file,
+                       event_of(file, take_pending->is_new ? KIND(CREATED) : KIND(MODIFIED)),
+                       &take_pending->actor);
+    }
     drop_pending(flush, take_pending);
 }
 
@@ -290,7 +376,8 @@ static void emit_for_name(const struct flush *flush, const struct change_note *n
             Gfs__ChangeEvent created = event;
             created.kind = KIND(CREATED);
             emit(flush, created, note->place, &pending->actor, true);
-            if (file == NULL || !file->has_links) {
+            /* The name that is left after a removal has not been announced. */
+            if (event.kind == KIND(MOVED_FROM) && file != NULL && !file->has_links) {
                 drop_pending(flush, pending);
             }
         }
@@ -366,7 +453,7 @@ static bool has_same_key(const struct change_note *one, const struct change_note
            stored_path_key(other->place->path + 1, other_key) && strcmp(key, other_key) == 0;
 }
 
-static void flush_name(const struct flush *flush, const struct change_note *note)
+static void flush_name(const struct flush *flush, struct change_note *note)
 {
     const struct namespace *ns = flush->recorder->ns;
     Gfs__ChangeEvent event = note->event;
@@ -379,7 +466,7 @@ static void flush_name(const struct flush *flush, const struct change_note *note
     }
     if (other != NULL) {
         event.kind = is_added ? KIND(MOVED_TO) : KIND(MOVED_FROM);
-        event.is_side_effect |= has_same_key(note, other);
+        event.is_side_effect = note->event.is_side_effect |= has_same_key(note, other);
     } else if (is_added && note->actor.creates_file && event.format == NS_FORMAT_REGULAR) {
         const struct inode *file = inode_find(ns, event.inode);
         event.format =
@@ -393,22 +480,65 @@ static void flush_name(const struct flush *flush, const struct change_note *note
     if (tree != NULL) {
         ns_use(ns, tree, &bytes, &inodes);
     }
-    event.is_incomplete = inodes > RECORDER_TREE_MAX;
+    event.is_incomplete = inodes > RECORDER_TREE_MAX || (note->has_entries && tree == NULL);
     emit_for_tree(flush, note, event.is_incomplete ? NULL : tree, event);
 }
 
-static void flush_other(const struct flush *flush, const struct change_note *note)
+static void flush_written(const struct flush *flush, const struct change_note *note,
+                          const struct inode *file)
 {
-    struct change_pending *pending = find_pending(flush->recorder, note->event.inode);
-    bool is_repeated = note->next != NULL && note->next->what == note->what &&
-                       note->next->event.inode == note->event.inode;
-    if (note->what == NOTE_OTHER) {
-        emit(flush, note->event, note->place, &note->actor, false);
-    } else if (is_repeated || find_name(flush, NOTE_ADDED, note->event.inode) != NULL) {
+    if (!postpone(flush, note, false)) {
+        emit_for_names(flush, file, event_of(file, KIND(MODIFIED)), &note->actor);
+    }
+}
+
+static bool has_other_identity(const struct namespace *ns, const struct inode *file,
+                               const struct object_identity *before)
+{
+    const struct object_identity now = ns_identify(ns, file);
+    return now.size_bytes != before->size_bytes || strcmp(now.etag, before->etag) != 0;
+}
+
+static void flush_attributes(const struct flush *flush, struct change_note *note,
+                             const struct inode *inode)
+{
+    const struct namespace *ns = flush->recorder->ns;
+    const struct change_pending *pending = find_pending(flush->recorder, inode->id);
+    const struct ns_owner *owner = &ns->owners[inode->owner];
+    struct change_restriction after;
+    Gfs__ChangeEvent event = event_of(inode, KIND(ATTRIBUTES));
+    event.is_above = note->event.is_above;
+    event.changes_object = pending == NULL && note->event.format == NS_FORMAT_REGULAR &&
+                           event.format == NS_FORMAT_REGULAR &&
+                           has_other_identity(ns, inode, &note->identity);
+    if (ns_is_populated(inode) && !change_restriction_is(&note->permissions, owner, inode->mode)) {
+        change_restriction_init(&after, owner, inode->mode);
+        event.before = &note->permissions.msg;
+        event.after = &after.msg;
+    }
+    if (event.is_above) {
+        if (event.before != NULL) {
+            emit(flush, event, note->place, &note->actor, false);
+        }
+    } else if (note->is_requested && (pending == NULL || !pending->is_new)) {
+        emit_for_names(flush, inode, event, &note->actor);
+    } else if (event.changes_object) {
+        flush_written(flush, note, inode);
+    }
+}
+
+/* The event for a new name describes the inode, but not under its other names or for an old key. */
+static void flush_inode(const struct flush *flush, struct change_note *note)
+{
+    const struct inode *inode = inode_find(flush->recorder->ns, note->event.inode);
+    const struct change_note *added = find_name(flush, NOTE_ADDED, note->event.inode);
+    if (inode == NULL || (added != NULL && !inode->has_links && !added->event.is_side_effect)) {
         return;
-    } else if (note->what == NOTE_WRITTEN ? !postpone(flush, note, false)
-                                          : pending == NULL || !pending->is_new) {
-        emit_for_names(flush, note->event.inode, note->event.kind, &note->actor);
+    }
+    if (note->what == NOTE_WRITTEN) {
+        flush_written(flush, note, inode);
+    } else {
+        flush_attributes(flush, note, inode);
     }
 }
 
@@ -432,8 +562,10 @@ void recorder_flush(struct recorder *recorder, const struct change_batch *batch)
     }
     DL_FOREACH (others, note) {
         struct change_pending *pending = find_pending(recorder, note->event.inode);
-        if (note->what != NOTE_CLOSED) {
-            flush_other(&flush, note);
+        if (note->what == NOTE_OTHER) {
+            emit(&flush, note->event, note->place, &note->actor, false);
+        } else if (note->what != NOTE_CLOSED) {
+            flush_inode(&flush, note);
         } else if (pending != NULL) {
             complete(&flush, pending);
         }

@@ -6,7 +6,8 @@
  *                a file that is written   +--> pending, also journaled --recorder_complete--> event
  *
  * The notes of one entry are read together: a name that leaves and one that comes for the same
- * inode are a rename, and a name that leaves and comes again was replaced.
+ * inode are a rename, and a name that leaves and comes again was replaced. A note about attributes
+ * has what the inode showed before them, and its event follows from the difference.
  */
 #ifndef MASTER_RECORDER_H
 #define MASTER_RECORDER_H

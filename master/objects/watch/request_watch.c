@@ -6,13 +6,6 @@
 
 /* ---- WATCH ---- */
 
-struct reader {
-    const struct request *request;
-    const struct inode *top;
-    char path[GFS_PATH_MAX_BYTES + 1];
-    size_t path_bytes; /* 0 for the root */
-};
-
 static void parse(struct request *request)
 {
     const Gfs__WatchRequest *msg = request->msg;
@@ -20,25 +13,29 @@ static void parse(struct request *request)
                         NS_ACCESS_READ, REQUEST_READS);
 }
 
-static enum gfs_err begin_reading(const struct request *request, struct reader *ret_reader)
+static enum gfs_err begin_reading(struct op *op, const struct request *request,
+                                  struct change_reader *ret_reader)
 {
     const struct ns_resolved *at = &request->paths[0].at;
     if (at->err != GFS_OK || ns_file_format(at->inode) != NS_FORMAT_DIR) {
         return at->err != GFS_OK ? at->err : GFS_ERR_NOT_DIR;
     }
-    size_t len_bytes = ns_path(request->ns, at->inode, ret_reader->path, GFS_PATH_MAX_BYTES);
+    char path[GFS_PATH_MAX_BYTES + 1];
+    size_t len_bytes = ns_path(request->ns, at->inode, path, GFS_PATH_MAX_BYTES);
     if (len_bytes > GFS_PATH_MAX_BYTES || ns_has_lost_names(request->ns, at->inode)) {
         return len_bytes > GFS_PATH_MAX_BYTES ? GFS_ERR_NAME_TOO_LONG : GFS_ERR_STALE_HANDLE;
     }
-    ret_reader->request = request;
-    ret_reader->top = at->inode;
-    ret_reader->path_bytes = len_bytes > 1 ? len_bytes : 0;
-    ret_reader->path[ret_reader->path_bytes] = '\0';
-    return GFS_OK;
+    path[len_bytes] = '\0';
+    *ret_reader = (struct change_reader){.ns = request->ns,
+                                         .user = &request->user,
+                                         .top = at->inode,
+                                         .path = op_copy_text(op, path),
+                                         .path_bytes = len_bytes > 1 ? len_bytes : 0};
+    return op->err;
 }
 
 /* Whether the event is below the directory, or reaches it from above. */
-static bool is_related(const struct reader *reader, const struct change_entry *entry)
+static bool is_related(const struct change_reader *reader, const struct change_entry *entry)
 {
     const char *path = (const char *)entry->packed + entry->path_at;
     size_t len = entry->path_bytes > 1 ? entry->path_bytes : 0,
@@ -47,18 +44,21 @@ static bool is_related(const struct reader *reader, const struct change_entry *e
            (len == reader->path_bytes || (len > shared ? path : reader->path)[shared] == '/');
 }
 
-/* An event above the directory is shown if it stands for changes inside. */
-static bool is_shown(const struct reader *reader, const Gfs__ChangeEvent *event)
+/* The events of a closed directory all become the same one, which takes the last number. */
+static void add_event(Gfs__WatchReply *reply, Gfs__ChangeEvent *event)
 {
-    if (strlen(event->path) <= max_u64(reader->path_bytes, 1)) {
-        return event->is_incomplete || event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED;
+    const Gfs__ChangeEvent *last = reply->n_events > 0 ? reply->events[reply->n_events - 1] : NULL;
+    if (last != NULL && last->is_incomplete && event->is_incomplete && last->kind == event->kind &&
+        strcmp(last->path, event->path) == 0) {
+        reply->n_events--;
     }
-    return change_is_visible(reader->request->ns, event, &reader->request->user, reader->top,
-                             reader->path_bytes);
+    event->directory = event->pause_ms = event->n_restrictions = event->n_targets = 0;
+    event->before = event->after = NULL;
+    reply->events[reply->n_events++] = event;
 }
 
 /* False: an event that concerns the reader has expired. */
-static bool read_page(struct op *op, const struct reader *reader, Gfs__WatchReply *reply)
+static bool read_page(struct op *op, const struct change_reader *reader, Gfs__WatchReply *reply)
 {
     const struct change_log *log = &module_watch(op->service)->log;
     uint64_t durable = service_watch_durable(op->service);
@@ -84,9 +84,8 @@ static bool read_page(struct op *op, const struct reader *reader, Gfs__WatchRepl
         }
         count++;
         bytes += entry->len_bytes;
-        if (is_shown(reader, event)) {
-            event->directory = event->pause_ms = event->n_restrictions = event->n_targets = 0;
-            reply->events[reply->n_events++] = event;
+        if (change_show(reader, event)) {
+            add_event(reply, event);
         }
     }
     reply->more = reply->cursor < durable;
@@ -108,9 +107,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__WatchRequest *msg = request->msg;
     struct service_watch *watch = module_watch(op->service);
     const struct change_log *log = &watch->log;
-    struct reader reader;
+    struct change_reader reader;
     struct policy_value policy;
-    enum gfs_err err = begin_reading(request, &reader);
+    enum gfs_err err = begin_reading(op, request, &reader);
     if (err != GFS_OK) {
         return err;
     }
@@ -162,10 +161,10 @@ static void parse_enable(struct request *request)
 static enum gfs_err apply_enable(struct op *op, struct request *request)
 {
     const Gfs__WatchEnableRequest *msg = request->msg;
-    struct reader bucket;
+    struct change_reader bucket;
     struct policy_value policy;
     enum gfs_err err = service_upgrade_check(op->service, RECORD_FORMAT_4, "events", op->detail);
-    err = err == GFS_OK ? begin_reading(request, &bucket) : err;
+    err = err == GFS_OK ? begin_reading(op, request, &bucket) : err;
     if (err != GFS_OK) {
         return err;
     }
