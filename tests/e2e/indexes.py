@@ -3,11 +3,12 @@
 import json
 from urllib.parse import unquote_plus
 
+ABOUT_VERSIONS = "delete_marker", "version_removed"
+Files = dict[str, tuple[int, str | None]]  # the size and ETag of each regular file
+
 
 class WatchIndex:
-    """`files` maps the path of each regular file to its size and ETag.
-
-    read(cursor) returns the lines of gfsctl watch, and list_files(path) such a map for a tree."""
+    """read(cursor) returns the lines of gfsctl watch, and list_files(path) the Files of a tree."""
 
     def __init__(self, read, list_files):
         self.read, self.list_files = read, list_files
@@ -15,22 +16,23 @@ class WatchIndex:
 
     def update(self):
         for event in map(json.loads, self.read(self.cursor)):
-            self.cursor, path = event["cursor"], event["path"]
+            path = event["path"]
             if event.get("incomplete"):
                 self.listings += 1
                 self.files = {name: value for name, value in self.files.items()
                               if not name.startswith(f"{path}/")} | self.list_files(path)
             elif event["event"] in ("removed", "moved_from"):
                 self.files.pop(path, None)
-            elif event["type"] == "file" and event["event"] not in ("delete_marker",
-                                                                    "version_removed"):
+            elif event["type"] == "file" and event["event"] not in ABOUT_VERSIONS:
                 self.files[path] = event["size"], event.get("etag")
+            self.cursor = event["cursor"]
         return self.files
 
 
-def webhook_index(messages):
-    """Maps each key to its size and ETag, by the record with the highest sequencer."""
-    records = [record for message in list(messages) for record in message.get("Records", [])]
+def webhook_index(messages, bucket):
+    """The Files of a bucket by their keys, each by the record with the highest sequencer."""
+    records = [record for message in list(messages) for record in message.get("Records", [])
+               if record["s3"]["bucket"]["name"] == bucket]
     found = {}
     for record in sorted(records, key=lambda one: int(one["s3"]["object"]["sequencer"], 16)):
         about = record["s3"]["object"]

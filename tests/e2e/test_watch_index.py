@@ -5,7 +5,9 @@ import os
 
 import pytest
 
+from cluster import PLAIN_BIN
 from company import Company, Receiver, running_company, unique
+from daemon import BIN, with_clock
 from indexes import WatchIndex, webhook_index
 from pairs import Pair, two_sides
 from waiting import wait_until
@@ -74,7 +76,7 @@ class Bucket:
     def check(self):
         wanted = {one["Key"]: (one["Size"], one["ETag"].strip('"'))
                   for one in self.s3.list_objects_v2(Bucket=self.name).get("Contents", [])}
-        wait_until(lambda: webhook_index(self.receiver.messages) == wanted, str(wanted))
+        wait_until(lambda: webhook_index(self.receiver.messages, self.name) == wanted, str(wanted))
 
 
 @pytest.fixture
@@ -227,13 +229,16 @@ def test_other_directories_do_not_end_the_cursor_of_a_quiet_one(site, tree, smal
         "watch", "--no-follow", "--from", tree.cursor, tree.watched).err
 
 
-def test_numbers_rise_across_switches_and_cursors_stay_valid():
+@pytest.mark.parametrize("clock", ["+0", "+60"])
+def test_numbers_rise_across_switches_and_cursors_stay_valid(clock):
     def events(side, cursor="oldest"):
         lines = side.ok("watch", "--no-follow", "--from", cursor, pair.top).lines
         return {one["path"]: one["cursor"] for one in map(json.loads, lines)}
 
     with two_sides(kind=Company) as sides:
         pair, cursors = Pair(sides), []
+        pair.a.masters[0].bin, pair.a.masters[0].env = PLAIN_BIN or BIN, with_clock(clock)
+        pair.a.fail_over()
         for side in sides:
             side.ok("policy", "set", "/", "events=on")
         pair.start()

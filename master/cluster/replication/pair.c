@@ -166,6 +166,7 @@ const char *pair_commit(Gfs__PairState *pair, const Gfs__ReplicationStepRequest 
     pair->common = snapshot;
     pair->next = pair->own = pair->applying = 0;
     pair->number = pair->applying_number;
+    pair->peer_event = higher(pair->peer_event, step->offer->last_event);
     pair->term = higher(pair->term, pair->peer_term);
     pair->synced_ms = pair->next_ms;
     pair->locked_names = step->locked_names;

@@ -200,7 +200,7 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
     }
     if (msg->action == GFS__PAIR_ACTION__PAIR_PROMOTE ||
         (draft->is_removed && !draft->state.is_primary)) {
-        service_watch_take_over(op->service);
+        service_watch_take_over(op->service, draft->state.peer_event);
     }
     if (opwindow_reserve(service_changes(op->service)) == GFS_OK) {
         op_record_done(op, msg->op_id, &(struct opwindow_result){.kind = op->request->type});
@@ -358,6 +358,7 @@ static enum gfs_err answer_pull(struct op *op, const struct pair_draft *draft)
     reply->path = service_pairs_path(op, draft->dir);
     const char *why = msg->state != NULL ? pair_check_promotion(&draft->state, msg->state) : NULL;
     reply->objection = why != NULL ? (char *)why : reply->objection;
+    state->offer.last_event = service_watch_durable(op->service);
     reply->offer = &state->offer;
     reply->snapshot_inode = service_pairs_view(op->ns, draft->dir, state->offer.snapshot);
     reply->common_inode = service_pairs_view(op->ns, draft->dir, state->offer.common);

@@ -140,11 +140,11 @@ static uint64_t leap_target(const struct change_log *log, const struct change_ba
     return max_u64(log->last + 2, batch->wall_ms > 0 ? (uint64_t)batch->wall_ms * 1000 : 0);
 }
 
-void change_log_leap(struct change_log *log, const struct change_batch *batch)
+void change_log_leap(struct change_log *log, const struct change_batch *batch, uint64_t least)
 {
     log->is_open = log->is_open && changes_reserve(batch->changes, HEAD_MAX_BYTES) == GFS_OK;
     if (log->is_open) {
-        log->leap = log->last = leap_target(log, batch);
+        log->leap = log->last = max_u64(leap_target(log, batch), least);
         put_head(log, batch->changes);
     }
 }

@@ -66,8 +66,8 @@ enum gfs_err change_log_load(struct change_log *log, const struct change *record
 void change_log_start(struct change_log *log, const struct change_batch *now);
 /* False: out of memory. */
 bool change_log_open(struct change_log *log, const struct change_batch *batch);
-/* Later events get numbers above the wall time in microseconds. No cursor is lost by that. */
-void change_log_leap(struct change_log *log, const struct change_batch *batch);
+/* Later events get numbers above `least` and the wall time in microseconds. No cursor is lost. */
+void change_log_leap(struct change_log *log, const struct change_batch *batch, uint64_t least);
 /* Without memory it leaves a gap. */
 void change_log_append(struct change_log *log, const struct change_batch *batch,
                        Gfs__ChangeEvent event);

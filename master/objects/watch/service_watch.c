@@ -7,6 +7,8 @@
 #include "master/fs/sessions/sessions_module.h"
 #include "master/objects/versions/versions_module.h"
 
+#define UNHEARD_EVENTS 1000000U /* that a primary may have made since its last round */
+
 struct change_batch service_watch_batch(struct service *service)
 {
     return (struct change_batch){.changes = service_changes(service),
@@ -22,10 +24,11 @@ uint64_t service_watch_durable(const struct service *service)
                               journal_durable(service_journal(service)));
 }
 
-void service_watch_take_over(struct service *service)
+void service_watch_take_over(struct service *service, uint64_t peer_event)
 {
     const struct change_batch batch = service_watch_batch(service);
-    change_log_leap(&module_watch(service)->log, &batch);
+    change_log_leap(&module_watch(service)->log, &batch,
+                    min_u64(peer_event, INT64_MAX) + UNHEARD_EVENTS);
 }
 
 Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry *entry)

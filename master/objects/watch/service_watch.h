@@ -29,8 +29,6 @@ struct service_watch {
 
 /* For service_changes. */
 struct change_batch service_watch_batch(struct service *service);
-/* The last event that may be shown. */
-uint64_t service_watch_durable(const struct service *service);
 /* In the op's memory; NULL as from op_alloc. */
 Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry *entry);
 

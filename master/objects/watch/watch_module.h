@@ -11,8 +11,10 @@
 /* In the op's memory, and without their settings. */
 size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list);
 uint64_t service_webhooks_backlog(const struct service *service);
-/* A directory takes over from another cluster, so its events must outnumber that one's. Adds to
+/* The number of the last event that may be shown. */
+uint64_t service_watch_durable(const struct service *service);
+/* A directory takes over from another cluster, whose events its own must outnumber. Adds to
  * service_changes. */
-void service_watch_take_over(struct service *service);
+void service_watch_take_over(struct service *service, uint64_t peer_event);
 
 #endif
