@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import checks
+import events
 import faults
 import teams
 from deployment import TOKEN
@@ -123,10 +124,7 @@ def roll_back_to_snapshot(cluster, current, source):
 
 def start_pair(cluster):
     """Returns the second site, and its gfsctl."""
-    site = cluster.second_site = cluster.second_site or cluster.start_standby("second")
-
-    def there(*args):
-        return site.run(site.bin / "gfsctl", "--credential", site.credential("admin"), *args)
+    site, there = cluster.other_site()
 
     def pair(*args):
         cluster.ctl("replication", "stop", "/")
@@ -134,7 +132,6 @@ def start_pair(cluster):
         token = cluster.insist("replication", "token", "--force", "/", run=there).strip()
         return cluster.ctl(*args, token)
 
-    cluster.insist("set", "replication_interval_ms", 1000, run=there)
     cluster.insist("replication", "start", "--force", "/", run=pair)
     return site, there
 
@@ -578,6 +575,7 @@ AFTER = [
     Action(recover_from_backup),
     Action(recover_from_chunkservers),
     Action(roll_back),
+    Action(events.switch_sites, feature="replication"),
 ]
 TABLES = CHORES, DURING, AFTER
 UPGRADE = NOTHING, Action(upgrade, 0), Action(finish_upgrade)

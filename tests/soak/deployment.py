@@ -14,7 +14,7 @@ from pathlib import Path
 
 from authority import OPENSSL_CONF
 from interfaces import BUCKETS, S3, TEAM, USERS
-from machine import COMMAND_S, Client, Machine
+from machine import COMMAND_S, S3_ADDR, Client, Machine
 from model import Wrong
 from net import Net
 from waiting import PATIENCE, pause, wait_until
@@ -229,8 +229,18 @@ class Cluster:
                                for number in range(len(standby.data_disks), 4)]
         standby.configure()
         standby.start("init", "--masters", 1, "--listen", standby.host.ip,
-                      "--mount", standby.folder / "mnt")
+                      "--mount", standby.folder / "mnt", "--s3", S3_ADDR)
         return standby
+
+    def other_site(self):
+        """Returns the second site, and its gfsctl."""
+        site = self.second_site = self.second_site or self.start_standby("second")
+
+        def there(*args):
+            return site.run(site.bin / "gfsctl", "--credential", site.credential("admin"), *args)
+
+        self.insist("set", "replication_interval_ms", 1000, run=there)
+        return site, there
 
     def close(self):
         for machine in self.clients + self.servers + self.others:

@@ -52,6 +52,13 @@ MUTANTS = [
     Mutant("a rebuild issues no credentials", 5,
            "master/cluster/rebuild/rebuild_run.c",
            "if (rebuild_ca_takes(", "if (0 && rebuild_ca_takes("),
+    Mutant("events: a new mtime changes an ETag silently", 1,
+           "common/objects/notification.c", "kind = event->changes_object ?", "kind = false ?"),
+    Mutant("events: a directory opens silently", 1,
+           "master/objects/watch/change_place.c", "    if (changes_view) {", "    if (false) {"),
+    Mutant("events: a new file is forgotten when its first name goes", 1,
+           "master/objects/watch/recorder.c",
+           "event.kind == KIND(MOVED_FROM) && file != NULL &&", "file == NULL ||"),
     # The control: without it, nothing would show that a power cut loses what was not synced.
     Mutant("chunkservers never sync", 1, None, None, None),
 ]
@@ -86,7 +93,7 @@ def is_caught(mutant, programs):
     caught = (failure.startswith(f"check {mutant.check},") and took_s < MINUTES * 60 and
               "killed by signal" not in failure)  # no planted bug causes a crash
     if caught:
-        shutil.rmtree(re.search("the logs are in (.*)", failure)[1])
+        shutil.rmtree(re.search("logs and stacks are in (.*)", failure)[1])
         output = " ".join(failure.split())[:300]
     print(f"{mutant.name}: {'caught' if caught else 'NOT CAUGHT'} in {took_s:.0f} s: {output}",
           flush=True)

@@ -6,6 +6,7 @@ timing is real, so a seed repeats the plan and not each interleaving.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import random
@@ -25,6 +26,7 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 import actions  # noqa: E402
 import checks  # noqa: E402
 import cleaner  # noqa: E402
+import events  # noqa: E402
 import faults  # noqa: E402
 from deployment import BUILD, ROOT, Cluster, install  # noqa: E402
 from features import OLDER_FORMAT_RELEASE, OPTIONAL, Features  # noqa: E402
@@ -67,7 +69,7 @@ class Soak:
             action.run(self.cluster, subject, source)
             self.cluster.say(f"operator: {name} is done")
 
-    def disturb(self, current, chore, action, source):
+    def disturb(self, current, chore, action, indexes, source):
         """The users work, and the operators act, until the faults end."""
         # A killed library client would leave its history unfinished.
         is_cut = action.run is actions.cut_all_power
@@ -82,6 +84,8 @@ class Soak:
             beside = [pool.submit(self.change_codes, random.Random(source.random()),
                                   injector.stopping),
                       pool.submit(self.act, chore, current, random.Random(source.random()))]
+            if indexes and not is_cut:
+                beside.append(pool.submit(indexes.work, random.Random(current.seed)))
             try:
                 self.act(action, current, source)
                 injector.stopping.wait(0 if is_cut else ends - time.monotonic())
@@ -100,10 +104,12 @@ class Soak:
         self.rounds.append(current)
         cluster.say(f"round {number}")
         current.prepare()
-        self.disturb(current, chore, during, source)
-        checks.wait_healthy(cluster)
-        current.wait()
-        cluster.say("healthy")
+        indexes = events.Indexes(cluster, current) if cluster.bin == cluster.today else None
+        with indexes.kept() if indexes else contextlib.nullcontext():
+            self.disturb(current, chore, during, indexes, source)
+            checks.wait_healthy(cluster)
+            current.wait()
+            cluster.say("healthy")
         count = current.observe(*cluster.clients) + current.check_library_clients()
         current.check_copies()
         checks.check_replicas(cluster)
