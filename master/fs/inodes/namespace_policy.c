@@ -359,8 +359,8 @@ bool ns_says_events(const struct namespace *ns)
 bool ns_may_have_events_below(const struct namespace *ns, const struct inode *dir)
 {
     enum { SEARCHED_MAX = 256 };
-    if (!ns_is_populated(dir) || HASH_COUNT(ns->policies) > SEARCHED_MAX) {
-        return dir->has_policy || ns_is_populated(dir);
+    if (dir->count == 0 || HASH_COUNT(ns->policies) > SEARCHED_MAX) {
+        return dir->has_policy || dir->count > 0;
     }
     for (const struct policy *policy = ns->policies; policy != NULL; policy = policy->hh.next) {
         const struct inode *holder =

@@ -263,6 +263,7 @@ static void drop_summary(struct change_log *log, struct change_summary *take_sum
 {
     struct change_entry *entry = take_summary->entry;
     HASH_DEL(log->summaries, take_summary);
+    assert(log->summaries != take_summary);
     free(take_summary);
     log->summary_bytes -= bytes_of(entry);
     entry->is_summary = false;

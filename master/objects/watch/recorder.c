@@ -169,15 +169,15 @@ static void note_attributes(struct recorder *recorder, struct change_note draft,
 {
     const struct namespace *ns = recorder->ns;
     const struct inode *inode = dentry_inode(ns, dentry);
-    const struct change_note *last = recorder->notes != NULL ? recorder->notes->prev : NULL;
+    struct change_note *last = recorder->notes != NULL ? recorder->notes->prev : NULL;
     draft.is_requested = sets_permissions || draft.actor.sets_attributes;
     draft.event.is_above = !has_watched_name(ns, inode);
     if (draft.event.is_above && !(sets_permissions && change_is_above_watched(ns, dentry))) {
         return;
     }
-    if (last != NULL && last->what == draft.what && last->event.inode == inode->id &&
+    if (recorder->notes != NULL && last->what == draft.what && last->event.inode == inode->id &&
         last->changes == draft.changes) {
-        recorder->notes->prev->is_requested |= draft.is_requested;
+        last->is_requested |= draft.is_requested;
         return;
     }
     struct change_note *note = add_note(recorder, draft, draft.event.is_above ? dentry : NULL);
