@@ -156,6 +156,10 @@ class Indexes:
             index.files = list_files(cluster, top)
         with webhook(cluster, *self.BUCKETS) as receiver:
             yield
+            source = random.Random(self.round.seed)
+            for program in PROGRAMS:  # the faults let only a few of them finish
+                self.run_program(program, source)
+            self.round.wait()
             for top, index in self.readers.items():
                 check_reader(cluster, top, index)
             for bucket in self.BUCKETS:
