@@ -8,6 +8,7 @@
 
 #define ROTATE_BEFORE_S (365 * INT64_C(86400))
 #define EXPIRY_CHECK_MS 60000U
+#define NAME_CACHE_MS   1000U
 
 struct ca_step service_ca_step(struct service *service, char *ret_detail)
 {
@@ -65,6 +66,28 @@ uint64_t service_ca_names_version(const struct service *service)
 {
     const Gfs__CaState *state = ca_state(&module_ca(service)->issuer.ca);
     return state != NULL ? state->names_version : 0;
+}
+
+const char *service_ca_user_name(struct service *service, uint32_t uid)
+{
+    const struct ca_table *names = &module_ca(service)->issuer.ca.tables[CA_NAMES];
+    const Gfs__Account *account = accounts_by_number(module_accounts(service), ACCOUNT_USER, uid);
+    struct ca_cached_name *cached = &module_ca(service)->cached_names[uid % CA_CACHED_NAMES];
+    if (account != NULL || uid == 0) {
+        return uid == 0 ? "root" : account->id + 1;
+    }
+    if (cached->uid != uid || cached->until_ms <= loop_now_ms()) {
+        *cached = (struct ca_cached_name){.uid = uid, .until_ms = loop_now_ms() + NAME_CACHE_MS};
+        (void)snprintf(cached->name, sizeof(cached->name), "%u", uid);
+        for (size_t i = 0; i < names->count; i++) {
+            const Gfs__CaName *name = names->list[i];
+            if (name->id == uid && name->name[0] == ACCOUNT_USER) {
+                COPY_TEXT(cached->name, name->name + 1);
+                break;
+            }
+        }
+    }
+    return cached->name;
 }
 
 static enum gfs_err service_ca_init(struct service *service)

@@ -16,5 +16,7 @@ enum gfs_err service_ca_begin(struct op *op, struct issuer_call *ret_call) GFS_M
 enum gfs_err service_ca_adopt(struct service *service, const struct change *record) GFS_MUST_CHECK;
 /* Rises when a user or group gets a name or other ids. */
 uint64_t service_ca_names_version(const struct service *service);
+/* The number itself if no user has it. It may be a second old, and is valid until the next call. */
+const char *service_ca_user_name(struct service *service, uint32_t uid);
 
 #endif

@@ -5,10 +5,17 @@
 #include "ca_module.h"
 #include "issuer.h"
 
+#define CA_CACHED_NAMES 251U
+
 struct service_ca {
     struct issuer issuer;
     uint64_t noted_version; /* that this master's renewer was told of */
     uint64_t next_expiry_check_ms;
+    struct ca_cached_name {
+        uint32_t uid;
+        uint64_t until_ms;
+        char name[AUTH_NAME_BYTES];
+    } cached_names[CA_CACHED_NAMES]; /* the table has no index by number */
 };
 
 /* Fails for a peer without a credential. */

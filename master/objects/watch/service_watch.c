@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "master/cluster/ca/ca_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/objects/versions/versions_module.h"
@@ -41,7 +42,8 @@ Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry 
 
 /* ---- recording ---- */
 
-static void name_actor(const struct request *request, struct change_actor *actor)
+static void name_actor(struct service *service, const struct request *request,
+                       struct change_actor *actor)
 {
     const Gfs__Caller *caller = request->context != NULL ? request->context->caller : NULL;
     const char *addr = rpc_conn_peer_addr(request->rpc->conn), *port = strrchr(addr, ':');
@@ -52,7 +54,7 @@ static void name_actor(const struct request *request, struct change_actor *actor
     (void)snprintf(actor->address, sizeof(actor->address), "%.*s",
                    port != NULL ? (int)(port - addr) : 0, addr);
     if (caller != NULL) {
-        (void)snprintf(actor->user, sizeof(actor->user), "%u", caller->uid);
+        COPY_TEXT(actor->user, service_ca_user_name(service, caller->uid));
     } else {
         COPY_TEXT(actor->user, rpc_conn_peer_user(request->rpc->conn));
     }
@@ -76,7 +78,7 @@ static void enter(struct service *service, struct request *request)
         .changes_versions = change->source == REQUEST_NO_NAME &&
                             (change->adds_version || change->removed_version != NULL),
     };
-    name_actor(request, &watch->actor);
+    name_actor(service, request, &watch->actor);
 }
 
 static void observe(void *arg, enum ns_activity activity, const struct dentry *dentry,
