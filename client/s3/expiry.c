@@ -113,6 +113,8 @@ static enum s3_err expire_version(struct scan *scan, const struct version_entry 
     struct object_meta meta;
     request_init(&request, scan->expiry->gateway);
     act_as_owner(&request, scan->request.bucket);
+    request.principal.caller.origin =
+        request_printf(&request, NOTIFICATION_EXPIRY " %s lifecycle lifecycle", request.id);
     object_record_unpack(&request.arena, &entry->attr, entry->record, entry->record_bytes, &meta,
                          NULL);
     item.key = scan->key;

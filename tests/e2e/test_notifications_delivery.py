@@ -1,12 +1,14 @@
 """S3 notifications arrive, or the operator and the receiver learn that they do not."""
 
 import contextlib
+import json
 import os
 import subprocess
 
 import pytest
 
 from company import Receiver, running_company, unique
+from gateways import Gateway
 from waiting import wait_until
 
 CHANGES = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]
@@ -69,6 +71,169 @@ def subscribed(site, kind=Hook):
 def hook(site):
     with subscribed(site) as made:
         yield made
+
+
+@contextlib.contextmanager
+def extra_gateway(site, *options):
+    name = unique("s3-")
+    credential = site.login(site.token("--role", "gateway"), f"{name}.cred", "--name", name,
+                            "--caller-uids", "1-4294967294", "--directory", "/")
+    gateway = Gateway(site, name, ["--credential", credential, *options]).start()
+    try:
+        yield gateway
+    finally:
+        gateway.kill()
+
+
+@contextlib.contextmanager
+def listening(gateway, key, bucket):
+    target = f"/{bucket}?events=s3%3AObjectCreated%3A%2A"
+    with contextlib.closing(gateway.connect()) as connection:
+        connection.request("GET", target, headers=gateway.sign(key, "GET", target))
+        response = connection.getresponse()
+        assert response.status == 200
+        yield (line for line in response if b'"Records":null' not in line)
+
+
+def brief(records):
+    return [f"{one['eventName']} {one['s3']['object']['key']}" for one in records]
+
+
+# ---- what a rule covers ----
+
+def test_a_rule_covers_a_directory_that_the_owner_cannot_list(site, hook):
+    site.ok("mkdir", f"{hook.top}/private")
+    site.ok("chmod", "700", f"{hook.top}/private")
+    site.put_bytes(b"1", f"{hook.top}/private/f")
+    assert brief(hook.drain()) == ["ObjectCreated:Put private/f"]
+
+
+def test_a_large_tree_has_an_event_for_each_file(site, hook):
+    site.ok("mv", site.large_tree(), f"{hook.top}/a")
+    site.ok("mv", f"{hook.top}/a", f"{hook.top}/b")
+    listed = hook.listing()
+    assert len(listed) == 2200 and hook.index() == listed
+    watched = site.ok("watch", "--no-follow", "--from", "oldest", hook.top).lines
+    assert sum('"incomplete":true' in line for line in watched) == 3
+    assert not any('"type":"file"' in line for line in watched)
+    site.ok("rm", "-r", "--now", f"{hook.top}/b")
+    assert hook.index(listed) == {}
+
+
+def test_a_tree_may_change_while_its_events_wait(site, hook):
+    """The first tree fills the backlog, so the walk of the second has yet to begin."""
+    site.ok("mv", site.large_tree(), f"{hook.top}/old")
+    known = hook.index()
+    hook.status, away = 503, unique("/away")
+    site.ok("mv", site.large_tree(), f"{hook.top}/first")
+    wait_until(lambda: hook.info()["backlog"] >= 2000, "the backlog is full")
+    site.ok("mv", f"{hook.top}/old", away)
+    site.ok("rm", f"{away}/9/1")
+    site.ok("mv", f"{away}/9/2", f"{away}/9/3")
+    site.ok("mv", f"{away}/8", unique("/further"))
+    site.ok("rm", "-r", "--now", f"{away}/7")
+    site.ok("rm", "-r", f"{away}/6")
+    site.put_bytes(b"replaced", f"{away}/new")
+    site.ok("mv", f"{away}/new", f"{away}/5/5")
+    site.put_bytes(b"", f"{away}/9/secret")
+    hook.put("old/6/5", Body=b"again")
+    site.fail_over()
+    site.ok("rm", f"{hook.top}/first/9/199")
+    hook.status = 200
+    wait_until(lambda: hook.info()["backlog"] == 0, "all is delivered", 120)
+    assert "secret" not in json.dumps(hook.messages)
+    assert hook.index(known) == hook.listing()
+
+
+@pytest.mark.parametrize("is_large", [False, True])
+def test_a_renamed_or_removed_bucket_reports_its_objects(site, hook, is_large):
+    if is_large:
+        site.ok("mv", site.large_tree(), f"{hook.top}/tree")
+    hook.put("d/k")
+    keys = sorted(hook.index())
+    site.ok("mv", hook.top, f"{hook.top}-new")
+    changes = [(one["s3"]["bucket"]["name"], one["eventName"], one["s3"]["object"]["key"])
+               for one in hook.drain()]
+    assert sorted(changes) == [(hook.bucket, "ObjectRemoved:Delete", key) for key in keys] + [
+        (f"{hook.bucket}-new", "ObjectCreated:Put", key) for key in keys]
+    site.ok("rm", "-r", "--now", f"{hook.top}-new")
+    assert hook.index(keys) == {}
+
+
+# ---- delivery ----
+
+def test_a_listener_is_told_when_its_gateway_stops(site, hook):
+    with extra_gateway(site) as gateway, listening(gateway, site.owner_key, hook.bucket) as lines:
+        gateway.proc.terminate()
+        assert list(lines) == [b"Events are missing; list the bucket again.\n"]
+
+
+def test_a_listener_is_told_when_a_directory_loses_its_events(site, hook):
+    site.ok("mkdir", f"{hook.top}/d")
+    with listening(site.gateway, site.owner_key, hook.bucket) as lines:
+        site.ok("policy", "set", f"{hook.top}/d", "events=off")
+        hook.put("k")
+        assert next(lines).startswith(b"Events are missing")
+
+
+# ---- the formats of AWS and MinIO ----
+
+def test_filters_may_be_encoded_or_have_stars(hook):
+    cases = [("aws", "prefix", "day%3D1/my+", "day=1/my photo", "day=1/mine"),
+             ("aws", "prefix", "c++/100%", "c++/100%", "c++/1"),
+             ("minio", "prefix", "a+b", "a+b", "a b"),
+             ("minio", "prefix", "users/*/in/", "users/ann/in/a", "x/users/ann/in/a"),
+             ("minio", "suffix", "*.jpg", "a.jpg", "a.jpg.txt"),
+             ("minio", "suffix", "ab*ba", "xabba", "xaba")]
+    hook.subscribe(*({"Id": key, "QueueArn": f"arn:{partition}:sqs::{hook.name}:webhook",
+                      "Filter": {"Key": {"FilterRules": [{"Name": name, "Value": value}]}}}
+                     for partition, name, value, key, _ in cases))
+    for *_, key, other in cases:
+        hook.put(other)
+        hook.put(key)
+    assert [one["s3"]["configurationId"] for one in hook.drain()] == [one[3] for one in cases]
+
+
+def test_a_rule_for_reads_is_accepted(hook):
+    hook.subscribe({"Events": ["s3:ObjectAccessed:*"]}, {"Events": ["s3:ObjectAccessed:Get"]})
+
+
+def test_events_for_minio_have_the_metadata_that_their_reader_may_see(site, hook):
+    hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
+    user, _ = site.user()
+    site.owner.put_bucket_policy(Bucket=hook.bucket, Policy=json.dumps({"Statement": [{
+        "Effect": "Allow", "Principal": {"AWS": [user]}, "Resource": f"arn:aws:s3:::{hook.bucket}",
+        "Action": ["s3:ListBucket", "s3:ListenBucketNotification"]}]}))
+    key = site.json("s3", "key", "add", user)
+    with listening(site.gateway, site.owner_key, hook.bucket) as owner, listening(
+            site.gateway, key, hook.bucket) as lister:
+        hook.put("k", ContentType="text/x", Metadata={"mm-source": "a"})
+        told, listed = [json.loads(next(lines))["Records"][0] for lines in (owner, lister)]
+    for record in [told]:
+        assert record["s3"]["object"]["contentType"] == "text/x"
+        assert record["s3"]["object"]["userMetadata"] == {"content-type": "text/x",
+                                                          "X-Amz-Meta-Mm-Source": "a"}
+    assert "userMetadata" not in listed["s3"]["object"]
+
+
+@pytest.mark.parametrize("versioning", [False, True])
+def test_expiry_has_events_of_its_own_for_rules_that_ask(site, hook, versioning):
+    at = {"Bucket": hook.bucket}
+    if versioning:
+        site.owner.put_bucket_versioning(**at, VersioningConfiguration={"Status": "Enabled"})
+    for key in "asks", "asks-deleted", "other":
+        hook.put(key)
+    hook.drain()
+    hook.subscribe({}, {"Events": ["s3:LifecycleExpiration:*"],
+                        "Filter": {"Key": {"FilterRules": [{"Name": "prefix", "Value": "asks"}]}}})
+    site.owner.delete_object(**at, Key="asks-deleted")
+    site.owner.put_bucket_lifecycle_configuration(**at, LifecycleConfiguration={"Rules": [
+        {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}]})
+    name = "DeleteMarkerCreated" if versioning else "Delete"
+    with extra_gateway(site, "--lifecycle-interval-ms", "100", "--lifecycle-day-ms", "1"):
+        wait_until(lambda: hook.listing() == {}, "they have expired")
+        assert {f"LifecycleExpiration:{name} asks", f"ObjectRemoved:{name} other",
+                f"ObjectRemoved:{name} asks-deleted"} <= set(brief(hook.drain()))
 
 
 @pytest.mark.fuse

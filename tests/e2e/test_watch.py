@@ -206,8 +206,8 @@ def test_a_large_tree_passes_the_filters_that_its_files_might(site, hook):
                                                           {"Name": "suffix", "Value": "0"}]}})
     site.ok("mv", site.large_tree(), f"/buckets/{hook.bucket}/out")
     site.ok("mv", f"/buckets/{hook.bucket}/out", f"/buckets/{hook.bucket}/in")
-    [record] = hook.take(1)
-    assert brief([record]) == ["ObjectCreated:Put in/"] and record["s3"]["object"]["incomplete"]
+    assert sorted(brief(hook.take(40))) == sorted(
+        f"ObjectCreated:Put in/{folder}/{name}" for folder in (1, 10) for name in range(0, 200, 10))
 
 
 def test_a_rollback_reports_no_delete_marker(site, hook):

@@ -23,7 +23,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes)
         for (size_t i = 0; i < rules.n_rules; i++) {
             const Gfs__NotificationRule *rule = rules.rules[i];
             assert(rule->n_events > 0 && strlen(rule->id) <= NOTIFICATION_ID_MAX_BYTES);
-            assert(!notification_matches(rule, &put) || strstr(put.key, rule->prefix) == put.key);
+            const Gfs__NotificationRules one = {.n_rules = 1, .rules = &rules.rules[i]};
+            Gfs__ChangeTarget target = GFS__CHANGE_TARGET__INIT;
+            assert(!notification_match(&one, rule->webhook, &put, &target) ||
+                   strncmp(put.key, rule->prefix, strcspn(rule->prefix, "*%+")) == 0);
         }
     }
     request_release(&request);

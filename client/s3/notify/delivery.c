@@ -93,7 +93,7 @@ static bool post(struct sender *sender, const Gfs__ChangeEvent *event,
         return false;
     }
     record_write(out, worker->delivery->gateway->options.region, event, message->bucket_bytes,
-                 &message->notification, message->target);
+                 &message->notification, message->target, NULL);
     bool is_written = ferror(out) == 0;
     is_written &= fclose(out) == 0;
     const struct fetch_request request = {.url = worker->page->webhook->url,

@@ -22,6 +22,7 @@ struct listener {
     uint64_t cursor;
     char *text;
     size_t len_bytes, sent_bytes;
+    bool has_ended;
 };
 
 static void release(void *arg)
@@ -31,26 +32,59 @@ static void release(void *arg)
     free(listener->text);
 }
 
+/* The same principal and bucket, with memory of its own. */
+static void fork_request(const struct request *from, struct request *ret_request)
+{
+    *ret_request = *from;
+    ret_request->arena = (struct arena){0};
+    ret_request->cleanups = ret_request->policies = NULL;
+    ret_request->response = (struct response){0};
+    ret_request->call.caller = &ret_request->principal.caller;
+}
+
+/* False: there is an outage, so the event must be read again. */
+static bool write_event(struct listener *listener, const struct request *page_request,
+                        const Gfs__ChangeEvent *event, size_t bucket_bytes, FILE *out)
+{
+    const Gfs__NotificationRules rules = {.n_rules = 1,
+                                          .rules = &(Gfs__NotificationRule *){&listener->rule}};
+    Gfs__ChangeTarget target = {.slot = RECORD_FOR_LISTENER, .owner = page_request->bucket->uid};
+    struct notification notification;
+    const struct fields *headers = NULL;
+    struct request request;
+    if (event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED || strlen(event->path) <= bucket_bytes) {
+        (void)fputs(GAP, out);
+        return true;
+    }
+    if (!notification_of(event, bucket_bytes, &notification) ||
+        !notification_match(&rules, listener->rule.webhook, &notification, &target)) {
+        return true;
+    }
+    fork_request(page_request, &request);
+    request.action = IAM_GET_OBJECT;
+    bool is_done = record_find_headers(&request, event, &notification, &headers) == S3_OK;
+    if (is_done) {
+        record_write(out, request.gateway->options.region, event, bucket_bytes, &notification,
+                     &target, headers);
+        (void)fputs(notification.is_tree ? GAP : "", out);
+    }
+    request_release(&request);
+    return is_done;
+}
+
 static enum gfs_err read_events(struct listener *listener, struct request *request, FILE *out)
 {
     Gfs__WatchRequest msg = GFS__WATCH_REQUEST__INIT;
     Gfs__WatchReply *page = NULL;
-    Gfs__ChangeTarget target = {.rule = (char *)"Config",
-                                .is_minio = true,
-                                .slot = RECORD_FOR_LISTENER,
-                                .owner = request->bucket->uid};
     msg.base_inode = request->bucket->inode;
     msg.cursor = listener->cursor;
     msg.waits = true;
     msg.context = rules_context(request, request->call.caller);
     enum gfs_err err = watch_read(request->gateway->fs, request->bucket->name, &msg, &page);
     for (size_t i = 0; err == GFS_OK && out != NULL && i < page->n_events; i++) {
-        struct notification notification;
-        if (notification_of(page->events[i], page->top_bytes, &notification) &&
-            notification_matches(&listener->rule, &notification)) {
-            record_write(out, request->gateway->options.region, page->events[i], page->top_bytes,
-                         &notification, &target);
-            (void)fputs(notification.is_tree ? GAP : "", out);
+        if (!write_event(listener, request, page->events[i], page->top_bytes, out)) {
+            listener->cursor = page->events[i]->number - 1;
+            err = GFS_ERR_BUSY;
         }
     }
     if (err == GFS_ERR_EVENTS_LOST && out != NULL && fputs(GAP, out) >= 0) {
@@ -62,9 +96,10 @@ static enum gfs_err read_events(struct listener *listener, struct request *reque
     return err;
 }
 
-/* Events show keys, so whoever may not list them gets none. */
-static enum s3_err authorize(struct request *request, const char *prefix)
+/* Events show keys, so whoever may not list them gets none. A filter may have stars. */
+static enum s3_err authorize(struct request *request, const char *filter)
 {
+    const char *prefix = request_printf(request, "%.*s", (int)strcspn(filter, "*"), filter);
     struct access_query query = {.action = IAM_LIST_BUCKET,
                                  .bucket = request->bucket,
                                  .prefix = prefix};
@@ -76,11 +111,8 @@ static enum s3_err authorize(struct request *request, const char *prefix)
 /* Each page is a request of its own, so a listener loses its access like any client. */
 static enum s3_err read_page(struct listener *listener, FILE *out)
 {
-    struct request request = *listener->request;
-    request.arena = (struct arena){0};
-    request.cleanups = request.policies = NULL;
-    request.response = (struct response){0};
-    request.call.caller = &request.principal.caller;
+    struct request request;
+    fork_request(listener->request, &request);
     enum s3_err err = auth_refresh(&request);
     err = err == S3_OK ? bucket_refresh(&request) : err;
     err = err == S3_OK ? authorize(&request, listener->rule.prefix) : err;
@@ -112,6 +144,10 @@ static enum s3_err refill(struct listener *listener)
             err = S3_ERR_SLOW_DOWN;
         }
     }
+    if (err == S3_OK && gateway->is_draining && !listener->has_ended) {
+        listener->has_ended = true;
+        (void)fputs(GAP, out);
+    }
     return out != NULL && fclose(out) == 0 ? err : S3_ERR_SLOW_DOWN;
 }
 
@@ -131,6 +167,7 @@ static enum s3_err listen_bucket_notification(struct request *request)
 {
     struct listener *listener = request_alloc(request, sizeof(*listener));
     *listener = (struct listener){.request = request, .rule = GFS__NOTIFICATION_RULE__INIT};
+    listener->rule.id = (char *)"Config";
     listener->rule.arn = (char *)"arn:minio:";
     listener->rule.prefix = (char *)request_query_key(request, "prefix");
     listener->rule.suffix = (char *)request_query_key(request, "suffix");

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/s3/object/s3_object.h"
 #include "gfs_limits.h"
 
 /* Writes JSON as it is, and then a string that is made of two texts. */
@@ -30,13 +31,50 @@ static void put_key(FILE *out, const char *key, bool is_minio)
     (void)fputc('"', out);
 }
 
+enum s3_err record_find_headers(struct request *request, const Gfs__ChangeEvent *event,
+                                const struct notification *notification,
+                                const struct fields **ret_headers)
+{
+    struct object *object = NULL;
+    request->key = notification->key;
+    enum s3_err err = notification->is_removal || notification->is_tree
+                          ? S3_ERR_NO_SUCH_KEY
+                          : object_stat(request, NULL, &object);
+    bool is_same = err == S3_OK && object->attr.inode == event->inode;
+    *ret_headers = is_same && !object->meta.sse.by_customer ? &object->meta.headers : NULL;
+    return err != S3_OK && s3_err_info(err)->status == 503 ? err : S3_OK;
+}
+
+/* Clients look names up as in X-Amz-Meta-Name. */
+static void put_headers(FILE *out, const struct fields *headers)
+{
+    const char *type = fields_get(headers, "content-type");
+    if (type != NULL) {
+        put(out, ",\"contentType\":", type, "");
+    }
+    (void)fputs(",\"userMetadata\":{", out);
+    for (size_t i = 0; i < headers->count; i++) {
+        size_t bytes = strlen(headers->items[i].name) + 1;
+        char *name = memcpy(need_memory(bytes), headers->items[i].name, bytes);
+        object_meta_capitalize(name);
+        put(out, i > 0 ? "," : "", name, "");
+        put(out, ":", headers->items[i].value, "");
+        free(name);
+    }
+    (void)fputc('}', out);
+}
+
 void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, size_t bucket_bytes,
-                  const struct notification *notification, const Gfs__ChangeTarget *target)
+                  const struct notification *notification, const Gfs__ChangeTarget *target,
+                  const struct fields *headers)
 {
     char date[TEXT_DATE_BYTES], bucket[GFS_NAME_MAX_BYTES + 2],
         *escaped = key_escape(notification->key);
     const char *key = escaped != NULL ? escaped : notification->key;
     const char *name = target->is_minio ? notification->minio_name : notification->name;
+    if (target->is_lifecycle && notification->lifecycle_name != NULL) {
+        name = notification->lifecycle_name;
+    }
     const char *begin = (const char *)memrchr(event->path, '/', bucket_bytes) + 1;
     (void)snprintf(bucket, sizeof(bucket), "%.*s/", (int)(event->path + bucket_bytes - begin),
                    begin);
@@ -70,6 +108,9 @@ void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, 
     if (!notification->is_removal) {
         (void)fprintf(out, ",\"size\":%" PRIu64, event->size);
         put(out, ",\"eTag\":", event->etag, "");
+    }
+    if (headers != NULL) {
+        put_headers(out, headers);
     }
     if (event->version[0] != '\0') {
         put(out, ",\"versionId\":", event->version, "");

@@ -4,9 +4,10 @@
 
 #include "client/lib/admin/admin.h"
 
-#define RULE_EVENTS_MAX 32U
-#define ARN_FIELDS      6U
-#define ARN_MAX_BYTES   255U
+#define RULE_EVENTS_MAX  32U
+#define ARN_FIELDS       6U
+#define ARN_MAX_BYTES    255U
+#define LIFECYCLE_FORMAT 5U
 
 static const struct {
     const char *name, *target;
@@ -100,10 +101,8 @@ static enum s3_err parse_rule(struct request *request, const struct xml_element 
                                item->name);
         }
     }
-    if (err == S3_OK && (rule->n_events == 0 ||
-                         (rule->n_events == 1 && strstr(rule->events[0], "Accessed") != NULL))) {
-        return request_fail(request, S3_ERR_INVALID_ARGUMENT,
-                            "A rule needs an Event, and reads have none.");
+    if (err == S3_OK && rule->n_events == 0) {
+        return request_fail(request, S3_ERR_INVALID_ARGUMENT, "A rule needs an Event.");
     }
     return err == S3_OK ? parse_arn(request, rule) : err;
 }
@@ -182,6 +181,22 @@ enum s3_err rules_enable(struct request *request, char **webhooks, size_t count)
                : request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
 }
 
+/* Masters of release 0.5.0 would ignore that event. */
+static enum s3_err check_release(struct request *request, const Gfs__NotificationRule *rule)
+{
+    uint32_t format = LIFECYCLE_FORMAT;
+    enum gfs_err err = GFS_OK;
+    for (size_t i = 0; err == GFS_OK && i < rule->n_events; i++) {
+        if (text_has_prefix(rule->events[i], "s3:LifecycleExpiration:")) {
+            err = gfs_metadata_format(request->gateway->fs, &format);
+        }
+    }
+    return format < LIFECYCLE_FORMAT
+               ? request_fail(request, S3_ERR_INVALID_ARGUMENT,
+                              "s3:LifecycleExpiration is supported after gfsctl upgrade finish.")
+               : request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+}
+
 static enum s3_err put_bucket_notification_configuration(struct request *request)
 {
     Gfs__NotificationRules rules;
@@ -189,6 +204,7 @@ static enum s3_err put_bucket_notification_configuration(struct request *request
     enum s3_err err = rules_parse(request, request->xml, &rules);
     for (size_t i = 0; err == S3_OK && i < rules.n_rules; i++) {
         webhooks[i] = rules.rules[i]->webhook;
+        err = check_release(request, rules.rules[i]);
     }
     if (err != S3_OK || rules.n_rules == 0) {
         return err != S3_OK ? err : bucket_put_text(request, BUCKET_NOTIFICATION, NULL);

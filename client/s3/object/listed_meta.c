@@ -29,12 +29,7 @@ static void write_headers(struct request *request, FILE *out, const struct field
         if (!isalpha((unsigned char)name[0]) || name[strspn(name, NAME_CHARACTERS)] != '\0') {
             continue;
         }
-        bool is_amz = name[0] == 'x';
-        for (char *at = name; is_amz && *at != '\0'; at++) {
-            if (at == name || at[-1] == '-') {
-                *at = (char)toupper((unsigned char)*at);
-            }
-        }
+        object_meta_capitalize(name);
         xml_text(out, name, headers->items[i].value);
     }
     xml_close(out, "UserMetadata");

@@ -1,5 +1,6 @@
 #include "object_meta.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "client/s3/bucket/s3_bucket.h"
@@ -10,6 +11,16 @@
 
 static const char KEPT[] = "cache-control content-disposition content-encoding content-language "
                            "content-type expires x-amz-website-redirect-location";
+
+void object_meta_capitalize(char *inout_name)
+{
+    bool is_amz = inout_name[0] == 'x';
+    for (char *at = inout_name; is_amz && *at != '\0'; at++) {
+        if (at == inout_name || at[-1] == '-') {
+            *at = (char)toupper((unsigned char)*at);
+        }
+    }
+}
 
 bool object_meta_keeps(const char *name)
 {

@@ -40,6 +40,8 @@ enum s3_err object_meta_from_fields(struct request *request, const struct fields
                                     struct object_meta *ret_meta) GFS_MUST_CHECK;
 /* Whether a header of this name, in lower case, is kept with an object. */
 bool object_meta_keeps(const char *name);
+/* Spells the name of such a header as MinIO does: X-Amz-Meta-Name, but content-type. */
+void object_meta_capitalize(char *inout_name);
 /* As S3 shows it: base64, and the number of parts if it is composite. */
 const char *object_meta_checksum(struct request *request, const struct object_meta *meta);
 const char *object_meta_checksum_scope(const struct object_meta *meta); /* its ChecksumType */

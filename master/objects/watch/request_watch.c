@@ -84,7 +84,7 @@ static bool read_page(struct op *op, const struct change_reader *reader, Gfs__Wa
         }
         count++;
         bytes += entry->len_bytes;
-        if (change_show(reader, event)) {
+        if (!event->is_expanded && change_show(reader, event)) {
             add_event(reply, event);
         }
     }

@@ -139,7 +139,7 @@ size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list)
             info->slot = slot;
             info->delivered = webhook->record->delivered;
             info->lost = webhook->record->lost;
-            info->backlog = watch->log.backlog[slot];
+            info->backlog = watch->log.backlog[slot] + webhook->record->n_trees;
             info->lag_s = next != NULL ? (uint64_t)(now_ms - next->at_ms) / 1000 : 0;
             info->is_served = webhook->claimed_until_ms > now_ms;
         }

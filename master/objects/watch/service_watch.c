@@ -92,6 +92,9 @@ static void observe(void *arg, enum ns_activity activity, const struct dentry *d
         ns_is_exempt(service_ns(arg), EXEMPT_VERSIONING) ? &rollback : &nobody;
     struct service_watch *watch = module_watch(arg);
     bool is_known = watch->actor_of != NULL && watch->actor_of == service_current_request(arg);
+    if (activity == NS_NAME_LEAVING) {
+        webhooks_note_leaving(&watch->webhooks, service_ns(arg), dentry);
+    }
     recorder_note(&watch->recorder, activity, dentry, changes, is_known ? &watch->actor : other);
 }
 
@@ -147,11 +150,12 @@ static void saving(struct service *service, struct changes *changes)
     struct service_watch *watch = module_watch(service);
     bool opens = !watch->log.is_open && ns_says_events(service_ns(service)) && watch->has_started &&
                  !service_is_outdated(service);
-    if (watch->recorder.notes != NULL || opens) {
+    if (watch->recorder.notes != NULL || watch->webhooks.has_strays || opens) {
         struct change_batch batch = service_watch_batch(service);
         batch.changes = changes;
         recorder_flush(&watch->recorder, &batch);
         change_log_open(&watch->log, &batch);
+        webhooks_flush(&watch->webhooks, &watch->log, service_ns(service), &batch);
     }
 }
 
@@ -171,6 +175,7 @@ static void maintain(struct service *service)
     change_log_open(&watch->log, &batch);
     recorder_flush(&watch->recorder, &batch);
     recorder_expire(&watch->recorder, &batch);
+    webhooks_expand(&watch->webhooks, &watch->log, service_ns(service), &batch);
     change_log_trim(&watch->log, &batch, options->watch_keep_s * 1000, options->watch_memory, lost);
     for (uint32_t slot = 0; slot < WEBHOOKS_MAX; slot++) {
         struct webhook *webhook = &watch->webhooks.slots[slot];

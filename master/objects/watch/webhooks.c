@@ -1,6 +1,7 @@
 #include "webhooks.h"
 
 #include "common/pack/pack.h"
+#include "master/fs/inodes/internal.h"
 #include "store.pb-c.h"
 
 #define KEY_BYTES 2U
@@ -10,13 +11,15 @@ void webhooks_release(struct webhooks *webhooks)
     for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
          webhook++) {
         gfs__webhook__free_unpacked(webhook->record, NULL);
+        tree_strays_release(&webhook->strays);
     }
 }
 
 enum gfs_err webhooks_load(struct webhooks *webhooks, const struct change *record)
 {
     Gfs__Webhook *stored = gfs__webhook__unpack(NULL, record->value_bytes, record->value);
-    if (stored == NULL || stored->slot >= WEBHOOKS_MAX || stored->slot != record->key[1]) {
+    if (stored == NULL || stored->slot >= WEBHOOKS_MAX || stored->slot != record->key[1] ||
+        !webhook_trees_are_valid(stored)) {
         gfs__webhook__free_unpacked(stored, NULL);
         return GFS_ERR_CORRUPT;
     }
@@ -83,12 +86,12 @@ enum gfs_err webhooks_add(struct webhooks *webhooks, const struct change_log *lo
     record.url = wanted->url;
     record.ca = wanted->ca;
     record.token = wanted->token;
-    const struct webhook added = {.record = (Gfs__Webhook *)pack_copy(&record.base),
-                                  .claimed_until_ms = webhook->claimed_until_ms};
+    const struct webhook added = {.record = (Gfs__Webhook *)pack_copy(&record.base)};
     enum gfs_err err = added.record != NULL ? webhook_save(&added, changes) : GFS_ERR_NO_MEMORY;
     gfs__webhook__free_unpacked(err == GFS_OK ? webhook->record : added.record, NULL);
     if (err == GFS_OK) {
-        *webhook = added;
+        webhook->record = added.record;
+        webhook->error[0] = '\0';
     }
     return err;
 }
@@ -106,6 +109,7 @@ enum gfs_err webhook_remove(struct webhook *webhook, struct change_log *log,
     }
     changes_delete(changes, key, KEY_BYTES);
     gfs__webhook__free_unpacked(webhook->record, NULL);
+    tree_strays_release(&webhook->strays);
     *webhook = (struct webhook){0};
     return GFS_OK;
 }
@@ -121,63 +125,60 @@ size_t webhook_bucket_bytes(const struct webhook *webhook, const char *path)
                : 0;
 }
 
+Gfs__NotificationRules *webhooks_rules_of(const struct namespace *ns, const struct inode *bucket)
+{
+    static const struct ns_bytes name = {(const uint8_t *)BUCKET_NOTIFICATION_XATTR,
+                                         sizeof(BUCKET_NOTIFICATION_XATTR) - 1};
+    struct ns_bytes value;
+    return ns_file_format(bucket) == NS_FORMAT_DIR &&
+                   xattr_list_find(ns_rare(ns, bucket)->xattrs, name, &value) &&
+                   value.len_bytes <= NOTIFICATION_RULES_MAX_BYTES
+               ? gfs__notification_rules__unpack(NULL, value.len_bytes, value.data)
+               : NULL;
+}
+
+/* Sets the rules and the owner. A bucket that has itself left is no longer at the event's path. */
+static void load_bucket(const struct namespace *ns, Gfs__WebhookTree *inout_tree)
+{
+    const Gfs__ChangeEvent *event = inout_tree->event;
+    struct inode *bucket = NULL;
+    struct inode_attr attr;
+    bool is_bucket = event->path[inout_tree->bucket_bytes] == '\0';
+    if (is_bucket) {
+        bucket = inode_find(ns, event->inode);
+    } else if (ns_lookup(ns, event->path, inout_tree->bucket_bytes, &bucket) != GFS_OK) {
+        return;
+    }
+    if (bucket != NULL) {
+        ns_attr(ns, bucket, &attr);
+        inout_tree->owner = attr.uid;
+        inout_tree->rules = webhooks_rules_of(ns, bucket);
+    }
+}
+
+/* Without memory, the next save has the change. */
+static void save_if_possible(const struct webhook *webhook, const struct change_batch *batch)
+{
+    enum gfs_err ignored = webhook_save(webhook, batch->changes);
+    (void)ignored;
+}
+
 struct matches {
     size_t count;
     Gfs__ChangeTarget targets[WEBHOOKS_MAX], *list[WEBHOOKS_MAX];
     char ids[WEBHOOKS_MAX][NOTIFICATION_ID_MAX_BYTES + 1];
 };
 
-/* NULL: it has none, or its owner could not list the name. */
-static Gfs__NotificationRules *rules_for(const struct namespace *ns, const Gfs__ChangeEvent *event,
-                                         size_t bucket_bytes, uint32_t *ret_owner)
-{
-    static const struct ns_bytes name = {(const uint8_t *)BUCKET_NOTIFICATION_XATTR,
-                                         sizeof(BUCKET_NOTIFICATION_XATTR) - 1};
-    struct inode *bucket = NULL;
-    struct ns_bytes value;
-    struct inode_attr attr;
-    if (ns_lookup(ns, event->path, bucket_bytes, &bucket) != GFS_OK ||
-        !xattr_list_find(ns_rare(ns, bucket)->xattrs, name, &value) ||
-        value.len_bytes > NOTIFICATION_RULES_MAX_BYTES) {
-        return NULL;
-    }
-    ns_attr(ns, bucket, &attr);
-    const struct auth_ids owner = {.has_uid = true,
-                                   .uid = attr.uid,
-                                   .gid_count = 1,
-                                   .gids = {attr.gid}};
-    Gfs__ChangeEvent inside = *event; /* the owner may reach the bucket through another group */
-    for (; inside.n_restrictions > 0 && inside.restrictions[0]->path_bytes < bucket_bytes;
-         inside.n_restrictions--) {
-        inside.restrictions++;
-    }
-    *ret_owner = attr.uid;
-    return change_was_visible(&inside, &(struct ns_user){&owner}, bucket_bytes)
-               ? gfs__notification_rules__unpack(NULL, value.len_bytes, value.data)
-               : NULL;
-}
-
-static const Gfs__NotificationRule *find_rule(const Gfs__NotificationRules *rules,
-                                              const char *webhook,
-                                              const struct notification *notification)
-{
-    for (size_t i = 0; rules != NULL && i < rules->n_rules && i < NOTIFICATION_RULES_MAX; i++) {
-        if (strcmp(rules->rules[i]->webhook, webhook) == 0 &&
-            notification_matches(rules->rules[i], notification)) {
-            return rules->rules[i];
-        }
-    }
-    return NULL;
-}
-
 void webhooks_append(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
                      const struct change_batch *batch, Gfs__ChangeEvent event)
 {
     struct matches found;
     struct notification notification;
-    Gfs__NotificationRules *rules = NULL;
-    size_t loaded_bytes = 0;
-    uint32_t owner = 0;
+    Gfs__ChangeEvent top = event;
+    Gfs__WebhookTree tree = GFS__WEBHOOK_TREE__INIT;
+    tree.event = &top;
+    tree.next_inode = ns_inode_next(ns);
+    top.n_restrictions = 0;
     found.count = 0;
     for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
          webhook++) {
@@ -186,28 +187,78 @@ void webhooks_append(struct webhooks *webhooks, struct change_log *log, const st
         if (bucket_bytes == 0) {
             continue;
         }
-        if (bucket_bytes != loaded_bytes) {
-            gfs__notification_rules__free_unpacked(rules, NULL);
-            rules = notification_of(&event, bucket_bytes, &notification)
-                        ? rules_for(ns, &event, bucket_bytes, &owner)
-                        : NULL;
-            loaded_bytes = bucket_bytes;
+        if (bucket_bytes != tree.bucket_bytes) {
+            gfs__notification_rules__free_unpacked(tree.rules, NULL);
+            tree.rules = NULL;
+            tree.bucket_bytes = (uint32_t)bucket_bytes;
+            /* The events of a departed bucket's files have found no rules. */
+            top.is_incomplete = event.is_incomplete || (event.path[bucket_bytes] == '\0' &&
+                                                        notification_is_departure(&event));
+            if (notification_of(&top, bucket_bytes, &notification)) {
+                load_bucket(ns, &tree);
+            }
         }
-        const Gfs__NotificationRule *rule = find_rule(rules, webhook->record->name, &notification);
-        if (rule != NULL) {
-            Gfs__ChangeTarget *target = found.list[found.count] = &found.targets[found.count];
-            gfs__change_target__init(target);
-            COPY_TEXT(found.ids[found.count], rule->id);
-            target->rule = found.ids[found.count++];
-            target->slot = webhook->record->slot;
-            target->is_minio = notification_is_minio(rule);
-            target->owner = owner;
+        Gfs__ChangeTarget *target = found.list[found.count] = &found.targets[found.count];
+        gfs__change_target__init(target);
+        if (!notification_match(tree.rules, webhook->record->name, &notification, target)) {
+            continue;
         }
+        if (top.is_incomplete && event.kind != GFS__CHANGE_KIND__CHANGE_MODIFIED) {
+            webhook_trees_add(&(struct tree_step){webhook->record, log, ns, batch}, &tree);
+            save_if_possible(webhook, batch);
+            continue;
+        }
+        COPY_TEXT(found.ids[found.count], target->rule);
+        target->rule = found.ids[found.count++];
+        target->slot = webhook->record->slot;
+        target->owner = tree.owner;
     }
-    gfs__notification_rules__free_unpacked(rules, NULL);
+    gfs__notification_rules__free_unpacked(tree.rules, NULL);
     event.targets = found.list;
     event.n_targets = found.count;
     change_log_append(log, batch, event);
+}
+
+/* ---- trees ---- */
+
+void webhooks_note_leaving(struct webhooks *webhooks, const struct namespace *ns,
+                           const struct dentry *dentry)
+{
+    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
+         webhook++) {
+        if (webhook->record != NULL && webhook->record->n_trees > 0) {
+            webhook_trees_note(webhook->record, ns, dentry, &webhook->strays);
+            webhooks->has_strays |= webhook->strays.count > 0;
+        }
+    }
+}
+
+void webhooks_flush(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
+                    const struct change_batch *batch)
+{
+    for (uint32_t slot = 0; webhooks->has_strays && slot < WEBHOOKS_MAX; slot++) {
+        struct webhook *webhook = &webhooks->slots[slot];
+        if (webhook->strays.count > 0) {
+            webhook_trees_flush(&(struct tree_step){webhook->record, log, ns, batch},
+                                &webhook->strays);
+            save_if_possible(webhook, batch);
+        }
+    }
+    webhooks->has_strays = false;
+}
+
+void webhooks_expand(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
+                     const struct change_batch *batch)
+{
+    for (uint32_t count = 0; count < WEBHOOKS_MAX; count++) {
+        webhooks->expanded = (webhooks->expanded + 1) % WEBHOOKS_MAX;
+        struct webhook *webhook = &webhooks->slots[webhooks->expanded];
+        if (webhook->record != NULL && webhook->record->n_trees > 0 &&
+            webhook_trees_expand(&(struct tree_step){webhook->record, log, ns, batch})) {
+            save_if_possible(webhook, batch);
+            return;
+        }
+    }
 }
 
 /* ---- delivery ---- */

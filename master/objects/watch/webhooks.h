@@ -2,13 +2,13 @@
  * webhooks: which events each webhook is to get, and which gateway delivers them. Layer 5.
  *
  * The rules of a bucket are applied when an event is made, so later changes of the rules, or the
- * bucket's removal, neither lose nor add a notification.
+ * bucket's removal, neither lose nor add a notification. A rule was authorized when it was set, and
+ * covers all objects of its bucket.
  */
 #ifndef MASTER_WEBHOOKS_H
 #define MASTER_WEBHOOKS_H
 
-#include "change_log.h"
-#include "change_place.h"
+#include "webhook_trees.h"
 
 #define WEBHOOK_ERROR_BYTES 200U
 
@@ -16,11 +16,14 @@ struct webhook {
     Gfs__Webhook *record; /* NULL: the slot is free */
     int64_t claimed_until_ms;
     char error[WEBHOOK_ERROR_BYTES];
+    struct tree_strays strays;
 };
 
 /* Zeroed: there are none. */
 struct webhooks {
     struct webhook slots[WEBHOOKS_MAX];
+    uint32_t expanded; /* the slot that had the last turn */
+    bool has_strays;
 };
 
 void webhooks_release(struct webhooks *webhooks);
@@ -38,9 +41,18 @@ enum gfs_err webhook_save(const struct webhook *webhook, struct changes *changes
 /* The length of the path of the bucket that has this path; 0: it is in none of the webhook's. */
 size_t webhook_bucket_bytes(const struct webhook *webhook, const char *path);
 
+/* The caller frees them. NULL: the directory has none. */
+Gfs__NotificationRules *webhooks_rules_of(const struct namespace *ns, const struct inode *bucket);
 /* Appends the event to the log, with the webhooks that are to get it. */
 void webhooks_append(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
                      const struct change_batch *batch, Gfs__ChangeEvent event);
+/* See webhook_trees.h. Notes are flushed into the journal entry of their change. */
+void webhooks_note_leaving(struct webhooks *webhooks, const struct namespace *ns,
+                           const struct dentry *dentry);
+void webhooks_flush(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
+                    const struct change_batch *batch);
+void webhooks_expand(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
+                     const struct change_batch *batch);
 /* The first event that the webhook has yet to get, up to `last`; NULL: there is none. */
 struct change_entry *webhook_next(struct webhook *webhook, const struct change_log *log,
                                   uint64_t last);
