@@ -8,10 +8,12 @@
 #include <string.h>
 
 #include "common/base/base.h"
+#include "common/loop/loop.h"
 
 #define LIBRARY       "libcurl.so.4"
 #define URL_MAX_BYTES 2048U
 #define CA_MAX_BYTES  (16U << 10)
+#define BODY_WAIT_US  200000U
 #define FUNCTIONS(X) \
     X(global_init)   \
     X(easy_init)     \
@@ -86,10 +88,29 @@ static size_t collect(const char *data, size_t size, size_t count, void *arg)
     return size * count;
 }
 
-static int is_cancelled(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
-                        curl_off_t sent)
+struct progress {
+    struct fetch *fetch;
+    const struct fetch_request *request;
+    uint64_t answered_us; /* 0: there is no final status yet */
+};
+
+static bool has_status(struct fetch *fetch)
 {
-    return atomic_load((atomic_bool *)arg);
+    return curl.easy_getinfo(fetch->handle, CURLINFO_RESPONSE_CODE, &fetch->status) == CURLE_OK &&
+           fetch->status >= 200;
+}
+
+/* A body that is ignored gets a moment to arrive, because giving up closes the connection. */
+static int gives_up(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                    curl_off_t sent)
+{
+    struct progress *progress = arg;
+    const struct fetch_request *request = progress->request;
+    if (request->ignores_body && progress->answered_us == 0 && has_status(progress->fetch)) {
+        progress->answered_us = clock_now_us();
+    }
+    return (request->cancels != NULL && atomic_load(request->cancels)) ||
+           (progress->answered_us != 0 && clock_now_us() - progress->answered_us > BODY_WAIT_US);
 }
 
 static char *encode_form(const char *const *form)
@@ -116,6 +137,8 @@ static CURLcode perform(struct fetch *fetch, const struct fetch_request *request
                         struct curl_slist *headers)
 {
     struct curl_blob ca = {(void *)request->ca, strlen(request->ca), CURL_BLOB_COPY};
+    struct progress progress = {.fetch = fetch, .request = request};
+    long sent_bytes = 0;
     CURLcode code = CURLE_OK;
 #define SET(option, value) \
     (code = code == CURLE_OK ? curl.easy_setopt(fetch->handle, CURLOPT_##option, value) : code)
@@ -129,9 +152,9 @@ static CURLcode perform(struct fetch *fetch, const struct fetch_request *request
     SET(ERRORBUFFER, fetch->error);
     SET(WRITEFUNCTION, collect);
     SET(WRITEDATA, fetch);
-    SET(XFERINFOFUNCTION, is_cancelled);
-    SET(XFERINFODATA, request->cancels);
-    SET(NOPROGRESS, (long)(request->cancels == NULL));
+    SET(XFERINFOFUNCTION, gives_up);
+    SET(XFERINFODATA, &progress);
+    SET(NOPROGRESS, 0L);
     if (request->proxy != NULL && request->proxy[0] != '\0') {
         SET(PROXY, strcmp(request->proxy, ACCOUNT_NO_PROXY) == 0 ? "" : request->proxy);
         SET(NOPROXY, "");
@@ -154,9 +177,14 @@ static CURLcode perform(struct fetch *fetch, const struct fetch_request *request
         SET(POSTFIELDS, body);
     }
     code = code == CURLE_OK ? curl.easy_perform(fetch->handle) : code;
-    return code == CURLE_OK
-               ? curl.easy_getinfo(fetch->handle, CURLINFO_RESPONSE_CODE, &fetch->status)
-               : code;
+    fetch->has_connected =
+        curl.easy_getinfo(fetch->handle, CURLINFO_REQUEST_SIZE, &sent_bytes) == CURLE_OK &&
+        sent_bytes > 0;
+    if ((code == CURLE_OK || request->ignores_body) && has_status(fetch)) {
+        return CURLE_OK;
+    }
+    fetch->status = 0;
+    return code;
 }
 
 bool fetch_send(struct fetch *fetch, const struct fetch_request *request)

@@ -29,6 +29,7 @@ struct fetch_request {
     const char *json;
     const char *const *form;    /* names and values, up to a NULL */
     const atomic_bool *cancels; /* may be NULL */
+    bool ignores_body;          /* the status counts even if the body is slow or broken */
 };
 
 /* Zero it. It keeps its connection, and belongs to one thread at a time. */
@@ -36,7 +37,8 @@ struct fetch {
     void *handle;
     /* Of the last request. */
     long status; /* 0: there was no response */
-    char *body;  /* with a NUL; cut at FETCH_BODY_MAX_BYTES; NULL: empty */
+    bool has_connected;
+    char *body; /* with a NUL; cut at FETCH_BODY_MAX_BYTES; NULL: empty */
     size_t len_bytes;
     char error[FETCH_ERROR_BYTES];
 };

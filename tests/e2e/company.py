@@ -73,14 +73,15 @@ class Server(http.server.ThreadingHTTPServer):
 
 class Receiver(Server):
     def __init__(self, *args):
-        self.messages, self.requests = [], []
+        self.messages, self.notices, self.requests = [], [], []
         super().__init__(*args)
 
     def answer(self, request, body):
         status = self.status
         self.requests.append((request.path, request.headers.get("Authorization")))
         if status == 200 and body:
-            self.messages.append(json.loads(body))
+            message = json.loads(body)
+            (self.messages if message.get("Records") else self.notices).append(message)
         return status, None
 
     def take(self, count):

@@ -33,7 +33,7 @@ NEW_COMMANDS = [("policy", "set", "--force", "/docs/empty", "code=2+1"),
                 ("s3", "key", "add", "bob", "--read-only")]
 FORMAT_4_COMMANDS = [("policy", "set", "/docs", "snapshots=1h"), ("snapshots", "create", "/"),
                      ("policy", "set", "/docs", "events=on"),
-                     ("webhook", "add", "hook", "http://hook.invalid"),
+                     ("webhook", "add", "hook", "http://127.0.0.1:1"),
                      ("s3", "key", "add", "app", "--uid", "2000", "--expires", "1d")]
 
 

@@ -576,7 +576,7 @@ def test_the_commands_that_status_advises_run(add):
         echo passphrase >pass; gfsctl mirror --archive --passphrase-file pass gfs:/ ARCHIVE
         gfsctl security init ca name; gfsctl security issue ca --role master one""")
     token = node.run("gfsctl token create ann").strip()
-    node.run("gfsctl s3 key add ann; gfsctl webhook add hook http://hook.invalid")
+    node.run("gfsctl s3 key add ann; gfsctl webhook add hook http://127.0.0.1:1")
     operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca",
                 "s3 key rm": "ann", "webhook clear": "hook"}
     advised -= {"join", "join --install TOKEN", "masters add", "forget"}

@@ -3,7 +3,9 @@
 import contextlib
 import json
 import os
+import socket
 import subprocess
+import threading
 
 import pytest
 
@@ -162,6 +164,78 @@ def test_a_renamed_or_removed_bucket_reports_its_objects(site, hook, is_large):
 
 # ---- delivery ----
 
+def test_add_reports_the_answer_to_a_test_event(site, hook):
+    assert (hook.added.code, hook.added.err) == (0, "test event: HTTP status 200\n")
+    assert [one["Event"] for one in hook.notices] == ["s3:TestEvent"]
+    hook.status = 404
+    assert site.json("webhook", "add", hook.name, hook.url)["test"] == "HTTP status 404"
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        assert "connect" in site.json("webhook", "add", hook.name, url)["test"]
+
+
+class Endless(Hook):
+    """Answers 200, and never ends the body."""
+
+    done = threading.Event()
+
+    def answer(self, request, body):
+        super().answer(request, body)
+        request.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+        self.done.wait()
+        raise ConnectionAbortedError
+
+    def handle_error(self, *_):
+        pass
+
+
+def test_the_status_alone_accepts_an_event(site):
+    with subscribed(site, Endless) as hook:
+        try:
+            hook.put("k", Body=b"1")
+            hook.put("k", Body=b"22")
+            wait_until(lambda: len(hook.messages) >= 2, "two requests", 30)
+            assert [one["Records"][0]["s3"]["object"]["size"] for one in hook.messages] == [1, 2]
+        finally:
+            hook.done.set()
+
+
+class Choosy(Hook):
+    """Refuses the gateway of the default region."""
+
+    def answer(self, request, body):
+        return (403, None) if b"us-east-1" in body else super().answer(request, body)
+
+
+def test_another_gateway_takes_over_from_one_that_keeps_failing(site):
+    with subscribed(site, Choosy) as hook, extra_gateway(site, "--region", "other"):
+        hook.put("k")
+        assert brief(hook.take(1)) == ["ObjectCreated:Put k"]
+
+
+def test_a_refused_event_is_named_and_keeps_its_age(site, hook):
+    hook.status = 400
+    hook.put("odd")
+    wait_until(lambda: hook.info()["lag_s"] >= 3, "it has waited")
+    assert f"{hook.top}/odd" in site.ok("webhook", "ls").text
+    before = hook.info()["lag_s"]
+    site.fail_over()
+    assert hook.info()["lag_s"] >= before
+    assert f"{hook.top}/odd" in site.ctl("webhook", "skip", hook.name).err
+    assert (hook.info()["skipped"], hook.info()["oldest"]) == (f"{hook.top}/odd", "")
+
+
+def test_a_receiver_is_told_of_lost_events(site, hook):
+    hook.status = 503
+    site.ok("set", "watch_memory", "64K")
+    site.ok("touch", *(f"{hook.top}/{number:0200}" for number in range(400)))
+    wait_until(lambda: hook.info()["lost"] > 0, "events are lost")
+    site.ok("unset", "watch_memory")
+    hook.status = 200
+    wait_until(lambda: hook.notices[-1]["Event"] == "gfs:EventsLost", "it is told", 60)
+
+
 def test_a_listener_is_told_when_its_gateway_stops(site, hook):
     with extra_gateway(site) as gateway, listening(gateway, site.owner_key, hook.bucket) as lines:
         gateway.proc.terminate()
@@ -209,7 +283,7 @@ def test_events_for_minio_have_the_metadata_that_their_reader_may_see(site, hook
             site.gateway, key, hook.bucket) as lister:
         hook.put("k", ContentType="text/x", Metadata={"mm-source": "a"})
         told, listed = [json.loads(next(lines))["Records"][0] for lines in (owner, lister)]
-    for record in [told]:
+    for record in told, *hook.take(1):
         assert record["s3"]["object"]["contentType"] == "text/x"
         assert record["s3"]["object"]["userMetadata"] == {"content-type": "text/x",
                                                           "X-Amz-Meta-Mm-Source": "a"}

@@ -8,6 +8,9 @@
 #include "common/process/process.h"
 #include "watch.h"
 
+#define TEST_POLL_US 100000U
+#define CLAIM_POLLS  50U /* an idle gateway asks for work every 2 s */
+
 static enum ctl_exit change(const struct ctl *ctl, Gfs__WebhookAction action,
                             Gfs__Webhook *settings)
 {
@@ -21,6 +24,49 @@ static enum ctl_exit change(const struct ctl *ctl, Gfs__WebhookAction action,
     return ca_report(ctl, newer_ask(ctl->fs, GFS_MSG_WEBHOOK_CHANGE, &msg.base, "webhooks", NULL));
 }
 
+/* The webhook that the command names, or an empty one. The caller frees *inout_reply. */
+static const Gfs__Webhook *look_up(const struct ctl *ctl, Gfs__WebhooksReply **inout_reply)
+{
+    static const Gfs__Webhook none = GFS__WEBHOOK__INIT;
+    const Gfs__WebhooksRequest msg = GFS__WEBHOOKS_REQUEST__INIT;
+    gfs__webhooks_reply__free_unpacked(*inout_reply, NULL);
+    *inout_reply = NULL;
+    enum gfs_err err = newer_ask(ctl->fs, GFS_MSG_WEBHOOKS, &msg.base, "webhooks", inout_reply);
+    for (size_t i = 0; err == GFS_OK && i < (*inout_reply)->n_webhooks; i++) {
+        if (strcmp((*inout_reply)->webhooks[i]->name, ctl->args[1]) == 0) {
+            return (*inout_reply)->webhooks[i];
+        }
+    }
+    return &none;
+}
+
+/* A gateway sends the test event. A receiver that is down is no error: it may be started later. */
+static void report_added(const struct ctl *ctl)
+{
+    Gfs__WebhooksReply *reply = NULL;
+    const Gfs__Webhook *webhook = look_up(ctl, &reply);
+    for (uint32_t polls = 0;
+         webhook->is_testing && (webhook->is_served || polls < CLAIM_POLLS) && !ctl_is_over(ctl);
+         polls++) {
+        clock_sleep_us(TEST_POLL_US);
+        webhook = look_up(ctl, &reply);
+    }
+    const char *answer =
+        webhook->test_answer[0] != '\0' ? webhook->test_answer : "no gateway has sent it";
+    char *arn = ctl_format("arn:gfs:sqs::%s:webhook", ctl->args[1]);
+    if (ctl->json) {
+        cJSON *object = out_object();
+        out_add_text(object, "arn", arn);
+        out_add_text(object, "test", answer);
+        out_json(object);
+    } else {
+        printf("%s\n", arn);
+        (void)fprintf(stderr, "test event: %s\n", OUT_SAFE(answer));
+    }
+    free(arn);
+    gfs__webhooks_reply__free_unpacked(reply, NULL);
+}
+
 static enum ctl_exit add(const struct ctl *ctl, int action)
 {
     Gfs__Webhook settings = GFS__WEBHOOK__INIT;
@@ -32,8 +78,7 @@ static enum ctl_exit add(const struct ctl *ctl, int action)
     enum ctl_exit result =
         token != NULL && settings.ca != NULL ? change(ctl, action, &settings) : CTL_FAILED;
     if (result == CTL_OK) {
-        printf(ctl->json ? "{\"arn\":\"arn:gfs:sqs::%s:webhook\"}\n" : "arn:gfs:sqs::%s:webhook\n",
-               ctl->args[1]);
+        report_added(ctl);
     }
     free(token);
     free(settings.ca);
@@ -43,7 +88,21 @@ static enum ctl_exit add(const struct ctl *ctl, int action)
 
 static enum ctl_exit act(const struct ctl *ctl, int action)
 {
-    return change(ctl, action, NULL);
+    Gfs__WebhooksReply *reply = NULL;
+    uint64_t backlog =
+        action == GFS__WEBHOOK_ACTION__WEBHOOK_REMOVE ? look_up(ctl, &reply)->backlog : 0;
+    enum ctl_exit result = change(ctl, action, NULL);
+    if (result == CTL_OK && backlog > 0) {
+        (void)fprintf(stderr, "waiting events dropped: %" PRIu64 "\n", backlog);
+    }
+    const char *skipped = result == CTL_OK && action == GFS__WEBHOOK_ACTION__WEBHOOK_SKIP
+                              ? look_up(ctl, &reply)->skipped
+                              : "";
+    if (skipped[0] != '\0') {
+        (void)fprintf(stderr, "dropped the event of %s\n", OUT_SAFE(skipped));
+    }
+    gfs__webhooks_reply__free_unpacked(reply, NULL);
+    return result;
 }
 
 static void print_webhook(struct rows *rows, const Gfs__Webhook *webhook)
@@ -58,6 +117,9 @@ static void print_webhook(struct rows *rows, const Gfs__Webhook *webhook)
                OUT_SAFE(webhook->name), webhook->delivered, webhook->backlog, webhook->lost,
                HEALTH_SPAN((int64_t)webhook->lag_s), OUT_SAFE(webhook->url), *state ? "; " : "",
                OUT_SAFE(state));
+        if (*state != '\0' && webhook->oldest[0] != '\0') {
+            printf("  oldest waiting event: %s\n", OUT_SAFE(webhook->oldest));
+        }
         return;
     }
     cJSON *object = out_object();
@@ -69,6 +131,8 @@ static void print_webhook(struct rows *rows, const Gfs__Webhook *webhook)
     out_add_u64(object, "lost", webhook->lost);
     out_add_u64(object, "lag_s", webhook->lag_s);
     out_add_text(object, "error", state);
+    out_add_text(object, "oldest", webhook->oldest);
+    out_add_text(object, "skipped", webhook->skipped);
     out_list_add(&rows->list, object);
 }
 
@@ -96,13 +160,15 @@ static const struct ctl_action ACTIONS[] = {
 
 CTL_ACTIONS_DEFINE(webhook, ACTIONS)
 
-COMMAND("webhook", "[ls|add|rm|skip|clear] [NAME] [URL]",
-        "manage the receivers of S3 notifications",
-        "add defines a URL, and prints the ARN for the notification rules of buckets. Repeating it "
-        "replaces the settings, and keeps the backlog. ls shows the backlog and the last error. "
-        "skip drops the oldest waiting event, for a receiver that refuses it. clear resets the "
-        "count of lost events. Only administrators may use this command.",
-        "gfsctl webhook add thumbnails http://127.0.0.1:8000/hook\n"
-        "gfsctl webhook ls",
-        (CTL_WITH(TOKEN_FILE), CTL_WITH(CA_FILE), CTL_WITH(ROOT)), 0, 3, webhook_check, webhook_run,
-        FOLLOW, 2);
+COMMAND(
+    "webhook", "[ls|add|rm|skip|clear] [NAME] [URL]", "manage the receivers of S3 notifications",
+    "add defines a URL, and prints the ARN for the notification rules of buckets. A gateway "
+    "sends a test event, whose answer is reported but does not affect the exit status. "
+    "Repeating add replaces the settings, and keeps the backlog. ls shows the backlog, the last "
+    "error and the event that waits. skip drops and names that event, for a receiver that "
+    "refuses it. clear resets the count of lost events. Only administrators may use this "
+    "command.",
+    "gfsctl webhook add thumbnails http://127.0.0.1:8000/hook\n"
+    "gfsctl webhook ls",
+    (CTL_WITH(TOKEN_FILE), CTL_WITH(CA_FILE), CTL_WITH(ROOT)), 0, 3, webhook_check, webhook_run,
+    FOLLOW, 2);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/lib/admin/admin.h"
+#include "client/s3/bucket/s3_bucket.h"
 #include "common/fetch/fetch.h"
 #include "common/process/process.h"
 #include "record.h"
@@ -12,6 +13,7 @@
 #define CLAIM_POLL_MS  2000U
 #define EVENT_POLL_MS  100U
 #define BACKOFF_MAX_MS 10000U /* less than a claim lasts */
+#define GIVE_WAY_MS    3000U  /* of failures, after which another gateway may try */
 #define PAGE_MS        3000U  /* after which no further request begins */
 
 _Static_assert(PAGE_MS + FETCH_TIMEOUT_MS < WEBHOOK_CLAIM_MS, "requests end before the claim does");
@@ -28,7 +30,8 @@ struct worker {
     struct delivery *delivery;
     Gfs__WebhookPullRequest pull;
     Gfs__WebhookPullReply *page;
-    uint64_t until_ms;
+    uint64_t until_ms, failing_since_ms, next_loss_notice_ms;
+    struct fetch notice;
     char *authorization;
     char error[FETCH_ERROR_BYTES];
     struct sender senders[SENDERS];
@@ -82,42 +85,86 @@ static struct sender *sender_of(struct worker *worker, const Gfs__ChangeEvent *e
     return NULL;
 }
 
-static bool post(struct sender *sender, const Gfs__ChangeEvent *event,
-                 const struct message *message)
+static bool post(const struct worker *worker, struct fetch *fetch, const char *json)
+{
+    const struct fetch_request request = {.url = worker->page->webhook->url,
+                                          .ca = worker->page->webhook->ca,
+                                          .authorization = worker->authorization,
+                                          .json = json,
+                                          .cancels = &worker->delivery->is_stopping,
+                                          .ignores_body = true};
+    return fetch_send(fetch, &request);
+}
+
+/* As the bucket's owner. It fails only in an outage. */
+static enum s3_err find_headers(struct request *request, const Gfs__ChangeEvent *event,
+                                const struct message *message, const struct fields **ret_headers)
+{
+    const char *name = (const char *)memrchr(event->path, '/', message->bucket_bytes) + 1;
+    request->principal.caller.uid = message->target->owner;
+    request->action = IAM_LIST_BUCKET; /* the file's permissions decide */
+    request->bucket_name =
+        request_printf(request, "%.*s", (int)(event->path + message->bucket_bytes - name), name);
+    enum s3_err err = bucket_find(request, request->bucket_name, &request->bucket);
+    if (err != S3_OK) {
+        return s3_err_info(err)->status == 503 ? err : S3_OK;
+    }
+    request->principal.caller.gid = request->bucket->sharing.gid;
+    return record_find_headers(request, event, &message->notification, ret_headers);
+}
+
+/* False: it was not accepted, or there was no time to send it. */
+static bool post_event(struct sender *sender, const Gfs__ChangeEvent *event,
+                       const struct message *message)
 {
     const struct worker *worker = sender->worker;
+    const struct fields *headers = NULL;
+    struct request request;
     char *json = NULL;
     size_t len_bytes = 0;
     FILE *out = open_memstream(&json, &len_bytes);
     if (out == NULL) {
         return false;
     }
-    record_write(out, worker->delivery->gateway->options.region, event, message->bucket_bytes,
-                 &message->notification, message->target, NULL);
-    bool is_written = ferror(out) == 0;
-    is_written &= fclose(out) == 0;
-    const struct fetch_request request = {.url = worker->page->webhook->url,
-                                          .ca = worker->page->webhook->ca,
-                                          .authorization = worker->authorization,
-                                          .json = json,
-                                          .cancels = &worker->delivery->is_stopping};
-    bool is_done = is_written && fetch_send(&sender->fetch, &request);
+    request_init(&request, worker->delivery->gateway);
+    if (message->target->is_minio && !message->notification.is_removal &&
+        find_headers(&request, event, message, &headers) != S3_OK) {
+        sender->has_failed = true;
+        COPY_TEXT(sender->fetch.error, "the master is too busy to look the object up");
+    }
+    record_write(out, request.gateway->options.region, event, message->bucket_bytes,
+                 &message->notification, message->target, headers);
+    request_release(&request);
+    bool is_ready = !sender->has_failed && ferror(out) == 0;
+    is_ready &= fclose(out) == 0 && clock_now_us() / 1000 < worker->until_ms;
+    sender->has_failed |= is_ready && !post(worker, &sender->fetch, json);
     free(json);
-    return is_done;
+    return is_ready && !sender->has_failed;
+}
+
+/* A message that is about no object, in the form of AWS's test event. `more` is JSON. */
+static void post_notice(struct worker *worker, const char *name, const char *more)
+{
+    char date[TEXT_DATE_BYTES], json[256];
+    text_iso_date(clock_wall_ms(), date);
+    (void)snprintf(json, sizeof(json),
+                   "{\"Service\":\"Amazon S3\",\"Event\":\"%s\",\"Time\":\"%s\",%s}\n", name, date,
+                   more);
+    (void)post(worker, &worker->notice, json);
 }
 
 static void *send_events(void *arg)
 {
     struct sender *sender = arg;
     struct worker *worker = sender->worker;
-    for (size_t i = 0; i < worker->page->n_events && !sender->has_failed &&
-                       clock_now_us() / 1000 < worker->until_ms;
-         i++) {
+    for (size_t i = 0; i < worker->page->n_events; i++) {
         const Gfs__ChangeEvent *event = worker->page->events[i];
         struct message message;
         if (event->number > sender->delivered && sender_of(worker, event, &message) == sender) {
-            sender->has_failed = !post(sender, event, &message);
-            sender->delivered = sender->has_failed ? sender->delivered : event->number;
+            if (!post_event(sender, event, &message)) {
+                break;
+            }
+            sender->delivered = event->number;
         }
     }
     return NULL;
@@ -139,17 +186,27 @@ static bool review(struct worker *worker)
     return has_work;
 }
 
+/* A successor would repeat what was accepted after the cursor. That is the lesser evil only if the
+ * receiver is out of reach. */
+static bool gives_way(struct worker *worker, const struct sender *failed)
+{
+    uint64_t now_ms = clock_now_us() / 1000;
+    bool would_repeat = false;
+    if (failed == NULL || worker->error[0] == '\0') {
+        worker->failing_since_ms = now_ms;
+        return false;
+    }
+    for (size_t i = 0; i < SENDERS; i++) {
+        would_repeat |= worker->senders[i].delivered > worker->pull.cursor;
+    }
+    return now_ms - worker->failing_since_ms >= GIVE_WAY_MS &&
+           (!would_repeat || !failed->fetch.has_connected);
+}
+
 /* False: a request has failed. */
 static bool send_page(struct worker *worker)
 {
-    const ProtobufCBinaryData token = worker->page->webhook->token;
-    const char *error = NULL;
-    if (token.len > 0 && asprintf(&worker->authorization, "%s%.*s",
-                                  memchr(token.data, ' ', token.len) != NULL ? "" : "Bearer ",
-                                  (int)token.len, (const char *)token.data) < 0) {
-        worker->authorization = NULL;
-        return false;
-    }
+    const struct sender *failed = NULL;
     (void)review(worker);
     for (struct sender *sender = worker->senders; sender < worker->senders + SENDERS; sender++) {
         sender->worker = worker;
@@ -164,17 +221,36 @@ static bool send_page(struct worker *worker)
             send_events(sender);
         }
         sender->has_work = false;
-        error = sender->has_failed ? sender->fetch.error : error;
+        failed = sender->has_failed ? sender : failed;
     }
     worker->page->more |= review(worker);
-    free(worker->authorization);
-    worker->authorization = NULL;
+    worker->pull.gives_way = gives_way(worker, failed);
+    const char *error = failed != NULL ? failed->fetch.error : NULL;
     if ((error != NULL) != (worker->error[0] != '\0') && !worker->delivery->is_stopping) {
         log_event(error != NULL ? LOG_WARN : LOG_INFO, "s3_webhook", "name=%s result=%s",
                   worker->page->webhook->name, error != NULL ? "failing" : "ok");
     }
     snprintf(worker->error, sizeof(worker->error), "%s", error != NULL ? error : "");
     return error == NULL;
+}
+
+/* Sends one that is due, instead of the page: the claim has no time for both. A receiver that does
+ * not understand a notice holds back no event. */
+static bool send_notice(struct worker *worker)
+{
+    const Gfs__Webhook *webhook = worker->page->webhook;
+    if (webhook->is_testing) {
+        post_notice(worker, "s3:TestEvent", "\"Bucket\":\"\",\"RequestId\":\"\",\"HostId\":\"\"");
+        worker->pull.test_answer = worker->notice.error;
+        return true;
+    }
+    if (webhook->lost == 0 || clock_now_us() / 1000 < worker->next_loss_notice_ms) {
+        return false;
+    }
+    post_notice(worker, "gfs:EventsLost", "\"Records\":[]");
+    worker->pull.announced_lost = worker->notice.status / 100 == 2 ? webhook->lost : 0;
+    worker->next_loss_notice_ms = clock_now_us() / 1000 + BACKOFF_MAX_MS;
+    return true;
 }
 
 /* ---- one webhook ---- */
@@ -188,8 +264,22 @@ static bool pull(struct worker *worker)
                               .msg = &worker->pull.base,
                               .what = "webhooks",
                               .budget_ms = PAGE_MS};
-    return newer_call_copy(worker->delivery->gateway->fs, &call, call.what, &worker->page) ==
-           GFS_OK;
+    if (newer_call_copy(worker->delivery->gateway->fs, &call, call.what, &worker->page) != GFS_OK) {
+        return false;
+    }
+    const ProtobufCBinaryData token =
+        worker->page->webhook != NULL ? worker->page->webhook->token : (ProtobufCBinaryData){0};
+    worker->pull.test_answer = (char *)"";
+    worker->pull.announced_lost = 0;
+    free(worker->authorization);
+    worker->authorization = NULL;
+    if (token.len > 0 && asprintf(&worker->authorization, "%s%.*s",
+                                  memchr(token.data, ' ', token.len) != NULL ? "" : "Bearer ",
+                                  (int)token.len, (const char *)token.data) < 0) {
+        worker->authorization = NULL;
+        return false;
+    }
+    return true;
 }
 
 static void *serve(void *arg)
@@ -200,6 +290,8 @@ static void *serve(void *arg)
             wait_ms = EVENT_POLL_MS;
         } else if (worker->page->webhook == NULL) {
             return NULL;
+        } else if (send_notice(worker)) {
+            wait_ms = 0;
         } else if (send_page(worker)) {
             wait_ms = worker->page->more ? 0 : EVENT_POLL_MS;
         } else {
@@ -220,7 +312,9 @@ static void worker_free(struct worker *worker)
     for (size_t i = 0; i < SENDERS; i++) {
         fetch_release(&worker->senders[i].fetch);
     }
+    fetch_release(&worker->notice);
     gfs__webhook_pull_reply__free_unpacked(worker->page, NULL);
+    free(worker->authorization);
     free(worker);
 }
 
@@ -234,7 +328,7 @@ static struct worker *claim(struct delivery *delivery)
     worker->pull.directory = delivery->directory;
     worker->pull.holder = be64_get(random) | 1;
     worker->pull.error = worker->error;
-    worker->pull.claims = true;
+    worker->pull.claims = worker->pull.sends_tests = true;
     bool has_claim = pull(worker) && worker->page->webhook != NULL;
     worker->pull.claims = false;
     if (has_claim && thread_start_masked(serve, worker, &worker->thread) == 0) {

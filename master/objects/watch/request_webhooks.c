@@ -1,4 +1,7 @@
 /* Administrators define webhooks, and gateways fetch their events. Layer 6. */
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "common/fetch/fetch.h"
 #include "master/cluster/format/format_module.h"
 #include "master/objects/keys/keys.h"
@@ -6,6 +9,7 @@
 
 #define TOKEN_MAX_BYTES 4096U
 #define TOKEN_OVERHEAD  (GFS_UUID_BYTES + AUTH_TAG_BYTES)
+#define TEST_MS         20000 /* a gateway may be pausing, and then waits for the answer */
 #define FOR_TOKENS      "gfs webhook token"
 
 /* ---- tokens ---- */
@@ -77,6 +81,10 @@ static enum gfs_err add(struct op *op, const Gfs__WebhookChangeRequest *msg,
     if (err == GFS_OK) {
         err = webhooks_add(&watch->webhooks, &watch->log, &wanted, service_changes(op->service));
     }
+    if (err == GFS_OK) {
+        webhooks_find(&watch->webhooks, wanted.name)->test_until_ms =
+            (int64_t)loop_now_ms() + TEST_MS;
+    }
     return err == GFS_ERR_TOO_LARGE
                ? op_refuse(op, err, "a cluster has at most %u webhooks", WEBHOOKS_MAX)
                : err;
@@ -99,8 +107,16 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
     struct change_entry *next =
         webhook_next(webhook, &watch->log, service_watch_durable(op->service));
     if (msg->action == GFS__WEBHOOK_ACTION__WEBHOOK_CLEAR) {
-        webhook->record->lost = 0;
+        webhook->record->lost = webhook->record->announced_lost = 0;
     } else if (next != NULL) {
+        char *path = strndup((const char *)next->packed + next->path_at, next->path_bytes);
+        if (path == NULL) {
+            return GFS_ERR_NO_MEMORY;
+        }
+        if (webhook->record->skipped != protobuf_c_empty_string) {
+            free(webhook->record->skipped);
+        }
+        webhook->record->skipped = path;
         change_log_acknowledge(&watch->log, next, webhook->record->slot);
         webhook->record->cursor = next->number;
     } else {
@@ -123,6 +139,17 @@ uint64_t service_webhooks_backlog(const struct service *service)
     return sum;
 }
 
+/* An event that was loaded has waited for longer than this leader's monotonic clock knows. */
+static uint64_t lag_of(struct op *op, const struct change_entry *entry)
+{
+    const Gfs__ChangeEvent *loaded = entry->sequence == 0 ? service_watch_unpack(op, entry) : NULL;
+    int64_t lag_ms = (int64_t)loop_now_ms() - entry->at_ms;
+    if (loaded != NULL && loaded->time_ms > 0) {
+        lag_ms = MAX(lag_ms, service_wall_ms() - loaded->time_ms);
+    }
+    return (uint64_t)lag_ms / 1000;
+}
+
 size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list)
 {
     struct service_watch *watch = module_watch(op->service);
@@ -140,7 +167,7 @@ size_t service_webhooks_list(struct op *op, Gfs__Webhook ***ret_list)
             info->delivered = webhook->record->delivered;
             info->lost = webhook->record->lost;
             info->backlog = watch->log.backlog[slot] + webhook->record->n_trees;
-            info->lag_s = next != NULL ? (uint64_t)(now_ms - next->at_ms) / 1000 : 0;
+            info->lag_s = next != NULL ? lag_of(op, next) : 0;
             info->is_served = webhook->claimed_until_ms > now_ms;
         }
     }
@@ -153,7 +180,15 @@ static enum gfs_err apply_list(struct op *op, struct request *request)
     reply->n_webhooks = service_webhooks_list(op, &reply->webhooks);
     for (size_t i = 0; i < reply->n_webhooks; i++) {
         Gfs__Webhook *info = reply->webhooks[i];
-        const struct webhook *webhook = &module_watch(op->service)->webhooks.slots[info->slot];
+        struct service_watch *watch = module_watch(op->service);
+        struct webhook *webhook = &watch->webhooks.slots[info->slot];
+        const struct change_entry *next =
+            webhook_next(webhook, &watch->log, service_watch_durable(op->service));
+        const Gfs__ChangeEvent *oldest = next != NULL ? service_watch_unpack(op, next) : NULL;
+        info->oldest = oldest != NULL ? oldest->path : info->oldest;
+        info->skipped = op_copy_text(op, webhook->record->skipped);
+        info->is_testing = webhook->test_until_ms > (int64_t)loop_now_ms();
+        info->test_answer = op_copy_text(op, webhook->test_answer);
         info->url = op_copy_text(op, webhook->record->url);
         info->directory = op_copy_text(op, webhook->record->directory);
         info->error = op_copy_text(op, webhook->error);
@@ -204,7 +239,9 @@ static enum gfs_err apply_pull(struct op *op, struct request *request)
     enum gfs_err err = GFS_OK;
     if (key_requests_is_gateway(op) &&
         ns_confine_has_path(request->user.ids, msg->directory, strlen(msg->directory))) {
-        err = webhooks_pull(&watch->webhooks, &watch->log, &batch, msg, &webhook);
+        const char *addr = rpc_conn_peer_addr(request->rpc->conn);
+        err = webhooks_pull(&watch->webhooks, &watch->log, &batch, msg,
+                            crc32c(0, addr, strlen(addr)), &webhook);
     }
     request->then = changes_empty(batch.changes) ? reply_at_once : NULL;
     if (err != GFS_OK || webhook == NULL) {
@@ -215,7 +252,11 @@ static enum gfs_err apply_pull(struct op *op, struct request *request)
         reply->webhook->name = op_copy_text(op, webhook->record->name);
         reply->webhook->slot = webhook->record->slot;
         add_events(op, webhook, reply);
-        if (reply->n_events > 0) {
+        reply->webhook->is_testing = webhook->test_until_ms > batch.now_ms;
+        if (webhook->record->lost > webhook->record->announced_lost) {
+            reply->webhook->lost = webhook->record->lost;
+        }
+        if (reply->n_events > 0 || reply->webhook->is_testing || reply->webhook->lost > 0) {
             reply->webhook->url = op_copy_text(op, webhook->record->url);
             reply->webhook->ca = op_copy_text(op, webhook->record->ca);
             reply->webhook->token = decrypt_token(op, webhook->record->token);

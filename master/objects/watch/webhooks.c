@@ -4,7 +4,8 @@
 #include "master/fs/inodes/internal.h"
 #include "store.pb-c.h"
 
-#define KEY_BYTES 2U
+#define KEY_BYTES   2U
+#define HANDOVER_MS 5000 /* gateways ask for work more often */
 
 void webhooks_release(struct webhooks *webhooks)
 {
@@ -91,7 +92,7 @@ enum gfs_err webhooks_add(struct webhooks *webhooks, const struct change_log *lo
     gfs__webhook__free_unpacked(err == GFS_OK ? webhook->record : added.record, NULL);
     if (err == GFS_OK) {
         webhook->record = added.record;
-        webhook->error[0] = '\0';
+        webhook->error[0] = webhook->test_answer[0] = '\0';
     }
     return err;
 }
@@ -279,7 +280,7 @@ struct change_entry *webhook_next(struct webhook *webhook, const struct change_l
 }
 
 static struct webhook *find_claim(struct webhooks *webhooks, const Gfs__WebhookPullRequest *msg,
-                                  int64_t now_ms)
+                                  uint32_t gateway, int64_t now_ms)
 {
     struct webhook *unserved = NULL;
     for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
@@ -290,17 +291,30 @@ static struct webhook *find_claim(struct webhooks *webhooks, const Gfs__WebhookP
         if (webhook->record->holder == msg->holder) {
             return webhook;
         }
-        unserved = msg->claims && webhook->claimed_until_ms <= now_ms ? webhook : unserved;
+        if (!msg->claims) {
+            continue;
+        }
+        if (webhook->claimed_until_ms <= now_ms ||
+            (webhook->record->holder == 0 && webhook->successor == gateway)) {
+            unserved = webhook;
+        } else if (webhook->record->holder != 0 && webhook->gateway != gateway &&
+                   msg->holder > webhook->bid) {
+            webhook->successor = gateway;
+            webhook->bid = msg->holder;
+        }
     }
     return unserved;
 }
 
 enum gfs_err webhooks_pull(struct webhooks *webhooks, struct change_log *log,
                            const struct change_batch *batch, const Gfs__WebhookPullRequest *msg,
-                           struct webhook **ret_webhook)
+                           uint32_t gateway, struct webhook **ret_webhook)
 {
-    struct webhook *webhook = msg->holder != 0 ? find_claim(webhooks, msg, batch->now_ms) : NULL;
-    *ret_webhook = msg->releases ? NULL : webhook;
+    struct webhook *webhook =
+        msg->holder != 0 ? find_claim(webhooks, msg, gateway, batch->now_ms) : NULL;
+    /* A holder has no request under way while it asks, so a successor cannot overtake one. */
+    bool hands_over = webhook != NULL && msg->gives_way && webhook->bid != 0;
+    *ret_webhook = msg->releases || hands_over ? NULL : webhook;
     if (webhook == NULL) {
         return GFS_OK;
     }
@@ -311,10 +325,24 @@ enum gfs_err webhooks_pull(struct webhooks *webhooks, struct change_log *log,
          msg->cursor <= log->last && (entry = webhook_next(webhook, log, msg->cursor)) != NULL;) {
         record->delivered += change_log_acknowledge(log, entry, record->slot);
     }
-    record->holder = msg->releases ? 0 : msg->holder;
-    webhook->claimed_until_ms = msg->releases ? 0 : batch->now_ms + WEBHOOK_CLAIM_MS;
-    COPY_TEXT(webhook->error, msg->error);
-    return record->holder != before.holder || record->delivered != before.delivered
+    record->holder = *ret_webhook != NULL ? msg->holder : 0;
+    record->announced_lost =
+        min_u64(max_u64(record->announced_lost, msg->announced_lost), record->lost);
+    webhook->claimed_until_ms =
+        msg->releases ? 0 : batch->now_ms + (hands_over ? HANDOVER_MS : WEBHOOK_CLAIM_MS);
+    webhook->gateway = gateway;
+    webhook->bid = msg->claims ? 0 : webhook->bid;
+    /* A new holder has yet to try. */
+    if (msg->error[0] != '\0' || record->delivered != before.delivered ||
+        log->backlog[record->slot] == 0) {
+        COPY_TEXT(webhook->error, msg->error);
+    }
+    if (msg->test_answer[0] != '\0' || !msg->sends_tests) {
+        COPY_TEXT(webhook->test_answer, msg->test_answer);
+        webhook->test_until_ms = 0;
+    }
+    return record->holder != before.holder || record->delivered != before.delivered ||
+                   record->announced_lost != before.announced_lost
                ? webhook_save(webhook, batch->changes)
                : GFS_OK;
 }

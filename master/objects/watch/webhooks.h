@@ -15,7 +15,11 @@
 struct webhook {
     Gfs__Webhook *record; /* NULL: the slot is free */
     int64_t claimed_until_ms;
-    char error[WEBHOOK_ERROR_BYTES];
+    /* Gateways, by their connections. The successor made the highest of the random bids. */
+    uint32_t gateway, successor;
+    uint64_t bid;
+    int64_t test_until_ms;
+    char error[WEBHOOK_ERROR_BYTES], test_answer[WEBHOOK_ERROR_BYTES];
     struct tree_strays strays;
 };
 
@@ -59,6 +63,6 @@ struct change_entry *webhook_next(struct webhook *webhook, const struct change_l
 /* Applies a gateway's report. *ret_webhook is the one that it may serve, or NULL. */
 enum gfs_err webhooks_pull(struct webhooks *webhooks, struct change_log *log,
                            const struct change_batch *batch, const Gfs__WebhookPullRequest *msg,
-                           struct webhook **ret_webhook) GFS_MUST_CHECK;
+                           uint32_t gateway, struct webhook **ret_webhook) GFS_MUST_CHECK;
 
 #endif
