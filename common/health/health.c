@@ -473,6 +473,10 @@ static void check_webhooks(const Gfs__StatusReply *status, struct health *health
                 HEALTH_SPAN((int64_t)webhook->lag_s));
         }
     }
+    for (size_t i = 0; i < status->n_broken_rule_causes; i++) {
+        add(health, HEALTH_WEBHOOK_RULE_BROKEN, "%s", status->broken_rule_causes[i]);
+    }
+    health->findings[HEALTH_WEBHOOK_RULE_BROKEN].count = status->broken_rules;
 }
 
 /* Older masters report these only as lines of text. */

@@ -101,6 +101,10 @@ def brief(records):
     return [f"{one['eventName']} {one['s3']['object']['key']}" for one in records]
 
 
+def broken_rules(site):
+    return [line for line in site.ctl("status").lines if "cannot deliver" in line]
+
+
 # ---- what a rule covers ----
 
 def test_a_rule_covers_a_directory_that_the_owner_cannot_list(site, hook):
@@ -234,6 +238,21 @@ def test_a_receiver_is_told_of_lost_events(site, hook):
     site.ok("unset", "watch_memory")
     hook.status = 200
     wait_until(lambda: hook.notices[-1]["Event"] == "gfs:EventsLost", "it is told", 60)
+
+
+def test_status_reports_each_rule_that_cannot_deliver(site, hook):
+    assert broken_rules(site) == []
+    hook.status = 503
+    hook.put("k")
+    assert site.ctl("webhook", "rm", hook.name).err == "waiting events dropped: 1\n"
+    site.fail_over()
+    assert f"{hook.bucket} needs the webhook {hook.name}" in broken_rules(site)[0]
+    site.json("webhook", "add", hook.name, hook.url)
+    assert broken_rules(site) == []
+    site.ok("policy", "set", "--force", hook.top, "events=")
+    assert f"{hook.bucket} needs the policy events=on" in broken_rules(site)[0]
+    hook.subscribe()
+    assert broken_rules(site) == []
 
 
 def test_a_listener_is_told_when_its_gateway_stops(site, hook):

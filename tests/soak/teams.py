@@ -48,6 +48,7 @@ def follow_events(cluster, current, source):
             raise Wrong(1, f"the events of {wanted} are {events}")
         cluster.wait_for(lambda: delivered() == {one["cursor"] for one in events},
                          "the webhook has the same events")
+        cluster.s3("PUT", "/plain?notification", b"<NotificationConfiguration/>")
         cluster.insist("webhook", "rm", "soak", done_if="no such")
 
 

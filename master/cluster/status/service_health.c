@@ -59,6 +59,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     service_status_fill(op, hides_paths, reply);
     reply->n_pairs = service_pairs_list(op, hides_paths, &reply->pairs);
     reply->n_webhooks = service_webhooks_list(op, &reply->webhooks);
+    service_rule_check_fill(op, hides_paths, reply);
     reply->n_failing_providers = service_signin_failing(op, &reply->failing_providers);
     return GFS_OK;
 }

@@ -240,6 +240,7 @@ static enum gfs_err apply_pull(struct op *op, struct request *request)
     if (key_requests_is_gateway(op) &&
         ns_confine_has_path(request->user.ids, msg->directory, strlen(msg->directory))) {
         const char *addr = rpc_conn_peer_addr(request->rpc->conn);
+        service_rule_check_add_root(op->service, msg->directory);
         err = webhooks_pull(&watch->webhooks, &watch->log, &batch, msg,
                             crc32c(0, addr, strlen(addr)), &webhook);
     }

@@ -255,6 +255,7 @@ const struct master_module watch_module = {
     .start = start,
     .tick = wake,
     .maintain = maintain,
+    .each_second = service_rule_check_run,
     .stop = wake,
     .release = release,
     .enter = enter,

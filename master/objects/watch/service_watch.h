@@ -13,11 +13,25 @@
 #define WATCH_PAGE_BYTES  (GFS_MESSAGE_MAX_BYTES / 2)
 #define WATCH_PAGE_SCANS  20000U
 
+#define RULE_CHECK_ROOTS_MAX (2 * WEBHOOKS_MAX)
+#define RULE_CHECK_CAUSES    4U
+
+struct rule_check {
+    char roots[RULE_CHECK_ROOTS_MAX][256]; /* the directories that have buckets */
+    size_t root_count, at, after_bytes;
+    uint8_t after[GFS_NAME_MAX_BYTES];
+    struct broken_rules {
+        uint64_t count;
+        char causes[RULE_CHECK_CAUSES][GFS_NAME_MAX_BYTES + 100];
+    } found, result; /* of this round, and of the last one */
+};
+
 struct service_watch {
     bool has_started; /* other modules save changes before that */
     struct change_log log;
     struct recorder recorder;
     struct webhooks webhooks;
+    struct rule_check rule_check;
     struct change_actor actor;
     const struct request *actor_of;
     struct watch_waiter {
@@ -31,5 +45,10 @@ struct service_watch {
 struct change_batch service_watch_batch(struct service *service);
 /* In the op's memory; NULL as from op_alloc. */
 Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry *entry);
+
+/* ---- service_rule_check.c ---- */
+void service_rule_check_add_root(struct service *service, const char *directory);
+/* Checks a slice of the buckets. */
+void service_rule_check_run(struct service *service);
 
 #endif

@@ -6,6 +6,7 @@
 #define MASTER_WATCH_MODULE_H
 
 #include "master/core/service/core.h"
+#include "status.pb-c.h"
 #include "watch.pb-c.h"
 
 /* In the op's memory, and without their settings. */
@@ -16,5 +17,6 @@ uint64_t service_watch_durable(const struct service *service);
 /* A directory takes over from another cluster, whose events its own must outnumber. Adds to
  * service_changes. */
 void service_watch_take_over(struct service *service, uint64_t peer_event);
+void service_rule_check_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply);
 
 #endif

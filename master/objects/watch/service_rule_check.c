@@ -1,0 +1,94 @@
+/* Finds the buckets whose notification rules cannot deliver. It reads the rules themselves, which
+ * outlast the webhooks in a rebuild, a promotion or a copy. Layer 6. */
+#include "service_watch.h"
+
+#define SLICE_BUCKETS 2000U
+#define DEFAULT_ROOT  "/buckets"
+
+void service_rule_check_add_root(struct service *service, const char *directory)
+{
+    struct rule_check *check = &module_watch(service)->rule_check;
+    size_t at = 0;
+    while (at < check->root_count && strcmp(check->roots[at], directory) != 0) {
+        at++;
+    }
+    if (at == check->root_count && at < RULE_CHECK_ROOTS_MAX &&
+        auth_directory_is_valid(directory)) {
+        COPY_TEXT(check->roots[at], directory);
+        check->root_count++;
+    }
+}
+
+static void check_bucket(struct service *service, const char *root, const struct ns_entry *bucket)
+{
+    struct service_watch *watch = module_watch(service);
+    const struct namespace *ns = service_ns(service);
+    Gfs__NotificationRules *rules = webhooks_rules_of(ns, bucket->inode);
+    const char *missing = NULL;
+    struct policy_value policy;
+    for (size_t i = 0; rules != NULL && i < rules->n_rules; i++) {
+        const struct webhook *webhook = webhooks_find(&watch->webhooks, rules->rules[i]->webhook);
+        if (webhook == NULL || strcmp(webhook->record->directory, root) != 0) {
+            missing = rules->rules[i]->webhook;
+        }
+    }
+    struct broken_rules *found = &watch->rule_check.found;
+    if (rules != NULL && rules->n_rules > 0 &&
+        service_pairing(service, bucket->inode) < SERVICE_STANDBY &&
+        (missing != NULL || !ns_policy(ns, bucket->inode, POLICY_EVENTS, &policy) ||
+         policy.value == 0) &&
+        found->count++ < RULE_CHECK_CAUSES) {
+        (void)snprintf(found->causes[found->count - 1], sizeof(found->causes[0]), "%.*s %s%.64s",
+                       (int)bucket->name.len_bytes, (const char *)bucket->name.data,
+                       missing != NULL ? "needs the webhook " : "needs the policy ",
+                       missing != NULL ? missing : "events=on");
+    }
+    gfs__notification_rules__free_unpacked(rules, NULL);
+}
+
+void service_rule_check_run(struct service *service)
+{
+    struct service_watch *watch = module_watch(service);
+    struct rule_check *check = &watch->rule_check;
+    const struct namespace *ns = service_ns(service);
+    service_rule_check_add_root(service, DEFAULT_ROOT);
+    for (uint32_t slot = 0; slot < WEBHOOKS_MAX; slot++) {
+        const Gfs__Webhook *record = watch->webhooks.slots[slot].record;
+        service_rule_check_add_root(service, record != NULL ? record->directory : DEFAULT_ROOT);
+    }
+    for (uint32_t done = 0; done < SLICE_BUCKETS && check->at < check->root_count; done++) {
+        const char *root = check->roots[check->at];
+        struct inode *dir = NULL;
+        struct ns_entry entry;
+        size_t count = 0;
+        bool more = false;
+        if (ns_lookup(ns, root, strlen(root), &dir) != GFS_OK ||
+            ns_list(ns, dir, check->after, check->after_bytes, &entry, 1, &count, &more) !=
+                GFS_OK ||
+            count == 0) {
+            check->at++;
+            check->after_bytes = 0;
+            continue;
+        }
+        memcpy(check->after, entry.name.data, entry.name.len_bytes);
+        check->after_bytes = entry.name.len_bytes;
+        check_bucket(service, root, &entry);
+    }
+    if (check->at == check->root_count) {
+        check->result = check->found;
+        check->found.count = check->at = 0;
+    }
+}
+
+void service_rule_check_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
+{
+    const struct broken_rules *result = &module_watch(op->service)->rule_check.result;
+    service_rule_check_run(op->service);
+    size_t count = hides_paths ? 0 : min_u64(result->count, RULE_CHECK_CAUSES);
+    reply->broken_rules = result->count;
+    reply->broken_rule_causes = (char **)op_alloc(op, RULE_CHECK_CAUSES, sizeof(char *));
+    for (size_t i = 0; reply->broken_rule_causes != NULL && i < count; i++) {
+        reply->broken_rule_causes[reply->n_broken_rule_causes++] =
+            op_copy_text(op, result->causes[i]);
+    }
+}
