@@ -251,8 +251,9 @@ class Model:
         for way in standby.ways:
             way.may_have_ended |= way.is_sign_in and bool(
                 standby.changed("ended", way.user) or standby.changed("generation"))
-            way.may_have_ended |= any(own.get((one, way.key)) != standby.settings.get((one, way.key))
-                                      for one in ("removed", "ended"))
+            way.may_have_ended |= any(
+                own.get((one, way.key)) != standby.settings.get((one, way.key))
+                for one in ("removed", "ended"))
         standby.keep_keys(standby.keys | primary.keys)
         for key in () if self.was_switched else standby.keys - primary.keys:
             self.remove_key(1 - self.primary, key)

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "client/lib/inode/renewal.h"
+#include "client/lib/renewal/renewal.h"
 #include "session.pb-c.h"
 
 static const Gfs__NameLeaseReply LONG = {.duration_ms = 10000, .is_long = true, .renew_ms = 8500};

@@ -6,6 +6,7 @@
 
 #include "delegations.h"
 #include "keepalive.h"
+#include "releases.h"
 #include "save.h"
 #include "session.pb-c.h"
 
@@ -54,7 +55,7 @@ static void client_stop(struct fs_extension *extension)
             released[released_count++] = handle->context.msg.handle;
         }
         session_lease_expire(&session->lease);
-        keepalive_wake(session);
+        client_session_wake(session);
     }
     pthread_mutex_unlock(&client->lock);
     if (is_open) {
@@ -65,7 +66,7 @@ static void client_stop(struct fs_extension *extension)
 static void client_free(struct fs_extension *extension)
 {
     struct inode_client *client = container_of(extension, struct inode_client, extension);
-    keepalive_unref(client->session);
+    client_session_unref(client->session);
     pthread_cond_destroy(&client->drained);
     pthread_mutex_destroy(&client->lock);
     pthread_mutex_destroy(&client->open_lock);
@@ -109,7 +110,7 @@ struct client_session *inode_client_session(struct inode_client *client)
         return NULL;
     }
     if (!session_lease_is_valid(&session->lease)) {
-        keepalive_wake(session);
+        client_session_wake(session);
         return NULL;
     }
     session->refs++;
@@ -160,7 +161,7 @@ static enum gfs_err open_session(struct inode_client *client, struct client_sess
     struct client_session *session =
         keepalive_start(client, opened.session, opened.timeout_ms, sent_ms);
     if (session != NULL) {
-        keepalive_unref(client->session);
+        client_session_unref(client->session);
         client->session = session;
         save_session(session);
         session->refs++;
@@ -251,6 +252,19 @@ enum gfs_err inode_watch_at_once(struct gfs *fs, const struct inode_watcher *wat
     return GFS_OK;
 }
 
+void inode_return_delegations(struct gfs *fs, uint64_t inode)
+{
+    struct inode_client *client = inode_client_of(fs);
+    if (client == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&client->lock);
+    if (client->session != NULL) {
+        delegations_return(client->session, inode);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
 void inode_want_name_lease(struct gfs *fs, uint64_t dir)
 {
     struct inode_client *client = inode_client_of(fs);
@@ -259,7 +273,7 @@ void inode_want_name_lease(struct gfs *fs, uint64_t dir)
     }
     pthread_mutex_lock(&client->lock);
     if (client->session != NULL) {
-        keepalive_want_name_lease(client->session, dir);
+        client_session_want_name_lease(client->session, dir);
     }
     pthread_mutex_unlock(&client->lock);
 }
@@ -286,7 +300,7 @@ enum gfs_err inode_begin_session(struct gfs *fs, uint64_t *ret_id)
     if (err == GFS_OK) {
         pthread_mutex_lock(&client->lock);
         *ret_id = session->id;
-        keepalive_unref(session);
+        client_session_unref(session);
         pthread_mutex_unlock(&client->lock);
     }
     return err;
@@ -337,7 +351,7 @@ uint64_t gfs_session_id(struct gfs *fs)
     pthread_mutex_lock(&client->lock);
     struct client_session *session = inode_client_session(client);
     uint64_t id = session != NULL ? session->id : 0;
-    keepalive_unref(session);
+    client_session_unref(session);
     pthread_mutex_unlock(&client->lock);
     return id;
 }

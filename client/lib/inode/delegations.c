@@ -4,9 +4,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "client.h"
-#include "keepalive.h"
-#include "open_table.h"
+#include "releases.h"
 
 #define IDLE_MAX    20000U
 #define IDLE_MAX_MS 600000U
@@ -98,7 +96,7 @@ struct handle *delegations_take(struct inode_client *client, uint64_t inode, uin
         handle = handle->next;
     }
     if (handle != NULL) {
-        keepalive_want_name_lease(session, inode);
+        client_session_want_name_lease(session, inode);
         if (handle->delegated_change == change && session->delegations.is_leased &&
             loop_now_ms() < session->name_lease.until_ms) {
             end_idling(handle);
@@ -152,17 +150,4 @@ void delegations_expire(struct client_session *session, uint64_t now_ms)
     while (all->idle != NULL && now_ms >= all->idle->idle_ms + IDLE_MAX_MS) {
         give_up(all->idle);
     }
-}
-
-void inode_return_delegations(struct gfs *fs, uint64_t inode)
-{
-    struct inode_client *client = inode_client_of(fs);
-    if (client == NULL) {
-        return;
-    }
-    pthread_mutex_lock(&client->lock);
-    if (client->session != NULL) {
-        delegations_return(client->session, inode);
-    }
-    pthread_mutex_unlock(&client->lock);
 }

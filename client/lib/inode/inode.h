@@ -19,12 +19,12 @@
 #include <uthash.h>
 
 #include "client/lib/file/file.h"
+#include "client/lib/renewal/renewal.h"
 #include "client/lib/replay/replay_log.h"
 #include "client/lib/saved/saved.h"
 #include "client/lib/workers/workers.h"
 #include "common/locks/lock_set.h"
 #include "gfs_inode.h"
-#include "renewal.h"
 
 #define CLOSED_COMMIT_SLOTS  256U
 #define CARRIED_RELEASES_MAX 16U

@@ -8,6 +8,7 @@
 #include "delegations.h"
 #include "notify.h"
 #include "reclaim.h"
+#include "releases.h"
 #include "replay.h"
 #include "save.h"
 
@@ -15,39 +16,7 @@
 #define KEEPALIVE_REPLY_MIN_MS 2000U
 #define KEEPALIVE_RELEASE_MAX  512U /* handles in a request */
 
-/* After so many closes of read-only files that are at most a delay apart, releases wait that long
- * for each other. A mount's always wait that long for a request that carries them. */
-#define KEEPALIVE_RUN_CLOSES       16U
-#define KEEPALIVE_RELEASE_DELAY_MS 10U
-
 static void pump(struct client_session *session);
-
-static void free_handle(struct handle *handle)
-{
-    saved_remove(handle->session->client->saved, handle->saved);
-    context_release(&handle->context);
-    free(handle->proof.data);
-    free(handle);
-}
-
-static void free_released(struct client_session *session, uint32_t most)
-{
-    for (uint32_t i = 0; i < most && session->released != NULL; i++) {
-        struct handle *handle = session->released;
-        DL_DELETE(session->released, handle);
-        free_handle(handle);
-    }
-}
-
-void keepalive_unref(struct client_session *session)
-{
-    if (session != NULL && --session->refs == 0) {
-        assert(session->has_ended && session->inodes == NULL);
-        free_released(session, UINT32_MAX);
-        reclaim_parts_free(session->parts);
-        free(session);
-    }
-}
 
 static uint64_t lease_end_ms(const struct client_session *session, uint64_t sent_ms)
 {
@@ -87,7 +56,7 @@ static void pump_and_leave(struct client_session *session)
 {
     struct inode_client *client = session->client;
     pump(session);
-    keepalive_unref(session);
+    client_session_unref(session);
     pthread_mutex_unlock(&client->lock);
 }
 
@@ -238,7 +207,7 @@ static void release_done(void *arg, const struct rpc_answer *answer)
     struct client_session *session = arg;
     pthread_mutex_lock(&session->client->lock);
     if (answer->err == GFS_OK) {
-        free_released(session, session->releasing);
+        releases_free(session, session->releasing);
     } else {
         note_failure(session, answer->err);
     }
@@ -383,15 +352,6 @@ static void on_task(struct loop_task *task)
     pump_and_leave(session);
 }
 
-void keepalive_wake(struct client_session *session)
-{
-    if (!session->is_posted && !session->has_ended) {
-        session->is_posted = true;
-        session->refs++;
-        loop_post(session->client->fs->loop, &session->task);
-    }
-}
-
 struct client_session *keepalive_start(struct inode_client *client, uint64_t id,
                                        uint32_t timeout_ms, uint64_t sent_ms)
 {
@@ -407,89 +367,6 @@ struct client_session *keepalive_start(struct inode_client *client, uint64_t id,
     session->lease.take_receipt = replay_take_receipt;
     session->refs = 2; /* the caller's and the timer's */
     session->task.fn = on_task;
-    keepalive_wake(session);
+    client_session_wake(session);
     return session;
-}
-
-static bool carries_releases(const struct client_session *session)
-{
-    return session->leader_takes_releases && inode_has_watcher(session->client);
-}
-
-void keepalive_release_handle(struct handle *take_handle)
-{
-    struct client_session *session = take_handle->session;
-    if (session->has_ended) {
-        free_handle(take_handle);
-        return;
-    }
-    uint64_t now_ms = loop_now_ms();
-    if (carries_releases(session)) {
-        /* The timer is armed for an earlier release_ms, unless that has passed. */
-        bool is_armed = session->release_ms > now_ms;
-        if (session->released == NULL) {
-            session->release_ms = now_ms + KEEPALIVE_RELEASE_DELAY_MS;
-        }
-        DL_APPEND(session->released, take_handle);
-        if (!is_armed) {
-            keepalive_wake(session);
-        }
-        return;
-    }
-    bool goes_on = !take_handle->write && now_ms - session->closed_ms <= KEEPALIVE_RELEASE_DELAY_MS;
-    session->close_run = goes_on ? MIN(session->close_run + 1, KEEPALIVE_RUN_CLOSES) : 0;
-    session->closed_ms = now_ms;
-    bool waits = session->close_run == KEEPALIVE_RUN_CLOSES;
-    bool goes_along = waits && session->released != NULL;
-    DL_APPEND(session->released, take_handle);
-    if (!goes_along) {
-        session->release_ms = waits ? now_ms + KEEPALIVE_RELEASE_DELAY_MS : 0;
-        keepalive_wake(session);
-    }
-}
-
-void keepalive_carry_releases(struct client_session *session, struct carried_releases *carried,
-                              Gfs__Context *context)
-{
-    pthread_mutex_lock(&session->client->lock);
-    while (session->released != NULL && session->releasing == 0 && carries_releases(session) &&
-           context->n_released < CARRIED_RELEASES_MAX) {
-        struct handle *handle = session->released;
-        DL_DELETE(session->released, handle);
-        DL_APPEND(carried->handles, handle);
-        carried->numbers[context->n_released++] = handle->context.msg.handle;
-    }
-    pthread_mutex_unlock(&session->client->lock);
-    context->released = carried->numbers;
-}
-
-void keepalive_end_releases(struct carried_releases *carried, Gfs__Context *context,
-                            enum gfs_err err)
-{
-    if (carried->handles == NULL) {
-        return;
-    }
-    struct inode_client *client = carried->handles->session->client;
-    pthread_mutex_lock(&client->lock);
-    for (struct handle *handle = carried->handles, *next; handle != NULL; handle = next) {
-        next = handle->next;
-        if (err == GFS_OK || err == GFS_ERR_NOT_FOUND) {
-            free_handle(handle);
-        } else {
-            keepalive_release_handle(handle);
-        }
-    }
-    pthread_mutex_unlock(&client->lock);
-    carried->handles = NULL;
-    context->n_released = 0;
-}
-
-void keepalive_want_name_lease(struct client_session *session, uint64_t dir)
-{
-    uint64_t now_ms = loop_now_ms();
-    uint64_t due_ms = renewal_due_ms(&session->name_lease, now_ms);
-    renewal_want(&session->name_lease, dir, now_ms);
-    if (renewal_due_ms(&session->name_lease, now_ms) < due_ms) {
-        keepalive_wake(session);
-    }
 }

@@ -265,8 +265,8 @@ static enum gfs_err descriptor_new(struct handle *handle, const struct file_cach
     return GFS_OK;
 }
 
-static enum gfs_err open_again(struct handle *take_handle, uint32_t chunk_size_bytes,
-                               uint64_t size_bytes, struct gfs_file **ret_file)
+enum gfs_err open_again(struct handle *take_handle, uint32_t chunk_size_bytes, uint64_t size_bytes,
+                        struct gfs_file **ret_file)
 {
     char path[32];
     snprintf(path, sizeof(path), "inode %" PRIu64, take_handle->inode->number);
@@ -280,15 +280,6 @@ static enum gfs_err open_again(struct handle *take_handle, uint32_t chunk_size_b
         .room_bytes = UINT64_MAX,
     };
     return descriptor_new(take_handle, &args, ret_file);
-}
-
-enum gfs_err open_resumed(struct handle *take_handle, struct gfs_file **ret_file)
-{
-    enum gfs_err err = open_again(take_handle, take_handle->saved->chunk_size_bytes, 0, ret_file);
-    if (err == GFS_OK) {
-        writer_note_quota((*ret_file)->cache->writer); /* its first write asks */
-    }
-    return err;
 }
 
 bool inode_reopen(struct gfs *fs, uint64_t inode, const struct gfs_inode_attr *attr,

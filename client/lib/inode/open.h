@@ -4,7 +4,8 @@
 
 #include "inode.h"
 
-/* A descriptor for an attached handle that has a record. */
-enum gfs_err open_resumed(struct handle *take_handle, struct gfs_file **ret_file) GFS_MUST_CHECK;
+/* A descriptor for an attached handle. */
+enum gfs_err open_again(struct handle *take_handle, uint32_t chunk_size_bytes, uint64_t size_bytes,
+                        struct gfs_file **ret_file) GFS_MUST_CHECK;
 
 #endif

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#include "keepalive.h"
 #include "notify.h"
+#include "releases.h"
 #include "save.h"
 
 struct handle *handle_new(struct client_session *session, const Gfs__Caller *caller, int flags)
@@ -28,45 +28,6 @@ struct handle *handle_new(struct client_session *session, const Gfs__Caller *cal
     pthread_mutex_unlock(&session->client->lock);
     save_handle(handle);
     return handle;
-}
-
-static void detach(struct handle *handle)
-{
-    struct open_inode *inode = handle->inode;
-    if (handle->saved != NULL) {
-        handle->saved->inode = 0;
-    }
-    struct lock_user **link = &inode->lock_users;
-    while (*link != NULL) {
-        struct lock_user *user = *link;
-        if (user->handle == handle) {
-            *link = user->next;
-            save_free_user(user);
-        } else {
-            link = &user->next;
-        }
-    }
-    DL_DELETE(inode->handles, handle);
-    if (inode->handles == NULL) {
-        assert(inode->caches == NULL && inode->lock_users == NULL);
-        HASH_DEL(handle->session->inodes, inode);
-        lock_set_release(&inode->locks);
-        save_locks(handle);
-        pthread_mutex_destroy(&inode->turn);
-        free(inode);
-    }
-}
-
-void handle_unref_locked(struct handle *handle)
-{
-    struct client_session *session = handle->session;
-    if (--handle->refs == 0) {
-        if (handle->inode != NULL) {
-            detach(handle);
-        }
-        keepalive_release_handle(handle);
-        keepalive_unref(session);
-    }
 }
 
 void handle_unref(struct handle *handle)

@@ -4,9 +4,8 @@
 
 #include "inode.h"
 
-/* handle_attach without its check, and handle_unref. REQUIRES: the client's lock. */
+/* handle_attach without its check. REQUIRES: the client's lock. */
 enum gfs_err handle_enter(struct handle *handle, uint64_t inode) GFS_MUST_CHECK;
-void handle_unref_locked(struct handle *handle);
 
 /* All others take the client's lock. */
 

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "client.h"
-#include "keepalive.h"
 #include "open_table.h"
+#include "releases.h"
 #include "save.h"
 
 #define OPERATION_SESSIONS_MAX 3U  /* that may expire under one call */
@@ -323,7 +323,7 @@ static void drop_session(struct operation *op)
     }
     if (op->session != NULL) {
         pthread_mutex_lock(&op->client->lock);
-        keepalive_unref(op->session);
+        client_session_unref(op->session);
         pthread_mutex_unlock(&op->client->lock);
         op->session = NULL;
     }
@@ -372,7 +372,7 @@ static enum gfs_err prepare(struct operation *op, bool has_session)
         op->context.msg.session = op->session->id;
         op->context.lease = &op->session->lease;
         if (op->before == NULL && op->call.msg != NULL) { /* `before` may take long */
-            keepalive_carry_releases(op->session, &op->carried, &op->context.msg);
+            releases_carry(op->session, &op->carried, &op->context.msg);
         }
         err = inode_client_ask_guard(op->session->id);
         err = err == GFS_OK && op->bind != NULL ? op->bind(op) : err;
@@ -411,7 +411,7 @@ static bool borrow_handle(struct operation *op, enum gfs_err err)
 /* The result, unless op->repeats is set. */
 static enum gfs_err conclude(struct operation *op, enum gfs_err err)
 {
-    keepalive_end_releases(&op->carried, &op->context.msg, err);
+    releases_end(&op->carried, &op->context.msg, err);
     op->repeats = borrow_handle(op, err);
     if (op->repeats) {
         return err;

@@ -16,6 +16,7 @@
 #include "locks.h"
 #include "open.h"
 #include "open_table.h"
+#include "releases.h"
 #include "replay.h"
 #include "save.h"
 #include "session.pb-c.h"
@@ -81,7 +82,7 @@ static void restore_file(struct takeover *self, struct saved_file *record)
     handle->context.msg.session = record->session;
     handle->context.msg.handle = record->handle;
     if (record->inode == 0) {
-        keepalive_release_handle(handle);
+        releases_add(handle);
         return;
     }
     handle->proof.len = record->proof_bytes;
@@ -270,8 +271,10 @@ enum gfs_err inode_resume(struct gfs *fs, const struct inode_resume_args *args)
     pthread_mutex_unlock(&self.client->lock);
 
     for (struct resumed *at = self.files; at != NULL; at = at->hh.next) {
-        enum gfs_err err = open_resumed(at->handle, &at->file);
+        enum gfs_err err =
+            open_again(at->handle, at->handle->saved->chunk_size_bytes, 0, &at->file);
         assert(err == GFS_OK);
+        writer_note_quota(at->file->cache->writer); /* its first write asks */
     }
     for (size_t i = 0; self.session != NULL && i <= args->written_count; i += FENCE_FILES_MAX) {
         fence_files(&self, args->written + i, MIN(args->written_count - i, FENCE_FILES_MAX));
@@ -287,7 +290,7 @@ enum gfs_err inode_resume(struct gfs *fs, const struct inode_resume_args *args)
     }
     HASH_FREE_ALL(self.files);
     pthread_mutex_lock(&self.client->lock);
-    keepalive_unref(self.session);
+    client_session_unref(self.session);
     pthread_mutex_unlock(&self.client->lock);
     return GFS_OK;
 }

@@ -1,6 +1,6 @@
 /* Asks for early replies, and waits until those changes are durable. Layer 6. */
 #include "client.h"
-#include "keepalive.h"
+#include "releases.h"
 #include "replay.h"
 
 enum gfs_err inode_ask_early_replies(struct gfs *fs,
@@ -62,7 +62,7 @@ enum gfs_err inode_sync_changes(struct gfs *fs)
     if (session->log.count == 0) {
         err = GFS_OK;
     }
-    keepalive_unref(session);
+    client_session_unref(session);
     pthread_mutex_unlock(&client->lock);
     return err;
 }

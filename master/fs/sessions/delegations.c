@@ -50,17 +50,6 @@ void session_delegate_below(struct session *session, uint64_t dir)
     }
 }
 
-void session_forget_delegations(struct sessions *table, struct session *session)
-{
-    if (session->delegations.dirs != NULL) {
-        table->ended_delegations_ms =
-            max_u64(table->ended_delegations_ms, session->lease.short_until_ms);
-        DL_DELETE2(table->delegation_holders, session, delegations.prev, delegations.next);
-        free(session->delegations.dirs);
-        session->delegations.dirs = NULL;
-    }
-}
-
 /* Those of ended and unknown sessions cannot be recalled. */
 static bool awaits_expiry(const struct sessions *table)
 {

@@ -11,6 +11,7 @@
  * The table's clock is never faster than real time, so a lease lasts at least as long here.
  */
 #include <assert.h>
+#include <stdlib.h>
 #include <utlist.h>
 
 #include "sessions_impl.h"
@@ -38,6 +39,17 @@ void session_return_lease(struct sessions *table, struct session *session)
     if (session->lease.until_ms != 0) {
         DL_DELETE2(table->lease_holders, session, lease.prev, lease.next);
         session->lease.until_ms = session->lease.short_until_ms = 0;
+    }
+}
+
+void session_forget_delegations(struct sessions *table, struct session *session)
+{
+    if (session->delegations.dirs != NULL) {
+        table->ended_delegations_ms =
+            max_u64(table->ended_delegations_ms, session->lease.short_until_ms);
+        DL_DELETE2(table->delegation_holders, session, delegations.prev, delegations.next);
+        free(session->delegations.dirs);
+        session->delegations.dirs = NULL;
     }
 }
 

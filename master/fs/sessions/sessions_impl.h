@@ -140,12 +140,10 @@ static inline void session_lose_watch(struct sessions *table, struct session *se
 
 /* The session has ended, but its client may use its lease until that runs out. */
 void session_orphan_lease(struct sessions *table, struct session *session);
+void session_forget_delegations(struct sessions *table, struct session *session);
 /* Recalls a lease that is not long. False: it has none. `watch` carries that, and may be NULL. */
 bool session_recall_short_lease(struct sessions *table, struct session *session,
                                 struct watch *watch);
-
-/* ---- delegations.c ---- */
-void session_forget_delegations(struct sessions *table, struct session *session);
 
 /* ---- open_files.c ---- */
 void open_files_init(struct sessions *table);

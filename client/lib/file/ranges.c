@@ -2,7 +2,8 @@
 #include <sys/param.h>
 
 #include "client/lib/session/session.h"
-#include "inode.h"
+#include "file.h"
+#include "gfs_inode.h"
 
 #define ZEROS_BYTES (1U << 20)
 

@@ -1,4 +1,5 @@
-/* renewal: when a session renews itself and its name lease. Layer 5. */
+/* renewal: when a session renews itself and its name lease. Public header of client/lib/renewal.
+ * Layer 5. */
 #ifndef CLIENT_INODE_RENEWAL_H
 #define CLIENT_INODE_RENEWAL_H
 
