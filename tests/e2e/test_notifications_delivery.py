@@ -142,6 +142,10 @@ def test_a_tree_may_change_while_its_events_wait(site, hook):
     site.put_bytes(b"replaced", f"{away}/new")
     site.ok("mv", f"{away}/new", f"{away}/5/5")
     site.put_bytes(b"", f"{away}/9/secret")
+    site.ok("mv", f"{away}/9/4", f"{away}/9/secret-renamed")
+    site.ok("ln", f"{away}/9/5", f"{away}/9/secret-link")
+    site.ok("mv", f"{away}/4", f"{away}/9/secret-tree")
+    site.ok("rm", f"{away}/9/secret-tree/1")
     hook.put("old/6/5", Body=b"again")
     site.fail_over()
     site.ok("rm", f"{hook.top}/first/9/199")
@@ -230,14 +234,45 @@ def test_a_refused_event_is_named_and_keeps_its_age(site, hook):
     assert (hook.info()["skipped"], hook.info()["oldest"]) == (f"{hook.top}/odd", "")
 
 
-def test_a_receiver_is_told_of_lost_events(site, hook):
+@pytest.mark.parametrize("clears", [False, True])
+def test_a_receiver_is_told_of_lost_events(site, hook, clears):
     hook.status = 503
     site.ok("set", "watch_memory", "64K")
     site.ok("touch", *(f"{hook.top}/{number:0200}" for number in range(400)))
     wait_until(lambda: hook.info()["lost"] > 0, "events are lost")
     site.ok("unset", "watch_memory")
+    if clears:
+        site.ok("webhook", "clear", hook.name)
     hook.status = 200
     wait_until(lambda: hook.notices[-1]["Event"] == "gfs:EventsLost", "it is told", 60)
+
+
+def losses(hook):
+    return sum(one["Event"] == "gfs:EventsLost" for one in hook.notices)
+
+
+@pytest.mark.parametrize("commands", [
+    "webhook rm HOOK; touch TOP/k; webhook add HOOK URL",
+    "policy set --force TOP events=; touch TOP/k; policy set TOP events=on",
+    "mv /buckets /moved; touch /moved/BUCKET/k; mv /moved /buckets"])
+def test_a_receiver_is_told_of_changes_that_have_no_events(site, hook, commands):
+    for word, text in ("HOOK", hook.name), ("TOP", hook.top), ("BUCKET", hook.bucket):
+        commands = commands.replace(word, text)
+    for command in commands.replace("URL", hook.url).split(";"):
+        assert site.ctl(*command.split()).code == 0
+    wait_until(lambda: losses(hook) > 0, "it is told", 60)
+    assert hook.info()["lost"] == 0
+
+
+def test_a_receiver_is_not_told_to_list_for_no_reason(site, hook):
+    with subscribed(site) as other:
+        site.ok("policy", "set", "--force", other.top, "events=")
+        site.ok("policy", "set", other.top, "events=on")
+        site.json("webhook", "add", hook.name, hook.url)
+        site.fail_over()
+        wait_until(lambda: losses(other) > 0, "the other is told", 60)
+    hook.put("k")
+    assert (len(hook.take(1)), losses(hook)) == (1, 0)
 
 
 def test_status_reports_each_rule_that_cannot_deliver(site, hook):

@@ -2,6 +2,8 @@
 
 import json
 import os
+import shutil
+import subprocess
 
 import pytest
 
@@ -79,6 +81,10 @@ class Bucket:
         wait_until(lambda: webhook_index(self.receiver.messages, self.name) == wanted, str(wanted))
 
 
+def is_told(receiver):
+    return any(one["Event"] == "gfs:EventsLost" for one in receiver.notices)
+
+
 @pytest.fixture
 def bucket(site):
     with Receiver() as receiver:
@@ -121,6 +127,7 @@ HISTORIES = {
     "top is replaced": ["rm -r @/in; mkdir @/in; put - @/in/f; policy set @/in events=on"],
     "events were off": ["policy set @/in/d events=off", "put - @/in/d/f; rm @/in/d/first;"
                         "policy set @/in/d events="],
+    "top was off": ["policy set @/in events=off; put - @/in/f; policy set @/in events=on"],
     "links": ["ln @/in/d/first @/link; ln @/link @/in/second", "append @/link",
               "rm @/in/d/first; truncate 1 @/in/second"],
     "rollback of a link": ["put - @/in/a; ln @/in/a @/in/b; snapshots create @/in s",
@@ -207,6 +214,36 @@ def test_a_key_with_two_files_follows_the_one_that_it_shows(site, bucket):
         bucket.check()
 
 
+@pytest.mark.parametrize("prefix", [".s3f-", ".s3d-", ".s3p-"])
+def test_a_key_may_look_like_the_stored_name_of_another(site, bucket, prefix):
+    site.ok("touch", f"{bucket.top}/{prefix}k")
+    for key in "logs/x", "logs", f"{prefix}logs", f"{prefix}k":
+        bucket.put(key)
+    bucket.check()
+    bucket.s3.delete_object(Bucket=bucket.name, Key="logs")
+    bucket.check()
+
+
+@pytest.mark.parametrize("change", ["group join GROUP USER", "group leave OLD USER",
+                                    "ln -s @/other @/new; mv @/new @/link"])
+def test_a_running_watch_hears_that_its_view_has_changed(site, tree, change):
+    name, _ = site.user()
+    change = change.replace("USER", name).replace("GROUP", f"{name}-a").replace("OLD", f"{name}-b")
+    tree.run(f"group add {name}-a; group add {name}-b; group join {name}-b {name};"
+             "mkdir @/other; policy set @/other events=on; ln -s @/in @/link")
+    with site.popen("--credential", site.path(name), "watch", "--from", "oldest",
+                        f"{tree.top}/link", stdout=subprocess.PIPE) as watcher:
+        try:
+            events = map(json.loads, watcher.stdout)
+            tree.run("mkdir @/in/before")
+            assert any(one["path"].endswith("/before") for one in events)
+            tree.run(f"{change}; mkdir {'@/other' if 'link' in change else '@/in'}/after")
+            seen = next(events), next(events)
+            assert {one.get("incomplete") or one["path"][-5:] for one in seen} == {True, "after"}
+        finally:
+            watcher.kill()
+
+
 def test_other_directories_do_not_evict_a_backlog(site, bucket, small_log):
     bucket.receiver.status = 503
     for key in "a", "b":
@@ -252,3 +289,35 @@ def test_numbers_rise_across_switches_and_cursors_stay_valid(clock):
         assert {pair / "b", pair / "c"} <= set(events(pair.a, cursors[0]))
         assert "another cluster" in pair.a.fails(
             "watch", "--no-follow", "--from", cursors[1], pair.top).err
+
+
+@pytest.mark.parametrize("is_planned", [True, False])
+def test_a_forced_promotion_tells_a_receiver_to_list_again(is_planned):
+    with two_sides(kind=Company) as sides, Receiver() as receiver:
+        for side in sides:
+            side.open_buckets()
+        pair = Pair(sides, "/buckets")
+        bucket = Bucket(pair.a, receiver)
+        pair.b.ok("webhook", "add", bucket.name, receiver.url)
+        pair.start("--force").switch(is_planned)
+        pair.a.ok("touch", f"{bucket.top}/k")
+        receiver.take(1)
+        assert is_told(receiver) != is_planned
+        pair.end()
+
+
+def test_a_restore_tells_a_receiver_to_list_again(tmp_path):
+    with running_company() as site, Receiver() as receiver:
+        bucket = Bucket(site, receiver)
+        site.ok("backup", tmp_path)
+        bucket.put("k")
+        receiver.take(1)
+        assert not is_told(receiver)
+        [master] = site.masters
+        master.kill()
+        shutil.rmtree(master.data)
+        args, master.args = master.args, [*master.args, "--restore", tmp_path]
+        assert master.spawn().proc.wait(60) == 0, master.log()
+        master.args = args
+        master.start()
+        wait_until(lambda: is_told(receiver), "it is told", 60)

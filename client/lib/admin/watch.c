@@ -34,6 +34,7 @@ static enum gfs_err read_page(struct gfs_watch *watch, bool waits)
     Gfs__WatchReply *page = NULL;
     msg.path = call_bytes(watch->path);
     msg.cursor = watch->page != NULL ? watch->page->cursor : watch->cursor;
+    msg.view = watch->page != NULL ? watch->page->view : 0;
     msg.waits = waits;
     enum gfs_err err = watch_read(watch->fs, watch->path, &msg, &page);
     if (err == GFS_OK) {

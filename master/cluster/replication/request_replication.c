@@ -200,7 +200,9 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
     }
     if (msg->action == GFS__PAIR_ACTION__PAIR_PROMOTE ||
         (draft->is_removed && !draft->state.is_primary)) {
-        service_watch_take_over(op->service, draft->state.peer_event);
+        bool may_lack = draft->is_removed || draft->state.was_forced;
+        service_watch_take_over(op->service, draft->state.peer_event,
+                                may_lack ? service_pairs_path(op, draft->dir) : NULL);
     }
     if (opwindow_reserve(service_changes(op->service)) == GFS_OK) {
         op_record_done(op, msg->op_id, &(struct opwindow_result){.kind = op->request->type});

@@ -71,7 +71,11 @@ const struct inode *change_find_twin(const struct namespace *ns, const char *pat
     int len = snprintf(ret_path, GFS_PATH_MAX_BYTES + 1, "%.*s%s%s", (int)(name - path), path,
                        is_escaped ? "" : ESCAPE, is_escaped ? name + strlen(ESCAPE) : name);
     struct inode *twin = NULL;
-    return (size_t)len <= GFS_PATH_MAX_BYTES &&
+    /* What follows the prefix is no plain name if it has a prefix itself. */
+    char key[STORED_PATH_KEY_MAX_BYTES + 1];
+    const char *plain = is_escaped ? name + strlen(ESCAPE) : name;
+    return (size_t)len <= GFS_PATH_MAX_BYTES && stored_path_key(plain, key) &&
+                   strcmp(key, plain) == 0 &&
                    ns_lookup(ns, ret_path, (size_t)len, &twin) == GFS_OK &&
                    ns_file_format(twin) == NS_FORMAT_REGULAR
                ? twin
@@ -222,8 +226,7 @@ static bool could_list(const struct change_reader *reader, Gfs__ChangeEvent even
     return change_was_visible(&event, reader->user, reader->path_bytes);
 }
 
-/* The event is to say only that something below the directory has changed. */
-static void make_incomplete(Gfs__ChangeEvent *inout_event, char *path, const struct inode *dir)
+void change_make_incomplete(Gfs__ChangeEvent *inout_event, char *path, const struct inode *dir)
 {
     Gfs__ChangeEvent event = GFS__CHANGE_EVENT__INIT;
     event.path = path;
@@ -249,10 +252,20 @@ static void hide_if_closed(const struct change_reader *reader, Gfs__ChangeEvent 
         }
         if (!ns_may(reader->ns, reader->user, dir, MAY_LIST)) {
             *end = '\0';
-            make_incomplete(inout_event, inout_event->path, dir);
+            change_make_incomplete(inout_event, inout_event->path, dir);
             return;
         }
     }
+}
+
+uint64_t change_view(const struct change_reader *reader)
+{
+    const struct auth_ids *ids = reader->user->ids;
+    uint32_t of_ids = ns_is_privileged(reader->user) ? 0 : 1 + ids->uid;
+    for (uint32_t i = 0; !ns_is_privileged(reader->user) && i < ids->gid_count; i++) {
+        of_ids += crc32c(1, &ids->gids[i], sizeof(ids->gids[i]));
+    }
+    return (uint64_t)(crc32c(0, reader->path, reader->path_bytes) | 1) << 32 | of_ids;
 }
 
 bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event)
@@ -265,15 +278,16 @@ bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_eve
                             allows(event->after, reader->user, is_above_top);
     if (path_bytes <= reader->path_bytes) {
         if (changes_view || (event->is_above && event->is_incomplete)) {
-            make_incomplete(event, reader->path, reader->top);
+            change_make_incomplete(event, reader->path, reader->top);
         }
-        return event->is_incomplete || event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED;
+        event->is_incomplete |= event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED;
+        return event->is_incomplete;
     }
     if (event->is_above || !could_list(reader, *event)) {
         return false;
     }
     if (event->n_restrictions >= CHANGE_RESTRICTIONS_MAX && !ns_is_privileged(reader->user)) {
-        make_incomplete(event, reader->path, reader->top);
+        change_make_incomplete(event, reader->path, reader->top);
         return true;
     }
     if (changes_view) {

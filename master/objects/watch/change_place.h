@@ -69,5 +69,9 @@ bool change_was_visible(const Gfs__ChangeEvent *event, const struct ns_user *use
 /* Turns an event that is below the reader's directory, or reaches it from above, into the one that
  * the reader gets. False: it gets none. The result may borrow the reader's path. */
 bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event);
+/* The event is to say only that something below the directory has changed. */
+void change_make_incomplete(Gfs__ChangeEvent *inout_event, char *path, const struct inode *dir);
+/* It differs once the reader's path leads elsewhere, or its groups have changed. Never 0. */
+uint64_t change_view(const struct change_reader *reader);
 
 #endif

@@ -92,6 +92,17 @@ static bool read_page(struct op *op, const struct change_reader *reader, Gfs__Wa
     return true;
 }
 
+static void add_new_view(struct op *op, const struct change_reader *reader, Gfs__WatchReply *reply)
+{
+    Gfs__ChangeEvent *event = op_make_message(op, &gfs__change_event__descriptor);
+    if (event != NULL) {
+        event->number = reply->cursor;
+        event->time_ms = service_wall_ms();
+        change_make_incomplete(event, reader->path, reader->top);
+        add_event(reply, event);
+    }
+}
+
 static void wait_for_events(struct op *take_op, const struct request *request)
 {
     struct service_watch *watch = module_watch(take_op->service);
@@ -133,6 +144,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (!change_log_has_cursor(log, reply->cursor) || !read_page(op, &reader, reply)) {
         return op_refuse(op, GFS_ERR_EVENTS_LOST,
                          "the cursor is too old, or from another cluster or from before a restore");
+    }
+    reply->view = change_view(&reader);
+    if (msg->view != 0 && msg->view != reply->view) {
+        add_new_view(op, &reader, reply);
     }
     if (msg->waits && msg->cursor > GFS_WATCH_OLDEST && reply->n_events == 0 && !reply->more &&
         !request->has_waited) {

@@ -82,8 +82,11 @@ static enum gfs_err add(struct op *op, const Gfs__WebhookChangeRequest *msg,
         err = webhooks_add(&watch->webhooks, &watch->log, &wanted, service_changes(op->service));
     }
     if (err == GFS_OK) {
-        webhooks_find(&watch->webhooks, wanted.name)->test_until_ms =
-            (int64_t)loop_now_ms() + TEST_MS;
+        struct webhook *added = webhooks_find(&watch->webhooks, wanted.name);
+        added->test_until_ms = (int64_t)loop_now_ms() + TEST_MS;
+        if (existing == NULL) {
+            service_rule_check_gap_of(op->service, added, "/"); /* rules may be older than it */
+        }
     }
     return err == GFS_ERR_TOO_LARGE
                ? op_refuse(op, err, "a cluster has at most %u webhooks", WEBHOOKS_MAX)
@@ -107,7 +110,10 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
     struct change_entry *next =
         webhook_next(webhook, &watch->log, service_watch_durable(op->service));
     if (msg->action == GFS__WEBHOOK_ACTION__WEBHOOK_CLEAR) {
-        webhook->record->lost = webhook->record->announced_lost = 0;
+        Gfs__Webhook *record = webhook->record;
+        record->gaps =
+            record->lost + record->gaps > record->announced_lost; /* a notice stays due */
+        record->lost = record->announced_lost = 0;
     } else if (next != NULL) {
         char *path = strndup((const char *)next->packed + next->path_at, next->path_bytes);
         if (path == NULL) {
@@ -254,8 +260,8 @@ static enum gfs_err apply_pull(struct op *op, struct request *request)
         reply->webhook->slot = webhook->record->slot;
         add_events(op, webhook, reply);
         reply->webhook->is_testing = webhook->test_until_ms > batch.now_ms;
-        if (webhook->record->lost > webhook->record->announced_lost) {
-            reply->webhook->lost = webhook->record->lost;
+        if (webhook->record->lost + webhook->record->gaps > webhook->record->announced_lost) {
+            reply->webhook->lost = webhook->record->lost + webhook->record->gaps;
         }
         if (reply->n_events > 0 || reply->webhook->is_testing || reply->webhook->lost > 0) {
             reply->webhook->url = op_copy_text(op, webhook->record->url);

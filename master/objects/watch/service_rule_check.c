@@ -80,6 +80,64 @@ void service_rule_check_run(struct service *service)
     }
 }
 
+static bool has_rule_for(const struct namespace *ns, const struct inode *bucket, const char *name)
+{
+    Gfs__NotificationRules *rules = webhooks_rules_of(ns, bucket);
+    bool has_rule = false;
+    for (size_t i = 0; rules != NULL && i < rules->n_rules; i++) {
+        has_rule |= strcmp(rules->rules[i]->webhook, name) == 0;
+    }
+    gfs__notification_rules__free_unpacked(rules, NULL);
+    return has_rule;
+}
+
+/* Among more than a slice of buckets, one is taken to have a rule. */
+static bool has_rule_below(const struct namespace *ns, const struct webhook *webhook,
+                           const char *path)
+{
+    const char *root = webhook->record->directory;
+    size_t bucket_bytes = webhook_bucket_bytes(webhook, path),
+           len = strcmp(path, "/") != 0 ? strlen(path) : 0;
+    struct inode *dir = NULL;
+    if (bucket_bytes > 1) {
+        return ns_lookup(ns, path, bucket_bytes, &dir) == GFS_OK &&
+               has_rule_for(ns, dir, webhook->record->name);
+    }
+    bool more = strncmp(root, path, len) == 0 && (root[len] == '/' || root[len] == '\0') &&
+                ns_lookup(ns, root, strlen(root), &dir) == GFS_OK;
+    struct ns_entry entry = {0};
+    for (size_t done = 0, count = 0; more && done < SLICE_BUCKETS; done++) {
+        if (ns_list(ns, dir, entry.name.data, entry.name.len_bytes, &entry, 1, &count, &more) !=
+                GFS_OK ||
+            count == 0) {
+            return false;
+        }
+        if (has_rule_for(ns, entry.inode, webhook->record->name)) {
+            return true;
+        }
+    }
+    return more;
+}
+
+void service_rule_check_gap_of(struct service *service, const struct webhook *webhook,
+                               const char *path)
+{
+    if (has_rule_below(service_ns(service), webhook, path)) {
+        webhook->record->gaps++;
+        module_watch(service)->webhooks.unsaved |= 1U << webhook->record->slot;
+    }
+}
+
+void service_rule_check_gap(struct service *service, const char *path)
+{
+    const struct webhook *slots = module_watch(service)->webhooks.slots;
+    for (const struct webhook *webhook = slots; webhook < slots + WEBHOOKS_MAX; webhook++) {
+        if (webhook->record != NULL) {
+            service_rule_check_gap_of(service, webhook, path);
+        }
+    }
+}
+
 void service_rule_check_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply)
 {
     const struct broken_rules *result = &module_watch(op->service)->rule_check.result;

@@ -25,11 +25,14 @@ uint64_t service_watch_durable(const struct service *service)
                               journal_durable(service_journal(service)));
 }
 
-void service_watch_take_over(struct service *service, uint64_t peer_event)
+void service_watch_take_over(struct service *service, uint64_t peer_event, const char *missed)
 {
     const struct change_batch batch = service_watch_batch(service);
     change_log_leap(&module_watch(service)->log, &batch,
                     min_u64(peer_event, INT64_MAX) + UNHEARD_EVENTS);
+    if (missed != NULL) {
+        service_rule_check_gap(service, missed);
+    }
 }
 
 Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry *entry)
@@ -81,6 +84,25 @@ static void enter(struct service *service, struct request *request)
     name_actor(service, request, &watch->actor);
 }
 
+/* Buckets whose events begin again, or that move with a directory above them, send no events. */
+static void note_gaps(struct service *service, enum ns_activity activity,
+                      const struct dentry *dentry)
+{
+    const struct webhook *slots = module_watch(service)->webhooks.slots;
+    if ((activity != NS_EVENTS_BEGUN && activity != NS_NAME_LEAVING && activity != NS_NAME_ADDED) ||
+        !change_is_above_watched(service_ns(service), dentry)) {
+        return;
+    }
+    struct change_place place;
+    change_place_init(&place, service_ns(service), dentry);
+    for (const struct webhook *webhook = slots; webhook < slots + WEBHOOKS_MAX; webhook++) {
+        if (webhook->record != NULL &&
+            (activity == NS_EVENTS_BEGUN || webhook_bucket_bytes(webhook, place.path) == 0)) {
+            service_rule_check_gap_of(service, webhook, place.path);
+        }
+    }
+}
+
 static void observe(void *arg, enum ns_activity activity, const struct dentry *dentry,
                     const struct changes *changes)
 {
@@ -92,9 +114,10 @@ static void observe(void *arg, enum ns_activity activity, const struct dentry *d
         ns_is_exempt(service_ns(arg), EXEMPT_VERSIONING) ? &rollback : &nobody;
     struct service_watch *watch = module_watch(arg);
     bool is_known = watch->actor_of != NULL && watch->actor_of == service_current_request(arg);
-    if (activity == NS_NAME_LEAVING) {
-        webhooks_note_leaving(&watch->webhooks, service_ns(arg), dentry);
+    if (activity == NS_NAME_LEAVING || activity == NS_NAME_ADDED) {
+        webhooks_note_name(&watch->webhooks, service_ns(arg), dentry, activity == NS_NAME_LEAVING);
     }
+    note_gaps(arg, activity, dentry);
     recorder_note(&watch->recorder, activity, dentry, changes, is_known ? &watch->actor : other);
 }
 
@@ -150,11 +173,16 @@ static void saving(struct service *service, struct changes *changes)
     struct service_watch *watch = module_watch(service);
     bool opens = !watch->log.is_open && ns_says_events(service_ns(service)) && watch->has_started &&
                  !service_is_outdated(service);
-    if (watch->recorder.notes != NULL || watch->webhooks.has_strays || opens) {
+    if (watch->recorder.notes != NULL || watch->webhooks.unsaved != 0 ||
+        watch->stale != watch->log.stale || opens) {
         struct change_batch batch = service_watch_batch(service);
         batch.changes = changes;
         recorder_flush(&watch->recorder, &batch);
         change_log_open(&watch->log, &batch);
+        if (watch->stale != watch->log.stale) {
+            watch->stale = watch->log.stale;
+            service_rule_check_gap(service, "/");
+        }
         webhooks_flush(&watch->webhooks, &watch->log, service_ns(service), &batch);
     }
 }

@@ -29,6 +29,7 @@ struct rule_check {
 struct service_watch {
     bool has_started; /* other modules save changes before that */
     struct change_log log;
+    uint64_t stale; /* of the log, when the webhooks last heard that it began anew */
     struct recorder recorder;
     struct webhooks webhooks;
     struct rule_check rule_check;
@@ -50,5 +51,10 @@ Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry 
 void service_rule_check_add_root(struct service *service, const char *directory);
 /* Checks a slice of the buckets. */
 void service_rule_check_run(struct service *service);
+/* Objects below the path may have changed without events. A receiver that has a rule there is told
+ * so, with the next journal entry. */
+void service_rule_check_gap(struct service *service, const char *path);
+void service_rule_check_gap_of(struct service *service, const struct webhook *webhook,
+                               const char *path);
 
 #endif

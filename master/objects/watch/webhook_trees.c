@@ -7,6 +7,7 @@
 #include "master/fs/inodes/internal.h"
 
 #define TREES_MAX_BYTES (64U << 10) /* of a webhook's record */
+#define LATER_NAMES_MAX 1000U
 #define SLICE_INODES    1000U
 #define BACKLOG_LOW     2000U
 #define BACKLOG_MAX     100000U /* strays do not wait for the receiver */
@@ -46,18 +47,33 @@ static struct ns_walk walk_of(const Gfs__WebhookTree *tree)
                             .over = tree->walk_is_over};
 }
 
+static uint64_t hash_of(const struct namespace *ns, const struct dentry *dentry)
+{
+    return (uint64_t)crc32c(0, dentry_name(ns, dentry).data, dentry->name_bytes) << 32 ^
+           ns_dentry_dir(ns, dentry)->id;
+}
+
+/* Whether the name came into a departed tree, and so never was in the bucket. */
+static bool is_later(const struct namespace *ns, const Gfs__WebhookTree *tree,
+                     const struct dentry *dentry)
+{
+    bool is_later = tree->has_too_many_names || dentry_inode(ns, dentry)->id >= tree->next_inode;
+    uint64_t hash = tree->n_later_names > 0 ? hash_of(ns, dentry) : 0;
+    for (size_t i = 0; !is_later && i < tree->n_later_names; i++) {
+        is_later = tree->later_names[i] == hash;
+    }
+    return is_later && notification_is_departure(tree->event);
+}
+
 /* The path that an entry has, or had, in the bucket. False: it is not in the tree, or is newer than
  * a departed one, or the path is too long. */
 static bool path_of(const struct namespace *ns, const Gfs__WebhookTree *tree,
                     const struct dentry *dentry, char ret_path[GFS_PATH_MAX_BYTES + 1])
 {
     size_t top_bytes = strlen(tree->event->path), at = GFS_PATH_MAX_BYTES;
-    if (notification_is_departure(tree->event) &&
-        dentry_inode(ns, dentry)->id >= tree->next_inode) {
-        return false;
-    }
     ret_path[at] = '\0';
-    while (dentry->parent != 0 && at > top_bytes + dentry->name_bytes) {
+    while (dentry->parent != 0 && at > top_bytes + dentry->name_bytes &&
+           !is_later(ns, tree, dentry)) {
         at -= dentry->name_bytes;
         memcpy(ret_path + at, dentry_name(ns, dentry).data, dentry->name_bytes);
         ret_path[--at] = '/';
@@ -184,8 +200,9 @@ bool webhook_trees_expand(const struct tree_step *step)
     record->n_trees = 0;
     for (size_t i = 0; i < count; i++) {
         Gfs__WebhookTree *tree = record->trees[i];
-        bool stays = inode_find(step->ns, tree->event->inode) != NULL;
-        if (stays && drops_departures && notification_is_departure(tree->event)) {
+        bool stays = tree->has_too_many_names || inode_find(step->ns, tree->event->inode) != NULL;
+        if (stays && (drops_departures || tree->has_too_many_names) &&
+            notification_is_departure(tree->event)) {
             announce(step, tree, *tree->event);
             stays = false;
         }
@@ -229,6 +246,30 @@ void webhook_trees_note(const Gfs__Webhook *record, const struct namespace *ns,
         need_success(ARRAY_RESERVE(strays->list, strays->capacity, strays->count + 1));
         strays->list[strays->count++] = copy_of(&stray);
     }
+}
+
+bool webhook_trees_note_added(Gfs__Webhook *record, const struct namespace *ns,
+                              const struct dentry *added)
+{
+    char path[GFS_PATH_MAX_BYTES + 1];
+    bool has_changed = false;
+    for (size_t i = 0; i < record->n_trees; i++) {
+        Gfs__WebhookTree *tree = record->trees[i];
+        size_t capacity = tree->n_later_names;
+        if (!notification_is_departure(tree->event) || !path_of(ns, tree, added, path) ||
+            is_passed(ns, tree, added)) {
+            continue;
+        }
+        has_changed = true;
+        tree->has_too_many_names =
+            tree->n_later_names == LATER_NAMES_MAX ||
+            gfs__webhook__get_packed_size(record) > TREES_MAX_BYTES ||
+            !ARRAY_RESERVE(tree->later_names, capacity, tree->n_later_names + 1);
+        if (!tree->has_too_many_names) {
+            tree->later_names[tree->n_later_names++] = hash_of(ns, added);
+        }
+    }
+    return has_changed;
 }
 
 void webhook_trees_flush(const struct tree_step *step, struct tree_strays *strays)

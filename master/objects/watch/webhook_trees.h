@@ -3,11 +3,12 @@
  * Layer 5.
  *
  * The tree is walked in slices, as fast as the receiver takes the events. The walk is stored in the
- * webhook's record, so it survives a failover. Two rules keep it right while the files change:
+ * webhook's record, so it survives a failover. Three rules keep it right while the files change:
  *
  * - An event is made only if it still describes its key. Otherwise a later change has its own.
  * - A name that leaves a departed tree before the walk reaches it is a stray, and is announced in
  *   the same journal entry. That includes the freeing of a removed tree.
+ * - A name that comes into a departed tree is left out. It may be private.
  *
  * A tree that exceeds a limit gets one event that is marked as incomplete.
  */
@@ -40,6 +41,9 @@ bool webhook_trees_expand(const struct tree_step *step);
 /* Call for each name that is leaving, wherever it is. */
 void webhook_trees_note(const Gfs__Webhook *record, const struct namespace *ns,
                         const struct dentry *leaving, struct tree_strays *strays);
+/* And this for each new one. True: the record has changed. */
+bool webhook_trees_note_added(Gfs__Webhook *record, const struct namespace *ns,
+                              const struct dentry *added);
 void webhook_trees_flush(const struct tree_step *step, struct tree_strays *strays);
 void tree_strays_release(struct tree_strays *strays);
 

@@ -222,14 +222,20 @@ void webhooks_append(struct webhooks *webhooks, struct change_log *log, const st
 
 /* ---- trees ---- */
 
-void webhooks_note_leaving(struct webhooks *webhooks, const struct namespace *ns,
-                           const struct dentry *dentry)
+void webhooks_note_name(struct webhooks *webhooks, const struct namespace *ns,
+                        const struct dentry *dentry, bool is_leaving)
 {
-    for (struct webhook *webhook = webhooks->slots; webhook < webhooks->slots + WEBHOOKS_MAX;
-         webhook++) {
-        if (webhook->record != NULL && webhook->record->n_trees > 0) {
+    for (uint32_t slot = 0; slot < WEBHOOKS_MAX; slot++) {
+        struct webhook *webhook = &webhooks->slots[slot];
+        if (webhook->record == NULL || webhook->record->n_trees == 0) {
+            continue;
+        }
+        if (is_leaving) {
             webhook_trees_note(webhook->record, ns, dentry, &webhook->strays);
-            webhooks->has_strays |= webhook->strays.count > 0;
+        }
+        if (is_leaving ? webhook->strays.count > 0
+                       : webhook_trees_note_added(webhook->record, ns, dentry)) {
+            webhooks->unsaved |= 1U << slot;
         }
     }
 }
@@ -237,15 +243,15 @@ void webhooks_note_leaving(struct webhooks *webhooks, const struct namespace *ns
 void webhooks_flush(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
                     const struct change_batch *batch)
 {
-    for (uint32_t slot = 0; webhooks->has_strays && slot < WEBHOOKS_MAX; slot++) {
+    for (uint32_t slot = 0; slot < WEBHOOKS_MAX && webhooks->unsaved >> slot != 0; slot++) {
         struct webhook *webhook = &webhooks->slots[slot];
-        if (webhook->strays.count > 0) {
+        if ((webhooks->unsaved >> slot & 1) != 0 && webhook->record != NULL) {
             webhook_trees_flush(&(struct tree_step){webhook->record, log, ns, batch},
                                 &webhook->strays);
             save_if_possible(webhook, batch);
         }
     }
-    webhooks->has_strays = false;
+    webhooks->unsaved = 0;
 }
 
 void webhooks_expand(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
@@ -327,7 +333,7 @@ enum gfs_err webhooks_pull(struct webhooks *webhooks, struct change_log *log,
     }
     record->holder = *ret_webhook != NULL ? msg->holder : 0;
     record->announced_lost =
-        min_u64(max_u64(record->announced_lost, msg->announced_lost), record->lost);
+        min_u64(max_u64(record->announced_lost, msg->announced_lost), record->lost + record->gaps);
     webhook->claimed_until_ms =
         msg->releases ? 0 : batch->now_ms + (hands_over ? HANDOVER_MS : WEBHOOK_CLAIM_MS);
     webhook->gateway = gateway;

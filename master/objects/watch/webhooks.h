@@ -27,7 +27,7 @@ struct webhook {
 struct webhooks {
     struct webhook slots[WEBHOOKS_MAX];
     uint32_t expanded; /* the slot that had the last turn */
-    bool has_strays;
+    uint32_t unsaved;  /* a bit for each slot that the next flush saves */
 };
 
 void webhooks_release(struct webhooks *webhooks);
@@ -51,8 +51,8 @@ Gfs__NotificationRules *webhooks_rules_of(const struct namespace *ns, const stru
 void webhooks_append(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
                      const struct change_batch *batch, Gfs__ChangeEvent event);
 /* See webhook_trees.h. Notes are flushed into the journal entry of their change. */
-void webhooks_note_leaving(struct webhooks *webhooks, const struct namespace *ns,
-                           const struct dentry *dentry);
+void webhooks_note_name(struct webhooks *webhooks, const struct namespace *ns,
+                        const struct dentry *dentry, bool is_leaving);
 void webhooks_flush(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
                     const struct change_batch *batch);
 void webhooks_expand(struct webhooks *webhooks, struct change_log *log, const struct namespace *ns,
