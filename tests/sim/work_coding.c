@@ -64,6 +64,11 @@ bool work_coding_change(struct gfs *fs)
 {
     for (;;) {
         const char *code = draw_code();
+        /* The master still counts a server whose disk is lost, until the operator forgets it. */
+        if (sim->healed && code[1] == '+' &&
+            (uint32_t)(code[0] - '0' + code[2] - '0') > sim->server_count) {
+            continue;
+        }
         enum gfs_err err = set_code(fs, code, false);
 
         if (err == GFS_OK) {
