@@ -166,7 +166,7 @@ def test_a_removal_waits_for_a_master_that_is_about_to_answer(group):
     leader = group.wait_leader()
     late, leaving = (master for master in group.masters if master is not leader)
     late.kill()
-    wait_until(lambda: age(group, late) > 1000, "the leader misses it")
+    wait_until(lambda: age(group, late) > 2000, "the leader has missed it for two time-outs")
     remove = group.popen("--master", leader.addr, "--timeout", "60", "masters", "remove", leaving.addr)
     wait_until(lambda: remove.poll() is not None or "another change" in group.ctl(
         "--master", leader.addr, "--timeout", "1", "masters", "remove", "127.0.0.1:1").err, "the removal waits")

@@ -80,8 +80,10 @@ def test_it_lists_what_a_promotion_would_lack(tmp_path):
         a.ok("user", "add", "dora")
         a.ok("webhook", "add", "hook", "http://127.0.0.1:9/")
         a.ok("policy", "set", pair / "box", "label=encrypted")
+        b.kill_services()  # one round is to have both
         for name in "old", "new":
             a.put_bytes(b"n" * MIB, pair / f"box/{name}", "--force")
+        b.serve()
         key = a.json("s3", "key", "add", "ann", "--uid", "1000")["access_key"]
         for side, directory in (b, "/other"), (a, "/buckets"):
             side.ok("s3", "key", "add", "ann", "--uid", "1000", "--directory", directory,
