@@ -71,7 +71,7 @@ bool notification_of(const Gfs__ChangeEvent *event, size_t bucket_bytes,
             ret_notification->is_removal = strstr(type->name, "Removed") != NULL;
             ret_notification->lifecycle_name = has_expired ? type->lifecycle_name : NULL;
             ret_notification->key[0] = '\0';
-            return is_bucket || stored_path_key(path, ret_notification->key);
+            return is_bucket || stored_path_listed_key(path, ret_notification->key);
         }
     }
     return false;

@@ -19,7 +19,7 @@ struct notification {
     const char *lifecycle_name;    /* NULL: the object has not expired */
     bool is_tree;                  /* it stands for all keys that begin with its own */
     bool is_removal;
-    char key[STORED_PATH_KEY_MAX_BYTES + 1];
+    char key[GFS_OBJECT_KEY_MAX_BYTES + 1];
 };
 
 static inline bool notification_is_departure(const Gfs__ChangeEvent *event)

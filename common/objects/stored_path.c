@@ -7,7 +7,7 @@
 
 #define PREFIX_BYTES 5U
 
-bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 1])
+static bool key_of(const char *path, char *ret_key, size_t max_bytes)
 {
     size_t key_len = 0;
     for (const char *name = path;;) {
@@ -23,7 +23,7 @@ bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 
         }
         size_t skipped = is_escaped ? PREFIX_BYTES : 0;
         size_t taken = len - skipped + (!is_last && !is_piece); /* with the slash */
-        if (key_len + taken > STORED_PATH_KEY_MAX_BYTES) {
+        if (key_len + taken > max_bytes) {
             return false;
         }
         memcpy(ret_key + key_len, name + skipped, taken);
@@ -34,4 +34,14 @@ bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 
         }
         name += len + 1;
     }
+}
+
+bool stored_path_key(const char *path, char ret_key[STORED_PATH_KEY_MAX_BYTES + 1])
+{
+    return key_of(path, ret_key, STORED_PATH_KEY_MAX_BYTES);
+}
+
+bool stored_path_listed_key(const char *path, char ret_key[GFS_OBJECT_KEY_MAX_BYTES + 1])
+{
+    return key_of(path, ret_key, GFS_OBJECT_KEY_MAX_BYTES);
 }

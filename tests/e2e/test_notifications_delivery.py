@@ -1,6 +1,7 @@
 """S3 notifications arrive, or the operator and the receiver learn that they do not."""
 
 import contextlib
+import ipaddress
 import json
 import os
 import socket
@@ -91,7 +92,7 @@ def extra_gateway(site, *options):
 def listening(gateway, key, bucket):
     target = f"/{bucket}?events=s3%3AObjectCreated%3A%2A"
     with contextlib.closing(gateway.connect()) as connection:
-        connection.request("GET", target, headers=gateway.sign(key, "GET", target))
+        connection.request("GET", target, headers=gateway.sign(key, "GET", target) if key else {})
         response = connection.getresponse()
         assert response.status == 200
         yield (line for line in response if b'"Records":null' not in line)
@@ -288,6 +289,47 @@ def test_status_reports_each_rule_that_cannot_deliver(site, hook):
     assert f"{hook.bucket} needs the policy events=on" in broken_rules(site)[0]
     hook.subscribe()
     assert broken_rules(site) == []
+
+
+def test_status_reports_rules_behind_a_symbolic_link(site, hook):
+    site.ok("mv", "/buckets", "/real")
+    site.ok("ln", "-s", "/real", "/buckets")
+    found = broken_rules(site)
+    site.ok("rm", "/buckets")
+    site.ok("mv", "/real", "/buckets")
+    assert "without symbolic links" in found[0]
+
+
+def test_a_change_by_the_master_has_an_address_that_parses(site, hook):
+    hook.put("k")
+    site.ok("snapshots", "create", hook.top, "s")
+    site.owner.delete_object(Bucket=hook.bucket, Key="k")
+    site.ok("snapshots", "rollback", hook.top, "s")
+    for record in hook.take(3):
+        ipaddress.ip_address(record["requestParameters"]["sourceIPAddress"])
+    site.ok("snapshots", "remove", hook.top, "s")
+
+
+def test_a_listener_sees_no_more_than_its_listing(site, hook):
+    site.owner.put_bucket_acl(Bucket=hook.bucket, ACL="public-read")
+    site.owner.put_bucket_policy(Bucket=hook.bucket, Policy=json.dumps({"Statement": [{
+        "Effect": "Allow", "Principal": "*", "Action": "s3:ListenBucketNotification",
+        "Resource": f"arn:aws:s3:::{hook.bucket}"}], "Version": "2012-10-17"}))
+    hook.put("closed/first")
+    site.ok("chmod", "700", f"{hook.top}/closed")
+    with listening(site.gateway, None, hook.bucket) as lines:
+        hook.put("closed/secret")
+        hook.put("open")
+        assert json.loads(next(lines))["Key"] == f"{hook.bucket}/open"
+
+
+def test_an_append_is_not_attributed_to_a_chunkserver(site, hook):
+    site.ok("touch", f"{hook.top}/log")
+    users = {hook.take(1)[0]["userIdentity"]["principalId"]}
+    for _ in range(2):
+        site.ok("append", f"{hook.top}/log", stdin=b"record")
+        users.add(hook.take(1)[0]["userIdentity"]["principalId"])
+    assert len(users - {""}) == 1
 
 
 def test_a_listener_is_told_when_its_gateway_stops(site, hook):

@@ -128,6 +128,10 @@ HISTORIES = {
     "events were off": ["policy set @/in/d events=off", "put - @/in/d/f; rm @/in/d/first;"
                         "policy set @/in/d events="],
     "top was off": ["policy set @/in events=off; put - @/in/f; policy set @/in events=on"],
+    "on below off": ["mkdir -p @/in/d/off/on; policy set @/in/d/off events=off;"
+                     "policy set @/in/d/off/on events=on; put - @/in/d/off/on/f",
+                     "mv @/in/d @/in/e", "mv @/in/e/off @/in/off", "rm -r @/in/off"],
+    "closed and renamed": ["put - @/in/d/f; rm @/in/d/first; chmod 700 @/in/d; mv @/in/d @/in/e"],
     "links": ["ln @/in/d/first @/link; ln @/link @/in/second", "append @/link",
               "rm @/in/d/first; truncate 1 @/in/second"],
     "rollback of a link": ["put - @/in/a; ln @/in/a @/in/b; snapshots create @/in s",
@@ -156,8 +160,9 @@ def test_names_from_a_private_time_stay_hidden(site, tree, closed):
     assert "secret" not in "".join(watch(site, tree.watched, "oldest"))
 
 
-def test_closing_a_directory_hides_its_earlier_names(site, tree):
-    tree.run("chmod 700 @/in/d")
+@pytest.mark.parametrize("then", ["", "; mv @/in/d @/in/e", "; mv @/in/d @/out; mkdir @/in/d"])
+def test_closing_a_directory_hides_its_earlier_names(site, tree, then):
+    tree.run("chmod 700 @/in/d" + then)
     assert "first" not in "".join(watch(site, tree.watched, "oldest"))
 
 
@@ -232,7 +237,7 @@ def test_a_running_watch_hears_that_its_view_has_changed(site, tree, change):
     tree.run(f"group add {name}-a; group add {name}-b; group join {name}-b {name};"
              "mkdir @/other; policy set @/other events=on; ln -s @/in @/link")
     with site.popen("--credential", site.path(name), "watch", "--from", "oldest",
-                        f"{tree.top}/link", stdout=subprocess.PIPE) as watcher:
+                    f"{tree.top}/link", stdout=subprocess.PIPE) as watcher:
         try:
             events = map(json.loads, watcher.stdout)
             tree.run("mkdir @/in/before")
@@ -242,6 +247,32 @@ def test_a_running_watch_hears_that_its_view_has_changed(site, tree, change):
             assert {one.get("incomplete") or one["path"][-5:] for one in seen} == {True, "after"}
         finally:
             watcher.kill()
+
+
+@pytest.mark.parametrize("first", ["rm -r", "stat"])
+def test_versions_of_a_private_directory_stay_hidden(site, bucket, first):
+    at = {"Bucket": bucket.name, "Key": "closed/secret"}
+    bucket.s3.put_bucket_versioning(Bucket=bucket.name,
+                                    VersioningConfiguration={"Status": "Enabled"})
+    bucket.put("closed/first")
+    site.ok("chmod", "700", f"{bucket.top}/closed")
+    site.ok("chmod", "755", bucket.top)
+    version = bucket.s3.put_object(**at)["VersionId"]
+    for key in "open/k", "closed/first":
+        bucket.put(key)
+        bucket.s3.delete_object(Bucket=bucket.name, Key=key)
+    site.ok(*first.split(), f"{bucket.top}/closed")
+    bucket.s3.delete_object(**at, VersionId=version)
+    events = map(json.loads, watch(site, bucket.top, "oldest"))
+    seen = [(one["event"], one["path"]) for one in events]
+    assert "secret" not in str(seen) and ("delete_marker", f"{bucket.top}/open/k") in seen
+
+
+def test_a_file_with_a_long_path_is_announced(site, bucket):
+    folder = bucket.top + f"/{'d' * 250}" * 6
+    site.ok("mkdir", "-p", folder)
+    site.ok("touch", f"{folder}/f")
+    bucket.check()
 
 
 def test_other_directories_do_not_evict_a_backlog(site, bucket, small_log):
@@ -303,6 +334,21 @@ def test_a_forced_promotion_tells_a_receiver_to_list_again(is_planned):
         pair.a.ok("touch", f"{bucket.top}/k")
         receiver.take(1)
         assert is_told(receiver) != is_planned
+        pair.end()
+
+
+def test_a_switch_announces_a_file_that_is_still_open():
+    with two_sides(kind=Company) as sides, Receiver() as receiver:
+        for side in sides:
+            side.open_buckets()
+        pair = Pair(sides, "/buckets")
+        bucket = Bucket(pair.a, receiver)
+        pair.start("--force")
+        with open(pair.a.files(bucket.top) / "log", "wb", buffering=0) as log:
+            log.write(b"line")
+            os.fsync(log.fileno())
+            pair.switch(is_planned=True)
+            assert receiver.take(1)[0]["s3"]["object"]["size"] == 4
         pair.end()
 
 

@@ -100,11 +100,11 @@ static enum gfs_err read_events(struct listener *listener, struct request *reque
 static enum s3_err authorize(struct request *request, const char *filter)
 {
     const char *prefix = request_printf(request, "%.*s", (int)strcspn(filter, "*"), filter);
-    struct access_query query = {.action = IAM_LIST_BUCKET,
+    struct access_query query = {.action = IAM_LISTEN_BUCKET_NOTIFICATION,
                                  .bucket = request->bucket,
                                  .prefix = prefix};
     enum s3_err err = access_check(request, &query);
-    query.action = IAM_LISTEN_BUCKET_NOTIFICATION;
+    query.action = IAM_LIST_BUCKET; /* last, since it decides as whom the events are read */
     return err == S3_OK ? access_check(request, &query) : err;
 }
 

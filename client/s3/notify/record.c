@@ -68,7 +68,7 @@ void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, 
                   const struct notification *notification, const Gfs__ChangeTarget *target,
                   const struct fields *headers)
 {
-    char date[TEXT_DATE_BYTES], bucket[GFS_NAME_MAX_BYTES + 2],
+    char date[TEXT_DATE_BYTES], address[64], bucket[GFS_NAME_MAX_BYTES + 2],
         *escaped = key_escape(notification->key);
     const char *key = escaped != NULL ? escaped : notification->key;
     const char *name = target->is_minio ? notification->minio_name : notification->name;
@@ -79,6 +79,10 @@ void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, 
     (void)snprintf(bucket, sizeof(bucket), "%.*s/", (int)(event->path + bucket_bytes - begin),
                    begin);
     text_iso_date(event->time_ms, date);
+    /* Receivers parse it. Expiry and the master's own changes have none. */
+    const char *from = strpbrk(event->address, ".:") != NULL ? event->address : "0.0.0.0";
+    (void)snprintf(address, sizeof(address), "%.*s", (int)strcspn(from + (from[0] == '['), "]"),
+                   from + (from[0] == '['));
     put(out, "{\"EventName\":", name, "");
     put(out, ",\"Key\":", bucket, key);
     bucket[strlen(bucket) - 1] = '\0';
@@ -88,11 +92,11 @@ void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, 
     put(out, ",\"eventTime\":", date, "");
     put(out, ",\"eventName\":", name + (target->is_minio ? 0 : strlen("s3:")), "");
     put(out, ",\"userIdentity\":{\"principalId\":", event->user, "");
-    put(out, "},\"requestParameters\":{\"sourceIPAddress\":", event->address, "");
+    put(out, "},\"requestParameters\":{\"sourceIPAddress\":", address, "");
     put(out, "},\"responseElements\":{\"x-amz-id-2\":\"\",\"x-amz-request-id\":", event->request_id,
         "");
     if (target->is_minio) {
-        put(out, "},\"source\":{\"port\":\"\",\"userAgent\":\"\",\"host\":", event->address, "");
+        put(out, "},\"source\":{\"port\":\"\",\"userAgent\":\"\",\"host\":", address, "");
     }
     put(out, "},\"s3\":{\"s3SchemaVersion\":\"1.0\",\"configurationId\":", target->rule, "");
     put(out, ",\"bucket\":{\"name\":", bucket, "");

@@ -204,6 +204,9 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
         service_watch_take_over(op->service, draft->state.peer_event,
                                 may_lack ? service_pairs_path(op, draft->dir) : NULL);
     }
+    if (msg->action == GFS__PAIR_ACTION__PAIR_DEMOTE && draft->keep != NULL) {
+        service_watch_hand_over(op->service, draft->dir);
+    }
     if (opwindow_reserve(service_changes(op->service)) == GFS_OK) {
         op_record_done(op, msg->op_id, &(struct opwindow_result){.kind = op->request->type});
     }

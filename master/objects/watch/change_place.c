@@ -1,22 +1,31 @@
 #include "change_place.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "common/objects/objects.h"
 #include "master/fs/inodes/internal.h"
+#include "master/objects/versions/versions.h"
 
 #define MAY_SEARCH 1U
 #define MAY_LIST   5U
 #define ALL_LIST   0555U
 #define ESCAPE     ".s3f-"
 
-static bool is_bucket_storage(const struct namespace *ns, const struct dentry *dentry)
+bool change_is_bucket_storage(const struct namespace *ns, const struct inode *dir,
+                              struct path_name name)
 {
     static const struct ns_bytes mark = {(const uint8_t *)SHARING_XATTR, sizeof(SHARING_XATTR) - 1};
     struct ns_bytes value;
-    return dentry->name_bytes == strlen(GFS_OBJECT_PRIVATE_DIR) &&
-           memcmp(dentry_name(ns, dentry).data, GFS_OBJECT_PRIVATE_DIR, dentry->name_bytes) == 0 &&
-           xattr_list_find(ns_rare(ns, ns_dentry_dir(ns, dentry))->xattrs, mark, &value);
+    return name.len_bytes == strlen(GFS_OBJECT_PRIVATE_DIR) &&
+           memcmp(name.data, GFS_OBJECT_PRIVATE_DIR, name.len_bytes) == 0 &&
+           xattr_list_find(ns_rare(ns, dir)->xattrs, mark, &value);
+}
+
+static bool is_bucket_storage(const struct namespace *ns, const struct dentry *dentry)
+{
+    return dentry->parent != 0 &&
+           change_is_bucket_storage(ns, ns_dentry_dir(ns, dentry), dentry_name(ns, dentry));
 }
 
 static bool is_listed(const struct namespace *ns, const struct dentry *dentry)
@@ -44,18 +53,30 @@ bool change_is_parent_watched(const struct namespace *ns, const struct dentry *d
            change_is_watched(ns, inode_dentry(ns, ns_dentry_dir(ns, dentry)));
 }
 
+bool change_is_name_watched(const struct namespace *ns, const struct dentry *dentry)
+{
+    return dentry_inode(ns, dentry)->is_dir && change_is_parent_watched(ns, dentry) &&
+           !is_bucket_storage(ns, dentry);
+}
+
 bool change_is_above_watched(const struct namespace *ns, const struct dentry *dentry)
 {
     const struct inode *inode = dentry_inode(ns, dentry);
     return inode->is_dir && is_listed(ns, dentry) && ns_may_have_events_below(ns, inode);
 }
 
-bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir)
+bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir, uint64_t top)
 {
     struct policy_value policy;
-    return !is_bucket_storage(ns, inode_dentry(ns, dir)) &&
-           !(dir->has_policy && ns_policy(ns, dir, POLICY_EVENTS, &policy) && policy.from == dir &&
-             policy.value == 0);
+    for (; dir != NULL; dir = dir->id != top ? inode_parent(ns, dir) : NULL) {
+        if (dir->id != top && is_bucket_storage(ns, inode_dentry(ns, dir))) {
+            return false;
+        }
+        if (dir->has_policy && ns_policy(ns, dir, POLICY_EVENTS, &policy) && policy.from == dir) {
+            return policy.value != 0;
+        }
+    }
+    return true;
 }
 
 bool change_is_escaped(const char *path)
@@ -160,6 +181,35 @@ void change_place_init(struct change_place *ret_place, const struct namespace *n
     }
 }
 
+void change_place_enter_key(struct change_place *place, const struct namespace *ns,
+                            const struct ns_resolved *at)
+{
+    assert(at->dir != NULL);
+    const struct inode *bucket = ns_versioned_bucket(ns, at->dir);
+    struct path rest = at->path;
+    struct path_name name;
+    rest.at = (size_t)(at->name.data - rest.data);
+    for (const struct inode *dir = at->dir; path_next(&rest, &name); dir = NULL) {
+        if (dir == NULL) {
+            restrict_by(place, &ns->owners[(bucket != NULL ? bucket : at->dir)->owner], 0700);
+        }
+        change_place_enter(place, ns, dir, name);
+    }
+}
+
+bool change_place_is(const struct change_place *one, const struct change_place *other)
+{
+    return one->at.path_bytes == other->at.path_bytes &&
+           memcmp(one->path, other->path, one->at.path_bytes) == 0;
+}
+
+bool change_place_has_key(const struct change_place *one, const struct change_place *other)
+{
+    char key[STORED_PATH_KEY_MAX_BYTES + 1], other_key[STORED_PATH_KEY_MAX_BYTES + 1];
+    return stored_path_key(one->path + 1, key) && stored_path_key(other->path + 1, other_key) &&
+           strcmp(key, other_key) == 0;
+}
+
 void change_place_fill(struct change_place *place, Gfs__ChangeEvent *inout_event)
 {
     const struct change_position *at = &place->at;
@@ -239,22 +289,42 @@ void change_make_incomplete(Gfs__ChangeEvent *inout_event, char *path, const str
     *inout_event = event;
 }
 
+/* Whether the reader can list the directory wherever it is today. One that is gone is open. */
+static bool is_open(const struct change_reader *reader, const struct inode *dir)
+{
+    for (unsigned access = MAY_LIST; dir != NULL && dir != reader->top; access = MAY_SEARCH) {
+        if (!ns_may(reader->ns, reader->user, dir, access)) {
+            return false;
+        }
+        dir = dir->id != NS_ROOT_INODE ? inode_parent(reader->ns, dir) : NULL;
+    }
+    return true;
+}
+
 /* Hides the event behind the first directory of its path that the reader cannot list today. */
 static void hide_if_closed(const struct change_reader *reader, Gfs__ChangeEvent *inout_event)
 {
     char *name = inout_event->path + reader->path_bytes + 1;
-    const struct inode *dir = reader->top;
-    for (char *end; (end = strchr(name, '/')) != NULL; name = end + 1) {
+    const struct inode *dir = reader->top, *last = dir;
+    char *end = NULL;
+    for (; (end = strchr(name, '/')) != NULL; name = end + 1, last = dir) {
         dir = entries_find(reader->ns, dir,
                            &(struct path_name){(const uint8_t *)name, (uint32_t)(end - name)});
         if (dir == NULL || !dir->is_dir) {
-            return;
+            break;
         }
         if (!ns_may(reader->ns, reader->user, dir, MAY_LIST)) {
             *end = '\0';
             change_make_incomplete(inout_event, inout_event->path, dir);
             return;
         }
+    }
+    /* Its directory has moved since. */
+    if (last->id != inout_event->directory &&
+        !is_open(reader, inode_find(reader->ns, inout_event->directory))) {
+        name[-1] = '\0';
+        change_make_incomplete(inout_event, last == reader->top ? reader->path : inout_event->path,
+                               last);
     }
 }
 

@@ -42,10 +42,16 @@ struct change_reader {
 /* Whether the entry is reachable, has the policy, and is not a part of a bucket's own storage. */
 bool change_is_watched(const struct namespace *ns, const struct dentry *dentry);
 bool change_is_parent_watched(const struct namespace *ns, const struct dentry *dentry);
+/* Whether it is a directory whose name has events, whatever its own policy. */
+bool change_is_name_watched(const struct namespace *ns, const struct dentry *dentry);
+/* Whether the name is the gateway's own directory in a bucket. */
+bool change_is_bucket_storage(const struct namespace *ns, const struct inode *dir,
+                              struct path_name name);
 /* Whether it is a directory at or below which a policy may turn events on. */
 bool change_is_above_watched(const struct namespace *ns, const struct dentry *dentry);
-/* As change_is_watched, for the contents of a directory whose parent is watched. */
-bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir);
+/* As change_is_watched, for the contents of a directory in the tree `top`, whose parent is
+ * or was watched. */
+bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir, uint64_t top);
 /* Whether the last name of the path is the escaped one of a key. */
 bool change_is_escaped(const char *path);
 /* The regular file beside that path with the other name of the same key; NULL: there is none. */
@@ -69,6 +75,12 @@ bool change_was_visible(const Gfs__ChangeEvent *event, const struct ns_user *use
 /* Turns an event that is below the reader's directory, or reaches it from above, into the one that
  * the reader gets. False: it gets none. The result may borrow the reader's path. */
 bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event);
+/* Goes from at->dir to the key. What lies in a missing directory is only for the bucket's owner. */
+void change_place_enter_key(struct change_place *place, const struct namespace *ns,
+                            const struct ns_resolved *at);
+bool change_place_is(const struct change_place *one, const struct change_place *other);
+/* Also true for a file's escaped name, which it gets when a directory needs its plain one. */
+bool change_place_has_key(const struct change_place *one, const struct change_place *other);
 /* The event is to say only that something below the directory has changed. */
 void change_make_incomplete(Gfs__ChangeEvent *inout_event, char *path, const struct inode *dir);
 /* It differs once the reader's path leads elsewhere, or its groups have changed. Never 0. */

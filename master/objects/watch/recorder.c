@@ -19,7 +19,7 @@ struct change_note {
     enum { NOTE_LEFT, NOTE_ADDED, NOTE_WRITTEN, NOTE_CLOSED, NOTE_ATTRIBUTES, NOTE_OTHER } what;
     const struct changes *changes;
     Gfs__ChangeEvent event;
-    bool has_entries;
+    bool has_entries, borrows_place;
     char version[VERSION_ID_TEXT_BYTES];
     struct change_actor actor;
     struct change_place *place; /* NULL: it is about all names of the inode */
@@ -40,7 +40,7 @@ static void free_notes(struct change_note *take_list)
 {
     for (struct change_note *note = take_list, *next; note != NULL; note = next) {
         next = note->next;
-        free(note->place);
+        free(note->borrows_place ? NULL : note->place);
         free(note);
     }
 }
@@ -228,8 +228,10 @@ void recorder_note(struct recorder *recorder, enum ns_activity activity,
         if (note.has_entries && change_is_parent_watched(ns, dentry)) {
             note_incomplete(recorder, note, dentry, false);
         }
-    } else if (note.what == NOTE_WRITTEN ? has_watched_name(ns, inode)
-                                         : change_is_watched(ns, dentry)) {
+    } else if (note.what == NOTE_WRITTEN
+                   ? has_watched_name(ns, inode)
+                   : change_is_watched(ns, dentry) ||
+                         (note.what != NOTE_OTHER && change_is_name_watched(ns, dentry))) {
         add_note(recorder, note, note.what == NOTE_WRITTEN ? NULL : dentry);
     }
     /* What takes its path will have no events, if its parent has none. */
@@ -252,12 +254,20 @@ void recorder_note_version(struct recorder *recorder, const struct ns_resolved *
                                       .changes = changes,
                                       .event = GFS__CHANGE_EVENT__INIT,
                                       .actor = *actor};
-    struct change_note *note = add_note(recorder, draft, inode_dentry(ns, at->dir));
-    struct path rest = at->path;
-    struct path_name name;
-    rest.at = (size_t)(at->name.data - rest.data);
-    for (const struct inode *dir = at->dir; path_next(&rest, &name); dir = NULL) {
-        change_place_enter(note->place, ns, dir, name);
+    /* The key's directories may have gone with its file. */
+    const struct change_note *left = recorder->notes;
+    while (left != NULL &&
+           (left->what != NOTE_LEFT || left->changes != changes || !left->event.is_side_effect ||
+            left->event.format != NS_FORMAT_REGULAR)) {
+        left = left->next;
+    }
+    struct change_note *note =
+        add_note(recorder, draft, left == NULL ? inode_dentry(ns, at->dir) : NULL);
+    note->borrows_place = left != NULL;
+    if (left != NULL) {
+        note->place = left->place;
+    } else {
+        change_place_enter_key(note->place, ns, at);
     }
     version_id_format(id, note->version);
     note->event.kind = is_removed ? KIND(VERSION_REMOVED) : KIND(DELETE_MARKER);
@@ -388,14 +398,15 @@ static void emit_for_name(const struct flush *flush, const struct change_note *n
 
 /* Directories come before their contents, and leave after them. */
 static void emit_for_tree(const struct flush *flush, const struct change_note *note,
-                          const struct inode *dir, Gfs__ChangeEvent event)
+                          const struct inode *dir, Gfs__ChangeEvent event, bool is_watched)
 {
     const struct namespace *ns = flush->recorder->ns;
     const struct change_position here = note->place->at;
     struct ns_entry entry = {0};
     size_t count = 0;
     bool more = dir != NULL && !here.is_cut;
-    if (!is_departure(&event)) {
+    bool is_inside = more && change_is_watched_inside(ns, dir, note->event.inode);
+    if (is_watched && !is_departure(&event)) {
         emit_for_name(flush, note, event);
     }
     while (more &&
@@ -405,13 +416,12 @@ static void emit_for_tree(const struct flush *flush, const struct change_note *n
         Gfs__ChangeEvent inside = event_of(entry.inode, event.kind);
         inside.is_versioned = event.is_versioned;
         inside.is_side_effect = event.is_side_effect;
-        if (!entry.inode->is_dir || change_is_watched_inside(ns, entry.inode)) {
-            change_place_enter(note->place, ns, dir, entry.name);
-            emit_for_tree(flush, note, entry.inode->is_dir ? entry.inode : NULL, inside);
-            note->place->at = here;
-        }
+        change_place_enter(note->place, ns, dir, entry.name);
+        emit_for_tree(flush, note, entry.inode->is_dir ? entry.inode : NULL, inside,
+                      is_inside && !change_is_bucket_storage(ns, dir, entry.name));
+        note->place->at = here;
     }
-    if (is_departure(&event)) {
+    if (is_watched && is_departure(&event)) {
         emit_for_name(flush, note, event);
     }
 }
@@ -427,30 +437,16 @@ static const struct change_note *find_name(const struct flush *flush, unsigned w
     return note;
 }
 
-static bool is_same_path(const struct change_place *one, const struct change_place *other)
-{
-    return one->at.path_bytes == other->at.path_bytes &&
-           memcmp(one->path, other->path, one->at.path_bytes) == 0;
-}
-
 /* By a file, which then has the only event. */
 static bool is_replaced(const struct change_note *left)
 {
     for (const struct change_note *note = left->next; note != NULL; note = note->next) {
         if (note->what == NOTE_ADDED && note->event.format == left->event.format &&
-            is_same_path(note->place, left->place)) {
+            change_place_is(note->place, left->place)) {
             return !left->has_entries;
         }
     }
     return false;
-}
-
-/* A file gets an escaped name when a key needs its plain one for a directory. */
-static bool has_same_key(const struct change_note *one, const struct change_note *other)
-{
-    char key[STORED_PATH_KEY_MAX_BYTES + 1], other_key[STORED_PATH_KEY_MAX_BYTES + 1];
-    return one->event.format == NS_FORMAT_REGULAR && stored_path_key(one->place->path + 1, key) &&
-           stored_path_key(other->place->path + 1, other_key) && strcmp(key, other_key) == 0;
 }
 
 static void flush_name(const struct flush *flush, struct change_note *note)
@@ -460,13 +456,14 @@ static void flush_name(const struct flush *flush, struct change_note *note)
     bool is_added = note->what == NOTE_ADDED;
     const struct change_note *other =
         find_name(flush, is_added ? NOTE_LEFT : NOTE_ADDED, event.inode);
-    if (other != NULL ? is_same_path(note->place, other->place) /* a failed change was undone */
+    if (other != NULL ? change_place_is(note->place, other->place) /* a failed change was undone */
                       : !is_added && is_replaced(note)) {
         return;
     }
     if (other != NULL) {
         event.kind = is_added ? KIND(MOVED_TO) : KIND(MOVED_FROM);
-        event.is_side_effect = note->event.is_side_effect |= has_same_key(note, other);
+        event.is_side_effect = note->event.is_side_effect |=
+            event.format == NS_FORMAT_REGULAR && change_place_has_key(note->place, other->place);
     } else if (is_added && note->actor.creates_file && event.format == NS_FORMAT_REGULAR) {
         const struct inode *file = inode_find(ns, event.inode);
         event.format =
@@ -481,7 +478,7 @@ static void flush_name(const struct flush *flush, struct change_note *note)
         ns_use(ns, tree, &bytes, &inodes);
     }
     event.is_incomplete = inodes > RECORDER_TREE_MAX || (note->has_entries && tree == NULL);
-    emit_for_tree(flush, note, event.is_incomplete ? NULL : tree, event);
+    emit_for_tree(flush, note, event.is_incomplete ? NULL : tree, event, true);
 }
 
 static void flush_written(const struct flush *flush, const struct change_note *note,

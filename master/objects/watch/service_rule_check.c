@@ -19,7 +19,8 @@ void service_rule_check_add_root(struct service *service, const char *directory)
     }
 }
 
-static void check_bucket(struct service *service, const char *root, const struct ns_entry *bucket)
+static void check_bucket(struct service *service, const char *root, bool is_linked,
+                         const struct ns_entry *bucket)
 {
     struct service_watch *watch = module_watch(service);
     const struct namespace *ns = service_ns(service);
@@ -35,15 +36,34 @@ static void check_bucket(struct service *service, const char *root, const struct
     struct broken_rules *found = &watch->rule_check.found;
     if (rules != NULL && rules->n_rules > 0 &&
         service_pairing(service, bucket->inode) < SERVICE_STANDBY &&
-        (missing != NULL || !ns_policy(ns, bucket->inode, POLICY_EVENTS, &policy) ||
+        (is_linked || missing != NULL || !ns_policy(ns, bucket->inode, POLICY_EVENTS, &policy) ||
          policy.value == 0) &&
         found->count++ < RULE_CHECK_CAUSES) {
         (void)snprintf(found->causes[found->count - 1], sizeof(found->causes[0]), "%.*s %s%.64s",
                        (int)bucket->name.len_bytes, (const char *)bucket->name.data,
-                       missing != NULL ? "needs the webhook " : "needs the policy ",
-                       missing != NULL ? missing : "events=on");
+                       is_linked         ? "needs a root without symbolic links instead of "
+                       : missing != NULL ? "needs the webhook "
+                                         : "needs the policy ",
+                       is_linked         ? root
+                       : missing != NULL ? missing
+                                         : "events=on");
     }
     gfs__notification_rules__free_unpacked(rules, NULL);
+}
+
+/* A gateway follows symbolic links to its buckets, but rules apply only to real paths. */
+static bool find_root(const struct namespace *ns, const char *root, struct inode **ret_dir,
+                      bool *ret_is_linked)
+{
+    struct ns_resolved at;
+    uint8_t path[NS_KEY_PATH_MAX_BYTES];
+    const struct ns_address address = {.path = root,
+                                       .path_bytes = strlen(root),
+                                       .follow = NS_FOLLOW_ALL};
+    ns_resolve_any(ns, &address, NULL, NULL, path, &at);
+    *ret_is_linked = ns_lookup(ns, root, strlen(root), ret_dir) != GFS_OK || *ret_dir != at.inode;
+    *ret_dir = at.inode;
+    return at.err == GFS_OK;
 }
 
 void service_rule_check_run(struct service *service)
@@ -61,8 +81,8 @@ void service_rule_check_run(struct service *service)
         struct inode *dir = NULL;
         struct ns_entry entry;
         size_t count = 0;
-        bool more = false;
-        if (ns_lookup(ns, root, strlen(root), &dir) != GFS_OK ||
+        bool more = false, is_linked = false;
+        if (!find_root(ns, root, &dir, &is_linked) ||
             ns_list(ns, dir, check->after, check->after_bytes, &entry, 1, &count, &more) !=
                 GFS_OK ||
             count == 0) {
@@ -72,7 +92,7 @@ void service_rule_check_run(struct service *service)
         }
         memcpy(check->after, entry.name.data, entry.name.len_bytes);
         check->after_bytes = entry.name.len_bytes;
-        check_bucket(service, root, &entry);
+        check_bucket(service, root, is_linked, &entry);
     }
     if (check->at == check->root_count) {
         check->result = check->found;

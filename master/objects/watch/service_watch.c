@@ -35,6 +35,23 @@ void service_watch_take_over(struct service *service, uint64_t peer_event, const
     }
 }
 
+void service_watch_hand_over(struct service *service, uint64_t dir)
+{
+    struct service_watch *watch = module_watch(service);
+    const struct change_batch batch = service_watch_batch(service);
+    for (struct change_pending *pending = watch->recorder.pending; pending != NULL;
+         pending = pending->hh.next) {
+        struct inode *file = NULL;
+        if (ns_inode(service_ns(service), pending->inode, &file) == GFS_OK &&
+            ns_is_within(service_ns(service), file, dir)) {
+            recorder_complete(&watch->recorder, file);
+        }
+    }
+    watch->is_handing_over = true;
+    recorder_flush(&watch->recorder, &batch);
+    watch->is_handing_over = false;
+}
+
 Gfs__ChangeEvent *service_watch_unpack(struct op *op, const struct change_entry *entry)
 {
     Gfs__ChangeEvent *event =
@@ -49,6 +66,7 @@ static void name_actor(struct service *service, const struct request *request,
                        struct change_actor *actor)
 {
     const Gfs__Caller *caller = request->context != NULL ? request->context->caller : NULL;
+    const struct auth_subject *peer = rpc_conn_subject(request->rpc->conn);
     const char *addr = rpc_conn_peer_addr(request->rpc->conn), *port = strrchr(addr, ':');
     if (caller != NULL && sscanf(caller->origin, "%31s %23s %47s %64s", actor->operation,
                                  actor->request_id, actor->address, actor->user) == 4) {
@@ -58,7 +76,7 @@ static void name_actor(struct service *service, const struct request *request,
                    port != NULL ? (int)(port - addr) : 0, addr);
     if (caller != NULL) {
         COPY_TEXT(actor->user, service_ca_user_name(service, caller->uid));
-    } else {
+    } else if (peer == NULL || peer->role != AUTH_ROLE_CHUNKSERVER) { /* it reports appends */
         COPY_TEXT(actor->user, rpc_conn_peer_user(request->rpc->conn));
     }
 }
@@ -161,7 +179,8 @@ static void emit(void *arg, const struct change_batch *batch, const Gfs__ChangeE
     struct service_watch *watch = module_watch(arg);
     struct ns_resolved at;
     ns_resolve(service_ns(arg), event->path, strlen(event->path), &at);
-    if (at.dir != NULL && service_pairing(arg, at.dir) >= SERVICE_STANDBY) {
+    if (!watch->is_handing_over && at.dir != NULL &&
+        service_pairing(arg, at.dir) >= SERVICE_STANDBY) {
         change_log_append(&watch->log, batch, *event);
     } else {
         webhooks_append(&watch->webhooks, &watch->log, service_ns(arg), batch, *event);

@@ -22,12 +22,13 @@ struct rule_check {
     uint8_t after[GFS_NAME_MAX_BYTES];
     struct broken_rules {
         uint64_t count;
-        char causes[RULE_CHECK_CAUSES][GFS_NAME_MAX_BYTES + 100];
+        char causes[RULE_CHECK_CAUSES][GFS_NAME_MAX_BYTES + 128];
     } found, result; /* of this round, and of the last one */
 };
 
 struct service_watch {
     bool has_started; /* other modules save changes before that */
+    bool is_handing_over;
     struct change_log log;
     uint64_t stale; /* of the log, when the webhooks last heard that it began anew */
     struct recorder recorder;

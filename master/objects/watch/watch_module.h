@@ -17,6 +17,8 @@ uint64_t service_watch_durable(const struct service *service);
 /* A directory takes over from another cluster, whose events its own must outnumber. Adds to
  * service_changes. `missed` is its path if it may lack changes of the other, or NULL. */
 void service_watch_take_over(struct service *service, uint64_t peer_event, const char *missed);
+/* A primary has become a standby. Announces its files that are still being written. */
+void service_watch_hand_over(struct service *service, uint64_t dir);
 void service_rule_check_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply);
 
 #endif

@@ -169,11 +169,12 @@ static enum ns_visit visit_inode(void *arg, struct inode *inode)
 {
     const struct visit *visit = arg;
     char path[GFS_PATH_MAX_BYTES + 1];
-    if (!path_of(visit->step->ns, visit->tree, visit->walk.at, path) ||
-        (inode->is_dir && !change_is_watched_inside(visit->step->ns, inode))) {
+    if (!path_of(visit->step->ns, visit->tree, visit->walk.at, path)) {
         return NS_VISIT_OVER;
     }
-    if (!inode->is_dir) {
+    const struct namespace *ns = visit->step->ns;
+    if (!inode->is_dir &&
+        change_is_watched_inside(ns, ns_dentry_dir(ns, visit->walk.at), visit->walk.top)) {
         announce(visit->step, visit->tree, event_at(visit->tree, inode, path));
     }
     return NS_VISIT_ON;
@@ -236,7 +237,8 @@ void webhook_trees_note(const Gfs__Webhook *record, const struct namespace *ns,
     for (size_t i = 0; i < record->n_trees && (!inode->is_dir || ns_is_populated(inode)); i++) {
         Gfs__WebhookTree stray = *record->trees[i];
         if (!notification_is_departure(stray.event) || !path_of(ns, &stray, leaving, path) ||
-            is_passed(ns, &stray, leaving)) {
+            is_passed(ns, &stray, leaving) ||
+            !change_is_watched_inside(ns, ns_dentry_dir(ns, leaving), stray.event->inode)) {
             continue;
         }
         Gfs__ChangeEvent event = event_at(&stray, inode, path);
