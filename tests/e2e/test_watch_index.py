@@ -45,6 +45,7 @@ class Tree(WatchIndex):
                          lambda path: listing(site, path))
         self.run("mkdir -p @/in; policy set @/in events=on; mkdir @/in/d; touch @/in/d/first")
         self.check()
+        self.listings = 0  # the oldest events may be about the root
 
     def run(self, commands):
         for command in commands.split(";"):
@@ -266,6 +267,35 @@ def test_versions_of_a_private_directory_stay_hidden(site, bucket, first):
     events = map(json.loads, watch(site, bucket.top, "oldest"))
     seen = [(one["event"], one["path"]) for one in events]
     assert "secret" not in str(seen) and ("delete_marker", f"{bucket.top}/open/k") in seen
+
+
+@pytest.mark.parametrize("count", [300, 2001])
+def test_a_webhook_hears_of_many_names_or_is_told(site, bucket, count):
+    top = site.files(bucket.top)
+    bucket.put("k")
+    for number in range(count):
+        os.link(top / "k", top / str(number))
+    site.ok("truncate", "1", f"{bucket.top}/k")
+    if count < 1000:
+        bucket.check()
+    wait_until(lambda: is_told(bucket.receiver) == (count > 2000), "it is told", 60)
+
+
+def test_many_names_without_events_concern_no_reader(site, tree):
+    top = site.files(tree.top)
+    tree.run("touch @/file")
+    for number in range(2001):
+        os.link(top / "file", top / str(number))
+    tree.run("chmod 600 @/file; touch @/in/last")
+    tree.check()
+    assert tree.listings == 0
+
+
+def test_only_a_reader_of_the_file_gets_its_etag(site, tree):
+    tree.run("put - @/in/open; put - @/in/closed; chmod 600 @/in/closed")
+    tree.check()
+    assert [bool(tree.files[f"{tree.watched}/{name}"][1]) for name in ("open", "closed")] == [
+        True, False]
 
 
 def test_a_file_with_a_long_path_is_announced(site, bucket):

@@ -8,6 +8,7 @@
 #include "master/objects/versions/versions.h"
 
 #define MAY_SEARCH 1U
+#define MAY_READ   4U
 #define MAY_LIST   5U
 #define ALL_LIST   0555U
 #define ESCAPE     ".s3f-"
@@ -365,5 +366,10 @@ bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_eve
         event->is_incomplete = true;
     }
     hide_if_closed(reader, event);
+    if (!reader->sees_all_etags && event->etag[0] != '\0') { /* it may be a digest of the data */
+        const struct inode *file = inode_find(reader->ns, event->inode);
+        event->etag = file != NULL && ns_may(reader->ns, reader->user, file, MAY_READ) ? event->etag
+                                                                                       : (char *)"";
+    }
     return true;
 }

@@ -36,7 +36,8 @@ struct change_reader {
     const struct ns_user *user;
     const struct inode *top; /* the directory that it watches */
     char *path;
-    size_t path_bytes; /* 0 for the root */
+    bool sees_all_etags; /* as in a listing of S3 */
+    size_t path_bytes;   /* 0 for the root */
 };
 
 /* Whether the entry is reachable, has the policy, and is not a part of a bucket's own storage. */

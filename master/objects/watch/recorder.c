@@ -6,8 +6,8 @@
 #include "master/fs/inodes/internal.h"
 #include "master/objects/versions/versions.h"
 
-#define NAMES_MAX    256U     /* of a file, that get an event when it changes */
-#define SEARCHED_MAX 2000U    /* of its names, among which these are sought */
+#define NAMES_MAX    2000U    /* of a file, that get an event when it changes */
+#define SEARCHED_MAX 65000U   /* of its names, among which these are sought */
 #define PENDING_MAX  1000000U /* further files get an event for each commit */
 #define EXPIRE_SLICE 1000U
 #define QUIET_MS     500
@@ -351,7 +351,8 @@ static void emit_for_names(const struct flush *flush, const struct inode *inode,
         change_place_init(&place, ns, name);
         emit(flush, event, &place, actor, true);
     }
-    if (inode_dentry_count(ns, inode) > at) { /* the others may be anywhere */
+    if (inode_dentry_count(ns, inode) > SEARCHED_MAX ||
+        next_name(ns, inode, &at) != NULL) { /* the others may be anywhere */
         event = event_of(inode_find(ns, NS_ROOT_INODE), KIND(MODIFIED));
         event.path = (char *)"/";
         event.is_incomplete = event.is_above = event.is_side_effect = true;

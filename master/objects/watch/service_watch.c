@@ -178,6 +178,9 @@ static void emit(void *arg, const struct change_batch *batch, const Gfs__ChangeE
 {
     struct service_watch *watch = module_watch(arg);
     struct ns_resolved at;
+    if (event->is_incomplete && strcmp(event->path, "/") == 0) {
+        service_rule_check_gap(arg, "/"); /* a file has too many names */
+    }
     ns_resolve(service_ns(arg), event->path, strlen(event->path), &at);
     if (!watch->is_handing_over && at.dir != NULL &&
         service_pairing(arg, at.dir) >= SERVICE_STANDBY) {
