@@ -92,7 +92,8 @@ def test_a_release_of_format_4_serves_all_that_this_one_wrote(folder, make_site,
         cluster.ok("mkdir", "/docs/watched")
 
         def seen():
-            return [kept.seen(cluster, release), kept_s3.seen(site.gateway.client(site.key)),
+            # S3 first: a use gives the bucket's hidden directories its present permissions.
+            return [kept_s3.seen(site.gateway.client(site.key)), kept.seen(cluster, release),
                     cluster.ok("watch", "--no-follow", "/docs").lines,
                     [hook["url"] for hook in cluster.json("webhook", "ls")],
                     [(key["access_key"], key.get("expires"))
