@@ -298,6 +298,16 @@ def test_only_a_reader_of_the_file_gets_its_etag(site, tree):
         True, False]
 
 
+def test_the_last_event_of_a_copy_names_its_version(site, bucket):
+    bucket.s3.put_bucket_versioning(Bucket=bucket.name,
+                                    VersioningConfiguration={"Status": "Enabled"})
+    bucket.put("d/k")
+    site.ok("truncate", "3", f"{bucket.top}/d/k")
+    site.ok("cp", "-r", f"{bucket.top}/d", f"{bucket.top}/copy")
+    version = bucket.s3.head_object(Bucket=bucket.name, Key="copy/k")["VersionId"]
+    wait_until(lambda: version in json.dumps(bucket.receiver.messages[-1:]), "it is announced")
+
+
 def test_a_file_with_a_long_path_is_announced(site, bucket):
     folder = bucket.top + f"/{'d' * 250}" * 6
     site.ok("mkdir", "-p", folder)

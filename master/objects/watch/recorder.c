@@ -494,7 +494,10 @@ static bool has_other_identity(const struct namespace *ns, const struct inode *f
                                const struct object_identity *before)
 {
     const struct object_identity now = ns_identify(ns, file);
-    return now.size_bytes != before->size_bytes || strcmp(now.etag, before->etag) != 0;
+    const struct dentry *name = next_name(ns, file, &(uint32_t){0});
+    return now.size_bytes != before->size_bytes || strcmp(now.etag, before->etag) != 0 ||
+           (version_id_compare(now.id, before->id) != 0 && name != NULL &&
+            ns_versioned_bucket(ns, ns_dentry_dir(ns, name)) != NULL);
 }
 
 static void flush_attributes(const struct flush *flush, struct change_note *note,
