@@ -130,7 +130,8 @@ static bool post_event(struct sender *sender, const Gfs__ChangeEvent *event,
     if (message->target->is_minio && !message->notification.is_removal &&
         find_headers(&request, event, message, &headers) != S3_OK) {
         sender->has_failed = true;
-        COPY_TEXT(sender->fetch.error, "the master is too busy to look the object up");
+        (void)snprintf(sender->fetch.error, sizeof(sender->fetch.error),
+                       "the master is too busy to look the object up");
     }
     record_write(out, request.gateway->options.region, event, message->bucket_bytes,
                  &message->notification, message->target, headers);
