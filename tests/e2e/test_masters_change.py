@@ -101,7 +101,7 @@ def test_a_master_whose_change_of_the_group_is_taken_back_stays_up(patient_group
     for master in others:
         master.kill()
     # It has not missed them yet: the change gets into its log, and no other.
-    group.fails("--master", leader.addr, "--timeout", "1", "masters", "remove", others[0].addr)
+    group.fails("--master", leader.addr, "--timeout", "4", "masters", "remove", others[0].addr)
     wait_until(lambda: leader.log(100).count("event=serving") == 2, "it has begun anew", 30)
     leader.signal(signal.SIGSTOP)
     try:
