@@ -311,3 +311,17 @@ tests:
             exp_annotations:
               summary: "m1 uses 90% of its connections"
               action: "raise its `--conn-max` and its limit on open files"
+  - interval: 1m
+    input_series:
+      - {series: 'gfs_master_used_bytes{instance="m1"}', values: "9x20"}
+      - {series: 'gfs_master_capacity_bytes{instance="m1"}', values: "100x20"}
+      - {series: 'gfs_master_limit_used{instance="m1",limit="cluster_space"}', values: "9x20"}
+      - {series: 'gfs_master_limit_max{instance="m1",limit="cluster_space"}', values: "10x20"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: GfsSpaceLow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: m1}
+            exp_annotations:
+              summary: "90% of the usable disk space is used"
+              action: "add chunkservers, or `gfsctl trash purge`"

@@ -168,11 +168,14 @@ groups:
           summary: "the disk of {{ $labels.instance }} is failing"
           action: "replace it; its chunks are being copied elsewhere"
       - alert: GfsSpaceLow
-        expr: gfs_master_used_bytes / gfs_master_capacity_bytes > 0.8
+        # The limit leaves out the rest of large disks, which new files cannot use.
+        expr: >-
+          max without (limit) (gfs_master_limit_used{limit="cluster_space"} / gfs_master_limit_max) > 0.8
+          or gfs_master_used_bytes / gfs_master_capacity_bytes > 0.8
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of all disk space is used"
+          summary: "{{ $value | humanizePercentage }} of the usable disk space is used"
           action: "add chunkservers, or `gfsctl trash purge`"
       - alert: GfsXattrMemoryLow
         expr: gfs_master_xattr_bytes / gfs_master_xattr_limit_bytes > 0.8

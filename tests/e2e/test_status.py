@@ -59,3 +59,20 @@ def test_a_mount_has_no_space_while_all_servers_are_full(make_cluster, make_moun
     assert os.statvfs(mount.path).f_bavail == 0
     cluster.add_server("--free-min", "16M")
     wait_until(lambda: os.statvfs(mount.path).f_bavail > 0, "there is space")
+
+
+@pytest.mark.root
+def test_the_rest_of_a_large_disk_is_not_writable(make_cluster, small_disk):
+    cluster = make_cluster(servers=0, master_options=("--goal", "2"))
+    for host, size in (("small", "64m"), ("large", "10g")):
+        cluster.add_server("--host", host, "--free-min", "24M", "--write-buffer", "1M",
+                           data=os.path.join(small_disk(size), "data"))
+    cluster.wait_servers_up(2)
+    space = cluster.json("status")["space"]
+    assert 20 * MIB < space["writable"] <= 40 * MIB and space["limited_by"] == "small"
+    assert cluster.json("df")["free"] <= 80 * MIB and space["unusable"] > 9000 * MIB
+    assert "limited by small" in cluster.ok("status").text
+
+    cluster.put_bytes(os.urandom(int(space["writable"] * 0.88)), "/f")
+    wait_until(lambda: "cluster_space at" in cluster.ctl("status").text, "status warns")
+    assert cluster.json("df")["servers_full"] == 0

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "master/chunks/placement/placing.h"
@@ -65,6 +66,7 @@ static void a_shared_file_system_counts_once(void **state)
     assert_int_equal(space.capacity_bytes, 60 + 5 * 100);
     assert_int_equal(space.writable_bytes, 80 + 4 * 70);
     assert_int_equal(space.writable_servers, 6);
+    assert_int_equal(forecast_make(&registry, 1).usable_bytes, space.writable_bytes);
 }
 
 static void only_servers_that_take_chunks_have_writable_space(void **state)
@@ -82,6 +84,96 @@ static void only_servers_that_take_chunks_have_writable_space(void **state)
     assert_int_equal(space.failing_servers, 1);
     const bool assumed_down[6] = {true};
     assert_int_equal(space_count(&registry, assumed_down).writable_bytes, 0);
+}
+
+#define MIB (UINT64_C(1) << 20)
+
+static void add_disk(unsigned rack, unsigned machine, uint64_t free_mib)
+{
+    static int links[256];
+    const uint8_t uuid[GFS_UUID_BYTES] = {(uint8_t)(registry.count + 1)};
+    char addr[32], rack_name[16];
+    snprintf(addr, sizeof(addr), "m%u:%zu", machine, registry.count + 1);
+    snprintf(rack_name, sizeof(rack_name), "r%u", rack);
+    const struct registry_claim claim = {
+        .uuid = uuid,
+        .addr = addr,
+        .rack = rack_name,
+        .version = "1",
+        .load = {.capacity_bytes = (free_mib + 20) * MIB, .free_min_bytes = 20 * MIB},
+        .link = &links[registry.count],
+    };
+    struct registry_server *server = NULL;
+    void *old = NULL;
+    assert_int_equal(registry_register(&registry, &claim, 1, &server, &old), GFS_OK);
+}
+
+/* Places chunks of 1 MiB until one lacks a replica. Returns the bytes of all replicas. */
+static uint64_t fill_cluster(uint32_t replicas, uint32_t chunks_a_second, uint64_t *random_state)
+{
+    const struct placement_want want = {.copies = replicas, .least = replicas};
+    uint16_t slots[LAYOUT_SERVERS_MAX];
+    uint64_t chunks = 0;
+    while (placement_choose(&registry, &want, random_state, slots) == replicas) {
+        for (uint32_t i = 0; i < replicas; i++) {
+            struct registry_load *load = &registry.servers[slots[i]]->load;
+            placement_note(&registry, slots[i]);
+            load->used_bytes += MIB;
+            load->read_only = load->used_bytes + load->free_min_bytes >= load->capacity_bytes;
+        }
+        if (++chunks % chunks_a_second == 0) {
+            registry_decay(&registry);
+        }
+    }
+    return chunks * replicas * MIB;
+}
+
+static void the_forecast_is_within_a_tenth_of_what_placement_fits(void **state)
+{
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        uint64_t random_state = seed;
+        bool is_large = seed % 100 == 99;
+        unsigned machines = is_large ? 70 : 1 + placement_random(&random_state) % 8;
+        unsigned racks = 1 + placement_random(&random_state) % 4;
+        for (unsigned machine = 0; machine < machines; machine++) {
+            unsigned rack = placement_random(&random_state) % racks;
+            for (uint64_t left = is_large ? 1 : 1 + placement_random(&random_state) % 3; left > 0;
+                 left--) {
+                uint64_t scale = placement_random(&random_state) % 6 == 0 ? 20 : 1;
+                add_disk(rack, machine, scale * (100 + placement_random(&random_state) % 400));
+            }
+        }
+        uint32_t replicas = (uint32_t)min_u64(2 + seed % 3, registry.count);
+        uint64_t promised = forecast_make(&registry, replicas).usable_bytes;
+        uint64_t written = fill_cluster(replicas, seed % 2 == 0 ? 2 : 20, &random_state);
+        if (promised < written - written / 10 || promised > written + written / 10) {
+            fail_msg("seed %u: %u MiB promised, %u written", (unsigned)seed,
+                     (unsigned)(promised / MIB), (unsigned)(written / MIB));
+        }
+        teardown(state);
+        setup(state);
+    }
+}
+
+static void the_forecast_names_the_machine_that_ends_the_writing(void **state)
+{
+    add_disk(0, 1, 1000);
+    add_disk(0, 2, 100);
+    add_disk(0, 3, 1000);
+    const struct forecast forecast = forecast_make(&registry, 3);
+    assert_int_equal(forecast.usable_bytes, 300 * MIB);
+    assert_int_equal(forecast.unusable_bytes, 1800 * MIB);
+    assert_string_equal(forecast.limited_by, "m2");
+    assert_string_equal(forecast_make(&registry, 1).limited_by, "");
+}
+
+static void one_huge_disk_among_many_holds_one_replica_of_everything(void **state)
+{
+    add_disk(0, 0, 1000000);
+    for (unsigned machine = 1; machine <= 100; machine++) {
+        add_disk(0, machine, 100);
+    }
+    assert_int_equal(forecast_make(&registry, 3).usable_bytes / MIB, 3 * 5000);
 }
 
 static void a_master_looks_empty_without_chunks_and_outnumbered(void **state)
@@ -119,6 +211,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SPACE_TEST(a_shared_file_system_counts_once),
         SPACE_TEST(only_servers_that_take_chunks_have_writable_space),
+        SPACE_TEST(the_forecast_is_within_a_tenth_of_what_placement_fits),
+        SPACE_TEST(the_forecast_names_the_machine_that_ends_the_writing),
+        SPACE_TEST(one_huge_disk_among_many_holds_one_replica_of_everything),
         SPACE_TEST(a_master_looks_empty_without_chunks_and_outnumbered),
         SPACE_TEST(foreign_servers_expire_once_the_cluster_has_its_own),
     };

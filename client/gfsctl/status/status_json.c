@@ -99,6 +99,8 @@ static cJSON *space_json(const struct health_input *input)
     out_add_u64(object, "replicas", input->status != NULL ? input->status->replicas : 1);
     const Gfs__ClusterStatus *status = input->statfs->status;
     if (status != NULL) {
+        out_add_u64(object, "unusable", status->unusable_bytes);
+        out_add_text(object, "limited_by", status->limited_by);
         out_add_snapshots(object, status->snapshots, status->snapshot_bytes);
     }
     return object;

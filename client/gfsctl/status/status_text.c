@@ -77,6 +77,10 @@ static void print_data(const struct health_input *input)
         printf(" with %s", OUT_COUNT(input->status->replicas, "replica"));
     }
     printf("; %s of %s used on disks\n", OUT_SIZE(fs->used_bytes), OUT_SIZE(fs->capacity_bytes));
+    if (fs->status != NULL && fs->status->limited_by[0] != '\0') {
+        printf(LABEL "limited by %s; %s on larger disks cannot be used\n", "",
+               OUT_SAFE(fs->status->limited_by), OUT_SIZE(fs->status->unusable_bytes));
+    }
     printf(LABEL "%s, %s; %" PRIu64 " degraded, %" PRIu64 " unavailable\n", "data",
            OUT_COUNT(fs->files, "file"), OUT_COUNT(fs->chunks, "chunk"), fs->under_replicated,
            fs->lost);

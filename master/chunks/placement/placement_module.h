@@ -20,7 +20,10 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
 /* Warning lines about insecure daemons, expiring credentials and wrong clocks, in op memory. */
 char *service_warnings(struct op *op);
 #define SERVICE_BLOCKER_BYTES (SHORTAGE_TEXT_BYTES + 32U)
-/* ret_blocker: why no file with the default goal can be written; "": it can. */
+/* For files with the default goal, at the replicas that they get now. */
+const struct forecast *service_forecast(const struct service *service);
+/* Its writable bytes are the forecast's. ret_blocker: why no file with the default goal can be
+ * written; "": it can. */
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES]);
 /* Adds the space and the status to the reply. */
 void service_fill_status(struct op *op, Gfs__StatfsReply *reply);
@@ -55,6 +58,9 @@ struct service_claims {
     struct claim claims[CONVERT_CLAIMS];
     uint8_t census_number;
     struct topology *topology; /* use service_topology */
+    struct forecast forecast;  /* use service_forecast */
+    struct space forecast_space;
+    uint64_t forecast_until_ms;
 };
 /* NULL in a small cluster. */
 struct topology *service_topology(const struct service *service);

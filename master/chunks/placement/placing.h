@@ -5,6 +5,7 @@
 #ifndef MASTER_CHUNKS_PLACING_H
 #define MASTER_CHUNKS_PLACING_H
 
+#include "forecast.h"
 #include "part_placement.h"
 #include "placement.h"
 #include "safety.h"

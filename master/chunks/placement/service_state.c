@@ -202,12 +202,31 @@ char *service_warnings(struct op *op)
     return op_copy_text(op, warnings.text);
 }
 
+const struct forecast *service_forecast(const struct service *service)
+{
+    struct service_claims *cache = module_placement(service);
+    const struct space space = topology_space(service_topology(service), service_registry(service));
+    uint64_t before_bytes = cache->forecast_space.writable_bytes;
+    uint64_t change_bytes =
+        MAX(space.writable_bytes, before_bytes) - MIN(space.writable_bytes, before_bytes);
+    if (loop_now_ms() >= cache->forecast_until_ms ||
+        change_bytes > cache->forecast.usable_bytes / 100 ||
+        space.writable_servers != cache->forecast_space.writable_servers) {
+        uint64_t replicas = MIN(service_options(service)->goal, space.writable_servers);
+        cache->forecast = forecast_make(service_registry(service), (uint32_t)MAX(replicas, 1));
+        cache->forecast_space = space;
+        cache->forecast_until_ms = loop_now_ms() + TOPOLOGY_LIFE_MS;
+    }
+    return &cache->forecast;
+}
+
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES])
 {
     const struct master_options *options = service_options(service);
     const struct placement_want want = {.least =
                                             (uint32_t)MIN(options->min_replicas, options->goal)};
     struct space space = topology_space(service_topology(service), service_registry(service));
+    space.writable_bytes = service_forecast(service)->usable_bytes;
     ret_blocker[0] = '\0';
     if (service_is_outdated(service) || service_looks_empty(service)) {
         space.writable_bytes = 0;
@@ -231,6 +250,8 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
     }
     service_foreign_text(op->service, warning);
     status->writable_bytes = space.writable_bytes;
+    status->unusable_bytes = service_forecast(op->service)->unusable_bytes;
+    status->limited_by = op_copy_text(op, service_forecast(op->service)->limited_by);
     status->servers_full = space.full_servers;
     status->servers_failing = space.failing_servers;
     status->write_blocker = op_copy_text(op, blocker);

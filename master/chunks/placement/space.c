@@ -18,7 +18,24 @@ static int by_file_system(const void *a, const void *b)
     return (one->load.device > other->load.device) - (one->load.device < other->load.device);
 }
 
-struct space space_count(const struct registry *registry, const bool *assumed_down)
+bool space_is_shared(const struct registry_server *one, const struct registry_server *other)
+{
+    return one->load.device != 0 && by_file_system((const void *)&one, (const void *)&other) == 0;
+}
+
+bool space_is_writable(const struct registry_server *server)
+{
+    return !registry_is_failing(server) && !server->load.read_only && registry_takes_chunks(server);
+}
+
+uint64_t space_writable_bytes(const struct registry_server *server)
+{
+    const struct registry_load *load = &server->load;
+    return above(above(load->capacity_bytes, load->used_bytes), load->free_min_bytes);
+}
+
+const struct registry_server **space_list_servers(const struct registry *registry,
+                                                  const bool *assumed_down, size_t *ret_count)
 {
     const struct registry_server **servers = (const struct registry_server **)need_memory(
         (registry->count + 1) * sizeof(struct registry_server *));
@@ -29,7 +46,14 @@ struct space space_count(const struct registry *registry, const bool *assumed_do
         }
     }
     qsort((void *)servers, count, sizeof(struct registry_server *), by_file_system);
+    *ret_count = count;
+    return servers;
+}
 
+struct space space_count(const struct registry *registry, const bool *assumed_down)
+{
+    size_t count = 0;
+    const struct registry_server **servers = space_list_servers(registry, assumed_down, &count);
     struct space space = {0};
     uint64_t free_bytes = 0; /* both: the most that a server of this file system reports */
     uint64_t writable_bytes = 0;
@@ -42,12 +66,11 @@ struct space space_count(const struct registry *registry, const bool *assumed_do
             space.failing_servers++;
         } else if (load->read_only) {
             space.full_servers++;
-        } else if (registry_takes_chunks(servers[i])) {
+        } else if (space_is_writable(servers[i])) {
             space.writable_servers++;
-            writable_bytes = max_u64(writable_bytes, above(own_bytes, load->free_min_bytes));
+            writable_bytes = max_u64(writable_bytes, space_writable_bytes(servers[i]));
         }
-        if (i + 1 == count || load->device == 0 ||
-            by_file_system((const void *)&servers[i], (const void *)&servers[i + 1]) != 0) {
+        if (i + 1 == count || !space_is_shared(servers[i], servers[i + 1])) {
             assert(writable_bytes <= free_bytes);
             space.capacity_bytes += free_bytes;
             space.writable_bytes += writable_bytes;

@@ -15,6 +15,13 @@ struct space {
     uint32_t failing_servers;
 };
 
+/* The servers that space_count counts, those of one file system together. Free the array. */
+const struct registry_server **space_list_servers(const struct registry *registry,
+                                                  const bool *assumed_down, size_t *ret_count);
+bool space_is_shared(const struct registry_server *one, const struct registry_server *other);
+bool space_is_writable(const struct registry_server *server);
+uint64_t space_writable_bytes(const struct registry_server *server);
+
 /* Counts the servers that are up, except those marked in assumed_down (by slot; may be NULL). */
 struct space space_count(const struct registry *registry, const bool *assumed_down);
 

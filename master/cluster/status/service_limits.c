@@ -8,6 +8,7 @@
 #include <sys/statvfs.h>
 
 #include "common/base/base.h"
+#include "master/chunks/placement/placement_module.h"
 #include "master/cluster/servers/servers.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/locks/locks_module.h"
@@ -40,14 +41,25 @@ static struct limit_use disk_use(const char *dir)
     return (struct limit_use){used_bytes, (uint64_t)fs.f_blocks * fs.f_frsize};
 }
 
+/* Space that new files cannot use is no reserve. */
+static struct limit_use space_use(const struct service *service)
+{
+    struct limit_use use;
+    service_trash_space(service, &use.max, &use.used);
+    const struct forecast *forecast = service_forecast(service);
+    if (forecast->limited_by[0] != '\0') {
+        use.max = MIN(use.max, use.used + forecast->usable_bytes);
+    }
+    return use;
+}
+
 void service_limits_measure(const struct service *service, struct limit_use ret_uses[LIMIT_COUNT])
 {
     memcpy(ret_uses, module_limits(service)->quotas, sizeof(module_limits(service)->quotas));
     for (enum limit limit = 0; limit <= LIMIT_TRASH_RECORDS; limit++) {
         ret_uses[limit] = ns_limit_use(service_ns(service), limit);
     }
-    struct limit_use *space = &ret_uses[LIMIT_CLUSTER_SPACE];
-    service_trash_space(service, &space->max, &space->used);
+    ret_uses[LIMIT_CLUSTER_SPACE] = space_use(service);
     ret_uses[LIMIT_MASTER_DISK] = disk_use(service_parts(service)->data_dir);
     sessions_measure(service_sessions(service), ret_uses);
     service_locks_measure(service, ret_uses);
