@@ -253,6 +253,8 @@ static void check_frontends(const struct health_input *input, struct health *hea
         if (frontend->down_since_s != 0) {
             add(health, is_gateway ? HEALTH_GATEWAY_DOWN : HEALTH_MOUNT_DOWN, "%s, for %s", where,
                 HEALTH_SPAN(status->now_s - frontend->down_since_s));
+        } else if (frontend->is_refused) {
+            add(health, HEALTH_GATEWAY_REFUSED, "%s", where);
         } else {
             check_credential(input, is_gateway ? "gateway" : "mount", where,
                              frontend->credential_until_s, frontend->credential_renews, health);

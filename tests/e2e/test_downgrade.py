@@ -144,3 +144,30 @@ def test_older_mounts_and_gateways_hold_up_the_finish(folder, make_mount, make_s
         assert os.path.getsize(current / "file") == 4
         current.finish()
         site.finish()
+
+
+def test_an_idle_older_gateway_holds_up_the_finish_and_serves_nothing_later(folder, make_site):
+    def lists_gateway():
+        return cluster.ctl("--json", "status").json()["gateways"]
+
+    with running(folder, LAST_OF_FORMAT_3, servers=3, group=False) as cluster:
+        restart_all(cluster, BIN)
+        site = make_site(cluster).start()
+        s3 = site.gateway.client(site.key)
+        s3.create_bucket(Bucket="site", ACL="public-read")
+        s3.put_object(Bucket="site", Key="page", Body=b"text", ACL="public-read")
+        restart(site.gateway, built(LAST_OF_FORMAT_3, "bin"))
+        assert site.gateway.send(None, "GET", "/site/page")[0] == 200
+        wait_until(lists_gateway, "it is listed")
+        restart_all(cluster, BIN)  # the master forgets that it has fetched a key
+        assert "S3 gateway connected from" in cluster.fails("upgrade", "finish").err
+
+        site.gateway.terminate()
+        cluster.ok("upgrade", "finish")
+        site.gateway.start()
+        wait_until(lambda: "too old to enforce" in cluster.ctl("status").text, "status warns")
+        assert site.gateway.send(None, "GET", "/site/page")[0] >= 500
+        assert site.gateway.send(site.key, "GET", "/site/page")[0] >= 500
+        restart(site.gateway, built(FORMAT_4[0], "bin"))
+        assert site.gateway.send(None, "GET", "/site/page")[0] == 200
+        site.finish()

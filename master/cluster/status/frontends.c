@@ -42,7 +42,7 @@ static bool drop(struct frontends *frontends, struct frontend *frontend, struct 
     return true;
 }
 
-static struct frontend *find(const struct frontends *frontends, uint64_t id)
+struct frontend *frontends_find(const struct frontends *frontends, uint64_t id)
 {
     struct frontend *found = NULL;
     HASH_FIND(hh, frontends->by_id, &id, sizeof(id), found);
@@ -120,6 +120,7 @@ static bool is_unchanged(const struct frontend *known, const struct frontend *he
 {
     return known->info.down_since_s == 0 && is_same_place(known, heard) &&
            strcmp(known->ip, heard->ip) == 0 && known->info.timeout_s == heard->info.timeout_s &&
+           known->info.newest_format == heard->info.newest_format &&
            known->info.credential_until_s == heard->info.credential_until_s &&
            known->info.credential_renews == heard->info.credential_renews;
 }
@@ -130,7 +131,7 @@ enum gfs_err frontends_heartbeat(struct frontends *frontends, const Gfs__Fronten
     assert(info->id != 0 && info->timeout_s > 0 && info->down_since_s == 0);
     struct frontend heard;
     assign(&heard, info);
-    struct frontend *known = find(frontends, info->id);
+    struct frontend *known = frontends_find(frontends, info->id);
     /* An empty user: it registered before the cluster had credentials. */
     if (known != NULL && known->user[0] != '\0' && strcmp(known->user, heard.user) != 0) {
         return GFS_ERR_ACCESS;
@@ -161,7 +162,7 @@ enum gfs_err frontends_heartbeat(struct frontends *frontends, const Gfs__Fronten
 enum gfs_err frontends_leave(struct frontends *frontends, uint64_t id, const char *user,
                              struct changes *changes)
 {
-    struct frontend *frontend = find(frontends, id);
+    struct frontend *frontend = frontends_find(frontends, id);
     if (frontend == NULL) {
         return GFS_OK;
     }

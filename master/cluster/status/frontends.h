@@ -34,6 +34,8 @@ struct frontends {
 };
 
 void frontends_release(struct frontends *frontends);
+/* NULL: there is none. */
+struct frontend *frontends_find(const struct frontends *frontends, uint64_t id);
 /* From a record. */
 enum gfs_err frontends_restore(struct frontends *frontends,
                                const Gfs__Frontend *info) GFS_MUST_CHECK;

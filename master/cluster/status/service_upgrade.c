@@ -11,6 +11,7 @@
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/objects/keys/keys.h"
+#include "status.h"
 #include "upgrade.pb-c.h"
 
 /* A gateway that is in use fetches keys at least every three seconds. */
@@ -65,6 +66,20 @@ static enum gfs_err check_gateways(const struct service *service,
     return GFS_ERR_UNSUPPORTED;
 }
 
+static enum gfs_err check_listed_gateways(const struct service *service,
+                                          char ret_detail[RPC_DETAIL_MAX_BYTES])
+{
+    const Gfs__Frontend *gateway = service_status_older_gateway(service);
+    if (gateway == NULL) {
+        return GFS_OK;
+    }
+    bool is_older = gateway->newest_format != 0;
+    snprintf(ret_detail, RPC_DETAIL_MAX_BYTES, "the S3 gateway connected from %s %s", gateway->ip,
+             is_older ? "runs an older release; upgrade it or stop it"
+                      : "has not been heard from yet, and may run an older release");
+    return is_older ? GFS_ERR_UNSUPPORTED : GFS_ERR_STARTING;
+}
+
 static enum gfs_err find_obstacle(const struct service *service,
                                   char ret_detail[RPC_DETAIL_MAX_BYTES])
 {
@@ -77,6 +92,9 @@ static enum gfs_err find_obstacle(const struct service *service,
     }
     if (err == GFS_OK) {
         err = check_gateways(service, ret_detail);
+    }
+    if (err == GFS_OK) {
+        err = check_listed_gateways(service, ret_detail);
     }
     return err;
 }

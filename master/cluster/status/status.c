@@ -119,6 +119,8 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
     info.timeout_s =
         (uint32_t)MAX(service_options(service)->session_timeout_ms / 1000, TIMEOUT_MIN_S);
     info.down_since_s = 0;
+    info.newest_format = service_peer_format(take_request->conn);
+    info.is_refused = false;
     enum gfs_err err = frontends_heartbeat(&module_status(service)->frontends, &info, msg->is_first,
                                            service_changes(service));
     service_save_if_changed(service);
@@ -155,6 +157,45 @@ static enum gfs_err apply_clear(struct op *op, struct request *request)
 
 const struct request_type request_frontend_clear = {.flags = REQUEST_WHILE_OUTDATED,
                                                     .apply = apply_clear};
+
+/* ---- gateways of older releases ------------------------------------------------------------ */
+
+const Gfs__Frontend *service_status_older_gateway(const struct service *service)
+{
+    for (const struct frontend *at = module_status(service)->frontends.by_id; at != NULL;
+         at = at->hh.next) {
+        if (is_gateway(&at->info) && at->info.down_since_s == 0 &&
+            at->info.newest_format < RECORD_FORMAT) {
+            return &at->info;
+        }
+    }
+    return NULL;
+}
+
+/* Gateways enforce bucket policies, and those before format 4 ignore parts of a Deny. */
+static bool ignores_rules(const struct service *service, uint32_t peer_format)
+{
+    return peer_format != 0 && peer_format < RECORD_FORMAT_4 &&
+           ns_format_number(service_ns(service)) >= RECORD_FORMAT_4;
+}
+
+/* Its heartbeats pass, because they tell a gateway from other clients, and status lists it. */
+static bool refuse_older_gateway(struct service *service, struct rpc_request *rpc)
+{
+    if (!ignores_rules(service, service_peer_format(rpc->conn)) ||
+        rpc->type == GFS_MSG_FRONTEND_HEARTBEAT || rpc->type == GFS_MSG_FRONTEND_LEAVE) {
+        return true;
+    }
+    uint64_t id;
+    memcpy(&id, rpc->peer_id, sizeof(id));
+    const struct frontend *frontend = frontends_find(&module_status(service)->frontends, id);
+    if (frontend == NULL || !is_gateway(&frontend->info)) {
+        return true;
+    }
+    service_refuse(rpc, GFS_ERR_UNSUPPORTED,
+                   "this gateway is too old to enforce the cluster's access rules; upgrade it");
+    return false;
+}
 
 /* ---- backups ------------------------------------------------------------------------------- */
 
@@ -196,6 +237,7 @@ static void list_frontend(struct op *op, const Gfs__Frontend *info, bool hides_p
         return;
     }
     *copy = *info;
+    copy->is_refused = is_gateway(info) && ignores_rules(op->service, info->newest_format);
     copy->host = op_copy_text(op, info->host);
     copy->name = op_copy_text(op, hides_paths && !is_gateway(info) ? "" : info->name);
     copy->version = op_copy_text(op, info->version);
@@ -261,5 +303,6 @@ const struct master_module status_module = {
     .state_bytes = sizeof(struct service_status),
     .load = load,
     .each_second = service_status_tick,
+    .receive = refuse_older_gateway,
     .release = service_status_free,
 };

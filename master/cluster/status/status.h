@@ -14,6 +14,8 @@
 
 /* Adds the frontends and the backups. REQUIRES: reply->now_s is set. */
 void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *reply);
+/* One that is up, and is not known to run this release. NULL: there is none. */
+const Gfs__Frontend *service_status_older_gateway(const struct service *service);
 
 /* ---- service_limits.c ---- */
 /* Of a limit that applies to each directory, credential or session: the fullest one. */
