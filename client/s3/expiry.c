@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "client/lib/admin/admin.h"
 #include "client/s3/bucket/s3_bucket.h"
 #include "client/s3/multipart/s3_multipart.h"
 #include "client/s3/object/s3_object.h"
@@ -48,7 +49,7 @@ struct scan {
     /* Of the current step. */
     struct request request;
     struct lifecycle lifecycle;
-    int64_t now_ms;
+    int64_t now_ms; /* the master's: a gateway's wrong clock must remove nothing */
 };
 
 /* What is known of the current key from its newer versions. */
@@ -230,7 +231,7 @@ static void collect_upload(void *arg, const struct upload_entry *entry)
     struct request *request = &due->scan->request;
     const struct lifecycle_item item = {.kind = LIFECYCLE_UPLOAD,
                                         .key = entry->key,
-                                        .since_ms = entry->initiated_ms};
+                                        .since_ms = entry->stored_ms};
     if (due->count < STEP_ENTRIES && is_due(due->scan, &item)) {
         due->entries[due->count++] =
             (struct upload_entry){.key = request_printf(request, "%s", entry->key),
@@ -279,9 +280,12 @@ static enum s3_err step(struct scan *scan, const struct gfs_inode_attr *dir)
     if (err == S3_OK) {
         err = lifecycle_load(request, &scan->lifecycle);
     }
+    if (err == S3_OK && scan->lifecycle.count > 0) {
+        err = request_gfs(request, status_master_time(request->gateway->fs, &scan->now_ms),
+                          S3_ERR_INTERNAL_ERROR);
+    }
     if (err == S3_OK) {
         scan->lifecycle.day_ms = (int64_t)request->gateway->options.lifecycle_day_ms;
-        scan->now_ms = clock_wall_ms();
         /* Uploads come first: they free the quota that delete markers need. */
         err = scan->has_more_uploads ? step_uploads(scan) : step_keys(scan);
     }

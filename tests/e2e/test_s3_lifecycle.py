@@ -10,7 +10,9 @@ import re
 import pytest
 
 from authority import credentials
-from gateways import error_of
+from cluster import BIN, PLAIN_BIN
+from daemon import with_clock
+from gateways import Gateway, error_of
 from waiting import wait_until
 
 GATEWAY_OPTIONS = ("--lifecycle-interval-ms", "0")
@@ -239,3 +241,19 @@ def test_rules_follow_a_bucket_but_spare_its_snapshots(site, s3):
         assert keys(s3, name) == ["k"], name
     for name in "kept", "new-name", "undeleted", "moved-back", "copied-back", "own-rules-copy":
         assert keys(s3, name) == [], name
+
+
+def test_a_gateway_whose_clock_is_ahead_expires_nothing_early(site, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="new", Body=b"data")
+    s3.create_multipart_upload(Bucket=bucket, Key="begun")
+    set_rules(s3, bucket, rule(Expiration={"Days": 7},
+                               AbortIncompleteMultipartUpload={"DaysAfterInitiation": 7}))
+    ahead = Gateway(site.cluster, "ahead", (*site.args, "--lifecycle-interval-ms", "20",
+                                            "--lifecycle-day-ms", "3600000"))
+    ahead.bin, ahead.env = PLAIN_BIN or BIN, with_clock("+10h")
+    site.gateways.append(ahead)
+    ahead.start()
+    wait_until(lambda: ahead.metric(SCANS) >= 2, "the scans end", 60)
+    ahead.terminate()
+    assert keys(s3, bucket) == ["new"]
+    assert len(s3.list_multipart_uploads(Bucket=bucket)["Uploads"]) == 1

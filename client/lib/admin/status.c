@@ -138,6 +138,19 @@ void status_release(struct status *status)
     }
 }
 
+enum gfs_err status_master_time(struct gfs *fs, int64_t *ret_now_ms)
+{
+    const Gfs__StatusRequest msg = GFS__STATUS_REQUEST__INIT;
+    enum gfs_err err = GFS_OK;
+    const Gfs__StatusReply *reply = fetch(fs, GFS_MSG_STATUS, &msg.base, &err);
+    if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
+        return err;
+    }
+    *ret_now_ms = reply != NULL ? MAX(reply->now_ms, reply->now_s * 1000) : clock_wall_ms();
+    gfs__status_reply__free_unpacked((Gfs__StatusReply *)reply, NULL);
+    return GFS_OK;
+}
+
 enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared)
 {
     Gfs__FrontendClearRequest msg = GFS__FRONTEND_CLEAR_REQUEST__INIT;

@@ -496,6 +496,7 @@ static void take_entry(void *arg, const struct gfs_object_entry *listed)
                     : NULL,
                 &acl);
     struct upload_entry entry = {.key = key, .id = compound_key_split(key), .uid = acl.owner_uid};
+    entry.stored_ms = lifecycle_time_ms(listed->attr->mtime_s, listed->attr->mtime_ns);
     if (entry.id != NULL && strlen(key) <= REQUEST_KEY_MAX_BYTES &&
         parse_id(entry.id, &entry.initiated_ms)) {
         listing->each(listing->arg, &entry);

@@ -62,7 +62,8 @@ struct upload_entry {
     const char *key;
     const char *id;
     uint32_t uid;
-    int64_t initiated_ms;
+    int64_t initiated_ms; /* by the clock of a gateway */
+    int64_t stored_ms;    /* by the master's */
 };
 typedef void upload_entry_fn(void *arg, const struct upload_entry *entry);
 
