@@ -14,7 +14,9 @@
 
 #include <assert.h>
 #include <event2/event.h>
+#include <fcntl.h>
 #include <pthread.h>
+#include <setjmp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +31,7 @@
 #define LOOP_CALLBACKS_A_ROUND 256
 #define LOOP_DEFERRED_MAX      8 /* further loops are woken at once */
 #define LOOP_AWAIT_MAX_MS      100U
+#define LOOP_BASE_FDS          3 /* libevent's epoll and its pipe for signals */
 
 struct loop_signal {
     struct loop_signal *next;
@@ -108,6 +111,50 @@ static void loop_on_await_timer(struct loop_timer *timer)
 {
 }
 
+static bool loop_has_descriptors(int fd)
+{
+    int spares[LOOP_BASE_FDS], count = 0;
+    while (count < LOOP_BASE_FDS && (spares[count] = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0) {
+        count++;
+    }
+    for (int i = 0; i < count; i++) {
+        close(spares[i]);
+    }
+    return count == LOOP_BASE_FDS;
+}
+
+static _Thread_local jmp_buf *loop_escape;
+
+/* In other threads libevent goes on to exit. */
+static void loop_on_fatal(int code)
+{
+    if (loop_escape != NULL) {
+        longjmp(*loop_escape, 1);
+    }
+}
+
+/* libevent exits the program if it cannot make its pipe. The check avoids that, unless another
+ * thread takes the descriptors first. Then the jump does, and leaks the half-built base. */
+static enum gfs_err loop_open_base(struct loop *loop, const struct event_config *config)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    volatile enum gfs_err err = GFS_ERR_LOCAL;
+    jmp_buf escape;
+    pthread_mutex_lock(&lock);
+    if (loop_has_descriptors(loop->wake_fd)) {
+        loop_escape = &escape;
+        event_set_fatal_callback(loop_on_fatal);
+        if (setjmp(escape) == 0) {
+            loop->base = event_base_new_with_config(config);
+            err = loop->base != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+        }
+        event_set_fatal_callback(NULL);
+        loop_escape = NULL;
+    }
+    pthread_mutex_unlock(&lock);
+    return err;
+}
+
 static enum gfs_err loop_make_base(struct loop *loop)
 {
     struct event_config *config = event_config_new();
@@ -116,10 +163,11 @@ static enum gfs_err loop_make_base(struct loop *loop)
         return GFS_ERR_NO_MEMORY;
     event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
     event_config_set_max_dispatch_interval(config, NULL, LOOP_CALLBACKS_A_ROUND, 0);
-    loop->base = event_base_new_with_config(config);
+    enum gfs_err err = loop_open_base(loop, config);
     event_config_free(config);
-    if (!loop->base)
-        return GFS_ERR_NO_MEMORY;
+    if (err != GFS_OK) {
+        return err;
+    }
     loop->wake_event =
         event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST | EV_ET, loop_on_wake, loop);
     if (!loop->wake_event || event_add(loop->wake_event, NULL) < 0)

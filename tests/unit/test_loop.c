@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -287,6 +288,48 @@ static void deferred_wakes_reach_every_loop(void **state)
     }
 }
 
+static struct rlimit usual_files;
+
+static void leave_descriptors(int count)
+{
+    int lowest = dup(STDERR_FILENO);
+    close(lowest);
+    const struct rlimit limit = {(rlim_t)(lowest + count), usual_files.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+}
+
+static int allocations_left; /* until the descriptors are gone, as if another thread took them */
+
+static void *allocate_and_steal(size_t bytes)
+{
+    if (allocations_left > 0 && --allocations_left == 0) {
+        leave_descriptors(0);
+    }
+    static void *volatile kept[4096]; /* a base that was abandoned is no leak of the test's */
+    static size_t count;
+    return kept[count++ % 4096] = malloc(bytes);
+}
+
+static void a_lack_of_descriptors_is_an_error(void **state)
+{
+    struct loop *made = NULL;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual_files), 0);
+    for (int spare = 0; spare < 4; spare++) {
+        leave_descriptors(spare);
+        enum gfs_err err = loop_new("short", &made);
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual_files), 0);
+        assert_int_equal(err, GFS_ERR_LOCAL);
+    }
+    event_set_mem_functions(allocate_and_steal, memory_resize, free);
+    allocations_left = 2; /* the configuration, then the base */
+    enum gfs_err err = loop_new("robbed", &made);
+    event_set_mem_functions(malloc, memory_resize, free);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual_files), 0);
+    assert_int_equal(err, GFS_ERR_LOCAL);
+    assert_int_equal(loop_new("later", &made), GFS_OK);
+    loop_free(made);
+}
+
 int main(void)
 {
     event_set_mem_functions(malloc, memory_resize, free);
@@ -301,6 +344,7 @@ int main(void)
         cmocka_unit_test(a_turn_leaves_a_started_loop_to_its_thread),
         cmocka_unit_test(a_drained_loop_may_still_be_posted_to),
         cmocka_unit_test(deferred_wakes_reach_every_loop),
+        cmocka_unit_test(a_lack_of_descriptors_is_an_error),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -174,7 +174,8 @@ static enum gfs_err runtime_start(struct gfs *fs, const char *masters)
         err = meter_new(fs->loop, &fs->leader, &fs->meter);
     }
     if (err != GFS_OK)
-        return failure_set(err, "connect: cannot create an event loop: %s", gfs_err_text(err));
+        return failure_set(err, "connect: cannot create an event loop: %s",
+                           err == GFS_ERR_LOCAL ? "too many open files" : gfs_err_text(err));
     struct rpc_identity identity = {.role = GFS_ROLE_CLIENT, .auth = fs->auth};
     memcpy(identity.peer_id, fs->client_id, GFS_UUID_BYTES);
     user_fill(identity.user);
