@@ -109,6 +109,7 @@ int main(int argc, char **argv)
     if (parsed != CONFIG_RUN) {
         return parsed == CONFIG_EXIT_OK ? 0 : 2;
     }
+    descriptors_raise();
     *options = given;
     complete_options(options);
     driver.mount_program = open_mount_program();

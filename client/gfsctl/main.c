@@ -7,6 +7,7 @@
 #include "args.h"
 #include "client/gfsctl/core/core.h"
 #include "client/gfsctl/users/users.h"
+#include "common/process/process.h"
 #include "gfs_progress.h"
 #include "help.h"
 #include "operands.h"
@@ -70,6 +71,7 @@ int main(int argc, char **argv)
     ctl_commands_init();
     accounts_use_cluster(&ctl);
     sink_install();
+    descriptors_raise();      /* each cluster that it works with takes one for each chunkserver */
     signal(SIGPIPE, SIG_IGN); /* a closed connection must not kill us */
     enum ctl_exit result = args_parse(&ctl, argc, argv);
     ctl.shows_progress =
