@@ -155,6 +155,8 @@ static CURLcode perform(struct fetch *fetch, const struct fetch_request *request
     SET(XFERINFOFUNCTION, gives_up);
     SET(XFERINFODATA, &progress);
     SET(NOPROGRESS, 0L);
+    /* Else giving up waits for a name lookup. Its thread cleans up after itself. */
+    (void)curl.easy_setopt(fetch->handle, CURLOPT_QUICK_EXIT, 1L);
     if (request->proxy != NULL && request->proxy[0] != '\0') {
         SET(PROXY, strcmp(request->proxy, ACCOUNT_NO_PROXY) == 0 ? "" : request->proxy);
         SET(NOPROXY, "");

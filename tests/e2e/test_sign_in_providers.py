@@ -7,6 +7,7 @@ import select
 import socket
 import ssl
 import subprocess
+import sys
 import urllib.parse
 from pathlib import Path
 
@@ -18,6 +19,8 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from company import (LoginProvider, Provider, Server, Signer, code_of, running_company,
                      unique)
+from hosts import Switch
+from machine_rig import ForegroundMachine, machines_on
 from waiting import wait_until
 
 SECRET = "very:secret+&=word"
@@ -213,3 +216,22 @@ def test_sts_takes_get(site):
     assert site.gateway.send(None, "GET", "/?Action=GetCallerIdentity")[0] == 403
     assert b"ListAllMyBuckets" in site.gateway.send(site.owner_key, "GET", "/")[2]
     assert query[-40:] not in site.gateway.log()
+
+
+@pytest.mark.root
+def test_a_master_stops_while_its_name_servers_are_silent(folder):
+    with machines_on(Switch(), folder, ForegroundMachine) as add_machine:
+        machine = add_machine()
+        (machine.folder / "resolv").write_text("nameserver 127.0.0.53\noptions timeout:30\n")
+        script = ("import socket, sys; s = socket.socket(type=socket.SOCK_DGRAM); "
+                  "s.bind(('127.0.0.53', 53)); print(flush=True); "
+                  "s.recv(512); print(flush=True); sys.stdin.read()")
+        with subprocess.Popen(machine.host.wrap([sys.executable, "-c", script]), bufsize=0,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as silent:
+            assert silent.stdout.readline()
+            machine.begin("unshare --mount sh -ec 'mount --bind resolv /etc/resolv.conf; "
+                          "exec gfsctl init --masters 1 d'").banner()
+            machine.attempt("timeout 3 gfsctl oidc add corp https://idp.test --client-id gfs")
+            assert select.select([silent.stdout], [], [], 30)[0], "the master looks the name up"
+            machine.stop()
+        assert "killing" not in machine.errors()
