@@ -132,7 +132,7 @@ static void rpc_server_adopt(struct rpc_server *server, int fd)
 
 static bool rpc_server_is_stale(const struct rpc_server *server, int fd)
 {
-    struct tcp_info info;
+    struct tcp_info info = {0}; /* a kernel may fill only a part */
     socklen_t len = sizeof(info);
 
     /* Of a listening socket, tcpi_unacked is the length of its backlog. */
@@ -140,6 +140,8 @@ static bool rpc_server_is_stale(const struct rpc_server *server, int fd)
         info.tcpi_unacked < RPC_SERVER_LONG_BACKLOG) {
         return false;
     }
+    info = (struct tcp_info){0};
+    len = sizeof(info);
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
            info.tcpi_last_data_sent > server->owner.limits.hello_timeout_ms / RPC_SERVER_STALE_PART;
 }
