@@ -18,7 +18,8 @@ static bool read_delegation(const struct options *options, struct auth_delegatio
     auth_free(auth);
     if (!auth_delegates(&subject)) {
         log_plain("gfs-s3: %s cannot act for users; issue one that can: gfsctl security issue "
-                  "CA_DIR --role gateway s3 --caller-uids 1000-199999 --directory %s",
+                  "CA_DIR --role gateway s3 --caller-uids 1000-199999,2000000000-2147483647 "
+                  "--directory %s",
                   options->credential, options->root);
         return false;
     }

@@ -205,3 +205,11 @@ def test_missing_pages_and_undescribed_events_are_found(tmp_path):
     assert log_events.check(tmp_path, ["a.c"]) == [
         f"{log_events.LOGGED}: event on is declared twice",
         f"a.c:2: event down needs a row in {log_events.LOGGED}"]
+
+
+def test_the_gateways_of_the_manual_act_for_every_id_that_the_cluster_gives_out():
+    for page in (*DOCS.glob("guide/*.md"), *DOCS.glob("reference/*.md")):
+        for text in re.findall(r"--caller-uids (\d[\d,-]*)", page.read_text()):
+            ranges = [[int(end) for end in part.split("-")] for part in text.split(",")]
+            for uid in (100000, 2000200000, 2147352575):  # token create; user add's first and last
+                assert any(each[0] <= uid <= each[-1] for each in ranges), (page.name, text)
