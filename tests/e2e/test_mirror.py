@@ -168,3 +168,16 @@ def test_a_link_is_copied_never_followed(cluster, tmp_path):
     assert cluster.json("mirror", source, "gfs:/copy")["files"] == 2
     assert cluster.json("mirror", "gfs:/copy", back)["files"] == 2
     assert contents(source) == contents(back)
+
+
+def test_what_a_killed_download_leaves_is_not_uploaded_and_is_cleaned_up(cluster, tmp_path):
+    dead, live = ".big.gfsget.4194305.2", f".big.gfsget.{os.getpid()}"  # no pid is that high
+    for name in (dead, live, ".notes.gfsget.txt", "big.gfsget.1"):
+        write(tmp_path / name, b"data")
+    assert "unfinished download" in cluster.ok("mirror", str(tmp_path), "gfs:/left").err
+    assert cluster.ok("find", "/left", "--type", "f").lines == [
+        "/left/.notes.gfsget.txt", "/left/big.gfsget.1"]
+    cluster.ok("mirror", "--dry-run", "gfs:/left", str(tmp_path))
+    assert (tmp_path / dead).exists()
+    cluster.ok("mirror", "gfs:/left", str(tmp_path))
+    assert sorted(os.listdir(tmp_path)) == [live, ".notes.gfsget.txt", "big.gfsget.1"]

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -150,6 +151,19 @@ enum ctl_exit get_into(struct source *source, const char *local)
     return result;
 }
 
+#define TEMPORARY_MARK ".gfsget."
+
+pid_t get_temporary_owner(const char *name)
+{
+    const char *numbers = "";
+    for (const char *at = name; *at != '\0' && (at = strstr(at + 1, TEMPORARY_MARK)) != NULL;) {
+        numbers = at + strlen(TEMPORARY_MARK);
+    }
+    bool matches = name[0] == '.' && numbers[strspn(numbers, "0123456789.")] == '\0';
+    long pid = matches ? strtol(numbers, NULL, 10) : 0;
+    return pid <= INT_MAX ? (pid_t)pid : 0;
+}
+
 void get_temporary_begin(struct get_temporary *temporary, struct local_name take_target,
                          const char *target_path, unsigned worker)
 {
@@ -158,8 +172,8 @@ void get_temporary_begin(struct get_temporary *temporary, struct local_name take
     if (worker > 0) {
         (void)snprintf(unique, sizeof unique, ".%u", worker);
     }
-    char *path = ctl_format("%.*s.%.200s.gfsget.%d%s", (int)(name - target_path), target_path, name,
-                            (int)getpid(), unique);
+    char *path = ctl_format("%.*s.%.200s" TEMPORARY_MARK "%d%s", (int)(name - target_path),
+                            target_path, name, (int)getpid(), unique);
     *temporary = (struct get_temporary){take_target, target_path, worker, path,
                                         take_target.dir_fd == AT_FDCWD ? path : ctl_basename(path)};
     interrupt_set_temporary(worker, path);

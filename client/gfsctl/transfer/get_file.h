@@ -28,6 +28,8 @@ enum ctl_exit get_prepare_target(const struct ctl *ctl, const char *local, bool 
 /* Chooses the name, and arranges for its removal on a signal. Creates nothing. */
 void get_temporary_begin(struct get_temporary *temporary, struct local_name take_target,
                          const char *target_path, unsigned worker);
+/* The process that has chosen this name; 0: it is not the name of such a file. */
+pid_t get_temporary_owner(const char *name);
 /* Creates the file and copies the source into it. */
 enum ctl_exit get_temporary_fill(const struct get_temporary *temporary, struct source *source,
                                  bool shows_progress, int *ret_fd);

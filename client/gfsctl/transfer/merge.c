@@ -1,12 +1,16 @@
 #include "merge.h"
 
+#include <errno.h>
 #include <linux/xattr.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/objects/objects.h"
 #include "compare.h"
+#include "get_file.h"
 #include "gfs_object.h"
 
 /* A directory of both trees, while its entries are merged. */
@@ -30,6 +34,31 @@ struct merge_list {
 static enum ctl_exit merge_next(struct merge_list *list)
 {
     return list->dir ? list->side->ops->next(list->side, list->dir, &list->entry) : CTL_OK;
+}
+
+/* The process that downloads to this local entry, or did until it was killed; 0: none. */
+static pid_t merge_downloader(const struct merge_list *list)
+{
+    bool may_be =
+        list->side->ops == &side_local && list->entry.name != NULL && list->entry.kind != SIDE_DIR;
+    return may_be ? get_temporary_owner(list->entry.name) : 0;
+}
+
+static enum ctl_exit merge_next_source(struct merge_list *source)
+{
+    enum ctl_exit result = merge_next(source);
+    while (result == CTL_OK && merge_downloader(source) != 0) {
+        (void)ctl_fail(source->side->ctl, "warning: %s: left out: an unfinished download",
+                       OUT_SAFE(source->entry.name));
+        result = merge_next(source);
+    }
+    return result;
+}
+
+static bool merge_is_abandoned(const struct merge_list *target)
+{
+    pid_t pid = merge_downloader(target);
+    return pid != 0 && target->entry.uid == geteuid() && kill(pid, 0) != 0 && errno == ESRCH;
 }
 
 bool merge_has_entries(const struct side *side, const char *path)
@@ -234,7 +263,7 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
 {
     struct copies *copies = level->copies;
     const struct side_entry nothing = {.kind = SIDE_NOTHING};
-    enum ctl_exit result = merge_next(source);
+    enum ctl_exit result = merge_next_source(source);
     if (result == CTL_OK)
         result = merge_next(target);
     while (result == CTL_OK && !ctl_is_over(copies->to.ctl) &&
@@ -248,9 +277,14 @@ static enum ctl_exit merge_lists(struct merge_level *level, struct merge_list *s
                    !merge_holds_uploads(level, &target->entry)) {
             merge_will_change(level);
             copies_remove(copies, ctl_join(level->to, target->entry.name));
+        } else if (merge_is_abandoned(target)) {
+            char *path = ctl_join(level->to, target->entry.name);
+            merge_will_change(level);
+            (void)merge_remove(copies, path, &target->entry);
+            free(path);
         }
         if (order <= 0)
-            result = merge_next(source);
+            result = merge_next_source(source);
         if (result == CTL_OK && order >= 0)
             result = merge_next(target);
     }
