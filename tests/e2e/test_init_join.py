@@ -61,6 +61,22 @@ def test_machines_that_join_at_once_give_three_masters(add):
     assert "credential" not in start(add(), f"join {token} d")
 
 
+def test_maintenance_keeps_the_majority_of_the_masters(add):
+    first, second, third = add(), add(), add()
+    token = start(first, "init d")["token"]
+    for machine in (second, third):
+        start(machine, f"join {token} d")
+    first.run(f"gfsctl maintenance --for 5m host:{third.ip}")
+    assert "only 1 of 3 masters" in refused(first, f"maintenance --for 5m host:{second.ip}")
+    first.run(f"gfsctl maintenance --for 9m host:{third.ip}")
+    first.run(f"gfsctl maintenance --end host:{third.ip}")
+    third.kill()
+    wait_until(lambda: " down" in first.run("gfsctl masters"), "the leader misses it", 60)
+    assert "only 1 of 3 masters" in refused(first, f"maintenance --for 5m host:{second.ip}")
+    first.run(f"gfsctl maintenance --for 5m {second.ip}:7401")
+    first.run(f"gfsctl maintenance --for 5m --force host:{second.ip}")
+
+
 def test_a_machine_starts_although_its_administrator_is_revoked(add):
     machine = add()
     admin = start(machine, "init --s3 127.0.0.1 d")["credential"]

@@ -93,9 +93,8 @@ static enum gfs_err judge(const struct ctl *ctl, const struct gfs_master *master
 
 static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
 {
-    /* A single master has no majority to lose: clients wait for its restart. */
-    bool loses_majority = verdict->masters > 1 && verdict->masters_stopped > 0 &&
-                          verdict->masters_left * 2 <= verdict->masters;
+    bool loses_majority =
+        cluster_loses_majority(verdict->masters, verdict->masters_stopped, verdict->masters_left);
     bool is_ok = verdict->at_risk == 0 && !loses_majority;
     if (ctl->json) {
         cJSON *object = out_object();

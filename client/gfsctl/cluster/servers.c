@@ -417,12 +417,67 @@ static enum ctl_exit servers_check_maintenance(struct ctl *ctl)
     return CTL_OK;
 }
 
+enum outage { OUTAGE_NONE, OUTAGE_ANNOUNCED, OUTAGE_NEW };
+
+/* A master goes down with the chunkservers at its IP address, if all of them do. */
+static enum outage outage_of(const struct ctl *ctl, const struct listing *all, const char *master)
+{
+    enum outage outage = OUTAGE_NONE;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct gfs_server_info *server = &all->servers[i];
+        if (!addr_is_same_host(master, server->addr)) {
+            continue;
+        }
+        if (is_in_group(ctl, all, i)) {
+            outage = OUTAGE_NEW;
+        } else if (server->duty == GFS_SERVER_IN_SERVICE) {
+            return OUTAGE_NONE;
+        } else if (server->duty == GFS_SERVER_MAINTENANCE && outage == OUTAGE_NONE) {
+            outage = OUTAGE_ANNOUNCED;
+        }
+    }
+    return outage;
+}
+
+static enum ctl_exit servers_check_majority(const struct ctl *ctl)
+{
+    struct listing all;
+    struct gfs_master *masters = NULL;
+    size_t count = 0, stopped = 0, left = 0;
+    enum gfs_err err = listing_load(ctl, &all);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    err = gfs_masters(ctl->fs, &masters, &count);
+    for (size_t i = 0; i < count; i++) {
+        enum outage outage = outage_of(ctl, &all, masters[i].addr);
+        stopped += outage == OUTAGE_NEW;
+        left += outage == OUTAGE_NONE && strcmp(masters[i].state, "up") == 0;
+    }
+    gfs_free(masters);
+    listing_release(&all);
+    if (err != GFS_OK) {
+        return ctl_fail_gfs(ctl, err, NULL);
+    }
+    if (cluster_loses_majority(count, stopped, left)) {
+        return ctl_fail(ctl,
+                        "only %zu of %zu masters would be up and not in maintenance, so the "
+                        "cluster would stop; see gfsctl masters, or pass --force",
+                        left, count);
+    }
+    return CTL_OK;
+}
+
 static enum ctl_exit servers_maintenance(struct ctl *ctl)
 {
     struct gfs_server_ref ref;
     if (ctl_has(ctl, CTL_OPTION_END)) {
         enum gfs_err err = gfs_end_maintenance(ctl->fs, ctl->args[0], &ref);
         return servers_done(ctl, err, &ref, "in service");
+    }
+    if (group_of(ctl) != NULL && !ctl_has(ctl, CTL_OPTION_MISSED) &&
+        servers_check_majority(ctl) != CTL_OK) {
+        return CTL_FAILED;
     }
     enum gfs_err err =
         gfs_maintenance(ctl->fs, ctl->args[0], ctl->for_ms, ctl_has(ctl, CTL_OPTION_MISSED), &ref);
@@ -434,7 +489,8 @@ COMMAND("maintenance", "--for TIME|--end [--force] SERVER",
         "During that time the server gets no new chunks, and its replicas are not copied "
         "elsewhere. It ends by itself. If chunks would be left without a replica on a server that "
         "is up and not in maintenance, the command is refused, unless --force is given. host:NAME "
-        "and rack:NAME mean all their chunkservers, except those that are being drained.",
+        "and rack:NAME mean all their chunkservers, except those that are being drained. "
+        "They are also refused if the masters would lose their majority.",
         "gfsctl maintenance --for 30m host:10.0.0.2\n"
         "gfsctl maintenance --for 30m 10.0.0.2:7401\n"
         "gfsctl maintenance --end 10.0.0.2:7401",
