@@ -91,6 +91,15 @@ def test_a_machine_starts_although_its_administrator_is_revoked(add):
     machine.run("gfsctl token ls")
 
 
+def test_a_revoked_token_is_not_printed_again(add):
+    machine = add()
+    assert start(machine, "init d")["token"]
+    for token in json.loads(machine.run("gfsctl --json token ls")):
+        machine.run(f"gfsctl token revoke {token['id']}")
+    machine.stop()
+    assert "token" not in start(machine, "join d")
+
+
 def test_a_machine_remembers_its_disks_and_skips_a_missing_one(add):
     machine = add()
     start(machine, "init \"it's 100% #1\" b")

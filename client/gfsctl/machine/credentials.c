@@ -376,6 +376,25 @@ static enum ctl_exit save_new_token(const struct plan *plan, int masters, bool r
                : CTL_FAILED;
 }
 
+/* False if the masters cannot tell: a start must not depend on it. */
+static bool is_revoked(const struct plan *plan, const char *text)
+{
+    struct join_token token;
+    char id[AUTH_TOKEN_ID_CHARS + 1];
+    Gfs__CaStatus *list = NULL;
+    if (join_token_parse(text, &token) != NULL ||
+        ca_list(plan->ctl->fs, GFS_MSG_CA_TOKENS, &list) != GFS_OK) {
+        return false;
+    }
+    join_token_id(&token, id);
+    bool is_found = false;
+    for (size_t i = 0; i < list->n_tokens; i++) {
+        is_found |= list->tokens[i]->revoked && strcmp(list->tokens[i]->id, id) == 0;
+    }
+    gfs__ca_status__free_unpacked(list, NULL);
+    return is_found;
+}
+
 enum ctl_exit credentials_invite(const struct plan *plan, const char *masters,
                                  char ret_token[JOIN_TOKEN_TEXT_BYTES])
 {
@@ -392,6 +411,9 @@ enum ctl_exit credentials_invite(const struct plan *plan, const char *masters,
                  time(NULL) - st.st_mtime < CREDENTIALS_INVITATION_S &&
                  fgets(ret_token, JOIN_TOKEN_TEXT_BYTES, file) != NULL;
     fclose(file);
+    if (lasts && is_revoked(plan, ret_token)) {
+        ret_token[0] = '\0';
+    }
     if (!lasts && missing > 0 && save_new_token(plan, missing, false, ret_token) != CTL_OK) {
         ctl_fail(plan->ctl, "warning: the cluster runs without a new token for other machines");
     }
