@@ -49,6 +49,7 @@ void cs_register_fill(struct chunkserver *cs, uint64_t key_ids[TOKEN_RING_KEYS],
     msg->addr = cs->masters.own_addr;
     msg->rack = (char *)cs->options->rack;
     msg->machine = (char *)cs->options->host;
+    msg->dir = (char *)cs->options->data;
     msg->rejoin = cs->options->rejoin;
     msg->labels = cs->labels;
     msg->key_box = cs_keys_box(cs);

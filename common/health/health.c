@@ -168,8 +168,8 @@ static void check_servers(const struct health_input *input, struct health *healt
         enum health_check problem = server_problem(server);
         takes_data |= problem == HEALTH_CHECKS || problem == HEALTH_SERVER_SLOW;
         if (problem != HEALTH_CHECKS) {
-            add(health, problem, "%s%s%s", server->addr, server->why[0] != '\0' ? ": " : "",
-                server->why);
+            add(health, problem, "%s%s%s%s%s", server->addr, server->dir[0] != '\0' ? " in " : "",
+                server->dir, server->why[0] != '\0' ? ": " : "", server->why);
             advise(health, problem, "gfsctl why ", server->addr);
         }
         if (!server->up) {

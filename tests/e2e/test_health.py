@@ -97,6 +97,8 @@ def test_from_healthy_to_unreachable(make_cluster):
 
     cluster.servers[0].kill()
     report = wait_status(cluster, "chunkserver_down", "chunks_degraded")
+    detail = checks(report["problems"])["chunkserver_down"]["detail"]
+    assert any(server.addr in detail and server.data in detail for server in cluster.servers)
     wait_same_everywhere(cluster.master, report)
     for problem in report["problems"]:
         assert f"next: {problem['next']}" in cluster.fails("status").text

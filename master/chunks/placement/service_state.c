@@ -329,6 +329,7 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     info->why = op_copy_text(op, why);
     info->state = (char *)(uintptr_t)service_states[service_state_of(server)];
     info->failing = op_copy_text(op, server->load.failing);
+    info->dir = op_copy_text(op, !server->up || registry_is_failing(server) ? server->dir : "");
     info->up = server->up;
     info->capacity_bytes = server->load.capacity_bytes;
     info->used_bytes = server->load.used_bytes;

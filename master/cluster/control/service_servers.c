@@ -82,6 +82,7 @@ struct registry_claim service_register_claim(const struct rpc_request *request)
         .rack = msg->rack,
         .machine = msg->machine,
         .data_log = msg->data_log,
+        .dir = msg->dir,
         .labels = msg->labels,
         .version = msg->version,
         .binds_producers = msg->binds_producers,

@@ -381,6 +381,7 @@ static void server_facts(struct why *why, const struct registry_server *server)
     const struct registry_load *load = &server->load;
     why_fact(why, "addr", "%s", server->addr);
     why_fact(why, "host", "%s", server->machine);
+    why_fact(why, "dir", "%s", server->dir[0] != '\0' ? server->dir : "unknown");
     why_fact(why, "rack", "%s", server->rack);
     why_fact(why, "labels", "%s", server->label_count > 0 ? server->label_text : "none");
     why_fact(why, "version", "%s", server->version);

@@ -159,6 +159,12 @@ static void set_data_log(struct registry_server *server, const char *name)
              (int)strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789"), name);
 }
 
+static void set_dir(struct registry_server *server, const char *dir)
+{
+    server->unsaved |= strncmp(server->dir, dir, sizeof(server->dir) - 1) != 0;
+    COPY_TEXT(server->dir, dir);
+}
+
 /* A host cannot pick a name that collides with another's number: the authority issues the names. */
 static void set_host(struct registry_server *server, const char *host)
 {
@@ -260,6 +266,7 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     snprintf(server->addr, sizeof(server->addr), "%s", claim->addr);
     set_rack(registry, server, claim->rack);
     set_data_log(server, claim->data_log != NULL ? claim->data_log : "");
+    set_dir(server, claim->dir != NULL ? claim->dir : "");
     set_host(server, host);
     set_labels(server, claim->labels);
     snprintf(server->version, sizeof(server->version), "%s", claim->version);
@@ -284,6 +291,7 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     server->only_heard = false;
     snprintf(server->addr, sizeof(server->addr), "%s", record->addr);
     set_rack(registry, server, record->rack);
+    COPY_TEXT(server->dir, record->dir != NULL ? record->dir : "");
     set_host(server, record->host);
     set_labels(server, record->labels);
     (void)set_machine(registry, server, record->machine);

@@ -26,6 +26,7 @@
 #define REGISTRY_DOUBTS            2u
 #define REGISTRY_ADDR_MAX_BYTES    64u
 #define REGISTRY_HOST_MAX_BYTES    65u
+#define REGISTRY_DIR_BYTES         128U
 #define REGISTRY_RACK_MAX_BYTES    64u
 #define REGISTRY_VERSION_MAX_BYTES 32u
 #define REGISTRY_FAILING_MAX_BYTES 96u
@@ -106,6 +107,7 @@ struct registry_server {
     uint32_t label_count;
     char label_text[LABEL_LIST_BYTES];
     char data_log[16];
+    char dir[REGISTRY_DIR_BYTES]; /* the start of its --data, for people */
     char version[REGISTRY_VERSION_MAX_BYTES];
     struct registry_load load;
     uint64_t heard_ms;
@@ -144,6 +146,7 @@ struct registry_claim {
     const char *machine;  /* NULL or "": the host part of addr */
     const char *labels;   /* NULL: none */
     const char *data_log; /* NULL: not told */
+    const char *dir;      /* likewise */
     const char *version;
     struct registry_load load;
     void *link;
@@ -184,6 +187,7 @@ struct registry_record {
     const char *rack;
     const char *machine; /* NULL or "": the host part of addr */
     const char *labels;  /* NULL: none */
+    const char *dir;     /* likewise */
     enum registry_duty duty;
     uint64_t maintenance_until_ms;
     bool down; /* it was, when the master stopped, */

@@ -11,9 +11,9 @@
 #include "store.pb-c.h"
 
 #define RECORDS_KEY_BYTES (1u + GFS_UUID_BYTES)
-#define RECORDS_MAX_BYTES                                                                 \
-    (116u + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + REGISTRY_RACK_MAX_BYTES + \
-     LABEL_LIST_BYTES + MACHINE_NAME_BYTES)
+#define RECORDS_MAX_BYTES                                                            \
+    (120u + REGISTRY_DIR_BYTES + REGISTRY_HOST_MAX_BYTES + REGISTRY_ADDR_MAX_BYTES + \
+     REGISTRY_RACK_MAX_BYTES + LABEL_LIST_BYTES + MACHINE_NAME_BYTES)
 
 static void fill_key(const struct registry_server *server, uint8_t ret_key[RECORDS_KEY_BYTES])
 {
@@ -36,6 +36,7 @@ void service_records_put(struct service *service, struct registry_server *server
     record.rack = server->rack;
     record.machine = server->machine;
     record.labels = server->label_text;
+    record.dir = server->dir;
     record.duty = server->duty;
     record.drained = server->duty == REGISTRY_DRAINING && drain_is_finished(&server->drain);
     record.behind = server->behind;
@@ -127,6 +128,7 @@ static enum gfs_err restore(struct service *service, const struct change *change
             .rack = stored->rack,
             .machine = stored->machine,
             .labels = stored->labels,
+            .dir = stored->dir,
             .drained = stored->drained,
             .behind = stored->behind,
             .missed_deletions = stored->missed_deletions,
