@@ -123,6 +123,55 @@ def test_a_machine_remembers_its_disks_and_skips_a_missing_one(add):
     assert "has no metadata" in refused(machine, "init it*")
 
 
+def test_a_read_only_disk_is_left_out(add, small_disk):
+    machine, disk = add(), small_disk("2g")
+    start(machine, f"init --masters 1 --s3 127.0.0.1 --state s {disk} b c")
+    machine.run("echo kept | gfsctl put - /file")
+    machine.stop()
+    machine.run(f"mount -o remount,ro {disk}")
+    assert start(machine, "join --state s")["servers"] == 2
+    assert f"going on without {disk}" in machine.errors()
+    assert machine.run("gfsctl cat /file") == "kept\n"
+    wait_until(lambda: disk in machine.attempt("gfsctl status").stdout, "status names it", 60)
+    machine.stop()
+
+
+def test_a_replacement_after_a_recovery_stays_up_for_its_remedy(add):
+    first, second = add(), add()
+    start(second, f"join --state s {start(first, 'init --state s d')['token']} d")
+    first.run("echo kept | gfsctl put - /file")
+    second.stop()
+    first.stop()
+    second.wipe()
+    token = start(first, "recover --state s")["token"]
+    assert start(second, f"join --state s {token} d")["servers"] == 0
+    first.run(re.search(r"run (gfsctl forget \S+),", second.errors())[1])
+    second.stop()
+    assert start(second, "join --state s")["servers"] == 1
+
+
+def test_a_refused_chunkserver_gets_its_remedy(add):
+    first, second = add(), add()
+    token = start(first, "init --masters 1 a b")["token"]
+    server = f"{second.ip}:7401"
+
+    def lose_and_join(arguments):
+        second.stop()
+        wait_until(lambda: " down" in first.run("gfsctl servers"), "its server is down", 60)
+        first.run(f"gfsctl forget {server}" if "old" in arguments else "true")
+        done = second.attempt(f"timeout 40 gfsctl join {arguments}")
+        assert done.returncode == 1 and not done.stdout, done
+        return done.stderr
+
+    start(second, f"join --state s {token} old")
+    assert "--rejoin" in lose_and_join("--state s old")
+    assert start(second, "join --rejoin --state s")["servers"] == 1
+    wait_until(lambda: server in listed(first, "servers"), "it is back")
+    first.run("echo kept | gfsctl put - /file")
+    second.run("sed -i /^disk1/d s/machine.conf")
+    assert f"gfsctl forget {server}" in lose_and_join("--state s ./new")
+
+
 def test_both_commands_continue_after_a_kill_at_any_step(add):
     def interrupt(machine, arguments):
         for step in ("credentials/master", "machine.conf", "master/STAMP",

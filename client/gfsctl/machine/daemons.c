@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "gfs_limits.h"
 #include "local_files.h"
@@ -12,6 +13,9 @@
 
 #define SYSTEM_CONFIG_DIR "/etc/gfs"
 #define SERVER_UNIT       "gfs-chunkserver@disk%d"
+#define UNITS_CHECK_US    300000U
+#define REFUSAL_US        1000000U
+#define POLL_US           50000U
 #define S3_METRICS_OFFSET (PORTS_S3 + 1 - GFS_PORT_MASTER_DEFAULT)
 
 static void choose_options(struct daemons *daemons, enum plan_role role)
@@ -38,6 +42,9 @@ static void choose_options(struct daemons *daemons, enum plan_role role)
         strchr(plan->name, ':') == NULL) { /* an address may be an earlier one */
         *option++ = "--host";
         *option++ = plan->name;
+    }
+    if (role == PLAN_CHUNKSERVER && ctl_has(plan->ctl, CTL_OPTION_REJOIN)) {
+        *option++ = "--rejoin=true";
     }
     if (role == PLAN_MASTER && plan_get(plan, SETTING_JOIN) != NULL) {
         *option++ = "--join";
@@ -72,6 +79,47 @@ static enum ctl_exit start(const struct plan *plan, enum plan_role role, const c
 static enum ctl_exit leave_out(const struct plan *plan, const char *unit)
 {
     return plan->installs ? units_remove(plan->ctl, unit) : CTL_OK;
+}
+
+static int disk_number(const struct plan *plan, const struct child *server)
+{
+    return addr_port(server->addr) - addr_port(plan_get(plan, SETTING_LISTEN));
+}
+
+/* One bad disk must not stop the machine. The cause has been printed. */
+static enum ctl_exit drop_server(struct daemons *daemons, struct child *server)
+{
+    struct plan *plan = daemons->plan;
+    struct layout *layout = &plan->layout;
+    int disk = disk_number(plan, server) - 1;
+    const char *dir = plan_get(plan, SETTING_DISK + disk);
+    if (supervisor_is_stopping()) {
+        return CTL_FAILED;
+    }
+    /* A master that has joined others must stay up: they may need it for the remedy. */
+    bool goes_on = !plan->is_new_disk[disk] || plan_get(plan, SETTING_JOIN) != NULL;
+    const char *outcome = goes_on ? "warning: going on without" : "cannot add";
+    struct daemon_dir stamp;
+    if (plan_inspect_disk(plan, disk, &stamp) && uuid_is_zero(stamp.cluster_id)) {
+        ctl_fail(plan->ctl,
+                 "%s %s. If it replaces a disk or machine that was lost, run gfsctl forget %s, and "
+                 "repeat this command",
+                 outcome, dir, server->addr);
+    } else {
+        ctl_fail(plan->ctl,
+                 "%s %s. If its chunkserver was forgotten, --rejoin takes it back; else see gfsctl "
+                 "why %s",
+                 outcome, dir, server->addr);
+    }
+    if (!goes_on) {
+        return CTL_FAILED;
+    }
+    layout->child_count--;
+    memmove(server, server + 1,
+            (size_t)(layout->children + layout->child_count - server) * sizeof *server);
+    daemons->server_count--;
+    daemons->failed_count++;
+    return CTL_OK;
 }
 
 enum ctl_exit daemons_start_master(struct daemons *daemons)
@@ -122,7 +170,8 @@ static enum ctl_exit start_server(struct daemons *daemons, int number)
     snprintf(child->name, sizeof child->name, "chunkserver %d", number);
     plan_address(plan, number, child->addr);
     daemons->server_count++;
-    return start(plan, PLAN_CHUNKSERVER, unit, child);
+    return start(plan, PLAN_CHUNKSERVER, unit, child) == CTL_OK ? CTL_OK
+                                                                : drop_server(daemons, child);
 }
 
 enum ctl_exit daemons_start_servers(struct daemons *daemons)
@@ -202,11 +251,48 @@ enum ctl_exit daemons_start_mount(struct daemons *daemons)
                           : served_mount_start(&plan->mount, plan->ctl, NULL, credential);
 }
 
+static enum ctl_exit check_server(const struct plan *plan, struct child *server)
+{
+    char unit[2 * CHILD_NAME_BYTES];
+    if (!plan->installs) {
+        return supervisor_check(plan->ctl, server, 1);
+    }
+    snprintf(unit, sizeof unit, SERVER_UNIT, disk_number(plan, server));
+    return units_is_active(plan->ctl, unit)
+               ? CTL_OK
+               : ctl_fail(plan->ctl, "%s has ended; see journalctl -u %s", unit, unit);
+}
+
 enum ctl_exit daemons_check(struct daemons *daemons)
 {
     struct plan *plan = daemons->plan;
-    return supervisor_check(plan->ctl, plan->layout.children,
-                            plan->installs ? 0 : plan->layout.child_count);
+    struct layout *layout = &plan->layout;
+    if (plan->installs && clock_now_us() - daemons->units_checked_us < UNITS_CHECK_US) {
+        return CTL_OK;
+    }
+    for (int i = daemons->server_count - 1; i >= 0; i--) {
+        struct child *server = &layout->children[layout->master_count + i];
+        if (check_server(plan, server) != CTL_OK && drop_server(daemons, server) != CTL_OK) {
+            return CTL_FAILED;
+        }
+    }
+    daemons->units_checked_us = clock_now_us();
+    if (daemons->failed_count > 0 && layout->child_count == 0 &&
+        plan_get(plan, SETTING_S3) == NULL && plan_get(plan, SETTING_MOUNT) == NULL) {
+        return ctl_fail(plan->ctl, "none of this machine's daemons runs");
+    }
+    return supervisor_check(plan->ctl, layout->children, plan->installs ? 0 : layout->master_count);
+}
+
+enum ctl_exit daemons_await_refusals(struct daemons *daemons)
+{
+    uint64_t until_us = clock_now_us() + REFUSAL_US;
+    enum ctl_exit result = daemons_check(daemons);
+    while (result == CTL_OK && daemons->server_count > 0 && clock_now_us() < until_us) {
+        clock_sleep_us(POLL_US);
+        result = daemons_check(daemons);
+    }
+    return result;
 }
 
 /* Clients first, and the master last, because each needs the next to finish its work. */

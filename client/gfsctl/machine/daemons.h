@@ -16,7 +16,9 @@ struct daemons {
     char own_bin[CHILD_PATH_BYTES]; /* the directory of this program */
     bool has_started_servers;
     int server_count;
-    const char *page; /* the address of the status page; NULL: there is no master */
+    int failed_count;          /* chunkservers that were left out */
+    uint64_t units_checked_us; /* by daemons_check */
+    const char *page;          /* the address of the status page; NULL: there is no master */
 };
 
 /* Call them in this order. Each removes the units of its role that the plan lacks. The servers
@@ -28,8 +30,13 @@ enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin);
 enum ctl_exit daemons_start_replication(struct daemons *daemons);
 enum ctl_exit daemons_start_mount(struct daemons *daemons);
 
-/* Fails if a child has ended, or a stop was requested. */
+/* Fails if a child has ended, or a stop was requested. A chunkserver that has ended is left out
+ * with a warning instead, unless the machine runs nothing else, or its disk is new and no other
+ * master depends on this one. */
 enum ctl_exit daemons_check(struct daemons *daemons);
+/* For a machine without a master, which may not list the chunkservers. Checks for as long as the
+ * masters need to refuse one. */
+enum ctl_exit daemons_await_refusals(struct daemons *daemons);
 /* Stops the children; units keep running. */
 void daemons_stop(struct daemons *daemons);
 /* Both do nothing in the foreground. */

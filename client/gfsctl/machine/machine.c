@@ -99,7 +99,8 @@ static enum ctl_exit start(struct machine *machine)
         daemons_start_servers(daemons) != CTL_OK) {
         return CTL_FAILED;
     }
-    if ((has_master && steps_retry(machine, steps_find_servers) != CTL_OK) ||
+    if ((has_master ? steps_retry(machine, steps_find_servers) : daemons_await_refusals(daemons)) !=
+            CTL_OK ||
         daemons_start_gateway(daemons, machine->admin) != CTL_OK ||
         daemons_start_replication(daemons) != CTL_OK) {
         return CTL_FAILED;
@@ -144,7 +145,10 @@ static enum ctl_exit run(struct machine *machine)
                          UINT64_MAX);
     }
     daemons_stop(&machine->daemons);
-    return supervisor_is_stopping() ? CTL_OK : result;
+    if (supervisor_is_stopping()) {
+        return CTL_OK;
+    }
+    return machine->daemons.failed_count > 0 ? CTL_FAILED : result;
 }
 
 /* ---- the commands ---- */

@@ -10,6 +10,6 @@
 #define MACHINE_OPTIONS                                                                        \
     CTL_WITH(INSTALL), CTL_WITH(ADDRESS), CTL_WITH(METRICS), CTL_WITH(STATE), CTL_WITH(MOUNT), \
         CTL_WITH(S3), CTL_WITH(MOUNT_OPTIONS), CTL_WITH(MACHINE_NAME), CTL_WITH(BIN),          \
-        CTL_WITH(LOCAL)
+        CTL_WITH(REJOIN), CTL_WITH(LOCAL)
 
 #endif

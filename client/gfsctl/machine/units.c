@@ -200,9 +200,14 @@ enum ctl_exit units_start_mount(const struct ctl *ctl, const struct served_mount
     return install(ctl, &drop_in);
 }
 
+bool units_is_active(const struct ctl *ctl, const char *unit)
+{
+    return SYSTEMCTL(ctl, "is-active", unit);
+}
+
 enum ctl_exit units_disable(const struct ctl *ctl, const char *unit)
 {
-    if (SYSTEMCTL(ctl, "is-active", unit) && !SYSTEMCTL(ctl, "disable", "--now", unit)) {
+    if (units_is_active(ctl, unit) && !SYSTEMCTL(ctl, "disable", "--now", unit)) {
         return ctl_fail(ctl, "cannot disable the unit %s", unit);
     }
     return CTL_OK;

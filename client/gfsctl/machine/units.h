@@ -22,6 +22,7 @@ enum ctl_exit units_start_as_root(const struct ctl *ctl, const char *unit,
                                   const struct child *child, const char *credential_dir);
 enum ctl_exit units_start_mount(const struct ctl *ctl, const struct served_mount *mount,
                                 const char *credential);
+bool units_is_active(const struct ctl *ctl, const char *unit);
 /* Stops and disables it, if it runs. */
 enum ctl_exit units_disable(const struct ctl *ctl, const char *unit);
 /* Stops it, if this module has installed it. */
