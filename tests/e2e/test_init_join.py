@@ -1,8 +1,10 @@
 """gfsctl init and join: repetition, crashes, races and mistakes. See also test_walk_through.py."""
 
 import json
+import os
 import re
 import shutil
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -134,6 +136,18 @@ def test_a_read_only_disk_is_left_out(add, small_disk):
     assert machine.run("gfsctl cat /file") == "kept\n"
     wait_until(lambda: disk in machine.attempt("gfsctl status").stdout, "status names it", 60)
     machine.stop()
+
+
+def test_a_mistyped_directory_on_the_root_disk_gets_one_warning(add, small_disk):
+    machine, disk = add(), small_disk("2g")
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as top:
+        if os.stat(top).st_dev != os.stat("/").st_dev:
+            pytest.skip("/var/tmp is not on the root file system")
+        for warnings in (1, 0):
+            start(machine, f"init {disk} {top}/dsik2")
+            machine.stop()
+            assert machine.errors().count("dsik2 is on the root file system") == warnings
+            assert machine.errors().count("warning") == warnings
 
 
 def test_a_replacement_after_a_recovery_stays_up_for_its_remedy(add):

@@ -498,6 +498,35 @@ static void name_disk(const struct plan *plan, int number)
     }
 }
 
+/* Not so in a trial, whose directories all lie in one home or temporary directory. */
+static bool expects_own_disks(const struct plan *plan)
+{
+    struct stat first = {0}, own;
+    for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
+        const char *disk = plan_get(plan, i);
+        if (disk == NULL || stat(disk, &own) != 0) {
+            continue;
+        }
+        if (units_hidden_dir(disk) == NULL || (first.st_nlink > 0 && first.st_dev != own.st_dev)) {
+            return true;
+        }
+        first = own;
+    }
+    return false;
+}
+
+/* That is where a mistyped DIR ends up, or one whose disk is not mounted. */
+static void warn_of_root_disk(const struct plan *plan, const char *disk)
+{
+    struct stat own, root;
+    if (stat(disk, &own) == 0 && stat("/", &root) == 0 && own.st_dev == root.st_dev) {
+        ctl_fail(plan->ctl,
+                 "warning: %s is on the root file system, not on a disk of its own. If that is a "
+                 "mistake, see \"Removing a daemon\" in docs/reference/machines.md",
+                 disk);
+    }
+}
+
 /* The data directories come first: a remembered disk without one counts as not mounted. */
 enum ctl_exit plan_save(struct plan *plan)
 {
@@ -507,6 +536,9 @@ enum ctl_exit plan_save(struct plan *plan)
             continue;
         }
         snprintf(data, sizeof data, "%s/chunkserver", plan_get(plan, SETTING_DISK + i));
+        if (!local_files_exist(data, ".") && expects_own_disks(plan)) {
+            warn_of_root_disk(plan, plan_get(plan, SETTING_DISK + i));
+        }
         if (local_files_mkdir(plan->ctl, data, 0700) != CTL_OK) {
             return CTL_FAILED;
         }

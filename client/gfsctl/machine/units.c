@@ -34,15 +34,24 @@ enum ctl_exit units_check_unused(const struct ctl *ctl)
     return CTL_OK;
 }
 
-enum ctl_exit units_check_dir(const struct ctl *ctl, const char *path)
+const char *units_hidden_dir(const char *path)
 {
     static const char *const hidden[] = {"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/dev"};
     for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++) {
         if (mounts_is_within(path, hidden[i])) {
-            return ctl_fail(
-                ctl, "%s: systemd hides %s from the daemons; choose a directory such as /srv/disk1",
-                path, hidden[i]);
+            return hidden[i];
         }
+    }
+    return NULL;
+}
+
+enum ctl_exit units_check_dir(const struct ctl *ctl, const char *path)
+{
+    const char *hidden = units_hidden_dir(path);
+    if (hidden != NULL) {
+        return ctl_fail(
+            ctl, "%s: systemd hides %s from the daemons; choose a directory such as /srv/disk1",
+            path, hidden);
     }
     return CTL_OK;
 }

@@ -11,6 +11,8 @@
 enum ctl_exit units_check_system(const struct ctl *ctl);
 /* Fails if the units run a cluster that was configured by hand. */
 enum ctl_exit units_check_unused(const struct ctl *ctl);
+/* The home or temporary directory that holds the path; NULL: none does. */
+const char *units_hidden_dir(const char *path);
 /* Fails if the sandbox hides this directory. */
 enum ctl_exit units_check_dir(const struct ctl *ctl, const char *path);
 
