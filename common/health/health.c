@@ -117,10 +117,11 @@ static void check_masters(const struct health_input *input, struct health *healt
 {
     for (size_t i = 0; input->masters != NULL && i < input->masters->n_masters; i++) {
         const Gfs__MasterInfo *master = input->masters->masters[i];
+        const char *where = HEALTH_DAEMON(master->addr, health_machine_at(input, master->addr));
         if (strcmp(master->state, "up") != 0) {
-            add(health, HEALTH_MASTER_DOWN, "%s (%s)", master->addr, master->state);
+            add(health, HEALTH_MASTER_DOWN, "%s (%s)", where, master->state);
         }
-        check_credential(input, "master", master->addr, master->credential_until_s,
+        check_credential(input, "master", where, master->credential_until_s,
                          master->credential_renews, health);
     }
 }
@@ -166,22 +167,23 @@ static void check_servers(const struct health_input *input, struct health *healt
     for (size_t i = 0; i < input->servers->n_servers; i++) {
         const Gfs__ServerInfo *server = input->servers->servers[i];
         enum health_check problem = server_problem(server);
+        const char *where = HEALTH_DAEMON(server->addr, server->host);
         takes_data |= problem == HEALTH_CHECKS || problem == HEALTH_SERVER_SLOW;
         if (problem != HEALTH_CHECKS) {
-            add(health, problem, "%s%s%s%s%s", server->addr, server->dir[0] != '\0' ? " in " : "",
+            add(health, problem, "%s%s%s%s%s", where, server->dir[0] != '\0' ? " in " : "",
                 server->dir, server->why[0] != '\0' ? ": " : "", server->why);
             advise(health, problem, "gfsctl why ", server->addr);
         }
         if (!server->up) {
             continue;
         }
-        check_credential(input, "chunkserver", server->addr, server->credential_until_s,
+        check_credential(input, "chunkserver", where, server->credential_until_s,
                          server->credential_renews, health);
         if (server->is_insecure) {
-            add(health, HEALTH_INSECURE, "%s", server->addr);
+            add(health, HEALTH_INSECURE, "%s", where);
         }
         if (server->clock_ahead_h != 0) {
-            add(health, HEALTH_CLOCK_SKEW, "%s by %+d h", server->addr, server->clock_ahead_h);
+            add(health, HEALTH_CLOCK_SKEW, "%s by %+d h", where, server->clock_ahead_h);
         }
     }
     const Gfs__ClusterStatus *status = input->statfs->status;

@@ -62,7 +62,14 @@ void health_judge(const struct health_input *input, struct health *ret_health);
 const char *health_verdict(const struct health *health);
 const char *health_level_name(enum health_level level);
 const char *health_backup_name(const Gfs__BackupInfo *backup);
-/* "10.0.0.1:7490 on node1", "/mnt/gfs on node1 (10.0.0.1)". Host names need not be unique. */
+/* The name from gfsctl init or join, or else the host name. */
+const char *health_frontend_machine(const Gfs__Frontend *frontend);
+/* The machine of the chunkservers at that IP address; "" if there are none. */
+const char *health_machine_at(const struct health_input *input, const char *addr);
+/* "10.0.0.1:7401 on node1", unless the address says it all. Lives until the end of the block. */
+#define HEALTH_DAEMON(addr, machine) health_daemon((char[HEALTH_PLACE_BYTES]){""}, addr, machine)
+const char *health_daemon(char buffer[HEALTH_PLACE_BYTES], const char *addr, const char *machine);
+/* "10.0.0.1:7490 on node1", "/mnt on laptop (10.0.0.9)". Host names need not be unique. */
 void health_place(const Gfs__Frontend *frontend, char ret_place[HEALTH_PLACE_BYTES]);
 /* until_s 0: there is no credential. */
 bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "health.h"
 
 #define MINUTE_S   INT64_C(60)
@@ -41,17 +42,42 @@ const char *health_span(char buffer[HEALTH_SPAN_BYTES], int64_t span_s)
     return buffer;
 }
 
+const char *health_frontend_machine(const Gfs__Frontend *frontend)
+{
+    return frontend->machine[0] != '\0' ? frontend->machine : frontend->host;
+}
+
+const char *health_machine_at(const struct health_input *input, const char *addr)
+{
+    for (size_t i = 0; input->servers != NULL && i < input->servers->n_servers; i++) {
+        if (addr_is_same_host(addr, input->servers->servers[i]->addr)) {
+            return input->servers->servers[i]->host;
+        }
+    }
+    return "";
+}
+
+const char *health_daemon(char buffer[HEALTH_PLACE_BYTES], const char *addr, const char *machine)
+{
+    bool is_named = machine_is_word(machine);
+    snprintf(buffer, HEALTH_PLACE_BYTES, "%s%s%s", addr, is_named ? " on " : "",
+             is_named ? machine : "");
+    return buffer;
+}
+
 void health_place(const Gfs__Frontend *frontend, char ret_place[HEALTH_PLACE_BYTES])
 {
     const char *name = frontend->name, *ip = frontend->ip;
-    if (strstr(name, "0.0.0.0:") == name || strstr(name, "[::]:") == name) {
-        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s on %s", ip, strrchr(name, ':'),
-                 frontend->host);
-    } else if (strncmp(name, ip, strlen(ip)) == 0 && name[strlen(ip)] == ':') {
-        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s on %s", name, frontend->host);
+    const char *machine = health_frontend_machine(frontend), *on = name[0] != '\0' ? " on " : "";
+    if (strstr(name, "0.0.0.0:") == name || strstr(name, "[::]:") == name ||
+        (strncmp(name, ip, strlen(ip)) == 0 && name[strlen(ip)] == ':')) {
+        bool is_named = strcmp(machine, ip) != 0;
+        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s%s%s", ip, strrchr(name, ':'),
+                 is_named ? on : "", is_named ? machine : "");
+    } else if (frontend->machine[0] != '\0') {
+        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s%s", name, on, machine);
     } else {
-        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s%s (%s)", name, name[0] != '\0' ? " on " : "",
-                 frontend->host, ip);
+        snprintf(ret_place, HEALTH_PLACE_BYTES, "%s%s%s (%s)", name, on, machine, ip);
     }
 }
 

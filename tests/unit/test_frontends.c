@@ -174,17 +174,22 @@ static void test_health_of_credentials_and_versions(void **state)
 
 static void test_a_place_has_the_address_of_the_machine(void **state)
 {
-    static const char *const CASES[][2] = {
-        {"0.0.0.0:7490", "10.0.0.1:7490 on vm"},
-        {"[::]:7490", "10.0.0.1:7490 on vm"},
-        {"10.0.0.1:7490", "10.0.0.1:7490 on vm"},
-        {"127.0.0.1:7490", "127.0.0.1:7490 on vm (10.0.0.1)"},
-        {"/mnt", "/mnt on vm (10.0.0.1)"},
-        {"", "vm (10.0.0.1)"},
+    static const char *const CASES[][3] = {
+        {"0.0.0.0:7490", "10.0.0.1:7490 on vm", ""},
+        {"[::]:7490", "10.0.0.1:7490 on vm", ""},
+        {"10.0.0.1:7490", "10.0.0.1:7490 on vm", ""},
+        {"127.0.0.1:7490", "127.0.0.1:7490 on vm (10.0.0.1)", ""},
+        {"/mnt", "/mnt on vm (10.0.0.1)", ""},
+        {"", "vm (10.0.0.1)", ""},
+        {"0.0.0.0:7490", "10.0.0.1:7490 on node1", "node1"},
+        {"0.0.0.0:7490", "10.0.0.1:7490", "10.0.0.1"},
+        {"/mnt", "/mnt on node1", "node1"},
+        {"/mnt", "/mnt on 10.0.0.1", "10.0.0.1"},
     };
     for (size_t i = 0; i < sizeof(CASES) / sizeof(*CASES); i++) {
         const Gfs__Frontend frontend = {.name = (char *)CASES[i][0],
                                         .host = (char *)"vm",
+                                        .machine = (char *)CASES[i][2],
                                         .ip = (char *)"10.0.0.1"};
         char place[HEALTH_PLACE_BYTES];
         health_place(&frontend, place);

@@ -1,6 +1,5 @@
 #include "daemons.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -38,8 +37,8 @@ static void choose_options(struct daemons *daemons, enum plan_role role)
     if (role == PLAN_S3) {
         *option++ = "--master="; /* overrides the sample file */
     }
-    if (role == PLAN_CHUNKSERVER && isalpha((unsigned char)plan->name[0]) &&
-        strchr(plan->name, ':') == NULL) { /* an address may be an earlier one */
+    /* A name that is an address may be an earlier one. */
+    if (role == PLAN_CHUNKSERVER && machine_is_word(plan->name)) {
         *option++ = "--host";
         *option++ = plan->name;
     }

@@ -41,13 +41,15 @@ static cJSON *findings_json(const struct health *health, bool wants_hints)
     return array;
 }
 
-static cJSON *masters_json(const Gfs__MastersReply *reply)
+static cJSON *masters_json(const struct health_input *input)
 {
+    const Gfs__MastersReply *reply = input->masters;
     cJSON *array = out_array();
     for (size_t i = 0; i < reply->n_masters; i++) {
         const Gfs__MasterInfo *master = reply->masters[i];
         cJSON *object = out_append_object(array);
         out_add_text(object, "addr", master->addr);
+        out_add_text(object, "machine", health_machine_at(input, master->addr));
         out_add_text(object, "role", master->role);
         add_daemon(object, master->state, master->version, master->credential_until_s,
                    master->credential_renews);
@@ -63,6 +65,7 @@ static cJSON *servers_json(const Gfs__ServersReply *reply)
         cJSON *object = out_append_object(array);
         out_add_text(object, "addr", server->addr);
         out_add_text(object, "host", server->host);
+        out_add_text(object, "machine", server->host);
         add_daemon(object, health_server_state(server), server->version, server->credential_until_s,
                    server->credential_renews);
     }
@@ -81,6 +84,7 @@ static cJSON *frontends_json(const Gfs__StatusReply *reply, bool wants_gateways)
         out_add_id(object, "id", frontend->id);
         out_add_text(object, wants_gateways ? "addr" : "path", frontend->name);
         out_add_text(object, "host", frontend->host);
+        out_add_text(object, "machine", health_frontend_machine(frontend));
         out_add_text(object, "ip", frontend->ip);
         out_add_text(object, "user", frontend->user);
         add_daemon(object, frontend->down_since_s != 0 ? "down" : "up", frontend->version,
@@ -165,7 +169,7 @@ void status_print_json(const struct status *status, const struct health *health)
     out_add_text(object, "health", health_verdict(health));
     out_add(object, "problems", findings_json(health, false));
     out_add(object, "hints", findings_json(health, true));
-    out_add(object, "masters", IF_KNOWN(input->masters, masters_json(input->masters)));
+    out_add(object, "masters", IF_KNOWN(input->masters, masters_json(input)));
     out_add(object, "chunkservers", IF_KNOWN(input->servers, servers_json(input->servers)));
     out_add(object, "gateways", IF_KNOWN(input->status, frontends_json(input->status, true)));
     out_add(object, "mounts", IF_KNOWN(input->status, frontends_json(input->status, false)));

@@ -39,7 +39,7 @@ static void print_masters(const struct health_input *input)
         }
     }
     print_daemons("masters", input, HEALTH_MASTERS);
-    printf("; leader %s\n", OUT_SAFE(leader));
+    printf("; leader %s\n", OUT_SAFE(HEALTH_DAEMON(leader, health_machine_at(input, leader))));
 }
 
 static void print_servers(const struct health_input *input)
@@ -215,6 +215,6 @@ void status_print_frontends(const Gfs__StatusReply *reply)
         printf("%016" PRIx64 " %-7s %-5s %-9s %-19s %-15s %-15s %s\n", frontend->id,
                frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY ? "gateway" : "mount",
                frontend->down_since_s != 0 ? "down" : "up", OUT_SAFE(frontend->version), expires,
-               OUT_SAFE(frontend->ip), OUT_SAFE(frontend->host), OUT_SAFE(frontend->name));
+               OUT_SAFE(frontend->ip), OUT_SAFE(health_frontend_machine(frontend)), OUT_SAFE(frontend->name));
     }
 }

@@ -1,5 +1,6 @@
 #include "machine.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -33,4 +34,9 @@ const char *rack_of_argument(const char *argument)
 {
     size_t len = strlen(RACK_PREFIX);
     return strncmp(argument, RACK_PREFIX, len) == 0 ? argument + len : NULL;
+}
+
+bool machine_is_word(const char *name)
+{
+    return isalpha((unsigned char)name[0]) && strchr(name, ':') == NULL;
 }

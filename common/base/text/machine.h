@@ -18,5 +18,7 @@ void machine_name(const char *name, const char *addr, char ret_name[MACHINE_NAME
 const char *machine_of_argument(const char *argument);
 /* Likewise for "rack:NAME". */
 const char *rack_of_argument(const char *argument);
+/* Whether a machine's name is one that people chose, and not an IP address. */
+bool machine_is_word(const char *name);
 
 #endif

@@ -64,6 +64,7 @@ static void assign(struct frontend *to, const Gfs__Frontend *info)
     to->info.version = keep_text(to->version, sizeof(to->version), info->version);
     to->info.ip = keep_text(to->ip, sizeof(to->ip), info->ip);
     to->info.user = keep_text(to->user, sizeof(to->user), info->user);
+    to->info.machine = (char *)protobuf_c_empty_string;
     to->silent_s = 0;
 }
 

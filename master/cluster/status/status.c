@@ -229,6 +229,18 @@ const struct request_type request_backup_done = {.apply = apply_backup_done};
 
 /* ---- the reply to STATUS ------------------------------------------------------------------- */
 
+/* gfsctl join puts the machine's name into the credentials. A machine that is named after its first
+ * address goes by its present one, as its chunkservers do. */
+static const char *machine_of(const Gfs__Frontend *info)
+{
+    const char *prefix = is_gateway(info) ? "s3@" : "mount@";
+    if (strncmp(info->user, prefix, strlen(prefix)) != 0) {
+        return "";
+    }
+    const char *name = info->user + strlen(prefix);
+    return machine_is_word(name) ? name : info->ip;
+}
+
 static void list_frontend(struct op *op, const Gfs__Frontend *info, bool hides_paths,
                           Gfs__StatusReply *reply)
 {
@@ -241,6 +253,7 @@ static void list_frontend(struct op *op, const Gfs__Frontend *info, bool hides_p
     copy->host = op_copy_text(op, info->host);
     copy->name = op_copy_text(op, hides_paths && !is_gateway(info) ? "" : info->name);
     copy->version = op_copy_text(op, info->version);
+    copy->machine = op_copy_text(op, machine_of(info));
     copy->ip = op_copy_text(op, info->ip);
     copy->user = op_copy_text(op, hides_paths ? "" : info->user);
     reply->frontends[reply->n_frontends++] = copy;
