@@ -369,8 +369,8 @@ def test_routine_work_on_disks_and_masters(site):
     second.stop()
     shutil.rmtree(second.folder / "srv/disk1/chunkserver")
     wait_until(lambda: " down" in first.run("gfsctl servers"), "its server is down", 60)
-    *_, forget, mkdir, join = blocks(RUNNING, "Replacing a disk")[0].splitlines()
-    site.follow(f"# on node2\n{forget}\n{mkdir}", f"# on node2\n{join}")
+    site.follow("# on node2\ngfsctl forget 10.0.0.2:7401; mkdir /srv/disk1/chunkserver",
+                "# on node2\ngfsctl join --install")
     site.wait_until_healthy()
 
     site.follow("# on node1\n" + blocks(MASTERS, "Back to one")[0])

@@ -20,6 +20,7 @@ import pytest
 from daemon import ROOT
 from hosts import Switch
 from machine_rig import ForegroundMachine, SystemdMachine, machines_on
+from procedures import blocks
 from waiting import SLOW, pause, wait_until
 
 pytestmark = [pytest.mark.root, pytest.mark.fuse]
@@ -128,8 +129,7 @@ def test_credentials_expire_under_load_and_the_first_machine_is_replaced(site):
     first.cut_power()
     first.wipe()
     wait_until(lambda: " down" in second.run("gfsctl servers"), "its chunkserver is down", 40)
-    reference = (Path(ROOT) / "docs/reference/machines.md").read_text()
-    [steps] = re.findall(r"```sh\n(.*?)```", reference.split("## Replacing a machine")[1], re.S)
+    [steps] = blocks("guide/running.md", "Replacing a machine")
     token = second.run(steps.replace("10.0.0.1", first.ip)).split()[-1]
     first.switch_on()
     for block in (INSTALL, JOIN):

@@ -9,7 +9,6 @@ import shutil
 import signal
 import subprocess
 import time
-from pathlib import Path
 
 import checks
 import events
@@ -72,11 +71,6 @@ def restart(machine, *args):
             machine.cluster.say(str(failure).splitlines()[-1])
             pause(2)
     return machine.cluster.wait_for(attempt, f"{machine} starts")
-
-
-def forget(cluster, machine, numbers):
-    for number in numbers:
-        cluster.insist("forget", machine.addr(number), done_if="no chunkserver|no such")
 
 
 # ---- during a round ----
@@ -209,7 +203,7 @@ def add_or_retire_machine(cluster, current, source):
     cluster.insist("drain", "--wait", machine.all_servers())
     with reserved(cluster, machine):
         machine.stop()
-        cluster.insist("gfsctl", "--credential", cluster.folder / "home/admin/.gfs/credential",
+        cluster.insist("gfsctl", "--credential", cluster.admin_credential(),
                        "leave", "--state", machine.state, machine.data_disks[0].path,
                        run=machine.run)
         with cluster.lock:
@@ -223,9 +217,10 @@ def replace_disk(cluster, current, source):
     with reserved(cluster, machine):
         machine.stop()
         wipe(machine, machine.data_disks[number])
-        forget(cluster, machine, [number + 1])
-        Path(machine.data_disks[number].path, "chunkserver").mkdir()
-        restart(machine)
+        command = ["join", "--replace", "--credential", cluster.admin_credential()]
+        machine.begin(*command)
+        pause(source.uniform(0, 3))  # restart interrupts it
+        restart(machine, *command)
 
 
 def replace_machine(cluster, current, source):
@@ -235,13 +230,9 @@ def replace_machine(cluster, current, source):
         machine.cut_power()
         machine.remount()
         wipe(machine, *([machine.state_disk] if keeps_data else machine.disks))
-        if machine.has_master():
-            cluster.insist("masters", "remove", machine.addr(), done_if="not a m|no master")
-        if not keeps_data:
-            forget(cluster, machine, range(1, len(machine.data_disks) + 1))
-        cluster.insist("ca", "revoke", machine.name_in_ca, done_if="no credential")
-        role = "master" if machine.has_master() else "chunkserver"
-        restart(machine, "join", cluster.token("--role", role))
+        for _ in range(source.randint(1, 2)):
+            token = cluster.token("--replace", machine.name_in_ca, *["--keep-disks"] * keeps_data)
+        restart(machine, "join", token)
 
 
 def renumber(cluster, current, source):

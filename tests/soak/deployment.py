@@ -167,6 +167,9 @@ class Cluster:
         for machine in self.servers:
             machine.is_reserved = False
 
+    def admin_credential(self):
+        return self.folder / "home/admin/.gfs/credential"
+
     def log_in(self, name, token):
         (self.folder / "home" / name).mkdir(parents=True)
         self.insist("login", token, run=lambda *args: self.ctl(*args, user=name))

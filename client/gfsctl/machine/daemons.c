@@ -149,7 +149,7 @@ enum ctl_exit daemons_start_master(struct daemons *daemons)
     return start(plan, PLAN_MASTER, "gfs-master", child);
 }
 
-static enum ctl_exit start_server(struct daemons *daemons, int number)
+enum ctl_exit daemons_start_server(struct daemons *daemons, int number)
 {
     const struct plan *plan = daemons->plan;
     const char *dir = plan_get(plan, SETTING_DISK + number - 1);
@@ -161,8 +161,8 @@ static enum ctl_exit start_server(struct daemons *daemons, int number)
     if (!local_files_exist(dir, "chunkserver")) {
         ctl_fail(plan->ctl,
                  "warning: %s/chunkserver is missing: is its disk mounted? If the disk was "
-                 "replaced, run gfsctl forget for the old server, and create that directory",
-                 dir);
+                 "replaced, run gfsctl join %s--replace %s",
+                 dir, plan->installs ? "--install " : "", dir);
         return CTL_OK;
     }
     struct child *child = add_child(daemons, PLAN_CHUNKSERVER, dir, PLAN_METRICS_OFFSET + number);
@@ -176,12 +176,20 @@ static enum ctl_exit start_server(struct daemons *daemons, int number)
 enum ctl_exit daemons_start_servers(struct daemons *daemons)
 {
     for (int number = 1; number <= SETTINGS_DISKS_MAX && !daemons->has_started_servers; number++) {
-        if (start_server(daemons, number) != CTL_OK) {
+        if (!daemons->plan->is_replaced[number - 1] &&
+            daemons_start_server(daemons, number) != CTL_OK) {
             return CTL_FAILED;
         }
     }
     daemons->has_started_servers = true;
     return CTL_OK;
+}
+
+enum ctl_exit daemons_stop_server(const struct plan *plan, int number)
+{
+    char unit[2 * CHILD_NAME_BYTES];
+    snprintf(unit, sizeof unit, SERVER_UNIT, number);
+    return plan->installs ? units_stop(plan->ctl, unit) : CTL_OK;
 }
 
 enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin)

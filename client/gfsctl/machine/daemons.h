@@ -25,6 +25,8 @@ struct daemons {
  * start only once. */
 enum ctl_exit daemons_start_master(struct daemons *daemons);
 enum ctl_exit daemons_start_servers(struct daemons *daemons);
+/* For a replaced disk, which daemons_start_servers leaves out. Disks count from 1. */
+enum ctl_exit daemons_start_server(struct daemons *daemons, int number);
 /* admin creates the directory of the buckets; it may be NULL. */
 enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin);
 enum ctl_exit daemons_start_replication(struct daemons *daemons);
@@ -39,7 +41,8 @@ enum ctl_exit daemons_check(struct daemons *daemons);
 enum ctl_exit daemons_await_refusals(struct daemons *daemons);
 /* Stops the children; units keep running. */
 void daemons_stop(struct daemons *daemons);
-/* Both do nothing in the foreground. */
+/* These do nothing in the foreground. */
+enum ctl_exit daemons_stop_server(const struct plan *plan, int number);
 enum ctl_exit daemons_stop_units(const struct plan *plan);
 enum ctl_exit daemons_remove_units(const struct plan *plan);
 

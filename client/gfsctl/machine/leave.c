@@ -101,14 +101,10 @@ static enum ctl_exit connect_as_admin(struct machine *machine)
 {
     const struct plan *plan = &machine->plan;
     struct ctl *ctl = machine->ctl;
-    const struct gfs_options options = {.timeout_ms = ctl->timeout_ms,
-                                        .credential = ctl->credential};
-    struct gfs_rebuild rebuild;
     if (plan_has_credential(plan, PLAN_MASTER)) {
         return steps_retry(machine, steps_connect_as_master);
     }
-    if (gfs_connect(machine->masters, &options, &ctl->fs) == GFS_OK &&
-        gfs_rebuild(ctl->fs, false, &rebuild) == GFS_OK) {
+    if (steps_connect_as_operator(machine, &ctl->fs) == GFS_OK) {
         return CTL_OK;
     }
     return ctl_fail(ctl,

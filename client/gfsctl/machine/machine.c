@@ -14,6 +14,7 @@
 #include "credentials.h"
 #include "local_files.h"
 #include "membership.h"
+#include "new_disks.h"
 #include "recovery.h"
 
 #define DEFAULT_MASTERS "3"
@@ -99,6 +100,9 @@ static enum ctl_exit start(struct machine *machine)
         daemons_start_servers(daemons) != CTL_OK) {
         return CTL_FAILED;
     }
+    if (ctl_has(machine->ctl, CTL_OPTION_NEW_DISKS) && new_disks_start(machine) != CTL_OK) {
+        return CTL_FAILED;
+    }
     if ((has_master ? steps_retry(machine, steps_find_servers) : daemons_await_refusals(daemons)) !=
             CTL_OK ||
         daemons_start_gateway(daemons, machine->admin) != CTL_OK ||
@@ -138,6 +142,9 @@ static enum ctl_exit run(struct machine *machine)
         supervisor_catch_signals();
     }
     enum ctl_exit result = start(machine) == CTL_OK ? announce(machine) : CTL_FAILED;
+    if (result == CTL_OK && ctl_has(machine->ctl, CTL_OPTION_NEW_DISKS)) {
+        new_disks_show_repair(machine);
+    }
     steps_disconnect(machine);
     if (result == CTL_OK && !plan->installs) {
         log_start_writer(); /* a stalled terminal must not delay a restart or a stop */
@@ -201,6 +208,9 @@ static enum ctl_exit set_up(struct ctl *ctl, enum action action, const struct jo
     }
     struct machine *machine = steps_new(ctl);
     enum ctl_exit result = plan_open(&machine->plan, ctl, token != NULL ? token->masters : NULL);
+    if (result == CTL_OK) {
+        result = new_disks_check(&machine->plan);
+    }
     if (result == CTL_OK && token == NULL && recovery_is_unfinished(&machine->plan)) {
         result = recovery_check_still_needed(&machine->plan);
     }
@@ -279,6 +289,12 @@ static enum ctl_exit machine_join(struct ctl *ctl)
         }
     }
     const char *first = ctl->arg_count > 0 ? ctl->args[0] : "/";
+    if (ctl_has(ctl, CTL_OPTION_NEW_DISKS)
+            ? ctl->arg_count == 0 || join_token_parse(first, &token) == NULL
+            : ctl_has(ctl, CTL_OPTION_DATA_LOST)) {
+        return ctl_usage(ctl, "replace a disk with --replace [--force] DIR, without a token; for a "
+                              "machine, use gfsctl token create --replace");
+    }
     if (first[0] == '/' || first[0] == '.' || local_files_exist(first, ".")) {
         return plan_exists(ctl) ? set_up(ctl, ACTION_JOIN, NULL)
                                 : ctl_usage(ctl, "a machine that has not joined yet needs a TOKEN, "
@@ -301,8 +317,12 @@ COMMAND("join", "[--install] [--s3 ADDR:PORT] [--mount DIR] TOKEN DIR...",
         "run a master. A TOKEN of - is read from standard input.\n\n"
         "The daemons run as for init. A machine that has joined needs no TOKEN to start again or "
         "to add a DIR, which must then begin with / or a dot. A new --listen moves the machine to "
-        "that address, and a new TOKEN replaces revoked credentials.",
+        "that address, and a new TOKEN replaces revoked credentials.\n\n"
+        "--replace forgets the chunkserver whose disk was at DIR, and starts a new one. It leaves "
+        "a DIR with data alone, and refuses if the old disk had the last replica of a chunk.",
         "gfsctl join --install TOKEN /srv/disk1 /srv/disk2\n"
         "gfsctl join --install --no-master --mount /mnt/gfs TOKEN\n"
-        "gfsctl join --install /srv/disk3",
-        (MACHINE_OPTIONS, CTL_WITH(NO_MASTER)), 0, -1, ctl_no_check, machine_join, SET_UP, 3);
+        "gfsctl join --install /srv/disk3\n"
+        "gfsctl join --install --replace /srv/disk1",
+        (MACHINE_OPTIONS, CTL_WITH(NO_MASTER), CTL_WITH(NEW_DISKS), CTL_WITH(DATA_LOST)), 0, -1,
+        ctl_no_check, machine_join, SET_UP, 3);

@@ -180,6 +180,20 @@ static enum ctl_exit add_disk(struct plan *plan, const char *given)
     return CTL_OK;
 }
 
+/* Comes before add_disk, which would create a mistyped directory. */
+static enum ctl_exit mark_replaced(struct plan *plan, const char *given)
+{
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        const char *disk = plan_get(plan, SETTING_DISK + i);
+        if (disk != NULL && (strcmp(given, disk) == 0 || is_same_dir(given, disk))) {
+            plan->is_replaced[i] = true;
+            return CTL_OK;
+        }
+    }
+    return ctl_fail(plan->ctl, "%s is not a disk of this machine; %s/" SETTINGS_FILE " lists them",
+                    given, plan->layout.home);
+}
+
 /* gfs-mount checks them before they are saved, or a typing error would fail every later start. */
 static enum ctl_exit choose_mount_options(struct plan *plan)
 {
@@ -453,7 +467,8 @@ enum ctl_exit plan_open(struct plan *plan, struct ctl *ctl, const char *masters)
     umask(022); /* the daemons' accounts pass through these directories */
     enum ctl_exit result = open_state(plan, choose_state(ctl));
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
-        result = add_disk(plan, ctl->args[i]);
+        result = ctl_has(ctl, CTL_OPTION_NEW_DISKS) ? mark_replaced(plan, ctl->args[i]) : CTL_OK;
+        result = result == CTL_OK ? add_disk(plan, ctl->args[i]) : result;
     }
     if (result == CTL_OK) {
         result = choose_addresses(plan, masters);

@@ -30,6 +30,7 @@ struct plan {
     struct layout layout;                 /* `home` is the state directory */
     struct settings settings;
     bool is_new_disk[SETTINGS_DISKS_MAX];
+    bool is_replaced[SETTINGS_DISKS_MAX]; /* named with --replace */
     char credential_dirs[PLAN_ROLES][CHILD_PATH_BYTES];
     char credentials[PLAN_ROLES][CHILD_PATH_BYTES + CHILD_NAME_BYTES];
     struct served_mount mount;

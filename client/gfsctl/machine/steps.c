@@ -70,6 +70,22 @@ enum gfs_err steps_connect(struct machine *machine, enum plan_role role, struct 
                : steps_note(machine, gfs_connect(machine->masters, &options, inout_fs));
 }
 
+enum gfs_err steps_connect_as_operator(const struct machine *machine, struct gfs **ret_fs)
+{
+    const struct gfs_options options = {.timeout_ms = machine->ctl->timeout_ms,
+                                        .credential = machine->ctl->credential};
+    struct gfs_rebuild rebuild;
+    struct gfs *fs = NULL;
+    enum gfs_err err = gfs_connect(machine->masters, &options, &fs);
+    err = err == GFS_OK ? gfs_rebuild(fs, false, &rebuild) : err;
+    if (err != GFS_OK) {
+        gfs_disconnect(fs);
+        return err;
+    }
+    *ret_fs = fs;
+    return GFS_OK;
+}
+
 void steps_disconnect(struct machine *machine)
 {
     gfs_disconnect(machine->admin);

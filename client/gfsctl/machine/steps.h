@@ -30,6 +30,8 @@ enum ctl_exit steps_retry(struct machine *machine, step_fn *step);
 /* Sets `why` to the library's last error, and returns err. */
 enum gfs_err steps_note(struct machine *machine, enum gfs_err err);
 enum gfs_err steps_connect(struct machine *machine, enum plan_role role, struct gfs **inout_fs);
+/* With --credential or the user's login, which must be an administrator's. */
+enum gfs_err steps_connect_as_operator(const struct machine *machine, struct gfs **ret_fs);
 void steps_disconnect(struct machine *machine);
 
 /* Sets `masters`. */

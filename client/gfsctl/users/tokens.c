@@ -10,6 +10,7 @@
 #include "common/process/process.h"
 #include "enrol.h"
 #include "gfs.h"
+#include "lost_machine.h"
 #include "security.h"
 
 #define VALID_S 86400U
@@ -142,8 +143,16 @@ static enum ctl_exit take_wanted(const struct ctl *ctl, struct tokens_wanted *re
         .valid_s = ctl->for_ms != 0 ? (ctl->for_ms + 999) / 1000 : VALID_S,
         .masters = ctl->values[CTL_OPTION_TOKEN_MASTERS],
     };
-    if (role != NULL ? !auth_role_parse(role, &subject->role) : ctl->arg_count == 1) {
+    bool replaces = ctl_has(ctl, CTL_OPTION_LOST_MACHINE);
+    if (role != NULL ? !auth_role_parse(role, &subject->role) : ctl->arg_count == 1 && !replaces) {
         return ctl_usage(ctl, "give --role master, chunkserver or gateway, or a user's name");
+    }
+    if (replaces && role == NULL && ctl->arg_count == 1) {
+        subject->role = AUTH_ROLE_CHUNKSERVER; /* until the cluster has been asked */
+    }
+    if (replaces ? subject->role == AUTH_ROLE_USER
+                 : CTL_HAS_ANY(ctl, CTL_WITH(KEEP_DISKS), CTL_WITH(DATA_LOST))) {
+        return ctl_usage(ctl, "--keep-disks and --force need --replace, which is for machines");
     }
     if (uses != NULL && strcmp(uses, "unlimited") != 0 &&
         (!value_parse_count(uses, &count) || count == 0 || count > UINT32_MAX)) {
@@ -247,11 +256,20 @@ static enum ctl_exit run_create(const struct ctl *ctl)
         !ctl_has(ctl, CTL_OPTION_GROUPS)) {
         result = inherit_groups(ctl, &wanted.subject);
     }
+    const char *lost = ctl->values[CTL_OPTION_LOST_MACHINE];
+    if (result == CTL_OK && lost != NULL) {
+        enum auth_role role = wanted.subject.role;
+        result = lost_machine_remove(ctl, lost, &role);
+        wanted.subject.role = ctl_has(ctl, CTL_OPTION_TOKEN_ROLE) ? wanted.subject.role : role;
+    }
     if (result == CTL_OK) {
         result = tokens_create(ctl, &wanted, text);
     }
     if (result != CTL_OK) {
         return result;
+    }
+    if (lost != NULL) {
+        ctl_fail(ctl, "on the new machine, run gfsctl join --install TOKEN DIR... with this token");
     }
     if (!ctl->json || join_token_parse(text, &token) != NULL) {
         puts(text);
@@ -361,11 +379,15 @@ COMMAND("token", "create [USER]|ls|revoke ID", "manage the tokens that admit mac
         "The role master gives the credentials of a master, a chunkserver and gateways, and with "
         "them control of the cluster. A gateway may act for any user, unless --caller-uids and "
         "--directory limit its token. A user's ids are chosen as by gfsctl security user add.\n\n"
+        "--replace first removes a lost machine's master and chunkservers, and revokes its "
+        "credentials. It refuses while the machine runs, or if data would be lost. The token has "
+        "that machine's role.\n\n"
         "revoke takes an id from ls, or the token. It does not revoke credentials; see gfsctl ca.",
         "gfsctl token create ann --groups staff\n"
         "gfsctl token create --role chunkserver --uses 10 --for 2h\n"
         "gfsctl token ls",
         (CTL_WITH(TOKEN_ROLE), CTL_WITH(FOR), CTL_WITH(USES), CTL_WITH(TOKEN_MASTERS),
          CTL_WITH(GROUPS), CTL_WITH(UID), CTL_WITH(GIDS), CTL_WITH(CALLER_UIDS),
-         CTL_WITH(CALLER_GIDS), CTL_WITH(DIRECTORY), CTL_WITH(KEEP_ROOT)),
+         CTL_WITH(CALLER_GIDS), CTL_WITH(DIRECTORY), CTL_WITH(KEEP_ROOT), CTL_WITH(LOST_MACHINE),
+         CTL_WITH(KEEP_DISKS), CTL_WITH(DATA_LOST)),
         1, 2, tokens_check, tokens_run, USERS, 8);

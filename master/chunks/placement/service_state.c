@@ -323,6 +323,9 @@ void service_fill_server(struct op *op, const struct registry_server *server, Gf
     info->addr = op_copy_text(op, server->addr);
     info->rack = op_copy_text(op, server->rack);
     info->host = op_copy_text(op, server->machine);
+    if (strcmp(server->host, server->machine) != 0) {
+        info->credential_name = op_copy_text(op, server->host);
+    }
     info->data_log = op_copy_text(op, server->data_log);
     info->labels = op_copy_text(op, server->label_text);
     info->version = op_copy_text(op, server->version);

@@ -1,0 +1,178 @@
+#include "new_disks.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/lib/admin/admin.h"
+#include "common/process/process.h"
+#include "local_files.h"
+
+static bool is_on_root_disk(const char *dir)
+{
+    struct stat of_dir, of_root;
+    return stat(dir, &of_dir) == 0 && stat("/", &of_root) == 0 && of_dir.st_dev == of_root.st_dev;
+}
+
+static enum ctl_exit check_empty(const struct ctl *ctl, const char *dir)
+{
+    if (local_files_exist(dir, "chunkserver/STAMP") || errno != ENOENT || access(dir, W_OK) != 0) {
+        return ctl_fail(ctl, "%s is damaged or read-only; mount the new disk there first", dir);
+    }
+    if (is_on_root_disk(dir) && !local_files_exist(dir, "chunkserver")) {
+        return ctl_fail(ctl,
+                        "%s is on the root file system; mount the new disk there first, or if the "
+                        "data belongs on the root disk, create %s/chunkserver",
+                        dir, dir);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit new_disks_check(const struct plan *plan)
+{
+    const char *in_use = NULL, *missing = NULL;
+    bool has_empty = false;
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        const char *dir = plan_get(plan, SETTING_DISK + i);
+        struct daemon_dir data;
+        if (!plan->is_replaced[i]) {
+            missing = dir != NULL && !local_files_exist(dir, "chunkserver") ? dir : missing;
+        } else if (plan_inspect_disk(plan, i, &data)) {
+            in_use = dir;
+        } else if (check_empty(plan->ctl, dir) == CTL_OK) {
+            has_empty = true;
+        } else {
+            return CTL_FAILED;
+        }
+    }
+    if (in_use != NULL && !has_empty && missing != NULL) {
+        return ctl_fail(plan->ctl, "%s has its data, but %s has none; did you mean that disk?",
+                        in_use, missing);
+    }
+    if (in_use != NULL && !has_empty) {
+        ctl_fail(plan->ctl,
+                 "%s has a chunkserver, which stays; to replace it, mount an empty disk there",
+                 in_use);
+    }
+    return CTL_OK;
+}
+
+static struct gfs *admin_of(const struct machine *machine)
+{
+    return plan_has_credential(&machine->plan, PLAN_MASTER) ? machine->ctl->fs : machine->admin;
+}
+
+static bool is_lost(const struct plan *plan, const Gfs__ServerInfo *server)
+{
+    bool is_named = false;
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        char addr[ADDR_TEXT_MAX_BYTES];
+        plan_address(plan, 1 + i, addr);
+        is_named |= plan->is_replaced[i] && strcmp(server->addr, addr) == 0;
+    }
+    if (!is_named || server->id.len != GFS_UUID_BYTES) {
+        return false;
+    }
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) { /* disks may have changed places */
+        struct daemon_dir data;
+        if (plan_inspect_disk(plan, i, &data) &&
+            memcmp(data.server_id, server->id.data, GFS_UUID_BYTES) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static enum gfs_err forget_lost(struct machine *machine)
+{
+    struct gfs *fs = admin_of(machine);
+    struct status status = {0};
+    enum gfs_err err = steps_note(machine, status_fetch(fs, &status));
+    const Gfs__StatusReply *reply = status.input.status;
+    for (size_t i = 0; err == GFS_OK && i < status.input.servers->n_servers; i++) {
+        const Gfs__ServerInfo *server = status.input.servers->servers[i];
+        struct gfs_server_ref ref;
+        if (!is_lost(&machine->plan, server)) {
+            continue;
+        }
+        uuid_format(server->id.data, ref.id);
+        err = steps_note(machine,
+                         gfs_forget(fs, ref.id, ctl_has(machine->ctl, CTL_OPTION_DATA_LOST), NULL));
+        if (err == GFS_OK) {
+            ctl_fail(machine->ctl, "forgot the old chunkserver %s at %s", ref.id, server->addr);
+        }
+    }
+    /* A new leader does not know yet which replicas the other servers have. */
+    bool is_early = reply != NULL && (reply->is_starting || reply->awaits_count);
+    status_release(&status);
+    return err == GFS_ERR_SERVER_UP || (err == GFS_ERR_UNSAFE && is_early) ? GFS_ERR_BUSY : err;
+}
+
+static enum ctl_exit start_server(struct machine *machine, int disk)
+{
+    struct plan *plan = &machine->plan;
+    char *data = ctl_join(plan_get(plan, SETTING_DISK + disk), "chunkserver");
+    bool is_done = local_files_mkdir(plan->ctl, data, 0700) == CTL_OK &&
+                   plan_save(plan) == CTL_OK &&
+                   daemons_start_server(&machine->daemons, 1 + disk) == CTL_OK;
+    free(data);
+    return is_done ? CTL_OK : CTL_FAILED;
+}
+
+enum ctl_exit new_disks_start(struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    if (!plan_has_credential(plan, PLAN_MASTER) &&
+        steps_connect_as_operator(machine, &machine->admin) != GFS_OK) {
+        return ctl_fail(plan->ctl, "on a machine without a master, --replace needs an "
+                                   "administrator's login or --credential");
+    }
+    /* The old server may still have its files open on the disk that is gone. */
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        struct daemon_dir data;
+        if (plan->is_replaced[i] && !plan_inspect_disk(plan, i, &data) &&
+            daemons_stop_server(plan, 1 + i) != CTL_OK) {
+            return CTL_FAILED;
+        }
+    }
+    enum ctl_exit result = steps_retry(machine, forget_lost);
+    for (int i = 0; result == CTL_OK && i < SETTINGS_DISKS_MAX; i++) {
+        result = plan->is_replaced[i] ? start_server(machine, i) : CTL_OK;
+    }
+    return result;
+}
+
+/* Returns whether the repair goes on. */
+static bool print_repair(const struct status *status, const char *start, const char *end)
+{
+    const Gfs__RepairReply *repair = status->repair;
+    uint64_t chunks = status->input.statfs->under_replicated;
+    if (chunks == 0 || repair == NULL) {
+        return false;
+    }
+    fprintf(stderr, "%sgfsctl: repair goes on in the background: %s left", start,
+            OUT_COUNT(chunks, "chunk"));
+    if (repair->blocked != NULL) {
+        fprintf(stderr, "; see gfsctl repair");
+    } else if (repair->eta_s > 0) {
+        fprintf(stderr, ", about %s", HEALTH_SPAN((int64_t)repair->eta_s));
+    }
+    fputs(end, stderr);
+    return repair->blocked == NULL;
+}
+
+void new_disks_show_repair(const struct machine *machine)
+{
+    bool follows = machine->plan.installs && machine->ctl->shows_progress;
+    for (bool goes_on = true; goes_on;) {
+        struct status status = {0};
+        goes_on = status_fetch(admin_of(machine), &status) == GFS_OK &&
+                  print_repair(&status, follows ? "\r" : "", follows ? "\033[K" : "\n") && follows;
+        status_release(&status);
+        if (goes_on) {
+            sleep(1);
+        }
+    }
+    fputs(follows ? "\r\033[K" : "", stderr);
+}
