@@ -141,7 +141,7 @@ units_are_valid() {
     steps <<'END'
 cd /lib/systemd/system
 systemd-analyze verify --man=no gfs-master.service gfs-chunkserver.target gfs-chunkserver@disk1.service
-systemd-analyze verify --man=no gfs-s3.service gfs-mount.service gfs-replication.service
+systemd-analyze verify --man=no gfs-s3.service gfs-mount.service gfs-replication.service gfs-backup.service
 systemd-analyze security --threshold=20 gfs-master.service gfs-chunkserver@disk1.service gfs-s3.service
 END
 }

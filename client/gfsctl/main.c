@@ -24,7 +24,7 @@ static enum ctl_exit main_run(struct ctl *ctl)
     enum ctl_exit result = ctl->command->check(ctl);
     if (result != CTL_OK)
         return result;
-    if (ctl->command->options[CTL_OPTION_LOCAL]) {
+    if (ctl->command->options[CTL_OPTION_LOCAL] || ctl_has(ctl, CTL_OPTION_LOCAL)) {
         result = ctl->command->run(ctl);
         gfs_disconnect(ctl->fs); /* if it has connected itself */
         return result;

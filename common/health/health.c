@@ -406,10 +406,10 @@ static void check_limits(const Gfs__StatusReply *status, struct health *health)
     }
 }
 
-static bool is_old(const Gfs__StatusReply *status, const Gfs__BackupInfo *backup)
+static bool is_old(const Gfs__StatusReply *status, int64_t time_s)
 {
     return status->backup_max_age_s > 0 &&
-           status->now_s - backup->time_s > (int64_t)status->backup_max_age_s;
+           status->now_s - time_s > (int64_t)status->backup_max_age_s;
 }
 
 static void check_backups(const Gfs__StatusReply *status, struct health *health)
@@ -431,16 +431,21 @@ static void check_backups(const Gfs__StatusReply *status, struct health *health)
         add(health, HEALTH_ARCHIVE_INCOMPLETE, "made %s ago",
             HEALTH_SPAN(status->now_s - status->archive_incomplete_s));
     }
+    /* Daily backups are lost with the site, so they do not make up for the others. */
+    if (status->daily_backup_s != 0 && is_old(status, status->daily_backup_s)) {
+        add(health, HEALTH_DAILY_BACKUP_OLD, "the last was made %s ago",
+            HEALTH_SPAN(status->now_s - status->daily_backup_s));
+    }
     if (newest == NULL) {
-        set(health, HEALTH_NO_BACKUP, 1, "");
-    } else if (is_old(status, newest)) {
+        set(health, status->daily_backup_s != 0 ? HEALTH_NO_ARCHIVE : HEALTH_NO_BACKUP, 1, "");
+    } else if (is_old(status, newest->time_s)) {
         add(health, HEALTH_BACKUP_OLD, "made %s ago, and backup_max_age_s is %s",
             HEALTH_SPAN(status->now_s - newest->time_s),
             HEALTH_SPAN((int64_t)status->backup_max_age_s));
         if (archive != NULL) {
             advise(health, HEALTH_BACKUP_OLD, CHECKS[HEALTH_ARCHIVE_OLD].command, "");
         }
-    } else if (archive != NULL && is_old(status, archive)) {
+    } else if (archive != NULL && is_old(status, archive->time_s)) {
         add(health, HEALTH_ARCHIVE_OLD, "the last archive was made %s ago",
             HEALTH_SPAN(status->now_s - archive->time_s));
     }

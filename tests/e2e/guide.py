@@ -24,7 +24,7 @@ def shell_blocks(page):
 
 
 def follow(folder, *pages):
-    """Returns the output of each page. Only the ports differ from the text."""
+    """Returns the output of each page. Only the ports and the schedule differ from the text."""
     home = Path(folder).resolve()
     for name, text in LOCAL_FILES.items():
         (home / name).parent.mkdir(exist_ok=True)
@@ -45,7 +45,7 @@ def follow(folder, *pages):
 def run_page(served, home, page):
     gateway = re.search(r"127\.0\.0\.1:\d+", json.loads(served.text)["s3"])[0]
     script = "".join(block for block in shell_blocks(page) if not ELSEWHERE.search(block))
-    script = script.replace("/var/backups", "backups")
+    script = script.replace("/var/backups", "backups").replace(" --daily", "")  # it needs init
     env = {"HOME": home, "PATH": f"{BIN}:/usr/bin:/bin", "GFS_MASTER": served.addr,
            "GFS_CREDENTIAL": "", "AWS_EC2_METADATA_DISABLED": "true"}
     done = subprocess.run(["bash", "-o", "pipefail", "-exc", script.replace(GATEWAY, gateway)],

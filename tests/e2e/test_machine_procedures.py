@@ -497,7 +497,7 @@ def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     describe = "gfsctl ls -l /films; gfsctl cat /file /films/a; gfsctl s3 key ls | cut -c-30"
     before = first.run(describe)
     daily = blocks(BACKUP, "Backup and disasters")[1]
-    site.type(daily + blocks(BACKUP, "How an archive is made")[0])
+    site.type(daily)
     site.type(blocks(BACKUP, "Restoring a directory")[0])
     assert first.run("gfsctl cat /films.restored/a") == "film\n"
 
@@ -580,7 +580,8 @@ def test_the_commands_that_status_advises_run(add):
     operands = {"why": f"{node.ip}:7401", "login": f"{token} --to ann.cred", "security renew": "ca",
                 "s3 key rm": "ann", "webhook clear": "hook"}
     advised -= {"join", "join --install TOKEN", "masters add", "forget"}
-    advised = {one.replace("-file FILE", "-file pass") for one in advised if "STANDBY" not in one}
+    advised = {one.replace("-file FILE", "-file pass").replace("pass DIR", "pass DAILY")
+               for one in advised if "STANDBY" not in one}
     assert len(advised) >= 28
     for command in sorted(advised, reverse=True):  # the archive needs an empty DIR
         typed = re.sub(r"\bN$", "50000", command.replace("SIZE", "1G").replace("set DIR", "set /"))

@@ -1,16 +1,18 @@
-"""Replacing disks and machines, and the names of machines."""
+"""Replacing disks and machines, daily backups, and the names of machines."""
 
 import json
+import re
 import shutil
+import stat
 import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
 
-from machine_site import refused
+from machine_site import DISASTERS, TOKEN, refused
 from procedures import blocks
-from test_machine_procedures import RUNNING, add, original, site  # noqa: F401
+from test_machine_procedures import BACKUP, RUNNING, add, original, site  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.root
@@ -41,6 +43,26 @@ def node(add):  # noqa: F811
 
 def server_ids(node):
     return {row["addr"]: row["id"] for row in json.loads(node.run("gfsctl --json servers"))}
+
+
+def make_due(node, job, last="0"):
+    path = node.folder / f"state/{job}.last"
+    wait_until(path.exists, "the service runs")
+    path.write_text(last)
+    wait_until(lambda: path.read_text() != last, f"the daily {job} is made", 60)
+
+
+def fail_once(node, job, said):
+    """After a restart, because the service pauses after a failure."""
+    node.stop()
+    (node.folder / f"state/{job}.last").write_text("0")
+    node.begin(node.command).banner()
+    wait_until(lambda: said in (node.folder / "state/backup.log").read_text(), said, 60)
+    assert (node.folder / f"state/{job}.last").read_text() == "0"
+
+
+def numbers(folder):
+    return sorted(int(path.name.split("-")[0]) for path in folder.glob("0*"))
 
 
 def test_a_disk_is_replaced(site, new_disk):  # noqa: F811
@@ -138,6 +160,107 @@ def test_a_machine_that_has_moved_is_replaced_under_its_present_address(node, ad
     assert len(server_ids(node)) == 3
     assert {row["role"] for row in json.loads(node.run("gfsctl --json token ls"))
             if row["state"] == "valid"} >= {"chunkserver"}
+
+
+def test_every_master_keeps_backups_and_recover_offers_the_newest(site):  # noqa: F811
+    first = site.nodes[0]
+    make_due(first, "backup")
+    first.run("gfsctl token create ann; gfsctl s3 key add ann")
+    for node in site.nodes:
+        make_due(node, "backup")
+    folder = first.folder / "srv/disk1/metadata-backups"
+    assert numbers(folder) == [1, 2] and stat.S_IMODE(folder.stat().st_mode) == 0o700
+    report = json.loads(first.run("gfsctl --json status"))
+    assert report["daily_backup"] and report["backups"] == []
+    assert "no_archive" in [hint["check"] for hint in report["hints"]]
+
+    site.lose_state(*site.nodes)
+    recover, join, _ = blocks(DISASTERS, "All masters are lost")
+    site.begin(recover)
+    wait_until(lambda: TOKEN.search(first.errors()), "it rebuilds", 60)
+    offer = re.search(r"repeat this command with (.*/000002-.*)", first.errors())[1]
+    first.kill()
+    site.follow(f"{recover.rstrip()} {offer}", join)
+    site.check()
+    assert "ann" in first.run("gfsctl s3 key ls")
+
+
+def test_daily_backups_keep_to_their_limits(add, new_disk):  # noqa: F811
+    node = add()
+    new_disk(node.folder / "a", "64m")
+    node.begin("gfsctl init --state state --masters 1 a b c").banner()
+    folder, config = node.folder / "a/metadata-backups", node.folder / "state/backup.conf"
+    config.write_text("kep = 1\nkeep = 2\n")
+    make_due(node, "backup")
+    (folder / "000002-gfs-killed.backup.part").write_text("half")
+    (folder / "notes").write_text("the operator's")
+    future = next(folder.glob("000001-*"))
+    future.rename(folder / "000001-gfs-00000000-20991231T000000.000Z.backup")
+    for _ in range(2):
+        make_due(node, "backup", last="4102358400")  # the clock was ahead
+    assert numbers(folder) == [2, 3] and (folder / "notes").exists()
+    assert "backup.conf:1 is invalid" in (node.folder / "state/backup.log").read_text()
+
+    size = next(folder.glob("000003-*")).stat().st_size
+    config.write_text(f"space = {size * 3 // 2}\n")
+    make_due(node, "backup")
+    assert numbers(folder) == [4]
+    config.write_text(f"space = {size // 2}\n")
+    fail_once(node, "backup", "raise space")
+    config.unlink()
+    node.run("head -c 54M /dev/zero >a/filler")
+    fail_once(node, "backup", "is free")
+    assert numbers(folder) == [4]
+    node.stop()
+    node.run("gfsctl leave --delete --state state")
+    assert not folder.exists()
+
+
+@pytest.mark.parametrize("encrypted", [["master", "chunkserver"], ["chunkserver"]])
+def test_no_clear_backup_reaches_an_encrypted_disk(add, encrypted):  # noqa: F811
+    node = add()
+    node.run("mkdir state; umask 077; openssl rand -hex 32 >data.key")
+    for role in encrypted:
+        (node.folder / f"state/{role}.conf").write_text(f"data_key = {node.folder}/data.key\n")
+    node.begin("gfsctl init --state state --masters 1 a b c").banner()
+    node.run("echo secret | gfsctl put - /confidential")
+    make_due(node, "backup")
+    [made] = node.folder.glob("*/metadata-backups/*")
+    is_clear = "master" not in encrypted
+    assert made.parent.parent.name == ("state" if is_clear else "a")
+    assert (b"confidential" in made.read_bytes()) == is_clear
+    assert "--passphrase-file" in refused(node, "backup --archive --daily copy")
+    assert not (node.folder / "state/archive.conf").exists()
+
+
+def test_the_archive_is_scheduled_with_its_history(node):
+    schedule = blocks(BACKUP, "Backup and disasters")[1].replace("/var/backups/gfs", "site")
+    folder, today = node.folder / "site", "[0-9]*"
+    node.run("echo first | gfsctl put - /file; gfsctl token create ann; gfsctl s3 key add ann")
+    assert "1 S3 key" in node.run(schedule.rstrip() + " --keep 2")
+    assert "regular file" in refused(node, "backup --archive --daily --passphrase-file - site")
+    assert "is an archive" in refused(node, "backup --archive site/current")
+    assert "need --archive" in refused(node, "backup --daily site")
+    assert "another gfsctl" in node.attempt("flock site gfsctl backup --archive site").stderr
+    node.run("cp -L .gfs/credential copy.cred")
+    assert "master's machine" in refused(node, "--credential copy.cred backup --archive --daily x")
+    make_due(node, "archive")
+    assert numbers(folder) == [1]
+
+    for number, date in (1, "2099-01-01"), (2, "2001-01-01"):
+        max(folder.glob(today)).rename(folder / f"{number:06}-{date}")
+        (folder / ".gfs-partial-copy/killed").mkdir(parents=True)
+        node.run(f"echo day {number} | gfsctl put --force - /file")
+        make_due(node, "archive")
+    assert [(copy / "file").read_text() for copy in sorted(folder.glob(today))] == [
+        "day 1\n", "day 2\n"]
+    node.run("gfsctl mirror --archive --passphrase-file backup.pass site/000002-* gfs:/restored")
+    assert node.run("gfsctl cat /restored/file") == "day 1\n"
+    assert re.search(r"last backup +archive of /", node.run("gfsctl status"))
+
+    folder.rename(node.folder / "unmounted")
+    fail_once(node, "archive", "is its disk mounted?")
+    assert not folder.exists()
 
 
 @pytest.mark.fuse

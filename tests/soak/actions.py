@@ -10,6 +10,7 @@ import signal
 import subprocess
 import time
 
+import backups
 import checks
 import events
 import faults
@@ -413,24 +414,31 @@ def recover_from_backup(cluster, rounds, source):
     recover(cluster, source, "backup")
 
 
+def recover_from_daily_backup(cluster, rounds, source):
+    recover(cluster, source, "backup", is_daily=True)
+
+
 def recover_from_chunkservers(cluster, rounds, source):
     recover(cluster, source, "rebuild")
 
 
-def recover(cluster, source, way):
+def recover(cluster, source, way, is_daily=False):
     """The daily archive and the pair go on meanwhile, and must keep a file that a backup lacks."""
     there = start_pair(cluster)[1] if "replication" in cluster.features.names else None
     late, folder = f"late{source.getrandbits(32)}", cluster.folder / "daily"
     archive = ["mirror", "--archive", "--passphrase-file", cluster.passphrase]
     daily = [*archive, "--delete", "gfs:/", folder]
-    backups = cluster.folder / "backups"
-    backups.mkdir(exist_ok=True)
-    cluster.insist("backup", backups)
+    saved = cluster.folder / "backups"
+    saved.mkdir(exist_ok=True)
+    if is_daily:
+        saved = backups.await_daily(cluster, source.choice(cluster.masters()))
+    else:
+        cluster.insist("backup", saved)
     cluster.insist("put", "--force", cluster.passphrase, f"/{late}")
     cluster.insist(*daily)
     if there:
         wait_for_standby(cluster, late)
-    replace_masters(cluster, source, way, backups)
+    replace_masters(cluster, source, way, saved)
     cluster.ctl(*daily)  # it fails if it keeps anything
     if there:
         pause(OUTDATED_S)
@@ -452,7 +460,7 @@ def recover(cluster, source, way):
             checks.follow_advice(cluster, hint)
 
 
-def replace_masters(cluster, source, way, backups):
+def replace_masters(cluster, source, way, backup):
     first, *others = masters = source.sample(cluster.masters(), cluster.features.masters)
     saved = cluster.folder / "master.cred"
     shutil.copy(first.credential("master"), saved)
@@ -465,7 +473,7 @@ def replace_masters(cluster, source, way, backups):
         for machine in others if way == "master" else masters:
             wipe(machine, machine.state_disk)
         options = {"master": ["--force"], "rebuild": ["--credential", saved],
-                   "backup": ["--credential", saved, "--backup", backups]}[way]
+                   "backup": ["--credential", saved, "--backup", backup]}[way]
         said = len(first.messages())
         first.begin("recover", "--listen", first.host.ip, *cluster.size_option(), *options)
         token = cluster.wait_for(lambda: TOKEN.search(first.printed() + first.messages()[said:]),
@@ -564,6 +572,8 @@ AFTER = [
     Action(copy_to_standby, feature="standby"),
     Action(recover_from_last_master, feature="group"),
     Action(recover_from_backup),
+    Action(recover_from_daily_backup),
+    Action(backups.schedule_archive),
     Action(recover_from_chunkservers),
     Action(roll_back),
     Action(events.switch_sites, feature="replication"),

@@ -76,8 +76,9 @@ class Machine:
                               ("chunkserver", features.server_options(self.rack, backend))):
             lines = [f"{name} = {value}\n" for name, value in {**options, **shared}.items()]
             (self.state / f"{role}.conf").write_text("".join(lines))
+        (self.state / "backup.conf").write_text("interval = 30s\n")
         logs = {self.state / f"{role}.log": role
-                for role in ("master", "s3", "mount", "replication")}
+                for role in ("master", "s3", "mount", "replication", "backup")}
         logs.update({Path(disk.path, "chunkserver.log"): Path(disk.path).name
                      for disk in self.data_disks})
         for link, name in logs.items():

@@ -1,5 +1,5 @@
 /*
- * cluster: commands of operators: servers, masters, options, repair, fsck, why, top, backup,
+ * cluster: commands of operators: servers, masters, options, repair, fsck, why, top,
  * rebuild. Door of client/gfsctl/cluster.
  */
 #ifndef GFSCTL_CLUSTER_ROOM_H

@@ -26,8 +26,8 @@ enum ctl_option {
 #include "command_options.tbl"
 #undef CTL_OPTION
     CTL_OPTION_COUNT,
-    /* Flags of a command. LOCAL: it needs no cluster, or connects itself, so ctl->fs is NULL. See
-     * operands.h for the others. */
+    /* Flags of a command. LOCAL: it needs no cluster, or connects itself, so ctl->fs is NULL; its
+     * check may set that for one run. See operands.h for the others. */
     CTL_OPTION_LOCAL,
     CTL_OPTION_GLOB,
     CTL_OPTION_EACH,

@@ -210,27 +210,49 @@ enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin)
     return start(plan, PLAN_S3, "gfs-s3", child);
 }
 
-enum ctl_exit daemons_start_replication(struct daemons *daemons)
+/* A gfsctl that runs beside the master, as its administrator. `words` are borrowed. */
+static enum ctl_exit start_service(struct daemons *daemons, const char *unit,
+                                   const char *const *words)
 {
     struct plan *plan = daemons->plan;
     struct layout *layout = &plan->layout;
     if (!plan_has_credential(plan, PLAN_MASTER)) {
-        return leave_out(plan, "gfs-replication");
+        return leave_out(plan, unit);
     }
     struct ctl without_bin = *plan->ctl;
     without_bin.values[CTL_OPTION_BIN] = NULL;
     if (child_find_bin(&without_bin, daemons->own_bin) != CTL_OK) {
         return CTL_FAILED;
     }
-    const char *const words[] = {"--credential", plan->credentials[PLAN_ADMIN], "replication",
-                                 "serve", NULL};
     struct child *child = &layout->children[layout->child_count++];
-    child_init(child, daemons->own_bin, "gfsctl", layout->home, "replication");
+    child_init(child, daemons->own_bin, "gfsctl", layout->home, unit + strlen("gfs-"));
     child->addr[0] = '\0';
-    child->usual = memcpy(daemons->options[PLAN_ADMIN], words, sizeof words);
-    return plan->installs ? units_start_as_root(plan->ctl, "gfs-replication", child,
-                                                plan->credential_dirs[PLAN_ADMIN])
-                          : child_spawn(plan->ctl, child, NULL);
+    child->usual = words;
+    return plan->installs
+               ? units_start_as_root(plan->ctl, unit, child, plan->credential_dirs[PLAN_ADMIN])
+               : child_spawn(plan->ctl, child, NULL);
+}
+
+enum ctl_exit daemons_start_replication(struct daemons *daemons)
+{
+    const char *const words[] = {"--credential", daemons->plan->credentials[PLAN_ADMIN],
+                                 "replication", "serve", NULL};
+    return start_service(daemons, "gfs-replication",
+                         memcpy(daemons->options[PLAN_ADMIN], words, sizeof words));
+}
+
+enum ctl_exit daemons_start_backups(struct daemons *daemons)
+{
+    const struct plan *plan = daemons->plan;
+    const char *disk = plan->layout.home;
+    for (int i = SETTING_COUNT - 1; i >= SETTING_DISK; i--) {
+        disk = plan_get(plan, i) != NULL ? plan_get(plan, i) : disk;
+    }
+    const char *const words[] = {"--credential", plan->credentials[PLAN_ADMIN],
+                                 "backup",       "--serve",
+                                 disk,           NULL};
+    return start_service(daemons, "gfs-backup",
+                         memcpy(daemons->backup_options, words, sizeof words));
 }
 
 enum ctl_exit daemons_start_mount(struct daemons *daemons)
@@ -320,9 +342,9 @@ static enum ctl_exit for_each_unit(const struct plan *plan,
     if (!plan->installs) {
         return CTL_OK;
     }
-    bool is_done = act(plan->ctl, "gfs-mount") == CTL_OK &&
-                   act(plan->ctl, "gfs-replication") == CTL_OK &&
-                   act(plan->ctl, "gfs-s3") == CTL_OK;
+    bool is_done =
+        act(plan->ctl, "gfs-mount") == CTL_OK && act(plan->ctl, "gfs-backup") == CTL_OK &&
+        act(plan->ctl, "gfs-replication") == CTL_OK && act(plan->ctl, "gfs-s3") == CTL_OK;
     for (int number = 1; is_done && number <= SETTINGS_DISKS_MAX; number++) {
         char unit[2 * CHILD_NAME_BYTES];
         snprintf(unit, sizeof unit, SERVER_UNIT, number);

@@ -13,6 +13,7 @@ struct daemons {
     struct plan *plan;
     char configs[PLAN_MOUNT][CHILD_PATH_BYTES]; /* empty: the role has no file */
     const char *options[PLAN_ROLES][CHILD_OPTIONS_MAX];
+    const char *backup_options[CHILD_OPTIONS_MAX];
     char own_bin[CHILD_PATH_BYTES]; /* the directory of this program */
     bool has_started_servers;
     int server_count;
@@ -30,6 +31,7 @@ enum ctl_exit daemons_start_server(struct daemons *daemons, int number);
 /* admin creates the directory of the buckets; it may be NULL. */
 enum ctl_exit daemons_start_gateway(struct daemons *daemons, struct gfs *admin);
 enum ctl_exit daemons_start_replication(struct daemons *daemons);
+enum ctl_exit daemons_start_backups(struct daemons *daemons);
 enum ctl_exit daemons_start_mount(struct daemons *daemons);
 
 /* Fails if a child has ended, or a stop was requested. A chunkserver that has ended is left out

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/gfsctl/backup/backup.h"
 #include "client/gfsctl/cluster/cluster.h"
 #include "client/lib/ca/ca.h"
 #include "common/process/process.h"
@@ -184,10 +185,15 @@ static enum ctl_exit put_away(const struct ctl *ctl, const char *dir, const char
 /* machine.conf goes last, so that the command can be repeated. */
 static enum ctl_exit clear_directories(const struct plan *plan)
 {
-    static const char *const of_disk[] = {"chunkserver", PLAN_NAME_FILE, NULL};
-    static const char *const of_state[] = {"master",      "token",
-                                           RECOVERY_FILE, RECOVERY_OLD_GROUP_FILE,
-                                           "credentials", SETTINGS_FILE,
+    static const char *const of_disk[] = {"chunkserver", BACKUP_DAILY_DIR, PLAN_NAME_FILE, NULL};
+    static const char *const of_state[] = {"master",
+                                           "token",
+                                           RECOVERY_FILE,
+                                           RECOVERY_OLD_GROUP_FILE,
+                                           BACKUP_DAILY_DIR,
+                                           BACKUP_ARCHIVE_CONFIG,
+                                           "credentials",
+                                           SETTINGS_FILE,
                                            NULL};
     const struct ctl *ctl = plan->ctl;
     char name[LOCAL_FILES_NAME_BYTES];

@@ -106,7 +106,7 @@ static enum ctl_exit start(struct machine *machine)
     if ((has_master ? steps_retry(machine, steps_find_servers) : daemons_await_refusals(daemons)) !=
             CTL_OK ||
         daemons_start_gateway(daemons, machine->admin) != CTL_OK ||
-        daemons_start_replication(daemons) != CTL_OK) {
+        daemons_start_replication(daemons) != CTL_OK || daemons_start_backups(daemons) != CTL_OK) {
         return CTL_FAILED;
     }
     return daemons_start_mount(daemons);

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/gfsctl/backup/backup.h"
 #include "client/gfsctl/users/users.h"
 #include "client/lib/ca/ca.h"
 #include "common/loop/loop.h"
@@ -87,6 +88,28 @@ static bool has_metadata(const struct plan *plan)
     return local_files_exist(plan->layout.home, "master/meta");
 }
 
+static void offer_backup(const struct plan *plan, const char *dir)
+{
+    char *path = backup_newest_daily(dir);
+    if (path != NULL) {
+        ctl_fail(plan->ctl,
+                 "note: a daily backup has the S3 keys, but lacks the later changes; to restore "
+                 "the newest instead, repeat this command with %s--backup %s",
+                 has_metadata(plan) ? "--force " : "", path);
+    }
+    free(path);
+}
+
+static void offer_backups(const struct plan *plan)
+{
+    offer_backup(plan, plan->layout.home);
+    for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
+        if (plan_get(plan, i) != NULL && strcmp(plan_get(plan, i), plan->layout.home) != 0) {
+            offer_backup(plan, plan_get(plan, i));
+        }
+    }
+}
+
 static enum ctl_exit check_may_begin(const struct plan *plan, const char *credential)
 {
     const struct ctl *ctl = plan->ctl;
@@ -107,6 +130,9 @@ static enum ctl_exit check_may_begin(const struct plan *plan, const char *creden
                         "%s/master has metadata, which may be newer; leave out --backup and "
                         "--rebuild to use it, or pass --force to set it aside",
                         plan->layout.home);
+    }
+    if (!ctl_has(ctl, CTL_OPTION_BACKUP)) {
+        offer_backups(plan);
     }
     if (!has_metadata(plan) && !ctl_has(ctl, CTL_OPTION_BACKUP) && !plan_has_disks(plan)) {
         return ctl_fail(ctl, "this machine has neither metadata nor disks; name its DIRs, or pass "

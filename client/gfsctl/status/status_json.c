@@ -178,6 +178,7 @@ void status_print_json(const struct status *status, const struct health *health)
     out_add(object, "repair", IF_KNOWN(status->repair, repair_json(status->repair)));
     out_add(object, "limits", IF_KNOWN(input->status, limits_json(input->status)));
     out_add(object, "backups", IF_KNOWN(input->status, backups_json(input->status)));
+    add_time(object, "daily_backup", input->status != NULL ? input->status->daily_backup_s : 0);
     out_add(object, "replication",
             IF_KNOWN(input->status,
                      replication_json(input->status->pairs, input->status->n_pairs)));

@@ -136,12 +136,17 @@ static void print_credentials(const struct health *health, int64_t now_s)
 
 static void print_backups(const Gfs__StatusReply *reply)
 {
-    printf(LABEL "%s", "last backup", reply->n_backups == 0 ? "never" : "");
+    printf(LABEL "%s", "last backup",
+           reply->n_backups == 0 && reply->daily_backup_s == 0 ? "never" : "");
     for (size_t i = 0; i < reply->n_backups; i++) {
         const Gfs__BackupInfo *backup = reply->backups[i];
         printf("%s%s%s%s %s ago", i > 0 ? "; " : "", health_backup_name(backup),
                backup->path[0] != '\0' ? " of " : "", OUT_SAFE(backup->path),
                HEALTH_SPAN(reply->now_s - backup->time_s));
+    }
+    if (reply->daily_backup_s != 0) {
+        printf("%sdaily metadata %s ago", reply->n_backups > 0 ? "; " : "",
+               HEALTH_SPAN(reply->now_s - reply->daily_backup_s));
     }
     putchar('\n');
 }
@@ -215,6 +220,7 @@ void status_print_frontends(const Gfs__StatusReply *reply)
         printf("%016" PRIx64 " %-7s %-5s %-9s %-19s %-15s %-15s %s\n", frontend->id,
                frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY ? "gateway" : "mount",
                frontend->down_since_s != 0 ? "down" : "up", OUT_SAFE(frontend->version), expires,
-               OUT_SAFE(frontend->ip), OUT_SAFE(health_frontend_machine(frontend)), OUT_SAFE(frontend->name));
+               OUT_SAFE(frontend->ip), OUT_SAFE(health_frontend_machine(frontend)),
+               OUT_SAFE(frontend->name));
     }
 }

@@ -9,7 +9,8 @@
 #include "frontends.h"
 #include "master/objects/accounts/accounts_module.h"
 
-#define BACKUP_KINDS           2U
+#define BACKUP_KINDS           4U
+#define BACKUP_KINDS_LISTED    2U
 #define LISTED_MAX             1000U /* so that a reply fits a message */
 #define TIMEOUT_MIN_S          2U
 #define HEARTBEATS_PER_TIMEOUT 3U
@@ -299,9 +300,11 @@ void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *repl
     fill_frontends(op, hides_paths, reply);
     reply->archive_incomplete_s =
         module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_ARCHIVE].incomplete_s;
+    reply->daily_backup_s =
+        module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_DAILY].time_s;
     reply->backups =
-        (Gfs__BackupInfo **)op_make_list(op, &gfs__backup_info__descriptor, BACKUP_KINDS);
-    for (unsigned kind = 0; op->err == GFS_OK && kind < BACKUP_KINDS; kind++) {
+        (Gfs__BackupInfo **)op_make_list(op, &gfs__backup_info__descriptor, BACKUP_KINDS_LISTED);
+    for (unsigned kind = 0; op->err == GFS_OK && kind < BACKUP_KINDS_LISTED; kind++) {
         const struct last_backup *backup = &module_status(op->service)->backups[kind];
         if (backup->time_s != 0) {
             Gfs__BackupInfo *info = reply->backups[reply->n_backups++];

@@ -1,0 +1,126 @@
+#include "history.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "client/gfsctl/archive/archive.h"
+#include "common/base/base.h"
+#include "common/mounts/mounts.h"
+#include "common/subprocess/subprocess.h"
+#include "series.h"
+
+#define DATE_PATTERN "[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]"
+/* A copy has this name while it is made or deleted, so every dated one is complete. */
+#define PARTIAL ".gfs-partial-copy"
+
+static bool run(const char *const *argv)
+{
+    int status = 1;
+    return subprocess_run(argv[0], argv, NULL, NULL, &status) == 0 && status == 0;
+}
+
+static bool remove_tree(const char *path)
+{
+    return run((const char *const[]){"rm", "-rf", "--one-file-system", "--", path, NULL});
+}
+
+/* A second run on one day adds no copy, and so displaces none. */
+static bool add_copy(const char *dir, int dir_fd, const char *current, const char *partial)
+{
+    char date[16], name[SERIES_NAME_BYTES];
+    struct series copies;
+    struct tm parts = {0};
+    strftime(date, sizeof date, "%F", localtime_r(&(time_t){time(NULL)}, &parts));
+    if (!series_load(dir, DATE_PATTERN, &copies)) {
+        return false;
+    }
+    bool has_it =
+        copies.count > 0 && strstr(ctl_basename(copies.paths[copies.count - 1]), date) != NULL;
+    series_next_name(&copies, date, name);
+    series_release(&copies);
+    return has_it || (run((const char *const[]){"cp", "-al", "--", current, partial, NULL}) &&
+                      syncfs(dir_fd) == 0 && renameat(dir_fd, PARTIAL, dir_fd, name) == 0 &&
+                      syncfs(dir_fd) == 0);
+}
+
+static bool prune(const char *dir, const char *partial, uint64_t keep)
+{
+    struct series copies;
+    if (!series_load(dir, DATE_PATTERN, &copies)) {
+        return false;
+    }
+    bool is_done = true;
+    for (size_t i = 0; is_done && copies.count - i > keep; i++) {
+        is_done = rename(copies.paths[i], partial) == 0 && remove_tree(partial);
+    }
+    series_release(&copies);
+    return is_done;
+}
+
+static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, uint64_t keep)
+{
+    struct ctl mirror = *ctl;
+    mirror.options[CTL_OPTION_DELETE] = true;
+    mirror.go_on = CTL_GO_ON_TREE;
+    char *current = ctl_join(dir, HISTORY_CURRENT), *partial = ctl_join(dir, PARTIAL);
+    enum ctl_exit result = CTL_OK;
+    if (archive_contains(current)) {
+        result = ctl_fail(ctl,
+                          "%s is an archive, or inside one; to go on with that archive, move it to "
+                          "NEW/" HISTORY_CURRENT " and name NEW",
+                          dir);
+    } else if (!remove_tree(partial) || !prune(dir, partial, keep)) {
+        result = ctl_fail(ctl, "%s: cannot delete an old copy", dir);
+    } else {
+        interrupt_install();
+        result = archive_run((struct archive_operand){&mirror, "/", false},
+                             (struct archive_operand){&mirror, current, true});
+    }
+    if (result == CTL_OK && keep > 0 &&
+        (!add_copy(dir, dir_fd, current, partial) || !prune(dir, partial, keep))) {
+        result = ctl_fail(ctl,
+                          "%s is complete, but its copies are not; on a file system without hard "
+                          "links, pass --keep 0",
+                          current);
+    }
+    free(current);
+    free(partial);
+    return result;
+}
+
+enum ctl_exit history_run(const struct ctl *ctl, const char *dir)
+{
+    const char *count = ctl->values[CTL_OPTION_KEEP], *limit = ctl->values[CTL_OPTION_BWLIMIT];
+    uint64_t keep = UINT64_MAX, rate = 0;
+    char why[MOUNTS_WHY_BYTES], path[PATH_MAX];
+    struct mounts_entry mount;
+    if ((count != NULL && number_count(ctl, "--keep", count, 0, UINT16_MAX, &keep) != CTL_OK) ||
+        (limit != NULL && number_size(ctl, "--bwlimit", limit, INT64_MAX, &rate) != CTL_OK)) {
+        return CTL_USAGE;
+    }
+    bwlimit_set(rate);
+    if (mounts_is_missing(dir, why)) {
+        return ctl_fail(ctl, "%s", why);
+    }
+    if ((mkdir(dir, 0700) != 0 && errno != EEXIST) || realpath(dir, path) == NULL) {
+        return ctl_fail(ctl, "cannot create %s: %s", dir, strerror(errno));
+    }
+    if (mounts_find(path, &mount)) {
+        return ctl_fail(ctl, "%s is on the mount of a cluster; choose a disk outside it", dir);
+    }
+    /* cp and rm inherit the lock, because they may outlive this process. NFS locks no directory. */
+    int fd = open(path, O_RDONLY | O_DIRECTORY);
+    if (fd < 0) {
+        return ctl_fail(ctl, "%s: %s", dir, strerror(errno));
+    }
+    enum ctl_exit result = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK
+                               ? ctl_fail(ctl, "%s: another gfsctl backup is using it", dir)
+                               : update(ctl, path, fd, keep);
+    close(fd);
+    return result;
+}
