@@ -159,9 +159,9 @@ def test_a_replacement_after_a_recovery_stays_up_for_its_remedy(add):
     second.wipe()
     token = start(first, "recover --state s")["token"]
     assert start(second, f"join --state s {token} d")["servers"] == 0
-    first.run(re.search(r"run (gfsctl forget \S+),", second.errors())[1])
+    remedy = re.search(r"run gfsctl (join --replace \S+)", second.errors())[1]
     second.stop()
-    assert start(second, "join --state s")["servers"] == 1
+    assert start(second, f"{remedy} --state s")["servers"] == 1
 
 
 def test_a_refused_chunkserver_gets_its_remedy(add):
@@ -183,7 +183,7 @@ def test_a_refused_chunkserver_gets_its_remedy(add):
     wait_until(lambda: server in listed(first, "servers"), "it is back")
     first.run("echo kept | gfsctl put - /file")
     second.run("sed -i /^disk1/d s/machine.conf")
-    assert f"gfsctl forget {server}" in lose_and_join("--state s ./new")
+    assert "gfsctl join --replace" in lose_and_join("--state s ./new")
 
 
 def test_both_commands_continue_after_a_kill_at_any_step(add):

@@ -101,9 +101,9 @@ static enum ctl_exit drop_server(struct daemons *daemons, struct child *server)
     struct daemon_dir stamp;
     if (plan_inspect_disk(plan, disk, &stamp) && uuid_is_zero(stamp.cluster_id)) {
         ctl_fail(plan->ctl,
-                 "%s %s. If it replaces a disk or machine that was lost, run gfsctl forget %s, and "
-                 "repeat this command",
-                 outcome, dir, server->addr);
+                 "%s %s. If it replaces a disk or machine that was lost, run gfsctl join "
+                 "%s--replace %s",
+                 outcome, dir, plan->installs ? "--install " : "", dir);
     } else {
         ctl_fail(plan->ctl,
                  "%s %s. If its chunkserver was forgotten, --rejoin takes it back; else see gfsctl "

@@ -39,7 +39,9 @@ enum ctl_exit new_disks_check(const struct plan *plan)
         if (!plan->is_replaced[i]) {
             missing = dir != NULL && !local_files_exist(dir, "chunkserver") ? dir : missing;
         } else if (plan_inspect_disk(plan, i, &data)) {
-            in_use = dir;
+            bool has_registered = !uuid_is_zero(data.cluster_id);
+            in_use = has_registered ? dir : in_use;
+            has_empty |= !has_registered;
         } else if (check_empty(plan->ctl, dir) == CTL_OK) {
             has_empty = true;
         } else {
