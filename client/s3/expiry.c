@@ -320,13 +320,8 @@ static void find_bucket(struct expiry *expiry, const char *name)
     struct request request;
     const struct bucket *bucket = NULL;
     request_init(&request, expiry->gateway);
-    const char *warning = bucket_find(&request, name, &bucket) == S3_OK
-                              ? iam_policy_warning(bucket->access.policy)
-                              : NULL;
-    if (warning != NULL) {
-        log_event(LOG_WARN, "s3_policy", "bucket=%s mistake=\"%s\"",
-                  request_url_encode(&request, name, ""),
-                  request_url_encode(&request, warning, " ':/*,;"));
+    if (bucket_find(&request, name, &bucket) == S3_OK) {
+        bucket_log_mistake(&request, name, bucket->access.policy);
     }
     request_release(&request);
 }

@@ -136,14 +136,14 @@ bool document_fail(struct parse *parse, const char *fmt, ...)
 
 bool document_mistake(struct parse *parse, const char *fmt, ...)
 {
-    if (parse->policy->warning == NULL) {
+    if (parse->is_strict || parse->policy->warning == NULL) {
         va_list args;
         va_start(args, fmt);
         set_message(parse, fmt, args);
         va_end(args);
         parse->policy->warning = document_copy(parse, parse->message, strlen(parse->message));
     }
-    return !parse->is_new;
+    return !parse->is_strict;
 }
 
 size_t document_count(const cJSON *element)

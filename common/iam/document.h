@@ -23,7 +23,8 @@ struct parse {
     struct iam_policy *policy;
     bool has_variables;      /* the Version is 2012-10-17 */
     size_t statement_number; /* from 1; 0: outside of the statements */
-    bool is_new;             /* a mistake is an error */
+    bool is_strict;          /* a mistake is an error */
+    const cJSON *replaced;   /* the Statement of the policy that this one replaces, or NULL */
     bool is_in_deny;
     /* For every user of the policy. The second is the Resource of a Deny that covers listings at
      * MinIO only. */
@@ -41,7 +42,7 @@ void *document_alloc(struct parse *parse, size_t bytes);
 char *document_copy(struct parse *parse, const char *text, size_t len_bytes);
 /* Sets the message, and returns false. */
 bool document_fail(struct parse *parse, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* For what can never match. The same in a new policy; a stored one gets a warning instead. */
+/* For what can never match. The same if the parse is strict, and else a warning. */
 bool document_mistake(struct parse *parse, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* An element holds one value or an array of them. These walk over either. */

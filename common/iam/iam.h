@@ -4,8 +4,8 @@
  *
  * A parsed policy never changes, so threads can share it. The parser refuses every element, action,
  * operator and condition key that it does not know, because a misspelled Deny would deny nothing.
- * A part that is valid but can never match is a mistake: it is refused in a new policy, and gives a
- * stored one a warning.
+ * A part that is valid but can never match is a mistake. It is refused in a new statement that
+ * restricts access, and otherwise gives the policy a warning.
  */
 #ifndef COMMON_IAM_H
 #define COMMON_IAM_H
@@ -51,16 +51,18 @@ struct iam_policy;
 /* The stored policy of an access key or a session. Its statements have no Principal. */
 enum gfs_err iam_parse_identity(const char *json, size_t len_bytes, struct iam_policy **ret_policy,
                                 char ret_message[IAM_MESSAGE_BYTES]) GFS_MUST_CHECK;
-/* Checks a new one, and removes a byte order mark and the white space outside of its strings. */
+/* Checks a new one, and removes a byte order mark and the white space outside of its strings. On
+ * success, ret_message is its warning, or empty. */
 enum gfs_err iam_compact_identity(char *inout_json,
                                   char ret_message[IAM_MESSAGE_BYTES]) GFS_MUST_CHECK;
 /* A stored policy with only its Deny statements, on the heap; NULL: it has none. */
 enum gfs_err iam_copy_denials(const char *json, char **ret_json) GFS_MUST_CHECK;
-/* A NULL bucket skips the checks that only catch mistakes, such as a Resource in another bucket. */
+/* A NULL bucket skips the checks that only catch mistakes, such as a Resource in another bucket.
+ * The statements of `replaced`, which may be NULL, do not count as new. */
 enum gfs_err iam_parse_bucket(const char *json, size_t len_bytes, const char *bucket,
-                              struct iam_policy **ret_policy,
+                              const char *replaced, struct iam_policy **ret_policy,
                               char ret_message[IAM_MESSAGE_BYTES]) GFS_MUST_CHECK;
-/* The same without those checks, because the bucket may have been renamed or copied since. The
+/* A stored one, without those checks, because the bucket may have been renamed or copied since. The
  * resources that restrict access then apply under its present name; those that grant do not. */
 enum gfs_err iam_parse_stored(const char *json, size_t len_bytes, const char *bucket,
                               struct iam_policy **ret_policy,
@@ -72,9 +74,9 @@ void iam_policy_free(struct iam_policy *policy);
 
 /* Whether it allows something to everybody, without a condition that fixes the user or network. */
 bool iam_policy_is_public(const struct iam_policy *policy);
-/* The first mistake of a stored policy; NULL: it has none. Accepts NULL. */
+/* The first mistake that was not refused; NULL: it has none. Accepts NULL. */
 const char *iam_policy_warning(const struct iam_policy *policy);
-/* The names of users that a Deny has as its Principal; NULL: there are no more. */
+/* The names of users that a new Deny has as its Principal; NULL: there are no more. */
 const char *iam_policy_denied_user(const struct iam_policy *policy, size_t index);
 /* What gateways of release 0.4.0 would deny only in part, as the text for gateways_check_rule;
  * NULL: nothing. The second takes the policy of an access key. Both accept NULL. */

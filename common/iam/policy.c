@@ -1,6 +1,7 @@
 /* A policy as a whole: its JSON, and the combination of its statements. Layer 2. */
 #include <assert.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/base.h"
@@ -95,6 +96,63 @@ static cJSON *parse_json(struct parse *parse, const char *json, size_t len_bytes
     return NULL;
 }
 
+/* The Version decides what a variable means, so a change of it makes all statements new. */
+static const cJSON *statements_to_repeat(const cJSON *replaced, const cJSON *root)
+{
+    const cJSON *before = cJSON_GetObjectItemCaseSensitive(replaced, "Version");
+    const cJSON *now = cJSON_GetObjectItemCaseSensitive(root, "Version");
+    bool is_same = (before == NULL && now == NULL) || cJSON_Compare(before, now, true);
+    return is_same ? cJSON_GetObjectItemCaseSensitive(replaced, "Statement") : NULL;
+}
+
+static bool is_repeated(const struct parse *parse, const cJSON *statement)
+{
+    const cJSON *item = document_first(parse->replaced);
+    for (size_t left = document_count(parse->replaced); left > 0; left--, item = item->next) {
+        if (cJSON_Compare(item, statement, true)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_denial(const cJSON *statement)
+{
+    const char *effect =
+        cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(statement, "Effect"));
+    return effect != NULL && strcmp(effect, "Deny") == 0;
+}
+
+/* Such as NotResource or StringNotEquals. */
+static bool has_negated_member(const cJSON *object)
+{
+    const cJSON *member = cJSON_IsObject(object) ? object->child : NULL;
+    while (member != NULL && strcasestr(member->string, "Not") == NULL) {
+        member = member->next;
+    }
+    return member != NULL;
+}
+
+/* Whether a part of it that never matches would give access that its author means to withhold. */
+static bool is_new_restriction(const struct parse *parse, const cJSON *statement)
+{
+    return (is_denial(statement) || has_negated_member(statement) ||
+            has_negated_member(cJSON_GetObjectItemCaseSensitive(statement, "Condition"))) &&
+           !is_repeated(parse, statement);
+}
+
+static bool has_new_restriction(const struct parse *parse)
+{
+    const cJSON *element = cJSON_GetObjectItemCaseSensitive(parse->root, "Statement");
+    const cJSON *item = document_first(element);
+    for (size_t left = document_count(element); left > 0; left--, item = item->next) {
+        if (is_new_restriction(parse, item)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse_document(struct parse *parse, const cJSON *root,
                            const struct statement_rules *rules)
 {
@@ -121,18 +179,23 @@ static bool parse_document(struct parse *parse, const cJSON *root,
     struct iam_policy *policy = parse->policy;
     struct statement *statements = document_alloc(parse, count * sizeof(*statements));
     const cJSON *item = document_first(element);
+    bool has_new_statement = false;
     for (size_t i = 0; i < count; i++, item = item->next) {
         parse->statement_number = i + 1;
         parse->item = item;
+        parse->is_strict = rules->is_new && is_new_restriction(parse, item);
         if (!statement_parse(parse, item, rules, &statements[i])) {
             return false;
         }
+        statements[i].is_repeated = is_repeated(parse, item);
+        has_new_statement |= !statements[i].is_repeated;
         policy->is_public |= rules->has_principal && statement_is_public(&statements[i]);
     }
     policy->statements = statements;
     policy->statement_count = count;
     parse->statement_number = 0;
     parse->item = parse->denied_keys;
+    parse->is_strict = rules->is_new && has_new_statement;
     return !parse->allows_listing || parse->denied_keys == NULL ||
            document_mistake(parse, "A Deny on BUCKET/* does not deny the listing that this policy "
                                    "allows, as it does at MinIO. Add the Resource " IAM_ARN_PREFIX
@@ -145,16 +208,22 @@ static enum gfs_err parse_policy(const char *json, size_t len_bytes,
                                  char ret_message[IAM_MESSAGE_BYTES])
 {
     struct parse parse = {.policy = need_memory(sizeof(*parse.policy)),
-                          .is_new = rules->is_new,
                           .json = json,
                           .len_bytes = len_bytes};
     *parse.policy = (struct iam_policy){.references = 1};
     cJSON *root = parse_json(&parse, json, len_bytes);
+    struct parse earlier = {0};
+    cJSON *replaced = rules->replaced != NULL
+                          ? parse_json(&earlier, rules->replaced, strlen(rules->replaced))
+                          : NULL;
     parse.root = root;
+    parse.replaced = statements_to_repeat(replaced, root);
+    parse.is_strict = rules->is_new && has_new_restriction(&parse);
     bool is_valid = root != NULL &&
                     check_characters(&parse, document_copy(&parse, json, len_bytes)) &&
                     parse_document(&parse, root, rules);
     cJSON_Delete(root);
+    cJSON_Delete(replaced);
     if (!is_valid) {
         assert(parse.message[0] != '\0');
         iam_policy_free(parse.policy);
@@ -181,6 +250,7 @@ enum gfs_err iam_compact_identity(char *inout_json, char ret_message[IAM_MESSAGE
     if (err != GFS_OK) {
         return err;
     }
+    snprintf(ret_message, IAM_MESSAGE_BYTES, "%s", policy->warning != NULL ? policy->warning : "");
     iam_policy_free(policy);
     char *out = inout_json;
     bool is_in_string = false, is_escaped = false;
@@ -193,13 +263,6 @@ enum gfs_err iam_compact_identity(char *inout_json, char ret_message[IAM_MESSAGE
     }
     *out = '\0';
     return GFS_OK;
-}
-
-static bool is_denial(const cJSON *statement)
-{
-    const char *effect =
-        cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(statement, "Effect"));
-    return effect != NULL && strcmp(effect, "Deny") == 0;
 }
 
 enum gfs_err iam_copy_denials(const char *json, char **ret_json)
@@ -221,10 +284,12 @@ enum gfs_err iam_copy_denials(const char *json, char **ret_json)
 }
 
 enum gfs_err iam_parse_bucket(const char *json, size_t len_bytes, const char *bucket,
-                              struct iam_policy **ret_policy, char ret_message[IAM_MESSAGE_BYTES])
+                              const char *replaced, struct iam_policy **ret_policy,
+                              char ret_message[IAM_MESSAGE_BYTES])
 {
     const struct statement_rules rules = {.has_principal = true,
                                           .is_new = bucket != NULL,
+                                          .replaced = replaced,
                                           .bucket = bucket};
     return parse_policy(json, len_bytes, &rules, ret_policy, ret_message);
 }
@@ -240,7 +305,8 @@ const char *iam_policy_denied_user(const struct iam_policy *policy, size_t index
 {
     for (size_t i = 0; i < policy->statement_count; i++) {
         const struct statement *statement = &policy->statements[i];
-        if (statement->effect != IAM_DENY || statement->is_not_principal) {
+        if (statement->effect != IAM_DENY || statement->is_not_principal ||
+            statement->is_repeated) {
             continue;
         }
         for (const struct named_user *user = statement->users; user != NULL; user = user->next) {

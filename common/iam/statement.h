@@ -17,6 +17,7 @@ struct statement {
     bool is_for_everybody;
     bool is_not_principal;
     bool is_not_resource;
+    bool is_repeated;               /* from the policy that this one replaces */
     const struct named_user *users; /* a list */
     struct pattern *resources;
     size_t resource_count;
@@ -25,7 +26,8 @@ struct statement {
 
 struct statement_rules {
     bool has_principal;
-    bool is_new;           /* as in struct parse */
+    bool is_new;           /* it is not stored yet */
+    const char *replaced;  /* the text of the policy that it replaces, or NULL */
     const char *bucket;    /* every Resource must be able to match in it; NULL: any will do */
     const char *stored_in; /* the present name of a stored policy's bucket, or NULL */
 };

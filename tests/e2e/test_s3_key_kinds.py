@@ -96,8 +96,13 @@ def test_mistakes_are_named(site):
     assert "admin" in error("--admin", "--read-only")
     assert "s3:Get" in error("--policy", "-", stdin=policy("s3:Get", "b/*").encode())
     assert "--policy" in error("--policy", "-", stdin=b"")
-    assert "line 7" in error("--policy", "-", stdin=policy("s3:GetObject", ":b/*").encode())
+    unmatched = policy("s3:GetObject", ":b/*")
+    assert "line 7" in error("--policy", "-", stdin=unmatched.replace("Allow", "Deny").encode())
     assert "bob" not in site.cluster.ok("s3", "key", "ls").text
+    added = site.cluster.ok("s3", "key", "add", "bob", *site.ids_of("bob"), "--policy", "-",
+                            stdin=unmatched.encode())
+    site.cluster.ok("s3", "key", "rm", "bob")
+    assert "warning" in added.err and "can never match" in added.err
 
 
 def test_a_name_that_is_a_key_and_a_user_removes_nothing(site):

@@ -111,8 +111,9 @@ def test_a_gateway_without_a_master_does_not_wait_to_stop(make_cluster, make_sit
         master.signal(signal.SIGCONT)
 
 
-def test_root_gets_no_key_that_gateways_refuse(authority, make_cluster):
+def test_root_is_warned_of_a_key_that_gateways_refuse(authority, make_cluster):
     cluster = make_cluster(servers=1, **credentials(authority))
-    assert "do not act for root" in cluster.fails("s3", "key", "add", "root").err
-    assert not cluster.json("s3", "key", "ls")
-    assert cluster.json("s3", "key", "add", "root", "--uid", "0")["uid"] == 0
+    added = cluster.ok("s3", "key", "add", "root")
+    assert "warning: gateways do not act for root" in added.err and "warning" not in added.text
+    assert cluster.ok("s3", "key", "add", "root", "--uid", "0").err == ""
+    assert [key["uid"] for key in cluster.json("s3", "key", "ls")] == [0, 0]

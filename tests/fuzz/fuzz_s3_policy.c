@@ -55,9 +55,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len_bytes)
     for (size_t kind = 0; kind < 3; kind++) {
         struct iam_policy *policy = NULL;
         char message[IAM_MESSAGE_BYTES] = "";
-        enum gfs_err err =
-            kind == 0 ? iam_parse_identity(json, len_bytes, &policy, message)
-                      : iam_parse_bucket(json, len_bytes, kind == 1 ? "b" : NULL, &policy, message);
+        enum gfs_err err = kind == 0 ? iam_parse_identity(json, len_bytes, &policy, message)
+                                     : iam_parse_bucket(json, len_bytes, kind == 1 ? "b" : NULL,
+                                                        NULL, &policy, message);
         is_valid[kind] = err == GFS_OK;
         check_policy(policy, message, text);
     }

@@ -30,8 +30,9 @@ static struct iam_policy *parse(const char *text, bool is_identity)
     }
     struct iam_policy *policy = NULL;
     message[0] = '\0';
-    enum gfs_err err = is_identity ? iam_parse_identity(json, strlen(json), &policy, message)
-                                   : iam_parse_bucket(json, strlen(json), "b", &policy, message);
+    enum gfs_err err = is_identity
+                           ? iam_parse_identity(json, strlen(json), &policy, message)
+                           : iam_parse_bucket(json, strlen(json), "b", NULL, &policy, message);
     assert_int_equal(err, policy != NULL ? GFS_OK : GFS_ERR_INVAL);
     return policy;
 }
@@ -66,7 +67,7 @@ static void a_mistake_is_refused_and_named(void **state)
         {"{\n'Statement':\n}", "in line 3"},
         {ONE(ALLOW GET OBJECTS) "x", "not valid JSON"},
         {"{\xe2\x80\x9cStatement\xe2\x80\x9d:1}", "typographic quote"},
-        {FOR("{'AWS':'ann '}"), "No user can have"},
+        {ONE("'Effect':'Deny','Principal':{'AWS':'ann '}," GET OBJECTS), "No user can have"},
         {"[1]", "JSON object"},
         {"{'Policy':'{}'}", "--query Policy --output text"},
         {"{'Statement':[]}", "at least one"},
@@ -198,6 +199,25 @@ static void what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning(v
         }
         iam_policy_free(stored);
     }
+}
+
+static void a_mistake_that_only_withholds_access_is_a_warning(void **state)
+{
+    static const char *const harmless[] = {
+        FOR("{'AWS':'ann '}"),
+        ON("* "),
+        ON("caf\xe9"),
+        IF("'StringEquals':{'aws:SourceIp':'10.0.0.0/8'}"),
+    };
+    for (size_t i = 0; i < COUNT(harmless); i++) {
+        struct iam_policy *policy = parse(harmless[i], false);
+        assert_non_null(iam_policy_warning(policy));
+        iam_policy_free(policy);
+    }
+    assert_null(parse(ONE(ALLOW GET "'NotResource':'arn:aws:s3:::b/* '"), false));
+    assert_null(parse(ONE(ALLOW GET "'NotResource':'arn:aws:s3:::b/caf\xe9'"), false));
+    assert_null(parse(IF("'StringNotEquals':{'aws:SourceIp':'10.0.0.0/8'}"), false));
+    assert_null(parse(IF("'StringNotEquals':{'aws:username':'ren\xe9'}"), false));
 }
 
 static void an_identity_policy_has_no_principal_and_may_name_other_services(void **state)
@@ -332,6 +352,7 @@ int main(void)
         cmocka_unit_test(a_mistake_is_refused_and_named),
         cmocka_unit_test(the_size_is_limited),
         cmocka_unit_test(what_can_never_match_is_refused_and_a_stored_policy_gets_a_warning),
+        cmocka_unit_test(a_mistake_that_only_withholds_access_is_a_warning),
         cmocka_unit_test(an_identity_policy_has_no_principal_and_may_name_other_services),
         cmocka_unit_test(users_are_named_by_uid_or_name),
         cmocka_unit_test(variables_are_plain_text),

@@ -451,7 +451,7 @@ static struct iam_policy *parse(const struct document *document, bool has_princi
     assert_int_equal(fclose(out), 0);
     struct iam_policy *policy = NULL;
     char message[IAM_MESSAGE_BYTES];
-    if ((has_principal ? iam_parse_bucket(json, strlen(json), NULL, &policy, message)
+    if ((has_principal ? iam_parse_bucket(json, strlen(json), NULL, NULL, &policy, message)
                        : iam_parse_identity(json, strlen(json), &policy, message)) != GFS_OK) {
         fail_msg("%s: %s", json, message);
     }

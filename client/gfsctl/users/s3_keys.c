@@ -96,10 +96,10 @@ static enum ctl_exit choose_ids(const struct ctl *ctl, const char *name, struct 
         ret_ids->gids[ret_ids->gid_count++] = ret_ids->uid;
     }
     if (ret_ids->uid == 0 && !ctl_has(ctl, CTL_OPTION_UID) && gfs_credential_end_ms(ctl->fs) != 0) {
-        return ctl_fail(ctl,
-                        "gateways do not act for root, so they would refuse this key; name another "
-                        "user, or give one an id, as in: gfsctl s3 key add app --uid 2000. For a "
-                        "gateway whose credential has --keep-root, add --uid 0");
+        (void)ctl_fail(ctl,
+                       "warning: gateways do not act for root, so they refuse this key unless "
+                       "their credential has --keep-root; name another user, or give one an id, "
+                       "as in: gfsctl s3 key add app --uid 2000");
     }
     return CTL_OK;
 }
@@ -172,6 +172,19 @@ static void warn_of_private_bucket(const struct ctl *ctl, const struct gfs_s3_ke
     free(path);
 }
 
+static void warn_of_mistake(const struct ctl *ctl, const struct gfs_s3_key *key)
+{
+    struct iam_policy *policy = NULL;
+    char message[IAM_MESSAGE_BYTES];
+    if (key->policy != NULL &&
+        iam_parse_identity(key->policy, strlen(key->policy), &policy, message) == GFS_OK &&
+        iam_policy_warning(policy) != NULL) {
+        ctl_fail(ctl, "warning: replace the key %s, whose policy has a mistake: %s",
+                 OUT_SAFE(key->access_key), OUT_SAFE(iam_policy_warning(policy)));
+    }
+    iam_policy_free(policy);
+}
+
 static void print_added(const struct ctl *ctl, const struct gfs_s3_key *key)
 {
     if (ctl->json) {
@@ -203,6 +216,7 @@ static enum ctl_exit add_key(const struct ctl *ctl, const char *name)
     if (result == CTL_OK) {
         print_added(ctl, &key);
         warn_of_private_bucket(ctl, &key);
+        warn_of_mistake(ctl, &key);
         cluster_names_keep_key_users(ctl);
     }
     gfs_s3_key_release(&draft);
@@ -220,20 +234,6 @@ static void print_scope(const struct gfs_s3_key *key)
     if (key->bucket[0] != '\0') {
         printf(" %s/%s*", OUT_SAFE(key->bucket), OUT_SAFE(key->prefix));
     }
-}
-
-/* Earlier releases accepted such policies. */
-static void warn_of_mistake(const struct ctl *ctl, const struct gfs_s3_key *key)
-{
-    struct iam_policy *policy = NULL;
-    char message[IAM_MESSAGE_BYTES];
-    if (key->policy != NULL &&
-        iam_parse_identity(key->policy, strlen(key->policy), &policy, message) == GFS_OK &&
-        iam_policy_warning(policy) != NULL) {
-        ctl_fail(ctl, "warning: replace the key %s, whose policy has a mistake: %s",
-                 OUT_SAFE(key->access_key), OUT_SAFE(iam_policy_warning(policy)));
-    }
-    iam_policy_free(policy);
 }
 
 static bool print_key(void *arg, const struct gfs_s3_key *key)

@@ -351,7 +351,7 @@ static void explain_unshared(const struct decision *self)
     } else if (self->uid != NULL && !is_shared(self) && !bucket->sharing.is_found) {
         forbid(self->request,
                "Access denied. File permissions give access in S3 only as far as the bucket is "
-               "shared; see ",
+               "shared. Its owner can run gfsctl s3 share; see ",
                "gfsctl help s3");
     }
 }

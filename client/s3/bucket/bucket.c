@@ -97,6 +97,16 @@ enum s3_err bucket_get_value(struct request *request, const struct bucket *bucke
     return S3_OK;
 }
 
+void bucket_log_mistake(struct request *request, const char *name, const struct iam_policy *policy)
+{
+    const char *warning = iam_policy_warning(policy);
+    if (warning != NULL) {
+        log_event(LOG_WARN, "s3_policy", "bucket=%s mistake=\"%s\"",
+                  request_url_encode(request, name, ""),
+                  request_url_encode(request, warning, " ':/*,;"));
+    }
+}
+
 enum s3_err bucket_get_text(struct request *request, enum bucket_document which,
                             const char **ret_text)
 {

@@ -179,4 +179,7 @@ enum bucket_area { BUCKET_VERSIONS, BUCKET_UPLOADS };
 enum s3_err bucket_area(struct request *request, const struct bucket *bucket, enum bucket_area area,
                         bool create, uint64_t *ret_inode) GFS_MUST_CHECK;
 
+/* Logs the policy's warning, if it has one. */
+void bucket_log_mistake(struct request *request, const char *name, const struct iam_policy *policy);
+
 #endif

@@ -44,7 +44,7 @@ static enum s3_err check_denied_users(struct request *request, const struct iam_
         if (err == GFS_ERR_NOT_FOUND) {
             return request_fail(request, S3_ERR_MALFORMED_POLICY,
                                 "Invalid principal in policy: the cluster has no user '%.80s'. "
-                                "To deny a user who has no name or key yet, give the uid.",
+                                "Run gfsctl user add or gfsctl s3 key add first, or give the uid.",
                                 name);
         }
         if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
@@ -57,14 +57,18 @@ static enum s3_err check_denied_users(struct request *request, const struct iam_
 static enum s3_err put_bucket_policy(struct request *request)
 {
     const struct policy_text *policy = request->sink_arg;
+    const char *stored = NULL;
     enum s3_err err = bucket_config_begin(request); /* the body may have taken long */
+    if (err == S3_OK) {
+        err = bucket_get_text(request, BUCKET_POLICY, &stored);
+    }
     if (err != S3_OK) {
         return err;
     }
     struct iam_policy *parsed = NULL;
     char message[IAM_MESSAGE_BYTES];
-    if (iam_parse_bucket(policy->text, policy->len_bytes, request->bucket_name, &parsed, message) !=
-        GFS_OK) {
+    if (iam_parse_bucket(policy->text, policy->len_bytes, request->bucket_name, stored, &parsed,
+                         message) != GFS_OK) {
         return request_fail(request, S3_ERR_MALFORMED_POLICY, "%s", message);
     }
     request_take_policy(request, parsed);
@@ -73,15 +77,14 @@ static enum s3_err put_bucket_policy(struct request *request)
         return request_fail(request, S3_ERR_ACCESS_DENIED, "The bucket has BlockPublicPolicy set.");
     }
     const char *text = policy->text + iam_mark_bytes(policy->text, policy->len_bytes);
-    const char *stored = NULL;
-    err = bucket_get_text(request, BUCKET_POLICY, &stored);
     bool is_repeated = stored != NULL && strcmp(stored, text) == 0;
-    if (err == S3_OK && !is_repeated) {
-        err = check_denied_users(request, parsed);
-    }
+    err = check_denied_users(request, parsed);
     if (err == S3_OK && !is_repeated) {
         err = bucket_config_check_rule(request, parsed,
                                        request->bucket->versioning != BUCKET_UNVERSIONED);
+    }
+    if (err == S3_OK) {
+        bucket_log_mistake(request, request->bucket_name, parsed);
     }
     request->response.status = 204;
     /* A script that repeats its policy must not publish the files that a legacy one keeps private.

@@ -279,8 +279,11 @@ static enum gfs_err add_policy(struct edit *edit)
         return INVALID("a policy has at most %u bytes", GFS_S3_POLICY_MAX_BYTES);
     }
     enum gfs_err err = iam_compact_identity(text, message);
+    if (err == GFS_ERR_INVAL || (err == GFS_OK && message[0] != '\0')) {
+        return INVALID("%s", message);
+    }
     if (err != GFS_OK) {
-        return err == GFS_ERR_INVAL ? INVALID("%s", message) : err;
+        return err;
     }
     struct edit added = *edit;
     added.account.document = text;
