@@ -37,7 +37,37 @@ def test_an_encrypted_cluster_is_archived_in_clear_only_on_request(sites, folder
 
     clear = ("mirror", "-a", f"gfs:{top}", Path(folder, "clear"))
     a.ok(*clear, "--unencrypted")
-    assert "new directory" in a.fails(*clear, *secret).err
+    a.fs.write(f"{top}/later", b"later")
+    for options in (), secret:
+        warning = a.ok(*clear, *options).err
+        assert "warning" in warning and "new directory" in warning
+    assert Path(folder, "clear/later").read_bytes() == b"later"
+
+
+@pytest.mark.usefixtures("no_credentials")
+def test_existing_archives_of_an_encrypted_cluster_go_on_with_a_warning(folder, make_cluster):
+    cluster = make_cluster(servers=0, master_options=["--goal", "1"])
+    cluster.add_server("--data-key", new_key(os.path.join(folder, "key")))
+    cluster.wait_servers_up(1)
+    plain, backup = make_cluster(servers=1, master_options=["--goal", "1"]), Path(folder, "backup")
+    cluster.ok("mkdir", "/salaries")
+    cluster.ok("policy", "set", "/salaries", "label=encrypted")
+    cluster.ok("mkdir", "/open")
+    cluster.put_bytes(b"first", "/open/first")
+    nightly = [("mirror", "-a", "--delete", "gfs:/", backup),
+               ("mirror", "-a", "--delete", "gfs:/open", f"gfs://{plain.master.addr}/open")]
+    for command in nightly:
+        for _ in range(2):  # a refused run leaves no archive that would count as existing
+            assert "--unencrypted" in cluster.fails(*command).err
+        cluster.ok(*command, "--unencrypted")
+    cluster.put_bytes(b"open", "/open/f")
+    cluster.put_bytes(b"secret", "/salaries/f")
+    for command in nightly:
+        warning = cluster.ok(*command).err
+        assert "warning" in warning and "--unencrypted" in warning
+        assert "--unencrypted" not in cluster.ok(*command, "--unencrypted").err
+    assert plain.get_bytes("/open/f") == b"open"
+    assert (backup / "salaries/f").read_bytes() == b"secret"
 
 
 @pytest.mark.usefixtures("no_credentials")
@@ -51,6 +81,9 @@ def test_a_cluster_that_encrypts_only_some_files(sites, folder, make_cluster):  
     cluster.put_bytes(b"secret", "/salaries/f")
     assert "/salaries/f: requires encryption" in cluster.fails("mirror", "-a", "gfs:/", backup).err
     assert (backup / "open").read_bytes() == b"open" and not os.listdir(backup / "salaries")
+    assert "/salaries/f: requires encryption" in cluster.fails("mirror", "-a", "gfs:/", backup).err
+    cluster.ok("mirror", "-a", "--unencrypted", "gfs:/", backup)
+    assert "warning: /salaries/f" in cluster.ok("mirror", "-a", "gfs:/", backup).err
     standby = ("mirror", "-a", "--target-credential", "", "gfs:/", f"gfs://{cluster.master.addr}/s")
     assert "this one is not" in sites[0].fails(*standby).err
 

@@ -117,6 +117,7 @@ def test_copies_keep_the_requirement_of_encrypted_disks(make_cluster, tmp_path):
     mirror = ["mirror", "gfs:/secret", f"gfs://{plain.master.addr}/secret"]
     refused = cluster.ctl(*mirror)
     assert refused.code == 1 and refused.err.count("too few chunkservers encrypt") == 2
+    assert "add --unencrypted" in refused.err
     cluster.ok(*mirror, "--unencrypted")
     assert plain.get_bytes("/secret/f") == b"old"
     cluster.ok("mv", "/secret/older", "/older")

@@ -9,6 +9,8 @@
 #include "common/seal/seal.h"
 
 #define KEY_NAME "key"
+#define NEW_ARCHIVE_ADVICE \
+    "back up into a new directory with --passphrase-file, or add --unencrypted"
 
 struct key_file {
     uint8_t salt[GFS_UUID_BYTES];
@@ -25,10 +27,15 @@ static void derive(struct tree *archive, const struct key_file *file)
     explicit_bzero(key, sizeof key);
 }
 
+static bool warn_or_refuse(const struct tree *tree, bool is_warning, const char *why)
+{
+    (void)ctl_fail(tree->ctl, "%s%s: %s", is_warning ? "warning: " : "", tree->path, why);
+    return is_warning;
+}
+
 static bool refuse(const struct tree *tree, const char *why)
 {
-    (void)ctl_fail(tree->ctl, "%s: %s", tree->path, why);
-    return false;
+    return warn_or_refuse(tree, false, why);
 }
 
 bool cipher_open(struct tree *archive)
@@ -113,12 +120,14 @@ bool cipher_prepare_target(struct run *run, bool is_new)
     if (is_new && target->passphrase != NULL && coverage != COVERS_NONE) {
         return create_key(target, run->is_dry);
     }
-    return coverage != COVERS_ALL ||
-           refuse(target, is_new
-                              ? "the cluster is encrypted; give --passphrase-file to encrypt the "
-                                "archive too, or add --unencrypted"
-                              : "is not encrypted, but the cluster is; back up into a new "
-                                "directory with --passphrase-file, or add --unencrypted");
+    if (coverage != COVERS_ALL) {
+        return true;
+    }
+    run->stays_clear = !is_new;
+    return warn_or_refuse(target, !is_new,
+                          is_new ? "the cluster is encrypted; give --passphrase-file to encrypt "
+                                   "the archive too, or add --unencrypted"
+                                 : "is not encrypted, but the cluster is; " NEW_ARCHIVE_ADVICE);
 }
 
 bool cipher_check_cluster(const struct run *run)
@@ -136,19 +145,19 @@ bool cipher_check_cluster(const struct run *run)
     }
     return find_coverage(&run->source, &from) && find_coverage(&run->target, &to) &&
            (from != COVERS_ALL || to == COVERS_ALL ||
-            refuse(&run->target, "the source's cluster is encrypted, but this one is not; give its "
-                                 "chunkservers a data key, or add --unencrypted"));
+            warn_or_refuse(&run->target, run->updates_standby && run->round == NULL,
+                           "the source's cluster is encrypted, but this one is not; give its "
+                           "chunkservers a data key, or add --unencrypted"));
 }
 
 bool cipher_check_file(const struct run *run, const struct run_pair *pair)
 {
-    if (!pair->source->encrypted || run->target.seal != NULL ||
+    if (!pair->source->encrypted || run->target.seal != NULL || run->stays_clear ||
         ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
         return true;
     }
-    (void)ctl_fail(run->ctl,
-                   "%s: requires encryption; back up into a new directory with --passphrase-file, "
-                   "or add --unencrypted",
-                   pair->from);
-    return false;
+    bool is_archived = entry_is_file(pair->target) && pair->target->encrypted;
+    (void)ctl_fail(run->ctl, "%s%s: requires encryption; " NEW_ARCHIVE_ADVICE,
+                   is_archived ? "warning: " : "", pair->from);
+    return is_archived;
 }

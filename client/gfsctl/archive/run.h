@@ -28,6 +28,7 @@ struct run {
     struct archive_round *round;    /* NULL: it is no replication */
     struct incremental incremental;
     bool deletes, is_dry, compares_all;
+    bool stays_clear;      /* an unencrypted archive of an encrypted cluster goes on */
     bool only_adds;        /* see recovery.h */
     int64_t as_of_ms;      /* the moment that the source shows; 0: unknown */
     bool has_stale_files;  /* the source is a standby that could not copy them all */

@@ -117,6 +117,10 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
         flags |= GFS_OPEN_ENCRYPTED | (flags & GFS_OPEN_ATOMIC ? 0 : GFS_OPEN_EXCLUSIVE);
     }
     enum gfs_err err = gfs_open(ctl->fs, path, flags, &target->options, &file);
+    if (err == GFS_ERR_UNSUPPORTED && target->is_encrypted &&
+        ctl->command->options[CTL_OPTION_UNENCRYPTED]) {
+        return ctl_fail_gfs(ctl, err, "or add --unencrypted");
+    }
     if (err == GFS_OK && (target->old.exists || target->old.goal != 0)) {
         err = match_old(ctl, target, path, flags, &file);
     }
