@@ -22,6 +22,10 @@ def objects(values):
             for part in yaml.safe_load_all(result.stdout) if part}
 
 
+def test_the_image_is_by_default_that_of_make_image():
+    assert "gfs:latest" in subprocess.check_output(["helm", "template", "gfs", CHART], text=True)
+
+
 @pytest.mark.parametrize("values, cause", [
     ("image=", "image must name"),
     ("node.image=other", "image"),

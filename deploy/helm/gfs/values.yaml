@@ -1,5 +1,5 @@
-# Required: the image of `make image`, in a registry that the nodes can reach.
-image: ""
+# The image of `make image`, in a registry that the nodes can reach.
+image: gfs:latest
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
