@@ -322,7 +322,11 @@ static enum ctl_exit args_operand(struct ctl *ctl, const char *word)
         return CTL_OK;
     }
     if (!ctl->help && !strcmp(word, "help")) {
-        ctl->help = true;
+        ctl->help = ctl->is_brief_help = true;
+        return CTL_OK;
+    }
+    if (ctl->help && !strcmp(word, "all")) {
+        ctl->is_brief_help = false;
         return CTL_OK;
     }
     ctl->topic = ctl->help ? topics_find(word) : NULL;

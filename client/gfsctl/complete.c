@@ -93,6 +93,8 @@ static void offer_commands(const struct complete *complete)
         offer(complete, ctl_commands[i].name, ctl_commands[i].summary);
     if (!complete->ctl->help)
         offer(complete, "help", "explain a command or a topic");
+    else
+        offer(complete, "all", "all commands, and the common options");
     for (size_t i = 0; i < topics_count && complete->ctl->help; i++)
         offer(complete, topics[i].name, topics[i].summary);
 }

@@ -12,6 +12,9 @@
 static const struct cmdline_layout help_prose = {.width = 78};
 static const struct cmdline_layout help_options = {.indent = 27, .gap = 1, .width = 100};
 
+static const char help_usage[] = "Usage: gfsctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
+                                 "Stores and fetches files in a chunk storage cluster.";
+
 static const char help_exits[] =
     "Exit status: 0 success; 1 failure, explained in one line on stderr; 2 wrong usage.\n"
     "SIGINT, SIGTERM, SIGHUP and a closed pipe terminate gfsctl with that signal.\n";
@@ -93,14 +96,42 @@ enum ctl_exit help_version(struct ctl *ctl)
 COMMAND("version", "", "print the version of gfsctl", NULL, "gfsctl version", (CTL_WITH(LOCAL)), 0,
         0, ctl_no_check, help_version, OTHER, 3);
 
+static void help_list_topics(void)
+{
+    puts("\nMore help: gfsctl help COMMAND, or gfsctl help TOPIC:");
+    for (size_t i = 0; i < topics_count; i++) {
+        printf("  %-11s %s\n", topics[i].name, topics[i].summary);
+    }
+}
+
+void help_brief(void)
+{
+    static const struct {
+        const char *title;
+        const char *names[12];
+    } everyday[] = {
+        {"Files",
+         {"put", "get", "ls", "mkdir", "mv", "rm", "undelete", "mirror", "snapshots", "policy"}},
+        {"Users", {"token", "login", "user", "s3"}},
+        {"Cluster",
+         {"serve", "init", "join", "status", "servers", "maintenance", "upgrade", "recover"}},
+    };
+    puts(help_usage);
+    for (size_t i = 0; i < sizeof everyday / sizeof *everyday; i++) {
+        for (size_t k = 0; everyday[i].names[k] != NULL; k++) {
+            help_list_command(k == 0 ? everyday[i].title : NULL,
+                              ctl_command_find(everyday[i].names[k]));
+        }
+    }
+    help_list_topics();
+    puts("  all         all commands, and options such as --master and --json");
+}
+
 void help_program(void)
 {
-    puts("Usage: gfsctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
-         "Stores and fetches files in a chunk storage cluster.");
+    puts(help_usage);
     help_each_command(help_list_command);
-    puts("\nMore help: gfsctl help COMMAND, or gfsctl help TOPIC:");
-    for (size_t i = 0; i < topics_count; i++)
-        printf("  %-11s %s\n", topics[i].name, topics[i].summary);
+    help_list_topics();
     puts("\nOptions, before or after the command:");
     help_global_options();
     puts("\nExamples:");

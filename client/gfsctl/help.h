@@ -5,6 +5,7 @@
 
 #include "client/gfsctl/core/core.h"
 
+void help_brief(void); /* one screen */
 void help_program(void);
 void help_command(const struct ctl_command *command);
 void help_topic(const struct topic *topic);

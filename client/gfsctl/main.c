@@ -50,6 +50,8 @@ static bool main_help(struct ctl *ctl)
         help_topic(ctl->topic);
     else if (ctl->help && ctl->command)
         help_command(ctl->command);
+    else if (ctl->is_brief_help)
+        help_brief();
     else if (ctl->help)
         help_program();
     else if (ctl->version)

@@ -52,6 +52,17 @@ def test_every_command_has_help(command):
     assert command in run("gfsctl", "--help").stdout
 
 
+def test_help_fits_one_screen_and_help_all_has_the_rest():
+    brief, everything = run("gfsctl", "help").stdout, run("gfsctl", "help", "all").stdout
+    assert len(brief.splitlines()) <= 50 and max(map(len, brief.splitlines())) <= 80
+    assert everything == run("gfsctl", "--help").stdout
+    listed = re.findall(r"^  (\S+)  ", brief, re.M)
+    assert {"put", "init", "status", "all", "paths"} <= set(listed) and "rebuild" not in listed
+    assert [name for name in listed if run("gfsctl", "help", name).returncode != 0] == []
+    assert "see gfsctl help" in run("gfsctl").stderr
+    assert "all" in run("gfsctl", "complete", "--", "help", "al").stdout
+
+
 def test_a_long_option_is_apart_from_its_description():
     assert re.search(r"base64\n +how to", run("gfsctl", "getfattr", "--help").stdout)
 

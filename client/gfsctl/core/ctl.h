@@ -143,6 +143,7 @@ struct ctl {
     bool names_default_cluster; /* some operand is a path without a master */
     bool json;
     bool help;
+    bool is_brief_help; /* the word help, without all */
     bool version;
     bool trace;    /* see trace.h */
     bool markdown; /* print docs/reference/gfsctl.md's part about commands */

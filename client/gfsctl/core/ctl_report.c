@@ -60,8 +60,8 @@ enum ctl_exit ctl_usage(const struct ctl *ctl, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    snprintf(hint, sizeof hint, "see gfsctl %s%s--help", ctl->command ? ctl->command->name : "",
-             ctl->command ? " " : "");
+    snprintf(hint, sizeof hint, "see gfsctl %s%shelp", ctl->command ? ctl->command->name : "",
+             ctl->command ? " --" : "");
     ctl_print_line(ctl, ctl->command, text, hint);
     return CTL_USAGE;
 }
