@@ -378,7 +378,7 @@ def test_what_was_written_on_a_standby_needs_force(sites, folder):
             file.write(b"after a failover")
         before = b.inventory(top)
         run = a.ctl(*route.command, "--delete")
-        assert run.code == 1 and f"{path}: was written on the standby" in run.err
+        assert run.code == 1 and f"{path}: was written in the remote archive" in run.err
         assert {**b.inventory(top), "": None} == {**before, "": None}
     route.copy("--delete", "--force")
     route.check()
@@ -392,7 +392,7 @@ def test_an_edit_on_a_standby_that_keeps_size_and_time_needs_force(sites, folder
             file.write(data)
         side.fs.utime(path, ns=(0, 0))
         run = route.a.ctl(*route.command)
-    assert run.code == 1 and f"{path}: was written on the standby" in run.err
+    assert run.code == 1 and f"{path}: was written in the remote archive" in run.err
     assert route.b.fs.read(path) == b"NEW"
     route.copy("--force")
     route.check()
@@ -408,7 +408,7 @@ def test_a_refused_run_leaves_the_keys_of_a_standby_that_is_only_partly_marked(s
     with b.fs.open(f"{top}/f", "ab") as file:
         file.write(b"after a failover")
     run = a.ctl(*route.command, "--delete")
-    assert run.code == 1 and "was written on the standby" in run.err
+    assert run.code == 1 and "was written in the remote archive" in run.err
     assert key in b.ok("s3", "key", "ls").text
     b.ok("s3", "key", "rm", key)
 

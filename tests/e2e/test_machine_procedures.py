@@ -502,9 +502,9 @@ def test_a_standby_takes_over_and_a_lost_site_is_restored(site):
     assert first.run("gfsctl cat /films.restored/a") == "film\n"
 
     standby.banner()
-    shutil.copy(standby.folder / ".gfs/credential", first.folder / "standby.cred")
-    mirror, fail_over = (re.sub(r"standby\d", standby.ip, block)
-                         for block in blocks("reference/archive.md", "Standby clusters"))
+    shutil.copy(standby.folder / ".gfs/credential", first.folder / "remote.cred")
+    mirror, fail_over = (re.sub(r"remote\d", standby.ip, block)
+                         for block in blocks("reference/archive.md", "Remote archives"))
     site.type(mirror + mirror + fail_over)
     assert standby.run(describe) == before
     standby.run("echo since | gfsctl put - /since")

@@ -87,10 +87,11 @@ static bool is_written_here(const struct run *run, const Gfs__ArchiveEntry *file
 static bool check(struct run *run, const char *path, const Gfs__ArchiveEntry *entry)
 {
     if (entry_is_file(entry) && entry->size > 0 && is_written_here(run, entry)) {
-        (void)ctl_fail(run->ctl,
-                       "%s: was written on the standby; unless that has taken over, discard the "
-                       "change with --force",
-                       path);
+        (void)ctl_fail(
+            run->ctl,
+            "%s: was written in the remote archive; unless its cluster has taken over, discard the "
+            "change with --force",
+            path);
         return false;
     }
     Gfs__ArchiveListing *listing = tree_list(&run->target, path, entry);

@@ -117,7 +117,8 @@ COMMAND("rollback", "[accept|finish]", "show or accept outdated metadata, or fin
         "After that, a restore or a rebuild, no deletion or replacement reaches an archive, mirror "
         "or standby. Fetch what is missing with gfsctl mirror --archive --update. finish then lets "
         "them follow this cluster again, and lose what it still lacks. A standby first keeps its "
-        "files in a snapshot before-recovery-TIME.",
+        "files in a snapshot before-recovery-TIME.\n\n"
+        "To return a directory to a snapshot, use gfsctl snapshots rollback.",
         "gfsctl rollback\n"
         "gfsctl rollback accept\n"
         "gfsctl rollback finish",

@@ -50,10 +50,10 @@ static enum ctl_exit integrity_snapshot(struct ctl *ctl)
     return ctl_fail_gfs(ctl, err, hint);
 }
 
-COMMAND("snapshot", "FROM TO", "make a copy-on-write snapshot of a file or tree",
+COMMAND("snapshot", "FROM TO", "make a writable clone of a file or tree, without copying data",
         "TO must not exist, unless it ends in /: then it is a directory, created if needed, and "
-        "the snapshot goes into it. Both sides stay writable, and a chunk is copied only when one "
-        "side writes to it. FROM may be in a read-only snapshot; see gfsctl snapshots.",
+        "the clone goes into it. Both sides stay writable, and a chunk is copied only when one "
+        "side writes to it. FROM may be in a snapshot, which is read-only; see gfsctl snapshots.",
         "gfsctl snapshot /films /films.monday\n"
         "gfsctl snapshots create /home monday\n"
         "gfsctl snapshot /home/.snapshots/monday/ann /home/ann.monday",

@@ -234,24 +234,23 @@ static enum ctl_exit mirror_run(struct ctl *ctl)
     return result;
 }
 
-COMMAND(
-    "mirror", "[--archive] [--delete] [--dry-run] [--checksum] [OPTIONS] SOURCE TARGET",
-    "synchronize, back up or restore a directory tree",
-    "An operand in a cluster is written gfs:/PATH or gfs://MASTERS/PATH; one may be local. The "
-    "contents of SOURCE are copied into TARGET; a TARGET that ends in / is created with its "
-    "parents. Files with the same size and time are skipped, unless a chunk has no good "
-    "replica. If only the time differs, or the source has a later ctime, SHA-256 digests are "
-    "compared before any data is sent. --delete removes files from TARGET that are not in "
-    "SOURCE; in the cluster they go to the trash. --delete refuses an empty SOURCE. Repeating "
-    "an interrupted command resumes it. It keeps everything that put -r keeps.\n\n"
-    "--archive, for administrators, copies from a snapshot, sends only changed blocks, and also "
-    "keeps owners, policies, quotas, retentions, bucket settings, object versions and S3 keys.",
-    "gfsctl mirror photos gfs:/backup/photos/\n"
-    "gfsctl mirror --delete --dry-run photos gfs:/backup/photos\n"
-    "gfsctl mirror --checksum gfs:/backup/photos photos\n"
-    "gfsctl mirror --archive --delete gfs:/ /var/backups/site\n"
-    "gfsctl mirror --archive /var/backups/site/backup gfs://10.0.0.1:7400/restored",
-    (CTL_WITH(ARCHIVE), CTL_WITH(PASSPHRASE_FILE), CTL_WITH(TARGET_CREDENTIAL),
-     CTL_WITH(INCREMENTAL), CTL_WITH(UPDATE), CTL_WITH(BWLIMIT), CTL_WITH(OVERWRITE),
-     CTL_WITH(UNENCRYPTED), CTL_WITH(DELETE), CTL_WITH(DRY_RUN), CTL_WITH(BY_CRC)),
-    2, 2, mirror_check, mirror_run, COPY, 3, .paths = CTL_PATHS_WITH_SCHEME);
+COMMAND("mirror", "[--archive] [--delete] [--dry-run] [--checksum] [OPTIONS] SOURCE TARGET",
+        "synchronize, back up or restore a directory tree",
+        "An operand in a cluster is written gfs:/PATH or gfs://MASTERS/PATH; one may be local. The "
+        "contents of SOURCE are copied into TARGET; a TARGET that ends in / is created with its "
+        "parents. Files with the same size and time are skipped, unless a chunk has no good "
+        "replica. If only the time differs, or the source has a later ctime, SHA-256 digests are "
+        "compared before any data is sent. --delete removes files from TARGET that are not in "
+        "SOURCE; in the cluster they go to the trash. --delete refuses an empty SOURCE. Repeating "
+        "an interrupted command resumes it. It keeps everything that put -r keeps.\n\n"
+        "--archive, for administrators, copies one moment, sends only changed blocks, and also "
+        "keeps owners, policies, quotas, retentions, bucket settings, object versions and S3 keys.",
+        "gfsctl mirror photos gfs:/backup/photos/\n"
+        "gfsctl mirror --delete --dry-run photos gfs:/backup/photos\n"
+        "gfsctl mirror --checksum gfs:/backup/photos photos\n"
+        "gfsctl mirror --archive --delete gfs:/ /var/backups/site\n"
+        "gfsctl mirror --archive /var/backups/site/backup gfs://10.0.0.1:7400/restored",
+        (CTL_WITH(ARCHIVE), CTL_WITH(PASSPHRASE_FILE), CTL_WITH(TARGET_CREDENTIAL),
+         CTL_WITH(INCREMENTAL), CTL_WITH(UPDATE), CTL_WITH(BWLIMIT), CTL_WITH(OVERWRITE),
+         CTL_WITH(UNENCRYPTED), CTL_WITH(DELETE), CTL_WITH(DRY_RUN), CTL_WITH(BY_CRC)),
+        2, 2, mirror_check, mirror_run, COPY, 3, .paths = CTL_PATHS_WITH_SCHEME);
