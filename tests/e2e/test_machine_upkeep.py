@@ -45,6 +45,10 @@ def server_ids(node):
     return {row["addr"]: row["id"] for row in json.loads(node.run("gfsctl --json servers"))}
 
 
+def wait_for_service(node):
+    wait_until(lambda: node.attempt("flock -ns state/backup.lock true").returncode, "it runs")
+
+
 def make_due(node, job, last="0"):
     path = node.folder / f"state/{job}.last"
     wait_until(path.exists, "the service runs")
@@ -261,6 +265,31 @@ def test_the_archive_is_scheduled_with_its_history(node):
     folder.rename(node.folder / "unmounted")
     fail_once(node, "archive", "is its disk mounted?")
     assert not folder.exists()
+
+
+def test_only_a_named_keep_and_a_complete_run_shorten_the_history(node):
+    folder, config = node.folder / "site", node.folder / "state/archive.conf"
+    node.run("umask 077; echo secretsecretsecret >pass; echo kept | gfsctl put - /file")
+    wait_for_service(node)
+    node.run("gfsctl backup --archive --daily --keep 30 --passphrase-file pass --incremental site")
+    for number in range(2, 13):
+        node.run(f"cp -al site/current site/{number:06}-$(date +%F)")
+    before = set(config.read_text().splitlines())
+    node.run("gfsctl backup --archive --daily --bwlimit 50M site")
+    assert set(config.read_text().splitlines()) == before | {'bwlimit = "50M"'}
+
+    node.stop()
+    node.run("gfsctl leave --delete --state state")
+    node.begin(node.command).banner()
+    node.run("echo new | gfsctl put - /new")
+    for options in "", "--keep 2":
+        assert "--force" in refused(node, f"backup --archive --daily {options} site")
+    wait_for_service(node)
+    node.run("gfsctl backup --archive --daily --force --passphrase-file pass site")
+    assert numbers(folder) == list(range(1, 13)) and 'keep = "12"' in config.read_text()
+    node.run("gfsctl backup --archive --daily --keep 2 site")
+    assert numbers(folder) == [11, 12]
+    assert "no longer updates" in node.attempt("gfsctl backup --archive --daily other").stderr
 
 
 @pytest.mark.fuse

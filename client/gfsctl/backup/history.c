@@ -74,15 +74,16 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
                           "%s is an archive, or inside one; to go on with that archive, move it to "
                           "NEW/" HISTORY_CURRENT " and name NEW",
                           dir);
-    } else if (!remove_tree(partial) || !prune(dir, partial, keep)) {
-        result = ctl_fail(ctl, "%s: cannot delete an old copy", dir);
+    } else if (!remove_tree(partial)) {
+        result = ctl_fail(ctl, "cannot delete %s", partial);
     } else {
         interrupt_install();
         result = archive_run((struct archive_operand){&mirror, "/", false},
                              (struct archive_operand){&mirror, current, true});
     }
-    if (result == CTL_OK && keep > 0 &&
-        (!add_copy(dir, dir_fd, current, partial) || !prune(dir, partial, keep))) {
+    /* Only a complete run has shown that the archive is this cluster's. */
+    if (result == CTL_OK &&
+        ((keep > 0 && !add_copy(dir, dir_fd, current, partial)) || !prune(dir, partial, keep))) {
         result = ctl_fail(ctl,
                           "%s is complete, but its copies are not; on a file system without hard "
                           "links, pass --keep 0",
@@ -91,6 +92,14 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
     free(current);
     free(partial);
     return result;
+}
+
+size_t history_count(const char *dir)
+{
+    struct series copies = {0};
+    size_t count = series_load(dir, DATE_PATTERN, &copies) ? copies.count : 0;
+    series_release(&copies);
+    return count;
 }
 
 enum ctl_exit history_run(const struct ctl *ctl, const char *dir)

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "client/lib/admin/admin.h"
+#include "common/base/base.h"
 #include "common/enrolment/enrolment.h"
 #include "common/process/process.h"
 #include "history.h"
@@ -32,12 +33,14 @@
 #define FIRST_DELAY_S  600 /* the other machines of a new cluster have joined by then */
 #define RETRY_MIN_S    60
 #define RETRY_MAX_S    14400
+#define KEEP_BYTES     24
 #define KEEP_DEFAULT   7
-#define COPIES_DEFAULT "7"
+#define COPIES_DEFAULT 7U
 
 static const enum ctl_option SCHEDULED[] = {CTL_OPTION_PASSPHRASE_FILE, CTL_OPTION_KEEP,
                                             CTL_OPTION_BWLIMIT, CTL_OPTION_INCREMENTAL,
                                             CTL_OPTION_UNENCRYPTED};
+#define SCHEDULED_COUNT (sizeof SCHEDULED / sizeof *SCHEDULED)
 
 struct service {
     struct ctl ctl;
@@ -45,7 +48,8 @@ struct service {
     const char *disk;
     uint64_t interval_ms;
     struct metadata_limits limits;
-    const char *archive; /* NULL: not scheduled */
+    char archive[CONFIG_LINE_BYTES];                 /* "": not scheduled */
+    char values[SCHEDULED_COUNT][CONFIG_LINE_BYTES]; /* of ctl, from the schedule */
 };
 
 struct job {
@@ -108,20 +112,20 @@ static bool take_limit(struct service *service, const char *name, const char *va
            number_size(ctl, name, value, INT64_MAX, &service->limits.space_bytes) == CTL_OK;
 }
 
-/* The values last as long as the process of the job. */
 static bool take_archive_option(struct service *service, const char *name, const char *value)
 {
-    for (size_t i = 0; i < sizeof SCHEDULED / sizeof *SCHEDULED; i++) {
+    for (size_t i = 0; i < SCHEDULED_COUNT; i++) {
         if (strcmp(name, args_options[SCHEDULED[i]].name) == 0) {
             service->ctl.options[SCHEDULED[i]] = strcmp(value, "no") != 0;
-            service->ctl.values[SCHEDULED[i]] = ctl_format("%s", value);
+            COPY_TEXT(service->values[i], value);
+            service->ctl.values[SCHEDULED[i]] = service->values[i];
             return true;
         }
     }
     if (strcmp(name, "dir") != 0) {
         return false;
     }
-    service->archive = ctl_format("%s", value);
+    COPY_TEXT(service->archive, value);
     return true;
 }
 
@@ -160,7 +164,7 @@ static enum ctl_exit run_metadata(struct service *service)
 static enum ctl_exit run_archive(struct service *service)
 {
     load(service, BACKUP_ARCHIVE_CONFIG, take_archive_option);
-    if (service->archive == NULL) {
+    if (service->archive[0] == '\0') {
         return ctl_fail(&service->ctl, BACKUP_ARCHIVE_CONFIG " names no dir");
     }
     char *current = ctl_join(service->archive, HISTORY_CURRENT);
@@ -283,7 +287,7 @@ static enum ctl_exit save_schedule(const struct service *service, const char *di
     char path[PATH_MAX];
     char *text = ctl_format("# Written by gfsctl backup --archive --daily.\n");
     bool is_valid = realpath(dir, path) != NULL && add_line(&text, "dir", path);
-    for (size_t i = 0; is_valid && i < sizeof SCHEDULED / sizeof *SCHEDULED; i++) {
+    for (size_t i = 0; is_valid && i < SCHEDULED_COUNT; i++) {
         const char *value = ctl->values[SCHEDULED[i]];
         is_valid = !ctl_has(ctl, SCHEDULED[i]) ||
                    add_line(&text, args_options[SCHEDULED[i]].name, value != NULL ? value : "yes");
@@ -293,6 +297,31 @@ static enum ctl_exit save_schedule(const struct service *service, const char *di
         return ctl_fail(ctl, "a scheduled path must not contain double quotes or line breaks");
     }
     return write_state(service, BACKUP_ARCHIVE_CONFIG, text) ? CTL_OK : CTL_FAILED;
+}
+
+static bool is_scheduled_dir(const struct service *service, const char *dir)
+{
+    char path[PATH_MAX];
+    return realpath(dir, path) != NULL && strcmp(path, service->archive) == 0;
+}
+
+/* An option that is not named stays as it was scheduled for this directory, and the default of
+ * --keep deletes none of the copies that are there. `before` and `keep` hold the values. */
+static void complete_options(struct ctl *ctl, const struct service *before, const char *dir,
+                             char keep[KEEP_BYTES])
+{
+    for (size_t i = 0; i < SCHEDULED_COUNT && is_scheduled_dir(before, dir); i++) {
+        if (!ctl_has(ctl, SCHEDULED[i])) {
+            ctl->options[SCHEDULED[i]] = before->ctl.options[SCHEDULED[i]];
+            ctl->values[SCHEDULED[i]] = before->ctl.values[SCHEDULED[i]];
+        }
+    }
+    if (!ctl_has(ctl, CTL_OPTION_KEEP)) {
+        size_t count = history_count(dir);
+        snprintf(keep, KEEP_BYTES, "%zu", MAX(count, COPIES_DEFAULT));
+        ctl->options[CTL_OPTION_KEEP] = true;
+        ctl->values[CTL_OPTION_KEEP] = keep;
+    }
 }
 
 enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
@@ -310,12 +339,17 @@ enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
         return ctl_fail(ctl, "--passphrase-file: name a regular file, which each run reads again");
     }
     service.ctl.values[CTL_OPTION_PASSPHRASE_FILE] = given != NULL ? passphrase : NULL;
-    service.ctl.values[CTL_OPTION_KEEP] = ctl_value_or(ctl, CTL_OPTION_KEEP, COPIES_DEFAULT);
-    service.ctl.options[CTL_OPTION_KEEP] = true;
+    struct service before = service;
+    char keep[KEEP_BYTES];
+    load(&before, BACKUP_ARCHIVE_CONFIG, take_archive_option);
+    complete_options(&service.ctl, &before, dir, keep);
     int64_t began_s = time(NULL);
     if (history_run(&service.ctl, dir) != CTL_OK || !write_time(&service, ARCHIVE_LAST, began_s) ||
         save_schedule(&service, dir) != CTL_OK) {
         return ctl_fail(ctl, "the schedule is unchanged; repeat the command when that is solved");
+    }
+    if (before.archive[0] != '\0' && !is_scheduled_dir(&before, dir)) {
+        ctl_fail(ctl, "note: this machine no longer updates %s", OUT_SAFE(before.archive));
     }
     if (!is_running(&service)) {
         return ctl_fail(ctl, "the archive is scheduled, but this machine's backup service does not "
