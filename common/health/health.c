@@ -427,6 +427,10 @@ static void check_backups(const Gfs__StatusReply *status, struct health *health)
             archive = backup;
         }
     }
+    if (status->archive_failed_s != 0) {
+        add(health, HEALTH_ARCHIVE_FAILING, "last tried %s ago",
+            HEALTH_SPAN(status->now_s - status->archive_failed_s));
+    }
     if (status->archive_incomplete_s != 0) {
         add(health, HEALTH_ARCHIVE_INCOMPLETE, "made %s ago",
             HEALTH_SPAN(status->now_s - status->archive_incomplete_s));

@@ -266,6 +266,14 @@ def test_the_archive_is_scheduled_with_its_history(node):
     fail_once(node, "archive", "is its disk mounted?")
     assert not folder.exists()
 
+    def is_reported():
+        report = json.loads(node.attempt("gfsctl --json status").stdout)
+        return "archive_failing" in [problem["check"] for problem in report["problems"]]
+    wait_until(is_reported, "status warns")
+    (node.folder / "unmounted").rename(folder)
+    node.run("gfsctl backup --archive --daily site")
+    assert not is_reported()
+
 
 def test_only_a_named_keep_and_a_complete_run_shorten_the_history(node):
     folder, config = node.folder / "site", node.folder / "state/archive.conf"

@@ -139,3 +139,8 @@ def test_no_daemon_needs_what_its_unit_forbids(is_secure, request, folder, no_cr
     # The work has reached the two fast paths.
     assert any("AF_NETLINK" in arguments for _, arguments in calls_of(gateway))
     assert is_secure or any(call == "mincore" for call, _ in calls_of(cluster.servers[1]))
+
+
+def test_the_unit_of_backups_can_write_an_archive_anywhere():
+    hiding = {"ProtectSystem", "ProtectHome", "PrivateTmp", "ReadOnlyPaths", "InaccessiblePaths"}
+    assert not hiding & set(Unit("gfs-backup").settings)

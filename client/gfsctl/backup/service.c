@@ -161,7 +161,7 @@ static enum ctl_exit run_metadata(struct service *service)
     return metadata_save_daily(&service->ctl, service->state, service->disk, service->limits);
 }
 
-static enum ctl_exit run_archive(struct service *service)
+static enum ctl_exit update_archive(struct service *service)
 {
     load(service, BACKUP_ARCHIVE_CONFIG, take_archive_option);
     if (service->archive[0] == '\0') {
@@ -173,6 +173,17 @@ static enum ctl_exit run_archive(struct service *service)
             ? history_run(&service->ctl, service->archive)
             : ctl_fail(&service->ctl, "%s: %s; is its disk mounted?", current, strerror(errno));
     free(current);
+    return result;
+}
+
+static enum ctl_exit run_archive(struct service *service)
+{
+    enum ctl_exit result = update_archive(service);
+    if (result != CTL_OK && !interrupt_pending()) {
+        (void)ctl_report(&service->ctl,
+                         status_record_backup(service->ctl.fs,
+                                              GFS__BACKUP_KIND__BACKUP_FAILED_ARCHIVE, ""));
+    }
     return result;
 }
 

@@ -17,7 +17,7 @@
 
 struct last_backup {
     int64_t time_s; /* 0: none */
-    int64_t incomplete_s;
+    int64_t incomplete_s, failed_s;
     char path[256];
 };
 
@@ -34,6 +34,7 @@ static void keep_backup(struct service_status *status, const Gfs__BackupInfo *in
         struct last_backup *backup = &status->backups[info->kind];
         backup->time_s = info->time_s;
         backup->incomplete_s = info->incomplete_s;
+        backup->failed_s = info->failed_s;
         COPY_TEXT(backup->path, info->path);
     }
 }
@@ -208,11 +209,13 @@ static enum gfs_err apply_backup_done(struct op *op, struct request *request)
     info.kind = msg->kind;
     info.path = msg->path;
     info.time_s = request->now_ms / 1000;
-    if (msg->kind ==
-        GFS__BACKUP_KIND__BACKUP_INCOMPLETE_ARCHIVE) { /* the last complete one stays */
+    bool has_failed = msg->kind == GFS__BACKUP_KIND__BACKUP_FAILED_ARCHIVE;
+    if (has_failed || msg->kind == GFS__BACKUP_KIND__BACKUP_INCOMPLETE_ARCHIVE) {
+        /* The last complete one stays. */
         info.kind = GFS__BACKUP_KIND__BACKUP_ARCHIVE;
         info.path = last.path;
-        info.incomplete_s = info.time_s;
+        info.incomplete_s = has_failed ? last.incomplete_s : info.time_s;
+        info.failed_s = has_failed ? info.time_s : last.failed_s;
         info.time_s = last.time_s;
     }
     if ((unsigned)info.kind >= BACKUP_KINDS || strlen(msg->path) > GFS_PATH_MAX_BYTES) {
@@ -300,6 +303,8 @@ void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *repl
     fill_frontends(op, hides_paths, reply);
     reply->archive_incomplete_s =
         module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_ARCHIVE].incomplete_s;
+    reply->archive_failed_s =
+        module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_ARCHIVE].failed_s;
     reply->daily_backup_s =
         module_status(op->service)->backups[GFS__BACKUP_KIND__BACKUP_DAILY].time_s;
     reply->backups =
