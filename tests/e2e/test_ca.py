@@ -240,7 +240,8 @@ def test_a_token_is_limited_to_its_role_and_to_free_names(site, tmp_path):
         assert_refused(site.ctl(*login, tmp_path / "a", "--role", role), "is for a chunkserver")
     assert_refused(site.ctl(*login, tmp_path / "a", "--name", "a b"), "invalid name")
     site.ok(*login, tmp_path / "a", "--name", "node7")
-    assert_refused(site.ctl(*login, tmp_path / "b", "--name", "node7"), "gfsctl ca revoke node7")
+    assert_refused(site.ctl(*login, tmp_path / "b", "--name", "node7"),
+                   "gfsctl ca revoke host:node7")
     site.ok("ca", "revoke", "node7")
     site.ok(*login, tmp_path / "b", "--name", "node7")
     assert_refused(site.ctl(*login, tmp_path / "a"), "was revoked")

@@ -308,7 +308,7 @@ def test_the_only_master_moves_and_a_disk_changes_its_machine(add):
 
     (second.folder / "d").rename(third.folder / "d")
     token = first.run("gfsctl token create --role chunkserver").strip()
-    assert f"ca revoke {name}" in refused(third, f"join {token} d")
+    assert f"ca revoke host:{name}" in refused(third, f"join {token} d")
     assert "cannot take over" in refused(third, f"join --name other {token} d")
     first.run(f"gfsctl ca revoke {name}")
     third.begin(f"gfsctl join {token} d").banner()

@@ -166,6 +166,28 @@ def test_a_machine_that_has_moved_is_replaced_under_its_present_address(node, ad
             if row["state"] == "valid"} >= {"chunkserver"}
 
 
+@pytest.mark.parametrize("way", ["replace", "leave", "revoke"])
+def test_a_user_outlasts_a_machine_of_the_same_name(node, add, way):  # noqa: F811
+    other = add()
+    node.run("gfsctl login $(gfsctl token create media) --to media.cred; gfsctl s3 key add media")
+    token = node.run("gfsctl token create --role chunkserver").strip()
+    other.begin(f"gfsctl join --name media {token} d").banner()
+    wait_until(lambda: len(server_ids(node)) == 4, "it registers")
+    other.stop()
+    if way == "leave":
+        other.run(f"gfsctl leave --credential {node.folder}/.gfs/credential d")
+    elif way == "revoke":
+        node.run("gfsctl ca revoke host:media")
+        assert "no valid credential" in refused(node, "ca revoke host:media")
+    else:
+        wait_until(lambda: not node.attempt("gfsctl token create --replace media").returncode,
+                   "it is down", 60)
+    assert {row["role"]: row["state"] for row in json.loads(node.run("gfsctl --json ca ls"))
+            if row["name"] == "media"} == {"user": "valid", "chunkserver": "revoked"}
+    assert "media" in node.run("gfsctl s3 key ls")
+    node.run("gfsctl --credential media.cred ls /")
+
+
 def test_every_master_keeps_backups_and_recover_offers_the_newest(site):  # noqa: F811
     first = site.nodes[0]
     make_due(first, "backup")

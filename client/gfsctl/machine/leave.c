@@ -89,7 +89,7 @@ static enum gfs_err revoke_machine(struct machine *machine)
 {
     const struct plan *plan = &machine->plan;
     char detail[AUTH_DETAIL_BYTES];
-    enum gfs_err err = ca_call_revoke(machine->ctl->fs, GFS_MSG_CA_REVOKE, plan->name);
+    enum gfs_err err = ca_revoke_machine(machine->ctl->fs, plan->name);
     steps_note(machine, err);
     if (err != GFS_OK &&
         renewal_is_revoked(renewal_run(credentials_any(plan), "", STEPS_CALL_MS, detail), detail)) {
@@ -110,7 +110,7 @@ static enum ctl_exit connect_as_admin(struct machine *machine)
     }
     return ctl_fail(ctl,
                     "this needs an administrator's --credential; or have one drain and forget this "
-                    "machine's chunkservers and run gfsctl ca revoke %s, and then repeat it",
+                    "machine's chunkservers and run gfsctl ca revoke host:%s, and then repeat it",
                     plan->name);
 }
 

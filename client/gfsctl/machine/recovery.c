@@ -463,7 +463,7 @@ enum ctl_exit recovery_give_up(struct plan *plan, const struct join_token *token
                               "that token is for the other machines; repeat gfsctl recover")
                    : ctl_fail(plan->ctl,
                               "gfsctl recover has taken this master out of that group; there, run "
-                              "gfsctl masters remove %s and gfsctl ca revoke %s, and create "
+                              "gfsctl masters remove %s and gfsctl ca revoke host:%s, and create "
                               "another token",
                               listen, plan->name);
     }

@@ -266,7 +266,9 @@ static enum ctl_exit run_revoke(const struct ctl *ctl)
     }
     gfs__ca_status__free_unpacked(status, NULL);
     cluster_names_keep_key_users(ctl); /* it removes their keys too */
-    err = ca_call_revoke(ctl->fs, GFS_MSG_CA_REVOKE, ctl->args[1]);
+    const char *machine = machine_of_argument(ctl->args[1]);
+    err = machine != NULL ? ca_revoke_machine(ctl->fs, machine)
+                          : ca_call_revoke(ctl->fs, GFS_MSG_CA_REVOKE, ctl->args[1]);
     if (err == GFS_OK && manual > 0) {
         fprintf(stderr,
                 "gfsctl: warning: %s with manual renewal will not learn of this; see gfsctl ca ls, "
@@ -312,17 +314,18 @@ static enum ctl_exit ca_command_run(struct ctl *ctl)
                      "use ca status, ls, revoke NAME, rotate [--force], import DIR or renew FILE");
 }
 
-COMMAND("ca", "status|ls|revoke|rotate|import|renew [NAME]",
-        "manage the cluster's certificate authority",
-        "ls lists the credentials. revoke NAME revokes those of a user or machine, or the one with "
-        "that serial number.\n\n"
-        "rotate replaces the certificate authority (CA) while the cluster runs, and waits until "
-        "the old one is retired. The rotation continues if this is interrupted; status shows what "
-        "it waits for. With --force, machines that are down catch up when they return, and "
-        "credentials that were issued by hand stop working.\n\n"
-        "import DIR hands a CA of gfsctl security init to the masters. After a restore, DIR may be "
-        "a master's credential. renew FILE renews a self-renewing credential now.",
-        "gfsctl ca ls\n"
-        "gfsctl ca revoke ann\n"
-        "gfsctl ca rotate",
-        (CTL_WITH(ROTATE_ANYWAY), CTL_WITH(LOCAL)), 1, 2, ctl_no_check, ca_command_run, USERS, 9);
+COMMAND(
+    "ca", "status|ls|revoke|rotate|import|renew [NAME]",
+    "manage the cluster's certificate authority",
+    "ls lists the credentials. revoke NAME revokes those of a user or machine, or the one with "
+    "that serial number. revoke host:NAME means only the machine, if a user has the same name.\n\n"
+    "rotate replaces the certificate authority (CA) while the cluster runs, and waits until "
+    "the old one is retired. The rotation continues if this is interrupted; status shows what "
+    "it waits for. With --force, machines that are down catch up when they return, and "
+    "credentials that were issued by hand stop working.\n\n"
+    "import DIR hands a CA of gfsctl security init to the masters. After a restore, DIR may be "
+    "a master's credential. renew FILE renews a self-renewing credential now.",
+    "gfsctl ca ls\n"
+    "gfsctl ca revoke ann\n"
+    "gfsctl ca rotate",
+    (CTL_WITH(ROTATE_ANYWAY), CTL_WITH(LOCAL)), 1, 2, ctl_no_check, ca_command_run, USERS, 9);

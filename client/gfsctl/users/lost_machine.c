@@ -107,7 +107,7 @@ static enum ctl_exit check_is_gone(const struct lost *lost)
     if (!has_servers && revoked_at_s(lost, AUTH_ROLE_MASTER) == INT64_MAX) {
         return ctl_fail(ctl,
                         "%s has no chunkservers, so its address is unknown; run gfsctl masters "
-                        "remove ADDR and gfsctl ca revoke %s, and then repeat this command",
+                        "remove ADDR and gfsctl ca revoke host:%s, and then repeat this command",
                         OUT_SAFE(lost->name), OUT_SAFE(lost->name));
     }
     if (!has_servers || CTL_HAS_ANY(ctl, CTL_WITH(KEEP_DISKS), CTL_WITH(DATA_LOST))) {
@@ -170,7 +170,7 @@ static enum gfs_err remove_daemons(const struct lost *lost, bool has_credentials
         ctl_fail(ctl, "removed the master %s", OUT_SAFE(master->addr));
     }
     if (err == GFS_OK && has_credentials) {
-        err = ca_call_revoke(ctl->fs, GFS_MSG_CA_REVOKE, lost->name);
+        err = ca_revoke_machine(ctl->fs, lost->name);
     }
     if (err == GFS_OK) {
         ctl_fail(ctl, "the credentials of %s are revoked", OUT_SAFE(lost->name));

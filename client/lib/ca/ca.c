@@ -1,9 +1,13 @@
 #include "ca.h"
 
+#include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client/lib/admin/admin.h"
 #include "client/lib/session/session.h"
+#include "common/base/base.h"
 #include "common/enrolment/enrolment.h"
 #include "common/process/process.h"
 
@@ -71,6 +75,47 @@ enum gfs_err ca_list(struct gfs *fs, enum gfs_msg type, Gfs__CaStatus **ret_stat
     }
     *ret_status = all;
     return GFS_OK;
+}
+
+static bool is_user(const Gfs__CaSubject *subject, const char *name)
+{
+    return subject != NULL && subject->role == AUTH_ROLE_USER && strcmp(subject->name, name) == 0;
+}
+
+/* Without a valid credential of a daemon, the name would mean a user who has only S3 keys. */
+static bool means_only_machine(const Gfs__CaStatus *issued, const Gfs__CaStatus *tokens,
+                               const char *name)
+{
+    bool has_daemon = false, has_user = false;
+    for (size_t i = 0; i < issued->n_credentials; i++) {
+        const Gfs__CaCredential *one = issued->credentials[i];
+        const char *at = strrchr(one->subject->name, '@');
+        has_daemon |= one->subject->role != AUTH_ROLE_USER && one->revoked_s == 0 &&
+                      strcmp(at != NULL ? at + 1 : one->subject->name, name) == 0;
+        has_user |= is_user(one->subject, name);
+    }
+    for (size_t i = 0; i < tokens->n_tokens; i++) {
+        has_user |= is_user(tokens->tokens[i]->subject, name);
+    }
+    return has_daemon && !has_user;
+}
+
+/* Masters up to 0.5.0 know only the plain name, so that is sent wherever it is unambiguous. */
+enum gfs_err ca_revoke_machine(struct gfs *fs, const char *name)
+{
+    Gfs__CaStatus *issued = NULL, *tokens = NULL;
+    char marked[sizeof MACHINE_PREFIX + AUTH_NAME_BYTES];
+    snprintf(marked, sizeof marked, MACHINE_PREFIX "%s", name);
+    enum gfs_err err = ca_list(fs, GFS_MSG_CA_CREDENTIALS, &issued);
+    err = err == GFS_OK ? ca_list(fs, GFS_MSG_CA_TOKENS, &tokens) : err;
+    if (err == GFS_OK) {
+        assert(issued != NULL && tokens != NULL);
+        err = ca_call_revoke(fs, GFS_MSG_CA_REVOKE,
+                             means_only_machine(issued, tokens, name) ? name : marked);
+    }
+    gfs__ca_status__free_unpacked(issued, NULL);
+    gfs__ca_status__free_unpacked(tokens, NULL);
+    return err;
 }
 
 bool ca_is_ours(const struct gfs *fs, ProtobufCBinaryData certificate)

@@ -15,6 +15,8 @@ enum gfs_err ca_call(struct gfs *fs, enum gfs_msg type, const ProtobufCMessage *
                      Gfs__CaStatus **ret_status) GFS_MUST_CHECK;
 /* CA_REVOKE or CA_TOKEN_REVOKE. */
 enum gfs_err ca_call_revoke(struct gfs *fs, enum gfs_msg type, const char *name) GFS_MUST_CHECK;
+/* Revokes a machine's credentials, but nothing of a user who has the same name. */
+enum gfs_err ca_revoke_machine(struct gfs *fs, const char *name) GFS_MUST_CHECK;
 /* All pages of CA_CREDENTIALS, CA_TOKENS or CA_NAMES as one, with the first one's names_version. */
 enum gfs_err ca_list(struct gfs *fs, enum gfs_msg type, Gfs__CaStatus **ret_status) GFS_MUST_CHECK;
 /* Whether the client's credential, which it must have, trusts this authority. */

@@ -109,7 +109,8 @@ enum gfs_err ca_add_key_user(const struct ca_step *step, const char *name,
                              const char *serial) GFS_MUST_CHECK;
 /* Whether the master of that name is accepted, once `revoked` (as for ca_revoke) is revoked. */
 bool ca_accepts_master(const struct ca *ca, const char *master, const char *revoked);
-/* By name, machine or serial number, with a user's tokens. leader: the master that decides. */
+/* By name, machine or serial number, with a user's tokens. host:NAME means only the machine.
+ * leader: the master that decides. */
 enum gfs_err ca_revoke(const struct ca_step *step, const char *name,
                        const char *leader) GFS_MUST_CHECK;
 

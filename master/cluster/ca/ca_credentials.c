@@ -246,7 +246,7 @@ static enum gfs_err check_new(const struct ca_step *step, const Gfs__CaToken *to
         if (!is_own && other->revoked_s == 0 && is_same_daemon(other->subject, subject)) {
             return ca_refuse(step, GFS_ERR_EXISTS,
                              "another machine is %s %s; use another --name, or if that machine is "
-                             "gone, run gfsctl ca revoke %s",
+                             "gone, run gfsctl ca revoke " MACHINE_PREFIX "%s",
                              role_of(subject), subject->name, machine_of(subject));
         }
     }
@@ -473,8 +473,10 @@ enum gfs_err ca_renew(const struct ca_step *step, const uint8_t *key_hash, uint6
 
 static bool is_meant(const Gfs__CaCredential *credential, const char *name)
 {
+    const char *machine = machine_of_argument(name);
     return credential->revoked_s == 0 &&
-           (strcmp(credential->serial, name) == 0 || strcmp(credential->subject->name, name) == 0 ||
+           ((machine != NULL && belongs_to(credential->subject, machine)) ||
+            strcmp(credential->serial, name) == 0 || strcmp(credential->subject->name, name) == 0 ||
             strcmp(machine_of(credential->subject), name) == 0);
 }
 
