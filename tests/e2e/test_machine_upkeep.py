@@ -113,6 +113,26 @@ def test_a_disk_with_the_last_replica_is_replaced_only_by_force(node, add, new_d
     wait_until(lambda: len(server_ids(node)) == 4 and server_ids(node) != before, "it registers")
 
 
+def test_the_disk_of_another_machine_is_left_alone(node, add):  # noqa: F811
+    other = add()
+    token = node.run("gfsctl token create --role chunkserver").strip()
+    other.begin(f"gfsctl join --state state --name other {token} d").banner()
+    wait_until(lambda: len(server_ids(node)) == 4, "it registers")
+    before, disk = server_ids(node), node.folder / "a"
+    other.stop()
+    node.stop()
+    shutil.rmtree(disk)
+    (other.folder / "d").rename(disk)
+    files = sorted(disk.rglob("*"))
+    assert "replicas of the machine other" in refused(node, REPLACE + "./a")
+    node.begin("gfsctl join --state state").banner()
+    assert "replicas of the machine other" in node.errors() and server_ids(node) == before
+    make_due(node, "backup")
+    node.stop()
+    node.run("gfsctl leave --force --delete --state state")
+    assert (disk / "machine.name").read_text() == "other\n" and sorted(disk.rglob("*")) == files
+
+
 def test_an_unmounted_disk_is_not_replaced_by_the_root_disk(node):
     node.stop()
     with tempfile.TemporaryDirectory(dir="/var/tmp") as point:

@@ -155,7 +155,8 @@ enum ctl_exit daemons_start_server(struct daemons *daemons, int number)
     const char *dir = plan_get(plan, SETTING_DISK + number - 1);
     char unit[2 * CHILD_NAME_BYTES];
     snprintf(unit, sizeof unit, SERVER_UNIT, number);
-    if (dir == NULL) {
+    if (dir == NULL || plan->is_foreign[number - 1]) {
+        daemons->failed_count += dir != NULL;
         return leave_out(plan, unit);
     }
     if (!local_files_exist(dir, "chunkserver")) {
@@ -246,7 +247,9 @@ enum ctl_exit daemons_start_backups(struct daemons *daemons)
     const struct plan *plan = daemons->plan;
     const char *disk = plan->layout.home;
     for (int i = SETTING_COUNT - 1; i >= SETTING_DISK; i--) {
-        disk = plan_get(plan, i) != NULL ? plan_get(plan, i) : disk;
+        if (plan_get(plan, i) != NULL && !plan->is_foreign[i - SETTING_DISK]) {
+            disk = plan_get(plan, i);
+        }
     }
     const char *const words[] = {"--credential", plan->credentials[PLAN_ADMIN],
                                  "backup",       "--serve",

@@ -200,7 +200,7 @@ static enum ctl_exit clear_directories(const struct plan *plan)
     local_files_dated_name("left", name);
     const char *kept = ctl_has(ctl, CTL_OPTION_DELETE_DATA) ? NULL : name;
     for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
-        if (plan_get(plan, i) != NULL &&
+        if (plan_get(plan, i) != NULL && !plan->is_foreign[i - SETTING_DISK] &&
             put_away(ctl, plan_get(plan, i), kept, of_disk) != CTL_OK) {
             return CTL_FAILED;
         }

@@ -32,7 +32,7 @@ bool plan_inspect_disk(const struct plan *plan, int disk, struct daemon_dir *ret
 {
     const char *dir = plan_get(plan, SETTING_DISK + disk);
     char path[PATH_MAX], detail[AUTH_DETAIL_BYTES];
-    if (dir == NULL || !local_files_exist(dir, "chunkserver/STAMP")) {
+    if (dir == NULL || plan->is_foreign[disk] || !local_files_exist(dir, "chunkserver/STAMP")) {
         return false;
     }
     snprintf(path, sizeof path, "%s/chunkserver", dir);
@@ -394,6 +394,18 @@ static bool read_credential_name(const struct plan *plan, char ret_name[AUTH_NAM
     return false;
 }
 
+/* In a remembered place, such a disk must not keep the rest of the machine from starting. */
+static enum ctl_exit mark_foreign(struct plan *plan, int disk, const char *owner)
+{
+    bool is_refused = plan->is_new_disk[disk] || plan->is_replaced[disk];
+    plan->is_foreign[disk] = true;
+    ctl_fail(plan->ctl,
+             "%s%s holds replicas of the machine %s, which %s cannot take over; join it apart, "
+             "with another --state and --listen port, or empty it if they are not needed",
+             is_refused ? "" : "warning: ", plan_get(plan, SETTING_DISK + disk), owner, plan->name);
+    return is_refused ? CTL_FAILED : CTL_OK;
+}
+
 /* The master believes only the machine that was given a replica, so a disk brings that name along.
  * Host names are often equal on cloned machines, so the default is the first address. */
 static enum ctl_exit choose_name(struct plan *plan)
@@ -419,11 +431,8 @@ static enum ctl_exit choose_name(struct plan *plan)
         }
         if (plan->name[0] == '\0') {
             memcpy(plan->name, name, sizeof name);
-        } else if (plan->is_new_disk[i] && strcmp(name, plan->name) != 0) {
-            return ctl_fail(plan->ctl,
-                            "%s holds replicas of the machine %s, which %s cannot take over; empty "
-                            "it, or join it apart, with another --state and --listen port",
-                            disk, name, plan->name);
+        } else if (strcmp(name, plan->name) != 0 && mark_foreign(plan, i, name) != CTL_OK) {
+            return CTL_FAILED;
         }
     }
     if (plan->name[0] == '\0') {
@@ -502,7 +511,7 @@ static void name_disk(const struct plan *plan, int number)
 {
     const char *disk = plan_get(plan, SETTING_DISK + number);
     char path[PATH_MAX], line[AUTH_NAME_BYTES + 1];
-    if (disk == NULL || !local_files_exist(disk, "chunkserver") ||
+    if (disk == NULL || plan->is_foreign[number] || !local_files_exist(disk, "chunkserver") ||
         (plan->is_new_disk[number] && local_files_exist(disk, "chunkserver/STAMP"))) {
         return;
     }

@@ -31,6 +31,7 @@ struct plan {
     struct settings settings;
     bool is_new_disk[SETTINGS_DISKS_MAX];
     bool is_replaced[SETTINGS_DISKS_MAX]; /* named with --replace */
+    bool is_foreign[SETTINGS_DISKS_MAX];  /* it has another machine's data, and is left alone */
     char credential_dirs[PLAN_ROLES][CHILD_PATH_BYTES];
     char credentials[PLAN_ROLES][CHILD_PATH_BYTES + CHILD_NAME_BYTES];
     struct served_mount mount;
@@ -54,7 +55,7 @@ static inline bool plan_has_moved(const struct plan *plan)
 {
     return plan->old_listen[0] != '\0';
 }
-/* Reads the STAMP of that disk's chunkserver, from 0. False: there is none. */
+/* Reads the STAMP of that disk's chunkserver, from 0. False: there is none of this machine. */
 bool plan_inspect_disk(const struct plan *plan, int disk, struct daemon_dir *ret_dir);
 bool plan_has_disks(const struct plan *plan);
 /* Root mounts for all users; any other user mounts for that user alone. */
