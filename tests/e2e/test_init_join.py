@@ -133,6 +133,7 @@ def test_a_read_only_disk_is_left_out(add, small_disk):
     machine.run(f"mount -o remount,ro {disk}")
     assert start(machine, "join --state s")["servers"] == 2
     assert f"going on without {disk}" in machine.errors()
+    assert f"gfsctl join --replace {disk}" in machine.errors()
     assert machine.run("gfsctl cat /file") == "kept\n"
     wait_until(lambda: disk in machine.attempt("gfsctl status").stdout, "status names it", 60)
     machine.stop()
@@ -283,6 +284,13 @@ def test_mistakes_get_one_line(add):
     ]:
         assert words in refused(machine, arguments), arguments
     assert not list(machine.folder.glob("*/machine.conf"))
+
+
+def test_an_installed_machine_is_told_to_pass_install(add):
+    script = """mount -t tmpfs tmpfs /var/lib; mkdir -p /var/lib/gfs/machine
+        touch /var/lib/gfs/machine/machine.conf; gfsctl join --replace ./d"""
+    done = add().attempt(f"unshare --mount sh -ec '{script}'")
+    assert done.returncode == 2 and "pass --install" in done.stderr, done
 
 
 def test_a_gateway_starts_in_a_standby_that_has_no_buckets(add):

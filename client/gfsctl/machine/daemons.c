@@ -106,9 +106,10 @@ static enum ctl_exit drop_server(struct daemons *daemons, struct child *server)
                  outcome, dir, plan->installs ? "--install " : "", dir);
     } else {
         ctl_fail(plan->ctl,
-                 "%s %s. If its chunkserver was forgotten, --rejoin takes it back; else see gfsctl "
-                 "why %s",
-                 outcome, dir, server->addr);
+                 "%s %s. If the disk has failed, mount a new one there and run gfsctl join "
+                 "%s--replace %s. If its chunkserver was forgotten, --rejoin takes it back; else "
+                 "see gfsctl why %s",
+                 outcome, dir, plan->installs ? "--install " : "", dir, server->addr);
     }
     if (!goes_on) {
         return CTL_FAILED;

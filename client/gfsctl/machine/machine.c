@@ -296,9 +296,10 @@ static enum ctl_exit machine_join(struct ctl *ctl)
                               "machine, use gfsctl token create --replace");
     }
     if (first[0] == '/' || first[0] == '.' || local_files_exist(first, ".")) {
-        return plan_exists(ctl) ? set_up(ctl, ACTION_JOIN, NULL)
-                                : ctl_usage(ctl, "a machine that has not joined yet needs a TOKEN, "
-                                                 "from gfsctl init or gfsctl token create");
+        const char *advice =
+            plan_advise_install(ctl, "a machine that has not joined yet needs a TOKEN, from gfsctl "
+                                     "init or gfsctl token create");
+        return plan_exists(ctl) ? set_up(ctl, ACTION_JOIN, NULL) : ctl_usage(ctl, "%s", advice);
     }
     enum ctl_exit result = tokens_read(ctl, first, &token);
     if (result != CTL_OK) {

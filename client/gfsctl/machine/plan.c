@@ -72,6 +72,13 @@ static const char *choose_state(const struct ctl *ctl)
     return ctl->arg_count > 0 ? ctl->args[0] : NULL;
 }
 
+const char *plan_advise_install(const struct ctl *ctl, const char *otherwise)
+{
+    return !ctl_has(ctl, CTL_OPTION_INSTALL) && local_files_exist(SYSTEM_STATE, SETTINGS_FILE)
+               ? "this machine runs under systemd, so pass --install"
+               : otherwise;
+}
+
 bool plan_exists(const struct ctl *ctl)
 {
     const char *state = choose_state(ctl);
@@ -330,9 +337,9 @@ static enum ctl_exit choose_addresses(struct plan *plan, const char *masters)
 
 static enum ctl_exit check_ports(const struct plan *plan)
 {
-    const char *advice = local_files_exist(SYSTEM_STATE, SETTINGS_FILE)
-                             ? "this machine runs under systemd, so pass --install"
-                             : "stop the program that uses it, or choose other ports with --listen";
+    const char *advice =
+        plan_advise_install(plan->ctl,
+                            "stop the program that uses it, or choose other ports with --listen");
     for (int i = 0; i <= SETTINGS_DISKS_MAX; i++) {
         char addr[ADDR_TEXT_MAX_BYTES];
         plan_address(plan, i, addr);

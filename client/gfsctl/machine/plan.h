@@ -44,6 +44,8 @@ enum ctl_exit plan_open(struct plan *plan, struct ctl *ctl, const char *masters)
 enum ctl_exit plan_load(struct plan *plan, struct ctl *ctl);
 /* Whether the machine has a state directory, if only with credentials. Changes nothing. */
 bool plan_exists(const struct ctl *ctl);
+/* The advice to pass --install if an installed machine was not given it, else `otherwise`. */
+const char *plan_advise_install(const struct ctl *ctl, const char *otherwise);
 enum ctl_exit plan_save(struct plan *plan);
 void plan_release(struct plan *plan);
 
