@@ -90,6 +90,7 @@ def test_from_healthy_to_unreachable(make_cluster):
 
     cluster.ok(*checks(report["hints"])["no_backup"]["next"].split()[1:], cwd=cluster.folder)
     assert re.search(r"last backup  archive of / \d+ s ago", cluster.ok("status").text)
+    cluster.ok("backup", "--archive", "DIR", cwd=cluster.folder)  # the guide's command goes on
 
     cluster.ok("mkdir", "-p", "/team/one")
     cluster.ok("policy", "set", "/team", "quota_files=1")
