@@ -49,7 +49,7 @@ struct scan {
     /* Of the current step. */
     struct request request;
     struct lifecycle lifecycle;
-    int64_t now_ms; /* the master's: a gateway's wrong clock must remove nothing */
+    int64_t now_ms; /* the cluster's: one machine's wrong clock must remove nothing */
 };
 
 /* What is known of the current key from its newer versions. */

@@ -13,6 +13,7 @@ from authority import credentials
 from cluster import BIN, PLAIN_BIN
 from daemon import with_clock
 from gateways import Gateway, error_of
+from test_clocks import Clock
 from waiting import wait_until
 
 GATEWAY_OPTIONS = ("--lifecycle-interval-ms", "0")
@@ -257,3 +258,21 @@ def test_a_gateway_whose_clock_is_ahead_expires_nothing_early(site, s3, bucket):
     ahead.terminate()
     assert keys(s3, bucket) == ["new"]
     assert len(s3.list_multipart_uploads(Bucket=bucket)["Uploads"]) == 1
+
+
+def test_a_leader_whose_clock_is_ahead_expires_nothing_early(make_cluster, make_site):
+    cluster = make_cluster()
+    clock = Clock(cluster)
+    cluster.wait_servers_up(3)
+    site = make_site(cluster, *GATEWAY_OPTIONS).start()
+    s3 = site.gateway.client(site.key)
+    s3.create_bucket(Bucket="logs")
+    s3.put_object(Bucket="logs", Key="new", Body=b"data")
+    set_rules(s3, "logs", rule(Expiration={"Days": 7}))
+    gateway = site.add_gateway("--lifecycle-interval-ms", "20", "--lifecycle-day-ms", "3600000")
+    wait_until(lambda: gateway.metric(SCANS) >= 1, "the scans begin", 60)
+    clock.set("+10h")
+    wait_until(lambda: "clock" in site.cluster.ctl("status").text, "the master notices")
+    scans = gateway.metric(SCANS)
+    wait_until(lambda: gateway.metric(SCANS) >= scans + 2, "the scans go on", 60)
+    assert keys(s3, "logs") == ["new"]

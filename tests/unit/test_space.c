@@ -176,6 +176,25 @@ static void one_huge_disk_among_many_holds_one_replica_of_everything(void **stat
     assert_int_equal(forecast_make(&registry, 3).usable_bytes / MIB, 3 * 5000);
 }
 
+static void most_machines_outvote_a_clock_that_is_ahead(void **state)
+{
+    const int64_t right_ms = 1000000000, lead_ms = 3600000, wrong_ms = right_ms + lead_ms;
+    assert_int_equal(clocks_lead_ms(&registry, wrong_ms, true), 0);
+    for (unsigned i = 0; i < 5; i++) { /* the wrong machine has most disks */
+        add_disk(0, i < 3 ? 0 : i, 100);
+        registry.servers[i]->load.clock_offset_ms = i < 3 ? wrong_ms : right_ms;
+    }
+    assert_int_equal(clocks_lead_ms(&registry, wrong_ms, false), lead_ms);
+    assert_int_equal(clocks_lead_ms(&registry, right_ms + 2000, false), 0);
+    registry.servers[3]->load.clock_offset_ms = 1; /* one that is behind delays nothing */
+    assert_int_equal(clocks_lead_ms(&registry, right_ms, false), 0);
+    registry.servers[3]->up = false;
+    assert_int_equal(clocks_lead_ms(&registry, wrong_ms, false), lead_ms);
+    registry.servers[4]->up = false;
+    assert_int_equal(clocks_lead_ms(&registry, wrong_ms, true), wrong_ms);
+    assert_int_equal(clocks_lead_ms(&registry, wrong_ms, false), 0);
+}
+
 static void a_master_looks_empty_without_chunks_and_outnumbered(void **state)
 {
     assert_false(foreign_master_looks_empty(&foreign, &registry, 0));
@@ -214,6 +233,7 @@ int main(void)
         SPACE_TEST(the_forecast_is_within_a_tenth_of_what_placement_fits),
         SPACE_TEST(the_forecast_names_the_machine_that_ends_the_writing),
         SPACE_TEST(one_huge_disk_among_many_holds_one_replica_of_everything),
+        SPACE_TEST(most_machines_outvote_a_clock_that_is_ahead),
         SPACE_TEST(a_master_looks_empty_without_chunks_and_outnumbered),
         SPACE_TEST(foreign_servers_expire_once_the_cluster_has_its_own),
     };

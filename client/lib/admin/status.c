@@ -146,7 +146,8 @@ enum gfs_err status_master_time(struct gfs *fs, int64_t *ret_now_ms)
     if (err != GFS_OK && err != GFS_ERR_UNSUPPORTED) {
         return err;
     }
-    *ret_now_ms = reply != NULL ? MAX(reply->now_ms, reply->now_s * 1000) : clock_wall_ms();
+    *ret_now_ms = reply != NULL ? MAX(reply->now_ms, reply->now_s * 1000) - reply->clock_lead_ms
+                                : clock_wall_ms();
     gfs__status_reply__free_unpacked((Gfs__StatusReply *)reply, NULL);
     return GFS_OK;
 }

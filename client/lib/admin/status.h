@@ -17,7 +17,8 @@ struct status {
  * and input.failure. REQUIRES: it is zeroed. */
 enum gfs_err status_fetch(struct gfs *fs, struct status *status) GFS_MUST_CHECK;
 void status_release(struct status *status);
-/* The leader's wall clock, rounded down. This machine's, if the master is too old to tell. */
+/* A time that the clocks of the leader and of most machines have reached. This machine's, if the
+ * master is too old to tell. */
 enum gfs_err status_master_time(struct gfs *fs, int64_t *ret_now_ms) GFS_MUST_CHECK;
 /* Removes a gateway or mount that is down; id 0: all of them. */
 enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared) GFS_MUST_CHECK;

@@ -455,6 +455,7 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
         .credential_until_s = msg->credential_until_s,
         .credential_renews = msg->credential_renews,
         .clock_ahead_h = clock_ahead_h(msg->clock_s),
+        .clock_offset_ms = msg->clock_s != 0 ? msg->clock_s * 1000LL - (int64_t)loop_now_ms() : 0,
         .counts = true,
         .read_bytes = msg->read_bytes,
         .written_bytes = msg->written_bytes,

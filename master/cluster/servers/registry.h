@@ -50,6 +50,9 @@ struct registry_load {
     bool is_open;                       /* to peers without a credential */
     int64_t credential_until_s;         /* since the epoch; 0: it has none */
     bool credential_renews;
+    /* Its wall clock minus our monotonic one, which no step of our wall clock changes. 0: not told.
+     */
+    int64_t clock_offset_ms;
     int32_t clock_ahead_h;                    /* of ours, rounded; 0: within an hour, or not told */
     bool clock_was_told;                      /* in the log */
     char failing[REGISTRY_FAILING_MAX_BYTES]; /* why its disk is no good; empty: it is good */

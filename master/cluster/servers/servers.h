@@ -5,6 +5,7 @@
 #ifndef MASTER_CLUSTER_SERVERS_H
 #define MASTER_CLUSTER_SERVERS_H
 
+#include "clocks.h"
 #include "collect.h"
 #include "drain.h"
 #include "duty.h"

@@ -48,6 +48,9 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     reply->now_ms = service_wall_ms();
     reply->now_s = reply->now_ms / 1000;
     reply->is_starting = service_is_starting(service);
+    reply->clock_lead_ms =
+        clocks_lead_ms(service_registry(service), reply->now_ms - (int64_t)loop_now_ms(),
+                       reply->is_starting);
     reply->awaits_count = service_count_is_pending(service);
     reply->sessions_awaited = sessions_counters(service_sessions(service))->unknown;
     reply->is_insecure = credential_state(options->auth, options->insecure).is_open;
