@@ -1,5 +1,6 @@
 """df, servers, masters and statfs say what is true now."""
 
+import json
 import os
 import signal
 
@@ -76,3 +77,36 @@ def test_the_rest_of_a_large_disk_is_not_writable(make_cluster, small_disk):
     cluster.put_bytes(os.urandom(int(space["writable"] * 0.88)), "/f")
     wait_until(lambda: "cluster_space at" in cluster.ctl("status").text, "status warns")
     assert cluster.json("df")["servers_full"] == 0
+
+
+def add_disks(cluster, small_disk, *disks):
+    for host, size in disks:
+        cluster.add_server("--host", host, "--free-min", "24M", "--write-buffer", "1M",
+                           data=os.path.join(small_disk(size), "data"))
+    cluster.wait_servers_up(len(disks))
+
+
+def space_of(cluster):
+    return json.loads(cluster.ctl("--json", "status").text)["space"]
+
+
+@pytest.mark.root
+def test_writable_space_follows_the_goal_of_the_root(make_cluster, small_disk):
+    cluster = make_cluster(servers=0)
+    add_disks(cluster, small_disk, ("a", "224m"), ("b", "224m"), ("c", "64m"))
+    assert space_of(cluster)["writable"] <= 40 * MIB
+    cluster.ok("setgoal", "2", "/")
+    space = space_of(cluster)
+    assert space["replicas"] == 2 and 170 * MIB < space["writable"] <= 220 * MIB
+
+
+@pytest.mark.root
+def test_space_on_fewer_machines_is_not_promised(make_cluster, small_disk):
+    cluster = make_cluster(servers=0, master_options=("--goal", "2"))
+    add_disks(cluster, small_disk, ("large", "1g"), ("large", "1g"), ("small", "64m"))
+    space = space_of(cluster)
+    assert space["writable"] <= 40 * MIB and space["limited_by"] == "small"
+    with open(os.path.join(cluster.servers[2].data, "../filler"), "wb") as filler:
+        filler.write(bytes(45 * MIB))
+    wait_until(lambda: "with 2 replicas on only 1 machine;" in cluster.ctl("status").text,
+               "status says what the rest is good for")

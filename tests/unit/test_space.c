@@ -66,7 +66,7 @@ static void a_shared_file_system_counts_once(void **state)
     assert_int_equal(space.capacity_bytes, 60 + 5 * 100);
     assert_int_equal(space.writable_bytes, 80 + 4 * 70);
     assert_int_equal(space.writable_servers, 6);
-    assert_int_equal(forecast_make(&registry, 1).usable_bytes, space.writable_bytes);
+    assert_int_equal(forecast_make(&registry, 1, 2).usable_bytes, space.writable_bytes);
 }
 
 static void only_servers_that_take_chunks_have_writable_space(void **state)
@@ -108,13 +108,29 @@ static void add_disk(unsigned rack, unsigned machine, uint64_t free_mib)
     assert_int_equal(registry_register(&registry, &claim, 1, &server, &old), GFS_OK);
 }
 
-/* Places chunks of 1 MiB until one lacks a replica. Returns the bytes of all replicas. */
+static struct spread_score score_of(const uint16_t *slots, uint32_t count)
+{
+    struct spread spread = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        spread_add(&spread, registry.servers[slots[i]]);
+    }
+    return spread_score(&spread, 0, NULL, NULL);
+}
+
+/* Places chunks of 1 MiB until one lacks a replica, a machine or its second rack. Returns the bytes
+ * of all replicas. */
 static uint64_t fill_cluster(uint32_t replicas, uint32_t chunks_a_second, uint64_t *random_state)
 {
     const struct placement_want want = {.copies = replicas, .least = replicas};
     uint16_t slots[LAYOUT_SERVERS_MAX];
     uint64_t chunks = 0;
+    struct spread_score first = {0};
     while (placement_choose(&registry, &want, random_state, slots) == replicas) {
+        const struct spread_score score = score_of(slots, replicas);
+        first = chunks == 0 ? score : first;
+        if (score.machines < first.machines || score.racks < min_u64(first.racks, 2)) {
+            break;
+        }
         for (uint32_t i = 0; i < replicas; i++) {
             struct registry_load *load = &registry.servers[slots[i]]->load;
             placement_note(&registry, slots[i]);
@@ -144,7 +160,7 @@ static void the_forecast_is_within_a_tenth_of_what_placement_fits(void **state)
             }
         }
         uint32_t replicas = (uint32_t)min_u64(2 + seed % 3, registry.count);
-        uint64_t promised = forecast_make(&registry, replicas).usable_bytes;
+        uint64_t promised = forecast_make(&registry, replicas, 2).usable_bytes;
         uint64_t written = fill_cluster(replicas, seed % 2 == 0 ? 2 : 20, &random_state);
         if (promised < written - written / 10 || promised > written + written / 10) {
             fail_msg("seed %u: %u MiB promised, %u written", (unsigned)seed,
@@ -160,11 +176,28 @@ static void the_forecast_names_the_machine_that_ends_the_writing(void **state)
     add_disk(0, 1, 1000);
     add_disk(0, 2, 100);
     add_disk(0, 3, 1000);
-    const struct forecast forecast = forecast_make(&registry, 3);
+    const struct forecast forecast = forecast_make(&registry, 3, 2);
     assert_int_equal(forecast.usable_bytes, 300 * MIB);
     assert_int_equal(forecast.unusable_bytes, 1800 * MIB);
     assert_string_equal(forecast.limited_by, "m2");
-    assert_string_equal(forecast_make(&registry, 1).limited_by, "");
+    assert_string_equal(forecast_make(&registry, 1, 2).limited_by, "");
+}
+
+static void a_small_machine_or_rack_limits_a_cluster_of_any_size(void **state)
+{
+    for (unsigned disks = 3; disks < 200; disks *= 40) {
+        for (unsigned has_racks = 0; has_racks < 2; has_racks++) {
+            for (unsigned i = 0; i < disks; i++) {
+                add_disk(0, has_racks ? 10 + i : i % 2, 1000);
+            }
+            add_disk(has_racks, 2, 100);
+            const struct forecast forecast = forecast_make(&registry, 3, 2);
+            assert_in_range(forecast.usable_bytes / MIB, 280, 300);
+            assert_string_equal(forecast.limited_by, has_racks ? "rack:r1" : "m2");
+            teardown(state);
+            setup(state);
+        }
+    }
 }
 
 static void one_huge_disk_among_many_holds_one_replica_of_everything(void **state)
@@ -173,7 +206,7 @@ static void one_huge_disk_among_many_holds_one_replica_of_everything(void **stat
     for (unsigned machine = 1; machine <= 100; machine++) {
         add_disk(0, machine, 100);
     }
-    assert_int_equal(forecast_make(&registry, 3).usable_bytes / MIB, 3 * 5000);
+    assert_int_equal(forecast_make(&registry, 3, 2).usable_bytes / MIB, 3 * 5000);
 }
 
 static void most_machines_outvote_a_clock_that_is_ahead(void **state)
@@ -232,6 +265,7 @@ int main(void)
         SPACE_TEST(only_servers_that_take_chunks_have_writable_space),
         SPACE_TEST(the_forecast_is_within_a_tenth_of_what_placement_fits),
         SPACE_TEST(the_forecast_names_the_machine_that_ends_the_writing),
+        SPACE_TEST(a_small_machine_or_rack_limits_a_cluster_of_any_size),
         SPACE_TEST(one_huge_disk_among_many_holds_one_replica_of_everything),
         SPACE_TEST(most_machines_outvote_a_clock_that_is_ahead),
         SPACE_TEST(a_master_looks_empty_without_chunks_and_outnumbered),

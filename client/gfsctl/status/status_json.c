@@ -105,6 +105,7 @@ static cJSON *space_json(const struct health_input *input)
     if (status != NULL) {
         out_add_u64(object, "unusable", status->unusable_bytes);
         out_add_text(object, "limited_by", status->limited_by);
+        out_add_u64(object, "too_few_machines", status->too_few_machines);
         out_add_snapshots(object, status->snapshots, status->snapshot_bytes);
     }
     return object;

@@ -75,10 +75,13 @@ static void print_data(const struct health_input *input)
         printf(" before replication");
     } else if (writable_bytes > 0) {
         printf(" with %s", OUT_COUNT(input->status->replicas, "replica"));
+        if (fs->status != NULL && fs->status->too_few_machines > 0) {
+            printf(" on only %s", OUT_COUNT(fs->status->too_few_machines, "machine"));
+        }
     }
     printf("; %s of %s used on disks\n", OUT_SIZE(fs->used_bytes), OUT_SIZE(fs->capacity_bytes));
     if (fs->status != NULL && fs->status->limited_by[0] != '\0') {
-        printf(LABEL "limited by %s; %s on larger disks cannot be used\n", "",
+        printf(LABEL "limited by %s; %s on larger disks cannot be used safely\n", "",
                OUT_SAFE(fs->status->limited_by), OUT_SIZE(fs->status->unusable_bytes));
     }
     printf(LABEL "%s, %s; %" PRIu64 " degraded, %" PRIu64 " unavailable\n", "data",

@@ -20,9 +20,9 @@ Gfs__BlockedCopies *service_blocked_copies(struct op *op, const struct shortage_
 /* Warning lines about insecure daemons, expiring credentials and wrong clocks, in op memory. */
 char *service_warnings(struct op *op);
 #define SERVICE_BLOCKER_BYTES (SHORTAGE_TEXT_BYTES + 32U)
-/* For files with the default goal, at the replicas that they get now. */
+/* For files with the goal of the root directory, at the replicas that they get now. */
 const struct forecast *service_forecast(const struct service *service);
-/* Its writable bytes are the forecast's. ret_blocker: why no file with the default goal can be
+/* Its writable bytes are the forecast's. ret_blocker: why no file with that goal can be
  * written; "": it can. */
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES]);
 /* Adds the space and the status to the reply. */

@@ -202,29 +202,54 @@ char *service_warnings(struct op *op)
     return op_copy_text(op, warnings.text);
 }
 
+/* That of a new file in the root directory, without its label and code. */
+static struct safety_policy root_policy(const struct service *service)
+{
+    const struct namespace *ns = service_ns(service);
+    struct inode *root = NULL;
+    if (ns_inode(ns, NS_ROOT_INODE, &root) != GFS_OK) {
+        return (struct safety_policy){.goal = (uint32_t)service_options(service)->goal,
+                                      .code = CODE_NUMBER_NONE};
+    }
+    return (struct safety_policy){.goal = ns_goal_of(ns, root),
+                                  .racks = ns_placement(ns, root).racks,
+                                  .code = CODE_NUMBER_NONE};
+}
+
 const struct forecast *service_forecast(const struct service *service)
 {
     struct service_claims *cache = module_placement(service);
     const struct space space = topology_space(service_topology(service), service_registry(service));
+    const struct safety_policy policy = root_policy(service);
+    uint32_t replicas = MAX(MIN(policy.goal, space.writable_servers), 1);
     uint64_t before_bytes = cache->forecast_space.writable_bytes;
     uint64_t change_bytes =
         MAX(space.writable_bytes, before_bytes) - MIN(space.writable_bytes, before_bytes);
     if (loop_now_ms() >= cache->forecast_until_ms ||
-        change_bytes > cache->forecast.usable_bytes / 100 ||
+        change_bytes > cache->forecast.usable_bytes / 100 || replicas != cache->forecast.replicas ||
         space.writable_servers != cache->forecast_space.writable_servers) {
-        uint64_t replicas = MIN(service_options(service)->goal, space.writable_servers);
-        cache->forecast = forecast_make(service_registry(service), (uint32_t)MAX(replicas, 1));
+        uint32_t racks = service_plan(service, &policy).safety.racks + 1U;
+        cache->forecast = forecast_make(service_registry(service), replicas, racks);
         cache->forecast_space = space;
         cache->forecast_until_ms = loop_now_ms() + TOPOLOGY_LIFE_MS;
     }
     return &cache->forecast;
 }
 
+/* 0: a new chunk gets as many machines as its replicas should have. */
+static uint32_t too_few_machines(const struct service *service)
+{
+    const struct safety_policy policy = root_policy(service);
+    const struct forecast *forecast = service_forecast(service);
+    uint32_t wanted = service_plan(service, &policy).safety.machines + 1U;
+    return forecast->machines < MIN(wanted, forecast->replicas) ? forecast->machines : 0;
+}
+
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES])
 {
-    const struct master_options *options = service_options(service);
-    const struct placement_want want = {.least =
-                                            (uint32_t)MIN(options->min_replicas, options->goal)};
+    uint32_t goal = root_policy(service).goal;
+    const struct placement_want want = {
+        .least = (uint32_t)MIN(service_options(service)->min_replicas, goal)};
     struct space space = topology_space(service_topology(service), service_registry(service));
     space.writable_bytes = service_forecast(service)->usable_bytes;
     ret_blocker[0] = '\0';
@@ -252,6 +277,7 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
     status->writable_bytes = space.writable_bytes;
     status->unusable_bytes = service_forecast(op->service)->unusable_bytes;
     status->limited_by = op_copy_text(op, service_forecast(op->service)->limited_by);
+    status->too_few_machines = too_few_machines(op->service);
     status->servers_full = space.full_servers;
     status->servers_failing = space.failing_servers;
     status->write_blocker = op_copy_text(op, blocker);

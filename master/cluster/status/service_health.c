@@ -54,7 +54,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     reply->awaits_count = service_count_is_pending(service);
     reply->sessions_awaited = sessions_counters(service_sessions(service))->unknown;
     reply->is_insecure = credential_state(options->auth, options->insecure).is_open;
-    reply->replicas = (uint32_t)MIN(options->goal, space.writable_servers);
+    reply->replicas = MIN(service_forecast(service)->replicas, space.writable_servers);
     reply->backup_max_age_s = options->backup_max_age_s;
     reply->upgrade_unfinished = !ns_upgrade_is_finished(request->ns);
     fill_limits(op, reply);
