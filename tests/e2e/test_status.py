@@ -40,6 +40,8 @@ def test_df_counts_only_space_that_takes_data(make_cluster, folder):
     second = cluster.add_server()
     cluster.wait_servers_up(2)
     assert "min_replicas requires 2" in cluster.json("df")["write_blocker"]
+    assert cluster.json("df")["free"] == 0 and " 0 B free" in cluster.ok("df").text
+    assert metrics(cluster.master)["gfs_master_writable_bytes"][""] == 0
     cluster.add_server()
     cluster.wait_servers_up(3)
     df, disk = cluster.json("df"), os.statvfs(folder)

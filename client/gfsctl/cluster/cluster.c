@@ -51,6 +51,10 @@ static enum gfs_err df_load(const struct ctl *ctl, struct df *ret_df)
         return err;
     }
     err = gfs_statfs_status(ctl->fs, &ret_df->fs, &ret_df->status, sizeof(ret_df->status));
+    /* The master still reports that space, because directories with a goal of 1 can use it. */
+    if (ret_df->status.write_blocker[0] != '\0') {
+        ret_df->status.writable_bytes = 0;
+    }
     /* The first release, which reports no hosts, closes the connection when asked for masters. */
     bool is_early = ret_df->status.is_estimate && ret_df->hosts.up + ret_df->hosts.down == 0;
     if (err != GFS_OK || is_early) {
