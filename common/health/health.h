@@ -9,6 +9,7 @@
 #define COMMON_HEALTH_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "group.pb-c.h"
@@ -77,6 +78,28 @@ bool health_is_expiring(int64_t until_s, bool renews, int64_t now_s);
 const char *health_server_state(const Gfs__ServerInfo *server);
 /* The bytes of files that still fit. Without input->status: of replicas. REQUIRES: statfs. */
 uint64_t health_writable_bytes(const struct health_input *input);
+
+/* ---- majority.c: whether the masters keep their majority when machines stop ---- */
+/* A master goes down with the chunkservers at its IP address, if all of them do. So its outage is
+ * the highest of theirs. */
+enum health_outage {
+    HEALTH_OUTAGE_UNKNOWN,   /* it is being drained, or there is no chunkserver */
+    HEALTH_OUTAGE_ANNOUNCED, /* in maintenance */
+    HEALTH_OUTAGE_NEW,       /* about to be stopped */
+    HEALTH_OUTAGE_NONE,
+};
+
+struct health_majority {
+    size_t masters, stopped, left;
+};
+
+/* Takes `left` and `masters`. */
+#define HEALTH_MAJORITY_TEXT "only %zu of %zu masters would be up and not in maintenance"
+#define HEALTH_MAJORITY_REFUSAL \
+    HEALTH_MAJORITY_TEXT ", so the cluster would stop; see gfsctl masters, or pass --force"
+
+void health_majority_add(struct health_majority *majority, enum health_outage outage, bool is_up);
+bool health_majority_is_lost(const struct health_majority *majority);
 
 enum health_role {
     HEALTH_MASTERS,

@@ -79,6 +79,22 @@ def test_maintenance_keeps_the_majority_of_the_masters(add):
     first.run(f"gfsctl maintenance --for 5m --force host:{second.ip}")
 
 
+def test_one_of_two_machines_gets_its_maintenance(add):
+    first, second, third = add(), add(), add()
+    token = start(first, "init d")["token"]
+    for machine in (second, third):
+        start(machine, f"join {token} d")
+    hosts = f"host:{second.ip} host:{third.ip}"
+    for _ in range(10):
+        granted = first.run(f"for h in {hosts}; do gfsctl maintenance --for 5m $h & done; wait")
+        assert granted.count("in maintenance") == 1, granted
+        first.run(f"for host in {hosts}; do gfsctl maintenance --end $host || true; done")
+    first.run(f"gfsctl maintenance --for 5m host:{third.ip}")
+    for name in f"host:{second.ip}", f"{second.ip}:7400":
+        assert "only 1 of 3 masters" in refused(first, f"ok-to-stop {name}")
+    first.run(f"gfsctl ok-to-stop host:{third.ip}")
+
+
 def test_a_machine_starts_although_its_administrator_is_revoked(add):
     machine = add()
     admin = start(machine, "init --s3 127.0.0.1 d")["credential"]

@@ -19,10 +19,4 @@ void admin_warn_of_journal(struct ctl *ctl);
 /* For repair and whatif. JSON null if nothing is blocked. */
 cJSON *repair_blocked_json(const struct gfs_blocked *blocked);
 
-/* A single master has no majority to lose: clients wait for its restart. */
-static inline bool cluster_loses_majority(size_t masters, size_t stopped, size_t left)
-{
-    return masters > 1 && stopped > 0 && left * 2 <= masters;
-}
-
 #endif

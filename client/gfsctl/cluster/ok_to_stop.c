@@ -7,13 +7,15 @@
 #include "client/lib/admin/admin.h"
 #include "cluster.h"
 #include "common/base/base.h"
+#include "outage.h"
 
 #define POLL_US 100000U
 
 struct verdict {
     struct gfs_whatif whatif;
     uint64_t at_risk;
-    size_t masters, masters_stopped, masters_left;
+    size_t masters;
+    struct health_majority majority;
     bool has_maintenance;
 };
 
@@ -66,6 +68,28 @@ static enum ctl_exit await_heartbeats(const struct ctl *ctl, struct verdict *ver
     }
 }
 
+static enum gfs_err count_masters(const struct ctl *ctl, const struct gfs_master *masters,
+                                  struct verdict *verdict)
+{
+    struct gfs_server_info *servers = NULL;
+    size_t count = 0;
+    enum gfs_err err = gfs_servers(ctl->fs, &servers, &count);
+    for (size_t i = 0; err == GFS_OK && i < verdict->masters; i++) {
+        enum health_outage outage = HEALTH_OUTAGE_UNKNOWN;
+        for (size_t k = 0; k < count; k++) {
+            if (addr_is_same_host(masters[i].addr, servers[k].addr) &&
+                outage_of_duty(&servers[k]) > outage) {
+                outage = outage_of_duty(&servers[k]);
+            }
+        }
+        bool stops = is_stopped(ctl, &verdict->whatif, masters[i].addr);
+        health_majority_add(&verdict->majority, stops ? HEALTH_OUTAGE_NEW : outage,
+                            strcmp(masters[i].state, "up") == 0);
+    }
+    gfs_free(servers);
+    return err;
+}
+
 static enum gfs_err judge(const struct ctl *ctl, const struct gfs_master *masters,
                           struct verdict *verdict)
 {
@@ -83,18 +107,12 @@ static enum gfs_err judge(const struct ctl *ctl, const struct gfs_master *master
     enum gfs_err err =
         count > 0 ? whatif_ask_risk(ctl->fs, servers, count, &verdict->whatif, &verdict->at_risk)
                   : GFS_OK;
-    for (size_t i = 0; i < verdict->masters; i++) {
-        bool stops = is_stopped(ctl, &verdict->whatif, masters[i].addr);
-        verdict->masters_stopped += stops;
-        verdict->masters_left += !stops && strcmp(masters[i].state, "up") == 0;
-    }
-    return err;
+    return err == GFS_OK ? count_masters(ctl, masters, verdict) : err;
 }
 
 static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
 {
-    bool loses_majority =
-        cluster_loses_majority(verdict->masters, verdict->masters_stopped, verdict->masters_left);
+    bool loses_majority = health_majority_is_lost(&verdict->majority);
     bool is_ok = verdict->at_risk == 0 && !loses_majority;
     if (ctl->json) {
         cJSON *object = out_object();
@@ -102,13 +120,13 @@ static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
         out_add_u64(object, "chunkservers", verdict->whatif.server_count);
         out_add_u64(object, "chunks_at_risk", verdict->at_risk);
         out_add_u64(object, "chunks_lost", verdict->whatif.lost);
-        out_add_u64(object, "masters", verdict->masters_stopped);
-        out_add_u64(object, "masters_left", verdict->masters_left);
+        out_add_u64(object, "masters", verdict->majority.stopped);
+        out_add_u64(object, "masters_left", verdict->majority.left);
         out_json(object);
     } else if (is_ok) {
         printf("ok to stop %s and %s%s\n", OUT_COUNT(verdict->whatif.server_count, "chunkserver"),
-               OUT_COUNT(verdict->masters_stopped, "master"),
-               verdict->masters_stopped > 0 && verdict->masters == 1
+               OUT_COUNT(verdict->majority.stopped, "master"),
+               verdict->majority.stopped > 0 && verdict->masters == 1
                    ? "; clients wait until the only master is back"
                    : "");
     }
@@ -120,9 +138,8 @@ static enum ctl_exit report(struct ctl *ctl, const struct verdict *verdict)
                        verdict->has_maintenance ? " (servers in maintenance count as down)" : "");
     }
     if (loses_majority) {
-        (void)ctl_fail(ctl,
-                       "not ok to stop: only %zu of %zu masters would be up; see gfsctl masters",
-                       verdict->masters_left, verdict->masters);
+        (void)ctl_fail(ctl, "not ok to stop: " HEALTH_MAJORITY_TEXT "; see gfsctl masters",
+                       verdict->majority.left, verdict->masters);
     }
     return is_ok ? CTL_OK : CTL_FAILED;
 }
@@ -150,7 +167,7 @@ COMMAND("ok-to-stop", "SERVER|host:NAME|rack:NAME...",
         "Exits with 1 if a chunk could then not be read or written, if a chunk that awaits repair "
         "would have no copy to spare, or if the masters would lose their majority. SERVER is a "
         "chunkserver, or a master's address. A machine or rack includes the masters at its "
-        "chunkservers' IP addresses. Nothing is changed.",
+        "chunkservers' IP addresses. A machine in maintenance counts as down. Nothing is changed.",
         "gfsctl ok-to-stop host:10.0.0.2\n"
         "gfsctl ok-to-stop 10.0.0.2:7401",
         (0), 1, CTL_DOWN_MAX, ctl_no_check, ok_to_stop_run, ADMINISTER, 1);

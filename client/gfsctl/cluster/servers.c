@@ -10,6 +10,7 @@
 #include "common/base/base.h"
 #include "gfs_upgrade.h"
 #include "hosts.h"
+#include "outage.h"
 
 #define SERVERS_POLL_US 200000
 
@@ -417,53 +418,45 @@ static enum ctl_exit servers_check_maintenance(struct ctl *ctl)
     return CTL_OK;
 }
 
-enum outage { OUTAGE_NONE, OUTAGE_ANNOUNCED, OUTAGE_NEW };
-
-/* A master goes down with the chunkservers at its IP address, if all of them do. */
-static enum outage outage_of(const struct ctl *ctl, const struct listing *all, const char *master)
+static enum health_outage outage_of(const struct ctl *ctl, const struct listing *all,
+                                    const char *master)
 {
-    enum outage outage = OUTAGE_NONE;
+    enum health_outage outage = HEALTH_OUTAGE_UNKNOWN;
     for (size_t i = 0; i < all->count; i++) {
         const struct gfs_server_info *server = &all->servers[i];
-        if (!addr_is_same_host(master, server->addr)) {
-            continue;
-        }
-        if (is_in_group(ctl, all, i)) {
-            outage = OUTAGE_NEW;
-        } else if (server->duty == GFS_SERVER_IN_SERVICE) {
-            return OUTAGE_NONE;
-        } else if (server->duty == GFS_SERVER_MAINTENANCE && outage == OUTAGE_NONE) {
-            outage = OUTAGE_ANNOUNCED;
+        if (addr_is_same_host(master, server->addr)) {
+            enum health_outage own =
+                is_in_group(ctl, all, i) ? HEALTH_OUTAGE_NEW : outage_of_duty(server);
+            outage = own > outage ? own : outage;
         }
     }
     return outage;
 }
 
+/* The leader checks this too, and that decides between simultaneous commands. But it does not know
+ * of a master that is up and unfit, and up to 0.5.0 it checks nothing. */
 static enum ctl_exit servers_check_majority(const struct ctl *ctl)
 {
     struct listing all;
     struct gfs_master *masters = NULL;
-    size_t count = 0, stopped = 0, left = 0;
+    struct health_majority majority = {0};
+    size_t count = 0;
     enum gfs_err err = listing_load(ctl, &all);
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
     err = gfs_masters(ctl->fs, &masters, &count);
     for (size_t i = 0; i < count; i++) {
-        enum outage outage = outage_of(ctl, &all, masters[i].addr);
-        stopped += outage == OUTAGE_NEW;
-        left += outage == OUTAGE_NONE && strcmp(masters[i].state, "up") == 0;
+        health_majority_add(&majority, outage_of(ctl, &all, masters[i].addr),
+                            strcmp(masters[i].state, "up") == 0);
     }
     gfs_free(masters);
     listing_release(&all);
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
-    if (cluster_loses_majority(count, stopped, left)) {
-        return ctl_fail(ctl,
-                        "only %zu of %zu masters would be up and not in maintenance, so the "
-                        "cluster would stop; see gfsctl masters, or pass --force",
-                        left, count);
+    if (health_majority_is_lost(&majority)) {
+        return ctl_fail(ctl, HEALTH_MAJORITY_REFUSAL, majority.left, majority.masters);
     }
     return CTL_OK;
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/health/health.h"
 #include "common/process/process.h"
 #include "drain.h"
 #include "master/chunks/repair/repair_module.h"
@@ -150,6 +151,55 @@ static void maintain(struct op *op)
     }
 }
 
+struct master_count {
+    const struct op *op;
+    struct health_majority majority;
+};
+
+static enum health_outage outage_of(const struct op *op, const struct registry_server *server)
+{
+    if (registry_is_selected(&service_duty_of(op)->servers, server)) {
+        return HEALTH_OUTAGE_NEW;
+    }
+    if (server->duty == REGISTRY_IN_SERVICE) {
+        return HEALTH_OUTAGE_NONE;
+    }
+    return server->duty == REGISTRY_MAINTENANCE ? HEALTH_OUTAGE_ANNOUNCED : HEALTH_OUTAGE_UNKNOWN;
+}
+
+static void count_master(void *arg, const char *addr, bool is_up)
+{
+    struct master_count *count = arg;
+    const struct registry *registry = service_registry(count->op->service);
+    enum health_outage outage = HEALTH_OUTAGE_UNKNOWN;
+    for (size_t i = 0; i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        if (!server->forgotten && addr_is_same_host(addr, server->addr) &&
+            outage_of(count->op, server) > outage) {
+            outage = outage_of(count->op, server);
+        }
+    }
+    health_majority_add(&count->majority, outage, is_up);
+}
+
+/* In the same turn of the loop as the change, so that two requests cannot both pass. */
+static void maintain_if_majority_stays(struct op *op)
+{
+    const struct service_group *group = &service_parts(op->service)->group;
+    struct master_count count = {.op = op};
+    if (group->visit_members != NULL && service_duty_of(op)->servers.kind != REGISTRY_SERVER) {
+        group->visit_members(group->arg, count_master, &count);
+    }
+    if (health_majority_is_lost(&count.majority)) {
+        char detail[sizeof(op->detail)];
+        snprintf(detail, sizeof(detail), HEALTH_MAJORITY_REFUSAL, count.majority.left,
+                 count.majority.masters);
+        op_fail(op, GFS_ERR_UNSAFE, 0, detail);
+    } else {
+        maintain(op);
+    }
+}
+
 static bool any_in_service(const struct op *op)
 {
     const struct registry_server *server;
@@ -180,7 +230,7 @@ static void start_maintenance(struct op *op, struct request *request)
     if (msg->force || !any_in_service(op)) {
         maintain(op);
     } else {
-        service_last_begin(op, keeps_during_maintenance, maintain);
+        service_last_begin(op, keeps_during_maintenance, maintain_if_majority_stays);
     }
 }
 

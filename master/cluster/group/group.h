@@ -128,6 +128,9 @@ bool group_allows_many_links(void *group);
 bool group_allows_replay(void *group);
 /* Calls `visit` with the certificate's name of each other member that is up. Any thread. */
 void group_visit_peers(void *group, void (*visit)(void *arg, const char *name), void *arg);
+/* Calls `visit` with the address of each member, as of the last tick. Any thread. */
+void group_visit_members(void *group, void (*visit)(void *arg, const char *addr, bool is_up),
+                         void *arg);
 /* Call before opening the database: installs a copy fetched from the leader, if there is one.
  * ret_detail as in group_new. */
 enum gfs_err group_take_state(const char *data_dir, char *ret_detail) GFS_MUST_CHECK;

@@ -127,6 +127,35 @@ void group_visit_peers(void *arg, void (*visit)(void *arg, const char *name), vo
     pthread_mutex_unlock(&group->lock);
 }
 
+static void note_presence(struct group *group, uint64_t now_ms)
+{
+    const struct members *members = &group->form.members;
+    struct group_presence presence[MEMBERS_MAX] = {0};
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct group_peer *peer = group->peers[i];
+        uint64_t said_ms = group->form.said[i].at_ms;
+        COPY_TEXT(presence[i].addr,
+                  peer != NULL && peer->addr[0] != '\0' ? peer->addr : members->addr[i]);
+        presence[i].is_up = i == members->self || (said_ms != 0 && now_ms < said_ms + SILENCE_MS);
+    }
+    pthread_mutex_lock(&group->lock);
+    memcpy(group->presence, presence, sizeof(presence));
+    pthread_mutex_unlock(&group->lock);
+}
+
+void group_visit_members(void *arg, void (*visit)(void *arg, const char *addr, bool is_up),
+                         void *visit_arg)
+{
+    struct group *group = arg;
+    struct group_presence presence[MEMBERS_MAX];
+    pthread_mutex_lock(&group->lock);
+    memcpy(presence, group->presence, sizeof(presence));
+    pthread_mutex_unlock(&group->lock);
+    for (uint32_t i = 0; i < MEMBERS_MAX && presence[i].addr[0] != '\0'; i++) {
+        visit(visit_arg, presence[i].addr, presence[i].is_up);
+    }
+}
+
 void group_hello_answer(struct group *group, struct rpc_request *take_request)
 {
     const Gfs__MasterHello *hello = (const Gfs__MasterHello *)take_request->msg;
@@ -283,6 +312,7 @@ bool group_see_left_out(struct group *group, uint64_t now_ms)
 
 void group_hello_tick(struct group *group, uint64_t now_ms)
 {
+    note_presence(group, now_ms);
     struct raft_node_stat stat;
     uint8_t cluster_id[GFS_UUID_BYTES];
     raft_node_stat(group->node, &stat);

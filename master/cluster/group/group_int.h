@@ -152,6 +152,10 @@ struct group {
         char name[AUTH_NAME_BYTES];
         uint64_t at_ms;
     } greetings[MEMBERS_MAX]; /* the last hello of each member, if it has a certificate */
+    struct group_presence {
+        char addr[ADDR_TEXT_MAX_BYTES]; /* numeric if that is known; "": no member */
+        bool is_up;
+    } presence[MEMBERS_MAX];
 };
 
 /* ---- group_peers.c ---- */

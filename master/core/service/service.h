@@ -65,6 +65,9 @@ struct service_group {
     bool (*replays)(void *arg);
     /* See group_visit_peers. */
     void (*visit_peers)(void *arg, void (*visit)(void *arg, const char *name), void *visit_arg);
+    /* See group_visit_members. */
+    void (*visit_members)(void *arg, void (*visit)(void *arg, const char *addr, bool is_up),
+                          void *visit_arg);
 };
 
 /* The service's dependencies; the caller owns them all, and they outlive it. */
