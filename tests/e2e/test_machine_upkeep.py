@@ -317,6 +317,16 @@ def test_the_archive_is_scheduled_with_its_history(node):
     assert not is_reported()
 
 
+def test_a_path_that_is_too_long_for_cp_does_not_end_the_history(node):
+    deep = "/".join(["d" * 250] * 10)
+    node.run(f"""gfsctl mkdir -p /top/{deep} /end/{deep}; echo kept | gfsctl put - /file
+        gfsctl mv /end /top/{deep}/; gfsctl backup --archive site""")
+    [copy] = (node.folder / "site").glob("0*")
+    node.run(f"gfsctl mirror --archive {copy} gfs:/restored")
+    assert (copy / "file").read_text() == node.run("gfsctl cat /restored/file") == "kept\n"
+    node.run("rm -r site")
+
+
 def test_only_a_named_keep_and_a_complete_run_shorten_the_history(node):
     folder, config = node.folder / "site", node.folder / "state/archive.conf"
     node.run("umask 077; echo secretsecretsecret >pass; echo kept | gfsctl put - /file")

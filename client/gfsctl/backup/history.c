@@ -29,8 +29,29 @@ static bool remove_tree(const char *path)
     return run((const char *const[]){"rm", "-rf", "--one-file-system", "--", path, NULL});
 }
 
+/* The archive is complete with ARCHIVE_DIR. Its visible files are a convenience, and users choose
+ * their paths, which may be too long for cp. */
+static bool link_copy(const struct ctl *ctl, const char *current, const char *partial)
+{
+    struct stat st;
+    if (stat(current, &st) != 0 || mkdir(partial, S_IRWXU) != 0) {
+        return false;
+    }
+    char *store = ctl_join(current, ARCHIVE_DIR);
+    bool is_done = run((const char *const[]){"cp", "-al", "--", store, partial, NULL});
+    free(store);
+    if (is_done && !run((const char *const[]){"find", "-H", current, "-mindepth", "1", "-maxdepth",
+                                              "1", "!", "-name", ARCHIVE_DIR, "-exec", "cp", "-alt",
+                                              partial, "--", "{}", "+", NULL})) {
+        ctl_fail(ctl, "warning: some files are in today's copy, but are not visible in it");
+    }
+    (void)chmod(partial, st.st_mode & ACCESSPERMS);
+    return is_done;
+}
+
 /* A second run on one day adds no copy, and so displaces none. */
-static bool add_copy(const char *dir, int dir_fd, const char *current, const char *partial)
+static bool add_copy(const struct ctl *ctl, const char *dir, int dir_fd, const char *current,
+                     const char *partial)
 {
     char date[16], name[SERIES_NAME_BYTES];
     struct series copies;
@@ -43,9 +64,8 @@ static bool add_copy(const char *dir, int dir_fd, const char *current, const cha
         copies.count > 0 && strstr(ctl_basename(copies.paths[copies.count - 1]), date) != NULL;
     series_next_name(&copies, date, name);
     series_release(&copies);
-    return has_it || (run((const char *const[]){"cp", "-al", "--", current, partial, NULL}) &&
-                      syncfs(dir_fd) == 0 && renameat(dir_fd, PARTIAL, dir_fd, name) == 0 &&
-                      syncfs(dir_fd) == 0);
+    return has_it || (link_copy(ctl, current, partial) && syncfs(dir_fd) == 0 &&
+                      renameat(dir_fd, PARTIAL, dir_fd, name) == 0 && syncfs(dir_fd) == 0);
 }
 
 static bool prune(const char *dir, const char *partial, uint64_t keep)
@@ -82,12 +102,12 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
                              (struct archive_operand){&mirror, current, true});
     }
     /* Only a complete run has shown that the archive is this cluster's. */
-    if (result == CTL_OK &&
-        ((keep > 0 && !add_copy(dir, dir_fd, current, partial)) || !prune(dir, partial, keep))) {
-        result = ctl_fail(ctl,
-                          "%s is complete, but its copies are not; on a file system without hard "
-                          "links, pass --keep 0",
-                          current);
+    if (result == CTL_OK && ((keep > 0 && !add_copy(ctl, dir, dir_fd, current, partial)) ||
+                             !prune(dir, partial, keep))) {
+        result = ctl_fail(ctl, "%s is complete, but its copies are not%s", current,
+                          history_count(dir) == 0
+                              ? "; on a file system without hard links, pass --keep 0"
+                              : "");
     }
     free(current);
     free(partial);
