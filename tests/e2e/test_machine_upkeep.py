@@ -230,6 +230,34 @@ def test_every_master_keeps_backups_and_recover_offers_the_newest(site):  # noqa
     site.check()
     assert "ann" in first.run("gfsctl s3 key ls")
 
+    before = max(folder.glob("0*")).read_bytes()
+    (first.folder / "state/backup.conf").write_text("keep = 1\n")
+    for _ in range(2):
+        make_due(first, "backup")
+    assert [held.read_bytes() for held in folder.glob("before-recovery-*")] == [before]
+    first.run("gfsctl rollback finish")
+    make_due(first, "backup")
+    assert len(list(folder.iterdir())) == 1
+
+
+def test_the_state_directory_stands_in_for_a_failing_disk(node):
+    on_disk, in_state = node.folder / "a/metadata-backups", node.folder / "state/metadata-backups"
+    on_disk.write_text("no directory")
+    for _ in range(2):
+        make_due(node, "backup")
+    on_disk.unlink()
+    make_due(node, "backup")
+    assert numbers(in_state) == [2] and numbers(on_disk) == [1]
+
+    node.stop()
+    node.begin("gfsctl recover --state state").banner()
+    assert "daily backup" not in node.errors()
+    node.stop()
+    node.begin("gfsctl recover --state state --rebuild --force")
+    wait_until(lambda: "rebuild go" in node.errors(), "it rebuilds", 60)
+    [offer] = re.findall(r"made \d+ s ago.* --backup (.*)", node.errors())
+    assert Path(offer).parent == on_disk
+
 
 def test_daily_backups_keep_to_their_limits(add, new_disk):  # noqa: F811
     node = add()

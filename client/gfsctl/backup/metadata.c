@@ -1,6 +1,9 @@
 #include "metadata.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -19,7 +22,8 @@
 #define HEAD_MADE_MS_AT 32U
 #define FORMAT_PLAIN    1U
 
-#define PATTERN "gfs-*.backup"
+#define PATTERN     "gfs-*.backup"
+#define HELD_PREFIX "before-recovery-"
 /* This much stays free, or a fifth of a small disk: gfsctl status warns below that. */
 #define RESERVE_BYTES (UINT64_C(10) << 30)
 
@@ -232,23 +236,98 @@ static void remove_partial_files(const char *dir)
     }
 }
 
-/* A data disk outlasts the loss of the master's. But it must be mounted, and an encrypted one gets
- * no clear metadata. */
-enum ctl_exit metadata_save_daily(const struct ctl *ctl, const char *state, const char *disk,
-                                  struct metadata_limits limits)
+static bool is_same_dir(const char *one, const char *other)
 {
+    struct stat first, second;
+    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev &&
+           first.st_ino == second.st_ino;
+}
+
+static bool make_dir(const char *dir)
+{
+    return mkdir(dir, 0700) == 0 ? whole_file_sync_name(dir) : errno == EEXIST;
+}
+
+/* A full disk counts as working, because old backups can make space there. */
+static bool takes_files(const char *dir)
+{
+    char *probe = ctl_join(dir, ".probe");
+    bool works = (make_dir(dir) && whole_file_replace(probe, 0600, "\n", 1)) || errno == ENOSPC;
+    (void)unlink(probe);
+    free(probe);
+    return works;
+}
+
+/* The last backup from before a recovery may have the only copy of what that has lost, such as the
+ * S3 keys. A second name keeps it until the recovery is finished. */
+static bool hold_for_recovery(const char *dir, uint64_t recovery)
+{
+    struct series old = {0};
+    char *held = ctl_format("%s/" HELD_PREFIX "%016" PRIx64 ".backup", dir, recovery);
+    bool is_held = !series_load(dir, PATTERN, &old) || old.count == 0 ||
+                   link(old.paths[old.count - 1], held) == 0 || errno == EEXIST;
+    series_release(&old);
+    free(held);
+    return is_held;
+}
+
+static void release_held(const char *dir)
+{
+    DIR *entries = opendir(dir);
+    if (entries == NULL) {
+        return;
+    }
+    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
+        if (fnmatch(HELD_PREFIX "*.backup", entry->d_name, 0) == 0) {
+            (void)unlinkat(dirfd(entries), entry->d_name, 0);
+        }
+    }
+    closedir(entries);
+}
+
+/* False: the directory must lose no backup. */
+static bool follow_recovery(const char *dir, uint64_t recovery)
+{
+    if (recovery == 0) {
+        release_held(dir);
+    }
+    return recovery == 0 || hold_for_recovery(dir, recovery);
+}
+
+static void remove_oldest(const char *dir)
+{
+    struct series series = {0};
+    if (series_load(dir, PATTERN, &series) && series.count > 0) {
+        (void)unlink(series.paths[0]);
+    }
+    series_release(&series);
+}
+
+/* A data disk outlasts the loss of the master's. But it must be mounted and work, and an encrypted
+ * one gets no clear metadata. */
+enum ctl_exit metadata_save_daily(const struct ctl *ctl, const char *state, const char *disk,
+                                  struct metadata_limits limits, uint64_t recovery)
+{
+    char *on_disk = ctl_join(disk, BACKUP_DAILY_DIR), *in_state = ctl_join(state, BACKUP_DAILY_DIR);
     bool encrypts = has(state, "master/" DAEMON_KEY_NAME);
-    bool uses_disk = has(disk, "chunkserver/STAMP") && access(disk, W_OK) == 0 &&
-                     (encrypts || !has(disk, "chunkserver/" DAEMON_KEY_NAME));
-    char *dir = ctl_join(uses_disk ? disk : state, BACKUP_DAILY_DIR);
+    bool uses_disk = has(disk, "chunkserver/STAMP") &&
+                     (encrypts || !has(disk, "chunkserver/" DAEMON_KEY_NAME)) &&
+                     takes_files(on_disk);
+    const char *dir = uses_disk ? on_disk : in_state;
     struct daily daily = {.dir = dir, .limits = limits, .needs_encryption = encrypts};
     remove_partial_files(dir);
-    bool has_dir = mkdir(dir, 0700) == 0 ? whole_file_sync_name(dir) : errno == EEXIST;
-    enum ctl_exit result = has_dir && series_load(dir, PATTERN, &daily.old)
-                               ? save(ctl, dir, &daily)
-                               : ctl_fail(ctl, "%s: %s", dir, strerror(errno));
+    enum ctl_exit result =
+        make_dir(dir) && follow_recovery(dir, recovery) && series_load(dir, PATTERN, &daily.old)
+            ? save(ctl, dir, &daily)
+            : ctl_fail(ctl, "%s: %s", dir, strerror(errno));
+    /* Each new one replaces one of those that were made while the disk was away. */
+    if (result == CTL_OK && uses_disk && !is_same_dir(on_disk, in_state) &&
+        follow_recovery(in_state, recovery)) {
+        remove_oldest(in_state);
+    }
     series_release(&daily.old);
-    free(dir);
+    free(on_disk);
+    free(in_state);
     return result;
 }
 

@@ -12,8 +12,8 @@ struct metadata_limits {
 /* to: a directory, or "-". */
 enum ctl_exit metadata_save(const struct ctl *ctl, const char *to);
 /* Adds one to the machine's daily backups, and deletes the oldest ones beyond the limits. The
- * newest stays until its successor is complete. */
+ * newest stays until its successor is complete. recovery: the id of an unfinished one, or 0. */
 enum ctl_exit metadata_save_daily(const struct ctl *ctl, const char *state, const char *disk,
-                                  struct metadata_limits limits);
+                                  struct metadata_limits limits, uint64_t recovery);
 
 #endif

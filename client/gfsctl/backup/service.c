@@ -158,7 +158,8 @@ static enum ctl_exit run_metadata(struct service *service)
     if (ctl_report(&service->ctl, status_recovery(service->ctl.fs, &recovery)) != CTL_OK) {
         return CTL_FAILED;
     }
-    return metadata_save_daily(&service->ctl, service->state, service->disk, service->limits);
+    return metadata_save_daily(&service->ctl, service->state, service->disk, service->limits,
+                               recovery);
 }
 
 static enum ctl_exit update_archive(struct service *service)

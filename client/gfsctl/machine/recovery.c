@@ -10,6 +10,7 @@
 #include "client/gfsctl/backup/backup.h"
 #include "client/gfsctl/users/users.h"
 #include "client/lib/ca/ca.h"
+#include "common/health/health.h"
 #include "common/loop/loop.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
@@ -88,26 +89,40 @@ static bool has_metadata(const struct plan *plan)
     return local_files_exist(plan->layout.home, "master/meta");
 }
 
-static void offer_backup(const struct plan *plan, const char *dir)
+struct offer {
+    char *path; /* NULL: none */
+    time_t made_s;
+};
+
+/* Each directory has numbers of its own, so the time decides between them. */
+static void consider_backup(struct offer *offer, const char *dir)
 {
-    char *path = backup_newest_daily(dir);
-    if (path != NULL) {
-        ctl_fail(plan->ctl,
-                 "note: a daily backup has the S3 keys, but lacks the later changes; to restore "
-                 "the newest instead, repeat this command with %s--backup %s",
-                 has_metadata(plan) ? "--force " : "", path);
+    char *path = dir != NULL ? backup_newest_daily(dir) : NULL;
+    struct stat st;
+    if (path == NULL || stat(path, &st) != 0 ||
+        (offer->path != NULL && st.st_mtime < offer->made_s)) {
+        free(path);
+        return;
     }
-    free(path);
+    free(offer->path);
+    *offer = (struct offer){path, st.st_mtime};
 }
 
-static void offer_backups(const struct plan *plan)
+static void offer_backup(const struct plan *plan)
 {
-    offer_backup(plan, plan->layout.home);
-    for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
-        if (plan_get(plan, i) != NULL && strcmp(plan_get(plan, i), plan->layout.home) != 0) {
-            offer_backup(plan, plan_get(plan, i));
-        }
+    struct offer offer = {0};
+    consider_backup(&offer, plan->layout.home);
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        consider_backup(&offer, plan->is_foreign[i] ? NULL : plan_get(plan, SETTING_DISK + i));
     }
+    if (offer.path != NULL) {
+        ctl_fail(plan->ctl,
+                 "note: a rebuild has no S3 keys. The daily backup made %s ago has them, but lacks "
+                 "the later changes; to restore it instead, repeat this command with %s--backup %s",
+                 HEALTH_SPAN(MAX(time(NULL) - offer.made_s, 0)),
+                 has_metadata(plan) ? "--force " : "", offer.path);
+    }
+    free(offer.path);
 }
 
 static enum ctl_exit check_may_begin(const struct plan *plan, const char *credential)
@@ -131,8 +146,8 @@ static enum ctl_exit check_may_begin(const struct plan *plan, const char *creden
                         "--rebuild to use it, or pass --force to set it aside",
                         plan->layout.home);
     }
-    if (!ctl_has(ctl, CTL_OPTION_BACKUP)) {
-        offer_backups(plan);
+    if (!ctl_has(ctl, CTL_OPTION_BACKUP) && (replaces || !has_metadata(plan))) {
+        offer_backup(plan);
     }
     if (!has_metadata(plan) && !ctl_has(ctl, CTL_OPTION_BACKUP) && !plan_has_disks(plan)) {
         return ctl_fail(ctl, "this machine has neither metadata nor disks; name its DIRs, or pass "
