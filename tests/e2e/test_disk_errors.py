@@ -102,6 +102,7 @@ def test_reads_that_fail(disk, make_cluster):
     wait_until(is_told, "its server says that it fails", 30)
     assert "disk_failing" in cluster.ok("events").text
     assert "failing: disk" in cluster.ok("why", bad.addr).text
+    assert "nearly full" not in cluster.ok("why", bad.addr).text
     for i in range(4):
         cluster.put_bytes(b"new", f"/n{i}")
         assert all(bad not in good for good in cluster.replicas(f"/n{i}"))

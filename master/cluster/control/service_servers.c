@@ -229,8 +229,10 @@ static void tell_disk(struct service *service, const struct registry_server *ser
         service_event(service, EVENT_DISK_FAILING, "addr=%s why=\"%s\"", server->addr,
                       server->load.failing);
     }
-    if (server->load.read_only != before->read_only) {
-        service_event(service, before->read_only ? EVENT_DISK_HAS_SPACE : EVENT_DISK_FULL,
+    /* A failing disk may be read-only too, which says nothing about its space. */
+    bool was_full = before->read_only && before->failing[0] == '\0';
+    if (server->load.failing[0] == '\0' && server->load.read_only != was_full) {
+        service_event(service, was_full ? EVENT_DISK_HAS_SPACE : EVENT_DISK_FULL,
                       "addr=%s used=%llu capacity=%llu", server->addr,
                       (unsigned long long)server->load.used_bytes,
                       (unsigned long long)server->load.capacity_bytes);

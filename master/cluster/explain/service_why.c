@@ -444,7 +444,7 @@ static void server_reasons(struct why *why, const struct registry_server *server
         why_blocked(why, "an empty server at its address was refused: is its disk not mounted? If "
                          "it is lost for good: gfsctl forget");
     }
-    if (server->load.read_only) {
+    if (server->load.read_only && !registry_is_failing(server)) {
         why_blocked(why, "its disk is nearly full: no new chunks");
     }
     if (server->slow) {
