@@ -155,6 +155,16 @@ def test_a_read_only_disk_is_left_out(add, small_disk):
     machine.stop()
 
 
+def test_a_named_disk_that_fstab_misses_is_left_out(add):
+    machine = add()
+    start(machine, "init --masters 1 a b c")
+    machine.stop()
+    machine.run("mv c dead; mkdir c; echo LABEL=c $PWD/c xfs nofail 0 0 >fstab")
+    script = "mount --bind fstab /etc/fstab; exec gfsctl --json init a b c/"
+    assert json.loads(machine.begin(f"unshare --mount sh -ec '{script}'").banner())["servers"] == 2
+    assert "is its disk mounted?" in machine.errors() and not os.listdir(machine.folder / "c")
+
+
 def test_a_mistyped_directory_on_the_root_disk_gets_one_warning(add, small_disk):
     machine, disk = add(), small_disk("2g")
     with tempfile.TemporaryDirectory(dir="/var/tmp") as top:

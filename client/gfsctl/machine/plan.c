@@ -187,15 +187,21 @@ static enum ctl_exit add_disk(struct plan *plan, const char *given)
     return CTL_OK;
 }
 
-/* Comes before add_disk, which would create a mistyped directory. */
-static enum ctl_exit mark_replaced(struct plan *plan, const char *given)
+/* A remembered disk may be dead or unmounted, so it is not opened unless it has its data or is
+ * replaced. With --replace, a mistyped directory is not created. */
+static enum ctl_exit take_disk(struct plan *plan, const char *given)
 {
+    bool replaces = ctl_has(plan->ctl, CTL_OPTION_NEW_DISKS);
     for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
         const char *disk = plan_get(plan, SETTING_DISK + i);
         if (disk != NULL && (strcmp(given, disk) == 0 || is_same_dir(given, disk))) {
-            plan->is_replaced[i] = true;
-            return CTL_OK;
+            plan->is_replaced[i] = replaces;
+            bool opens = replaces || plan->is_new_disk[i] || local_files_exist(disk, "chunkserver");
+            return opens ? add_disk(plan, given) : CTL_OK;
         }
+    }
+    if (!replaces) {
+        return add_disk(plan, given);
     }
     return ctl_fail(plan->ctl, "%s is not a disk of this machine; %s/" SETTINGS_FILE " lists them",
                     given, plan->layout.home);
@@ -483,8 +489,7 @@ enum ctl_exit plan_open(struct plan *plan, struct ctl *ctl, const char *masters)
     umask(022); /* the daemons' accounts pass through these directories */
     enum ctl_exit result = open_state(plan, choose_state(ctl));
     for (int i = 0; i < ctl->arg_count && result == CTL_OK; i++) {
-        result = ctl_has(ctl, CTL_OPTION_NEW_DISKS) ? mark_replaced(plan, ctl->args[i]) : CTL_OK;
-        result = result == CTL_OK ? add_disk(plan, ctl->args[i]) : result;
+        result = take_disk(plan, ctl->args[i]);
     }
     if (result == CTL_OK) {
         result = choose_addresses(plan, masters);
