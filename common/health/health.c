@@ -412,6 +412,11 @@ static bool is_old(const Gfs__StatusReply *status, int64_t time_s)
            status->now_s - time_s > (int64_t)status->backup_max_age_s;
 }
 
+static bool is_overdue(const Gfs__StatusReply *status, const Gfs__BackupInfo *archive)
+{
+    return archive->next_s != 0 && status->now_s - archive->time_s > (int64_t)archive->next_s;
+}
+
 static void check_backups(const Gfs__StatusReply *status, struct health *health)
 {
     const Gfs__BackupInfo *newest = NULL;
@@ -430,6 +435,10 @@ static void check_backups(const Gfs__StatusReply *status, struct health *health)
     if (status->archive_failed_s != 0) {
         add(health, HEALTH_ARCHIVE_FAILING, "last tried %s ago",
             HEALTH_SPAN(status->now_s - status->archive_failed_s));
+    } else if (archive != NULL && is_overdue(status, archive)) {
+        add(health, HEALTH_ARCHIVE_FAILING,
+            "no run for %s; if its machine is gone, schedule it again",
+            HEALTH_SPAN(status->now_s - archive->time_s));
     }
     if (status->archive_incomplete_s != 0) {
         add(health, HEALTH_ARCHIVE_INCOMPLETE, "made %s ago",

@@ -355,6 +355,16 @@ def test_a_path_that_is_too_long_for_cp_does_not_end_the_history(node):
     node.run("rm -r site")
 
 
+def test_status_misses_a_schedule_that_has_ended(node):
+    wait_for_service(node)
+    (node.folder / "state/backup.conf").write_text("keep = 0\ninterval = 1s\n")
+    node.run("gfsctl backup --archive --daily site; mv state/archive.conf lost.conf")
+    wait_until(lambda: "schedule it again" in node.attempt("gfsctl status").stdout, "it warns", 60)
+    node.stop()
+    node.run("mv lost.conf state/archive.conf")
+    assert "schedule it again" in node.attempt("gfsctl leave --state state").stderr
+
+
 def test_only_a_named_keep_and_a_complete_run_shorten_the_history(node):
     folder, config = node.folder / "site", node.folder / "state/archive.conf"
     node.run("umask 077; echo secretsecretsecret >pass; echo kept | gfsctl put - /file")

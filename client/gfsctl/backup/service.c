@@ -31,6 +31,7 @@
 #define ARCHIVE_LAST   "archive.last"
 #define DAY_MS         UINT64_C(86400000)
 #define FIRST_DELAY_S  600 /* the other machines of a new cluster have joined by then */
+#define OVERDUE_MIN_S  10
 #define RETRY_MIN_S    60
 #define RETRY_MAX_S    14400
 #define KEEP_BYTES     24
@@ -162,6 +163,18 @@ static enum ctl_exit run_metadata(struct service *service)
                                recovery);
 }
 
+/* Only this machine has the schedule, so the masters must know when to miss it. */
+static enum ctl_exit run_scheduled(const struct service *service, const char *dir)
+{
+    uint64_t began_ms = progress_now_ms();
+    enum ctl_exit result = history_run(&service->ctl, dir);
+    if (result == CTL_OK) {
+        uint64_t period_ms = service->interval_ms + progress_now_ms() - began_ms;
+        (void)status_record_schedule(service->ctl.fs, 2 * period_ms / 1000 + OVERDUE_MIN_S);
+    }
+    return result;
+}
+
 static enum ctl_exit update_archive(struct service *service)
 {
     load(service, BACKUP_ARCHIVE_CONFIG, take_archive_option);
@@ -171,7 +184,7 @@ static enum ctl_exit update_archive(struct service *service)
     char *current = ctl_join(service->archive, HISTORY_CURRENT);
     enum ctl_exit result =
         access(current, F_OK) == 0
-            ? history_run(&service->ctl, service->archive)
+            ? run_scheduled(service, service->archive)
             : ctl_fail(&service->ctl, "%s: %s; is its disk mounted?", current, strerror(errno));
     free(current);
     return result;
@@ -338,7 +351,7 @@ static void complete_options(struct ctl *ctl, const struct service *before, cons
 
 enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
 {
-    struct service service = {.ctl = *ctl};
+    struct service service = {.ctl = *ctl, .interval_ms = DAY_MS};
     char masters[AUTH_PATH_BYTES], credential[AUTH_PATH_BYTES], passphrase[PATH_MAX];
     const char *given = ctl->values[CTL_OPTION_PASSPHRASE_FILE];
     struct stat st;
@@ -351,12 +364,13 @@ enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
         return ctl_fail(ctl, "--passphrase-file: name a regular file, which each run reads again");
     }
     service.ctl.values[CTL_OPTION_PASSPHRASE_FILE] = given != NULL ? passphrase : NULL;
+    load(&service, CONFIG, take_limit);
     struct service before = service;
     char keep[KEEP_BYTES];
     load(&before, BACKUP_ARCHIVE_CONFIG, take_archive_option);
     complete_options(&service.ctl, &before, dir, keep);
     int64_t began_s = time(NULL);
-    if (history_run(&service.ctl, dir) != CTL_OK || !write_time(&service, ARCHIVE_LAST, began_s) ||
+    if (run_scheduled(&service, dir) != CTL_OK || !write_time(&service, ARCHIVE_LAST, began_s) ||
         save_schedule(&service, dir) != CTL_OK) {
         return ctl_fail(ctl, "the schedule is unchanged; repeat the command when that is solved");
     }

@@ -198,6 +198,10 @@ static enum ctl_exit clear_directories(const struct plan *plan)
     const struct ctl *ctl = plan->ctl;
     char name[LOCAL_FILES_NAME_BYTES];
     local_files_dated_name("left", name);
+    if (local_files_exist(plan->layout.home, BACKUP_ARCHIVE_CONFIG)) {
+        ctl_fail(ctl,
+                 "note: this machine made the daily archive; schedule it again on another one");
+    }
     const char *kept = ctl_has(ctl, CTL_OPTION_DELETE_DATA) ? NULL : name;
     for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
         if (plan_get(plan, i) != NULL && !plan->is_foreign[i - SETTING_DISK] &&

@@ -165,11 +165,12 @@ enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared)
     return newer_call(fs, &call, FEATURE);
 }
 
-enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const char *path)
+static enum gfs_err record(struct gfs *fs, Gfs__BackupKind kind, const char *path, uint64_t next_s)
 {
     Gfs__BackupInfo msg = GFS__BACKUP_INFO__INIT;
     msg.kind = kind;
     msg.path = (char *)path;
+    msg.next_s = next_s;
     const struct call call = {.type = GFS_MSG_BACKUP_DONE,
                               .msg = &msg.base,
                               .what = "record the backup",
@@ -177,6 +178,16 @@ enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const ch
                               .context = &NOT_TO_FIRST_RELEASE};
     enum gfs_err err = newer_call(fs, &call, "record of backups");
     return err == GFS_ERR_UNSUPPORTED ? GFS_OK : err;
+}
+
+enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const char *path)
+{
+    return record(fs, kind, path, 0);
+}
+
+enum gfs_err status_record_schedule(struct gfs *fs, uint64_t next_s)
+{
+    return record(fs, GFS__BACKUP_KIND__BACKUP_SCHEDULED_ARCHIVE, "/", next_s);
 }
 
 enum gfs_err status_ask_recovery(struct gfs *fs, Gfs__StatusReply **ret_reply)

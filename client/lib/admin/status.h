@@ -24,6 +24,8 @@ enum gfs_err status_master_time(struct gfs *fs, int64_t *ret_now_ms) GFS_MUST_CH
 enum gfs_err status_clear(struct gfs *fs, uint64_t id, uint32_t *ret_cleared) GFS_MUST_CHECK;
 /* Call when a backup is complete. For administrators. An older master ignores it. */
 enum gfs_err status_record_backup(struct gfs *fs, Gfs__BackupKind kind, const char *path);
+/* Likewise for a scheduled archive of /, whose successor will be complete within next_s. */
+enum gfs_err status_record_schedule(struct gfs *fs, uint64_t next_s);
 /* The id of the restore, rebuild or accepted rollback that awaits `gfsctl rollback finish`, or all
  * ones while the metadata is outdated. 0: there is none, or the master is of an older release. */
 enum gfs_err status_recovery(struct gfs *fs, uint64_t *ret_id) GFS_MUST_CHECK;

@@ -18,6 +18,7 @@
 struct last_backup {
     int64_t time_s; /* 0: none */
     int64_t incomplete_s, failed_s;
+    uint64_t next_s;
     char path[256];
 };
 
@@ -35,6 +36,7 @@ static void keep_backup(struct service_status *status, const Gfs__BackupInfo *in
         backup->time_s = info->time_s;
         backup->incomplete_s = info->incomplete_s;
         backup->failed_s = info->failed_s;
+        backup->next_s = info->next_s;
         COPY_TEXT(backup->path, info->path);
     }
 }
@@ -217,6 +219,10 @@ static enum gfs_err apply_backup_done(struct op *op, struct request *request)
         info.incomplete_s = has_failed ? last.incomplete_s : info.time_s;
         info.failed_s = has_failed ? info.time_s : last.failed_s;
         info.time_s = last.time_s;
+        info.next_s = last.next_s;
+    } else if (msg->kind == GFS__BACKUP_KIND__BACKUP_SCHEDULED_ARCHIVE) {
+        info.kind = GFS__BACKUP_KIND__BACKUP_ARCHIVE;
+        info.next_s = msg->next_s;
     }
     if ((unsigned)info.kind >= BACKUP_KINDS || strlen(msg->path) > GFS_PATH_MAX_BYTES) {
         return GFS_ERR_INVAL;
@@ -316,6 +322,7 @@ void service_status_fill(struct op *op, bool hides_paths, Gfs__StatusReply *repl
             info->kind = (Gfs__BackupKind)kind;
             info->path = op_copy_text(op, hides_paths ? "" : backup->path);
             info->time_s = backup->time_s;
+            info->next_s = backup->next_s;
         }
     }
 }
