@@ -168,6 +168,23 @@ def test_a_machine_is_replaced(site, keeps_disks):  # noqa: F811
     assert "still runs" in refused(first, command.removeprefix("gfsctl "))
 
 
+def test_a_leader_is_replaced_at_once_unless_it_is_in_maintenance(site):  # noqa: F811
+    first, second, _ = site.nodes
+    first.run(f"gfsctl masters transfer {second.ip}:7400")
+    first.run("gfsctl maintenance --for 1h host:node2")
+    second.kill()
+    wait_until(lambda: "is in maintenance" in refused(first, "token create --replace node2"),
+               "it is down", 60)
+    first.run("gfsctl maintenance --end host:node2")
+    second.begin(second.command).banner()
+    site.wait_until_healthy()
+    first.run(f"gfsctl masters transfer {second.ip}:7400; gfsctl backup --archive copy")
+    second.kill()
+    done = first.attempt("gfsctl token create --replace node2")
+    assert done.returncode == 0 and "--name node2 TOKEN" in done.stderr, done
+    assert "schedule it again" in done.stderr
+
+
 def test_a_machine_that_has_moved_is_replaced_under_its_present_address(node, add):  # noqa: F811
     other = add()
     name, token = other.ip, node.run("gfsctl token create --role chunkserver").strip()

@@ -5,15 +5,19 @@
 #include "lost_machine.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "client/lib/admin/admin.h"
 #include "client/lib/ca/ca.h"
 #include "common/base/base.h"
 
-#define SERVER_PORTS 63 /* follow that of the machine's master */
+#define SERVER_PORTS  63 /* follow that of the machine's master */
+#define COUNT_WAIT_MS 60000U
+#define POLL_US       200000U
 
 struct lost {
     const struct ctl *ctl;
+    const char *given;
     const char *name; /* in its credentials */
     struct status status;
     Gfs__CaStatus *issued;
@@ -87,6 +91,39 @@ static const Gfs__MasterInfo *find_master(const struct lost *lost)
     return NULL;
 }
 
+/* A new leader does not know yet which replicas the running servers have. */
+static bool is_too_early(const struct lost *lost)
+{
+    const struct health_input *input = &lost->status.input;
+    return !CTL_HAS_ANY(lost->ctl, CTL_WITH(KEEP_DISKS), CTL_WITH(DATA_LOST)) &&
+           input->status != NULL &&
+           (input->status->awaits_count || (input->status->is_starting && input->statfs->lost > 0));
+}
+
+static enum gfs_err fetch_status(struct lost *lost)
+{
+    uint64_t until_ms = progress_now_ms() + COUNT_WAIT_MS;
+    enum gfs_err err = status_fetch(lost->ctl->fs, &lost->status);
+    while (err == GFS_OK && is_too_early(lost) && progress_now_ms() < until_ms) {
+        (void)usleep(POLL_US);
+        status_release(&lost->status);
+        lost->status = (struct status){0};
+        err = status_fetch(lost->ctl->fs, &lost->status);
+    }
+    return err;
+}
+
+static bool is_in_maintenance(const struct lost *lost)
+{
+    const Gfs__ServersReply *all = lost->status.input.servers;
+    for (size_t i = 0; i < all->n_servers; i++) {
+        if (is_own(lost, all->servers[i]) && all->servers[i]->maintenance_left_ms > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum ctl_exit check_is_gone(const struct lost *lost)
 {
     const struct ctl *ctl = lost->ctl;
@@ -113,7 +150,13 @@ static enum ctl_exit check_is_gone(const struct lost *lost)
     if (!has_servers || CTL_HAS_ANY(ctl, CTL_WITH(KEEP_DISKS), CTL_WITH(DATA_LOST))) {
         return CTL_OK;
     }
-    if (input->status != NULL && input->status->awaits_count) {
+    if (is_in_maintenance(lost)) {
+        return ctl_fail(ctl,
+                        "%s is in maintenance, so it is expected back; if it is lost, first run "
+                        "gfsctl maintenance --end host:%s",
+                        OUT_SAFE(lost->name), OUT_SAFE(lost->given));
+    }
+    if (is_too_early(lost)) {
         return ctl_fail(ctl, "the leader has not counted the replicas yet; try again in a minute");
     }
     if (input->statfs->lost > 0) {
@@ -179,6 +222,17 @@ static enum gfs_err remove_daemons(const struct lost *lost, bool has_credentials
     return err == GFS_OK && !ctl_has(ctl, CTL_OPTION_KEEP_DISKS) ? forget_servers(lost) : err;
 }
 
+static void remind_of_archive(const struct lost *lost)
+{
+    const Gfs__StatusReply *reply = lost->status.input.status;
+    for (size_t i = 0; reply != NULL && i < reply->n_backups; i++) {
+        if (reply->backups[i]->kind == GFS__BACKUP_KIND__BACKUP_ARCHIVE) {
+            ctl_fail(lost->ctl, "note: if %s made the daily archive, schedule it again",
+                     OUT_SAFE(lost->name));
+        }
+    }
+}
+
 static enum ctl_exit remove_machine(struct lost *lost, enum auth_role *ret_role)
 {
     if (lost->status.input.masters == NULL) {
@@ -201,16 +255,21 @@ static enum ctl_exit remove_machine(struct lost *lost, enum auth_role *ret_role)
     /* A master that was revoked before its machine's disks is not wanted back. */
     *ret_role = master_s >= server_s ? AUTH_ROLE_MASTER : AUTH_ROLE_CHUNKSERVER;
     bool has_credentials = master_s == INT64_MAX || server_s == INT64_MAX;
-    return ctl_report(lost->ctl, remove_daemons(lost, has_credentials));
+    enum ctl_exit result = ctl_report(lost->ctl, remove_daemons(lost, has_credentials));
+    if (result == CTL_OK && *ret_role == AUTH_ROLE_MASTER) {
+        remind_of_archive(lost);
+    }
+    return result;
 }
 
 enum ctl_exit lost_machine_remove(const struct ctl *ctl, const char *name, enum auth_role *ret_role)
 {
     const char *host = machine_of_argument(name);
     struct lost lost = {.ctl = ctl, .name = host != NULL ? host : name};
+    lost.given = lost.name;
     enum ctl_exit result = ctl_report(ctl, ca_list(ctl->fs, GFS_MSG_CA_CREDENTIALS, &lost.issued));
     if (result == CTL_OK) {
-        enum gfs_err err = status_fetch(ctl->fs, &lost.status);
+        enum gfs_err err = fetch_status(&lost);
         result = err == GFS_OK ? remove_machine(&lost, ret_role)
                                : ctl_fail_line(ctl, err, lost.status.failure, NULL);
     }

@@ -269,7 +269,11 @@ static enum ctl_exit run_create(const struct ctl *ctl)
         return result;
     }
     if (lost != NULL) {
-        ctl_fail(ctl, "on the new machine, run gfsctl join --install TOKEN DIR... with this token");
+        const char *name = machine_of_argument(lost) != NULL ? machine_of_argument(lost) : lost;
+        bool is_named = machine_is_word(name);
+        ctl_fail(ctl,
+                 "on the new machine, run gfsctl join --install%s%s TOKEN DIR... with this token",
+                 is_named ? " --name " : "", is_named ? OUT_SAFE(name) : "");
     }
     if (!ctl->json || join_token_parse(text, &token) != NULL) {
         puts(text);
