@@ -372,6 +372,18 @@ def test_a_path_that_is_too_long_for_cp_does_not_end_the_history(node):
     node.run("rm -r site")
 
 
+def test_an_archive_leaves_space_on_its_disk(add, new_disk):  # noqa: F811
+    node = add()
+    new_disk(node.folder / "state", "100m")
+    node.begin("gfsctl init --state state --masters 1 a b c").banner()
+    wait_for_service(node)
+    done = node.attempt("gfsctl backup --archive --daily state/site")
+    assert done.returncode == 0 and "on the same file system as" in done.stderr, done
+    node.run("head -c 110M /dev/urandom | gfsctl put - /large")
+    assert "stays free" in node.attempt("gfsctl backup --archive state/site").stderr
+    assert shutil.disk_usage(node.folder / "state").free > 12 << 20
+
+
 def test_status_misses_a_schedule_that_has_ended(node):
     wait_for_service(node)
     (node.folder / "state/backup.conf").write_text("keep = 0\ninterval = 1s\n")

@@ -4,9 +4,11 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "client/lib/session/session.h"
@@ -21,9 +23,10 @@
  * The rest of a short block reads as zeros. So does a slot that is a hole or cannot be decrypted:
  * the fingerprint in the manifest finds damage, and binds the blocks to their file.
  */
-#define BLOCK_BYTES ((uint64_t)GFS_BLOCK_SIZE_BYTES)
-#define EXTRA_BYTES (sizeof(uint32_t) + SEAL_EXTRA_BYTES)
-#define SLOT_BYTES  (BLOCK_BYTES + EXTRA_BYTES)
+#define BLOCK_BYTES      ((uint64_t)GFS_BLOCK_SIZE_BYTES)
+#define EXTRA_BYTES      (sizeof(uint32_t) + SEAL_EXTRA_BYTES)
+#define UNCHECKED_WRITES 32U
+#define SLOT_BYTES       (BLOCK_BYTES + EXTRA_BYTES)
 
 struct slot {
     uint32_t length;
@@ -263,10 +266,37 @@ bool data_fingerprint(const struct data *data, ProtobufCBinaryData *ret_fingerpr
     return is_done;
 }
 
+static uint64_t reserve_bytes;
+static atomic_uint unchecked_writes; /* that may follow without a look at the disk */
+
+void data_keep_free(uint64_t bytes)
+{
+    reserve_bytes = bytes;
+}
+
+static bool leaves_reserve(int fd)
+{
+    struct statvfs disk;
+    unsigned left = atomic_load(&unchecked_writes);
+    if (reserve_bytes == 0 ||
+        (left > 0 && atomic_compare_exchange_strong(&unchecked_writes, &left, left - 1))) {
+        return true;
+    }
+    if (fstatvfs(fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < reserve_bytes) {
+        errno = ENOSPC;
+        return false;
+    }
+    atomic_store(&unchecked_writes, UNCHECKED_WRITES);
+    return true;
+}
+
 bool data_write(const struct data *data, uint64_t offset, const void *bytes, size_t len_bytes)
 {
     if (data->file != NULL) {
         return data_check(data->ctl, gfs_pwrite(data->file, offset, bytes, len_bytes));
+    }
+    if (!leaves_reserve(data->fd)) {
+        return data_give_up(data->ctl, data->path);
     }
     bool is_written = data->seal != NULL
                           ? blocks_write(data->seal, data->fd, offset, bytes, len_bytes)

@@ -39,6 +39,9 @@ bool data_read(const struct data *data, uint64_t offset, void *ret_bytes, size_t
 /* Of the extents, on the heap. */
 bool data_fingerprint(const struct data *data, ProtobufCBinaryData *ret_fingerprint);
 
+/* Local writes then fail with ENOSPC once less is free. Call it before a run. */
+void data_keep_free(uint64_t bytes);
+
 /* A local failure of these gives the whole run up. A write begins a block, and stays in it. */
 bool data_write(const struct data *data, uint64_t offset, const void *bytes, size_t len_bytes);
 bool data_resize(struct data *data, uint64_t size_bytes);

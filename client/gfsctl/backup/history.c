@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,6 +83,24 @@ static bool prune(const char *dir, const char *partial, uint64_t keep)
     return is_done;
 }
 
+static enum ctl_exit mirror_to(const struct ctl *mirror, const char *current, int dir_fd)
+{
+    struct statvfs disk;
+    uint64_t reserve_bytes =
+        fstatvfs(dir_fd, &disk) == 0 ? series_reserve_bytes(disk.f_blocks * disk.f_frsize) : 0;
+    data_keep_free(reserve_bytes);
+    interrupt_install();
+    enum ctl_exit result = archive_run((struct archive_operand){mirror, "/", false},
+                                       (struct archive_operand){mirror, current, true});
+    if (result != CTL_OK && fstatvfs(dir_fd, &disk) == 0 &&
+        disk.f_bavail * disk.f_frsize < reserve_bytes) {
+        ctl_fail(mirror,
+                 "%s of the archive's disk stays free; delete old copies, or use a larger disk",
+                 OUT_SIZE(reserve_bytes));
+    }
+    return result;
+}
+
 static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, uint64_t keep)
 {
     struct ctl mirror = *ctl;
@@ -97,9 +116,7 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
     } else if (!remove_tree(partial)) {
         result = ctl_fail(ctl, "cannot delete %s", partial);
     } else {
-        interrupt_install();
-        result = archive_run((struct archive_operand){&mirror, "/", false},
-                             (struct archive_operand){&mirror, current, true});
+        result = mirror_to(&mirror, current, dir_fd);
     }
     /* Only a complete run has shown that the archive is this cluster's. */
     if (result == CTL_OK && ((keep > 0 && !add_copy(ctl, dir, dir_fd, current, partial)) ||

@@ -24,8 +24,6 @@
 
 #define PATTERN     "gfs-*.backup"
 #define HELD_PREFIX "before-recovery-"
-/* This much stays free, or a fifth of a small disk: gfsctl status warns below that. */
-#define RESERVE_BYTES (UINT64_C(10) << 30)
 
 struct daily {
     const char *dir;
@@ -55,7 +53,7 @@ static enum ctl_exit make_space(const struct ctl *ctl, struct daily *daily, uint
         return ctl_fail(ctl, "%s: %s", daily->dir, strerror(errno));
     }
     uint64_t size_bytes = disk.f_blocks * disk.f_frsize, free_bytes = disk.f_bavail * disk.f_frsize;
-    uint64_t wanted_bytes = MIN(size_bytes / 5, RESERVE_BYTES) + more_bytes;
+    uint64_t wanted_bytes = series_reserve_bytes(size_bytes) + more_bytes;
     uint64_t short_bytes = wanted_bytes > free_bytes ? wanted_bytes - free_bytes : 0;
     size_t newest = daily->old.count > 0 ? daily->old.count - 1 : 0;
     uint64_t spare_bytes = old_bytes(daily, newest);

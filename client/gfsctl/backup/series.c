@@ -6,6 +6,8 @@
 #include <string.h>
 
 #define DIGITS 6
+/* Or a fifth of a small disk: gfsctl status warns below that. */
+#define RESERVE_BYTES (UINT64_C(10) << 30)
 
 static unsigned long number_of(const char *name)
 {
@@ -53,4 +55,9 @@ void series_release(struct series *series)
         free(series->paths[i]);
     }
     free((void *)series->paths);
+}
+
+uint64_t series_reserve_bytes(uint64_t size_bytes)
+{
+    return size_bytes / 5 < RESERVE_BYTES ? size_bytes / 5 : RESERVE_BYTES;
 }

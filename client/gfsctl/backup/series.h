@@ -18,5 +18,7 @@ bool series_load(const char *dir, const char *rest, struct series *ret_series);
 void series_next_name(const struct series *series, const char *rest,
                       char ret_name[SERIES_NAME_BYTES]);
 void series_release(struct series *series);
+/* What backups leave free on a file system of that size, which a daemon may share. */
+uint64_t series_reserve_bytes(uint64_t size_bytes);
 
 #endif

@@ -349,6 +349,17 @@ static void complete_options(struct ctl *ctl, const struct service *before, cons
     }
 }
 
+static void warn_of_shared_disk(const struct service *service, const char *dir)
+{
+    struct stat own, state;
+    if (stat(dir, &own) == 0 && stat(service->state, &state) == 0 && own.st_dev == state.st_dev) {
+        ctl_fail(&service->ctl,
+                 "warning: %s is on the same file system as this machine's master; give it a disk "
+                 "of its own",
+                 dir);
+    }
+}
+
 enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
 {
     struct service service = {.ctl = *ctl, .interval_ms = DAY_MS};
@@ -377,6 +388,7 @@ enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
     if (before.archive[0] != '\0' && !is_scheduled_dir(&before, dir)) {
         ctl_fail(ctl, "note: this machine no longer updates %s", OUT_SAFE(before.archive));
     }
+    warn_of_shared_disk(&service, dir);
     if (!is_running(&service)) {
         return ctl_fail(ctl, "the archive is scheduled, but this machine's backup service does not "
                              "run; start it with gfsctl join --install");
