@@ -113,6 +113,23 @@ def test_a_disk_with_the_last_replica_is_replaced_only_by_force(node, add, new_d
     wait_until(lambda: len(server_ids(node)) == 4 and server_ids(node) != before, "it registers")
 
 
+def test_no_disk_is_replaced_while_chunks_are_unreadable(node, add, new_disk):  # noqa: F811
+    token, others = node.run("gfsctl token create --role chunkserver --uses 2").strip(), []
+    for _ in range(2):
+        others.append(add())
+        others[-1].begin(f"gfsctl join --state state {token} /srv/disk1").banner()
+    wait_until(lambda: len(server_ids(node)) == 5, "they register")
+    node.run(f"gfsctl maintenance --for 1h host:{node.ip}; echo two | gfsctl put --goal 2 - /two")
+    before = server_ids(node)
+    for other in others:
+        other.stop()
+    wait_until(lambda: json.loads(node.run("gfsctl --json df"))["lost_chunks"], "it is counted", 60)
+    new_disk(others[0].folder / "srv/disk1")
+    command = REPLACE + f"--credential {node.folder}/.gfs/credential /srv/disk1"
+    assert "1 chunk cannot be read" in refused(others[0], command)
+    assert server_ids(node) == before
+
+
 def test_the_disk_of_another_machine_is_left_alone(node, add):  # noqa: F811
     other = add()
     token = node.run("gfsctl token create --role chunkserver").strip()

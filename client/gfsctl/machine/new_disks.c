@@ -9,6 +9,8 @@
 #include "common/process/process.h"
 #include "local_files.h"
 
+#define REPORT_MS 8000U /* for this machine's other chunkservers, which may just have started */
+
 static bool is_on_root_disk(const char *dir)
 {
     struct stat of_dir, of_root;
@@ -86,6 +88,25 @@ static bool is_lost(const struct plan *plan, const Gfs__ServerInfo *server)
     return true;
 }
 
+/* Forgetting counts the replicas on servers that are down, but those may be the dead ones, and this
+ * disk a good one that was pulled by mistake. */
+static enum gfs_err check_readable(struct machine *machine, const struct status *status)
+{
+    uint64_t chunks = status->input.statfs->lost;
+    if (chunks == 0 || ctl_has(machine->ctl, CTL_OPTION_DATA_LOST)) {
+        return GFS_OK;
+    }
+    snprintf(machine->why, sizeof machine->why,
+             "%s cannot be read, and the old disk may have the last good replica; start the "
+             "chunkservers that are down, put that disk back, or give it up with --force",
+             OUT_COUNT(chunks, "chunk"));
+    if (machine->unreadable_since_ms == 0) {
+        machine->unreadable_since_ms = progress_now_ms();
+    }
+    return progress_now_ms() - machine->unreadable_since_ms < REPORT_MS ? GFS_ERR_BUSY
+                                                                        : GFS_ERR_UNSAFE;
+}
+
 static enum gfs_err forget_lost(struct machine *machine)
 {
     struct gfs *fs = admin_of(machine);
@@ -97,6 +118,10 @@ static enum gfs_err forget_lost(struct machine *machine)
         struct gfs_server_ref ref;
         if (!is_lost(&machine->plan, server)) {
             continue;
+        }
+        err = check_readable(machine, &status);
+        if (err != GFS_OK) {
+            break;
         }
         uuid_format(server->id.data, ref.id);
         err = steps_note(machine,

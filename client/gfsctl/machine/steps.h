@@ -14,7 +14,8 @@ struct machine {
     struct gfs *admin;  /* may be NULL; ctl->fs has the master's credential, if any */
     bool is_rebuilding; /* the master is collecting its metadata from the chunkservers */
     bool follows_rebuild;
-    bool old_address_is_taken; /* by the master of another machine */
+    bool old_address_is_taken;    /* by the master of another machine */
+    uint64_t unreadable_since_ms; /* chunks have been, while a disk awaits replacement; 0: none */
     char masters[AUTH_MASTERS_BYTES];
     char why[AUTH_DETAIL_BYTES]; /* a step failed */
 };
