@@ -130,6 +130,16 @@ def test_no_disk_is_replaced_while_chunks_are_unreadable(node, add, new_disk):  
     assert server_ids(node) == before
 
 
+def test_a_directory_among_mount_points_needs_its_disk(add, new_disk):  # noqa: F811
+    node = add()
+    new_disk(node.folder / "a")
+    node.begin("gfsctl init --state state --masters 1 a typo").banner()
+    assert "typo is no mount point" in node.errors()
+    node.stop()
+    node.run("rm -r typo/*")
+    assert "is no mount point" in refused(node, REPLACE + "./typo")
+
+
 def test_the_disk_of_another_machine_is_left_alone(node, add):  # noqa: F811
     other = add()
     token = node.run("gfsctl token create --role chunkserver").strip()

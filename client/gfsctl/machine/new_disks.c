@@ -8,25 +8,22 @@
 #include "client/lib/admin/admin.h"
 #include "common/process/process.h"
 #include "local_files.h"
+#include "mount_check.h"
 
 #define REPORT_MS 8000U /* for this machine's other chunkservers, which may just have started */
 
-static bool is_on_root_disk(const char *dir)
+static enum ctl_exit check_empty(const struct plan *plan, const char *dir)
 {
-    struct stat of_dir, of_root;
-    return stat(dir, &of_dir) == 0 && stat("/", &of_root) == 0 && of_dir.st_dev == of_root.st_dev;
-}
-
-static enum ctl_exit check_empty(const struct ctl *ctl, const char *dir)
-{
+    const struct ctl *ctl = plan->ctl;
     if (local_files_exist(dir, "chunkserver/STAMP") || errno != ENOENT || access(dir, W_OK) != 0) {
         return ctl_fail(ctl, "%s is damaged or read-only; mount the new disk there first", dir);
     }
-    if (is_on_root_disk(dir) && !local_files_exist(dir, "chunkserver")) {
+    const char *doubt = mount_check_doubt(&plan->settings, dir);
+    if (doubt != NULL && !local_files_exist(dir, "chunkserver")) {
         return ctl_fail(ctl,
-                        "%s is on the root file system; mount the new disk there first, or if the "
-                        "data belongs on the root disk, create %s/chunkserver",
-                        dir, dir);
+                        "%s %s; mount the new disk there first, or if the data belongs where it "
+                        "is, create %s/chunkserver",
+                        dir, doubt, dir);
     }
     return CTL_OK;
 }
@@ -44,7 +41,7 @@ enum ctl_exit new_disks_check(const struct plan *plan)
             bool has_registered = !uuid_is_zero(data.cluster_id);
             in_use = has_registered ? dir : in_use;
             has_empty |= !has_registered;
-        } else if (check_empty(plan->ctl, dir) == CTL_OK) {
+        } else if (check_empty(plan, dir) == CTL_OK) {
             has_empty = true;
         } else {
             return CTL_FAILED;

@@ -9,6 +9,7 @@
 #include "common/process/process.h"
 #include "gfs_limits.h"
 #include "local_files.h"
+#include "mount_check.h"
 #include "own_address.h"
 #include "units.h"
 
@@ -551,15 +552,14 @@ static bool expects_own_disks(const struct plan *plan)
     return false;
 }
 
-/* That is where a mistyped DIR ends up, or one whose disk is not mounted. */
-static void warn_of_root_disk(const struct plan *plan, const char *disk)
+static void warn_of_missing_disk(const struct plan *plan, const char *disk)
 {
-    struct stat own, root;
-    if (stat(disk, &own) == 0 && stat("/", &root) == 0 && own.st_dev == root.st_dev) {
+    const char *doubt = mount_check_doubt(&plan->settings, disk);
+    if (doubt != NULL) {
         ctl_fail(plan->ctl,
-                 "warning: %s is on the root file system, not on a disk of its own. If that is a "
-                 "mistake, see \"Removing a daemon\" in docs/reference/machines.md",
-                 disk);
+                 "warning: %s %s. If it should be on a disk of its own, see \"Removing a daemon\" "
+                 "in docs/reference/machines.md",
+                 disk, doubt);
     }
 }
 
@@ -573,7 +573,7 @@ enum ctl_exit plan_save(struct plan *plan)
         }
         snprintf(data, sizeof data, "%s/chunkserver", plan_get(plan, SETTING_DISK + i));
         if (!local_files_exist(data, ".") && expects_own_disks(plan)) {
-            warn_of_root_disk(plan, plan_get(plan, SETTING_DISK + i));
+            warn_of_missing_disk(plan, plan_get(plan, SETTING_DISK + i));
         }
         if (local_files_mkdir(plan->ctl, data, 0700) != CTL_OK) {
             return CTL_FAILED;
