@@ -140,6 +140,21 @@ def test_a_directory_among_mount_points_needs_its_disk(add, new_disk):  # noqa: 
     assert "is no mount point" in refused(node, REPLACE + "./typo")
 
 
+def test_a_backup_is_restored_beside_a_disk_that_was_replaced_since(node):
+    node.run("echo kept | gfsctl put - /file; cp state/credentials/master/credential master.cred")
+    make_due(node, "backup")
+    node.stop()
+    node.run("rm -r c/*; mkdir c/chunkserver")
+    node.begin(f"gfsctl {REPLACE} ./c").banner()
+    node.stop()
+    shutil.rmtree(node.folder / "state")
+    node.begin("gfsctl recover --state state --credential master.cred --backup a/metadata-backups"
+               " a b c").banner()
+    node.stop()
+    node.begin(f"gfsctl {REPLACE} ./c").banner()
+    assert len(server_ids(node)) == 3 and node.run("gfsctl cat /file") == "kept\n"
+
+
 def test_the_disk_of_another_machine_is_left_alone(node, add):  # noqa: F811
     other = add()
     token = node.run("gfsctl token create --role chunkserver").strip()

@@ -95,11 +95,13 @@ static enum ctl_exit drop_server(struct daemons *daemons, struct child *server)
     if (supervisor_is_stopping()) {
         return CTL_FAILED;
     }
-    /* A master that has joined others must stay up: they may need it for the remedy. */
-    bool goes_on = !plan->is_new_disk[disk] || plan_get(plan, SETTING_JOIN) != NULL;
+    /* A master that has joined others must stay up: they may need it for the remedy. So must a
+     * restored one, which refuses a disk that was replaced since its backup. */
+    bool restores = ctl_has(plan->ctl, CTL_OPTION_BACKUP);
+    bool goes_on = !plan->is_new_disk[disk] || plan_get(plan, SETTING_JOIN) != NULL || restores;
     const char *outcome = goes_on ? "warning: going on without" : "cannot add";
     struct daemon_dir stamp;
-    if (plan_inspect_disk(plan, disk, &stamp) && uuid_is_zero(stamp.cluster_id)) {
+    if (plan_inspect_disk(plan, disk, &stamp) && (restores || uuid_is_zero(stamp.cluster_id))) {
         ctl_fail(plan->ctl,
                  "%s %s. If it replaces a disk or machine that was lost, run gfsctl join "
                  "%s--replace %s",
