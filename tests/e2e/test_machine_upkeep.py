@@ -199,7 +199,8 @@ def test_a_machine_is_replaced(site, keeps_disks):  # noqa: F811
     site.lose_state(second)
     if not keeps_disks:
         shutil.rmtree(second.folder / "srv")
-    site.wait_for_problem(first, "node2 is down")
+    advised = site.wait_for_problem(first, "node2 is down")
+    assert "token create --replace node2" in first.attempt(advised).stdout
     if keeps_disks:  # as after an interruption
         first.run(f"gfsctl masters remove {second.ip}:7400")
     first.run(command)

@@ -429,6 +429,17 @@ static void server_reasons(struct why *why, const struct registry_server *server
         why_blocked(why,
                     "it is down: start it again, or gfsctl forget it if it will not come back");
     }
+    if (server->keeper != 0 && (!server->up || registry_is_failing(server))) {
+        why_blocked(
+            why,
+            "after gfsctl init or join, replace its disk with gfsctl join --install --replace DIR");
+    }
+    if (server->keeper != 0 && !server->up) {
+        why_blocked(why,
+                    "if the whole machine is lost, forget nothing, but run gfsctl token create "
+                    "--replace %s",
+                    server->machine);
+    }
     if (server->up && !server->reported) {
         why_blocked(why, "its first chunk report is incomplete: its replicas are not known yet");
     }
