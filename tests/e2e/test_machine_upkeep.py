@@ -415,6 +415,15 @@ def test_a_path_that_is_too_long_for_cp_does_not_end_the_history(node):
     node.run("rm -r site")
 
 
+def test_swapped_operands_do_not_overwrite_a_dated_copy(node):
+    node.run("echo good | gfsctl put - /file; gfsctl backup --archive site")
+    node.run("echo bad | gfsctl put --force - /file")
+    assert "is a dated copy" in refused(node, "mirror --archive gfs:/ site/0*")
+    assert node.run("cat site/0*/file") == "good\n"
+    node.run("rm -r site/current; mv site/0* site/current; gfsctl backup --archive --force site")
+    node.run("gfsctl backup --archive site")
+
+
 def test_an_archive_leaves_space_on_its_disk(add, new_disk):  # noqa: F811
     node = add()
     new_disk(node.folder / "state", "100m")

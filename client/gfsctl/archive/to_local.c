@@ -211,6 +211,24 @@ static bool make_dir(const struct tree *target, const char *path)
     return mkdir(path, S_IRWXU) == 0 || errno == EEXIST || data_give_up(target->ctl, path);
 }
 
+/* --force makes it an ordinary archive. */
+static bool check_not_dated(const struct run *run)
+{
+    const struct tree *target = &run->target;
+    char *mark = ctl_join(target->store, ARCHIVE_DATED);
+    bool is_refused = access(mark, F_OK) == 0 && !ctl_has(run->ctl, CTL_OPTION_OVERWRITE);
+    if (is_refused) {
+        (void)ctl_fail(run->ctl,
+                       "the target %s is a dated copy of an archive; check the order of the "
+                       "operands, or overwrite it with --force",
+                       target->path);
+    } else if (!run->is_dry) {
+        (void)unlink(mark);
+    }
+    free(mark);
+    return !is_refused;
+}
+
 static bool open_target(struct run *run)
 {
     struct tree *target = &run->target;
@@ -225,7 +243,8 @@ static bool open_target(struct run *run)
     bool is_new = access(manifest, F_OK) != 0 && errno == ENOENT;
     is_done = is_done && cipher_prepare_target(run, is_new);
     if (is_done && !is_new) {
-        is_done = tree_read_head(target) && run_check_target(run, target->head->origin);
+        is_done = tree_read_head(target) && run_check_target(run, target->head->origin) &&
+                  check_not_dated(run);
     }
     if (is_done && !is_new) {
         recovery_check_target(run);

@@ -12,6 +12,7 @@
 #include "client/gfsctl/archive/archive.h"
 #include "common/base/base.h"
 #include "common/mounts/mounts.h"
+#include "common/process/process.h"
 #include "common/subprocess/subprocess.h"
 #include "series.h"
 
@@ -39,8 +40,11 @@ static bool link_copy(const struct ctl *ctl, const char *current, const char *pa
         return false;
     }
     char *store = ctl_join(current, ARCHIVE_DIR);
-    bool is_done = run((const char *const[]){"cp", "-al", "--", store, partial, NULL});
+    char *mark = ctl_join(partial, ARCHIVE_DIR "/" ARCHIVE_DATED);
+    bool is_done = run((const char *const[]){"cp", "-al", "--", store, partial, NULL}) &&
+                   whole_file_replace(mark, 0600, "\n", 1);
     free(store);
+    free(mark);
     if (is_done && !run((const char *const[]){"find", "-H", current, "-mindepth", "1", "-maxdepth",
                                               "1", "!", "-name", ARCHIVE_DIR, "-exec", "cp", "-alt",
                                               partial, "--", "{}", "+", NULL})) {
