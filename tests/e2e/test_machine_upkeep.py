@@ -246,6 +246,25 @@ def test_a_machine_that_has_moved_is_replaced_under_its_present_address(node, ad
             if row["state"] == "valid"} >= {"chunkserver"}
 
 
+def test_an_address_means_the_machine_that_has_it_now(node, add):  # noqa: F811
+    token = node.run("gfsctl token create --role chunkserver --uses 2").strip()
+    earlier, later = add(), add()
+    address, name = earlier.ip, later.ip
+    for machine, ip in (earlier, None), (later, address):
+        machine.begin(f"gfsctl join {token} d").banner()
+        machine.stop()
+        machine.renumber(ip)
+        machine.begin(f"gfsctl join --listen {machine.ip} d").banner()
+        wait_until(lambda: f"{machine.ip}:7401" in server_ids(node), "it has moved", 60)
+        machine.stop()
+    command = f"token create --replace {address}"
+    wait_until(lambda: json.loads(node.run("gfsctl --json df"))["servers_down"] == 2, "down", 60)
+    assert f"--name {name} TOKEN" in node.attempt(f"gfsctl {command} --keep-disks").stderr
+    node.run("gfsctl " + command)
+    assert f"is now at {earlier.ip}" in refused(node, command)
+    assert len(server_ids(node)) == 4 and f"{earlier.ip}:7401" in server_ids(node)
+
+
 @pytest.mark.parametrize("way", ["replace", "leave", "revoke"])
 def test_a_user_outlasts_a_machine_of_the_same_name(node, add, way):  # noqa: F811
     other = add()

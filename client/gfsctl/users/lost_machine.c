@@ -28,27 +28,51 @@ static const char *name_of(const Gfs__ServerInfo *server)
     return server->credential_name[0] != '\0' ? server->credential_name : server->host;
 }
 
-/* A machine that is named after an earlier address is listed by its present one. */
-static enum ctl_exit resolve_name(struct lost *lost)
+/* Returns the name in the credentials of the machine that is listed under that host. NULL: there is
+ * none, or there are several. */
+static const char *name_at(const struct lost *lost, const char *host, bool *ret_has_several)
 {
     const Gfs__ServersReply *all = lost->status.input.servers;
     const char *found = NULL;
-    bool is_ambiguous = false;
+    *ret_has_several = false;
     for (size_t i = 0; i < all->n_servers; i++) {
         const Gfs__ServerInfo *server = all->servers[i];
-        if (strcmp(name_of(server), lost->name) == 0) {
-            return CTL_OK;
-        }
-        if (strcmp(server->host, lost->name) == 0) {
-            is_ambiguous |= found != NULL && strcmp(found, name_of(server)) != 0;
+        if (strcmp(server->host, host) == 0) {
+            *ret_has_several |= found != NULL && strcmp(found, name_of(server)) != 0;
             found = name_of(server);
         }
+    }
+    return *ret_has_several ? NULL : found;
+}
+
+/* A machine that is named after an earlier address is listed by its present one, and another may
+ * have the earlier one now. So that name counts only where the listed one is ambiguous. */
+static enum ctl_exit resolve_name(struct lost *lost)
+{
+    const Gfs__ServersReply *all = lost->status.input.servers;
+    bool is_ambiguous = false, shares_host = false;
+    const char *found = name_at(lost, lost->name, &is_ambiguous);
+    if (found != NULL) {
+        lost->name = found;
+        return CTL_OK;
+    }
+    for (size_t i = 0; i < all->n_servers; i++) {
+        const Gfs__ServerInfo *server = all->servers[i];
+        if (strcmp(name_of(server), lost->name) != 0) {
+            continue;
+        }
+        (void)name_at(lost, server->host, &shares_host);
+        if (shares_host || machine_is_word(lost->name)) {
+            return CTL_OK;
+        }
+        return ctl_fail(lost->ctl,
+                        "the machine that joined as %s is now at %s; if you mean it, give that",
+                        OUT_SAFE(lost->name), OUT_SAFE(server->host));
     }
     if (is_ambiguous) {
         return ctl_fail(lost->ctl, "several machines are at %s; give the name from gfsctl ca ls",
                         lost->name);
     }
-    lost->name = found != NULL ? found : lost->name;
     return CTL_OK;
 }
 
@@ -262,7 +286,8 @@ static enum ctl_exit remove_machine(struct lost *lost, enum auth_role *ret_role)
     return result;
 }
 
-enum ctl_exit lost_machine_remove(const struct ctl *ctl, const char *name, enum auth_role *ret_role)
+enum ctl_exit lost_machine_remove(const struct ctl *ctl, const char *name, enum auth_role *ret_role,
+                                  char ret_name[AUTH_NAME_BYTES])
 {
     const char *host = machine_of_argument(name);
     struct lost lost = {.ctl = ctl, .name = host != NULL ? host : name};
@@ -272,6 +297,9 @@ enum ctl_exit lost_machine_remove(const struct ctl *ctl, const char *name, enum 
         enum gfs_err err = fetch_status(&lost);
         result = err == GFS_OK ? remove_machine(&lost, ret_role)
                                : ctl_fail_line(ctl, err, lost.status.failure, NULL);
+    }
+    if (result == CTL_OK) {
+        snprintf(ret_name, AUTH_NAME_BYTES, "%s", lost.name);
     }
     status_release(&lost.status);
     gfs__ca_status__free_unpacked(lost.issued, NULL);

@@ -6,8 +6,8 @@
 #include "common/auth/auth.h"
 
 /* Prints each step, or why it refuses. It may be repeated after any step. ret_role: what the
- * replacement's token needs. */
-enum ctl_exit lost_machine_remove(const struct ctl *ctl, const char *name,
-                                  enum auth_role *ret_role);
+ * replacement's token needs. ret_name: that in the machine's credentials. */
+enum ctl_exit lost_machine_remove(const struct ctl *ctl, const char *name, enum auth_role *ret_role,
+                                  char ret_name[AUTH_NAME_BYTES]);
 
 #endif

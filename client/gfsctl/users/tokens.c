@@ -257,9 +257,10 @@ static enum ctl_exit run_create(const struct ctl *ctl)
         result = inherit_groups(ctl, &wanted.subject);
     }
     const char *lost = ctl->values[CTL_OPTION_LOST_MACHINE];
+    char name[AUTH_NAME_BYTES] = "";
     if (result == CTL_OK && lost != NULL) {
         enum auth_role role = wanted.subject.role;
-        result = lost_machine_remove(ctl, lost, &role);
+        result = lost_machine_remove(ctl, lost, &role, name);
         wanted.subject.role = ctl_has(ctl, CTL_OPTION_TOKEN_ROLE) ? wanted.subject.role : role;
     }
     if (result == CTL_OK) {
@@ -269,8 +270,8 @@ static enum ctl_exit run_create(const struct ctl *ctl)
         return result;
     }
     if (lost != NULL) {
-        const char *name = machine_of_argument(lost) != NULL ? machine_of_argument(lost) : lost;
-        bool is_named = machine_is_word(name);
+        /* Disks work only under their machine's name, which old ones do not record. */
+        bool is_named = machine_is_word(name) || ctl_has(ctl, CTL_OPTION_KEEP_DISKS);
         ctl_fail(ctl,
                  "on the new machine, run gfsctl join --install%s%s TOKEN DIR... with this token",
                  is_named ? " --name " : "", is_named ? OUT_SAFE(name) : "");
