@@ -372,7 +372,9 @@ def test_the_guide(site, tmp_path):
         output += subprocess.check_output(["sh", "-exc", script], env={**env, **admin},
                                           cwd=tmp_path, text=True, timeout=60 * SLOW)
     assert re.search(r"carol +carol .*os-release", output)
-    assert re.search(r"^carol .* revoked", output, re.M)
+    assert_refused(site.ctl("--credential", tmp_path / ".gfs/credential", "ls", "/"), "disabled")
+    site.ok("ca", "revoke", "carol")
+    assert re.search(r"^carol .* revoked", site.ok("ca", "ls").text, re.M)
 
 
 @pytest.fixture
