@@ -227,6 +227,11 @@ def test_a_leader_is_replaced_at_once_unless_it_is_in_maintenance(site):  # noqa
     assert done.returncode == 0 and "--name node2 TOKEN" in done.stderr, done
     assert "schedule it again" in done.stderr
 
+    second.begin(f"gfsctl join --state state {done.stdout.strip()}").banner()  # it was a mistake
+    second.stop()
+    second.begin("gfsctl join --state state --rejoin").banner()
+    site.wait_until_healthy()
+
 
 def test_a_machine_that_has_moved_is_replaced_under_its_present_address(node, add):  # noqa: F811
     other = add()
