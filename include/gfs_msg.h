@@ -53,6 +53,11 @@ static inline enum gfs_msg_right gfs_msg_right(enum gfs_msg type)
 #define GFS_PUNCH_CHUNKS_MAX 256U /* in one PUNCH */
 #define GFS_OPS_ACK_MAX      64U  /* ids in one OPS_ACK */
 
+#define GFS_WRITEBACK_CHANGES_MAX 128U /* in one WRITEBACK */
+#define GFS_DELEGATED_LOCKS_MAX   256U /* ranges on a delegated file */
+#define GFS_OPEN_AHEAD_MAX        64U
+#define GFS_INODE_GRANT_COUNT     4096U
+
 #define GFS_EARLY_CHANGES_MAX   512U /* of one session, acknowledged and not durable */
 #define GFS_RECEIPT_MAX_BYTES   8192U
 #define GFS_REPLAY_RECEIPTS_MAX 128U /* in one REPLAY */

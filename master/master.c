@@ -250,11 +250,10 @@ static bool start_service(struct master *master)
         .foreign = &master->foreign,
     };
     if (master->group != NULL) {
-        parts.group = (struct service_group){master->group,        group_leads,
-                                             group_confirm,        group_epoch_next,
-                                             group_format_readers, group_allows_many_links,
-                                             group_allows_replay,  group_visit_peers,
-                                             group_visit_members};
+        parts.group =
+            (struct service_group){master->group,     group_leads,          group_confirm,
+                                   group_epoch_next,  group_format_readers, group_allows_many_links,
+                                   group_visit_peers, group_visit_members};
         shadow_end(master->shadow, &registry);
         parts.registry = &registry;
     }

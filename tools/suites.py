@@ -95,7 +95,8 @@ PYTHON = listed("""
     python_data mapreduce_dask web_page s3_console machines prometheus s3_clients csi csi_kubelet
     s3_console_teams manual_teams""")
 # They need the programs of the earlier releases.
-UPGRADE = listed("rolling_upgrade format_upgrade coding_upgrade encryption_upgrade downgrade")
+UPGRADE = listed("""
+    rolling_upgrade format_upgrade coding_upgrade encryption_upgrade replay_upgrade downgrade""")
 # They need software that Debian lacks.
 PEERS = listed("providers minio")
 # Saturated links, floods of handshakes and the manual's examples, a minute or more each.
@@ -103,7 +104,7 @@ LOAD = listed("full_links strangers manual_examples manual_frontends manual_by_h
 ORDINARY = E2E - PYTHON - UPGRADE - PEERS - {"manual_frontends"}
 FAULTS = ORDINARY - QUICK - LOAD
 
-MOUNT = listed("mount_crowd mount_data mount_races mount_stuck mount_turns")
+MOUNT = listed("mount_crowd mount_data mount_races mount_stuck mount_turns mount_writeback")
 # They measure speed or memory, or build programs of their own.
 NO_ASAN = listed("full_links chain_speed options growth install finish_upgrade")
 WITH_ASAN = (ORDINARY | PYTHON) - NO_ASAN

@@ -304,8 +304,8 @@ static void *drain(void *take_point)
     return NULL;
 }
 
-/* With `async` or `async_close`, files that a pod has closed may not be stored yet. The wait has
- * its own thread, because a mount that hangs must not prevent its own removal. */
+/* With `async_close`, or an option that includes it, files that a pod has closed may not be stored
+ * yet. The wait has its own thread, because a mount that hangs must not prevent its own removal. */
 static void await_closed_files(const struct csi_call *call, const char *point)
 {
     const struct timespec limit = {.tv_sec = time(NULL) + (time_t)call->driver->options.timeout_s};

@@ -330,7 +330,8 @@ static void on_fsyncdir(fuse_req_t req, fuse_ino_t ino, int data_only, struct fu
 {
     struct request *request = request_new(req, VFS_FSYNCDIR, ino, NULL);
     const struct options *options = &request->mount->options;
-    request->success_code = options->async_close || options->async ? 0 : ENOSYS;
+    request->success_code =
+        options->async_close || options->async || options->writeback ? 0 : ENOSYS;
     request_start(request);
 }
 

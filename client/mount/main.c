@@ -220,7 +220,9 @@ static bool answer_init(struct mount *mount)
     }
     uint32_t flags2 =
         supervised_init(mount->session,
-                        FLAGS2_MAPS_DIRECT | (mount->options.async ? FLAGS2_NO_EXPORT : 0));
+                        FLAGS2_MAPS_DIRECT |
+                            (mount->options.async || mount->options.writeback ? FLAGS2_NO_EXPORT
+                                                                              : 0));
     if (mount->daemon.is_successor) {
         const uint32_t *agreed = saved_next(mount->saved, SAVED_INIT_FLAGS, NULL);
         flags2 = agreed != NULL ? *agreed : 0;
@@ -284,6 +286,12 @@ static void invalidate_name(void *arg, uint64_t dir, const char *name)
     }
 }
 
+static void extend_size(void *arg, uint64_t inode, uint64_t size_bytes)
+{
+    struct mount *mount = arg;
+    device_extend_size(fuse_session_fd(mount->session), mount_swap_root(mount, inode), size_bytes);
+}
+
 static void log_failed_sync(void *arg, uint64_t inode, const char *why)
 {
     log_event(LOG_ERROR, "writeback_failed", "inode=%" PRIu64 " why=\"%s\"", inode, why);
@@ -303,6 +311,7 @@ static void log_lost_changes(void *arg, uint32_t count, const char *why)
 static bool start_vfs(struct mount *mount)
 {
     const struct vfs_host host = {.arg = mount,
+                                  .extend_size = extend_size,
                                   .done = replies_send,
                                   .invalidate_inode = invalidate_inode,
                                   .invalidate_name = invalidate_name,
@@ -317,14 +326,15 @@ static bool start_vfs(struct mount *mount)
                                   .sync_failed = log_failed_sync,
                                   .writes_lost = log_lost_writes,
                                   .changes_lost = log_lost_changes};
+    bool is_async = mount->options.async || mount->options.writeback;
     const struct vfs_options options = {.root = mount->root,
                                         .root_path = mount->options.subdir,
                                         .identity = mount->identity,
                                         .saved = mount->saved,
                                         .acts_for_callers = mount->acts_for_callers,
-                                        .async_close =
-                                            mount->options.async_close || mount->options.async,
-                                        .async = mount->options.async,
+                                        .async_close = mount->options.async_close || is_async,
+                                        .async = is_async,
+                                        .writeback = mount->options.writeback,
                                         .caches_missing_names = mount->options.caches_missing_names,
                                         .is_exclusive = mount->options.is_exclusive,
                                         .memory_bytes = mount->options.memory_bytes,

@@ -59,9 +59,11 @@ static const char USAGE[] =
     "                      (default: 10s)\n"
     "\n"
     "caching and speed:\n"
-    "  -o async_close      close returns before the data is durable\n"
-    "  -o async            so do changes of names and attributes; in fstab, write\n"
-    "                      async=on\n"
+    "  -o writeback        close and most changes of names return before they are\n"
+    "                      durable, as on a local disk\n"
+    "  -o async_close      only close does\n"
+    "  -o async            likewise, and a rename waits for an open file's data; in\n"
+    "                      fstab, write async=on\n"
     "  -o memory=SIZE      for written data that is not durable yet (default: 512M)\n"
     "  -o cache_dir=DIR    keep data that was read in this local directory\n"
     "  -o cache_size=SIZE  the limit of that cache (default: 10G)\n"
@@ -212,6 +214,8 @@ static void parse_option(struct options *options, const char *name, char *value)
         }
     } else if (value == NULL && strcmp(name, "async_close") == 0) {
         options->async_close = true;
+    } else if (value == NULL && strcmp(name, "writeback") == 0) {
+        options->writeback = true;
     } else if (value == NULL && strcmp(name, "nobusy_poll") == 0) {
         options->never_polls = true;
     } else if (value == NULL && strcmp(name, "exclusive") == 0) {

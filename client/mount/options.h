@@ -29,7 +29,7 @@ struct options {
     uint64_t cache_bytes;
     uint32_t read_ahead_bytes;
     bool async_close;
-    bool async;                /* which includes it */
+    bool async, writeback;     /* each includes those before it */
     bool never_polls;          /* nobusy_poll */
     bool has_small_inodes;     /* ino32 */
     bool caches_missing_names; /* lookupcache=all */

@@ -278,6 +278,23 @@ void kernel_inode_put(struct kernel_inode *inode)
     free(inode);
 }
 
+/* As fuse_notify_store, up to its wait for the last page. */
+void kernel_extend_size(void *arg, uint64_t number, uint64_t size_bytes)
+{
+    kernel_preempt();
+    struct kernel_inode *inode = kernel_inode_find(arg, number);
+    if (inode == NULL) {
+        return;
+    }
+    if (size_bytes > inode->attr.size_bytes) {
+        sim_trace("kernel: %" PRIu64 " is extended to %" PRIu64, number, size_bytes);
+        kernel_inode_touch(inode, KERNEL_STALE_SIZE);
+        inode->attr.size_bytes = size_bytes;
+    }
+    kernel_preempt();
+    kernel_inode_put(inode);
+}
+
 bool kernel_invalidate_inode(void *arg, uint64_t number, int64_t offset)
 {
     kernel_preempt();

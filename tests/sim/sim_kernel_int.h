@@ -154,6 +154,7 @@ enum gfs_err kernel_inode_refresh(struct kernel_caller *caller, struct kernel_in
 enum gfs_err kernel_inode_setattr(struct kernel_caller *caller, struct kernel_inode *inode,
                                   struct vfs_op *op) GFS_MUST_CHECK;
 bool kernel_invalidate_inode(void *arg, uint64_t number, int64_t offset);
+void kernel_extend_size(void *arg, uint64_t number, uint64_t size_bytes);
 
 void kernel_await_readers(void *arg, uint64_t number, const uint32_t *openers, size_t count);
 uint32_t kernel_own_thread(void *arg);

@@ -39,6 +39,13 @@ static bool invalidate_inode(void *arg, uint64_t inode, int64_t offset)
     return is_cached;
 }
 
+static void extend_size(void *arg, uint64_t inode, uint64_t size_bytes)
+{
+    sim_enter_kernel();
+    kernel_extend_size(arg, inode, size_bytes);
+    sim_leave_kernel();
+}
+
 static void invalidate_name(void *arg, uint64_t dir, const char *name)
 {
     sim_enter_kernel();
@@ -69,6 +76,7 @@ static void start_daemon(struct kernel *kernel, bool is_successor)
                                   .done = kernel_queue_done,
                                   .invalidate_inode = invalidate_inode,
                                   .invalidate_name = invalidate_name,
+                                  .extend_size = extend_size,
                                   .repeats_call = kernel_queue_repeats_call,
                                   .thread_state = kernel_queue_thread_state,
                                   .await_readers = await_readers,

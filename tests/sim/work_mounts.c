@@ -18,7 +18,8 @@
 #define PACED_ONE_IN    3U
 #define LIMITED_ONE_IN  11U
 #define HIDDEN_ONE_IN   3U /* seeds whose last mount has callers without a thread id */
-#define ASYNC_ONE_IN    5U /* seeds whose mounts have early replies */
+#define LOCKS_ONE_IN    3U
+#define ASYNC_ONE_IN    5U /* seeds whose mounts have `async` or `writeback` */
 #define FAULTS_MAX      4U
 #define FAULT_MAX_US    (2 * SIM_S)
 #define PLAY_MAX_US     (120 * SIM_S)
@@ -54,7 +55,7 @@ static struct {
     uint32_t callers;
     uint32_t reclaim_per_mille; /* of rounds */
     uint64_t think_us;
-    bool async_close, async;
+    bool async_close, async, writeback;
 } play;
 
 /* ---- processes ---- */
@@ -193,6 +194,7 @@ static void mount_main(struct process *process)
                                   .root_path = MOUNTS_DIR,
                                   .async_close = play.async_close,
                                   .async = play.async,
+                                  .writeback = play.writeback,
                                   .memory_bytes = 2U << 20,
                                   .names_max = work_draw(4) == 0 ? 4 : 1000,
                                   .threads = 1 + (uint32_t)work_draw(4)};
@@ -307,6 +309,7 @@ static void draw_play(void)
                  (sim->options.faults != NULL && strstr(sim->options.faults, "async") != NULL);
     play.async_close |= play.async;
     play.restarts = sim->options.faults != NULL && strstr(sim->options.faults, "restart") != NULL;
+    play.writeback = play.async && !play.restarts && work_draw(8) > 0; /* a crash loses its log */
 }
 
 void work_mounts_play(struct gfs *fs)
@@ -362,7 +365,11 @@ void work_mounts_play(struct gfs *fs)
     if (work_draw(4) == 0) {
         work_mounts_stuck_play(fs);
     }
+    if (sim->options.seed % LOCKS_ONE_IN == 2) {
+        work_mounts_locks_play();
+    }
     if (play.async) {
+        work_mounts_writeback_play();
         work_mounts_replay_play(fs);
     }
     bool kills = play.async && !sim->options.no_faults && work_draw(3) == 0;

@@ -9,7 +9,8 @@
  *   work_mounts_missing.c  missing names and attributes that a daemon answers by itself
  *   work_mounts_reopen.c  opens under a delegation
  *   work_mounts_stuck.c  unavailable files hold up nobody else
- *   work_mounts_replay.c early replies survive the death of leaders
+ *   work_mounts_replay.c changes that have returned survive the death of leaders
+ *   work_mounts_writeback.c  write delegations of directories and files
  *   work_mounts_restart.c  crashes and upgrades of the daemons
  */
 #ifndef TESTS_SIM_WORK_MOUNTS_H
@@ -77,7 +78,15 @@ void work_mounts_miss(struct process *process);
 /* REQUIRES: no other work runs. */
 void work_mounts_reopen(struct process *process);
 
-/* For mounts with early replies. It has faults of its own. */
+/* The next three have faults of their own, and use these. */
+void work_mounts_allow_faults(bool allows);
+void work_mounts_tempt_fate(void);
+bool work_mounts_has_had_fault(void);
+/* Without a mount, until the cluster answers. A missing name has inode 0. */
+struct gfs_inode_attr work_mounts_observe(uint64_t base, const char *path);
+void work_mounts_locks_play(void);
+/* For mounts with `async` or `writeback`. */
+void work_mounts_writeback_play(void);
 void work_mounts_replay_play(struct gfs *fs);
 /* These follow it. The second kills the first mount, whose machine this is. */
 void work_mounts_replay_before_unmount(struct process *process);

@@ -377,6 +377,14 @@ static void grow_tail(struct process *process)
     work_mounts_close(process, file, TAIL_PATH);
 }
 
+/* Only a smaller size reaches the kernel by a reply. */
+static void cut_tail(struct process *process)
+{
+    struct kernel_file *file = work_mounts_open(process, TAIL_PATH, O_WRONLY);
+    work_mounts_ok(process, kernel_ftruncate(&process->caller, file, 1), "truncate", TAIL_PATH);
+    work_mounts_close(process, file, TAIL_PATH);
+}
+
 static void resize_late(struct process *process)
 {
     struct gfs_inode_attr attr;
@@ -393,13 +401,15 @@ void work_mounts_zero_late(struct process *process)
 {
     uint32_t running = 0;
     work_mounts_run(0, grow_tail);
+    work_mounts_run(0, grow_tail);
     data.tail = work_mounts_open(process, TAIL_PATH, O_RDONLY);
     read_no_zero(process, data.tail, TAIL_PATH, 0);
     work_mounts_spawn(process->mount, resize_late, &running);
-    work_mounts_run(0, grow_tail);
+    work_mounts_run(0, cut_tail);
     while (!kernel_has_delayed_resizer(process->caller.kernel)) {
         sim_sleep_us(TAIL_STEP_US);
     }
+    work_mounts_run(0, grow_tail);
     work_mounts_run(0, grow_tail);
     process->caller.is_hidden = work_mounts_has_hidden(process->mount);
     while (read_no_zero(process, data.tail, TAIL_PATH, 0) < 3 || running > 0) {

@@ -1,13 +1,14 @@
 /*
- * Early replies and replay, in the scene with mounts.
+ * The options `async` and `writeback` under failovers, in the scene with mounts.
  *
  * One process on each mount, and a client without a session, change two directories. The leader
- * dies just after some of these changes, and sometimes again during the replay. No change may be
- * lost or made twice. In the end a mount may die together with the leader.
+ * dies just after some of these changes, and sometimes again while they are sent again. No change
+ * may be lost or made twice. In the end a mount may die together with the leader.
  */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "master/core/service/core.h"
@@ -33,13 +34,12 @@
 #define AMBUSH_STEPS   8000U
 
 static struct {
-    struct gfs *observer;
     struct gfs_inode_attr slots[MOUNTS_COUNT][SLOTS]; /* inode 0: the name is free */
     bool is_taken[TOKENS];
     uint32_t modes[REGISTERS]; /* 0: never set */
     bool is_setting_mode;
     uint32_t faults_left;
-    bool is_fault_due;
+    bool is_fault_due, has_had_fault;
     uint32_t ambush_steps;
     uint32_t made_count; /* of the last names */
 } replay;
@@ -52,8 +52,8 @@ struct full_path {
 static struct full_path path_of(const char *kind, uint32_t owner, uint32_t index)
 {
     struct full_path path;
-    snprintf(path.text, sizeof(path.text), MOUNTS_DIR "/" TOP "/%c/%s%u.%u", 'a' + index % 2, kind,
-             owner, index);
+    snprintf(path.text, sizeof(path.text), MOUNTS_DIR "/" TOP "/%c/%s%u.%u",
+             (strcmp(kind, "last") == 0 ? 'c' : 'a') + index % 2, kind, owner, index);
     return path;
 }
 
@@ -62,12 +62,11 @@ static const char *on_mount(const struct full_path *path)
     return path->text + sizeof(MOUNTS_DIR);
 }
 
-/* Repeats it until the cluster answers. A missing name has inode 0. */
-static struct gfs_inode_attr observe(uint64_t base, const char *path)
+struct gfs_inode_attr work_mounts_observe(uint64_t base, const char *path)
 {
     for (;;) {
         struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
-        enum gfs_err err = gfs_stat_at(replay.observer, base, path, &attr, NULL);
+        enum gfs_err err = gfs_stat_at(work_mounts_other_fs(), base, path, &attr, NULL);
         if (err == GFS_ERR_NOT_FOUND || err == GFS_ERR_STALE_HANDLE ||
             work_sessions_ok(err, "stat")) {
             return attr;
@@ -91,12 +90,12 @@ static void crash_leader(void)
     }
 }
 
+/* A mount has just sent it changes. */
 static bool is_replaying(const struct service *service)
 {
-    for (const struct replay_session *at = module_replay(service)->sessions; at != NULL;
-         at = at->next) {
-        const struct session *session = sessions_find(service_sessions(service), at->id);
-        if (at->entry_count > 0 && session != NULL && session->state == SESSION_RECLAIMING) {
+    const struct write_holder *holder = service_write_delegations(service)->holders;
+    for (; holder != NULL; holder = holder->hh.next) {
+        if (holder->count > 0 && holder->sequence != 0) {
             return true;
         }
     }
@@ -119,6 +118,7 @@ static void ambush(void *arg)
 static void on_fault(void *arg)
 {
     replay.is_fault_due = false;
+    replay.has_had_fault = true;
     if (work_draw(3) == 0) {
         work_sessions_fault_master(work_draw(2 * SIM_S));
         return;
@@ -135,7 +135,7 @@ static void break_connection(void *arg)
     sim_net_break_one();
 }
 
-static void tempt_fate(void)
+void work_mounts_tempt_fate(void)
 {
     if (replay.faults_left > 0 && !replay.is_fault_due && work_draw(16) == 0) {
         replay.faults_left--;
@@ -152,20 +152,29 @@ static void tempt_fate(void)
     }
 }
 
+void work_mounts_allow_faults(bool allows)
+{
+    replay.faults_left = allows && !sim->options.no_faults ? FAULTS_MAX : 0;
+    replay.ambush_steps = 0;
+}
+
+bool work_mounts_has_had_fault(void)
+{
+    return replay.has_had_fault;
+}
+
 /* ---- checks ---- */
 
-/* REQUIRES: no change on that mount is running. */
-static void check_durable(uint64_t session_id, const char *after)
+/* It looks into the leader, because a request would recall the delegations. */
+static void check_sent(uint32_t mount, const char *after)
 {
     const struct service *service = sim_service_of(sim_master());
-    const struct session *session =
-        service != NULL ? sessions_find(service_sessions(service), session_id) : NULL;
-    const struct replay_session *own = session != NULL ? session->replay : NULL;
-    for (uint32_t i = 0; own != NULL && i < own->entry_count; i++) {
-        const struct replay_entry *entry =
-            &own->entries[(own->first_entry + i) % GFS_EARLY_CHANGES_MAX];
-        if (entry->is_early && entry->sequence > journal_durable(service_journal(service))) {
-            sim_fail("a change is not durable after %s", after);
+    for (uint32_t i = 0; service != NULL && i < SLOTS; i++) {
+        const struct full_path path = path_of("slot", mount, i);
+        struct ns_resolved at;
+        ns_resolve(service_ns(service), path.text, strlen(path.text), &at);
+        if ((at.inode != NULL ? inode_id(at.inode) : 0) != replay.slots[mount][i].inode) {
+            sim_fail("the master lacks a change of %s after %s", path.text, after);
         }
     }
 }
@@ -174,7 +183,7 @@ static void check_slot(uint32_t mount, uint32_t index)
 {
     const struct full_path path = path_of("slot", mount, index);
     const struct gfs_inode_attr *wanted = &replay.slots[mount][index];
-    const struct gfs_inode_attr real = observe(0, path.text);
+    const struct gfs_inode_attr real = work_mounts_observe(0, path.text);
     bool is_same = real.inode == wanted->inode;
     if (is_same && real.inode != 0) {
         is_same = real.mode == wanted->mode && real.size_bytes == wanted->size_bytes &&
@@ -227,7 +236,7 @@ static void rename_written(struct process *process, const char *from, const char
     write_file(process, file, from);
     inout_attr->size_bytes = FILE_BYTES;
     work_mounts_ok(process, kernel_rename(&process->caller, from, to), "rename", from);
-    if (observe(inout_attr->inode, "").size_bytes != FILE_BYTES) {
+    if (work_mounts_observe(inout_attr->inode, "").size_bytes != FILE_BYTES) {
         sim_fail("%s was renamed before its data was durable", from);
     }
     work_mounts_close(process, file, to);
@@ -268,7 +277,7 @@ static void hold_token(uint32_t index)
         sim_fail("two clients have created the same name");
     }
     replay.is_taken[index] = true;
-    tempt_fate();
+    work_mounts_tempt_fate();
     sim_sleep_us(work_draw(10 * SIM_MS));
     replay.is_taken[index] = false;
 }
@@ -302,17 +311,16 @@ static void set_mode(struct process *process, struct kernel_file *const files[RE
 static void sync_mount(struct process *process, struct kernel_file *file)
 {
     struct kernel_caller *caller = &process->caller;
-    uint64_t session = gfs_session_id(work_mounts_fs(process->mount));
     if (work_draw(2) == 0) {
         work_mounts_ok(process, kernel_fsync(caller, file, false), "fsync", TOP);
-        check_durable(session, "an fsync");
+        check_sent(process->mount, "an fsync");
         return;
     }
     enum gfs_lock_type type = work_draw(2) ? GFS_LOCK_SHARED : GFS_LOCK_EXCLUSIVE;
     work_mounts_ok(process, kernel_lock(caller, file, type, true), "lock", TOP);
     change_slot(process);
     work_mounts_ok(process, kernel_lock(caller, file, GFS_LOCK_NONE, true), "unlock", TOP);
-    check_durable(session, "an unlock");
+    check_sent(process->mount, "an unlock");
 }
 
 static void run_mount(struct process *process)
@@ -335,7 +343,7 @@ static void run_mount(struct process *process)
         } else {
             change_slot(process);
         }
-        tempt_fate();
+        work_mounts_tempt_fate();
         sim_sleep_us(work_draw(4) == 0 ? work_draw(60 * SIM_MS) : 0);
     }
     work_mounts_ok(process, kernel_fsync(&process->caller, own, false), "fsync", TOP);
@@ -366,6 +374,11 @@ static void run_rival(struct gfs *fs, const uint32_t *running)
 
 static void make_last_names(struct process *process)
 {
+    work_mounts_ok(process, kernel_make(&process->caller, TOP "/c", S_IFDIR | 0777, NULL), "mkdir",
+                   TOP);
+    work_mounts_ok(process, kernel_make(&process->caller, TOP "/d", S_IFDIR | 0777, NULL), "mkdir",
+                   TOP);
+    sim_sleep_us(work_draw(200 * SIM_MS)); /* for the delegations */
     for (uint32_t i = 0; i < LAST_NAMES; i++) {
         const struct full_path path = path_of("last", 0, i);
         const char *name = on_mount(&path);
@@ -387,7 +400,7 @@ static uint32_t check_prefix(uint32_t seen_count)
     uint32_t count = 0;
     for (uint32_t i = 0; i < LAST_NAMES; i++) {
         const struct full_path path = path_of("last", 0, i);
-        bool is_there = observe(0, path.text).inode != 0;
+        bool is_there = work_mounts_observe(0, path.text).inode != 0;
         if (is_there && count < i) {
             sim_fail("%s has outlived an earlier change", path.text);
         }
@@ -415,7 +428,6 @@ void work_mounts_replay_kill(struct gfs *fs, struct sim_node *mount)
 {
     uint32_t running = 0;
     uint32_t seen_count = 0;
-    sim_sleep_us(work_draw(2) * (REPLAY_MARK_IDLE_MS * SIM_MS + SIM_S));
     work_mounts_spawn(0, make_last_names, &running);
     for (uint64_t until = 1 + work_draw(LAST_NAMES); replay.made_count < until;) {
         sim_sleep_us(AMBUSH_STEP_US);
@@ -423,7 +435,7 @@ void work_mounts_replay_kill(struct gfs *fs, struct sim_node *mount)
     if (work_draw(4) == 0) {
         uint32_t count = replay.made_count;
         const struct full_path path = path_of("last", 0, count - 1);
-        seen_count = observe(0, path.text).inode != 0 ? count : 0;
+        seen_count = work_mounts_observe(0, path.text).inode != 0 ? count : 0;
     }
     sim_after(NULL, 0, "kill", kill_both, mount);
     sim_sleep_us(SIM_MS);
@@ -431,13 +443,8 @@ void work_mounts_replay_kill(struct gfs *fs, struct sim_node *mount)
     if (make_patiently(fs, "/unheld") > UNHELD_MAX_US) {
         sim_fail("a dead mount holds back a directory that it did not change");
     }
-    uint32_t count = check_prefix(seen_count);
-    if (count < replay.made_count) {
-        const struct full_path path = path_of("last", 0, count);
-        make_patiently(fs, path.text);
-        if (sim->now_us - killed_us < UNHELD_MAX_US) {
-            sim_fail("%s was taken while its session could still replay it", path.text);
-        }
+    if (check_prefix(seen_count) < replay.made_count && sim->now_us - killed_us < UNHELD_MAX_US) {
+        sim_fail("a name was missing while its session could still send it");
     }
 }
 
@@ -445,7 +452,7 @@ void work_mounts_replay_kill(struct gfs *fs, struct sim_node *mount)
 
 void work_mounts_replay_before_unmount(struct process *process)
 {
-    for (uint32_t i = 0; i < 4; i += 2) { /* the first marks the directory */
+    for (uint32_t i = 0; i < 4; i += 2) { /* the first asks for the directory */
         const struct full_path path = path_of("unmounted", process->mount, i);
         const char *name = on_mount(&path);
         work_mounts_ok(process, kernel_make(&process->caller, name, S_IFDIR | 0777, NULL), "mkdir",
@@ -472,9 +479,8 @@ static void prepare(struct process *process)
 void work_mounts_replay_play(struct gfs *fs)
 {
     uint32_t running = 0;
-    replay.observer = fs;
     work_mounts_run(0, prepare);
-    replay.faults_left = sim->options.no_faults ? 0 : FAULTS_MAX;
+    work_mounts_allow_faults(true);
     for (uint32_t i = 0; i < MOUNTS_COUNT; i++) {
         work_mounts_spawn(i, run_mount, &running);
     }
@@ -482,13 +488,14 @@ void work_mounts_replay_play(struct gfs *fs)
         run_rival(fs, &running);
     }
     work_mounts_wait(&running, PLAY_MAX_US, "a process on a mount hangs");
-    replay.ambush_steps = replay.faults_left = 0;
+    work_mounts_allow_faults(false);
     for (uint32_t i = 0; i < MOUNTS_COUNT * SLOTS; i++) {
         check_slot(i / SLOTS, i % SLOTS);
     }
     for (uint32_t i = 0; i < REGISTERS; i++) {
         const struct full_path path = path_of("mode", 0, i);
-        if (replay.modes[i] != 0 && (observe(0, path.text).mode & ALLPERMS) != replay.modes[i]) {
+        if (replay.modes[i] != 0 &&
+            (work_mounts_observe(0, path.text).mode & ALLPERMS) != replay.modes[i]) {
             sim_fail("%s has the mode of an earlier change", path.text);
         }
     }

@@ -41,7 +41,8 @@ class Features:
 
     def mount_options(self):
         """Of the second client. The first has the mount of `gfsctl join`."""
-        chosen = {"async": "async", "cache": "cache_dir=CACHE,cache_size=16M"}
+        early = "async" if self.upgrade else "writeback"  # which 0.4.0 lacks
+        chosen = {"async": early, "cache": "cache_dir=CACHE,cache_size=16M"}
         return ",".join(option for name, option in chosen.items() if name in self.names)
 
     def master_options(self):

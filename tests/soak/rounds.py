@@ -73,7 +73,8 @@ class Round:
         settings = {"machine": client.name, "machines": [each.name for each in cluster.clients],
                     "user": ["ann", "bob"][cluster.clients.index(client)], "seed": self.seed,
                     "rounds": [self.number], "histories": str(self.histories.parent),
-                    "mount": str(client.mount), "async": "async" in client.mount_options,
+                    "mount": str(client.mount),
+                    "async": "async" in client.mount_options or "writeback" in client.mount_options,
                     "keys": cluster.keys, "gfsctl": str(cluster.today / "gfsctl"),
                     "homes": str(cluster.folder / "home"),
                     "is_0_4": cluster.is_0_4(client.bin), **more}

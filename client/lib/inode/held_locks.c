@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#include "notify.h"
+#include "delegations.h"
+#include "open_table.h"
+#include "reclaim.h"
+#include "releases.h"
 #include "save.h"
 
 static bool has_user(const struct handle *handle, const struct lock_owner *owner)
@@ -16,8 +19,45 @@ static bool has_user(const struct handle *handle, const struct lock_owner *owner
     return user != NULL;
 }
 
+static bool is_delegated(const struct handle *handle, const struct lock_range *range)
+{
+    struct session_lease *lease = &handle->session->lease;
+    return delegations_covers_lock(handle->inode, range) && session_lease_is_valid(lease) &&
+           !session_lease_in_jeopardy(lease);
+}
+
+bool held_locks_may_take(const struct handle *handle, const struct lock_range *range, bool waits,
+                         bool *ret_is_granted)
+{
+    bool has_access =
+        range->owner.flock || (range->mode == LOCK_MODE_SHARED ? handle->read : handle->write);
+    if (!has_access || !is_delegated(handle, range)) {
+        return false;
+    }
+    *ret_is_granted = lock_set_conflict(&handle->inode->locks, range, NULL) == NULL;
+    return *ret_is_granted || !waits;
+}
+
+bool held_locks_test(const struct handle *handle, const struct lock_range *range,
+                     struct gfs_lock *ret_conflict)
+{
+    pthread_mutex_lock(&handle->session->client->lock);
+    bool is_known = is_delegated(handle, range);
+    const struct lock_range *other =
+        is_known ? lock_set_conflict(&handle->inode->locks, range, NULL) : NULL;
+    if (other != NULL) {
+        Gfs__Lock lock;
+        reclaim_describe_lock(handle->inode->number, other, &lock);
+        lock.session = handle->session->id;
+        *ret_conflict = attr_take_lock(&lock);
+    }
+    pthread_mutex_unlock(&handle->session->client->lock);
+    return is_known;
+}
+
 enum gfs_err held_locks_enter(struct open_inode *inode, const struct lock_range *range,
-                              struct lock_user *take_user)
+                              struct lock_user *take_user, bool is_local,
+                              struct inode_extras *extras)
 {
     enum gfs_err err = lock_set_raise(&inode->locks, range, LOCK_SET_MAX);
 
@@ -29,7 +69,14 @@ enum gfs_err held_locks_enter(struct open_inode *inode, const struct lock_range 
         free(take_user);
     }
     save_locks(handle);
-    notify_caches(inode);
+    if (is_local) {
+        client_session_want_name_lease(handle->session, inode->number);
+    }
+    if (!is_local || !delegations_is_leased(handle->session)) {
+        shared_caches_invalidate(inode);
+    } else if (extras != NULL) {
+        extras->is_local = true;
+    }
     return err;
 }
 

@@ -18,6 +18,7 @@
 
 #include <uthash.h>
 
+#include "client/lib/batch/batch.h"
 #include "client/lib/file/file.h"
 #include "client/lib/renewal/renewal.h"
 #include "client/lib/replay/replay_log.h"
@@ -36,6 +37,8 @@ struct inode_watcher {
     void (*invalidate)(void *arg, const struct gfs_invalidation *what, uint64_t change);
     /* The session has a name lease on `dirs` until then. 0: it has ended early. */
     void (*leased)(void *arg, uint64_t until_ms, const struct inode_filter *dirs);
+    /* The master wants the write delegation of this directory back, if there is one. */
+    void (*recalled)(void *arg, uint64_t inode);
     void *arg;
 };
 
@@ -64,7 +67,6 @@ struct inode_client {
     bool is_all_queued;
     bool is_stopping;
 
-    bool wants_early_replies;
     bool has_lost_changes; /* that inode_take_lost_changes has not reported */
     void *saved_loss;
     void (*changes_lost)(void *arg, uint32_t count, const char *why);
@@ -87,6 +89,10 @@ struct delegations {
     bool is_leased;      /* the name lease covers them */
     struct handle *idle; /* oldest first; the list has a reference to each */
     uint32_t idle_count;
+    /* Of the present run of opens: when the last was, how many have needed a request, how many
+     * files the last request has asked for ahead and got, and how many of those were used. */
+    uint64_t opened_ms;
+    uint32_t run, ahead_asked, ahead_granted, ahead_used;
 };
 
 struct client_session {
@@ -143,6 +149,8 @@ struct handle {
     uint64_t delegated_change; /* the file's counter, if it is delegated; or 0 */
     uint64_t idle_ms;          /* since when it has no descriptor; 0: it is not in that list */
     struct handle *prev_idle, *next_idle;
+    bool is_ahead;             /* it has had no descriptor yet */
+    struct location *location; /* of its first chunk, until then; may be NULL */
 
     uint32_t refs; /* descriptor and cache */
     struct handle *prev, *next;
@@ -172,6 +180,11 @@ struct open_inode {
     struct lock_user *lock_users;
     struct saved_lock **saved_locks;
     uint32_t saved_lock_count;
+    enum { LOCKS_AT_MASTER, LOCKS_DELEGATED, LOCKS_RECALLED } lock_state;
+    uint64_t lock_grant;     /* the request that got the delegation */
+    uint32_t locks_taken;    /* at the master, since the last delegation */
+    uint32_t lock_waits;     /* calls that may have a ticket at the master */
+    bool is_returning_locks; /* a job for that is posted */
     UT_hash_handle hh;
 };
 
@@ -232,6 +245,11 @@ void inode_want_name_lease(struct gfs *fs, uint64_t dir);
  * the watcher knows; NULL: that may be outdated. */
 bool inode_reopen(struct gfs *fs, uint64_t inode, const struct gfs_inode_attr *attr,
                   const struct gfs_caller *caller, struct gfs_file **ret_file);
+/* A descriptor for an attached handle. */
+enum gfs_err open_again(struct handle *take_handle, uint32_t chunk_size_bytes, uint64_t size_bytes,
+                        struct gfs_file **ret_file) GFS_MUST_CHECK;
+/* Not 0: this session alone uses the file. The number stays the same for as long as that lasts. */
+uint64_t inode_sole_use(struct gfs_file *file);
 /* For this client's own changes, which the master recalls nothing for. Inode 0: of all files. */
 void inode_return_delegations(struct gfs *fs, uint64_t inode);
 
@@ -257,6 +275,7 @@ void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 /* What spares further requests. An older master gives none of it. */
 struct inode_extras {
     bool wants_delegation; /* set by the caller of an open for reading */
+    bool wants_chunk;      /* likewise, of a temporary file. REQUIRES: a master of format 5 */
 
     /* Of a change of names, if has_dirs. Inode 0: none. */
     bool has_dirs;
@@ -265,6 +284,7 @@ struct inode_extras {
     /* Of a lock: as from gfs_stat_at with GFS_CALL_AFTER_INVALIDATIONS. Inode 0: not given. */
     struct gfs_inode_attr attr;
     bool is_downgrade; /* of an exclusive lock, which needs none */
+    bool is_local;     /* no other client has changed the file unnoticed, so it needs none either */
 };
 
 /* Adds the writes that the file has not committed to attributes of the master, without waiting.
@@ -301,15 +321,15 @@ bool inode_holds_lock(struct gfs_file *file, const struct gfs_lock *lock);
 typedef enum gfs_err inode_guard_fn(void *arg, uint64_t session);
 void inode_set_guard(inode_guard_fn *guard, void *arg);
 
-/* ---- early replies (docs/internals/replay.md) ---- */
+/* ---- changes that return before they are durable (docs/internals/delegations.md) ---- */
 
-/* Changes of names and attributes may return before they are durable. Call it before the first
- * session. `lost` may be NULL, runs under the client's lock, and is told of changes that may be
- * lost. */
-enum gfs_err inode_ask_early_replies(struct gfs *fs,
-                                     void (*lost)(void *arg, uint32_t count, const char *why),
-                                     void *arg) GFS_MUST_CHECK;
-/* Waits until each change that has returned is durable or lost. */
+/* One at a time. SESSION_EXPIRED: the batch's session has ended. */
+enum gfs_err inode_write_back(struct gfs *fs, struct inode_batch *inout_batch) GFS_MUST_CHECK;
+/* `lost` may be NULL, runs under the client's lock, and is told of changes that may be lost. */
+void inode_watch_losses(struct gfs *fs, void (*lost)(void *arg, uint32_t count, const char *why),
+                        void *arg);
+void inode_note_lost_changes(struct gfs *fs, uint32_t count, const char *why);
+/* Waits until the changes that a predecessor has had early replies for are durable or lost. */
 enum gfs_err inode_sync_changes(struct gfs *fs) GFS_MUST_CHECK;
 /* IO, once, after a loss. */
 enum gfs_err inode_take_lost_changes(struct gfs *fs) GFS_MUST_CHECK;

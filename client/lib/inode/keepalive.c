@@ -99,7 +99,6 @@ static void send_keepalive(struct client_session *session)
     Gfs__KeepaliveRequest msg = GFS__KEEPALIVE_REQUEST__INIT;
     msg.session = session->id;
     msg.acknowledged = session->acknowledged;
-    msg.early_replies = session->client->wants_early_replies;
     msg.delays_own = inode_has_watcher(session->client);
     msg.idle_handles = session->delegations.idle_count;
     /* After a failure the lease is short, and a reply is needed at once. */
@@ -364,7 +363,6 @@ struct client_session *keepalive_start(struct inode_client *client, uint64_t id,
     session->timeout_ms = timeout_ms;
     atomic_init(&session->lease.until_ms, lease_end_ms(session, sent_ms));
     session->lease.grace_ms = client->fs->opts.timeout_ms;
-    session->lease.take_receipt = replay_take_receipt;
     session->refs = 2; /* the caller's and the timer's */
     session->task.fn = on_task;
     client_session_wake(session);

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "client.h"
+#include "delegations.h"
 #include "held_locks.h"
 #include "lock_view.h"
 #include "open_table.h"
@@ -35,7 +36,7 @@ struct lock_poll {
 };
 
 struct lock_answer {
-    bool is_granted;
+    bool is_granted, is_delegated;
     uint32_t retry_ms;
     struct gfs_lock conflict;
     struct lock_view *view; /* may be NULL */
@@ -48,6 +49,7 @@ struct lock_op {
     uint64_t deadline_ms;
     uint64_t ticket; /* 0: it does not wait */
     bool has_asked;
+    bool is_counted; /* in its inode's lock_waits */
     bool polls;      /* the next wait is a WAIT request, not a pause */
     bool must_pause; /* the last of them failed */
     struct gfs_lock *ret_conflict;
@@ -91,6 +93,7 @@ static enum gfs_err answer_take(void *arg, const ProtobufCMessage *msg)
     const Gfs__LockReply *reply = (const Gfs__LockReply *)msg;
     struct lock_answer *answer = arg;
     *answer = (struct lock_answer){.is_granted = reply->granted,
+                                   .is_delegated = reply->is_delegated,
                                    .retry_ms = reply->retry_ms,
                                    .view = answer->view};
     if (reply->conflict != NULL) {
@@ -147,19 +150,6 @@ bool inode_holds_lock(struct gfs_file *file, const struct gfs_lock *lock)
     return holds_above(descriptor_of(file), &none);
 }
 
-/* Syncs the descriptor's cache, and the inode's current one if that is another. */
-static enum gfs_err sync_inode(struct descriptor *descriptor)
-{
-    enum gfs_err err = gfs_sync(&descriptor->file);
-    struct shared_cache *current = shared_cache_find(client_of(descriptor), descriptor->file.inode);
-    if (current != NULL && current != descriptor->shared && err != GFS_ERR_SESSION_EXPIRED) {
-        enum gfs_err current_err = writer_sync(current->cache->writer);
-        err = current_err != GFS_OK ? current_err : err;
-    }
-    shared_cache_unref(current);
-    return err;
-}
-
 enum gfs_err locks_undo(const struct descriptor *descriptor, const struct lock_range *range,
                         uint64_t ticket)
 {
@@ -181,7 +171,7 @@ static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range
     if (!holds_above(descriptor, range)) {
         return context_check(file->context, "unlock", file->path);
     }
-    enum gfs_err sync_err = sync_inode(descriptor);
+    enum gfs_err sync_err = shared_caches_sync(descriptor);
     bool is_of_mount = range->owner.flock && (range->owner.id == GFS_LOCK_OWNER_CLOSE ||
                                               range->owner.id == GFS_LOCK_OWNER_APPEND);
     enum gfs_err changes_err = is_of_mount ? GFS_OK : inode_sync_changes(file->fs);
@@ -202,8 +192,12 @@ static enum gfs_err lower(struct descriptor *descriptor, const struct lock_range
     enum gfs_err err = lock_set_lower(&inode->locks, range, LOCK_SET_MAX);
     save_locks(descriptor->handle);
     held_locks_forget_user(inode, &range->owner);
+    bool is_local = delegations_covers_lock(inode, range);
     pthread_mutex_unlock(&client_of(descriptor)->lock);
-    if (err == GFS_OK) {
+    if (err == GFS_OK && is_local) {
+        err = context_check(file->context, "unlock", file->path);
+    } else if (err == GFS_OK) {
+        delegations_return_locks(descriptor->handle);
         err = locks_undo(descriptor, range, 0);
     } else {
         call_failed(file->fs, "unlock", file->path, err, "");
@@ -237,43 +231,68 @@ enum gfs_err locks_close(struct descriptor *descriptor)
 
 /* ---- acquiring ------------------------------------------------------------------------------ */
 
-static enum gfs_err acquire(struct lock_op *self, struct lock_answer *ret_answer)
+/* REQUIRES: the inode's turn, and the client's lock, which it gives up meanwhile. */
+static enum gfs_err ask_to_acquire(struct lock_op *self, struct lock_answer *ret_answer)
 {
-    struct descriptor *descriptor = self->descriptor;
-    struct client_session *session = descriptor->handle->session;
-    struct open_inode *inode = descriptor->handle->inode;
-    struct lock_user *user = malloc(sizeof(*user));
-    if (user == NULL) {
-        return operation_failed(&self->op, GFS_ERR_NO_MEMORY, "");
-    }
-    *user = (struct lock_user){.owner = self->range.owner, .handle = descriptor->handle};
+    struct handle *handle = self->descriptor->handle;
+    struct client_session *session = handle->session;
     struct lock_request request;
+    struct lock_view *view = ret_answer->view;
+    bool wants_delegation = delegations_wants_locks(handle);
+    uint64_t returns = session->delegations.returns, reclaims;
     enum gfs_err err;
-    uint64_t reclaims;
-    pthread_mutex_lock(&inode->turn);
-    request_init(&request, descriptor, GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE, &self->range,
+    pthread_mutex_unlock(&session->client->lock);
+    delegations_return_locks(handle);
+    request_init(&request, self->descriptor, GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE, &self->range,
                  self->ticket);
-    struct lock_view view;
-    lock_view_begin(&view, &self->op, descriptor, &request.msg);
-    ret_answer->view = &view;
+    request.msg.wants_delegation = wants_delegation;
+    lock_view_begin(view, &self->op, self->descriptor, &request.msg);
     pthread_mutex_lock(&session->client->lock);
     do { /* a reclaim in between has told the new leader nothing of this lock */
         reclaims = session->reclaims;
         pthread_mutex_unlock(&session->client->lock);
-        err = ask(descriptor, &request, ret_answer);
+        err = ask(self->descriptor, &request, ret_answer);
         pthread_mutex_lock(&session->client->lock);
     } while (err == GFS_OK && reclaims != session->reclaims);
-    enum gfs_err enter_err = GFS_OK;
     if (err == GFS_OK && ret_answer->is_granted) {
-        enter_err = held_locks_enter(inode, &self->range, user);
+        delegations_note_lock(handle, request.msg.sequence, ret_answer->is_delegated, returns);
+    } else if (self->ticket != 0 && !self->is_counted) {
+        self->is_counted = true;
+        handle->inode->lock_waits++;
+    }
+    self->has_asked = true;
+    return err;
+}
+
+static enum gfs_err acquire(struct lock_op *self, struct lock_answer *ret_answer)
+{
+    struct handle *handle = self->descriptor->handle;
+    struct open_inode *inode = handle->inode;
+    struct lock_user *user = malloc(sizeof(*user));
+    if (user == NULL) {
+        return operation_failed(&self->op, GFS_ERR_NO_MEMORY, "");
+    }
+    *user = (struct lock_user){.owner = self->range.owner, .handle = handle};
+    struct lock_view view = {.op = &self->op};
+    enum gfs_err err = GFS_OK, enter_err = GFS_OK;
+    ret_answer->view = &view;
+    pthread_mutex_lock(&inode->turn);
+    pthread_mutex_lock(&self->op.client->lock);
+    bool is_local =
+        held_locks_may_take(handle, &self->range, self->ticket != 0, &ret_answer->is_granted);
+    if (!is_local) {
+        err = ask_to_acquire(self, ret_answer);
+    }
+    if (err == GFS_OK && ret_answer->is_granted) {
+        enter_err =
+            held_locks_enter(inode, &self->range, user, is_local, operation_extras(&self->op));
     } else {
         free(user);
     }
-    pthread_mutex_unlock(&session->client->lock);
+    pthread_mutex_unlock(&self->op.client->lock);
     pthread_mutex_unlock(&inode->turn);
     lock_view_end(&view, err == GFS_OK && ret_answer->is_granted);
     ret_answer->view = NULL;
-    self->has_asked = true;
     return enter_err != GFS_OK ? operation_failed(&self->op, enter_err, "") : err;
 }
 
@@ -504,7 +523,13 @@ static struct lock_op *lock_op_new(struct gfs_file *file, const struct gfs_lock 
 
 static void set_release(struct operation *op)
 {
-    saved_remove(op->client->saved, ((struct lock_op *)op)->saved);
+    const struct lock_op *self = (struct lock_op *)op;
+    saved_remove(op->client->saved, self->saved);
+    if (self->is_counted) {
+        pthread_mutex_lock(&op->client->lock);
+        self->descriptor->handle->inode->lock_waits--;
+        pthread_mutex_unlock(&op->client->lock);
+    }
 }
 
 enum gfs_err gfs_setlk(struct gfs_file *file, const struct gfs_lock *lock, uint32_t wait_ms,
@@ -543,7 +568,8 @@ static enum gfs_err test_step(struct operation *op, enum gfs_err err)
     if (err == GFS_OK && is_cancelled(op)) {
         err = operation_failed(op, GFS_ERR_CANCELLED, "");
     }
-    if (err == GFS_OK) {
+    if (err == GFS_OK &&
+        !held_locks_test(self->descriptor->handle, &self->range, &answer.conflict)) {
         request_init(&request, self->descriptor, GFS__LOCK_ACTION__LOCK_ACTION_TEST, &self->range,
                      0);
         err = ask(self->descriptor, &request, &answer);

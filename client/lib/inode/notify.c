@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "delegations.h"
+#include "open_table.h"
 
 /* If the application falls further behind, it is told to invalidate everything. */
 #define NOTIFY_QUEUE_MAX 16384U
@@ -65,17 +66,10 @@ static void queue_all(struct inode_client *client)
     }
 }
 
-void notify_caches(struct open_inode *inode)
-{
-    for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
-        reader_invalidate(&shared->cache->reader);
-    }
-}
-
 /* The change may have been a truncation. */
 static void notify_change(struct open_inode *inode)
 {
-    notify_caches(inode);
+    shared_caches_invalidate(inode);
     for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
         if (shared->cache->writer != NULL) {
             writer_doubt_leases(shared->cache->writer);
@@ -116,6 +110,12 @@ void notify_one(struct client_session *session, const Gfs__Invalidation *invalid
     } else {
         delegations_note_change(session, invalidation->inode, invalidation->change);
     }
+    if (invalidation->name.len == 2 && memcmp(invalidation->name.data, "/w", 2) == 0) {
+        delegations_recall_locks(session, invalidation->inode);
+        if (is_watched_at_once(client)) {
+            client->watcher.recalled(client->watcher.arg, invalidation->inode);
+        }
+    }
     if (!may_queue(client) && !is_watched_at_once(client)) {
         return;
     }
@@ -132,7 +132,7 @@ void notify_one(struct client_session *session, const Gfs__Invalidation *invalid
     notice->what.inode = invalidation->inode;
     notice->what.data = invalidation->data;
     notice->what.no_xattrs = invalidation->no_xattrs;
-    /* "/" only recalls the name lease, or a delegation. */
+    /* "/" and "/w" only recall the name lease, or a delegation. */
     if (name_bytes > 0 && invalidation->name.data[0] != '/') {
         notice->what.name = memcpy(notice->name, invalidation->name.data, name_bytes);
     }

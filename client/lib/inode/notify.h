@@ -6,7 +6,6 @@
 #include "session.pb-c.h"
 
 /* All of them require the client's lock. */
-void notify_caches(struct open_inode *inode);
 void notify_one(struct client_session *session, const Gfs__Invalidation *invalidation);
 void notify_all(struct client_session *session);
 

@@ -1,6 +1,4 @@
 /* gfs_open_at, and the end of its files. */
-#include "open.h"
-
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -44,6 +42,7 @@ struct open_op {
     uint64_t data_changes;            /* of the session, before the request */
     uint64_t returns;                 /* of its delegations, likewise */
     uint64_t delegation_epoch;        /* 0: none was granted */
+    struct opens_ahead ahead;
 };
 
 static enum gfs_err descriptor_close(struct gfs_file *file, bool syncs)
@@ -94,6 +93,8 @@ static enum gfs_err open_take(void *arg, const ProtobufCMessage *msg)
         self->delegation_epoch = reply->delegation_epoch;
         err = reply->proof.len > 0 ? keep_proof(self, &reply->proof) : GFS_ERR_PROTO;
     }
+    delegations_take_ahead(&self->ahead, reply);
+    self->open.n_ahead = 0;
     locations_drop(&self->locations);
     if (err == GFS_OK && reply->chunks != NULL) {
         err = locations_take(&self->locations, &reply->chunks->base);
@@ -150,6 +151,9 @@ static enum gfs_err open_bind(struct operation *op)
     self->data_changes = open_table_data_changes(op->session);
     self->returns = self->open.wants_delegation ? delegations_returns(op->session) : 0;
     self->create.context = self->open.context = &self->opening;
+    if (self->open.wants_delegation) {
+        delegations_ask_ahead(&self->ahead, op->session, op->context.msg.caller, &self->open);
+    }
     return GFS_OK;
 }
 
@@ -286,14 +290,24 @@ bool inode_reopen(struct gfs *fs, uint64_t inode, const struct gfs_inode_attr *a
                   const struct gfs_caller *caller, struct gfs_file **ret_file)
 {
     struct inode_client *client = inode_client_of(fs);
-    struct handle *handle =
-        client != NULL ? delegations_take(client, inode, attr != NULL ? attr->change : 0, caller)
-                       : NULL;
+    uint64_t data_changes = 0;
+    struct handle *handle = client != NULL
+                                ? delegations_take(client, inode, attr != NULL ? attr->change : 0,
+                                                   caller, &data_changes)
+                                : NULL;
     assert(handle == NULL || attr != NULL);
     if (handle != NULL &&
         open_again(handle, attr->chunk_size_bytes, attr->size_bytes, ret_file) != GFS_OK) {
         handle_unref(handle);
         return false;
+    }
+    if (handle != NULL && handle->location != NULL) {
+        struct locations_reply known = {.attr.size_bytes = attr->size_bytes,
+                                        .count = 1,
+                                        .locations = {handle->location}};
+        shared_cache_locate(descriptor_of(*ret_file)->shared, &known, data_changes, 0);
+        locations_drop(&known);
+        handle->location = NULL;
     }
     return handle != NULL;
 }
@@ -387,6 +401,7 @@ static void open_release(struct operation *op)
 {
     struct open_op *self = (struct open_op *)op;
     handle_unref(self->handle);
+    delegations_end_ahead(&self->ahead);
     locations_drop(&self->locations);
 }
 
@@ -539,61 +554,8 @@ enum gfs_err gfs_tmpfile_at(struct gfs *fs, uint64_t base, const char *path, int
         operation_refuse(op, GFS_ERR_INVAL, "a temporary file is opened for writing, in a session");
     }
     self->create.tmpfile = true;
-    self->create.first_chunk = false;
+    self->create.first_chunk = operation_extras(op) != NULL && operation_extras(op)->wants_chunk;
     op->context.features |= GFS_FEATURE_NAMES;
     op->after = tmpfile_after;
     return operation_run(op);
-}
-
-uint64_t gfs_file_inode(const struct gfs_file *file)
-{
-    return file->inode;
-}
-
-uint64_t gfs_change_after_syncs(const struct gfs_file *file, uint64_t change)
-{
-    struct writer *writer = file->cache->writer;
-    return writer != NULL ? writer_change_after(writer, change) : change;
-}
-
-struct file_op {
-    struct operation op;
-    struct gfs_file *file;
-    enum gfs_err (*run)(struct gfs_file *file);
-};
-
-static enum gfs_err file_before(struct operation *op)
-{
-    struct file_op *self = (struct file_op *)op;
-    return self->run(self->file);
-}
-
-static enum gfs_err run_on_file(struct gfs_file *file, const char *what,
-                                enum gfs_err (*run)(struct gfs_file *file),
-                                const struct gfs_call *call)
-{
-    if (file == NULL) {
-        return failure_set(GFS_ERR_INVAL, "%s: no file given", what);
-    }
-    if (operation_is_sync(call)) {
-        return run(file);
-    }
-    struct file_op *self = operation_new(file->fs, sizeof(*self), what, 0, call);
-    if (self == NULL) {
-        return operation_no_memory();
-    }
-    self->file = file;
-    self->run = run;
-    self->op.before = file_before;
-    return operation_run(&self->op);
-}
-
-enum gfs_err gfs_fsync(struct gfs_file *file, const struct gfs_call *call)
-{
-    return run_on_file(file, "sync", gfs_sync, call);
-}
-
-enum gfs_err gfs_fclose(struct gfs_file *file, const struct gfs_call *call)
-{
-    return run_on_file(file, "close", gfs_close, call);
 }

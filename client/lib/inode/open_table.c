@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#include "notify.h"
 #include "releases.h"
 #include "save.h"
 
@@ -193,6 +192,13 @@ static void release_writers(struct shared_cache *shared)
     handle_unref(for_write);
 }
 
+void shared_caches_invalidate(struct open_inode *inode)
+{
+    for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
+        reader_invalidate(&shared->cache->reader);
+    }
+}
+
 enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_args *args,
                               struct shared_cache **ret_shared)
 {
@@ -205,8 +211,9 @@ enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_arg
         err = cache_add(handle, args);
     }
     if (err == GFS_OK) {
+        assert(inode->caches != NULL);
         /* Also a new one: an invalidation may have overtaken the reply that `args` is from. */
-        notify_caches(inode);
+        shared_caches_invalidate(inode);
         cache_join(inode->caches, handle);
         is_unused = has_unused_writers(inode->caches); /* another call has kept the cache alive */
         *ret_shared = inode->caches;
@@ -303,4 +310,17 @@ void shared_cache_unref(struct shared_cache *shared)
         handle_unref(shared->for_both);
         free(shared);
     }
+}
+
+enum gfs_err shared_caches_sync(struct descriptor *descriptor)
+{
+    enum gfs_err err = gfs_sync(&descriptor->file);
+    struct shared_cache *current =
+        shared_cache_find(descriptor->handle->session->client, descriptor->file.inode);
+    if (current != NULL && current != descriptor->shared && err != GFS_ERR_SESSION_EXPIRED) {
+        enum gfs_err current_err = writer_sync(current->cache->writer);
+        err = current_err != GFS_OK ? current_err : err;
+    }
+    shared_cache_unref(current);
+    return err;
 }

@@ -25,11 +25,15 @@ enum gfs_err handle_attach(struct handle *handle, uint64_t inode, uint64_t recla
 /* The cache of an attached handle's inode: made from `args`, or else revalidated. */
 enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_args *args,
                               struct shared_cache **ret_shared) GFS_MUST_CHECK;
+/* Requires the client's lock. */
+void shared_caches_invalidate(struct open_inode *inode);
 /* Undoes shared_cache_get. May wait for read-ahead. */
 void shared_cache_close(struct shared_cache *shared, const struct handle *handle);
 /* The cache of an inode that is open in the current session, or NULL. */
 struct shared_cache *shared_cache_find(struct inode_client *client, uint64_t inode);
 bool open_table_is_empty(struct inode_client *client);
+/* Syncs the descriptor's cache, and the inode's current one if that is another. */
+enum gfs_err shared_caches_sync(struct descriptor *descriptor) GFS_MUST_CHECK;
 /* Undoes shared_cache_find. May wait for read-ahead. NULL is fine. */
 void shared_cache_unref(struct shared_cache *shared);
 /* Whether writes to the inode may have been committed since that time, by a cache that is gone. */

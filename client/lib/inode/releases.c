@@ -19,6 +19,7 @@ static void free_handle(struct handle *handle)
 {
     saved_remove(handle->session->client->saved, handle->saved);
     context_release(&handle->context);
+    location_unref(handle->location);
     free(handle->proof.data);
     free(handle);
 }

@@ -1,4 +1,4 @@
-/* Layer 6. docs/internals/replay.md. */
+/* Layer 6. include/proto/replay.proto. */
 #include "replay.h"
 
 #include <stdlib.h>
@@ -19,7 +19,7 @@ static void drop_records(struct inode_client *client, struct replay_record *take
     }
 }
 
-static void note_loss(struct inode_client *client, uint32_t count, const char *why)
+void replay_note_loss(struct inode_client *client, uint32_t count, const char *why)
 {
     if (!client->has_lost_changes) {
         const uint64_t nothing = 0;
@@ -40,7 +40,7 @@ void replay_confirm(struct client_session *session, uint64_t durable)
 void replay_give_up(struct client_session *session, const char *why)
 {
     if (session->log.count > 0) {
-        note_loss(session->client, session->log.count, why);
+        replay_note_loss(session->client, session->log.count, why);
         drop_records(session->client, replay_log_abandon(&session->log));
     }
 }
@@ -55,50 +55,6 @@ static struct replay_record *record_new(uint64_t number, const void *receipt, si
         memcpy(record->receipt, receipt, len_bytes);
     }
     return record;
-}
-
-/* The repetition of a refused request is answered once it is durable. */
-static enum gfs_err keep(struct client_session *session, uint64_t number, const struct buf *payload)
-{
-    if (session->has_ended) {
-        return GFS_ERR_SESSION_EXPIRED;
-    }
-    /* A receipt during a reclaim may be of the previous leader, and would miss the replay. */
-    if (session->must_reclaim || !replay_log_admits(&session->log, number)) {
-        return GFS_ERR_BUSY;
-    }
-    struct replay_record *record = record_new(number, payload->data, payload->len_bytes);
-    if (record == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    const struct saved_receipt head = {.session = session->id,
-                                       .number = number,
-                                       .len_bytes = payload->len_bytes};
-    record->saved = saved_add(session->client->saved, SAVED_RECEIPT, &head, sizeof(head),
-                              payload->data, payload->len_bytes);
-    replay_log_append(&session->log, record);
-    return GFS_OK;
-}
-
-enum gfs_err replay_take_receipt(struct session_lease *lease, const struct buf *payload)
-{
-    struct client_session *session = container_of(lease, struct client_session, lease);
-    if (payload->len_bytes > GFS_RECEIPT_MAX_BYTES) {
-        return GFS_ERR_PROTO;
-    }
-    Gfs__Receipt *receipt = gfs__receipt__unpack(NULL, payload->len_bytes, payload->data);
-    if (receipt == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    enum gfs_err err = GFS_OK;
-    pthread_mutex_lock(&session->client->lock);
-    replay_confirm(session, receipt->durable);
-    if (receipt->number > receipt->durable) {
-        err = keep(session, receipt->number, payload);
-    }
-    pthread_mutex_unlock(&session->client->lock);
-    gfs__receipt__free_unpacked(receipt, NULL);
-    return err;
 }
 
 void replay_describe(const struct client_session *session,
@@ -131,6 +87,11 @@ void replay_restore(struct inode_client *client, struct client_session *session)
     uint32_t lost_count = 0;
     client->saved_loss = saved_next(client->saved, SAVED_LOST_CHANGES, NULL);
     client->has_lost_changes = client->saved_loss != NULL;
+    for (void *other;
+         client->has_lost_changes &&
+         (other = saved_next(client->saved, SAVED_LOST_CHANGES, client->saved_loss)) != NULL;) {
+        saved_remove(client->saved, other);
+    }
     for (struct saved_receipt *at = NULL;
          (at = saved_next(client->saved, SAVED_RECEIPT, at)) != NULL;) {
         struct replay_record *record = session != NULL && at->session == session->id
@@ -158,6 +119,6 @@ void replay_restore(struct inode_client *client, struct client_session *session)
     }
     drop_records(client, list);
     if (lost_count > 0) {
-        note_loss(client, lost_count, "the previous daemon's session has ended");
+        replay_note_loss(client, lost_count, "the previous daemon's session has ended");
     }
 }

@@ -1,16 +1,17 @@
-/* replay: keeps the receipts of early replies, and replays them to a new leader. Layer 6. */
+/*
+ * replay: the receipts of early replies that a daemon of release 0.5.0 or earlier has left, until
+ * they are durable or replayed to a new leader. Layer 6.
+ */
 #ifndef CLIENT_INODE_REPLAY_H
 #define CLIENT_INODE_REPLAY_H
 
 #include "inode.h"
 #include "replay.pb-c.h"
 
-/* For session_lease.take_receipt. It takes the client's lock. */
-enum gfs_err replay_take_receipt(struct session_lease *lease,
-                                 const struct buf *payload) GFS_MUST_CHECK;
+/* All need the client's lock. */
 
-/* The rest needs the client's lock. */
-
+/* For inode_take_lost_changes. */
+void replay_note_loss(struct inode_client *client, uint32_t count, const char *why);
 void replay_confirm(struct client_session *session, uint64_t durable);
 /* What is still in the log may be lost. */
 void replay_give_up(struct client_session *session, const char *why);

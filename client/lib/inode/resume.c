@@ -14,7 +14,6 @@
 #include "common/process/process.h"
 #include "keepalive.h"
 #include "locks.h"
-#include "open.h"
 #include "open_table.h"
 #include "releases.h"
 #include "replay.h"

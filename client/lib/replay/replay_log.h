@@ -1,6 +1,6 @@
 /*
  * replay_log: the receipts of a session's changes that are not known to be durable. Public header
- * of client/lib/replay. Layer 5. docs/internals/replay.md.
+ * of client/lib/replay. Layer 5. docs/internals/delegations.md.
  *
  * Invariant: the log has exactly the numbers after `durable`, without a gap, so a new leader can
  * apply all of it.

@@ -157,13 +157,9 @@ static bool tells_less(enum gfs_err err, enum gfs_err before)
            ((masters_is_fault(err) || err == GFS_ERR_TIMEOUT) && before == GFS_ERR_BEHIND);
 }
 
-/* Passes a successful answer to the session's lease, and then to the caller. */
 static enum gfs_err take_answer(const struct call *call, const struct rpc_answer *answer)
 {
-    struct session_lease *lease = call->context != NULL ? call->context->lease : NULL;
-    bool has_receipt = answer->payload != NULL && lease != NULL && lease->take_receipt != NULL;
-    enum gfs_err err = has_receipt ? lease->take_receipt(lease, answer->payload) : GFS_OK;
-    return err == GFS_OK && call->take != NULL ? call->take(call->arg, answer->msg) : err;
+    return call->take != NULL ? call->take(call->arg, answer->msg) : GFS_OK;
 }
 
 static void call_end(struct call_wait *wait, const struct rpc_answer *answer, enum gfs_err err)

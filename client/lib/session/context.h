@@ -24,8 +24,6 @@ struct buf;
 struct session_lease {
     _Atomic uint64_t until_ms; /* 0: expired */
     uint32_t grace_ms;         /* constant */
-    /* Constant; may be NULL. Gets the payload of a reply, which counts only if this succeeds. */
-    enum gfs_err (*take_receipt)(struct session_lease *lease, const struct buf *payload);
 };
 
 bool session_lease_is_valid(struct session_lease *lease); /* also in jeopardy */

@@ -10,6 +10,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "common/loop/loop.h"
@@ -170,4 +171,18 @@ void device_refuse(int fd, dev_t number, int pipe_fd)
             refuse_one(fd);
         }
     }
+}
+
+/* The kernel raises the size before it copies the bytes of a store, but only if there are some. So
+ * this stores a last byte that cannot be read, and changes no page. */
+void device_extend_size(int fd, uint64_t node, uint64_t size_bytes)
+{
+    struct fuse_notify_store_out store = {.nodeid = node, .offset = size_bytes - 1, .size = 1};
+    struct fuse_out_header header = {.len = sizeof(header) + sizeof(store) + store.size,
+                                     .error = FUSE_NOTIFY_STORE};
+    const struct iovec parts[] = {{&header, sizeof(header)},
+                                  {&store, sizeof(store)},
+                                  {NULL, store.size}};
+    ssize_t refused = writev(fd, parts, 3);
+    (void)refused;
 }

@@ -33,5 +33,7 @@ bool device_resend(int fd);
  * cannot exit while one of its invalidations waits for a request. Async-signal-safe.
  */
 void device_refuse(int fd, dev_t number, int pipe_fd);
+/* Raises the kernel's size of a file, if that is smaller. It may wait for the last page. */
+void device_extend_size(int fd, uint64_t node, uint64_t size_bytes);
 
 #endif

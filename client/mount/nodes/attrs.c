@@ -39,6 +39,7 @@ void node_learn(struct node_table *table, const struct node_task *task, struct n
         *inout_attr = node->attr;
         return;
     }
+    node_keep_logged(task, node, inout_attr);
     bool differs = node->attr.mode != inout_attr->mode || node->attr.uid != inout_attr->uid ||
                    node->attr.gid != inout_attr->gid;
     node->attr = *inout_attr;
@@ -97,6 +98,9 @@ uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
 /* A change of a name whose inodes are not known may have changed the number of links. */
 bool node_has_current_attr(const struct node_table *table, const struct node *node)
 {
+    if (node->logged.count > 0 && !node_is_file(node)) {
+        return true;
+    }
     return node->attr.mode != 0 && table->any_name_stamp <= node->attr_ticket &&
            nodes_is_latest(table, node->attr_ticket, node->inode, node->attr.change);
 }
@@ -119,6 +123,8 @@ bool node_knows_attr(const struct node_table *table, const struct node_task *tas
 {
     const struct node *node = task->node;
     bool is_changing = task->has_place && task->queue == NODE_CHANGES;
+    /* node->attr then has what the sync commits. */
+    is_changing |= node->sync.is_running && node->sync.is_shown;
     return node->running[NODE_CHANGES] == is_changing && node->interrupted == 0 &&
            !node->sync.has_failed && !awaits_drop(node) && !is_snapshot_dir(node) &&
            node_has_current_attr(table, node);
@@ -277,7 +283,22 @@ void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups)
     if (node->lookups > 0) {
         node->cache.has_size = node->cache.is_size_sent = false;
         node->cache.has_attrs = true;
-        node->cache.attr_change = 0;
+        node->cache.attr_change = node->cache.size_min = 0;
         node_want(table, node, true, NODE_NO_PAGES);
     }
+}
+
+void node_keep_logged(const struct node_task *task, const struct node *node,
+                      struct gfs_inode_attr *inout_attr)
+{
+    if (node->logged.count == 0 && task->ticket >= node->logged.settled_at) {
+        return;
+    }
+    if (!node_is_file(node)) {
+        *inout_attr = node->attr;
+        return;
+    }
+    inout_attr->nlink = node->attr.nlink;
+    node_overlay(&(struct node_deferred){.which = node->logged.which, .attr = node->attr},
+                 inout_attr);
 }

@@ -11,7 +11,7 @@ struct node_table *nodes_new(const struct gfs_inode_attr *root, uint32_t names_m
     struct node_table *table = memset(need_memory(sizeof(*table)), 0, sizeof(*table));
     table->names_max = names_max;
     table->memory_max_bytes = memory_max_bytes;
-    table->due_ms = UINT64_MAX;
+    table->due_ms = table->log.due_ms = UINT64_MAX;
     table->root = node_ref(table, root->inode);
     table->root->attr = *root;
     table->root->cache.has_attrs = false;
@@ -24,7 +24,7 @@ void nodes_free(struct node_table *table)
     if (table == NULL) {
         return;
     }
-    assert(table->retries == NULL && table->memory_bytes == 0);
+    assert(table->retries == NULL && table->memory_bytes == 0 && table->log.delegations == NULL);
     nodes_free_callers(table);
     struct node *node;
     for (node = table->nodes; node != NULL; node = node->hh.next) {
@@ -132,6 +132,7 @@ void nodes_restore(struct node_table *table, struct saved *saved)
 static void invalidate_contents(struct node_table *table, struct node *node)
 {
     node_invalidate_names(table, node);
+    node->growth.wants_follow = node_is_file(node) && node->handles != NULL;
     node_want(table, node, true, node_is_file(node) ? 0 : NODE_NO_PAGES);
 }
 
@@ -140,11 +141,18 @@ void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *w
 {
     if (what->inode == 0) {
         table->all_stamp = ++table->clock;
+        nodes_return_all(table);
         for (struct node *node = table->nodes; node != NULL; node = node->hh.next) {
             node->cache.page_change = 0;
             invalidate_contents(table, node);
         }
         return;
+    }
+    struct node *node = node_find(table, what->inode);
+    if (what->data || what->name != NULL) {
+        nodes_recall(table, what->inode, false);
+    } else if (node != NULL && node->delegation != NULL && node->delegation->grant.inode != 0) {
+        return; /* for a change of this mount */
     }
     if (change != 0 && what->name == NULL && !what->data) {
         nodes_stamp_version(table, what->inode, change);
@@ -161,7 +169,6 @@ void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *w
     if (what->data) {
         nodes_stamp(table, what->inode, NODE_STAMP_NAMES);
     }
-    struct node *node = node_find(table, what->inode);
     if (node == NULL) {
         return;
     }
@@ -202,7 +209,7 @@ static bool next_of_node(struct node_table *table, struct node *node,
     return resume(node_next_waiter(table, node), ret_effect) ||
            node_next_sync(table, node, ret_effect) ||
            resume(node_next_in_queue(table, node), ret_effect) ||
-           node_next_invalidation(table, node, ret_effect) ||
+           node_next_invalidation(table, node, ret_effect) || node_next_follow(node, ret_effect) ||
            node_next_name(table, node, ret_effect);
 }
 
@@ -287,7 +294,8 @@ static bool next_of_table(struct node_table *table, struct node_effect *ret_effe
         *ret_effect = (struct node_effect){.kind = NODE_CLOSE_PIN, .pin = pin};
         return true;
     }
-    return resume(nodes_next_waiter(table), ret_effect) || nodes_next_check(table, ret_effect);
+    return resume(nodes_next_waiter(table), ret_effect) || nodes_next_batch(table, ret_effect) ||
+           nodes_next_check(table, ret_effect);
 }
 
 bool nodes_next(struct node_table *table, struct node_effect *ret_effect)

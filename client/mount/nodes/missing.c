@@ -141,14 +141,14 @@ void node_note_listed(const struct node_task *task, const char *name)
     add_name(task->node->absence, name);
 }
 
-bool node_lacks_name(struct node_table *table, const struct node_task *task, const char *name)
+bool node_lacks_name(struct node_table *table, struct node *dir, const char *name)
 {
     /* No listing has the directory of snapshots. */
-    if (task->node->absence == NULL || strlen(name) > GFS_NAME_MAX_BYTES ||
+    if (dir->absence == NULL || strlen(name) > GFS_NAME_MAX_BYTES ||
         strcmp(name, GFS_SNAPSHOTS_DIR) == 0) {
         return false;
     }
-    struct node_absence *absence = use(table, task->node);
+    struct node_absence *absence = use(table, dir);
     return (absence->is_complete && !visit_filter(absence, name, false)) ||
            find_miss(absence, name) != NULL;
 }
@@ -161,7 +161,8 @@ void nodes_set_lease(struct node_table *table, uint64_t end_ms, const struct ino
 
 bool node_has_lease(const struct node_table *table, const struct node_task *task)
 {
-    return table->now_ms < table->lease_end_ms && table->names_max > 0 && !task->is_retry &&
-           inode_filter_has(&table->leased_dirs, task->node->inode) &&
-           task->node->interrupted == 0 && !node_is_path_outdated(table, task);
+    bool is_leased = table->now_ms < table->lease_end_ms &&
+                     inode_filter_has(&table->leased_dirs, task->node->inode);
+    return (is_leased || node_is_delegated(task->node)) && table->names_max > 0 &&
+           !task->is_retry && task->node->interrupted == 0 && !node_is_path_outdated(table, task);
 }

@@ -67,8 +67,8 @@ static struct node_name *untrack(struct node_table *table, struct node_name *ent
     return entry;
 }
 
-/* NULL: it was not tracked. */
-static struct node_name *take(struct node_table *table, const struct node *dir, const char *name)
+static struct node_name *find(const struct node_table *table, const struct node *dir,
+                              const char *name)
 {
     char key[sizeof(dir->inode) + GFS_NAME_MAX_BYTES];
     size_t name_bytes = strnlen(name, GFS_NAME_MAX_BYTES);
@@ -76,7 +76,20 @@ static struct node_name *take(struct node_table *table, const struct node *dir, 
     memcpy(key, &dir->inode, sizeof(dir->inode));
     memcpy(key + sizeof(dir->inode), name, name_bytes);
     HASH_FIND(hh, table->names, key, sizeof(dir->inode) + name_bytes, entry);
+    return entry;
+}
+
+/* NULL: it was not tracked. */
+static struct node_name *take(struct node_table *table, const struct node *dir, const char *name)
+{
+    struct node_name *entry = find(table, dir, name);
     return entry != NULL ? untrack(table, entry) : NULL;
+}
+
+struct node *node_named(struct node_table *table, const struct node *dir, const char *name)
+{
+    const struct node_name *entry = find(table, dir, name);
+    return entry != NULL && entry->inode != 0 ? node_find(table, entry->inode) : NULL;
 }
 
 /* Until the entry is freed, a path that leads to `lost` may be outdated. That may be NULL. */

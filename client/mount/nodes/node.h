@@ -4,6 +4,7 @@
 
 #include <uthash.h>
 
+#include "client/lib/batch/batch.h"
 #include "client/lib/saved/saved.h"
 #include "gfs_inode.h"
 
@@ -13,6 +14,7 @@
 #define NODE_WALK_MS   1000U  /* from passing a name to the request about its inode */
 #define NODE_NO_PAGES  (-1)   /* as an offset */
 #define NODE_STAMPS    16384U /* a collision costs one uncached reply */
+#define NODE_LOG_MAX   1024U  /* changes that the master lacks */
 #define NODE_QUEUE_MAX 32U    /* reads or queries of one inode that run at once */
 
 enum node_queue {
@@ -33,6 +35,8 @@ enum node_wait {
     NODE_FOR_ALL_DROPS,
     NODE_FOR_CLOSES,
     NODE_FOR_MEMORY,
+    NODE_FOR_LOG,
+    NODE_FOR_GRANT,
 };
 
 /* The part of an operation that the core sees. */
@@ -54,6 +58,7 @@ struct node_task {
     bool keeps_attr; /* node->attr, with the unsynced writes, shows what it has done */
     bool is_truncating;
     bool repeats_read;
+    bool awaits_returns; /* with NODE_FOR_LOG: also until no directory is delegated */
     enum node_queue queue;
     enum node_wait wait;
     uint64_t until;        /* a time or a number, by `wait` */
@@ -84,6 +89,7 @@ struct node_cache {
     uint64_t page_change; /* its pages are at least of this version; 0: unknown */
 
     uint64_t size;            /* as last given or written */
+    uint64_t size_min;        /* to which it has been raised */
     uint64_t size_max;        /* the largest that it may have */
     uint64_t size_limit;      /* a larger size may expose zeros */
     uint64_t next_limit;      /* the same after the running invalidation */
@@ -136,6 +142,14 @@ struct node_invalidation {
     struct node *prev, *next;
 };
 
+/* See growth.c. */
+struct node_growth {
+    bool wants_follow, is_following;
+    uint32_t extensions; /* running */
+    uint32_t writer;     /* the thread of the last write that has extended the file */
+    uint64_t written_at;
+};
+
 /* A thread that may still zero the rest of the file's last page, or read those zeros. */
 struct node_resizer {
     struct node *node; /* held */
@@ -171,6 +185,7 @@ struct node_sync {
     bool has_failed; /* since the first handle was opened */
     bool is_crossed; /* another client has changed the data, and may have cut unsynced writes off */
     bool wants_data, wants_times; /* of the next sync's waiters */
+    bool is_shown;                /* the running one, in node->attr */
     bool is_data_only;            /* the last one that began: the file's times may not be durable */
     uint64_t due_ms;
     uint64_t latest_ms; /* further writes delay it no longer */
@@ -187,6 +202,79 @@ struct node_sync {
 struct node_version {
     uint64_t inode; /* 0: the last change was of another kind */
     uint64_t since, change;
+};
+
+/* For whom a directory is delegated. */
+struct node_user {
+    struct gfs_caller caller;
+    bool is_sent; /* otherwise requests are those of the connection's user */
+    uint32_t groups[];
+};
+
+/* A page of a directory's entries. */
+struct node_listing {
+    struct gfs_listing *entries;
+    uint64_t ticket; /* taken before it was fetched */
+    uint64_t change; /* the directory's counter by then; 0: not known */
+    uint32_t refs;
+};
+
+/* See writeback.c. */
+struct node_delegation {
+    struct node *dir; /* held */
+    struct node_user *user;
+    enum { NODE_DIR_WANTED, NODE_DIR_ASKED, NODE_DIR_HELD, NODE_DIR_RETURNING } state;
+    bool is_in_request; /* that returns it */
+    uint64_t id;
+    struct inode_dir_grant grant; /* inode 0: none yet */
+    uint64_t made_at, parent;     /* the change that has made it, and where; 0: the master has */
+    struct node_listing *listing; /* the last that had all its entries; may be NULL */
+    uint64_t used_ms;
+    struct node_delegation *prev, *next;
+};
+
+struct node_change {
+    struct batch_change what;
+    struct node *dir, *dir2, *target, *replaced; /* held; the second and the last may be NULL */
+    struct node_handle *handle;                  /* of what.file; the shell holds it */
+    uint64_t position;                           /* among all changes of this table, from 1 */
+    bool is_lost;
+    struct node_change *prev, *next;
+};
+
+struct node_log {
+    bool is_enabled;                     /* the session may have delegations of directories */
+    struct node_delegation *delegations; /* the least recently used first */
+    uint32_t delegation_count;
+    uint32_t bars; /* operations during which none is asked for */
+    uint64_t refused_until_ms;
+    bool returns_all, is_all_sent;
+
+    struct node_change *changes;
+    struct node_change *ended; /* for the shell to free */
+    uint32_t count;
+    uint64_t appended, settled, awaited; /* positions */
+    uint64_t session, first_number;      /* the master's number for the first of `changes` */
+    struct inode_grant inodes;
+    void *copy; /* tells a successor that changes are lost */
+
+    uint32_t removals; /* by this mount, since its last other change of names */
+    uint64_t removed_ms;
+
+    bool is_sending;
+    uint64_t due_ms, retry_ms;
+    uint64_t failed_at;
+};
+
+/* A node's part in the log. */
+struct node_logged {
+    uint32_t count;
+    uint32_t which; /* of the attributes that those changes set */
+    uint32_t nlink; /* after the last one that has changed it */
+    uint64_t last;  /* the position of the last one */
+    uint64_t dir;   /* in which that was made */
+    uint64_t settled_at;
+    bool is_new; /* no other client can have opened it yet */
 };
 
 /* It exists while the kernel or an operation refers to it, or it has an error to report. */
@@ -209,6 +297,7 @@ struct node {
 
     struct node_cache cache;
     struct node_invalidation invalidation;
+    struct node_growth growth;
     struct node_resizer *resizers;                          /* oldest first */
     struct node_name *names, *stale_names, *repeated_names; /* in this directory */
     uint32_t valid_stale_count; /* of the last two lists: moved or evicted, not outdated */
@@ -221,6 +310,10 @@ struct node {
     struct node_absence *absence; /* which names this directory lacks; NULL: not known */
     uint64_t name_added_at;       /* or may have been */
     bool may_gain_name;           /* at any time, by a request that was given up */
+
+    struct node_delegation *delegation; /* of this directory; may be NULL */
+    uint64_t refused_until_ms;
+    struct node_logged logged;
 
     struct node_handle *handles;
     struct node_handle *creator;
@@ -242,6 +335,10 @@ struct node {
     /* Since the first handle was opened. */
     bool was_locked, was_locked_exclusively;
     struct node_handle *append_holder, *close_holder;
+    struct {
+        uint64_t sole_use; /* as from inode_sole_use, before it looked for the end */
+        uint64_t end, written_at;
+    } last_append;
 
     struct node_task *waiting;
     struct node_task *queues[NODE_QUEUES];
@@ -301,6 +398,7 @@ struct node_table {
     uint32_t dropping_count;
     uint32_t stuck_count; /* of the invalidations */
 
+    struct node_log log;
     struct node *closed; /* whose closes did not wait for their syncs, oldest first */
     uint32_t loss_count; /* nodes with has_loss */
     bool has_new_loss;   /* for nodes_take_loss */

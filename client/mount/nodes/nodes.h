@@ -18,6 +18,8 @@ enum node_effect_kind {
     NODE_INVALIDATE_NAME,  /* then call node_name_invalidated */
     NODE_CHECK_THREAD,     /* begin a task for `thread`; then call nodes_thread_checked */
     NODE_CLOSE_PIN,        /* nobody has taken it */
+    NODE_FOLLOW,           /* fetch the attributes; then call node_follow */
+    NODE_WRITE_BACK,       /* call nodes_begin_batch */
 };
 
 struct node_effect {
@@ -106,6 +108,12 @@ void node_wait_resizers(struct node_table *table, struct node_task *task);
 void node_wait_all_drops(struct node_table *table, struct node_task *task);
 /* For the syncs that earlier closes have not waited for. */
 void node_wait_closes(struct node_table *table, struct node_task *task);
+/* Until the master has the changes up to that position, or an attempt to send them has failed. */
+void node_wait_log(struct node_table *table, struct node_task *task, uint64_t position,
+                   bool awaits_returns);
+bool node_log_has_reached(const struct node_table *table, const struct node_task *task);
+/* Until the master has answered the request for the delegation of its node, or that has failed. */
+void node_wait_grant(struct node_table *table, struct node_task *task);
 void node_wait_memory(struct node_table *table, struct node_task *task, uint64_t len_bytes);
 
 /* ---- attributes ---- */
@@ -162,6 +170,8 @@ uint32_t node_give_name(struct node_table *table, const struct node_task *task, 
 /* Neither the name nor its inode has changed since the task's ticket. */
 bool node_is_current(const struct node_table *table, const struct node_task *task, const char *name,
                      uint64_t inode);
+/* What the kernel was last told of the name, unless that is outdated. NULL: not known. */
+struct node *node_named(struct node_table *table, const struct node *dir, const char *name);
 void node_name_removed(struct node_table *table, struct node *dir, const char *name);
 /* The kernel moves its entry, with the rest of its lifetime. */
 void node_name_moved(struct node_table *table, struct node *from_dir, const char *from,
@@ -174,8 +184,8 @@ void node_name_invalidated(struct node_table *table, struct node *dir);
 void nodes_set_lease(struct node_table *table, uint64_t end_ms, const struct inode_filter *dirs);
 /* Whether the master would have no invalidation of a name for the task, if it were asked now. */
 bool node_has_lease(const struct node_table *table, const struct node_task *task);
-/* Whether the task's node lacks the name, but for invalidations that are on their way. */
-bool node_lacks_name(struct node_table *table, const struct node_task *task, const char *name);
+/* Whether the directory lacks the name, but for invalidations that are on their way. */
+bool node_lacks_name(struct node_table *table, struct node *dir, const char *name);
 /* The task has found the name missing, or has removed it. */
 void node_note_missing(struct node_table *table, const struct node_task *task, const char *name);
 /* The task has made or listed the directory. False: that may be outdated. Otherwise call
@@ -194,6 +204,16 @@ bool node_revalidate(struct node_table *table, struct node_task *task,
                      const struct gfs_inode_attr *attr, uint64_t own_change);
 /* After that wait. False: wait again, because the kernel cannot be shown this size yet. */
 bool node_admits_size(struct node_table *table, struct node_task *task, uint64_t size_bytes);
+enum node_follow { NODE_FOLLOW_END, NODE_FOLLOW_AFTER_DROP, NODE_FOLLOW_EXTEND };
+/* For attributes that the task has fetched because another client has changed an open file. */
+enum node_follow node_follow(struct node_table *table, struct node_task *task,
+                             const struct gfs_inode_attr *attr);
+/* Not 0: the kernel may lack the size that it can be shown. Raise it to the result, and then call
+ * node_end_extension. No truncation may be answered in between. */
+uint64_t node_begin_extension(struct node_table *table, const struct node_task *task,
+                              struct gfs_inode_attr *inout_attr);
+void node_end_extension(struct node_table *table, const struct node_task *task,
+                        uint64_t size_bytes);
 /* Instead of the task's caller, this thread is about to ask for the size. */
 void node_ask_instead(struct node_table *table, const struct node_task *task, uint32_t thread);
 /* That call has returned. */
@@ -290,6 +310,50 @@ void node_note_creator(const struct node_table *table, struct node_handle *handl
 /* REQUIRES: the reply to the task gives the kernel that directory. */
 void node_note_maker(struct node_table *table, const struct node_task *task, uint64_t dir);
 void node_note_lock(struct node *node, enum gfs_lock_type type);
+
+/* ---- delegated directories, and the log of changes in them ---- */
+
+/* Free it with free. */
+struct node_user *node_user_new(const struct gfs_caller *caller, bool is_sent);
+bool node_users_equal(const struct node_user *a, const struct node_user *b);
+void node_listing_unref(struct node_listing *listing); /* NULL is fine */
+static inline bool node_is_delegated(const struct node *dir)
+{
+    return dir->delegation != NULL && dir->delegation->state == NODE_DIR_HELD;
+}
+static inline bool node_awaits_grant(const struct node *dir)
+{
+    return dir->delegation != NULL && dir->delegation->state <= NODE_DIR_ASKED;
+}
+void node_want_delegation(struct node_table *table, uint64_t inode, const struct node_user *user);
+/* While the user is removing a tree, a directory that is opened or listed is wanted at once. */
+void nodes_note_name_change(struct node_table *table, bool is_removal);
+void node_expect_removals(struct node_table *table, uint64_t inode, uint32_t uid);
+/* Keeps it from becoming idle. NULL: the directory is not delegated. */
+struct node_delegation *node_use_delegation(struct node_table *table, uint64_t inode);
+uint64_t node_delegation_id(struct node_table *table, uint64_t inode); /* 0: likewise */
+/* is_certain: the master has a delegation of the inode, even if this table has none. */
+void nodes_recall(struct node_table *table, uint64_t inode, bool is_certain);
+void nodes_return_all(struct node_table *table);
+
+/* The number for a directory that the next change makes; 0: there is none. */
+uint64_t nodes_next_inode(struct node_table *table, const struct node_delegation *parent);
+/* Copies the change, and applies it to the attributes of its nodes. */
+void nodes_log(struct node_table *table, const struct node_change *given);
+/* The position of the last change of that name which the master lacks; 0: none. */
+uint64_t node_last_change_of(const struct node_table *table, const struct node *dir,
+                             const char *name);
+
+/* One of the last three follows the first. The batch borrows from the table until then. */
+void nodes_begin_batch(struct node_table *table, struct inode_batch *ret_batch);
+/* Whether a file in the log has lost data, so that later changes must not take effect. */
+bool nodes_log_has_loss(const struct node_table *table);
+void nodes_end_batch(struct node_table *table, const struct node_task *task,
+                     const struct inode_batch *batch);
+void nodes_fail_batch(struct node_table *table, bool is_refused);
+/* Gives up all changes and delegations. Returns the number of changes, whose effects the
+ * caller must invalidate. */
+uint32_t nodes_lose_log(struct node_table *table);
 
 /* ---- system calls that the kernel repeats after ESTALE ---- */
 

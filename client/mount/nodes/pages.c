@@ -24,6 +24,7 @@ static void set_size(struct node_table *table, struct node_cache *cache, uint64_
         cache->has_shrunk = true;
     }
     cache->size = size_bytes;
+    cache->size_min = min_u64(cache->size_min, size_bytes);
     cache->size_max = max_u64(cache->size_max, size_bytes);
     cache->size_limit = max_u64(cache->size_limit, size_bytes);
     cache->next_limit = max_u64(cache->next_limit, size_bytes);
@@ -126,6 +127,25 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
     }
     assert(cache->size <= cache->size_limit && cache->size <= cache->size_max);
     return size_bytes;
+}
+
+uint64_t node_size_to_show(const struct node *node, const struct node_task *task,
+                           uint64_t size_bytes)
+{
+    return is_own(node, task, size_bytes) ? node->cache.size
+                                          : min_u64(size_bytes, node->cache.size_limit);
+}
+
+void node_note_extension(struct node_table *table, struct node *node, uint64_t size_bytes)
+{
+    struct node_cache *cache = &node->cache;
+    note_touch(table, cache);
+    cache->dropped_at = 0;
+    if (size_bytes > cache->size) {
+        set_size(table, cache, size_bytes);
+        cache->has_size = cache->is_size_sent = false;
+        cache->is_size_assumed = true;
+    }
 }
 
 /* A drop that takes long is waiting for a read, and must not hold up a stat. */
@@ -470,6 +490,7 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
             return result;
         }
         cache->size = min_u64(cache->size, got_end);
+        cache->size_min = min_u64(cache->size_min, got_end);
         cache->lowered_ms = nodes_kernel_ms(table);
         cache->lowered_to = got_end;
     }
@@ -513,6 +534,11 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     }
     if (--node->writes == 0) {
         node->write_end = 0;
+    }
+    if (end > node->cache.size) {
+        nodes_replied(table, task->thread);
+        node->growth.writer = task->thread;
+        node->growth.written_at = table->clock;
     }
     set_size(table, &node->cache, max_u64(node->cache.size, end));
     note_touch(table, &node->cache);

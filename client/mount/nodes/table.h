@@ -77,6 +77,10 @@ void node_confirm_replies(struct node_table *table, struct node *node, uint32_t 
 bool nodes_have_dropped(struct node_table *table, uint64_t ticket);
 
 /* pages.c */
+uint64_t node_size_to_show(const struct node *node, const struct node_task *task,
+                           uint64_t size_bytes);
+/* The kernel may be given this size at any moment now; 0: it has been. */
+void node_note_extension(struct node_table *table, struct node *node, uint64_t size_bytes);
 uint64_t node_give_size(struct node_table *table, const struct node_task *task, struct node *node,
                         uint64_t size_bytes);
 
@@ -108,6 +112,15 @@ bool node_may_take_memory(struct node_table *table, const struct node_task *task
 struct node_task *node_next_waiter(struct node_table *table, struct node *node);
 struct node_task *node_next_in_queue(struct node_table *table, struct node *node);
 struct node_task *nodes_next_waiter(struct node_table *table);
+
+/* growth.c */
+bool node_next_follow(struct node *node, struct node_effect *ret_effect);
+
+/* writeback.c */
+bool nodes_next_batch(struct node_table *table, struct node_effect *ret_effect);
+/* Adds the node's changes in the log to attributes that the task has fetched. */
+void node_keep_logged(const struct node_task *task, const struct node *node,
+                      struct gfs_inode_attr *inout_attr);
 
 /* retries.c */
 /* Whether it is the last name that a repeated system call has looked up. */

@@ -49,6 +49,8 @@ static struct node_task **list_of(struct node_table *table, const struct node_ta
         return &table->memory_waiting;
     case NODE_FOR_ALL_DROPS:
     case NODE_FOR_CLOSES:
+    case NODE_FOR_LOG:
+    case NODE_FOR_GRANT:
         return &table->waiting;
     default:
         return &awaited_by(task)->waiting;
@@ -200,6 +202,27 @@ void node_wait_closes(struct node_table *table, struct node_task *task)
     begin_wait(table, task, NODE_FOR_CLOSES, table->clock);
 }
 
+void node_wait_log(struct node_table *table, struct node_task *task, uint64_t position,
+                   bool awaits_returns)
+{
+    struct node_log *log = &table->log;
+    log->awaited = max_u64(log->awaited, position);
+    log->due_ms = position > log->settled && !log->is_sending ? 0 : log->due_ms;
+    task->awaits_returns = awaits_returns;
+    node_task_renew(table, task);
+    begin_wait(table, task, NODE_FOR_LOG, position);
+}
+
+void node_wait_grant(struct node_table *table, struct node_task *task)
+{
+    begin_wait(table, task, NODE_FOR_GRANT, 0);
+}
+
+bool node_log_has_reached(const struct node_table *table, const struct node_task *task)
+{
+    return table->log.settled >= task->until && !(task->awaits_returns && table->log.returns_all);
+}
+
 void node_wait_memory(struct node_table *table, struct node_task *task, uint64_t len_bytes)
 {
     task->memory_bytes = GFS_BLOCK_SIZE_BYTES + len_bytes;
@@ -223,6 +246,11 @@ static bool is_over(struct node_table *table, const struct node_task *task)
         return nodes_have_dropped(table, task->until);
     case NODE_FOR_CLOSES:
         return table->closed == NULL || table->closed->sync.closed_at > task->until;
+    case NODE_FOR_GRANT:
+        return !node_awaits_grant(node) || table->log.failed_at > task->ticket;
+    case NODE_FOR_LOG:
+        return node_log_has_reached(table, task) ||
+               (table->log.failed_at > task->ticket && !table->log.is_sending);
     default:
         return node_may_take_memory(table, task);
     }

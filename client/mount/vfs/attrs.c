@@ -30,13 +30,12 @@ static void got_attr(struct op *op)
         op->attr.nlink = 0;
         op->err = GFS_OK;
     }
-    if (!op_pauses_reply(op, got_attr)) {
+    if (!op_pauses_reply(op, got_attr) && !op_extends_size(op, got_attr)) {
         op_complete_attr(op);
     }
 }
 
-/* Sets op->attr without asking the master. */
-static bool knows_attr(struct op *op)
+bool op_knows_attr(struct op *op)
 {
     const struct node *node = op->task.node;
     if (!node_knows_attr(op->vfs->nodes, &op->task)) {
@@ -55,10 +54,10 @@ static bool knows_attr(struct op *op)
 
 void op_getattr(struct op *op)
 {
-    if (knows_attr(op) && !node_delays_reply(op->vfs->nodes, &op->attr)) {
-        op_complete_attr(op);
-    } else {
+    if (!op_knows_attr(op) || node_delays_reply(op->vfs->nodes, &op->attr)) {
         op_run(op, NODE_QUERIES, op_stat, got_attr);
+    } else if (!op_extends_size(op, op_getattr)) {
+        op_complete_attr(op);
     }
 }
 
@@ -87,6 +86,10 @@ static void attr_set(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     struct node *node = op->task.node;
+    if (op->task.is_truncating && node->growth.extensions > 0) {
+        op_pause(op, 1, attr_set);
+        return;
+    }
     if (op->err == GFS_OK && (op->req->flags & GFS_SET_SIZE) && !op->req->is_abandoned) {
         node_set_size(nodes, &op->task, node->inode, op->attr.size_bytes);
         if (node->has_loss && op->req->attr.size_bytes == 0) {
@@ -137,7 +140,7 @@ static bool is_certain(const struct op *op, const struct node_deferred *changes)
             (!options->acts_for_callers || op->req->uid == before.uid));
 }
 
-static bool may_defer(const struct op *op)
+bool op_may_defer(const struct op *op)
 {
     const struct node *node = op->task.node;
     return (op->req->flags & ~DEFERRABLE) == 0 && node->creator != NULL &&
@@ -149,7 +152,7 @@ static void defer(struct op *op)
     const struct vfs_op *req = op->req;
     struct node *node = op->task.node;
     struct node_deferred changes = {req->flags, req->attr, req->uid, req->gid, node->creator};
-    if (op->err != GFS_OK || !may_defer(op) || !is_certain(op, &changes)) {
+    if (op->err != GFS_OK || !op_may_defer(op) || !is_certain(op, &changes)) {
         set_now(op);
         return;
     }
@@ -165,7 +168,7 @@ static void defer(struct op *op)
 
 static void begin_defer(struct op *op)
 {
-    if (knows_attr(op)) {
+    if (op_knows_attr(op)) {
         defer(op);
     } else {
         op_work(op, op_stat, defer);
@@ -182,7 +185,7 @@ void op_setattr(struct op *op)
         op->req->uid == op->task.node->attr.uid) {
         op->attr = op->task.node->attr;
         op_complete_attr(op);
-    } else if (may_defer(op)) {
+    } else if (op_may_defer(op)) {
         op_queue(op, NODE_CHANGES, begin_defer);
     } else {
         set_now(op);

@@ -17,7 +17,7 @@
 
 static void turn_to(struct dir *dir, size_t page)
 {
-    gfs_free(dir->listing);
+    node_listing_unref(dir->listing);
     dir->listing = NULL;
     dir->page = page;
 }
@@ -54,12 +54,12 @@ static enum gfs_err seek(struct dir *dir, uint64_t position)
     if (err != GFS_OK || dir->listing == NULL) {
         return err != GFS_OK ? err : GFS_ERR_WOULD_BLOCK;
     }
-    size_t count = gfs_listing_count(dir->listing);
+    size_t count = gfs_listing_count(dir->listing->entries);
     uint64_t end = dir->pages[dir->page].position + count;
-    if (position < end || count == 0 || !gfs_listing_more(dir->listing)) {
+    if (position < end || count == 0 || !gfs_listing_more(dir->listing->entries)) {
         return GFS_OK;
     }
-    err = add_page(dir, end, gfs_listing_entry(dir->listing, count - 1, NULL));
+    err = add_page(dir, end, gfs_listing_entry(dir->listing->entries, count - 1, NULL));
     return err != GFS_OK ? err : GFS_ERR_WOULD_BLOCK;
 }
 
@@ -73,7 +73,8 @@ static const char *entry_at(const struct op *op, uint64_t position, struct gfs_i
     if (position < DOTS) {
         return position == 0 ? "." : "..";
     }
-    return gfs_listing_entry(dir->listing, position - dir->pages[dir->page].position, ret_attr);
+    return gfs_listing_entry(dir->listing->entries, position - dir->pages[dir->page].position,
+                             ret_attr);
 }
 
 /* The names follow the entries. Attributes go along only if they are still right. */
@@ -89,7 +90,7 @@ static enum gfs_err fill(struct op *op)
     }
     char *names = (char *)&entries[most];
     req->result = entries;
-    op->task.ticket = op->handle->dir->ticket;
+    op->task.ticket = op->handle->dir->listing->ticket;
     for (uint64_t used_bytes = 0;; req->count++) {
         uint64_t position = req->offset + req->count;
         struct vfs_dirent *at = &entries[req->count];
@@ -110,6 +111,9 @@ static enum gfs_err fill(struct op *op)
             at->entry.attr_s = node_give_attr(nodes, &op->task, &at->entry.attr, 1);
             at->entry.name_s =
                 node_give_name(nodes, &op->task, op->task.node, name, &at->entry.attr);
+        }
+        if (at->is_entry && S_ISDIR(at->entry.attr.mode)) {
+            node_expect_removals(nodes, at->entry.attr.inode, req->uid);
         }
     }
 }
@@ -158,25 +162,48 @@ static enum gfs_err resume_at(struct dir *dir, uint64_t position)
 
 static enum gfs_err fetch(struct op *op)
 {
-    struct dir *dir = op->handle->dir;
+    const struct dir *dir = op->handle->dir;
     struct op_call storage;
-    dir->ticket = op->task.ticket;
     return gfs_list_at(op->vfs->fs, op->req->inode, "", dir->pages[dir->page].after, 0,
-                       &dir->listing, op_call(op, &storage));
+                       &op->readdir.entries, op_call(op, &storage));
 }
 
 static void list(struct op *op);
 
 static void fetched(struct op *op)
 {
-    const struct dir *dir = op->handle->dir;
-    if (op->err == GFS_OK && dir->page == 0 && !gfs_listing_more(dir->listing) &&
-        node_begin_listing(op->vfs->nodes, &op->task, op->req->inode, 0)) {
-        for (size_t i = 0; i < gfs_listing_count(dir->listing); i++) {
-            node_note_listed(&op->task, gfs_listing_entry(dir->listing, i, NULL));
+    struct dir *dir = op->handle->dir;
+    struct node_delegation *delegation = op->task.node->delegation;
+    if (op->err == GFS_OK) {
+        dir->listing = need_memory(sizeof(*dir->listing));
+        *dir->listing =
+            (struct node_listing){op->readdir.entries, op->task.ticket, op->readdir.change, 1};
+    }
+    bool is_whole = op->err == GFS_OK && dir->page == 0 && !gfs_listing_more(dir->listing->entries);
+    if (is_whole && delegation != NULL && op_is_user(op, delegation->user)) {
+        node_listing_unref(delegation->listing);
+        delegation->listing = dir->listing;
+        dir->listing->refs++;
+    }
+    if (is_whole && node_begin_listing(op->vfs->nodes, &op->task, op->req->inode, 0)) {
+        for (size_t i = 0; i < gfs_listing_count(dir->listing->entries); i++) {
+            node_note_listed(&op->task, gfs_listing_entry(dir->listing->entries, i, NULL));
         }
     }
     list(op);
+}
+
+/* Until it is recalled, only this mount can change the directory, or who may list it. */
+static bool reuses_listing(const struct op *op)
+{
+    const struct node *node = op->task.node;
+    struct node_listing *kept = node_is_delegated(node) ? node->delegation->listing : NULL;
+    if (kept != NULL && op->handle->dir->page == 0 && kept->change == node->attr.change &&
+        op_is_user(op, node->delegation->user) && node_knows_attr(op->vfs->nodes, &op->task)) {
+        op->handle->dir->listing = kept;
+        kept->refs++;
+    }
+    return op->handle->dir->listing != NULL;
 }
 
 static void list(struct op *op)
@@ -189,7 +216,10 @@ static void list(struct op *op)
         return;
     }
     enum gfs_err err = seek(op->handle->dir, op->req->offset);
+    err = err == GFS_ERR_WOULD_BLOCK && reuses_listing(op) ? GFS_OK : err;
     if (err == GFS_ERR_WOULD_BLOCK) {
+        op->readdir.change =
+            node_knows_attr(op->vfs->nodes, &op->task) ? op->task.node->attr.change : 0;
         op_run(op, NODE_QUERIES, fetch, fetched);
         return;
     }
@@ -257,6 +287,7 @@ static void dir_checked(struct op *op)
 void op_opendir(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
+    node_expect_removals(nodes, op->req->inode, op->req->uid);
     op->wants_lease = node_knows_attr(nodes, &op->task) && op->task.node->attr.nlink > 0;
     if (op->wants_lease && node_has_lease(nodes, &op->task)) {
         op->attr = op->task.node->attr;

@@ -58,16 +58,19 @@ static bool may_close_path(const struct op *op)
     return changes_access && !S_ISREG(op->task.node->attr.mode);
 }
 
-static void enter(struct op *op)
+static void dispatch(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
+    const struct node *node = op->task.node;
     op_step_fn *first = TYPES[op->req->type].first;
-    op->is_changing = (op->flags & OP_CHANGE) == OP_CHANGE && op->req->type != VFS_SETLK;
-    op->vfs->changing_count += op->is_changing;
-    op->ends_delegations = may_close_path(op);
     if ((op->flags & OP_NAMES) && node_is_path_outdated(nodes, &op->task) && op_may_refuse(op)) {
         op_refuse_path(op);
-    } else if ((op->flags & OP_AFTER_DEFERRED) && op->task.node->deferred != NULL) {
+    } else if (op_changes_locally(op, dispatch)) {
+        return;
+    } else if ((op->flags & OP_AFTER_DEFERRED) && node->logged.count > 0 &&
+               node->logged.which != 0) {
+        op_await_change(op, node->logged.last, dispatch);
+    } else if ((op->flags & OP_AFTER_DEFERRED) && node->deferred != NULL) {
         op->next = first;
         node_wait_sync(nodes, &op->task);
     } else if (op->flags & OP_AFTER_CLOSES) {
@@ -76,6 +79,14 @@ static void enter(struct op *op)
     } else {
         first(op);
     }
+}
+
+static void enter(struct op *op)
+{
+    op->is_changing = (op->flags & OP_CHANGE) == OP_CHANGE && op->req->type != VFS_SETLK;
+    op->vfs->changing_count += op->is_changing;
+    op->ends_delegations = may_close_path(op);
+    dispatch(op);
 }
 
 /* A running change may be waiting for the write-back of a page. */
@@ -264,6 +275,14 @@ static void on_invalidation(void *arg, const struct gfs_invalidation *what, uint
     vfs_unlock_quietly(vfs);
 }
 
+static void on_recall(void *arg, uint64_t inode)
+{
+    struct vfs *vfs = arg;
+    vfs_lock(vfs);
+    nodes_recall(vfs->nodes, inode, true);
+    vfs_unlock_quietly(vfs);
+}
+
 static void close_all(struct vfs *vfs)
 {
     struct vfs_handle *handle, *next;
@@ -271,6 +290,7 @@ static void close_all(struct vfs *vfs)
         vfs_handle_release(handle);
     }
     nodes_end_retries(vfs->nodes);
+    vfs_end_writeback(vfs);
 }
 
 /* Until vfs_free, and then until nothing is left. */
@@ -284,7 +304,7 @@ static void *run_timer(void *arg)
         }
         vfs_advance(vfs);
         struct node_table *nodes = vfs->nodes;
-        goes_on = !vfs->is_closing || vfs->busy_count > 0;
+        goes_on = !vfs->is_closing || vfs->busy_count > 0 || nodes->log.delegations != NULL;
         if (goes_on && vfs->ended == NULL) {
             vfs->timer_ms = MIN(nodes->due_ms,
                                 nodes->now_ms + (vfs->is_closing ? NODE_REPLY_MS : SLEEP_MAX_MS));
@@ -313,7 +333,8 @@ static bool start_threads(struct vfs *vfs)
 {
     bool has_threads = true;
     for (size_t i = 0; i < VFS_POOLS; i++) {
-        uint32_t most = i == VFS_ATTR_INVALIDATIONS ? 1 : vfs->options.threads;
+        uint32_t most =
+            i == VFS_ATTR_INVALIDATIONS || i == VFS_WRITEBACK ? 1 : vfs->options.threads;
         workers_init(&vfs->pools[i], i == VFS_STALLED ? most / STALLED_PART + 1 : most);
         has_threads &= workers_start(&vfs->pools[i]) == GFS_OK;
     }
@@ -328,7 +349,12 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     vfs->options = *options;
     vfs->host = *host;
     vfs->sync = op_sync;
+    vfs->follow = op_follow;
+    vfs->write_back = op_write_back_log;
+    vfs->awaits_log = op_awaits_log;
+    vfs->unref_spares = spare_pool_unref;
     vfs->nodes = nodes_new(&options->root, options->names_max, options->memory_bytes);
+    vfs->nodes->log.is_enabled = options->writeback;
     pthread_mutex_init(&vfs->lock, NULL);
     pthread_mutex_init(&vfs->root_mutex, NULL);
     clock_cond_init(&vfs->changed);
@@ -339,10 +365,10 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
         destroy(vfs);
         return failure_set(GFS_ERR_NO_MEMORY, "cannot start a thread");
     }
-    const struct inode_watcher watcher = {on_invalidation, on_lease, vfs};
+    const struct inode_watcher watcher = {on_invalidation, on_lease, on_recall, vfs};
     enum gfs_err err = fs_options(fs)->at_ms == 0 ? inode_watch_at_once(fs, &watcher) : GFS_OK;
     if (err == GFS_OK && options->async) {
-        err = inode_ask_early_replies(fs, host->changes_lost, host->arg);
+        inode_watch_losses(fs, host->changes_lost, host->arg);
     }
     if (err != GFS_OK) {
         vfs_free(vfs);
@@ -375,6 +401,7 @@ void vfs_free(struct vfs *vfs)
     }
     vfs_lock(vfs);
     vfs->is_stopped = vfs->is_closing = true;
+    vfs->nodes->log.is_enabled = false;
     pthread_cond_signal(&vfs->changed);
     vfs_unlock(vfs);
     pthread_join(vfs->timer, NULL);

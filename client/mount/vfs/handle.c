@@ -106,7 +106,7 @@ static void dir_free(struct vfs *vfs, struct dir *dir)
         return;
     }
     saved_remove(vfs->options.saved, dir->saved);
-    gfs_free(dir->listing);
+    node_listing_unref(dir->listing);
     for (size_t i = 0; i < dir->page_count; i++) {
         free(dir->pages[i].after);
     }
@@ -149,4 +149,27 @@ void vfs_handle_unref(struct vfs_handle *handle)
     dir_free(vfs, handle->dir);
     free(handle);
     vfs->busy_count--;
+}
+
+struct openers op_list_openers(const struct op *op)
+{
+    const struct node_handle *first = op->task.node->handles, *core;
+    size_t count;
+    DL_COUNT(first, core, count);
+    struct openers openers = {.threads = need_memory((count + 1) * sizeof(uint32_t))};
+    DL_FOREACH (first, core) {
+        const struct vfs_handle *handle = (const struct vfs_handle *)core;
+        if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) && !handle->bypasses_pages) {
+            openers.threads[openers.count++] = handle->opener;
+        }
+    }
+    return openers;
+}
+
+void op_await_readers(const struct op *op, const struct openers *openers)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    if (openers->count > 0) {
+        host->await_readers(host->arg, op->task.node->inode, openers->threads, openers->count);
+    }
 }

@@ -28,6 +28,10 @@ static enum gfs_err check_granted(struct op *op, enum gfs_err err)
     vfs_lock(op->vfs);
     bool has_attr =
         op->extras.attr.inode != 0 && node_is_latest(op->vfs->nodes, &op->task, &op->extras.attr);
+    if (op->extras.is_local && op_knows_attr(op)) {
+        op->extras.attr = op->attr;
+        has_attr = true;
+    }
     node_task_renew(op->vfs->nodes, &op->task);
     vfs_unlock_quietly(op->vfs);
     const struct gfs_call call = {.struct_size = sizeof(call),

@@ -141,15 +141,35 @@ static bool may_search(const struct op *op)
             (dir->attr.mode & needed) == needed);
 }
 
+/* The kernel asks again for a name that it has cached, before it creates or replaces that. */
+static bool knows_entry(struct op *op)
+{
+    struct node_table *nodes = op->vfs->nodes;
+    if (!node_is_delegated(op->task.node) || !node_has_lease(nodes, &op->task) || !may_search(op)) {
+        return false;
+    }
+    const struct node_task of_entry = {.node = node_named(nodes, op->task.node, op->req->name)};
+    const struct node *entry = of_entry.node;
+    if (entry == NULL || S_ISLNK(entry->attr.mode) || entry->sync.is_wanted ||
+        !node_knows_attr(nodes, &of_entry) || node_delays_reply(nodes, &entry->attr)) {
+        return false;
+    }
+    op->attr = entry->attr;
+    return true;
+}
+
 void op_lookup(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     const char *name = op->req->name;
     op->lookup.wants_target = op->task.is_retry || nodes_has_retries(nodes);
-    op->wants_lease = !is_dots(name) && node_lacks_name(nodes, &op->task, name) && may_search(op);
+    op->wants_lease =
+        !is_dots(name) && node_lacks_name(nodes, op->task.node, name) && may_search(op);
     if (op->wants_lease && node_has_lease(nodes, &op->task)) {
         op->err = GFS_ERR_NOT_FOUND;
         found_nothing(op);
+    } else if (knows_entry(op)) {
+        looked_up(op);
     } else {
         op_run(op, NODE_QUERIES, look_up, looked_up);
     }
@@ -219,7 +239,7 @@ static enum gfs_err make(struct op *op)
     return gfs_mknod_at(fs, req->inode, req->name, mode, req->attr.rdev, &op->attr, call);
 }
 
-static void made(struct op *op)
+void op_give_made(struct op *op)
 {
     /* The answer to a repeated request shows the directory as it is by then. */
     bool is_dir = op_give_entry(op, op->task.node, op->req->name) && op->req->type == VFS_MKDIR;
@@ -229,6 +249,11 @@ static void made(struct op *op)
     if (is_dir && op->extras.has_dirs) {
         node_begin_listing(op->vfs->nodes, &op->task, op->attr.inode, op->attr.change);
     }
+}
+
+static void made(struct op *op)
+{
+    op_give_made(op);
     op_complete(op);
 }
 
@@ -286,7 +311,7 @@ static enum gfs_err remove_name(struct op *op)
                          op_call_with_extras(op, &storage));
 }
 
-static void removed(struct op *op)
+void op_removed(struct op *op)
 {
     if (op->err == GFS_OK && !op->req->is_abandoned) {
         node_name_removed(op->vfs->nodes, op->task.node, op->req->name);
@@ -300,7 +325,7 @@ static void removed(struct op *op)
 
 void op_unlink(struct op *op)
 {
-    op_run(op, NODE_CHANGES, remove_name, removed);
+    op_run(op, NODE_CHANGES, remove_name, op_removed);
 }
 
 static enum gfs_err move_name(struct op *op)
@@ -311,7 +336,7 @@ static enum gfs_err move_name(struct op *op)
                          op_call_with_extras(op, &storage));
 }
 
-static void moved(struct op *op)
+void op_moved(struct op *op)
 {
     const struct vfs_op *req = op->req;
     struct node_table *nodes = op->vfs->nodes;
@@ -349,30 +374,18 @@ static void source_synced(struct op *op)
     op_queue(op, NODE_CHANGES, found_source);
 }
 
-static bool may_sync(const struct vfs_handle *handle)
-{
-    return (handle->flags & GFS_OPEN_WRITE) != 0 && !handle->is_lost;
-}
-
-/* With early replies, a file that is still open counts as closed before its rename. */
+/* With `async`, a file that is still open counts as closed before its rename. */
 static bool awaits_source_data(struct op *op)
 {
-    struct node_table *nodes = op->vfs->nodes;
     if (!op->vfs->options.async || op->attr.inode == 0 || op->rename.has_awaited_data) {
         return false;
     }
     op->rename.has_awaited_data = true;
-    struct node_handle *writer = node_handles_if_unsynced(nodes, op->attr.inode);
-    while (writer != NULL && !may_sync((struct vfs_handle *)writer)) {
-        writer = writer->next;
+    bool has_data = vfs_sync_open_file(op->vfs, op->attr.inode);
+    if (has_data) {
+        op_wait(op, node_wait_closes, source_synced);
     }
-    if (writer == NULL) {
-        return false;
-    }
-    vfs_handle_mark((struct vfs_handle *)writer, NULL);
-    node_close_early(nodes, writer, false);
-    op_wait(op, node_wait_closes, source_synced);
-    return true;
+    return has_data;
 }
 
 /* A file with lost data must not be published. A directory may contain one. */
@@ -396,7 +409,7 @@ static void found_source(struct op *op)
         op->rename = (struct rename_state){.is_second_source = true};
         op_work(op, find_source, found_source);
     } else {
-        op_work(op, move_name, moved);
+        op_work(op, move_name, op_moved);
     }
 }
 
@@ -407,6 +420,6 @@ void op_rename(struct op *op)
     if (has_loss || (op->vfs->options.async && nodes->memory_bytes > 0)) {
         op_run(op, NODE_CHANGES, find_source, found_source);
     } else {
-        op_run(op, NODE_CHANGES, move_name, moved);
+        op_run(op, NODE_CHANGES, move_name, op_moved);
     }
 }

@@ -78,7 +78,8 @@ static void end_name_change(struct op *op, enum gfs_err err)
     const struct vfs_op *req = op->req;
     const struct inode_extras *extras = &op->extras;
     struct node_table *nodes = op->vfs->nodes;
-    bool removes = req->type == VFS_UNLINK || req->type == VFS_RMDIR;
+    bool removes = req->type == VFS_UNLINK || req->type == VFS_RMDIR ||
+                   (req->type == VFS_RENAME && op->rename.has_freed_name);
     bool is_pending =
         gfs_err_class(err) != GFS_ERR_CLASS_OK && gfs_err_class(err) != GFS_ERR_CLASS_FINAL;
     const struct node_name_change change = {
@@ -87,11 +88,17 @@ static void end_name_change(struct op *op, enum gfs_err err)
         .may_unlink = removes || req->type == VFS_RENAME,
     };
     nodes_names_changed(nodes, &op->task, op->node2, &change);
+    nodes_note_name_change(nodes, req->type == VFS_UNLINK || req->type == VFS_RMDIR);
     if (req->name != NULL && !removes) {
         node_note_added(nodes, op->task.node, req->name, is_pending);
     }
     if (op->node2 != NULL) {
         node_note_added(nodes, op->node2, req->name2, is_pending);
+    }
+    const uint64_t dirs[] = {extras->dirs[0].inode, extras->dirs[1].inode,
+                             req->type == VFS_MKDIR ? op->attr.inode : 0};
+    for (size_t i = 0; op->user != NULL && err == GFS_OK && i < 3; i++) {
+        node_want_delegation(nodes, dirs[i], op->user);
     }
 }
 
@@ -110,6 +117,8 @@ void op_end(struct op *op, enum gfs_err err)
     assert(!op->has_ended);
     op->has_ended = true;
     vfs->changing_count -= op->is_changing;
+    vfs->nodes->log.bars -= op->bars_delegations;
+    vfs->unref_spares(op->spares);
     if (op->req != NULL) {
         bool is_stale = err == GFS_ERR_STALE_HANDLE && !op->req->is_abandoned;
         op->req->err = is_stale ? stale_result(op) : err;
@@ -190,6 +199,7 @@ static void deliver(struct op *take_op)
     for (size_t i = 0; i < sizeof(op->copies) / sizeof(op->copies[0]); i++) {
         free(op->copies[i]);
     }
+    free(op->user);
     free(op->why);
     free(op);
 }
@@ -303,6 +313,11 @@ static void run_job(struct job *job)
     inode_set_guard(op->is_changing || opens_writer ? op_guard : NULL, op);
     enum gfs_err err = op->work(op);
     return_delegations(op);
+    if (err == GFS_OK && op->extras.has_dirs && op->vfs->options.writeback && op->user == NULL) {
+        struct op_call storage;
+        bool is_sent = op_call(op, &storage)->caller != NULL;
+        op->user = node_user_new(&storage.caller, is_sent);
+    }
     inode_set_guard(NULL, NULL);
     inode_set_request(0);
     op_worked(op, err);
@@ -385,33 +400,18 @@ void op_wait_rate(struct op *op, uint32_t pause_ms, op_step_fn *next)
     }
 }
 
+static void queue_work(struct op *op)
+{
+    op_queue(op, op->queue_after_log, begin_queued);
+}
+
 void op_run(struct op *op, enum node_queue queue, op_work_fn *work, op_step_fn *next)
 {
     op->queued_work = work;
     op->queued_next = next;
-    op_queue(op, queue, begin_queued);
-}
-
-struct openers op_list_openers(const struct op *op)
-{
-    const struct node_handle *first = op->task.node->handles, *core;
-    size_t count;
-    DL_COUNT(first, core, count);
-    struct openers openers = {.threads = need_memory((count + 1) * sizeof(uint32_t))};
-    DL_FOREACH (first, core) {
-        const struct vfs_handle *handle = (const struct vfs_handle *)core;
-        if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) && !handle->bypasses_pages) {
-            openers.threads[openers.count++] = handle->opener;
-        }
-    }
-    return openers;
-}
-
-void op_await_readers(const struct op *op, const struct openers *openers)
-{
-    const struct vfs_host *host = &op->vfs->host;
-    if (openers->count > 0) {
-        host->await_readers(host->arg, op->task.node->inode, openers->threads, openers->count);
+    op->queue_after_log = queue;
+    if (!op->vfs->awaits_log(op, queue_work)) {
+        queue_work(op);
     }
 }
 
@@ -513,6 +513,12 @@ void vfs_advance(struct vfs *vfs)
             break;
         case NODE_SYNC:
             vfs->sync(op_begin(vfs, NULL, effect.node->inode));
+            break;
+        case NODE_FOLLOW:
+            vfs->follow(op_begin(vfs, NULL, effect.node->inode));
+            break;
+        case NODE_WRITE_BACK:
+            vfs->write_back(op_begin(vfs, NULL, effect.node->inode));
             break;
         case NODE_CHECK_THREAD:
             begin_check(vfs, effect.thread);

@@ -48,10 +48,15 @@ enum vfs_pool {
                              */
     VFS_ATTR_INVALIDATIONS, /* they and checks of threads never wait, so one thread serves them */
     VFS_REFRESHES,          /* they wait for requests of their own */
+    VFS_EXTENSIONS,         /* they may wait for a page */
+    VFS_FOLLOWS,
+    VFS_SPARES,
+    VFS_WRITEBACK, /* others wait for it */
     VFS_POOLS,
 };
 
 struct dir;
+struct spare_pool;
 
 /* An owner that holds a lock through a handle, or has lost it with the session. */
 struct vfs_holder {
@@ -78,7 +83,8 @@ struct vfs_handle {
     struct dir *dir;
     int flags; /* enum gfs_open_flags */
     bool bypasses_pages;
-    bool is_lost;               /* in a restart: its changes, or even `file` */
+    bool is_lost;               /* in a restart or with the log: its changes, or even `file` */
+    bool is_nameless;           /* at the master, until the log has been sent */
     struct saved_handle *saved; /* may be NULL */
     uint32_t uid;
     uint32_t opener; /* a thread; 0: not known */
@@ -136,6 +142,7 @@ struct open_state {
 struct rename_state {
     bool is_second_source; /* op->attr is that of name2, which an exchange moves too */
     bool has_awaited_data; /* of that source */
+    bool has_freed_name;
 };
 
 struct read_state {
@@ -146,6 +153,7 @@ struct write_state {
     uint64_t offset; /* for an append, the size that the master has */
     uint32_t mode;   /* of the file */
     bool has_append_lock;
+    uint64_t sole_use;      /* as in node->last_append; 0 at first: the end is not known */
     struct openers openers; /* whose readers it awaits; freed at the end */
 };
 
@@ -171,6 +179,21 @@ struct invalidation_state {
     bool was_cached;
 };
 
+struct readdir_state {
+    struct gfs_listing *entries;
+    uint64_t change; /* as in struct node_listing */
+};
+
+/* Of a GETATTR, or a NODE_FOLLOW. */
+struct growth_state {
+    uint64_t size_bytes;
+    uint32_t drops;
+};
+
+struct write_back_state {
+    struct inode_batch *batch;
+};
+
 struct thread_check_state {
     enum node_thread_state result;
     uint64_t cpu_ms;
@@ -190,7 +213,9 @@ struct op {
     op_work_fn *queued_work; /* these two follow a wait for a place, or a stall */
     op_step_fn *queued_next;
     op_step_fn *afterwards; /* of op_revalidate or op_write_back */
-    uint32_t size_tries;    /* of op_revalidate */
+    op_step_fn *after_log;
+    enum node_queue queue_after_log;
+    uint32_t size_tries; /* of op_revalidate */
     struct job job;
     struct meter_ticket rate_ticket;
     bool may_stall;   /* the work is repeated if it fails with WOULD_BLOCK */
@@ -206,6 +231,11 @@ struct op {
     struct gfs_cancel_token *cancel; /* NULL: they cannot be cancelled */
     bool wants_lease;                /* a name lease would have spared them */
     bool ends_delegations;           /* they may change who can open any file */
+    bool has_awaited_log;
+    bool bars_delegations; /* it counts in the log's `bars` */
+    bool has_made_spare, has_awaited_grant;
+    struct spare_pool *spares; /* held; may be NULL */
+    struct node_user *user;    /* for whom its directories are wanted; may be NULL */
     struct gfs_inode_attr attr;
     struct inode_extras extras;
     struct gfs_file *new_file; /* closed at the end, unless a step takes it */
@@ -222,6 +252,9 @@ struct op {
         struct sync_state sync;
         struct invalidation_state invalidation;
         struct thread_check_state thread_check;
+        struct write_back_state write_back;
+        struct growth_state growth;
+        struct readdir_state readdir;
     };
 
     struct op *next_ended;
@@ -240,7 +273,9 @@ struct vfs {
     struct gfs *fs;
     struct vfs_options options;
     struct vfs_host host;
-    op_step_fn *sync; /* the first step of a NODE_SYNC */
+    op_step_fn *sync, *follow, *write_back; /* the first steps of those effects */
+    bool (*awaits_log)(struct op *op, op_step_fn *next);
+    void (*unref_spares)(struct spare_pool *pool);
     struct workers pools[VFS_POOLS];
     pthread_t timer;
 
@@ -265,8 +300,9 @@ struct vfs {
     bool keeps_work;  /* vfs_start has the lock, and its thread may do the first work that begins */
     struct op *kept;  /* whose work that is */
     struct create_run create_run;
-    struct op *held;         /* by vfs_retire */
-    uint32_t changing_count; /* changes that have begun, without locks */
+    struct spare_pool *spare_pools; /* the least recently used first */
+    struct op *held;                /* by vfs_retire */
+    uint32_t changing_count;        /* changes that have begun, without locks */
     bool is_stopped, is_closing, is_retiring;
     bool knows_retries; /* of the predecessor */
 };
@@ -343,6 +379,11 @@ static inline struct gfs_call *vfs_call_as(const struct vfs *vfs, uint32_t uid, 
     return &ret_storage->call;
 }
 
+static inline bool op_is_user(const struct op *op, const struct node_user *user)
+{
+    return !user->is_sent || (user->caller.uid == op->req->uid && user->caller.gid == op->req->gid);
+}
+
 static inline bool op_is_member(const struct gfs_caller *user, uint32_t gid)
 {
     for (size_t i = 0; i < user->group_count; i++) {
@@ -383,10 +424,9 @@ struct dir_page {
 struct dir {
     struct dir_page *pages;
     size_t page_count;
-    size_t page;                 /* index into pages */
-    struct gfs_listing *listing; /* of that page; NULL: not fetched */
-    uint64_t ticket;             /* taken before it was fetched */
-    struct saved_listing *saved; /* may be NULL */
+    size_t page;                  /* index into pages */
+    struct node_listing *listing; /* of that page; NULL: not fetched */
+    struct saved_listing *saved;  /* may be NULL */
 };
 
 /* ---- guard.c ---- */
@@ -414,6 +454,48 @@ bool op_take_own_loss(const struct op *op, uint64_t inode);
 /* IO: a closed file lost data, and it is the caller's, or nobody has learned of it yet. */
 enum gfs_err op_take_loss(const struct op *op);
 
+/* ---- growth.c ---- */
+
+/* The first step of a NODE_FOLLOW. */
+void op_follow(struct op *op);
+/* For a step that is about to show op->attr. True: `next` follows once the kernel has that size. */
+bool op_extends_size(struct op *op, op_step_fn *next);
+
+/* ---- writeback.c ---- */
+
+/* The first step of a NODE_WRITE_BACK. */
+void op_write_back_log(struct op *op);
+/* For an operation that is about to ask the master. True: `next` follows once the master has the
+ * changes that must come first, or the operation has ended. */
+bool op_awaits_log(struct op *op, op_step_fn *next);
+void op_await_change(struct op *op, uint64_t position, op_step_fn *next);
+/* For vfs_free, until the log has no delegations. */
+void vfs_end_writeback(struct vfs *vfs);
+
+/* ---- local.c ---- */
+
+/* True: the operation has ended or waits, and `again` may follow. */
+bool op_changes_locally(struct op *op, op_step_fn *again);
+
+/* ---- spares.c ---- */
+
+struct spare_kind {
+    uint64_t dir, delegation; /* where its files are made, and the id of that delegation */
+    uint64_t policies;
+    struct node_user *user;
+    uint32_t mode;
+    int flags;
+};
+/* NULL: there is no directory to make them in. */
+struct spare_pool *vfs_find_spares(struct vfs *vfs, const struct node_delegation *dir,
+                                   uint32_t mode, int flags);
+/* Sets op->new_file and op->attr. False: there is none; the next two can make one. */
+bool op_take_spare(struct op *op, struct spare_pool *pool);
+enum gfs_err op_make_spare(struct op *op) GFS_MUST_CHECK;
+void op_stock_spare(struct op *op);
+void spare_pool_unref(struct spare_pool *pool);
+void vfs_drop_stale_spares(struct vfs *vfs);
+
 /* ---- rate_limit.c ---- */
 
 void rate_limit_count(struct op *op);
@@ -433,7 +515,20 @@ enum gfs_err op_set_own_lock(struct gfs_file *file, uint64_t owner, enum gfs_loc
                              uint32_t wait_ms) GFS_MUST_CHECK;
 /* Makes the kernel write the file's dirty pages, and syncs it. */
 void op_write_back(struct op *op, op_step_fn *next);
-/* attrs.c. Work: fetches op->attr. */
+/* Its unsynced data counts as that of a closed file. False: it has none. */
+bool vfs_sync_open_file(struct vfs *vfs, uint64_t inode);
+/* open.c. The second gives the kernel op->new_file, and returns NULL if the operation has failed.
+ */
+int op_open_flags(uint32_t flags);
+struct vfs_handle *op_give_created(struct op *op);
+/* names.c: for the result in op->err, op->attr and op->extras. The last two end the operation. */
+void op_give_made(struct op *op);
+void op_removed(struct op *op);
+void op_moved(struct op *op);
+/* attrs.c. Sets op->attr without asking the master. */
+bool op_knows_attr(struct op *op);
+bool op_may_defer(const struct op *op);
+/* Work: fetches op->attr. */
 enum gfs_err op_stat(struct op *op) GFS_MUST_CHECK;
 /* Whether it is the question that the kernel asks before each write through its pages. */
 bool op_precedes_write(const struct vfs_op *req);

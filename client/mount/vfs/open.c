@@ -9,7 +9,7 @@
 #define CREATE_RUN_FILES 16U
 #define CREATE_TRIES     100U /* how often others may create and remove the name meanwhile */
 
-static int open_flags(uint32_t flags)
+int op_open_flags(uint32_t flags)
 {
     uint32_t access = flags & O_ACCMODE;
     return (access != O_WRONLY ? GFS_OPEN_READ : 0) | (access != O_RDONLY ? GFS_OPEN_WRITE : 0);
@@ -82,16 +82,23 @@ static void begin_open(struct op *op)
     op_work(op, open_inode, opened);
 }
 
+static void queue_open(struct op *op)
+{
+    op_queue(op, NODE_QUERIES, begin_open);
+}
+
 void op_open(struct op *op)
 {
     const struct node *node = op->task.node;
     struct vfs_handle *pin = node_take_pin(op->vfs->nodes, &op->task);
-    op->open.flags = open_flags(op->req->flags);
+    op->open.flags = op_open_flags(op->req->flags);
     if (pin == NULL || pin->flags != op->open.flags || pin->uid != op->req->uid ||
         ((pin->flags & GFS_OPEN_WRITE) &&
          inode_file_session(pin->file) != op->vfs->guarded_session)) {
         op->handle2 = pin;
-        op_queue(op, NODE_QUERIES, begin_open);
+        if (!op_awaits_log(op, queue_open)) {
+            queue_open(op);
+        }
         return;
     }
     /* The lookup was part of this call, so its result is recent enough. */
@@ -181,26 +188,31 @@ static enum gfs_err create(struct op *op)
     return err;
 }
 
-static void created(struct op *op)
+struct vfs_handle *op_give_created(struct op *op)
 {
     if (op->err == GFS_OK && !op->req->is_abandoned) {
         node_set_size(op->vfs->nodes, &op->task, op->attr.inode, op->attr.size_bytes);
     }
-    if (op_give_entry(op, op->task.node, is_tmpfile(op->req) ? NULL : op->req->name)) {
-        struct vfs_handle *handle = give_handle(op);
-        if (op->open.was_created) {
-            node_note_creator(op->vfs->nodes, &handle->core);
-        }
+    if (!op_give_entry(op, op->task.node, is_tmpfile(op->req) ? NULL : op->req->name)) {
+        return NULL;
     }
+    struct vfs_handle *handle = give_handle(op);
+    if (op->open.was_created) {
+        node_note_creator(op->vfs->nodes, &handle->core);
+    }
+    return handle;
+}
+
+static void created(struct op *op)
+{
+    op_give_created(op);
     op_complete(op);
 }
 
 void op_create(struct op *op)
 {
-    op->open.flags = open_flags(op->req->flags);
-    /* The reply to a create with a chunk is never early. */
-    op->open.wants_chunk =
-        expects_write(&op->vfs->create_run, op->req->thread) && !op->vfs->options.async;
+    op->open.flags = op_open_flags(op->req->flags);
+    op->open.wants_chunk = expects_write(&op->vfs->create_run, op->req->thread);
     op->open.dir_has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
     op_run(op, NODE_CHANGES, create, created);
 }

@@ -206,7 +206,7 @@ static bool is_settled(const struct vfs *vfs)
     do {
         at = saved_next(vfs->options.saved, SAVED_HANDLE, at);
     } while (at != NULL && !at->is_unsynced);
-    return at == NULL && vfs->changing_count == 0;
+    return at == NULL && vfs->changing_count == 0 && vfs->nodes->log.count == 0;
 }
 
 /* A write keeps its pages locked. Their invalidation waits for that with a thread, which a running

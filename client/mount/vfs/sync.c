@@ -117,7 +117,7 @@ static void handles_synced(struct op *op)
         }
         if (handle->saved != NULL) {
             handle->saved->has_failed |= handle->sync_err != GFS_OK;
-            handle->saved->is_unsynced = false;
+            handle->saved->is_unsynced = handle->is_nameless;
         }
         vfs_handle_unref(handle);
     }
@@ -140,10 +140,33 @@ void op_sync(struct op *op)
     if (node->deferred != NULL) {
         op->sync.deferred = *node->deferred;
     }
+    /* Programs go on to link or rename a new file, and the kernel asks for its attributes first. */
+    node->sync.is_shown = node->logged.count > 0 && node_knows_attr(op->vfs->nodes, &op->task) &&
+                          inode_add_unsynced(op->sync.handles->file, &node->attr);
     node_begin_sync(op->vfs->nodes, &op->task);
     op->sync.is_data_only = node->sync.is_data_only;
     op->may_stall = true;
     op_work(op, sync_handles, handles_synced);
+}
+
+static bool may_sync(const struct vfs_handle *handle)
+{
+    return (handle->flags & GFS_OPEN_WRITE) != 0 && !handle->is_lost;
+}
+
+bool vfs_sync_open_file(struct vfs *vfs, uint64_t inode)
+{
+    struct node_handle *writer = node_handles_if_unsynced(vfs->nodes, inode);
+    while (writer != NULL && !may_sync((struct vfs_handle *)writer)) {
+        writer = writer->next;
+    }
+    const struct node_sync *sync = writer != NULL ? &writer->node->sync : NULL;
+    if (sync != NULL &&
+        (sync->closed_at == 0 || (sync->is_wanted && sync->closed_sync <= sync->begun))) {
+        vfs_handle_mark((struct vfs_handle *)writer, NULL);
+        node_close_early(vfs->nodes, writer, false);
+    }
+    return writer != NULL;
 }
 
 /* ---- fsync ---- */
@@ -154,7 +177,7 @@ static enum gfs_err sync_changes(struct op *op)
     return err == GFS_OK ? inode_take_lost_changes(op->vfs->fs) : err;
 }
 
-/* Without early replies, changes of names and attributes are durable at once. */
+/* Without `async`, no change of names or attributes returns before it is durable. */
 static void await_changes(struct op *op, op_step_fn *next)
 {
     op->err = GFS_OK;
@@ -254,24 +277,32 @@ static enum gfs_err lock_close(struct op *op)
     return op_set_own_lock(op->handle->file, GFS_LOCK_OWNER_CLOSE, GFS_LOCK_EXCLUSIVE, 0);
 }
 
-static void close_locked(struct op *op)
+static void close_early(struct op *op, bool is_locked)
 {
-    if (op->err != GFS_OK) {
-        flush_now(op);
-        return;
-    }
     vfs_handle_mark(op->handle, NULL);
-    node_close_early(op->vfs->nodes, &op->handle->core, true);
+    node_close_early(op->vfs->nodes, &op->handle->core, is_locked);
     op_note_closer(op);
     flushed(op);
 }
 
+static void close_locked(struct op *op)
+{
+    if (op->err != GFS_OK) {
+        flush_now(op);
+    } else {
+        close_early(op, true);
+    }
+}
+
 static void flush_early(struct op *op)
 {
-    if (op->task.node->sync.is_wanted) {
-        op_work(op, lock_close, close_locked);
-    } else {
+    struct node *node = op->task.node;
+    if (!node->sync.is_wanted) {
         flushed(op);
+    } else if (node->logged.count == 0) {
+        op_work(op, lock_close, close_locked);
+    } else { /* others must recall its directory to open it */
+        close_early(op, false);
     }
 }
 

@@ -106,6 +106,8 @@ struct vfs_host {
     /* Drop the inode's attributes and its pages from `offset` on. False: the kernel does not have
      * the inode. This and the next may wait until operations are done. */
     bool (*invalidate_inode)(void *arg, uint64_t inode, int64_t offset);
+    /* Raises the kernel's size of the file, if that is smaller. It may wait for the last page. */
+    void (*extend_size)(void *arg, uint64_t inode, uint64_t size_bytes);
     void (*invalidate_name)(void *arg, uint64_t dir, const char *name);
     /* It must not wait. ret_cpu_ms: for how long the thread has run so far. */
     enum node_thread_state (*thread_state)(void *arg, uint32_t thread, uint64_t *ret_cpu_ms);
@@ -139,7 +141,8 @@ struct vfs_options {
     struct saved *saved;   /* NULL: no process will take over. It must outlive `fs` */
     bool acts_for_callers; /* calls carry the ids of the calling process */
     bool async_close;
-    bool async; /* early replies. REQUIRES: async_close */
+    bool async;     /* an unlock or a rename waits for more data. REQUIRES: async_close */
+    bool writeback; /* asks for delegations of directories. REQUIRES: async */
     bool caches_missing_names;
     bool is_exclusive;     /* changes need a lock on the root */
     uint64_t memory_bytes; /* of unsynced data */

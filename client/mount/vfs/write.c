@@ -70,7 +70,13 @@ static enum gfs_err find_end(struct op *op)
         err = op_set_own_lock(file, GFS_LOCK_OWNER_APPEND, GFS_LOCK_EXCLUSIVE, GFS_WAIT_FOREVER);
         op->write.has_append_lock = err == GFS_OK;
     }
-    /* Asked each time: truncations and plain writes take no lock. */
+    /* Truncations and plain writes take no lock, so only a delegation spares the question. */
+    uint64_t sole_use = err == GFS_OK ? inode_sole_use(file) : 0;
+    bool knows_end = sole_use != 0 && sole_use == op->write.sole_use;
+    op->write.sole_use = sole_use;
+    if (knows_end) {
+        return clear_setid(op);
+    }
     if (err == GFS_OK) {
         err = gfs_fstat(file, &attr);
     }
@@ -109,6 +115,10 @@ static void end_write(struct op *op)
     const struct vfs_op *req = op->req;
     bool counts = op->err == GFS_OK && !(req->flags & VFS_WRITE_BACK);
     node_end_write(op->vfs->nodes, &op->task, counts ? req->offset + req->len_bytes : 0);
+    struct node *node = op->task.node;
+    node->last_append.sole_use = counts && !req->is_abandoned ? op->write.sole_use : 0;
+    node->last_append.end = op->write.offset + req->len_bytes;
+    node->last_append.written_at = node->written_at;
     /* After other writes, the kernel sends an fsync for O_SYNC. */
     if (op->err != GFS_OK || !bypasses_pages(op) || !(req->flags & O_DSYNC)) {
         op_complete(op);
@@ -173,6 +183,10 @@ static void begin_write(struct op *op)
     node_begin_write(&op->task, req->offset + req->len_bytes, !bypasses_pages(op));
     op->write.mode = op->task.node->attr.mode;
     if (appends(req)) {
+        const struct node *node = op->task.node;
+        bool follows = node->last_append.end == req->offset &&
+                       node->last_append.written_at == node->written_at;
+        op->write.sole_use = follows ? node->last_append.sole_use : 0;
         op_work(op, find_end, found_end);
     } else if (bits_to_clear(op) != 0) {
         op_work(op, clear_setid, found_end);

@@ -27,7 +27,6 @@ void formats_set_members(struct formats *formats, const struct formats_member *m
         const struct formats_member known = known_of(formats, members[i].id);
         next.members[i].format = known.format;
         next.members[i].many_links = known.many_links;
-        next.members[i].replays = known.replays;
     }
     *formats = next;
 }
@@ -49,16 +48,6 @@ bool formats_allow_many_links(const struct formats *formats)
 {
     for (size_t i = 0; i < formats->count; i++) {
         if (!formats->members[i].many_links) {
-            return false;
-        }
-    }
-    return formats->count > 0;
-}
-
-bool formats_allow_replay(const struct formats *formats)
-{
-    for (size_t i = 0; i < formats->count; i++) {
-        if (!formats->members[i].replays) {
             return false;
         }
     }

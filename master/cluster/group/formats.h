@@ -16,7 +16,7 @@ struct formats_member {
     uint64_t id;
     uint32_t format; /* 0: it has not been heard */
     char addr[ADDR_TEXT_MAX_BYTES];
-    bool many_links, replays; /* as in its hello */
+    bool many_links; /* as in its hello */
 };
 
 struct formats {
@@ -32,8 +32,6 @@ void formats_set_members(struct formats *formats, const struct formats_member *m
 struct formats_member *formats_heard(struct formats *formats, uint64_t id, uint32_t format);
 /* Whether all members are known to load a file with more than NS_LINKS_OLD_MAX names. */
 bool formats_allow_many_links(const struct formats *formats);
-/* Whether all members are known to accept REPLAY. */
-bool formats_allow_replay(const struct formats *formats);
 /* Turns the recorded readers of `format` into the current ones. OK: all members read it.
  * UNSUPPORTED: one does not. STARTING: one has not been heard. ret_detail names that member. */
 enum gfs_err formats_readers(const struct formats *formats, uint32_t format,

@@ -124,8 +124,6 @@ enum gfs_err group_format_readers(void *group, uint32_t format, struct ns_reader
                                   char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
 /* As formats_allow_many_links. Any thread. */
 bool group_allows_many_links(void *group);
-/* As formats_allow_replay. Any thread. */
-bool group_allows_replay(void *group);
 /* Calls `visit` with the certificate's name of each other member that is up. Any thread. */
 void group_visit_peers(void *group, void (*visit)(void *arg, const char *name), void *arg);
 /* Calls `visit` with the address of each member, as of the last tick. Any thread. */

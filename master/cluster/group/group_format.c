@@ -18,7 +18,7 @@ void group_format_refresh(struct group *group)
     formats_set_members(&group->formats, members, stat.peer_count);
     if (stat.role == RAFT_NODE_LEADER) {
         struct formats_member *self = formats_heard(&group->formats, stat.self_id, RECORD_FORMAT);
-        self->many_links = self->replays = true;
+        self->many_links = true;
     }
     pthread_mutex_unlock(&group->lock);
 }
@@ -29,7 +29,6 @@ void group_format_heard(struct group *group, const Gfs__MasterHello *hello)
     pthread_mutex_lock(&group->lock);
     struct formats_member *member = formats_heard(&group->formats, hello->id, hello->newest_format);
     member->many_links = hello->many_links;
-    member->replays = hello->replays;
     pthread_mutex_unlock(&group->lock);
 }
 
@@ -56,15 +55,6 @@ enum gfs_err group_format_readers(void *arg, uint32_t format, struct ns_readers 
         formats_readers(&group->formats, format, inout_readers, ret_detail, RPC_DETAIL_MAX_BYTES);
     pthread_mutex_unlock(&group->lock);
     return err;
-}
-
-bool group_allows_replay(void *arg)
-{
-    struct group *group = arg;
-    pthread_mutex_lock(&group->lock);
-    bool allows = formats_allow_replay(&group->formats);
-    pthread_mutex_unlock(&group->lock);
-    return allows;
 }
 
 bool group_allows_many_links(void *arg)

@@ -503,12 +503,6 @@ void journal_append_lazily(struct journal *journal, struct changes *changes,
     journal_enqueue(journal, changes, wait, true);
 }
 
-void journal_append_deferred(struct journal *journal, struct changes *changes)
-{
-    journal_enqueue(journal, changes, NULL, true);
-    journal->told = journal->appended;
-}
-
 uint64_t journal_told(const struct journal *journal)
 {
     return journal->told;

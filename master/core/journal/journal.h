@@ -86,8 +86,6 @@ void journal_append_aside(struct journal *journal, struct changes *changes,
  * with the next journal_barrier or journal_hurry. */
 void journal_append_lazily(struct journal *journal, struct changes *changes,
                            struct journal_wait *wait);
-/* Like journal_append_lazily, but other replies wait for it. */
-void journal_append_deferred(struct journal *journal, struct changes *changes);
 void journal_hurry(struct journal *journal);
 /* Done when everything appended before is durable; at once, before it returns, if it is so now. */
 void journal_barrier(struct journal *journal, struct journal_wait *wait);

@@ -70,17 +70,13 @@ struct master_module {
     /* ---- replies ---- */
     void (*describe)(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
     void (*explain)(struct op *op); /* may rewrite op->err and op->detail */
-    /* Before a read's dependencies are found: may call ns_pending_ignore, which the core undoes. */
-    void (*read)(const struct op *op);
-    bool (*reply)(struct op *op); /* to a successful change. True: it has sent op->reply */
     /* A connection that has carried a request with REQUEST_WATCHES_CONN. */
     void (*closed)(struct service *service, struct rpc_conn *conn);
 
     /* ---- the journal ---- */
     void (*saving)(struct service *service, struct changes *changes); /* may add to the entry */
     /* As in struct journal_observer. */
-    void (*appended)(struct service *service, const struct changes *changes, uint64_t sequence,
-                     bool is_early);
+    void (*appended)(struct service *service, const struct changes *changes, uint64_t sequence);
     void (*durable)(struct service *service);
 
     /* ---- inodes and names: see the functions service_before_change and the like ---- */

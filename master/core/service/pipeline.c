@@ -235,16 +235,32 @@ static void change(struct op *take_op, struct request *request)
     }
 }
 
-enum gfs_err pipeline_replay(struct op *op, struct request *request)
+static enum gfs_err authorize_returned(struct op *op, struct request *request)
+{
+    char buffer[REQUEST_DENIAL_BYTES];
+    const char *why = NULL;
+    enum gfs_err err = identify(op->service, request, &why);
+    if (err == GFS_OK) {
+        err = request_authorize(request, buffer, &why);
+    }
+    op->exemptions = request->exemptions;
+    return err != GFS_OK && why != NULL ? op_refuse(op, err, "%s", why) : err;
+}
+
+enum gfs_err pipeline_replay(struct op *op, struct request *request, const struct ns_draw *draw)
 {
     struct service *service = op->service;
     request->opens = false;    /* the session reclaims its files afterwards */
     request->condition = NULL; /* it held when the change was acknowledged */
-    request->is_replayed = true;
+    enum gfs_err err = request->is_replayed ? GFS_OK : authorize_returned(op, request);
     const struct request *outer = enter(service, request);
-    enum gfs_err err = request_check(service, request, op->detail);
     if (err == GFS_OK) {
+        err = request_check(service, request, op->detail);
+    }
+    if (err == GFS_OK) {
+        ns_draw_again(request->ns, draw);
         err = apply(op, request);
+        ns_draw_again(request->ns, NULL);
     }
     if (err == GFS_OK) {
         record(op, request);

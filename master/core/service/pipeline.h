@@ -13,8 +13,8 @@
  *   apply          [apply] changes memory and fills service_changes; {applied}; for keys see
  *                  key_stages.h
  *   journal        {name_added}, {commit}; the changes and the operation id, as one entry;
- * {committed} audit, reply   once the entry is durable, or early; the rpc layer audits by
- * gfs_msg.tbl
+ *                  {committed}
+ *   audit, reply   once the entry is durable; the rpc layer audits by gfs_msg.tbl
  *
  * Invariant: whatever `apply` changed in memory is journaled, even if it then failed.
  */
@@ -41,8 +41,9 @@ enum gfs_err pipeline_check_waiter(struct op *op) GFS_MUST_CHECK;
 enum gfs_err pipeline_check_again(struct op *op) GFS_MUST_CHECK;
 /* Runs a postponed request again, from deduplication on. */
 void pipeline_resume(struct op *take_op);
-/* Checks, applies and journals a change that an earlier leader has acknowledged, without a reply.
- */
-enum gfs_err pipeline_replay(struct op *op, struct request *request) GFS_MUST_CHECK;
+/* Checks, applies and journals a change that its client has seen done, without guards or a reply.
+ * With is_replayed, an earlier leader has authorized it. */
+enum gfs_err pipeline_replay(struct op *op, struct request *request,
+                             const struct ns_draw *draw) GFS_MUST_CHECK;
 
 #endif

@@ -19,11 +19,10 @@
 /* Of a function that only returns a field. */
 #define SERVICE_GETTER __attribute__((pure))
 
-struct early_plan;
 struct op;
 struct open_file;
 struct read_deps;
-struct replay_session;
+struct returned_change;
 struct session;
 
 /* What a request does to one of its paths. Running snapshots save the old state first. */
@@ -167,9 +166,7 @@ struct request {
     uint8_t format_reserved; /* the format that it raises; 0: none (service_format.h) */
     uint32_t path_count;
 
-    /* Set by the module of early replies. */
-    struct replay_session *writer; /* owns the request's journal entries; may be NULL */
-    struct early_plan *early;      /* NULL: the reply cannot be early */
+    const struct returned_change *returned; /* its client has seen it done; usually NULL */
 
     /* Set by `apply`, and given to `replay`. */
     struct opwindow_result result;
@@ -195,7 +192,7 @@ enum request_flag {
     REQUEST_GROWS_FILE = 1 << 6,     /* wakes the readers that follow its file */
     REQUEST_UNLINKS = 1 << 7,        /* files with such readers may be gone afterwards */
     REQUEST_KEEPS_DATA = 1 << 8,     /* of all files, so clients may keep what they have cached */
-    REQUEST_REPLAYABLE = 1 << 9,     /* its reply may be early: a later leader can apply it again */
+    REQUEST_REPLAYABLE = 1 << 9,     /* it can be applied after its client has seen it done */
     REQUEST_OPENS_FILE = 1 << 10,    /* it waits for a mount that has closed the file early */
     REQUEST_NEEDS_LENGTH = 1 << 11, /* refused while its file's length is recovered after a crash */
     REQUEST_LISTS_LENGTHS = 1 << 12, /* likewise for any file, but only while the master starts */

@@ -62,7 +62,6 @@ struct service_group {
     enum gfs_err (*format_readers)(void *arg, uint32_t format, struct ns_readers *inout_readers,
                                    char ret_detail[RPC_DETAIL_MAX_BYTES]);
     bool (*allows_many_links)(void *arg);
-    bool (*replays)(void *arg);
     /* See group_visit_peers. */
     void (*visit_peers)(void *arg, void (*visit)(void *arg, const char *name), void *visit_arg);
     /* See group_visit_members. */

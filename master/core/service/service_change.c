@@ -108,7 +108,6 @@ void service_save_as(struct service *service, struct changes *changes, enum serv
                      struct journal_wait *wait)
 {
     struct journal *journal = service->parts.journal;
-    service->is_saving_early = how == SAVE_EARLY;
     FOR_MODULES_WITH (saving) {
         module->saving(service, changes);
     }
@@ -121,9 +120,6 @@ void service_save_as(struct service *service, struct changes *changes, enum serv
         break;
     case SAVE_LAZILY:
         journal_append_lazily(journal, changes, wait);
-        break;
-    case SAVE_EARLY:
-        journal_append_deferred(journal, changes);
         break;
     }
 }

@@ -22,7 +22,6 @@ struct service {
     struct changes changes;        /* of the current request; empty between requests */
     const struct request *current; /* NULL: none */
     uint64_t request_us;           /* when it began */
-    bool is_saving_early;          /* the entry that is being appended has had its reply */
     struct op *reads;              /* whose replies wait for the journal */
     struct service_works works;
     struct loop_timer timer;

@@ -177,18 +177,6 @@ struct rpc_request *op_give_up_request(struct op *take_op)
     return request;
 }
 
-static void send_reply(struct op *op)
-{
-    if (op->committed || op->receipt != NULL) {
-        FOR_MODULES_WITH (reply) {
-            if (module->reply(op)) {
-                return;
-            }
-        }
-    }
-    rpc_reply(op->request, op->reply, NULL);
-}
-
 static void op_answer(struct op *op, bool leads)
 {
     if (leads && op->err == GFS_OK && op->sending != NULL) {
@@ -197,7 +185,7 @@ static void op_answer(struct op *op, bool leads)
     if (!leads) {
         rpc_reply_not_leader(op->request, NULL, "this master lost touch with the others");
     } else if (op->err == GFS_OK) {
-        send_reply(op);
+        rpc_reply(op->request, op->reply, NULL);
     } else {
         rpc_reply_error(op->request, op->err, op->retry_ms,
                         op->detail[0] != '\0' ? op->detail : NULL);
@@ -257,12 +245,8 @@ static void read_finish(struct op *op)
 {
     struct service *service = op->service;
     struct journal_stall stall;
-    FOR_MODULES_WITH (read) {
-        module->read(op);
-    }
     op->needs =
         service_read_needs(&service->parts, op->request, op->err == GFS_OK ? op->reply : NULL);
-    ns_pending_ignore(service->parts.ns, NULL, NULL);
     if (read_is_ready(op)) {
         op_send(op);
     } else if (service->op_count > service->parts.options->ops_max ||
@@ -286,7 +270,7 @@ static void on_appended(void *arg, const struct changes *changes, uint64_t seque
 {
     struct service *service = arg;
     FOR_MODULES_WITH (appended) {
-        module->appended(service, changes, sequence, service->is_saving_early);
+        module->appended(service, changes, sequence);
     }
     ns_pending_add(service->parts.ns, changes, sequence, !changes_empty(&service->changes));
 }
@@ -460,9 +444,8 @@ void service_fail(struct service *service, struct rpc_request *take_request, enu
 void op_commit(struct op *op)
 {
     struct service *service = op->service;
-    if (op->receipt != NULL || op->is_early) {
-        service_save_as(service, &service->changes, op->receipt != NULL ? SAVE_EARLY : SAVE_NOW,
-                        NULL);
+    if (op->is_early) {
+        service_save(service);
         op_finish_after(op, 0);
         return;
     }

@@ -12,7 +12,6 @@
 #include "master.pb-c.h"
 #include "module.h"
 #include "repair.pb-c.h"
-#include "replay.pb-c.h"
 #include "request.h"
 #include "rpc.pb-c.h"
 #include "service.h"
@@ -80,7 +79,7 @@ void service_set_epoch(struct service *service, uint32_t epoch);
 
 /* ---- service_change.c ---- */
 /* The ways of journal_append and its variants. */
-enum service_saving { SAVE_NOW, SAVE_ASIDE, SAVE_LAZILY, SAVE_EARLY };
+enum service_saving { SAVE_NOW, SAVE_ASIDE, SAVE_LAZILY };
 /* Every change of the metadata passes here. It leaves `changes` empty. wait may be NULL. */
 void service_save_as(struct service *service, struct changes *changes, enum service_saving how,
                      struct journal_wait *wait);
@@ -136,12 +135,11 @@ struct op {
     enum gfs_err err; /* if set, sent instead, with the next two */
     uint32_t retry_ms;
     char detail[RPC_DETAIL_MAX_BYTES];
-    unsigned exemptions;   /* of its request */
-    bool is_applied;       /* its change is made, and it only completes that */
-    bool committed;        /* the commit proves leadership: no need to confirm it */
-    bool is_early;         /* op_commit replies at once, and nobody replays the change */
-    Gfs__Receipt *receipt; /* op_commit replies at once, with this; NULL: it waits */
-    void *state;           /* what one type of request keeps while it waits, from op_alloc */
+    unsigned exemptions; /* of its request */
+    bool is_applied;     /* its change is made, and it only completes that */
+    bool committed;      /* the commit proves leadership: no need to confirm it */
+    bool is_early;       /* op_commit replies at once */
+    void *state;         /* what one type of request keeps while it waits, from op_alloc */
     void (*sending)(struct op *op); /* completes op->reply once the changes are durable */
     /* The chunk that it waits for: a lease, a round or a copy on write. */
     uint64_t inode;

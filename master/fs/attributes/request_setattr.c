@@ -125,7 +125,7 @@ static void parse(struct request *request)
     if (msg->commit != NULL) {
         request->file = (struct request_file){.access = REQUEST_FILE_WRITE, .id = msg->base_inode};
         request->change.write = REQUEST_COMMITS;
-    } else {
+    } else if (msg->retention == NULL) { /* a mount must know of that before it removes the file */
         request->flags |= REQUEST_KEEPS_DATA;
     }
     if (msg->commit == NULL && !msg->recursive && !msg->set_goal) {

@@ -6,9 +6,20 @@
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 
-struct ns_draw ns_next_draw(const struct namespace *ns)
+enum gfs_err ns_set_inodes_aside(struct namespace *ns, uint32_t count, struct changes *changes,
+                                 uint64_t *ret_first)
 {
-    return (struct ns_draw){ns->inode_ids.next, ns->stamp_ms, ns->stamp_count};
+    assert(count > 0 && count < NS_ID_RANGE / 4);
+    enum gfs_err err = ns_reserve_inodes(ns, 1);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
+    }
+    if (err == GFS_OK) {
+        *ret_first = ns->inode_ids.next;
+        ns->inode_ids.next += count - 1;
+        ns_take_id(ns, &ns->inode_ids, changes);
+    }
+    return err;
 }
 
 /* Each master begins above the numbers that its predecessors had reserved. */

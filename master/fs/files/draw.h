@@ -1,6 +1,6 @@
 /*
- * draw: the inode number and the timestamps that a change gets, so that its replay can get the
- * same. Part of files.h. Layer 5.
+ * draw: the inode number and the timestamps of a change that its client has seen done
+ * already. Part of files.h. Layer 5.
  */
 #ifndef MASTER_NAMESPACE_DRAW_H
 #define MASTER_NAMESPACE_DRAW_H
@@ -13,9 +13,10 @@ struct ns_draw {
     uint32_t stamp_count;
 };
 
-/* What the next change will get. */
-struct ns_draw ns_next_draw(const struct namespace *ns);
-/* False: an earlier master cannot have given it to a change that was lost. */
+/* Sets so many consecutive numbers aside. Tell nobody of them before `changes` are durable. */
+enum gfs_err ns_set_inodes_aside(struct namespace *ns, uint32_t count, struct changes *changes,
+                                 uint64_t *ret_first) GFS_MUST_CHECK;
+/* False: no master can have set it aside. */
 bool ns_may_draw_again(const struct namespace *ns, const struct ns_draw *draw);
 /* The next change gets this. Call it again afterwards, with NULL. */
 void ns_draw_again(struct namespace *ns, const struct ns_draw *draw);

@@ -36,6 +36,8 @@ uint32_t ns_name_count(const struct namespace *ns, const struct inode *inode);
 bool ns_has_links(const struct namespace *ns, const struct inode *inode);
 /* The directory of the inode's only or primary name; NULL: none. */
 const struct inode *ns_parent(const struct namespace *ns, const struct inode *inode);
+/* Its name there. */
+struct path_name ns_name(const struct namespace *ns, const struct inode *inode);
 /* Iterates over the directories of those names of the inode that are below `top_id`. *inout_at
  * starts at 0. False: there is no more. */
 bool ns_next_parent_below(const struct namespace *ns, const struct inode *inode, uint64_t top_id,

@@ -475,3 +475,8 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
     }
     return GFS_OK;
 }
+
+struct path_name ns_name(const struct namespace *ns, const struct inode *inode)
+{
+    return entries_name(ns, inode);
+}

@@ -22,8 +22,6 @@ struct pending {
     uint64_t durable;
     uint64_t any;        /* the last entry that changed the namespace */
     uint64_t everything; /* an entry that every read depends on */
-    bool (*is_own)(const void *arg, uint64_t sequence); /* NULL: no entry is ignored */
-    const void *own_arg;
 };
 
 static uint64_t hash_id(const struct pending *pending, enum pending_part part, uint64_t id)
@@ -114,26 +112,10 @@ static uint64_t unless_durable(const struct pending *pending, uint64_t sequence)
     return sequence > pending->durable ? sequence : 0;
 }
 
-static bool is_ignored(const struct pending *pending, enum pending_part part, uint64_t sequence)
-{
-    if (pending->is_own == NULL || part == PENDING_CHUNK || part == PENDING_TRASH) {
-        return false;
-    }
-    return part == PENDING_USAGE || pending->is_own(pending->own_arg, sequence);
-}
-
-static uint64_t sequence_of(const struct pending *pending, enum pending_part part, uint64_t hash)
+static uint64_t sequence_of(const struct pending *pending, uint64_t hash)
 {
     uint32_t ref = find(pending, hash);
-    uint64_t sequence = ref != 0 ? item_at(pending, ref)->sequence : 0;
-    return unless_durable(pending, is_ignored(pending, part, sequence) ? 0 : sequence);
-}
-
-void pending_ignore(struct pending *pending, bool (*is_own)(const void *arg, uint64_t sequence),
-                    const void *arg)
-{
-    pending->is_own = is_own;
-    pending->own_arg = arg;
+    return unless_durable(pending, ref != 0 ? item_at(pending, ref)->sequence : 0);
 }
 
 struct pending *pending_new(uint64_t seed, uint64_t durable)
@@ -192,12 +174,12 @@ void pending_set_durable(struct pending *pending, uint64_t sequence)
 
 uint64_t pending_find_id(const struct pending *pending, enum pending_part part, uint64_t id)
 {
-    return sequence_of(pending, part, hash_id(pending, part, id));
+    return sequence_of(pending, hash_id(pending, part, id));
 }
 
 uint64_t pending_find_name(const struct pending *pending, uint64_t dir_id, struct path_name name)
 {
-    return sequence_of(pending, PENDING_NAME, hash_name(pending, dir_id, name));
+    return sequence_of(pending, hash_name(pending, dir_id, name));
 }
 
 uint64_t pending_find_any(const struct pending *pending)

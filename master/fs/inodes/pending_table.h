@@ -39,9 +39,6 @@ void pending_mark_everything(struct pending *pending);
 void pending_set_appended(struct pending *pending, uint64_t sequence);
 void pending_set_durable(struct pending *pending, uint64_t sequence);
 
-/* As ns_pending_ignore. */
-void pending_ignore(struct pending *pending, bool (*is_own)(const void *arg, uint64_t sequence),
-                    const void *arg);
 /* These return the last entry that changes the part; 0 if that is durable. */
 uint64_t pending_find_id(const struct pending *pending, enum pending_part part, uint64_t id);
 uint64_t pending_find_name(const struct pending *pending, uint64_t dir_id, struct path_name name);

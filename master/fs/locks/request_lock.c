@@ -9,7 +9,8 @@
 #include "master/fs/sessions/sessions_module.h"
 #include "service_locks.h"
 
-#define GRACE_RETRY_MS 100U
+#define GRACE_RETRY_MS  100U
+#define RECALL_RETRY_MS 1U
 
 /* Sessions of the lost history may hold locks until they notice that they have ended. */
 static bool follows_restore(const struct service *service)
@@ -148,12 +149,109 @@ static void show_file(struct op *op, const struct request *request, Gfs__LockRep
     }
 }
 
-static enum gfs_err apply(struct op *op, struct request *request)
+/* ---- write delegations ---- */
+
+static enum gfs_err take_locks_back(struct op *op, const struct request *request,
+                                    const struct lock_request *lock)
+{
+    const Gfs__LockRequest *msg = request->msg;
+    struct write_delegations *all = service_write_delegations(op->service);
+    struct write_delegation *held = write_delegation_find(all, lock->inode);
+    if (held == NULL || held->kind != WRITE_DELEGATION_FILE ||
+        held->holder->session != request->session_id || lock->sequence <= held->lowest) {
+        return GFS_OK;
+    }
+    if (msg->n_held > GFS_DELEGATED_LOCKS_MAX) {
+        return op_refuse(op, GFS_ERR_INVAL, "too many locks in one request");
+    }
+    struct lock_table *table = service_lock_table(op->service);
+    lock_table_close(table, request->session_id, lock->inode, loop_now_ms());
+    /* It changes nothing, but earlier requests are then ignored. */
+    enum gfs_err err = lock_table_release(table, lock, loop_now_ms());
+    for (size_t i = 0; err == GFS_OK && i < msg->n_held; i++) {
+        err = msg->held[i]->inode == lock->inode
+                  ? service_locks_reclaim(op->service, request->session_id, msg->held[i])
+                  : GFS_ERR_INVAL;
+    }
+    return err == GFS_OK ? write_delegation_end(all, held, NULL) : err;
+}
+
+static void refuse_for_now(struct op *take_op, const struct request *request)
+{
+    op_fail(take_op, GFS_ERR_BUSY, RECALL_RETRY_MS, SESSION_WRITE_RECALL_TEXT);
+}
+
+/* The holder's own request is answered, because it must end before the RETURN can begin. */
+static void await_return(struct op *op, struct request *request, struct write_delegation *held)
+{
+    service_recall_write(op->service, held);
+    if (held->holder->session != request->session_id) {
+        request->then = refuse_for_now;
+    }
+    ((Gfs__LockReply *)op->reply)->retry_ms = RECALL_RETRY_MS;
+}
+
+/* ---- the request ---- */
+
+static enum gfs_err act(struct op *op, struct request *request, struct lock_request *lock)
 {
     const Gfs__LockRequest *msg = request->msg;
     struct lock_table *table = service_lock_table(op->service);
-    struct lock_request lock = {0};
     struct lock_range conflict = {0};
+    enum gfs_err err;
+    Gfs__LockReply *reply = op->reply;
+    switch (msg->action) {
+    case GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE:
+        lock->is_blocked = service_lock_is_blocked(op->service, lock);
+        err = lock_table_acquire(table, lock, loop_now_ms(), &conflict);
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_RELEASE:
+        err = release(op->service, lock);
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_CANCEL:
+        err = lock_table_cancel(table, lock, loop_now_ms());
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_TEST:
+        err = lock_table_test(table, lock, &conflict);
+        break;
+    case GFS__LOCK_ACTION__LOCK_ACTION_RETURN:
+        return take_locks_back(op, request, lock);
+    case GFS__LOCK_ACTION__LOCK_ACTION_WAIT:
+        request->then = start_waiting;
+        return GFS_OK;
+    default:
+        return op_refuse(op, GFS_ERR_INVAL, "unknown action");
+    }
+    reply->granted = err == GFS_OK;
+    if (reply->granted && msg->wants_attr) {
+        show_file(op, request, reply);
+    }
+    reply->is_delegated =
+        reply->granted && msg->wants_delegation &&
+        msg->action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE &&
+        service_delegate_locks(op->service, request->session, lock->inode, lock->sequence);
+    reply->retry_ms = err == GFS_ERR_STARTING ? GRACE_RETRY_MS : 0;
+    if (conflict.mode != LOCK_MODE_NONE && err == GFS_ERR_WOULD_BLOCK) {
+        reply->conflict = op_make_lock(op, lock->inode, &conflict);
+    }
+    if (err == GFS_ERR_NO_LOCKS) {
+        op_set_detail(
+            op,
+            "a limit on locks or waiters is reached: the session has %u of %u locked ranges, "
+            "all sessions %u of %u, and a file may have %u; %s",
+            lock_table_count(table, lock->range.owner.session), LOCK_SESSION_MAX,
+            lock_table_total(table), LOCK_TABLE_MAX, LOCK_SET_MAX, limit_remedy(LIMIT_LOCKS));
+    }
+    if (err == GFS_ERR_INVAL) {
+        return op_refuse(op, err, "a later request came first, or the ticket is for another lock");
+    }
+    return err == GFS_ERR_WOULD_BLOCK || err == GFS_ERR_STARTING ? GFS_OK : err;
+}
+
+static enum gfs_err apply(struct op *op, struct request *request)
+{
+    const Gfs__LockRequest *msg = request->msg;
+    struct lock_request lock = {0};
     enum gfs_err err = check_request(op, request, &lock);
     if (err == GFS_OK && msg->action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE) {
         err = session_cover_lock(op->service, request->session, lock.inode);
@@ -165,47 +263,15 @@ static enum gfs_err apply(struct op *op, struct request *request)
     if (err != GFS_OK) {
         return err;
     }
-    Gfs__LockReply *reply = op->reply;
-    switch (msg->action) {
-    case GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE:
-        lock.is_blocked = service_lock_is_blocked(op->service, &lock);
-        err = lock_table_acquire(table, &lock, loop_now_ms(), &conflict);
-        break;
-    case GFS__LOCK_ACTION__LOCK_ACTION_RELEASE:
-        err = release(op->service, &lock);
-        break;
-    case GFS__LOCK_ACTION__LOCK_ACTION_CANCEL:
-        err = lock_table_cancel(table, &lock, loop_now_ms());
-        break;
-    case GFS__LOCK_ACTION__LOCK_ACTION_TEST:
-        err = lock_table_test(table, &lock, &conflict);
-        break;
-    case GFS__LOCK_ACTION__LOCK_ACTION_WAIT:
-        request->then = start_waiting;
+    struct write_delegation *held =
+        write_delegation_find(service_write_delegations(op->service), lock.inode);
+    bool needs_table = msg->action == GFS__LOCK_ACTION__LOCK_ACTION_ACQUIRE ||
+                       msg->action == GFS__LOCK_ACTION__LOCK_ACTION_TEST;
+    if (needs_table && held != NULL && held->kind == WRITE_DELEGATION_FILE) {
+        await_return(op, request, held);
         return GFS_OK;
-    default:
-        return op_refuse(op, GFS_ERR_INVAL, "unknown action");
     }
-    reply->granted = err == GFS_OK;
-    if (reply->granted && msg->wants_attr) {
-        show_file(op, request, reply);
-    }
-    reply->retry_ms = err == GFS_ERR_STARTING ? GRACE_RETRY_MS : 0;
-    if (conflict.mode != LOCK_MODE_NONE && err == GFS_ERR_WOULD_BLOCK) {
-        reply->conflict = op_make_lock(op, lock.inode, &conflict);
-    }
-    if (err == GFS_ERR_NO_LOCKS) {
-        op_set_detail(
-            op,
-            "a limit on locks or waiters is reached: the session has %u of %u locked ranges, "
-            "all sessions %u of %u, and a file may have %u; %s",
-            lock_table_count(table, lock.range.owner.session), LOCK_SESSION_MAX,
-            lock_table_total(table), LOCK_TABLE_MAX, LOCK_SET_MAX, limit_remedy(LIMIT_LOCKS));
-    }
-    if (err == GFS_ERR_INVAL) {
-        return op_refuse(op, err, "a later request came first, or the ticket is for another lock");
-    }
-    return err == GFS_ERR_WOULD_BLOCK || err == GFS_ERR_STARTING ? GFS_OK : err;
+    return act(op, request, &lock);
 }
 
 const struct request_type request_lock = {.flags = REQUEST_READ_ONLY, .apply = apply};

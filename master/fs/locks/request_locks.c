@@ -37,6 +37,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
 {
     const Gfs__LocksRequest *msg = request->msg;
     Gfs__LocksReply *reply = op->reply;
+    if (msg->file == 0 && msg->index == 0 && !service_recall_locks(op->service)) {
+        return op_refuse(op, GFS_ERR_BUSY, "a mount is sending its locks");
+    }
     Gfs__LockInfo **infos = op_make_list(op, &gfs__lock_info__descriptor, PAGE_MAX);
     if (infos == NULL) {
         return GFS_ERR_NO_MEMORY;

@@ -238,7 +238,7 @@ static bool may_use_spare(const struct service *service, const struct request *r
 static enum gfs_err check_tmpfile(struct op *op, const struct request *request)
 {
     const Gfs__CreateRequest *msg = request->msg;
-    if (request->session == NULL || !request->opens || msg->anonymous || msg->first_chunk ||
+    if (request->session == NULL || !request->opens || msg->anonymous ||
         msg->follow == GFS__FOLLOW__FOLLOW_KEY || msg->mode > NS_MODE_MASK) {
         return op_refuse(op, GFS_ERR_INVAL, "a temporary file is a plain file in a session");
     }
@@ -310,6 +310,9 @@ static enum gfs_err make_tmpfile(struct op *op, struct request *request)
         request->result.inode = inode_id(request->file.inode);
         request->result.created = true;
         err = set_reply(op, request);
+    }
+    if (err == GFS_OK && wants_first_chunk(op->service, request)) {
+        request->then = add_first_chunk;
     }
     return err;
 }

@@ -5,6 +5,7 @@
 #include "master/cluster/format/format_module.h"
 #include "master/core/service/core.h"
 #include "master/fs/attributes/attributes.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "master/fs/trash/trash.h"
 
 static void parse(struct request *request)
@@ -50,6 +51,33 @@ static enum gfs_err check(struct op *op, struct request *request)
     return GFS_OK;
 }
 
+/* The file was made before its client needed it. */
+static enum gfs_err renew_times(struct op *op, const struct request *request, struct inode *file)
+{
+    int64_t unused_ns = ((const Gfs__LinkRequest *)request->msg)->unused_ns;
+    if (unused_ns == 0 || request->returned == NULL || !request->is_open_to_write) {
+        return GFS_OK;
+    }
+    uint32_t extra_ns = (request->returned->draw.stamp_count + 1) % NS_NS_PER_MS;
+    struct inode_attr attr;
+    ns_attr(request->ns, file, &attr);
+    const struct ns_setattr_args args = {
+        .set_mtime = attr.mtime_ms == unused_ns / NS_NS_PER_MS &&
+                     attr.mtime_extra_ns == unused_ns % NS_NS_PER_MS,
+        .set_atime = attr.atime_ms == unused_ns / NS_NS_PER_MS &&
+                     attr.atime_extra_ns == unused_ns % NS_NS_PER_MS,
+        .mtime_is_exact = true,
+        .mtime_ms = request->now_ms,
+        .atime_ms = request->now_ms,
+        .mtime_extra_ns = extra_ns,
+        .atime_extra_ns = extra_ns,
+    };
+    if (!args.set_mtime && !args.set_atime) {
+        return GFS_OK;
+    }
+    return ns_setattr(request->ns, file, &args, request->now_ms, service_changes(op->service));
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     struct inode *file = request->paths[0].at.inode;
@@ -62,6 +90,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
         op_set_detail(op, "a file has at most %u names, those in the trash included", NS_LINKS_MAX);
     }
     request->result.inode = inode_id(file);
+    if (err == GFS_OK) {
+        err = renew_times(op, request, file);
+    }
     if (err == GFS_OK) {
         err = service_reply_attr(op, request);
     }

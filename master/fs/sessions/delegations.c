@@ -11,7 +11,8 @@
 
 #include "sessions_impl.h"
 
-#define LIMIT_PART 8U /* of each limit on open files, so that idle handles displace few others */
+#define LIMIT_PART          8U /* of each limit on open files, so that idle handles displace few others */
+#define DROPPED_WATCHES_MAX 4U /* a directory that more sessions use is not delegated */
 
 static bool has_room(const struct sessions *table, const struct session *session)
 {
@@ -21,14 +22,13 @@ static bool has_room(const struct sessions *table, const struct session *session
            session->open_count <= limits->session_open_files / LIMIT_PART;
 }
 
-bool session_delegate(struct sessions *table, struct session *session, uint64_t file)
+static bool delegate(struct sessions *table, struct watch *watch)
 {
-    struct watch *watch = watch_find(table, session, file);
+    struct session *session = watch->session;
     struct session_delegations *held = &session->delegations;
-    assert(watch != NULL && watch->open_count > 0 && session->state == SESSION_ACTIVE);
+    assert(watch->open_count > 0 && session->state == SESSION_ACTIVE);
     /* An unknown session may have the file open for writing. */
-    if (watch->of->write_count > 0 || sessions_in_grace(table) ||
-        table->clock_ms < watch->of->barred_ms || !has_room(table, session)) {
+    if (sessions_in_grace(table) || table->clock_ms < watch->of->barred_ms) {
         return false;
     }
     if (held->dirs == NULL) {
@@ -39,6 +39,72 @@ bool session_delegate(struct sessions *table, struct session *session, uint64_t 
     }
     watch->is_delegated = true;
     return true;
+}
+
+bool session_delegate(struct sessions *table, struct session *session, uint64_t file)
+{
+    struct watch *watch = watch_find(table, session, file);
+    return watch->of->write_count == 0 && has_room(table, session) && delegate(table, watch);
+}
+
+bool session_may_open_ahead(const struct sessions *table, const struct session *session,
+                            uint64_t file)
+{
+    const struct watch *watch = watch_find(table, session, file);
+    return watch != NULL && watch->open_count == 0 && watch->of->write_count == 0 &&
+           table->clock_ms >= watch->of->barred_ms && has_room(table, session);
+}
+
+bool session_delegate_alone(struct sessions *table, struct session *session, uint64_t file)
+{
+    struct watch *watch = watch_find(table, session, file);
+    return watch->of->open_count == watch->open_count && delegate(table, watch);
+}
+
+/* Each keeps what it has cached until it has the invalidation, or its lease has run out. */
+static void drop_others(struct sessions *table, const struct watch *own)
+{
+    struct watched_inode *dir = own->of;
+    dir->barred_ms = table->clock_ms + NAME_LEASE_BAR_MS;
+    for (struct watch *watch = dir->watches, *next; watch != NULL; watch = next) {
+        next = watch->inode_next;
+        if (watch != own && watch->open_count == 0) {
+            dir->barred_ms = max_u64(dir->barred_ms, watch->session->lease.until_ms);
+            session_lose_watch(table, watch->session);
+            invalidations_add(table, watch, NULL, 0, true);
+            watch_drop(table, watch);
+        }
+    }
+}
+
+bool session_is_alone_in(struct sessions *table, struct session *session, uint64_t dir,
+                         const struct auth_ids *ids)
+{
+    session_watch(table, session, dir, ids);
+    const struct watch *own = watch_find(table, session, dir);
+    if (own == NULL || sessions_in_grace(table) || table->clock_ms < own->of->barred_ms ||
+        table->clock_ms < max_u64(table->ended_leases_ms, table->ended_long_ms)) {
+        return false;
+    }
+    uint32_t others = 0;
+    for (const struct watch *at = own->of->watches; at != NULL && others <= DROPPED_WATCHES_MAX;
+         at = at->inode_next) {
+        others += at != own;
+    }
+    if (others > 0 && others <= DROPPED_WATCHES_MAX) {
+        drop_others(table, own);
+    }
+    return others == 0 && session_is_up_to_date(table, session);
+}
+
+void session_recall_write(struct sessions *table, struct session *session, uint64_t inode)
+{
+    struct watch *watch = watch_find(table, session, inode);
+    /* Otherwise the end of the watch has recalled it. */
+    if (watch != NULL) {
+        watch->of->barred_ms = table->clock_ms + NAME_LEASE_BAR_MS;
+        invalidations_add(table, watch, (const uint8_t *)"/w", 2, false);
+    }
 }
 
 void session_delegate_below(struct session *session, uint64_t dir)

@@ -71,9 +71,6 @@ static void answer(struct service *service, struct session *session,
     reply->takes_releases = true;
     reply->pace_ms = session_pace_ms(service);
     reply->delegation_epoch = session_delegation_epoch(session);
-    if (session->replay != NULL) {
-        reply->durable = replay_tell(session->replay, journal_durable(service_journal(service)));
-    }
     fill_invalidations(op, &batch, reply);
     op_finish_after(op, 0);
 }
@@ -157,7 +154,6 @@ static void serve(struct service *service, struct rpc_request *take_request)
     }
     bool is_current = service_peer_format(take_request->conn) == RECORD_FORMAT;
     session->client_release = is_current ? SESSION_CLIENT_CURRENT : SESSION_CLIENT_OLDER;
-    session->wants_early_replies = msg->early_replies;
     session->delays_own = msg->delays_own;
     session->idle_handles = msg->idle_handles;
     session_acknowledge(service_sessions(service), session, msg->acknowledged);

@@ -35,8 +35,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
         return op_refuse(op, err, "%s", why);
     }
     Gfs__NameLeaseReply *reply = op->reply;
-    /* Neither recalls leases: a snapshot gets its name at its end, and a replay must not wait. */
-    if (!service_is_copying(service) && !service_awaits_replays(service)) {
+    /* A snapshot gets its name at its end, and recalls no lease for that. */
+    if (!service_is_copying(service)) {
         grant(service, session, msg, reply);
     }
     if (reply->duration_ms == 0) {

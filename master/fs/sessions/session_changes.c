@@ -65,7 +65,7 @@ static bool is_directory(const struct namespace *ns, uint64_t id)
 /* A change of a file's data or attributes always writes its inode's record, with new times. A
  * request may also journal changes that its client cannot foresee: those have no origin. */
 static void note_change(const struct service *service, const struct change *change,
-                        uint64_t sequence, bool is_early)
+                        uint64_t sequence)
 {
     static const struct request NO_REQUEST = {0};
     const struct request *actor = service_current_request(service);
@@ -85,7 +85,6 @@ static void note_change(const struct service *service, const struct change *chan
         noted.name = change->key + RECORD_NAME_KEY_BYTES;
         noted.name_bytes = (uint16_t)(change->key_bytes - RECORD_NAME_KEY_BYTES);
         noted.origin = actor->path_count > 0 ? actor->session_id : 0;
-        noted.is_early = is_early;
     } else {
         noted.deleted = !change->put;
         noted.data = !request_has(actor, REQUEST_KEEPS_DATA) &&
@@ -96,13 +95,13 @@ static void note_change(const struct service *service, const struct change *chan
 }
 
 void session_changes_appended(struct service *service, const struct changes *changes,
-                              uint64_t sequence, bool is_early)
+                              uint64_t sequence)
 {
     const struct sessions_counters *counters = sessions_counters(service_sessions(service));
     struct change change;
     size_t at = 0;
     while (counters->watches + counters->open_files > 0 && changes_next(changes, &at, &change)) {
-        note_change(service, &change, sequence, is_early);
+        note_change(service, &change, sequence);
     }
 }
 
@@ -160,32 +159,6 @@ static bool admit_after_invalidations(struct service *service, struct session *s
     return false;
 }
 
-static void early_changes_durable(struct journal_wait *wait, enum gfs_err err)
-{
-    struct op *op = container_of(wait, struct op, wait);
-    struct service *service = op->service;
-    struct rpc_request *request = op_give_up_request(op);
-    if (err != GFS_OK) {
-        service_refuse(request, GFS_ERR_STOPPING, NULL);
-        return;
-    }
-    struct session *session = awaited_session(service, request);
-    if (session == NULL || admit_after_invalidations(service, session, request)) {
-        pipeline_restart(service, request, false);
-    }
-}
-
-/* Another client knows of changes whose invalidations are not due yet. */
-static void await_early_changes(struct service *service, struct rpc_request *take_request)
-{
-    struct op *op = op_new(service, take_request);
-    if (op == NULL) {
-        return;
-    }
-    op->wait.done = early_changes_durable;
-    journal_barrier(service_journal(service), &op->wait);
-}
-
 bool session_receive(struct service *service, struct rpc_request *request)
 {
     struct session *session = awaited_session(service, request);
@@ -196,12 +169,5 @@ bool session_receive(struct service *service, struct rpc_request *request)
     for (size_t i = 0; i < context->n_released && i < SESSION_REQUEST_ITEMS_MAX; i++) {
         session_close_file(service, session, context->released[i]);
     }
-    if (!context->after_invalidations) {
-        return true;
-    }
-    if (session->early_sequence > journal_durable(service_journal(service))) {
-        await_early_changes(service, request);
-        return false;
-    }
-    return admit_after_invalidations(service, session, request);
+    return !context->after_invalidations || admit_after_invalidations(service, session, request);
 }

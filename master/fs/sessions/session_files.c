@@ -21,28 +21,62 @@ static enum gfs_err make_key(const struct session *session, struct auth_hmac **r
     return session->record.owner != 0 && *ret_key == NULL ? GFS_ERR_NO_MEMORY : GFS_OK;
 }
 
-static enum gfs_err make_proof(const struct auth_hmac *key, uint64_t handle, uint64_t inode,
-                               unsigned access, uint8_t ret_proof[AUTH_HMAC_BYTES])
+static enum gfs_err sign(const struct auth_hmac *key, ProtobufCBinaryData text,
+                         uint8_t ret_proof[AUTH_HMAC_BYTES])
 {
-    const uint64_t text[] = {htole64(handle), htole64(inode), htole64(access)};
     memset(ret_proof, 0, AUTH_HMAC_BYTES);
-    return key == NULL || auth_hmac(key, text, sizeof(text), ret_proof) ? GFS_OK
-                                                                        : GFS_ERR_NO_MEMORY;
+    return key == NULL || auth_hmac(key, text.data, text.len, ret_proof) ? GFS_OK
+                                                                         : GFS_ERR_NO_MEMORY;
 }
 
-static enum gfs_err check_proof(const struct auth_hmac *key, const Gfs__OpenFile *file)
+static enum gfs_err verify(const struct auth_hmac *key, ProtobufCBinaryData text,
+                           ProtobufCBinaryData given)
 {
     uint8_t proof[AUTH_HMAC_BYTES];
-    enum gfs_err err =
-        make_proof(key, file->handle, file->inode, open_access_of(file->read, file->write), proof);
+    enum gfs_err err = sign(key, text, proof);
     if (err != GFS_OK || key == NULL) {
         return err;
     }
-    unsigned differs = file->proof.len != PROOF_BYTES;
-    for (size_t i = 0; file->proof.len == PROOF_BYTES && i < PROOF_BYTES; i++) {
-        differs |= (unsigned)(proof[i] ^ file->proof.data[i]); /* in constant time */
+    unsigned differs = given.len != PROOF_BYTES;
+    for (size_t i = 0; given.len == PROOF_BYTES && i < PROOF_BYTES; i++) {
+        differs |= (unsigned)(proof[i] ^ given.data[i]); /* in constant time */
     }
     return differs != 0 ? GFS_ERR_ACCESS : GFS_OK;
+}
+
+enum gfs_err session_make_proof(struct op *op, const struct session *session,
+                                ProtobufCBinaryData text, ProtobufCBinaryData *ret_proof)
+{
+    struct auth_hmac *key = NULL;
+    uint8_t *proof = op_alloc(op, AUTH_HMAC_BYTES, 1);
+    enum gfs_err err = proof != NULL ? make_key(session, &key) : GFS_ERR_NO_MEMORY;
+    if (err == GFS_OK) {
+        err = sign(key, text, proof);
+    }
+    auth_hmac_free(key);
+    *ret_proof = (ProtobufCBinaryData){err == GFS_OK ? PROOF_BYTES : 0, proof};
+    return err;
+}
+
+enum gfs_err session_check_proof(const struct session *session, ProtobufCBinaryData text,
+                                 ProtobufCBinaryData proof)
+{
+    struct auth_hmac *key = NULL;
+    enum gfs_err err = make_key(session, &key);
+    if (err == GFS_OK) {
+        err = verify(key, text, proof);
+    }
+    auth_hmac_free(key);
+    return err;
+}
+
+static ProtobufCBinaryData open_text(uint64_t handle, uint64_t inode, unsigned access,
+                                     uint64_t ret_words[3])
+{
+    ret_words[0] = htole64(handle);
+    ret_words[1] = htole64(inode);
+    ret_words[2] = htole64(access);
+    return (ProtobufCBinaryData){3 * sizeof(*ret_words), (uint8_t *)ret_words};
 }
 
 /* ---- opening ------------------------------------------------------------------------------- */
@@ -111,31 +145,33 @@ static enum gfs_err check_open(struct op *op, const struct request *request,
 enum gfs_err service_open_file(struct op *op, const struct request *request, struct inode *inode,
                                unsigned access, bool created, ProtobufCBinaryData *ret_proof)
 {
-    struct auth_hmac *key = NULL;
-    uint8_t *proof = op_alloc(op, AUTH_HMAC_BYTES, 1);
-    enum gfs_err err =
-        proof != NULL ? check_open(op, request, inode, access, created) : GFS_ERR_NO_MEMORY;
+    uint64_t words[3];
+    ProtobufCBinaryData proof = {0};
+    enum gfs_err err = check_open(op, request, inode, access, created);
     if (err == GFS_OK) {
-        err = make_key(request->session, &key);
+        err =
+            session_make_proof(op, request->session,
+                               open_text(request->context->handle, inode_id(inode), access, words),
+                               &proof);
     }
-    if (err == GFS_OK) {
-        err = make_proof(key, request->context->handle, inode_id(inode), access, proof);
-    }
-    auth_hmac_free(key);
     if (err == GFS_OK) {
         err = add_file(op, request->session, request->context->handle, inode_id(inode), access);
     }
     if (err == GFS_OK) {
-        *ret_proof = (ProtobufCBinaryData){PROOF_BYTES, proof};
+        *ret_proof = proof;
     }
     return err;
 }
 
-/* An earlier release would not recall them, and the audit log would miss opens. */
-bool session_may_delegate(const struct service *service)
+bool service_may_delegate_writes(const struct service *service)
 {
     return ns_format_allows(service_ns(service), RECORD_FORMAT_5) &&
-           service_options(service)->audit != AUDIT_ALL && session_pace_ms(service) == 0;
+           service_options(service)->audit != AUDIT_ALL;
+}
+
+bool session_may_delegate(const struct service *service)
+{
+    return service_may_delegate_writes(service) && session_pace_ms(service) == 0;
 }
 
 uint64_t service_delegate_file(struct op *op, const struct request *request)
@@ -164,10 +200,11 @@ enum gfs_err session_reclaim_files(struct op *op, struct session *session,
     enum gfs_err err = make_key(session, &key);
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
         const Gfs__OpenFile *file = files[i];
-        err = check_proof(key, file);
+        unsigned access = open_access_of(file->read, file->write);
+        uint64_t words[3];
+        err = verify(key, open_text(file->handle, file->inode, access, words), file->proof);
         if (err == GFS_OK) {
-            err = add_file(op, session, file->handle, file->inode,
-                           open_access_of(file->read, file->write));
+            err = add_file(op, session, file->handle, file->inode, access);
         } else if (err == GFS_ERR_ACCESS) {
             op_set_detail(op, "the proof of handle %llu is wrong",
                           (unsigned long long)file->handle);

@@ -288,7 +288,7 @@ static const char *why_over(const struct service *service, const struct session 
     return may_return ? NULL : "silence";
 }
 
-static void expire(struct service *service, struct session *session, const char *why)
+void session_expire(struct service *service, struct session *session, const char *why)
 {
     const struct session_record *record = &session->record;
     service_event(service, EVENT_SESSION_EXPIRED, "session=%016llx why=%s client=%s open_files=%u",
@@ -312,7 +312,7 @@ static void sweep(struct service *service, uint64_t now_ms)
         const char *why = expired < EXPIRE_SLICE ? why_over(service, session) : NULL;
         if (why != NULL) {
             expired++;
-            expire(service, session, why);
+            session_expire(service, session, why);
         } else if (shell->poll != NULL && now_ms >= shell->poll_until_ms) {
             session_make_ready(table, session);
         }
@@ -371,7 +371,7 @@ static enum gfs_err inherit(struct service *service, const struct change *stored
     if (record.ended) {
         DL_APPEND(module_sessions(service)->ending, shell);
     } else if (why != NULL) {
-        expire(service, session, why);
+        session_expire(service, session, why);
     }
     return GFS_OK;
 }

@@ -38,7 +38,6 @@
 #define SESSION_LONG_LEASE_MS      10000U /* at most; later leaders rely on it */
 #define SESSIONS_PAUSE_MAX_MS      250U /* a longer gap between two advances counts as this much */
 
-struct replay_session;
 struct sessions;
 struct session_owner;
 struct watch;
@@ -152,12 +151,9 @@ struct session {
     /* The caller sets these. */
     uint64_t locked_dir; /* the last directory that it has locked, as an exclusive mount does */
     enum { SESSION_CLIENT_UNKNOWN, SESSION_CLIENT_OLDER, SESSION_CLIENT_CURRENT } client_release;
-    bool delays_own; /* see session_has_urgent */
-    bool wants_early_replies;
+    bool delays_own;       /* see session_has_urgent */
     uint32_t idle_handles; /* as in KeepaliveRequest */
     void *shell;
-    struct replay_session *replay; /* NULL: it has had no early replies */
-    uint64_t early_sequence; /* the last entry with is_early that changes a name that it watches */
 
     struct session_owner *owner;
     uint64_t released[SESSION_RELEASED_MAX]; /* a ring */
@@ -269,7 +265,6 @@ struct inode_change {
     bool deleted;    /* the inode is gone, so its watches end */
     uint64_t origin; /* this session made it, and is told only of the attributes; 0: none */
     uint64_t author; /* the session whose request made it, foreseeably or not; 0: none */
-    bool is_early;   /* its client may know it to be done before it is durable */
 };
 /* Call in the order of the journal, for watched inodes. Copies the name. */
 void sessions_changed(struct sessions *table, const struct inode_change *change);
@@ -339,6 +334,17 @@ static inline uint64_t session_delegation_epoch(const struct session *session)
  * it, or with 0 if any may be. */
 bool session_delegate(struct sessions *table, struct session *session, uint64_t file);
 void session_delegate_below(struct session *session, uint64_t dir);
+/* Whether it has been shown the file and would get a delegation, but has none. */
+bool session_may_open_ahead(const struct sessions *table, const struct session *session,
+                            uint64_t file);
+/* As session_delegate, for a session that may write the file, if no other one has it open. */
+bool session_delegate_alone(struct sessions *table, struct session *session, uint64_t file);
+/* Whether no other session can answer from what it has cached of the directory. If a few can, they
+ * are told to drop that, so that a later call may succeed. */
+bool session_is_alone_in(struct sessions *table, struct session *session, uint64_t dir,
+                         const struct auth_ids *ids);
+/* Asks it to return the write delegation of the inode. */
+void session_recall_write(struct sessions *table, struct session *session, uint64_t inode);
 /* Call before another client may change the file. Otherwise as sessions_recall_leases. */
 bool sessions_recall_delegations(struct sessions *table, uint64_t file,
                                  const struct session *origin);

@@ -7,11 +7,21 @@
 #define MASTER_SERVICE_SESSIONS_ROOM_H
 
 #include "master/core/service/core.h"
-#include "replay.h"
 #include "session.pb-c.h"
 #include "sessions.h"
+#include "write_delegations.h"
 
 #define SESSION_REQUEST_ITEMS_MAX 4096U /* handles, files or locks in one request */
+
+/* A change that its client has seen done: request->returned. */
+struct returned_change {
+    struct write_holder *holder; /* whose next change it is */
+    uint32_t type;
+    ProtobufCBinaryData request;
+    int64_t now_ms;
+    struct ns_draw draw;
+    request_stage_fn *check; /* before it is authorized; NULL: an earlier leader has done both */
+};
 
 /* ---- service_session.c: the session and the open file that a request names ---- */
 struct sessions *service_sessions(const struct service *service) SERVICE_GETTER;
@@ -70,8 +80,18 @@ void session_keep_lock(struct service *service, struct session *session, uint64_
 /* Whether a session of an earlier leader may have a lock that this one does not know. */
 bool service_awaits_locks(const struct service *service, uint64_t inode);
 
-/* ---- early.c ---- */
-/* Whether a session may yet replay changes that an earlier leader has acknowledged. */
-bool service_awaits_replays(const struct service *service);
+/* ---- write_recalls.c, write_grants.c ---- */
+#define SESSION_WRITE_RECALL_TEXT                                                            \
+    "a mount is sending its changes; if it has died, see gfsctl sessions, or wait until it " \
+    "expires"
+struct write_delegations *service_write_delegations(const struct service *service) SERVICE_GETTER;
+void service_recall_write(struct service *service, struct write_delegation *delegation);
+/* For the list of locks. False: ask again. It waits for a holder only briefly. */
+bool service_recall_locks(struct service *service);
+/* True: the snapshot may be taken in this turn. */
+bool service_recall_for_snapshot(struct service *service, const struct inode *dir);
+/* For a lock request with this number that has just been granted. */
+bool service_delegate_locks(struct service *service, struct session *session, uint64_t file,
+                            uint64_t sequence);
 
 #endif

@@ -3,6 +3,7 @@
 #define MASTER_SERVICE_SESSIONS_IMPL_H
 
 #include "sessions_module.h"
+#include "writeback.pb-c.h"
 
 /* session->shell. */
 struct session_shell {
@@ -55,7 +56,7 @@ void session_enter(struct service *service, struct request *request);
 void session_describe(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
 bool session_receive(struct service *service, struct rpc_request *request);
 void session_changes_appended(struct service *service, const struct changes *changes,
-                              uint64_t sequence, bool is_early);
+                              uint64_t sequence);
 void session_changes_durable(struct service *service);
 /* Turns a slice of the durable changes into invalidations. True: there are more. */
 bool session_changes_notify(struct service *service);
@@ -102,13 +103,40 @@ void session_barrier_release(struct service *service, struct session *session);
 /* Refuses those that have waited too long. Their clients send them again. */
 void session_barrier_expire(struct service *service, struct session *session, uint64_t now_ms);
 
+/* ---- session_apply.c ---- */
+enum gfs_err session_apply_change(struct op *op,
+                                  const struct returned_change *change) GFS_MUST_CHECK;
+/* The hook `commit`. */
+void session_count_change(struct op *op, const struct request *request);
+/* Turns a final error into a text for the reply. Others are returned. */
+enum gfs_err session_describe_refusal(struct op *op, enum gfs_err err,
+                                      char **ret_text) GFS_MUST_CHECK;
+
+/* ---- write_recalls.c, write_grants.c ---- */
+/* An earlier release would not recall them, and the audit log would miss requests. */
+bool service_may_delegate_writes(const struct service *service);
+/* Whether its holder can foresee the result of each change in it. */
+bool service_is_plain_dir(const struct service *service, const struct inode *dir);
+/* To the request's session and caller; it adds to service_changes. */
+bool service_delegate_dir(struct service *service, const struct request *request, uint64_t id,
+                          Gfs__DirectoryDelegation *inout_grant);
+
 /* ---- session_files.c ---- */
+/* An HMAC under the session's secret, in the op's memory. Without credentials, any proof is right.
+ */
+enum gfs_err session_make_proof(struct op *op, const struct session *session,
+                                ProtobufCBinaryData text,
+                                ProtobufCBinaryData *ret_proof) GFS_MUST_CHECK;
+enum gfs_err session_check_proof(const struct session *session, ProtobufCBinaryData text,
+                                 ProtobufCBinaryData proof) GFS_MUST_CHECK;
 bool session_may_delegate(const struct service *service);
 void session_close_file(struct service *service, struct session *session, uint64_t handle);
 
 /* ---- session_life.c ---- */
 /* Adds a session, and its record to service_changes. An error's detail goes into op->detail. */
 enum gfs_err session_begin(struct op *op, const struct session_record *record) GFS_MUST_CHECK;
+/* `why` is for the event. */
+void session_expire(struct service *service, struct session *session, const char *why);
 /* Ends the session by a request, whose commit journals it. NO_MEMORY: nothing has changed. */
 enum gfs_err session_end_by_request(struct service *service,
                                     struct session *session) GFS_MUST_CHECK;

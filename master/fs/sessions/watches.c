@@ -279,21 +279,8 @@ void watch_unpin(struct sessions *table, struct watch *watch)
 
 /* ---- changes ------------------------------------------------------------------------------- */
 
-static void note_early(const struct sessions *table, const struct inode_change *change)
-{
-    struct watch *watch = watches_of(table, change->inode);
-    for (; watch != NULL; watch = watch->inode_next) {
-        if (watch->session->record.id != change->origin) {
-            watch->session->early_sequence = change->sequence;
-        }
-    }
-}
-
 void sessions_changed(struct sessions *table, const struct inode_change *change)
 {
-    if (change->is_early) {
-        note_early(table, change);
-    }
     struct queued_change *queued = table->change_count < SESSIONS_CHANGES_MAX
                                        ? malloc(sizeof(*queued) + change->name_bytes)
                                        : NULL;

@@ -111,9 +111,9 @@ enum gfs_err service_histories_check_now(struct op *op, const struct inode *dir)
     if (ns_rollback_overlaps(op->ns, dir)) {
         return op_refuse(op, GFS_ERR_STARTING, REQUEST_AWAITS_ROLLBACK);
     }
-    /* Their new inodes will have numbers below the snapshot's. */
-    if (service_awaits_replays(service)) {
-        return op_refuse(op, GFS_ERR_STARTING, "a mount has yet to replay its changes");
+    /* Their new directories would have numbers below the snapshot's. */
+    if (!service_recall_for_snapshot(service, dir)) {
+        return op_refuse(op, GFS_ERR_STARTING, SESSION_WRITE_RECALL_TEXT);
     }
     if (service_is_young(service) && !service_hold_may_walk(service, dir)) {
         return op_refuse(op, GFS_ERR_STARTING,

@@ -75,29 +75,6 @@ void ns_pending_set_durable(struct namespace *ns, uint64_t sequence)
 
 /* ---- reads --------------------------------------------------------------------------------- */
 
-void ns_pending_ignore(struct namespace *ns, bool (*is_own)(const void *arg, uint64_t sequence),
-                       const void *arg)
-{
-    pending_ignore(ns->pending, is_own, arg);
-}
-
-uint64_t ns_pending_overwritten(const struct namespace *ns, const struct changes *changes)
-{
-    uint64_t sequence = 0;
-    struct change change;
-    size_t at = 0;
-    while (changes_next(changes, &at, &change)) {
-        uint8_t kind = change.key_bytes >= RECORD_NAME_KEY_BYTES ? change.key[0] : 0;
-        if (kind == RECORD_KIND_INODE || kind == RECORD_KIND_SEGMENT || kind == RECORD_KIND_NAME) {
-            /* Any name in a directory is also among its entries. */
-            enum pending_part part = kind == RECORD_KIND_NAME ? PENDING_ENTRIES : PENDING_INODE;
-            uint64_t id = be64_get(change.key + 1);
-            sequence = max_u64(sequence, pending_find_id(ns->pending, part, id));
-        }
-    }
-    return sequence;
-}
-
 /* Going from a directory to one of its names. */
 static uint64_t sequence_of_step(const struct pending *pending, const struct inode *dir,
                                  struct path_name name)

@@ -26,12 +26,6 @@ void ns_pending_add(struct namespace *ns, const struct changes *changes, uint64_
                     bool overtakes);
 void ns_pending_set_durable(struct namespace *ns, uint64_t sequence);
 
-/* Until it is called with NULL, queries ignore the entries that is_own accepts, except for chunks
- * and the trash. They also ignore the usage of directories. */
-void ns_pending_ignore(struct namespace *ns, bool (*is_own)(const void *arg, uint64_t sequence),
-                       const void *arg);
-/* The inodes and names that these changes overwrite. */
-uint64_t ns_pending_overwritten(const struct namespace *ns, const struct changes *changes);
 /* Resolving the path: its base, every name on it, present or absent, and the permissions and
  * policies of the directories. *ret_inode is NULL if the path does not resolve. */
 uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,

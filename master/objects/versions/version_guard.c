@@ -517,29 +517,9 @@ static bool admit(struct service *service, const struct request *request,
     return false;
 }
 
-static bool is_in_versioned_bucket(const struct request *request)
-{
-    for (uint32_t i = 0; i < request->path_count; i++) {
-        const struct ns_resolved *at = &request->paths[i].at;
-        const struct inode *dir = at->dir;
-        if (dir == NULL && at->base != NULL) {
-            dir = ns_parent(request->ns, at->base);
-        }
-        if (ns_versioned_bucket(request->ns, dir) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void guard_request(struct service *service, struct request *request)
 {
     struct versions_after after;
-    bool wants_early_reply = request->session != NULL && request->session->wants_early_replies;
-    if (wants_early_reply && request_has(request, REQUEST_REPLAYABLE) &&
-        is_in_versioned_bucket(request)) {
-        request->flags &= ~(unsigned)REQUEST_REPLAYABLE; /* a replay would not keep the versions */
-    }
     if (admit(service, request, &after)) {
         pipeline_proceed(service, request);
         service_versions_end(service, request, &after);
