@@ -9,7 +9,7 @@ from peers_turns import ratio
 BACKENDS = ("leveldb", "segment")
 PEERS = ("moosefs", "ceph")
 ROWS = ("bytes", "write", "read", "tls", "small", "single", "append")
-OUR_MOUNTS = ("gfs", "async", "insecure")
+OUR_MOUNTS = ("gfs", "writeback", "async", "insecure")
 PEER_MOUNTS = ("moosefs", "cephfs", "fuse")
 MOUNTS = OUR_MOUNTS + PEER_MOUNTS
 SMALL_FILE_ROWS = ("untar", "cat", "commit", "rm", "sqlite")
@@ -29,6 +29,7 @@ MOUNT_TARGETS = (
     ("alternate", "two mounts, one file", "turns_per_s", None, None),
     ("create", "two mounts, one directory", "creates_per_s", None, None),
 )
+WRITEBACK_FIGURES = ("untar_s", "git_commit_s", "rm_s")
 GOALS_ROUND_TRIP_US = 500
 # By figure, system and the other system: times as fast, or for fuse a multiple of its time.
 ROUND_TRIP_GOALS = {
@@ -36,6 +37,8 @@ ROUND_TRIP_GOALS = {
     ("cat_cold_s", "gfs", "fuse"): 3.5,
     ("untar_s", "gfs", "moosefs"): 2,
     ("sqlite_s", "gfs", "moosefs"): 2.5,
+    **{(name, "writeback", "fuse"): 2 for name in WRITEBACK_FIGURES},
+    **{(name, "async", "old-async"): 0.8 for name in WRITEBACK_FIGURES},
 }
 MOUNT_ROWS = (*dict.fromkeys(target[0] for target in MOUNT_TARGETS), "read")
 GATEWAYS = ("gfs", "coded", "seaweedfs", "minio")
@@ -142,6 +145,7 @@ def mount_goals(round_trip_us: int) -> dict[tuple[str, str, str], float | None]:
         (name, "gfs", "old"): 0.9 for name in ("turns_per_s", "creates_per_s")}
     if round_trip_us:
         return goals | (ROUND_TRIP_GOALS if round_trip_us == GOALS_ROUND_TRIP_US else {})
+    goals |= {(name, "writeback", "moosefs"): 1.5 for name in WRITEBACK_FIGURES}
     for row, _, name, target, async_target in MOUNT_TARGETS:
         goals[name, "gfs", "moosefs"], goals[name, "async", "moosefs"] = target, async_target
         goals[name, "gfs", "insecure"] = 0.9 if row in SMALL_FILE_ROWS else None
