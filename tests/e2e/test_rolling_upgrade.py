@@ -484,8 +484,9 @@ def test_released_gfsctl_linked_with_its_shared_library_runs_with_this_one(clust
     # Those must be of the same release as the shared library. Its own archive comes last, for
     # private helpers that no longer exist.
     private = built(release, "lib") if release in BEFORE_ARCHIVES else os.path.join(BUILD, "lib")
-    if release not in BEFORE_ARCHIVES:  # the messages of an archive are gfsctl's own
-        objects.append(built(release, "proto", "archive.pb-c.o"))
+    if release not in BEFORE_ARCHIVES:  # only gfsctl makes the messages of archives and webhooks
+        for own in ("archive.pb-c.o", "watch.pb-c.o"):
+            objects += glob.glob(built(release, "proto", own))
     subprocess.run(["gcc", "-o", os.path.join(folder, "gfsctl"), *objects,
                     built(release, "lib", "libgfs.so"), os.path.join(private, "libgfs.a"),
                     "-Wl,--allow-multiple-definition", built(release, "lib", "libgfs.a"),
