@@ -27,12 +27,14 @@ static struct {
     struct channel_hello hello;
     _Atomic int device_fd; /* -1: none */
     dev_t device_number;
-    struct channel_message reply; /* from the listening thread to the main one */
+    pthread_mutex_t lock;
+    struct channel_message received; /* under the lock: from the listening thread to the main one */
+    struct channel_message reply;    /* the main thread's copy */
     sem_t has_reply;
     sem_t must_retire;
     supervised_retire_fn *retire;
     void *arg;
-} self = {.channel = -1, .device_fd = -1};
+} self = {.channel = -1, .device_fd = -1, .lock = PTHREAD_MUTEX_INITIALIZER};
 
 static __attribute__((noreturn)) void follow_supervisor(void)
 {
@@ -70,7 +72,9 @@ static __attribute__((noreturn)) void *listen_to_supervisor(void *arg)
             sem_post(&self.must_retire);
         } else if (message.type == CHANNEL_START || message.type == CHANNEL_DEVICE ||
                    message.type == CHANNEL_UNMOUNTED) {
-            self.reply = message;
+            pthread_mutex_lock(&self.lock);
+            self.received = message;
+            pthread_mutex_unlock(&self.lock);
             sem_post(&self.has_reply);
         }
     }
@@ -105,10 +109,18 @@ static void start_listening(void)
     start_thread(listen_to_supervisor);
 }
 
+static void await_reply(void)
+{
+    (void)TEMP_FAILURE_RETRY(sem_wait(&self.has_reply));
+    pthread_mutex_lock(&self.lock);
+    self.reply = self.received;
+    pthread_mutex_unlock(&self.lock);
+}
+
 static void ask(enum channel_type type, const void *data, size_t len_bytes)
 {
     channel_send(self.channel, type, data, len_bytes, -1);
-    (void)TEMP_FAILURE_RETRY(sem_wait(&self.has_reply));
+    await_reply();
 }
 
 bool supervised_is_successor(void)
@@ -163,7 +175,7 @@ static void send_proc_name(enum channel_type type)
 void supervised_await_turn(void)
 {
     send_proc_name(CHANNEL_PREPARED);
-    (void)TEMP_FAILURE_RETRY(sem_wait(&self.has_reply));
+    await_reply();
     dup2(self.reply.fd, STDERR_FILENO);
     channel_close(&self.reply.fd);
 }
