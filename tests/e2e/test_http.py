@@ -89,7 +89,7 @@ def test_dashboard_and_alerts_ask_for_figures_that_there_are():
     with open(os.path.join(ROOT, "deploy/grafana/gfs.dashboard.json")) as file:
         panels = [panel for panel in json.load(file)["panels"] if panel["type"] != "row"]
     with open(os.path.join(ROOT, "deploy/prometheus/gfs.rules.yaml")) as file:
-        asked = re.findall(r"expr: (.*)", file.read())
+        asked = re.findall(r"expr: (.*(?:\n {10}.*)*)", file.read())
     asked += [target["expr"] for panel in panels for target in panel["targets"]]
     assert len(asked) > len(panels) > 20
     for expression in asked:
