@@ -224,7 +224,7 @@ def test_a_site_is_restored_without_an_archive(site):
     (first.folder / "state/data.key").write_text("".join(keys))
     recover, join = blocks(DISASTERS, "Restoring a metadata backup")
     site.follow(recover)
-    assert "run gfsctl forget for the old server" in first.errors()
+    assert "If the disk was replaced, run gfsctl join --replace" in first.errors()
 
     def run(part, **words):
         command = site.localize(span(*section, part))

@@ -115,7 +115,8 @@ static void an_event_ends_with_its_sentence(void **state)
     log_set_json(false);
     captured(text, sizeof(text));
     assert_non_null(strstr(text, "00 msg=\"this master is the leader\"\n"));
-    assert_non_null(strstr(text, "\"snapshot\",\"msg\":\"a snapshot was made\"}\n"));
+    assert_non_null(
+        strstr(text, "\"snapshot\",\"msg\":\"a clone was made, as by gfsctl snapshot\"}\n"));
 }
 
 static void a_line_can_be_json(void **state)
