@@ -35,7 +35,9 @@ void request_new_owner(const struct request *request, uint32_t *inout_uid, uint3
     if (who != NULL && owner.ids == NULL) {
         owner.ids = who->ids.has_uid ? &who->ids : &root;
     }
-    ns_new_owner(request->ns, &owner, &request->paths[0].at, inout_uid, inout_gid);
+    static const struct ns_resolved nowhere;
+    const struct ns_resolved *at = request->path_count > 0 ? &request->paths[0].at : &nowhere;
+    ns_new_owner(request->ns, &owner, at, inout_uid, inout_gid);
 }
 
 /* An open file that the path names by itself can be read or written as it was opened. */

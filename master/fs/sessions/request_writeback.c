@@ -68,7 +68,7 @@ static enum gfs_err check_change(struct op *op, struct request *request)
 {
     const struct write_holder *holder = request->returned->holder;
     if (request->context == NULL || request->context->session != holder->session ||
-        request->change.source == REQUEST_NEW_FILE) {
+        request->change.source == REQUEST_NEW_FILE || request->path_count == 0) {
         return op_refuse(op, GFS_ERR_INVAL, "no delegation allows this change");
     }
     if (request->change.source == REQUEST_NEW_DIR &&
