@@ -167,9 +167,7 @@ def test_a_named_disk_that_fstab_misses_is_left_out(add):
 
 def test_a_mistyped_directory_on_the_root_disk_gets_one_warning(add, small_disk):
     machine, disk = add(), small_disk("2g")
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as top:
-        if os.stat(top).st_dev != os.stat("/").st_dev:
-            pytest.skip("/var/tmp is not on the root file system")
+    with tempfile.TemporaryDirectory(dir="/") as top:
         for warnings in (1, 0):
             start(machine, f"init {disk} {top}/dsik2")
             machine.stop()

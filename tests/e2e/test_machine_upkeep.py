@@ -177,9 +177,7 @@ def test_the_disk_of_another_machine_is_left_alone(node, add):  # noqa: F811
 
 def test_an_unmounted_disk_is_not_replaced_by_the_root_disk(node):
     node.stop()
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as point:
-        if Path(point).stat().st_dev != Path("/").stat().st_dev:
-            pytest.skip("/var/tmp is not on the root file system")
+    with tempfile.TemporaryDirectory(dir="/") as point:
         with open(node.folder / "state/machine.conf", "a") as settings:
             settings.write(f"disk4 = {point}\n")
         assert "root file system" in refused(node, REPLACE + point)
