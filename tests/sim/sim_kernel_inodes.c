@@ -278,7 +278,7 @@ void kernel_inode_put(struct kernel_inode *inode)
     free(inode);
 }
 
-/* As fuse_notify_store, up to its wait for the last page. */
+/* As fuse_notify_store, whose copy fails. */
 void kernel_extend_size(void *arg, uint64_t number, uint64_t size_bytes)
 {
     kernel_preempt();
@@ -292,6 +292,11 @@ void kernel_extend_size(void *arg, uint64_t number, uint64_t size_bytes)
         inode->attr.size_bytes = size_bytes;
     }
     kernel_preempt();
+    uint64_t last = (size_bytes - 1) / KERNEL_PAGE_BYTES;
+    if (last < KERNEL_FILE_PAGES) {
+        kernel_page_lock(inode, last);
+        kernel_page_unlock(inode, last);
+    }
     kernel_inode_put(inode);
 }
 

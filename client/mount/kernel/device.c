@@ -174,7 +174,7 @@ void device_refuse(int fd, dev_t number, int pipe_fd)
 }
 
 /* The kernel raises the size before it copies the bytes of a store, but only if there are some. So
- * this stores a last byte that cannot be read, and changes no page. */
+ * this stores a last byte that cannot be read, and changes no data. */
 void device_extend_size(int fd, uint64_t node, uint64_t size_bytes)
 {
     struct fuse_notify_store_out store = {.nodeid = node, .offset = size_bytes - 1, .size = 1};

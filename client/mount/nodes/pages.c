@@ -141,6 +141,8 @@ void node_note_extension(struct node_table *table, struct node *node, uint64_t s
     struct node_cache *cache = &node->cache;
     note_touch(table, cache);
     cache->dropped_at = 0;
+    /* The kernel adds the last page without data, and then reads it alone. */
+    cache->has_written_pages = cache->is_unfilled_anew = true;
     if (size_bytes > cache->size) {
         set_size(table, cache, size_bytes);
         cache->has_size = cache->is_size_sent = false;
