@@ -210,10 +210,13 @@ static uint32_t flags_to_open(const struct request *request, const struct fuse_f
 {
     const struct mount *mount = request->mount;
     bool is_hidden = request->op.thread == 0 || !mount->sees_callers;
-    bool reads_directly = (info->flags & (O_ACCMODE | O_DIRECT)) == (O_RDONLY | O_DIRECT);
-    bool bypasses = (is_hidden || reads_directly) && mount->maps_uncached &&
-                    mount->options.at_ms == 0 && (info->flags & O_ACCMODE) != O_WRONLY;
-    return (uint32_t)info->flags | (bypasses ? VFS_UNCACHED : 0);
+    if (!mount->maps_uncached || mount->options.at_ms != 0) {
+        return (uint32_t)info->flags;
+    }
+    bool bypasses =
+        (info->flags & O_DIRECT) || (is_hidden && (info->flags & O_ACCMODE) != O_WRONLY);
+    return (uint32_t)info->flags | (bypasses ? VFS_UNCACHED : 0) |
+           (mount->options.caches_shared ? 0 : VFS_MAY_BYPASS);
 }
 
 static void on_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info)

@@ -29,19 +29,29 @@
 #include "upgrade.h"
 #include "watchdog.h"
 
-#define BUSY_POLL_US    1000U /* longer than a request to a nearby server takes */
-#define READERS_MAX     4U    /* threads that read requests */
-#define WORKERS_MAX     256U  /* for each kind of work */
-#define BACKGROUND_MAX  4096U /* reads ahead and writes back, also of unavailable files */
-#define STOP_POLL_US    2000U
-#define RECONNECT_US    200000U
-#define RETIRE_MS       20000U
-#define NAMES_MAX       500000U
-#define WRITE_MAX_BYTES (1U << 20)
+#define BUSY_POLL_US            1000U /* longer than a request to a nearby server takes */
+#define READERS_MAX             4U    /* threads that read requests */
+#define WORKERS_MAX             256U  /* for each kind of work */
+#define BACKGROUND_MAX          4096U /* reads ahead and writes back, also of unavailable files */
+#define STOP_POLL_US            2000U
+#define RECONNECT_US            200000U
+#define RETIRE_MS               20000U
+#define NAMES_MAX               500000U
+#define KERNEL_READ_AHEAD_BYTES (128U << 10)
+#define WRITE_MAX_BYTES         (1U << 20)
 
 /* Of Linux 6.6 and 6.9, which Debian 12's header lacks. */
 #define FLAGS2_MAPS_DIRECT (1U << 4)
 #define FLAGS2_NO_EXPORT   (1U << 6)
+
+/* The kernel's window is the same for all files, and fetches much that a program skips. So the
+ * daemon reads ahead instead, except into a disk cache. */
+static uint32_t kernel_read_ahead_bytes(const struct options *options)
+{
+    return options->cache_dir != NULL
+               ? options->read_ahead_bytes
+               : (uint32_t)min_u64(options->read_ahead_bytes, KERNEL_READ_AHEAD_BYTES);
+}
 
 static void on_init(void *arg, struct fuse_conn_info *conn)
 {
@@ -55,7 +65,7 @@ static void on_init(void *arg, struct fuse_conn_info *conn)
                    FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_PARALLEL_DIROPS |
                    (mount->acts_for_callers ? FUSE_CAP_POSIX_ACL : 0));
     conn->max_write = WRITE_MAX_BYTES;
-    conn->max_readahead = mount->options.read_ahead_bytes;
+    conn->max_readahead = kernel_read_ahead_bytes(&mount->options);
     conn->max_background = BACKGROUND_MAX;
     mount->can_expire = (conn->capable & FUSE_CAP_EXPIRE_ONLY) != 0;
     if (!mount->can_expire) {
@@ -338,6 +348,11 @@ static bool start_vfs(struct mount *mount)
                                         .caches_missing_names = mount->options.caches_missing_names,
                                         .is_exclusive = mount->options.is_exclusive,
                                         .memory_bytes = mount->options.memory_bytes,
+                                        /* The kernel too has two windows in flight. */
+                                        .read_ahead_bytes =
+                                            2 *
+                                            (uint64_t)(mount->options.read_ahead_bytes -
+                                                       kernel_read_ahead_bytes(&mount->options)),
                                         .names_max = mount->options.caches_no_names ? 0 : NAMES_MAX,
                                         .threads = WORKERS_MAX,
                                         .lent_threads = READERS_MAX / 2};
@@ -396,7 +411,7 @@ static bool announce(const struct mount *mount)
     if (!generic_after_mount(&options->flags, options->mountpoint) || !detach(mount)) {
         return false;
     }
-    raise_read_ahead(options->mountpoint, options->read_ahead_bytes);
+    raise_read_ahead(options->mountpoint, kernel_read_ahead_bytes(options));
     if (!options->foreground) {
         log_event(LOG_INFO, "mounted", "path=\"%s\" master=%s dir=\"%s\"", options->mountpoint,
                   options->master, options->subdir);

@@ -68,7 +68,7 @@ static const char USAGE[] =
     "  -o cache_dir=DIR    keep data that was read in this local directory\n"
     "  -o cache_size=SIZE  the limit of that cache (default: 10G)\n"
     "  -o max_readahead=SIZE\n"
-    "                      how far the kernel reads ahead (default: 4M)\n"
+    "                      how far to read ahead at most (default: 4M)\n"
     "  -o lookupcache=positive|all|none\n"
     "                      cache names that exist (default), also missing ones, or\n"
     "                      none\n"
@@ -79,6 +79,7 @@ static const char USAGE[] =
     "  -o at=TIME          show the files as they were then, read-only\n"
     "  -o idmap=user|none  show the credential's ids as yours (default), or as they\n"
     "                      are\n"
+    "  -o cache_shared     use the page cache also for files that other clients write\n"
     "  -o share_group      the umask does not apply to the group of new files\n"
     "  -o ino32            show inode numbers in 32 bits, for old 32-bit programs\n"
     "\n"
@@ -222,6 +223,8 @@ static void parse_option(struct options *options, const char *name, char *value)
         options->is_exclusive = true;
     } else if (value == NULL && strcmp(name, "share_group") == 0) {
         options->shares_with_group = true;
+    } else if (value == NULL && strcmp(name, "cache_shared") == 0) {
+        options->caches_shared = true;
     } else if (value == NULL && strcmp(name, "ino32") == 0) {
         options->has_small_inodes = true;
     } else {

@@ -36,6 +36,7 @@ struct options {
     bool caches_no_names;      /* lookupcache=none */
     bool shows_cluster_ids;    /* idmap=none */
     bool shares_with_group;    /* share_group */
+    bool caches_shared;
     bool is_exclusive;
     bool foreground;
     bool allow_other;

@@ -59,6 +59,9 @@ class Mount:
     def log(self):
         return tail(self.log_path, 60)
 
+    def http(self):
+        return re.search(r"http on (\S+)", read(self.log_path).decode())[1]
+
     def wait_mounted(self):
         wait_until(lambda: is_mounted(self.path) or self.proc.poll() is not None, "it is mounted")
         assert self.proc.poll() is None, self.log()
@@ -122,8 +125,9 @@ def mount(cluster, make_mount):
 
 @pytest.fixture
 def other_mount(cluster, make_mount):
-    """A second mount of the same cluster, as on another machine."""
-    return make_mount(cluster)
+    """A second mount of the same cluster, as on another machine. So that tests cover both ways of
+    reading a shared file, only this one uses the page cache for those."""
+    return make_mount(cluster, "-o", "cache_shared")
 
 
 def read(path):

@@ -213,7 +213,7 @@ def test_sigterm_ends_the_daemon_while_a_call_waits(make_cluster, make_mount, ma
 def test_the_unsynced_writes_of_a_killed_mount_reach_other_caches(make_cluster, make_mount,
                                                                   make_program):
     cluster = small(make_cluster, session_s=SESSION_S)
-    reader, writer = make_mount(cluster), make_mount(cluster)
+    reader, writer = make_mount(cluster, "-o", "cache_shared"), make_mount(cluster)
     program = make_program(writer)
     write(reader / "f", b"o" * MIB)
     program.do("fd = os.open('f', os.O_RDWR)")

@@ -276,6 +276,7 @@ def test_the_past_is_mounted_read_only(cluster, mount, make_mount):  # noqa: F81
 @pytest.mark.root
 @pytest.mark.parametrize("option, kib", [("rw", 4096), ("max_readahead=32768", 32),
                                          ("max_readahead=16M", 16384), ("max_readahead=x", 4096)])
-def test_the_read_ahead_can_be_chosen(cluster, make_mount, option, kib):  # noqa: F811
-    device = os.stat(make_mount(cluster, "-o", option).path).st_dev
+def test_the_kernel_reads_ahead_for_a_disk_cache(cluster, make_mount, folder, option,  # noqa: F811
+                                                 kib):
+    device = os.stat(make_mount(cluster, "-o", f"{option},cache_dir={folder}/cache").path).st_dev
     assert int(read(f"/sys/class/bdi/0:{os.minor(device)}/read_ahead_kb")) == kib

@@ -261,7 +261,8 @@ def test_a_daemon_that_is_killed_in_an_invalidation_is_replaced(make_cluster,
                                                                 make_mount):
     """Or, if its supervisor is killed, it exits and its callers fail."""
     cluster = make_cluster(servers=1, master_options=PATIENT)
-    mounted, writer = make_mount(cluster, "-o", "http=127.0.0.1:0"), make_mount(cluster)
+    mounted = make_mount(cluster, "-o", "http=127.0.0.1:0,cache_shared")
+    writer = make_mount(cluster)
     write(writer / "f", b"data" * 5000)
     for kills_supervisor in (False, True):
         daemon = mounted.daemon_pid()

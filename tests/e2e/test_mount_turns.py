@@ -15,7 +15,7 @@ TURNS = 200
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_each_turn_sees_all_earlier_ones(make_cluster, make_mount, folder, seed):
     cluster = make_cluster(servers=1, master_options=["--min-replicas", "1"])
-    mounts = [make_mount(cluster) for _ in range(3)]
+    mounts = [make_mount(cluster, "-o", "cache_shared" if seed % 2 else "rw") for _ in range(3)]
     local = os.path.join(folder, "local")
     os.mkdir(local)
     turns_model.run(seed, TURNS, local, [mount.path for mount in mounts])

@@ -30,7 +30,8 @@ struct kernel_file;
 struct kernel_options {
     bool checks_permissions; /* default_permissions */
     bool has_parallel_lookups;
-    /* Direct writes drop the pages that they cover, and O_CREAT tries the cached name first. */
+    /* Direct writes drop the pages that they cover, their files can be mapped, and O_CREAT tries
+     * the cached name first. */
     bool is_recent;
     bool bypasses_all;  /* like the files of hidden callers, all bypass the pages */
     bool cannot_expire; /* before Linux 6.2: a name is invalidated by dropping its dentry */

@@ -152,8 +152,8 @@ static enum gfs_err get_page(struct kernel_caller *caller, struct kernel_file *f
 }
 
 /* A thread that is preempted between finding a page and comparing with the size shows a dropped
- * page up to a later size. A file that bypasses the pages can only be mapped, and a fault compares
- * under the page's lock. */
+ * page up to a later size. sendfile uses the pages of any file. A hidden caller only maps them, and
+ * a fault compares under the page's lock. */
 enum gfs_err kernel_read_cached(struct kernel_caller *caller, struct kernel_file *file,
                                 uint64_t offset, uint8_t *ret_bytes, size_t len_bytes,
                                 size_t *ret_count)
@@ -170,7 +170,7 @@ enum gfs_err kernel_read_cached(struct kernel_caller *caller, struct kernel_file
         }
         struct kernel_page *page = inode->pages[index];
         page->readers++;
-        if (!file->bypasses_pages) {
+        if (!file->bypasses_pages || !inode->kernel->options.bypasses_all) {
             kernel_starve(inode->kernel);
         }
         uint64_t end = MIN(offset + len_bytes, (index + 1) * KERNEL_PAGE_BYTES);

@@ -128,6 +128,9 @@ static struct kernel_request *request_new(struct kernel *kernel, const struct ke
         (request->message.thread == 0 || kernel->options.bypasses_all)) {
         request->message.flags |= VFS_UNCACHED;
     }
+    if ((op->type == VFS_OPEN || op->type == VFS_CREATE) && kernel->options.is_recent) {
+        request->message.flags |= VFS_MAY_BYPASS;
+    }
     request->message.number = kernel->options.successor != NULL ? ++kernel->last_request : 0;
     request->makes_name = caller != NULL && caller->makes_name;
     request->refs = 1;

@@ -196,6 +196,7 @@ static void mount_main(struct process *process)
                                   .async = play.async,
                                   .writeback = play.writeback,
                                   .memory_bytes = 2U << 20,
+                                  .read_ahead_bytes = 4 * KERNEL_PAGE_BYTES,
                                   .names_max = work_draw(4) == 0 ? 4 : 1000,
                                   .threads = 1 + (uint32_t)work_draw(4)};
     const struct kernel_options kernel = {.checks_permissions = work_draw(4) > 0,

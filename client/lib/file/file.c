@@ -126,43 +126,46 @@ static enum gfs_err check_range(const struct gfs_file *file, uint64_t offset, si
 }
 
 /* What a truncation removes during the read would look like a hole, so that read is repeated. */
-static enum gfs_err pread_stored(struct gfs_file *file, uint64_t offset, void *buf,
-                                 size_t len_bytes, size_t *ret_len_bytes)
+static enum gfs_err pread_stored(struct gfs_file *file, struct prefetch *prefetch, uint64_t commits,
+                                 const struct gfs_range *range, size_t *ret_len_bytes)
 {
     struct reader *reader = &file->cache->reader;
+    const struct read_cache *disk = reader_disk_cache(reader);
     for (uint32_t tries = 1;; tries++) {
         uint64_t overruns = reader_overruns(reader);
+        uint64_t generation = commits + overruns + reader_invalidations(reader);
         uint64_t size_bytes = 0;
-        enum gfs_err err = reader_size_for(reader, offset + len_bytes, &size_bytes);
-        const struct gfs_range range = {.offset = offset, .len_bytes = len_bytes};
-        size_t left_bytes = read_many_bytes(&range, size_bytes);
-        if (err == GFS_OK && left_bytes > 0) {
-            const struct read_cache *disk = reader_disk_cache(reader);
-            err = (disk != NULL ? disk->read : reader_read)(reader, offset, buf, left_bytes);
-            err = file_end_read(file, err, left_bytes);
+        enum gfs_err err = reader_size_for(reader, range->offset + range->len_bytes, &size_bytes);
+        struct gfs_range left = *range;
+        left.len_bytes = read_many_bytes(range, size_bytes);
+        if (err == GFS_OK && left.len_bytes > 0) {
+            err = prefetch != NULL
+                      ? prefetch_read(prefetch, reader, generation, &left, size_bytes)
+                      : (disk != NULL ? disk->read : reader_read)(reader, left.offset, left.buf,
+                                                                  left.len_bytes);
+            err = file_end_read(file, err, left.len_bytes);
         }
         if (err != GFS_OK) {
             return err;
         }
         if (overruns == reader_overruns(reader) || tries == TRUNCATED_READ_TRIES) {
-            *ret_len_bytes = left_bytes;
+            *ret_len_bytes = left.len_bytes;
             return GFS_OK;
         }
     }
 }
 
-enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t len_bytes,
-                       size_t *ret_len_bytes)
+enum gfs_err file_pread(struct gfs_file *file, struct prefetch *prefetch,
+                        const struct gfs_range *range, size_t *ret_len_bytes)
 {
-    uint64_t commits;
+    uint64_t commits = 0;
     bool unsynced = false;
-    enum gfs_err err = check_range(file, offset, len_bytes);
+    enum gfs_err err = check_range(file, range->offset, range->len_bytes);
     if (err == GFS_OK)
         err = file_begin_read(file, &commits, &unsynced);
     if (unsynced) {
-        const struct gfs_range range = {.offset = offset, .buf = buf, .len_bytes = len_bytes};
         size_t got_bytes = 0;
-        err = unsynced_read(&file->cache->reader, file->cache->writer, &range, &got_bytes);
+        err = unsynced_read(&file->cache->reader, file->cache->writer, range, &got_bytes);
         err = file_end_read(file, err, got_bytes);
         if (err == GFS_OK) {
             *ret_len_bytes = got_bytes;
@@ -170,8 +173,18 @@ enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t
         return err;
     }
     if (err == GFS_OK && file->fs->opts.fresh_reads)
-        err = reader_refresh(&file->cache->reader, offset);
-    return err == GFS_OK ? pread_stored(file, offset, buf, len_bytes, ret_len_bytes) : err;
+        err = reader_refresh(&file->cache->reader, range->offset);
+    if (prefetch != NULL) {
+        file->cache->prefetch = prefetch;
+    }
+    return err == GFS_OK ? pread_stored(file, prefetch, commits, range, ret_len_bytes) : err;
+}
+
+enum gfs_err gfs_pread(struct gfs_file *file, uint64_t offset, void *buf, size_t len_bytes,
+                       size_t *ret_len_bytes)
+{
+    const struct gfs_range range = {.offset = offset, .buf = buf, .len_bytes = len_bytes};
+    return file_pread(file, NULL, &range, ret_len_bytes);
 }
 
 static enum gfs_err pread_each(struct gfs_file *file, const struct gfs_range *ranges, size_t count,

@@ -24,6 +24,7 @@ struct file_cache {
     char *path;            /* for error texts */
     struct writer *writer; /* NULL: it cannot be written */
     struct reader reader;
+    struct prefetch *_Atomic prefetch; /* that has read it; may be NULL */
 
     pthread_mutex_t ahead_lock; /* of the rest; taken after a file's position_lock */
     struct readahead ahead;
@@ -80,6 +81,9 @@ enum gfs_err file_check_open(const struct gfs *fs, const char *path, int flags,
 /* Deletes an ATOMIC file that will not be published. Keeps the error text. */
 void file_drop_anonymous(struct gfs *fs, uint64_t inode, const struct context *context);
 
+/* gfs_pread, with read-ahead unless `prefetch` is NULL. That must outlive the file. */
+enum gfs_err file_pread(struct gfs_file *file, struct prefetch *prefetch,
+                        const struct gfs_range *range, size_t *ret_len_bytes) GFS_MUST_CHECK;
 /* gfs_pwrite with a limit, as in writer_write_within. */
 enum gfs_err file_write_within(struct gfs_file *file, uint64_t offset, const void *buf,
                                size_t len_bytes, uint32_t wait_ms,

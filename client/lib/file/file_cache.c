@@ -111,6 +111,9 @@ void file_cache_free(struct file_cache *cache)
     if (cache == NULL) {
         return;
     }
+    if (cache->prefetch != NULL) {
+        prefetch_forget(cache->prefetch, &cache->reader);
+    }
     readahead_release(&cache->ahead);
     writer_free(cache->writer);
     reader_release(&cache->reader);

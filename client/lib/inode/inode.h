@@ -211,6 +211,7 @@ struct descriptor {
     struct gfs_file file;
     struct handle *handle;
     struct shared_cache *shared;
+    bool was_contended; /* at its open, the file had a writer and another client */
 };
 
 /*

@@ -42,6 +42,7 @@ struct open_op {
     uint64_t data_changes;            /* of the session, before the request */
     uint64_t returns;                 /* of its delegations, likewise */
     uint64_t delegation_epoch;        /* 0: none was granted */
+    bool is_shared;
     struct opens_ahead ahead;
 };
 
@@ -90,6 +91,7 @@ static enum gfs_err open_take(void *arg, const ProtobufCMessage *msg)
     enum gfs_err err = attr_take_inode(reply->attr, &self->op.attr);
     if (err == GFS_OK) {
         self->has_quota = reply->has_quota;
+        self->is_shared = reply->is_shared;
         self->delegation_epoch = reply->delegation_epoch;
         err = reply->proof.len > 0 ? keep_proof(self, &reply->proof) : GFS_ERR_PROTO;
     }
@@ -324,6 +326,7 @@ static enum gfs_err give_descriptor(struct open_op *self, struct gfs_file **ret_
     if (self->locations.count > 0) {
         shared_cache_locate(descriptor_of(file)->shared, &self->locations, self->data_changes, 0);
     }
+    descriptor_of(file)->was_contended = self->is_shared;
     save_handle_opened(self->handle, args.chunk_size_bytes);
     if (self->delegation_epoch != 0) {
         delegations_accept(self->handle, self->delegation_epoch, self->op.attr.change,

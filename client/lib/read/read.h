@@ -5,6 +5,7 @@
 #ifndef CLIENT_READ_H
 #define CLIENT_READ_H
 
+#include "prefetch.h"
 #include "read_many.h"
 #include "readahead.h"
 #include "reader.h"

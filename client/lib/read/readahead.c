@@ -172,6 +172,52 @@ enum gfs_err readahead_read(struct readahead *ahead, uint64_t offset, uint8_t *d
     return GFS_OK;
 }
 
+bool readahead_has_passed(const struct readahead *ahead, uint64_t offset)
+{
+    return ahead->count > 0 && offset < ring_at(ahead, 0)->slot.piece.file_offset;
+}
+
+/* Several requests are in flight, but no more than the ring holds. */
+static uint32_t request_bytes_for(const struct readahead *ahead, uint64_t ahead_bytes)
+{
+    const struct gfs *fs = ahead->reader->fs;
+    uint32_t rate = __atomic_load_n(&fs->read_bytes_per_ms, __ATOMIC_RELAXED);
+    uint32_t bytes = read_plan_request_bytes(rate, fs->opts.request_bytes);
+    bytes *= read_plan_widening(ahead->reader->data_parts, ring_size(ahead), bytes);
+    while (bytes > 1 && bytes > ahead_bytes / 2) {
+        bytes /= 2;
+    }
+    return bytes;
+}
+
+enum gfs_err readahead_read_at(struct readahead *ahead, const struct gfs_range *range,
+                               uint64_t ahead_bytes, uint64_t size_bytes)
+{
+    assert(!readahead_has_passed(ahead, range->offset));
+    const uint64_t end = range->offset + range->len_bytes;
+    uint32_t request_bytes = request_bytes_for(ahead, MAX(ahead_bytes, 2 * range->len_bytes));
+    uint64_t until = MIN(MAX(end, (end + ahead_bytes) / request_bytes * request_bytes), size_bytes);
+    for (uint64_t at = range->offset; at < end;) {
+        while (ahead->count > 0 && head_end(ahead) <= at) {
+            head_drop(ahead);
+        }
+        ahead->next_offset = ahead->count > 0 ? ahead->next_offset : at;
+        const uint64_t asked = ahead->next_offset;
+        enum gfs_err err = ring_fill(ahead, ring_size(ahead), request_bytes, until);
+        if (ahead->next_offset > MAX(asked, end)) {
+            loop_hurry(ahead->reader->fs->loop); /* no thread waits for those requests */
+        }
+        const uint8_t *data;
+        size_t len_bytes;
+        if (err != GFS_OK || (err = head_get(ahead, at, end, &data, &len_bytes)) != GFS_OK) {
+            return err;
+        }
+        memcpy((uint8_t *)range->buf + (at - range->offset), data, len_bytes);
+        at += len_bytes;
+    }
+    return GFS_OK;
+}
+
 /* The rate includes the caller's time between calls: a slow consumer needs no larger window. */
 static void sample_add(struct readahead *ahead, size_t len_bytes, bool is_last)
 {

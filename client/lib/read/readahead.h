@@ -42,6 +42,12 @@ void readahead_reset(struct readahead *ahead);
 /* Sets the error text. */
 enum gfs_err readahead_read(struct readahead *ahead, uint64_t offset, uint8_t *dest,
                             size_t len_bytes, size_t *ret_len_bytes) GFS_MUST_CHECK;
+/* Whether bytes from there on have been dropped, and later ones are kept. */
+bool readahead_has_passed(const struct readahead *ahead, uint64_t offset);
+/* For a caller that decides how far to read ahead, in a file of size_bytes. Sets the error text.
+ * REQUIRES: it has not passed the range. */
+enum gfs_err readahead_read_at(struct readahead *ahead, const struct gfs_range *range,
+                               uint64_t ahead_bytes, uint64_t size_bytes) GFS_MUST_CHECK;
 /* As gfs_read_borrow, at offset. Sets the error text. */
 enum gfs_err readahead_borrow(struct readahead *ahead, uint64_t offset, uint64_t max_bytes,
                               const void **ret_data, size_t *ret_len_bytes) GFS_MUST_CHECK;

@@ -323,6 +323,7 @@ static void destroy(struct vfs *vfs)
     }
     vfs_forget_closers(vfs, &vfs->lost_closers);
     nodes_free(vfs->nodes);
+    prefetch_free(vfs->prefetch);
     pthread_cond_destroy(&vfs->changed);
     pthread_mutex_destroy(&vfs->lock);
     pthread_mutex_destroy(&vfs->root_mutex);
@@ -355,6 +356,7 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     vfs->unref_spares = spare_pool_unref;
     vfs->nodes = nodes_new(&options->root, options->names_max, options->memory_bytes);
     vfs->nodes->log.is_enabled = options->writeback;
+    vfs->prefetch = options->read_ahead_bytes > 0 ? prefetch_new(options->read_ahead_bytes) : NULL;
     pthread_mutex_init(&vfs->lock, NULL);
     pthread_mutex_init(&vfs->root_mutex, NULL);
     clock_cond_init(&vfs->changed);

@@ -159,7 +159,8 @@ struct openers op_list_openers(const struct op *op)
     struct openers openers = {.threads = need_memory((count + 1) * sizeof(uint32_t))};
     DL_FOREACH (first, core) {
         const struct vfs_handle *handle = (const struct vfs_handle *)core;
-        if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) && !handle->bypasses_pages) {
+        if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) &&
+            (handle->opener != 0 || !handle->bypasses_pages)) {
             openers.threads[openers.count++] = handle->opener;
         }
     }

@@ -276,6 +276,7 @@ struct vfs {
     op_step_fn *sync, *follow, *write_back; /* the first steps of those effects */
     bool (*awaits_log)(struct op *op, op_step_fn *next);
     void (*unref_spares)(struct spare_pool *pool);
+    struct prefetch *prefetch; /* may be NULL */
     struct workers pools[VFS_POOLS];
     pthread_t timer;
 

@@ -15,15 +15,23 @@ int op_open_flags(uint32_t flags)
     return (access != O_WRONLY ? GFS_OPEN_READ : 0) | (access != O_RDONLY ? GFS_OPEN_WRITE : 0);
 }
 
+/* Through its pages, the kernel would split an append at a page boundary. And they follow another
+ * client's writes only with a delay. */
+static bool bypasses_pages(const struct op *op)
+{
+    uint32_t flags = op->req->flags;
+    const struct descriptor *opened = descriptor_of(op->new_file);
+    return ((op->open.flags & GFS_OPEN_WRITE) && (flags & O_APPEND)) || (flags & VFS_UNCACHED) ||
+           ((flags & VFS_MAY_BYPASS) && opened != NULL && opened->was_contended);
+}
+
 static struct vfs_handle *give_handle(struct op *op)
 {
     struct vfs_op *req = op->req;
     struct vfs_handle *handle =
         vfs_handle_new(op->vfs, op->attr.inode, op->new_file, op->open.flags);
+    handle->bypasses_pages = bypasses_pages(op);
     op->new_file = NULL;
-    /* Through its pages, the kernel would split an append at a page boundary. */
-    handle->bypasses_pages = ((op->open.flags & GFS_OPEN_WRITE) && (req->flags & O_APPEND)) ||
-                             (req->flags & VFS_UNCACHED);
     handle->uid = req->uid;
     handle->opener = req->thread;
     req->bypasses_pages = handle->bypasses_pages;

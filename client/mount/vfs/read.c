@@ -1,4 +1,5 @@
 /* Reading a file. Layer 6. */
+#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -27,8 +28,12 @@ static enum gfs_err read_range(struct op *op)
         }
     }
     size_t len_bytes = 0;
-    enum gfs_err err = gfs_pread(op->new_file != NULL ? op->new_file : op->handle->file,
-                                 req->offset, req->result, op->read.len_bytes, &len_bytes);
+    const struct gfs_range range = {.offset = req->offset,
+                                    .buf = req->result,
+                                    .len_bytes = op->read.len_bytes};
+    enum gfs_err err =
+        file_pread(op->new_file != NULL ? op->new_file : op->handle->file,
+                   req->flags & O_DIRECT ? NULL : op->vfs->prefetch, &range, &len_bytes);
     req->count = len_bytes;
     bool is_late = loop_now_ms() >= op->began_ms + fs_options(op->vfs->fs)->timeout_ms;
     return err == GFS_ERR_WOULD_BLOCK && is_late ? GFS_ERR_NO_REPLICA : err;

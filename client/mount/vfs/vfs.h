@@ -80,6 +80,7 @@ struct vfs_op {
 
 #define VFS_WRITE_BACK (1U << 31) /* beside the flags of open(2): a dirty page of a mapping */
 #define VFS_UNCACHED   (1U << 30) /* likewise: this read, or this open file, bypasses the pages */
+#define VFS_MAY_BYPASS (1U << 29) /* likewise: it does if another client shares the file */
 #define VFS_PLUS       1U         /* READDIR: with entries */
 #define VFS_WAIT       1U         /* SETLK */
 #define VFS_DATA_ONLY  1U         /* FSYNC */
@@ -144,8 +145,9 @@ struct vfs_options {
     bool async;     /* an unlock or a rename waits for more data. REQUIRES: async_close */
     bool writeback; /* asks for delegations of directories. REQUIRES: async */
     bool caches_missing_names;
-    bool is_exclusive;     /* changes need a lock on the root */
-    uint64_t memory_bytes; /* of unsynced data */
+    bool is_exclusive;         /* changes need a lock on the root */
+    uint64_t memory_bytes;     /* of unsynced data */
+    uint64_t read_ahead_bytes; /* at most, beyond what the kernel asks for */
     uint32_t names_max;
     uint32_t threads; /* at most, for each kind of work; up to 256 */
     /* So many calls of vfs_start at once may wait, because they do their request's first work. */

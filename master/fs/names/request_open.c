@@ -89,6 +89,8 @@ static enum gfs_err apply(struct op *op, struct request *request)
     enum gfs_err err =
         service_open_file(op, request, request->file.inode, open_access_of(msg->read, msg->write),
                           false, &reply->proof);
+    reply->is_shared = err == GFS_OK && session_shares_file(service_sessions(op->service),
+                                                            request->session, request->file.id);
     if (err == GFS_OK && msg->locates && msg->read) {
         reply->chunks = service_first_chunk(op, request, request->file.inode);
     }

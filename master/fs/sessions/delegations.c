@@ -47,6 +47,12 @@ bool session_delegate(struct sessions *table, struct session *session, uint64_t 
     return watch->of->write_count == 0 && has_room(table, session) && delegate(table, watch);
 }
 
+bool session_shares_file(const struct sessions *table, const struct session *session, uint64_t file)
+{
+    const struct watch *watch = watch_find(table, session, file);
+    return watch != NULL && watch->of->write_count > 0 && watch->of->open_count > watch->open_count;
+}
+
 bool session_may_open_ahead(const struct sessions *table, const struct session *session,
                             uint64_t file)
 {

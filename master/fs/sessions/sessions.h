@@ -330,6 +330,9 @@ static inline uint64_t session_delegation_epoch(const struct session *session)
 {
     return session->delegations.recalls + 1;
 }
+/* Whether a file that the session has open has a writer, and is open in another session. */
+bool session_shares_file(const struct sessions *table, const struct session *session,
+                         uint64_t file);
 /* For a file that the session has open. True: call session_delegate_below for each directory above
  * it, or with 0 if any may be. */
 bool session_delegate(struct sessions *table, struct session *session, uint64_t file);
