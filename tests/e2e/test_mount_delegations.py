@@ -68,6 +68,29 @@ def test_the_next_open_shows_each_change(request, cluster, mount, changer):
         assert read(mount / name) == expected
 
 
+@pytest.mark.parametrize("changer", ["mount", "other_mount"])
+def test_small_files_are_opened_and_fetched_ahead(request, cluster, make_mount, folder, changer):
+    names = [f"f{number:03}" for number in range(200)]
+    os.mkdir(f"{folder}/d")
+    for name in names:
+        write(f"{folder}/d/{name}", name.encode())
+    cluster.ok("put", "-r", f"{folder}/d", "/d")
+
+    def read_half():
+        mount, before = make_mount(cluster, "-o", "http=127.0.0.1:0"), opens(cluster)
+        assert sorted(os.listdir(mount / "d")) == names
+        assert [read(mount / f"d/{name}").decode() for name in names[:100]] == names[:100]
+        fetched = metrics(mount)["gfs_mount_received_bytes_total"][""] / len(names[0])
+        return opens(cluster) - before < 100 < fetched and mount
+
+    mount = wait_until(read_half, "the master has started, and files are opened ahead")
+    there = mount if changer == "mount" else request.getfixturevalue(changer)
+    for name in names[100::2]:
+        with opened(there / f"d/{name}", os.O_WRONLY) as fd:
+            os.write(fd, b"F")
+    assert [read(mount / f"d/{name}")[:1] for name in names[100:]] == [b"F", b"f"] * 50
+
+
 def test_an_open_waits_for_a_close_that_has_returned_early(cluster, mount, make_mount):
     writer = make_mount(cluster, "-o", "async_close")
     write(mount / "f", b"old")

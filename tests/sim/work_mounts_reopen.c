@@ -2,6 +2,9 @@
  * Delegations in the scene with mounts. A process opens a file again and again, until its mount
  * needs no request for that. Then another client makes the file longer, and the very next open must
  * show it. The mount is often cut off first, so that only the end of its lease protects it.
+ *
+ * A process also reads many files in a row, so that its mount opens and fetches them ahead, while
+ * later ones are overwritten.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,7 +14,9 @@
 #include "work_sessions.h"
 
 #define ROUNDS         3U
+#define ROW_FILES      24U
 #define PATH_BYTES     48U
+#define ROW_PATH       "missing/m%u/row%02u"
 #define OPENS          12U
 #define PAUSE_MAX_US   (30 * SIM_MS)
 #define CUT_OFF_MAX_US (900 * SIM_MS)
@@ -26,6 +31,7 @@ struct round {
     struct gfs_file *file;       /* of the appends; may be NULL */
     struct kernel_file *written; /* on another mount; may be NULL */
     uint64_t size_bytes;         /* before the change */
+    uint8_t byte;                /* to write */
     char path[PATH_BYTES], absolute[2 * PATH_BYTES];
 };
 
@@ -122,6 +128,57 @@ static void play_round(struct round *round)
     }
 }
 
+static void overwrite(struct process *writer)
+{
+    struct kernel_file *file = work_mounts_open(writer, current->path, O_WRONLY | O_CREAT);
+    work_mounts_ok(writer, kernel_write(&writer->caller, file, 0, &current->byte, 1), "write",
+                   current->path);
+    work_mounts_close(writer, file, current->path);
+}
+
+/* It returns soon after the close, while the reader's run of opens lasts. */
+static void overwrite_on(uint32_t mount, struct round *round, uint32_t number, uint8_t *bytes)
+{
+    uint32_t running = 0;
+    snprintf(round->path, sizeof(round->path), ROW_PATH, round->process->mount, number);
+    round->byte = ++bytes[number];
+    work_mounts_spawn(mount, overwrite, &running);
+    while (running > 0) {
+        sim_sleep_us(SIM_MS);
+    }
+}
+
+static void read_row(struct process *process)
+{
+    struct round round = {.process = process};
+    uint8_t bytes[ROW_FILES] = {0};
+    char path[PATH_BYTES];
+    current = &round;
+    for (uint32_t i = 0; i < ROW_FILES; i++) {
+        struct gfs_inode_attr attr;
+        overwrite_on(1, &round, i, bytes);
+        work_mounts_ok(process, kernel_stat(&process->caller, round.path, &attr), "stat",
+                       round.path);
+    }
+    sim_sleep_us(SETTLE_US);
+    for (uint32_t i = 0; i < ROW_FILES; i++) {
+        snprintf(path, sizeof(path), ROW_PATH, process->mount, i);
+        struct kernel_file *file = work_mounts_open(process, path, O_RDONLY);
+        if (work_draw(12) == 0) {
+            overwrite_on(work_draw(2) ? 1 : process->mount, &round,
+                         i + (uint32_t)work_draw(ROW_FILES - i), bytes);
+            work_mounts_close(process, work_mounts_open(process, path, O_RDONLY), path);
+        }
+        uint8_t byte = 0;
+        work_mounts_ok(process, kernel_read(&process->caller, file, 0, &byte, 1, &(size_t){0}),
+                       "read", path);
+        if (byte != bytes[i]) {
+            sim_fail("%s has %u instead of %u on %s", path, byte, bytes[i], sim->current->name);
+        }
+        work_mounts_close(process, file, path);
+    }
+}
+
 void work_mounts_reopen(struct process *process)
 {
     for (uint32_t i = 0; i < ROUNDS; i++) {
@@ -134,4 +191,5 @@ void work_mounts_reopen(struct process *process)
         play_round(&round);
         gfs_abandon(round.file);
     }
+    read_row(process);
 }

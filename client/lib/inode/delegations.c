@@ -174,7 +174,7 @@ void delegations_ask_ahead(struct opens_ahead *ahead, struct client_session *ses
     inout_msg->n_ahead = ahead->count;
 }
 
-static void keep_ahead(const struct opens_ahead *ahead, struct handle *take_handle,
+static void keep_ahead(struct opens_ahead *ahead, struct handle *take_handle,
                        const Gfs__OpenReply *reply)
 {
     struct handle *handle = take_handle;
@@ -190,6 +190,7 @@ static void keep_ahead(const struct opens_ahead *ahead, struct handle *take_hand
     if (reply->chunks != NULL && locations_take(&locations, &reply->chunks->base) == GFS_OK &&
         locations.count > 0) {
         handle->location = location_ref(locations.locations[0]);
+        ahead->locations[ahead->location_count++] = location_ref(handle->location);
     }
     locations_drop(&locations);
     if (handle_attach(handle, attr.inode, ahead->reclaims) == GFS_OK) {
@@ -214,6 +215,9 @@ void delegations_end_ahead(struct opens_ahead *ahead)
 {
     while (ahead->count > 0) {
         handle_unref(ahead->handles[--ahead->count]);
+    }
+    while (ahead->location_count > 0) {
+        location_unref(ahead->locations[--ahead->location_count]);
     }
 }
 

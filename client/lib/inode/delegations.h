@@ -20,6 +20,8 @@ struct opens_ahead {
     struct handle *handles[GFS_OPEN_AHEAD_MAX];
     uint64_t numbers[GFS_OPEN_AHEAD_MAX];
     size_t count;
+    struct location *locations[GFS_OPEN_AHEAD_MAX]; /* references, of those that were granted */
+    size_t location_count;
     uint64_t reclaims, returns;
 };
 void delegations_ask_ahead(struct opens_ahead *ahead, struct client_session *session,

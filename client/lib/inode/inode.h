@@ -275,8 +275,9 @@ void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 #define INODE_CALL_EXTRAS (1U << 24)
 /* What spares further requests. An older master gives none of it. */
 struct inode_extras {
-    bool wants_delegation; /* set by the caller of an open for reading */
-    bool wants_chunk;      /* likewise, of a temporary file. REQUIRES: a master of format 5 */
+    bool wants_delegation;     /* set by the caller of an open for reading */
+    struct prefetch *prefetch; /* likewise, for the files that are opened ahead; may be NULL */
+    bool wants_chunk;          /* set for a temporary file. REQUIRES: a master of format 5 */
 
     /* Of a change of names, if has_dirs. Inode 0: none. */
     bool has_dirs;

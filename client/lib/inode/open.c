@@ -350,6 +350,10 @@ static enum gfs_err open_shared(struct open_op *self, struct gfs_file **ret_file
         }
         op->repeats = true;
     }
+    if (self->ahead.location_count > 0 && operation_extras(op)->prefetch != NULL) {
+        prefetch_files(operation_extras(op)->prefetch, op->fs, self->ahead.locations,
+                       self->ahead.location_count);
+    }
     return err == GFS_OK ? give_descriptor(self, ret_file) : err;
 }
 

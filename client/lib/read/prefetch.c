@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STREAMS_MAX 64U
+#define STREAMS_MAX    64U
+#define COPIES_MAX     256U
+#define COPY_MAX_BYTES (128U << 10)
+#define COPY_WAIT_MS   50U /* for the next answer */
 
 struct stream {
     /* Under the lock of all streams. */
@@ -20,11 +23,18 @@ struct stream {
     struct readahead ahead;
 };
 
+struct copy {
+    struct location *location; /* a reference; NULL: unused */
+    struct buf *buf;
+};
+
 struct prefetch {
     uint64_t ahead_max_bytes;
     pthread_mutex_t lock;
     uint64_t clock;
     struct stream streams[STREAMS_MAX];
+    struct copy copies[COPIES_MAX];
+    size_t next_copy; /* the oldest */
 };
 
 struct prefetch *prefetch_new(uint64_t ahead_max_bytes)
@@ -39,6 +49,13 @@ struct prefetch *prefetch_new(uint64_t ahead_max_bytes)
     return prefetch;
 }
 
+static void drop_copy(struct copy *copy)
+{
+    location_unref(copy->location);
+    buf_unref(copy->buf);
+    *copy = (struct copy){0};
+}
+
 void prefetch_free(struct prefetch *prefetch)
 {
     if (prefetch == NULL) {
@@ -49,9 +66,107 @@ void prefetch_free(struct prefetch *prefetch)
         readahead_release(&prefetch->streams[i].ahead);
         pthread_mutex_destroy(&prefetch->streams[i].lock);
     }
+    for (size_t i = 0; i < COPIES_MAX; i++) {
+        drop_copy(&prefetch->copies[i]);
+    }
     pthread_mutex_destroy(&prefetch->lock);
     free(prefetch);
 }
+
+/* ---- small files ---- */
+
+static struct read_try *ask_for_file(struct gfs *fs, struct read_group *group,
+                                     struct location *location)
+{
+    if (location->replica_count == 0 || location->striping.code.data != 0 ||
+        location->length_bytes == 0 || location->length_bytes > COPY_MAX_BYTES ||
+        location->length_bytes != location->file_size_bytes) {
+        return NULL;
+    }
+    uint32_t random = fs_random(fs);
+    pthread_mutex_lock(&fs->lock);
+    const struct read_knowledge knowledge = {&fs->suspects, &fs->speed, loop_now_ms()};
+    int pick = read_plan_pick(&(struct read_tries){0}, location, &knowledge, random);
+    pthread_mutex_unlock(&fs->lock);
+    const struct read_ask ask = {.location = location,
+                                 .replica = pick,
+                                 .bytes = location->length_bytes};
+    return pick >= 0 ? read_try_begin(fs, group, &ask) : NULL;
+}
+
+static bool has_ended(void *try)
+{
+    return read_try_is_done(try);
+}
+
+static bool await_try(struct gfs *fs, struct read_group *group, struct read_try *try,
+                      uint64_t until_ms)
+{
+    loop_await(fs->loop, has_ended, try, until_ms);
+    pthread_mutex_lock(&group->lock);
+    while (!try->done && loop_now_ms() < until_ms) {
+        read_group_wait(group, until_ms);
+    }
+    pthread_mutex_unlock(&group->lock);
+    return read_try_is_done(try);
+}
+
+void prefetch_files(struct prefetch *prefetch, struct gfs *fs, struct location *const *locations,
+                    size_t count)
+{
+    struct read_try *tries[GFS_OPEN_AHEAD_MAX];
+    struct read_group group;
+    assert(count <= GFS_OPEN_AHEAD_MAX);
+    read_group_init(&group);
+    for (size_t i = 0; i < count; i++) {
+        tries[i] = ask_for_file(fs, &group, locations[i]);
+    }
+    bool is_late = false;
+    for (size_t i = 0; i < count; i++) {
+        char detail[READ_TRY_DETAIL_BYTES];
+        if (tries[i] == NULL) {
+            continue;
+        }
+        bool is_done = await_try(fs, &group, tries[i], is_late ? 0 : loop_now_ms() + COPY_WAIT_MS);
+        is_late |= !is_done;
+        if (is_done && read_try_verify(tries[i], detail) == GFS_OK &&
+            tries[i]->version == locations[i]->version) {
+            pthread_mutex_lock(&prefetch->lock);
+            struct copy *copy = &prefetch->copies[prefetch->next_copy++ % COPIES_MAX];
+            drop_copy(copy);
+            *copy = (struct copy){location_ref(locations[i]), buf_ref(tries[i]->own)};
+            pthread_mutex_unlock(&prefetch->lock);
+        }
+        read_try_give_up(tries[i]);
+    }
+    read_group_release(&group);
+}
+
+static bool read_copy(struct prefetch *prefetch, struct reader *reader,
+                      const struct gfs_range *range)
+{
+    const uint64_t end = range->offset + range->len_bytes;
+    pthread_mutex_lock(&reader->lock);
+    struct location *location = location_cache_get(&reader->cache, 0);
+    pthread_mutex_unlock(&reader->lock);
+    bool is_within = location != NULL && end <= location->length_bytes, is_read = false;
+    pthread_mutex_lock(&prefetch->lock);
+    for (size_t i = 0; is_within && !is_read && i < COPIES_MAX; i++) {
+        struct copy *copy = &prefetch->copies[i];
+        is_read = copy->location == location;
+        if (is_read) {
+            memcpy(range->buf, copy->buf->data + range->offset, range->len_bytes);
+        }
+        if (is_read && end == location->length_bytes) {
+            drop_copy(copy);
+        }
+    }
+    pthread_mutex_unlock(&prefetch->lock);
+    location_unref(location);
+    return is_read;
+}
+
+/* ---- streams ---- */
 
 static void end_stream(struct stream *stream)
 {
@@ -122,6 +237,9 @@ static uint64_t note_read(struct prefetch *prefetch, struct stream *stream,
 enum gfs_err prefetch_read(struct prefetch *prefetch, struct reader *reader, uint64_t generation,
                            const struct gfs_range *range, uint64_t size_bytes)
 {
+    if (size_bytes <= COPY_MAX_BYTES && read_copy(prefetch, reader, range)) {
+        return GFS_OK;
+    }
     pthread_mutex_lock(&prefetch->lock);
     struct stream *stream =
         range->len_bytes < size_bytes ? find_stream(prefetch, reader, range) : NULL;

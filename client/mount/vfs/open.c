@@ -85,6 +85,7 @@ static void begin_open(struct op *op)
 {
     const struct node_table *nodes = op->vfs->nodes;
     op->extras.wants_delegation = op->open.flags == GFS_OPEN_READ && op->vfs->options.names_max > 0;
+    op->extras.prefetch = op->req->flags & O_DIRECT ? NULL : op->vfs->prefetch;
     op->open.knows_attr = node_may_reopen(nodes, &op->task);
     op->attr = op->open.knows_attr ? op->task.node->attr : op->attr;
     op_work(op, open_inode, opened);
