@@ -196,7 +196,7 @@ void work_mounts_writeback_play(void)
 
 /* ---- locks and appends ---- */
 
-static void count_under_lock(struct process *process, struct kernel_file *file)
+static void count_under_lock(struct process *process, struct kernel_file *file, bool may_write)
 {
     struct kernel_caller *caller = &process->caller;
     uint8_t seen = 0;
@@ -207,7 +207,7 @@ static void count_under_lock(struct process *process, struct kernel_file *file)
         sim_fail("a lock %s", scene.is_locked ? "has two holders" : "hides an earlier write");
     }
     scene.is_locked = true;
-    if (work_draw(4) == 0) {
+    if (may_write && work_draw(4) == 0) {
         scene.counter++;
         work_mounts_ok(process, kernel_write(caller, file, 0, &scene.counter, 1), "write", TOP);
     }
@@ -232,17 +232,24 @@ static void share_files(struct process *process, uint32_t rounds)
     struct kernel_file *counter = work_mounts_open(process, TOP ".counter", O_RDWR | O_CREAT);
     struct kernel_file *log = work_mounts_open(process, TOP ".log", O_WRONLY | O_CREAT | O_APPEND);
     for (uint32_t i = 0; i < rounds; i++) {
-        count_under_lock(process, counter);
+        count_under_lock(process, counter, true);
         append_record(process, log);
     }
     work_mounts_close(process, counter, TOP);
     work_mounts_close(process, log, TOP);
 }
 
+/* An open for reading recalls nothing, so only the lock does. */
 static void join_in(struct process *process)
 {
-    sim_sleep_us(work_draw(3 * SIM_S));
-    share_files(process, 1 + (uint32_t)work_draw(3));
+    sim_sleep_us(work_draw(3 * SIM_S >> work_draw(3)));
+    if (work_draw(2) == 0) {
+        share_files(process, 1 + (uint32_t)work_draw(3));
+        return;
+    }
+    struct kernel_file *counter = work_mounts_open(process, TOP ".counter", O_RDONLY | O_CREAT);
+    count_under_lock(process, counter, false);
+    work_mounts_close(process, counter, TOP);
 }
 
 static void lock_often(struct process *process)

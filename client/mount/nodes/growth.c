@@ -64,6 +64,7 @@ void node_end_extension(struct node_table *table, const struct node_task *task, 
     struct node *node = task->node;
     assert(node->growth.extensions > 0);
     node->growth.extensions--;
+    node_touch(table, node);
     node_note_extension(table, node, 0);
     if (size_bytes <= node->cache.size) {
         node->cache.size_min = max_u64(node->cache.size_min, size_bytes);

@@ -104,6 +104,7 @@ bool nodes_may_inherit(struct node_table *table, uint64_t moved, uint64_t replac
 void node_wait_attr_drop(struct node_table *table, struct node_task *task, uint64_t inode);
 /* For the threads that may still zero a part of its last page. */
 void node_wait_resizers(struct node_table *table, struct node_task *task);
+void node_wait_extensions(struct node_table *table, struct node_task *task);
 /* For the invalidations of all files, but not for long. */
 void node_wait_all_drops(struct node_table *table, struct node_task *task);
 /* For the syncs that earlier closes have not waited for. */
@@ -209,7 +210,7 @@ enum node_follow { NODE_FOLLOW_END, NODE_FOLLOW_AFTER_DROP, NODE_FOLLOW_EXTEND }
 enum node_follow node_follow(struct node_table *table, struct node_task *task,
                              const struct gfs_inode_attr *attr);
 /* Not 0: the kernel may lack the size that it can be shown. Raise it to the result, and then call
- * node_end_extension. No truncation may be answered in between. */
+ * node_end_extension. No truncation may begin in between. */
 uint64_t node_begin_extension(struct node_table *table, const struct node_task *task,
                               struct gfs_inode_attr *inout_attr);
 void node_end_extension(struct node_table *table, const struct node_task *task,

@@ -395,11 +395,13 @@ static bool is_crossed(const struct node *node, uint64_t offset)
     return last->is_running || node->writes > 0 || !follows_drop;
 }
 
-/* The kernel keeps its size until it has handled the reply with the smaller one. */
+/* The kernel keeps its size until it has handled the reply with the smaller one. A truncation does
+ * not begin during an extension, which may be waiting for the page of this read. */
 static bool is_truncating(const struct node_table *table, const struct node *node)
 {
     uint64_t replied_ms = max_u64(node->cache.truncated_ms, node->cache.shrunk_ms);
-    return node->truncations > 0 || nodes_kernel_ms(table) < replied_ms + NODE_REPLY_MS;
+    return (node->truncations > 0 && node->growth.extensions == 0) ||
+           nodes_kernel_ms(table) < replied_ms + NODE_REPLY_MS;
 }
 
 /* A read that lowers the size makes the kernel ignore the end of the others, so the one with the

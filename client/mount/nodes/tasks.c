@@ -192,6 +192,11 @@ void node_wait_resizers(struct node_table *table, struct node_task *task)
     begin_wait(table, task, NODE_FOR_RESIZERS, table->clock);
 }
 
+void node_wait_extensions(struct node_table *table, struct node_task *task)
+{
+    begin_wait(table, task, NODE_FOR_EXTENSIONS, 0);
+}
+
 void node_wait_all_drops(struct node_table *table, struct node_task *task)
 {
     begin_wait(table, task, NODE_FOR_ALL_DROPS, table->clock);
@@ -242,6 +247,8 @@ static bool is_over(struct node_table *table, const struct node_task *task)
         return node->invalidation.ended >= task->until && !node->invalidation.is_running;
     case NODE_FOR_RESIZERS:
         return node->resizers == NULL || node->resizers->replied_at > task->until;
+    case NODE_FOR_EXTENSIONS:
+        return node->growth.extensions == 0;
     case NODE_FOR_ALL_DROPS:
         return nodes_have_dropped(table, task->until);
     case NODE_FOR_CLOSES:

@@ -5,6 +5,7 @@
  * each file, and each would cost a sync of the master's journal. A failure is reported like that of
  * a write: by close or fsync.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -86,10 +87,7 @@ static void attr_set(struct op *op)
 {
     struct node_table *nodes = op->vfs->nodes;
     struct node *node = op->task.node;
-    if (op->task.is_truncating && node->growth.extensions > 0) {
-        op_pause(op, 1, attr_set);
-        return;
-    }
+    assert(!op->task.is_truncating || node->growth.extensions == 0);
     if (op->err == GFS_OK && (op->req->flags & GFS_SET_SIZE) && !op->req->is_abandoned) {
         node_set_size(nodes, &op->task, node->inode, op->attr.size_bytes);
         if (node->has_loss && op->req->attr.size_bytes == 0) {
@@ -110,10 +108,15 @@ static void begin_set(struct op *op)
     op_run(op, NODE_CHANGES, set_attr, attr_set);
 }
 
-/* A sync that precedes it waits for chunkservers without a thread. */
+/* A sync that precedes it waits for chunkservers without a thread. And a running extension could
+ * raise the size after the reply to a truncation. */
 static void set_now(struct op *op)
 {
     const struct node *node = op->task.node;
+    if (op->task.is_truncating && node->growth.extensions > 0) {
+        op_wait(op, node_wait_extensions, set_now);
+        return;
+    }
     bool syncs = (op->req->flags & GFS_SET_SIZE) != 0 && node->sync.is_wanted;
     if (node->deferred == NULL && !syncs) {
         begin_set(op);
