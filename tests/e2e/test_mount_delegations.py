@@ -22,8 +22,10 @@ def cluster(make_cluster):
 
 
 def opens(cluster):
+    """Of files, and listings."""
     master = cluster.masters[0] if isinstance(cluster, EnrolledCluster) else cluster.master
-    return metrics(master)["gfs_requests_total"].get('type="OPEN",result="ok"', 0)
+    counts = metrics(master)["gfs_requests_total"]
+    return sum(counts.get(f'type="{kind}",result="ok"', 0) for kind in ("OPEN", "READDIR"))
 
 
 def delegate(cluster, *paths, reader=read):
@@ -89,6 +91,19 @@ def test_small_files_are_opened_and_fetched_ahead(request, cluster, make_mount, 
         with opened(there / f"d/{name}", os.O_WRONLY) as fd:
             os.write(fd, b"F")
     assert [read(mount / f"d/{name}")[:1] for name in names[100:]] == [b"F", b"f"] * 50
+
+
+@pytest.mark.parametrize("changer", ["mount", "other_mount"])
+def test_the_next_listing_shows_each_change(request, cluster, mount, changer):
+    there = request.getfixturevalue(changer)
+    os.mkdir(mount / "d")
+    for change, expected in ((lambda: write(there / "d/a", b""), ["a"]),
+                             (lambda: os.rename(there / "d/a", there / "d/b"), ["b"]),
+                             (lambda: os.mkdir(there / "d/c"), ["b", "c"]),
+                             (lambda: os.unlink(there / "d/b"), ["c"])):
+        delegate(cluster, mount / "d", reader=os.listdir)
+        change()
+        assert sorted(os.listdir(mount / "d")) == expected
 
 
 def test_an_open_waits_for_a_close_that_has_returned_early(cluster, mount, make_mount):
@@ -162,13 +177,17 @@ TAKINGS = {
 
 
 @pytest.mark.root
-@pytest.mark.parametrize("taking", TAKINGS)
-def test_the_next_open_is_refused_once_access_is_taken_away(company, taking):
+@pytest.mark.parametrize("program, taking", [*(("cat", taking) for taking in TAKINGS),
+                                             ("ls", "above the mount"), ("ls", "leave")])
+def test_the_next_open_is_refused_once_access_is_taken_away(company, program, taking):
     company.ok("mkdir", "-p", "/top/sub/d", "/closed")
-    company.put_bytes(b"secret", "/top/sub/d/f")
+    if program == "cat":
+        company.put_bytes(b"secret", "/top/sub/d/f")
+    else:
+        company.ok("mkdir", "/top/sub/d/f")
     company.token("bob", "--uid", "4000")
     for command in ("group add staff", "group join staff bob", "chmod 700 /closed",
-                    "chown :staff /top/sub/d/f", "chmod 640 /top/sub/d/f"):
+                    "chown :staff /top/sub/d/f", "chmod 750 /top/sub/d/f"):
         company.ok(*command.split())
     staff = [one["gid"] for one in company.json("group") if one["name"] == "staff"]
     token = company.token("--role", "gateway", "--caller-uids", "1-4294967294", "--caller-gids",
@@ -181,9 +200,9 @@ def test_the_next_open_is_refused_once_access_is_taken_away(company, taking):
         assert shell(mount, 4000, script, groups=staff).returncode == 0
 
     try:
-        delegate(company, "cat d/f d/f d/f", reader=as_bob)
-        assert refused(mount, 4001, "cat d/f")
+        delegate(company, f"{program} d/f d/f d/f", reader=as_bob)
+        assert refused(mount, 4001, f"{program} d/f")
         company.ok(*TAKINGS[taking])
-        assert refused(mount, 4000, "cat d/f", groups=staff)
+        assert refused(mount, 4000, f"{program} d/f", groups=staff)
     finally:
         assert mount.finish() == 0

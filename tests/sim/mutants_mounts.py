@@ -71,6 +71,8 @@ MOUNT_MUTANTS = [
     ("mounts: a file that was fetched ahead outlives its location", "client/lib/read/prefetch.c",
      "copy->location == location;",
      "copy->location != NULL && copy->location->handle == location->handle;"),
+    ("mounts: a listing is kept although its directory has changed", "client/mount/nodes/missing.c",
+     " || kept->change != dir->attr.change", ""),
     ("mounts: an append does not recall delegations", "master/chunks/lease/service_append.c",
      "!sessions_recall_delegations(service_sessions(service), inode_id(file), NULL)", "false"),
     ("mounts: a name is missing without a lease", "client/mount/nodes/missing.c",

@@ -51,6 +51,7 @@ struct kernel_caller {
     uint32_t lost_refusals; /* ESTALE to a revalidation, which only makes it ask again */
     bool makes_name;        /* it is in mkdir or the like */
     const void *waits_for;  /* where a kill wakes it */
+    uint64_t listed_count;  /* by its last kernel_list */
 };
 
 /* In a coroutine of the mount's node, like all that follows. */

@@ -359,6 +359,7 @@ enum gfs_err kernel_list(struct kernel_caller *caller, struct kernel_file *dir)
             return err;
         }
         has_more = op.count > 0;
+        caller->listed_count = offset;
     }
     return GFS_OK;
 }

@@ -3,8 +3,8 @@
  * needs no request for that. Then another client makes the file longer, and the very next open must
  * show it. The mount is often cut off first, so that only the end of its lease protects it.
  *
- * A process also reads many files in a row, so that its mount opens and fetches them ahead, while
- * later ones are overwritten.
+ * The same holds for a listing and a new name. A process also reads many files in a row, so that
+ * its mount opens and fetches them ahead, while later ones are overwritten.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -13,7 +13,7 @@
 #include "work_mounts.h"
 #include "work_sessions.h"
 
-#define ROUNDS         3U
+#define ROUNDS         4U
 #define ROW_FILES      24U
 #define PATH_BYTES     48U
 #define ROW_PATH       "missing/m%u/row%02u"
@@ -22,7 +22,7 @@
 #define CUT_OFF_MAX_US (900 * SIM_MS)
 #define SETTLE_US      (2500 * SIM_MS) /* a mount gets a lease again after a recall */
 
-enum change { TRUNCATE, WRITE, APPEND, CHANGES };
+enum change { TRUNCATE, WRITE, APPEND, ADD_NAME, CHANGES };
 
 struct round {
     struct process *process;
@@ -42,8 +42,13 @@ static uint64_t size_at_open(const struct round *round)
     struct process *process = round->process;
     struct kernel_file *file = work_mounts_open(process, round->path, O_RDONLY);
     uint64_t size_bytes = 0;
-    work_mounts_ok(process, kernel_seek_end(&process->caller, file, &size_bytes), "lseek",
-                   round->path);
+    if (round->change == ADD_NAME) {
+        work_mounts_ok(process, kernel_list(&process->caller, file), "readdir", round->path);
+        size_bytes = process->caller.listed_count;
+    } else {
+        work_mounts_ok(process, kernel_seek_end(&process->caller, file, &size_bytes), "lseek",
+                       round->path);
+    }
     work_mounts_close(process, file, round->path);
     return size_bytes;
 }
@@ -68,6 +73,9 @@ static void write_and_close(struct process *writer)
 /* The other client's calls may time out. */
 static enum gfs_err prepare(struct round *round)
 {
+    if (round->change == ADD_NAME) {
+        return gfs_mkdir(round->fs, round->absolute, 0777, 0);
+    }
     if (round->change == APPEND) {
         enum gfs_err err = gfs_open(round->fs, round->absolute, GFS_OPEN_WRITE, NULL, &round->file);
         return err == GFS_OK && work_draw(2) ? gfs_append(round->file, "a", 1, &(uint64_t){0})
@@ -85,6 +93,11 @@ static enum gfs_err lengthen(const struct round *round)
                                         .size_bytes = round->size_bytes + 1};
     if (round->change == TRUNCATE) {
         return gfs_setattr_at(round->fs, 0, round->absolute, &attr, GFS_SET_SIZE, NULL, NULL);
+    }
+    if (round->change == ADD_NAME) {
+        char path[3 * PATH_BYTES];
+        snprintf(path, sizeof(path), "%s/new", round->absolute);
+        return gfs_mkdir(round->fs, path, 0777, 0);
     }
     if (round->change == APPEND) {
         return gfs_append(round->file, "b", 1, &(uint64_t){0});
@@ -111,8 +124,10 @@ static void disturb(const struct round *round)
 static void play_round(struct round *round)
 {
     struct process *process = round->process;
-    work_mounts_close(process, work_mounts_open(process, round->path, O_WRONLY | O_CREAT),
-                      round->path);
+    if (round->change != ADD_NAME) {
+        work_mounts_close(process, work_mounts_open(process, round->path, O_WRONLY | O_CREAT),
+                          round->path);
+    }
     if (prepare(round) != GFS_OK) {
         return;
     }
@@ -122,7 +137,15 @@ static void play_round(struct round *round)
         round->size_bytes = size_at_open(round);
     }
     disturb(round);
-    if (lengthen(round) == GFS_OK && size_at_open(round) <= round->size_bytes) {
+    if (lengthen(round) != GFS_OK) {
+        return;
+    }
+    /* Sometimes the mount has a new lease before the listing. */
+    for (uint64_t n = round->change == ADD_NAME ? work_draw(2) * 100 : 0; n > 0; n--) {
+        sim_sleep_us(PAUSE_MAX_US);
+        work_mounts_close(process, work_mounts_open(process, round->path, O_RDONLY), round->path);
+    }
+    if (size_at_open(round) <= round->size_bytes) {
         sim_fail("an open of %s on %s shows the earlier %" PRIu64 " bytes", round->path,
                  sim->current->name, round->size_bytes);
     }

@@ -36,7 +36,7 @@ static struct {
     bool is_visited;
     bool is_locked;
     uint8_t counter;
-    uint32_t records;
+    uint32_t locks, records;
 } scene;
 
 struct path {
@@ -207,6 +207,7 @@ static void count_under_lock(struct process *process, struct kernel_file *file, 
         sim_fail("a lock %s", scene.is_locked ? "has two holders" : "hides an earlier write");
     }
     scene.is_locked = true;
+    scene.locks++;
     if (may_write && work_draw(4) == 0) {
         scene.counter++;
         work_mounts_ok(process, kernel_write(caller, file, 0, &scene.counter, 1), "write", TOP);
@@ -242,13 +243,17 @@ static void share_files(struct process *process, uint32_t rounds)
 /* An open for reading recalls nothing, so only the lock does. */
 static void join_in(struct process *process)
 {
-    sim_sleep_us(work_draw(3 * SIM_S >> work_draw(3)));
+    for (uint32_t until = scene.locks + (uint32_t)work_draw(LOCK_BURST); scene.locks < until;) {
+        sim_sleep_us(SIM_MS);
+    }
     if (work_draw(2) == 0) {
         share_files(process, 1 + (uint32_t)work_draw(3));
         return;
     }
     struct kernel_file *counter = work_mounts_open(process, TOP ".counter", O_RDONLY | O_CREAT);
-    count_under_lock(process, counter, false);
+    for (uint32_t i = 0; i < 5; i++) {
+        count_under_lock(process, counter, false);
+    }
     work_mounts_close(process, counter, TOP);
 }
 
@@ -257,8 +262,11 @@ static void lock_often(struct process *process)
     for (uint32_t burst = 0; burst < LOCK_BURSTS; burst++) {
         uint32_t running = 0;
         work_mounts_spawn((uint32_t)work_draw(MOUNTS_COUNT), join_in, &running);
+        /* The last close would end the delegation. */
+        struct kernel_file *kept = work_mounts_open(process, TOP ".counter", O_RDONLY | O_CREAT);
         share_files(process, LOCK_BURST);
         work_mounts_wait(&running, PLAY_MAX_US, "a lock is not returned");
+        work_mounts_close(process, kept, TOP);
         sim_sleep_us(QUIET_US);
     }
 }

@@ -252,6 +252,16 @@ enum gfs_err inode_watch_at_once(struct gfs *fs, const struct inode_watcher *wat
     return GFS_OK;
 }
 
+uint64_t inode_listing_grant(struct gfs *fs)
+{
+    struct inode_client *client = inode_client_of(fs);
+    pthread_mutex_lock(&client->lock);
+    bool is_leased = client->session != NULL && delegations_is_leased(client->session);
+    uint64_t grant = is_leased ? client->total_returns + 1 : 0;
+    pthread_mutex_unlock(&client->lock);
+    return grant;
+}
+
 void inode_return_delegations(struct gfs *fs, uint64_t inode)
 {
     struct inode_client *client = inode_client_of(fs);

@@ -55,15 +55,35 @@ uint64_t delegations_returns(struct client_session *session)
     return returns;
 }
 
+/* Lock held. */
+static bool accepts(struct client_session *session, uint64_t epoch, uint64_t returns)
+{
+    bool is_current =
+        session->delegations.returns == returns && epoch >= session->delegations.epoch;
+    if (is_current) {
+        delegations_note_epoch(session, epoch);
+    }
+    return is_current;
+}
+
 void delegations_accept(struct handle *handle, uint64_t epoch, uint64_t change, uint64_t returns)
 {
     struct client_session *session = handle->session;
     pthread_mutex_lock(&session->client->lock);
-    if (session->delegations.returns == returns && epoch >= session->delegations.epoch) {
-        delegations_note_epoch(session, epoch);
+    if (accepts(session, epoch, returns)) {
         handle->delegated_change = change;
     }
     pthread_mutex_unlock(&session->client->lock);
+}
+
+uint64_t delegations_accept_listing(struct client_session *session, uint64_t epoch,
+                                    uint64_t returns)
+{
+    pthread_mutex_lock(&session->client->lock);
+    bool is_accepted = !session->has_ended && accepts(session, epoch, returns);
+    uint64_t grant = is_accepted ? session->client->total_returns + 1 : 0;
+    pthread_mutex_unlock(&session->client->lock);
+    return grant;
 }
 
 bool delegations_is_leased(const struct client_session *session)
@@ -389,6 +409,7 @@ void delegations_return(struct client_session *session, uint64_t inode)
         return_file(session, inode);
         return;
     }
+    session->client->total_returns++;
     for (struct open_inode *open = session->inodes, *next; open != NULL; open = next) {
         next = open->hh.next;
         return_file(session, open->number);

@@ -15,6 +15,9 @@
 /* These take the client's lock. `returns` is delegations_returns from before the OPEN. */
 uint64_t delegations_returns(struct client_session *session);
 void delegations_accept(struct handle *handle, uint64_t epoch, uint64_t change, uint64_t returns);
+/* The same for a READDIR. Returns its inode_listing_grant, or 0. */
+uint64_t delegations_accept_listing(struct client_session *session, uint64_t epoch,
+                                    uint64_t returns);
 /* The files that an OPEN asks for besides its own, because the caller reads many in a row. */
 struct opens_ahead {
     struct handle *handles[GFS_OPEN_AHEAD_MAX];

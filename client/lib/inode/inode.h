@@ -54,8 +54,9 @@ struct inode_client {
     struct client_session *session; /* the latest, which may have expired; NULL: none yet */
     char session_name[256];
     uint32_t async_count;
-    uint32_t completions; /* calls of `done` that have not returned */
-    uint32_t lock_polls;  /* WAIT requests in flight */
+    uint32_t completions;   /* calls of `done` that have not returned */
+    uint32_t lock_polls;    /* WAIT requests in flight */
+    uint64_t total_returns; /* how often all delegations were given up */
     /* The last commit of any cache that is gone, by inode number modulo the size. */
     uint64_t closed_commit_us[CLOSED_COMMIT_SLOTS];
 
@@ -275,7 +276,9 @@ void inode_list_masters(struct gfs *fs, char ret_masters[SAVED_MASTERS_BYTES]);
 #define INODE_CALL_EXTRAS (1U << 24)
 /* What spares further requests. An older master gives none of it. */
 struct inode_extras {
-    bool wants_delegation;     /* set by the caller of an open for reading */
+    /* Of a listing. Not 0: its caller may list it again while inode_listing_grant is this. */
+    uint64_t listing_grant;
+    bool wants_delegation;     /* set by the caller of an open for reading, or of a listing */
     struct prefetch *prefetch; /* likewise, for the files that are opened ahead; may be NULL */
     bool wants_chunk;          /* set for a temporary file. REQUIRES: a master of format 5 */
 
@@ -288,6 +291,9 @@ struct inode_extras {
     bool is_downgrade; /* of an exclusive lock, which needs none */
     bool is_local;     /* no other client has changed the file unnoticed, so it needs none either */
 };
+
+/* 0: the session has no lease for its delegations. */
+uint64_t inode_listing_grant(struct gfs *fs);
 
 /* Adds the writes that the file has not committed to attributes of the master, without waiting.
  * False: they are older than its last commit, or it has failed. */

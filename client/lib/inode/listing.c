@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "attrs.h"
+#include "delegations.h"
 #include "open_table.h"
 
 struct listing_entry {
@@ -28,6 +29,7 @@ struct list_op {
     struct listing_entry *entries;
     size_t count, cap;
     bool more;
+    uint64_t returns, delegation_epoch; /* as for an open */
 };
 
 static bool is_name(const ProtobufCBinaryData *name)
@@ -66,6 +68,7 @@ static enum gfs_err page_take(void *arg, const ProtobufCMessage *msg)
     }
     self->count += reply->n_entries;
     self->more = reply->more;
+    self->delegation_epoch = reply->delegation_epoch;
     if (self->msg.at_ms != 0 || self->count == 0) {
         if (reply->after.len > 0) {
             memcpy(names, reply->after.data, reply->after.len);
@@ -146,7 +149,20 @@ static enum gfs_err list_after(struct operation *op, enum gfs_err err)
             attrs_add_unsynced(op, &listing->entries[i].attr);
         }
     }
+    if (self->msg.wants_delegation && self->delegation_epoch != 0) {
+        operation_extras(op)->listing_grant =
+            delegations_accept_listing(op->session, self->delegation_epoch, self->returns);
+    }
     *self->ret_listing = listing;
+    return GFS_OK;
+}
+
+static enum gfs_err list_bind(struct operation *op)
+{
+    struct list_op *self = (struct list_op *)op;
+    self->msg.wants_delegation = op->session != NULL && operation_extras(op) != NULL &&
+                                 operation_extras(op)->wants_delegation;
+    self->returns = self->msg.wants_delegation ? delegations_returns(op->session) : 0;
     return GFS_OK;
 }
 
@@ -184,6 +200,7 @@ static enum gfs_err list(struct gfs *fs, uint64_t base, const char *path, const 
     self->ret_listing = ret_listing;
     operation_request(op, GFS_MSG_READDIR, &msg->base, page_take);
     op->call.reads = true;
+    op->bind = list_bind;
     op->after = list_after;
     op->release = list_release;
     return operation_run(op);

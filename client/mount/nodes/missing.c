@@ -4,11 +4,14 @@
  * These are the last few that were looked up in vain or removed. If the directory was made or
  * listed here, they also include all that a Bloom filter of its names rules out. Invalidations and
  * this mount's own changes keep both up to date. An open must see a name whose invalidation is
- * still on its way, so they are used only under a name lease.
+ * still on its way, so they are used only under a name lease. So is the last listing, which is kept
+ * here if it is delegated.
  */
 #include "table.h"
 
-#define ABSENCES_MAX 4096U /* of about 1 KiB each */
+#define ABSENCES_MAX 4096U   /* of about 1 KiB each */
+#define LISTED_MAX   131072U /* entries of about 200 bytes */
+#define OUTDATED_MAX 2U      /* each costs as much as a new listing */
 #define MISSES_MAX   16U
 #define FILTER_BITS  8192U /* 1,000 names leave 95 % of the others ruled out */
 
@@ -18,8 +21,17 @@ struct node_absence {
     uint32_t next_miss;
     bool is_complete; /* the filter has all names */
     uint8_t filter[FILTER_BITS / 8];
+    struct node_listing *listing; /* may be NULL */
     struct node_absence *prev, *next;
 };
+
+static void drop_listing(struct node_table *table, struct node_absence *absence)
+{
+    table->listed_count -=
+        absence->listing != NULL ? gfs_listing_count(absence->listing->entries) : 0;
+    node_listing_unref(absence->listing);
+    absence->listing = NULL;
+}
 
 static void forget(struct node_table *table, struct node_absence *take_absence)
 {
@@ -27,6 +39,7 @@ static void forget(struct node_table *table, struct node_absence *take_absence)
     DL_DELETE(table->absences, take_absence);
     table->absence_count--;
     take_absence->dir->absence = NULL;
+    drop_listing(table, take_absence);
     for (size_t i = 0; i < MISSES_MAX; i++) {
         free(take_absence->misses[i]);
     }
@@ -139,6 +152,36 @@ bool node_begin_listing(struct node_table *table, const struct node_task *task, 
 void node_note_listed(const struct node_task *task, const char *name)
 {
     add_name(task->node->absence, name);
+}
+
+void node_keep_listing(struct node_table *table, const struct node_task *task,
+                       struct node_listing *listing)
+{
+    struct node_absence *absence = task->node->absence;
+    drop_listing(table, absence);
+    absence->listing = listing;
+    listing->refs++;
+    table->listed_count += gfs_listing_count(listing->entries);
+    while (table->listed_count > LISTED_MAX && table->absences != absence) {
+        forget(table, table->absences);
+    }
+}
+
+struct node_listing *node_kept_listing(struct node_table *table, const struct node_task *task)
+{
+    struct node *dir = task->node;
+    struct node_listing *kept = dir->absence != NULL ? use(table, dir)->listing : NULL;
+    if (kept == NULL || dir->delegation != NULL || kept->change != dir->attr.change ||
+        !node_knows_attr(table, task) || !node_has_lease(table, task)) {
+        return NULL;
+    }
+    uint32_t outdated = 0;
+    for (size_t i = 0; i < gfs_listing_count(kept->entries) && outdated <= OUTDATED_MAX; i++) {
+        struct gfs_inode_attr attr = {.struct_size = sizeof(attr)};
+        gfs_listing_entry(kept->entries, i, &attr);
+        outdated += !nodes_is_unchanged(table, kept->ticket, attr.inode, NULL);
+    }
+    return outdated <= OUTDATED_MAX ? kept : NULL;
 }
 
 bool node_lacks_name(struct node_table *table, struct node *dir, const char *name)

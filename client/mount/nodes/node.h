@@ -219,6 +219,8 @@ struct node_listing {
     uint64_t ticket; /* taken before it was fetched */
     uint64_t change; /* the directory's counter by then; 0: not known */
     uint32_t refs;
+    uint64_t grant;         /* as from inode_listing_grant; 0: none */
+    struct node_user *user; /* of that; may be NULL */
 };
 
 /* See writeback.c. */
@@ -392,6 +394,7 @@ struct node_table {
     uint32_t stale_count;
     struct node_absence *absences; /* the least recently used first */
     uint32_t absence_count;
+    size_t listed_count;   /* entries in their listings */
     uint64_t lease_end_ms; /* of the name lease */
     struct inode_filter leased_dirs;
     struct node_retry *retries;       /* oldest first */

@@ -194,6 +194,11 @@ void node_note_missing(struct node_table *table, const struct node_task *task, c
 bool node_begin_listing(struct node_table *table, const struct node_task *task, uint64_t inode,
                         uint64_t change);
 void node_note_listed(const struct node_task *task, const char *name);
+/* After that, for a listing with a grant. The second returns it while the names and nearly all
+ * attributes are current, and otherwise NULL. */
+void node_keep_listing(struct node_table *table, const struct node_task *task,
+                       struct node_listing *listing);
+struct node_listing *node_kept_listing(struct node_table *table, const struct node_task *task);
 /* This mount has added the name, or may have. is_pending: it may still do so later. */
 void node_note_added(struct node_table *table, struct node *dir, const char *name, bool is_pending);
 

@@ -44,6 +44,7 @@ void node_listing_unref(struct node_listing *listing)
 {
     if (listing != NULL && --listing->refs == 0) {
         free(listing->entries);
+        free(listing->user);
         free(listing);
     }
 }

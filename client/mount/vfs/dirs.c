@@ -163,9 +163,17 @@ static enum gfs_err resume_at(struct dir *dir, uint64_t position)
 static enum gfs_err fetch(struct op *op)
 {
     const struct dir *dir = op->handle->dir;
+    const struct node_listing *kept = op->readdir.kept;
     struct op_call storage;
+    const struct gfs_call *call = op_call_with_extras(op, &storage);
+    free(op->user);
+    op->user = node_user_new(&storage.caller, call->caller != NULL);
+    if (kept != NULL && node_users_equal(kept->user, op->user) &&
+        kept->grant == inode_listing_grant(op->vfs->fs)) {
+        return GFS_OK;
+    }
     return gfs_list_at(op->vfs->fs, op->req->inode, "", dir->pages[dir->page].after, 0,
-                       &op->readdir.entries, op_call(op, &storage));
+                       &op->readdir.entries, call);
 }
 
 static void list(struct op *op);
@@ -174,10 +182,21 @@ static void fetched(struct op *op)
 {
     struct dir *dir = op->handle->dir;
     struct node_delegation *delegation = op->task.node->delegation;
+    if (op->err == GFS_OK && op->readdir.entries == NULL) {
+        dir->listing = op->readdir.kept;
+        list(op);
+        return;
+    }
+    node_listing_unref(op->readdir.kept);
     if (op->err == GFS_OK) {
         dir->listing = need_memory(sizeof(*dir->listing));
-        *dir->listing =
-            (struct node_listing){op->readdir.entries, op->task.ticket, op->readdir.change, 1};
+        *dir->listing = (struct node_listing){.entries = op->readdir.entries,
+                                              .ticket = op->task.ticket,
+                                              .change = op->readdir.change,
+                                              .refs = 1,
+                                              .grant = op->extras.listing_grant,
+                                              .user = op->user};
+        op->user = NULL;
     }
     bool is_whole = op->err == GFS_OK && dir->page == 0 && !gfs_listing_more(dir->listing->entries);
     if (is_whole && delegation != NULL && op_is_user(op, delegation->user)) {
@@ -189,8 +208,29 @@ static void fetched(struct op *op)
         for (size_t i = 0; i < gfs_listing_count(dir->listing->entries); i++) {
             node_note_listed(&op->task, gfs_listing_entry(dir->listing->entries, i, NULL));
         }
+        if (dir->listing->grant != 0 && dir->listing->change != 0 && delegation == NULL) {
+            node_keep_listing(op->vfs->nodes, &op->task, dir->listing);
+        }
     }
     list(op);
+}
+
+static void begin_fetch(struct op *op)
+{
+    struct node_table *nodes = op->vfs->nodes;
+    op->readdir.change = node_knows_attr(nodes, &op->task) ? op->task.node->attr.change : 0;
+    op->readdir.entries = NULL;
+    op->readdir.kept = op->handle->dir->page == 0 ? node_kept_listing(nodes, &op->task) : NULL;
+    if (op->readdir.kept != NULL) {
+        op->readdir.kept->refs++;
+    }
+    op->extras.wants_delegation = op->handle->dir->page == 0 && op->readdir.change != 0;
+    op_work(op, fetch, fetched);
+}
+
+static void queue_fetch(struct op *op)
+{
+    op_queue(op, NODE_QUERIES, begin_fetch);
 }
 
 /* Until it is recalled, only this mount can change the directory, or who may list it. */
@@ -218,9 +258,9 @@ static void list(struct op *op)
     enum gfs_err err = seek(op->handle->dir, op->req->offset);
     err = err == GFS_ERR_WOULD_BLOCK && reuses_listing(op) ? GFS_OK : err;
     if (err == GFS_ERR_WOULD_BLOCK) {
-        op->readdir.change =
-            node_knows_attr(op->vfs->nodes, &op->task) ? op->task.node->attr.change : 0;
-        op_run(op, NODE_QUERIES, fetch, fetched);
+        if (!op_awaits_log(op, queue_fetch)) {
+            queue_fetch(op);
+        }
         return;
     }
     if (err == GFS_OK) {

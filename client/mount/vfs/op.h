@@ -181,7 +181,8 @@ struct invalidation_state {
 
 struct readdir_state {
     struct gfs_listing *entries;
-    uint64_t change; /* as in struct node_listing */
+    uint64_t change;           /* as in struct node_listing */
+    struct node_listing *kept; /* a reference; may be NULL */
 };
 
 /* Of a GETATTR, or a NODE_FOLLOW. */

@@ -5,6 +5,7 @@
 #include "master/chunks/repair/repair.h"
 #include "master/chunks/repair/repair_module.h"
 #include "master/core/service/core.h"
+#include "master/fs/sessions/sessions_module.h"
 #include "master/fs/trash/trash.h"
 
 #define LIST_PAGE_MAX   256U   /* entries in one reply: a millisecond or two with cold caches */
@@ -142,6 +143,10 @@ static enum gfs_err list_present(struct op *op, const struct request *request,
         return GFS_ERR_NO_MEMORY;
     }
     reply->age_ms = request->age_ms;
+    if (msg->wants_delegation && !request->historic && !page.more &&
+        msg->base_inode >> GFS_SNAPSHOTS_SHIFT == 0) {
+        reply->delegation_epoch = service_delegate_listing(op, request, dir);
+    }
     if (request->historic || page.count == 0) {
         reply->after = op_copy(op, page.last.data, page.last.len_bytes);
     } else if (msg->count_replicas && request->follower == NULL) {

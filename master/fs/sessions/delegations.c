@@ -22,13 +22,11 @@ static bool has_room(const struct sessions *table, const struct session *session
            session->open_count <= limits->session_open_files / LIMIT_PART;
 }
 
-static bool delegate(struct sessions *table, struct watch *watch)
+bool session_hold_delegations(struct sessions *table, struct session *session)
 {
-    struct session *session = watch->session;
     struct session_delegations *held = &session->delegations;
-    assert(watch->open_count > 0 && session->state == SESSION_ACTIVE);
-    /* An unknown session may have the file open for writing. */
-    if (sessions_in_grace(table) || table->clock_ms < watch->of->barred_ms) {
+    /* An unknown session may have any file open for writing. */
+    if (session->state != SESSION_ACTIVE || sessions_in_grace(table)) {
         return false;
     }
     if (held->dirs == NULL) {
@@ -36,6 +34,16 @@ static bool delegate(struct sessions *table, struct watch *watch)
             return false;
         }
         DL_APPEND2(table->delegation_holders, session, delegations.prev, delegations.next);
+    }
+    return true;
+}
+
+static bool delegate(struct sessions *table, struct watch *watch)
+{
+    assert(watch->open_count > 0 && watch->session->state == SESSION_ACTIVE);
+    if (table->clock_ms < watch->of->barred_ms ||
+        !session_hold_delegations(table, watch->session)) {
+        return false;
     }
     watch->is_delegated = true;
     return true;

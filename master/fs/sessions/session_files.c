@@ -174,6 +174,25 @@ bool session_may_delegate(const struct service *service)
     return service_may_delegate_writes(service) && session_pace_ms(service) == 0;
 }
 
+static uint64_t delegate_within(const struct request *request, const struct inode *dir)
+{
+    for (; dir != NULL; dir = ns_parent(request->ns, dir)) {
+        session_delegate_below(request->session, inode_id(dir));
+    }
+    return session_delegation_epoch(request->session);
+}
+
+uint64_t service_delegate_listing(struct op *op, const struct request *request,
+                                  const struct inode *dir)
+{
+    bool is_granted = request->session != NULL && request->follower == NULL &&
+                      session_may_delegate(op->service) &&
+                      inode_id(dir) >> GFS_SNAPSHOTS_SHIFT == 0 &&
+                      !ns_is_removed(request->ns, dir) &&
+                      session_hold_delegations(service_sessions(op->service), request->session);
+    return is_granted ? delegate_within(request, dir) : 0;
+}
+
 uint64_t service_delegate_file(struct op *op, const struct request *request)
 {
     const struct inode *file = request->file.inode;
@@ -187,10 +206,7 @@ uint64_t service_delegate_file(struct op *op, const struct request *request)
     if (attr.nlink > 1) {
         session_delegate_below(request->session, 0);
     }
-    for (const struct inode *dir = file; (dir = ns_parent(request->ns, dir)) != NULL;) {
-        session_delegate_below(request->session, inode_id(dir));
-    }
-    return session_delegation_epoch(request->session);
+    return delegate_within(request, ns_parent(request->ns, file));
 }
 
 enum gfs_err session_reclaim_files(struct op *op, struct session *session,

@@ -336,6 +336,8 @@ bool session_shares_file(const struct sessions *table, const struct session *ses
 /* For a file that the session has open. True: call session_delegate_below for each directory above
  * it, or with 0 if any may be. */
 bool session_delegate(struct sessions *table, struct session *session, uint64_t file);
+/* Likewise for a listing, which only an epoch recalls. */
+bool session_hold_delegations(struct sessions *table, struct session *session);
 void session_delegate_below(struct session *session, uint64_t dir);
 /* Whether it has been shown the file and would get a delegation, but has none. */
 bool session_may_open_ahead(const struct sessions *table, const struct session *session,

@@ -65,6 +65,9 @@ enum gfs_err service_open_file(struct op *op, const struct request *request, str
                                ProtobufCBinaryData *ret_proof) GFS_MUST_CHECK;
 /* After that, for reading. Returns the epoch; 0: the file is not delegated. */
 uint64_t service_delegate_file(struct op *op, const struct request *request);
+/* Likewise for the permission to list a directory. */
+uint64_t service_delegate_listing(struct op *op, const struct request *request,
+                                  const struct inode *dir);
 
 /* ---- request_keepalive.c ---- */
 /* Call when sessions may have got invalidations. */
