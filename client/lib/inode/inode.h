@@ -50,7 +50,7 @@ struct inode_client {
     pthread_mutex_t open_lock; /* held while a session is opened; comes before `lock` */
 
     pthread_mutex_t lock;
-    pthread_cond_t drained;         /* async_count and completions fell to 0 */
+    pthread_cond_t drained;         /* async_count and completions fell to 0, or a discard ended */
     struct client_session *session; /* the latest, which may have expired; NULL: none yet */
     char session_name[256];
     uint32_t async_count;
@@ -186,6 +186,7 @@ struct open_inode {
     uint32_t locks_taken;    /* at the master, since the last delegation */
     uint32_t lock_waits;     /* calls that may have a ticket at the master */
     bool is_returning_locks; /* a job for that is posted */
+    bool is_discarding;      /* a failed writer's bytes are being cut off; new writers wait */
     UT_hash_handle hh;
 };
 

@@ -192,6 +192,27 @@ static void release_writers(struct shared_cache *shared)
     handle_unref(for_write);
 }
 
+/* Uncommitted bytes would fill disks unseen. The master protects the writers of other sessions. */
+static void discard_uncommitted(struct shared_cache *shared)
+{
+    struct inode_client *client = shared->session->client;
+    struct open_inode *inode = shared->inode;
+    pthread_mutex_lock(&client->lock);
+    bool is_alone = shared->writers == 0 && !inode->is_discarding;
+    for (const struct shared_cache *other = inode->caches; other != NULL; other = other->next) {
+        is_alone = is_alone && (other == shared || other->for_write == NULL);
+    }
+    inode->is_discarding |= is_alone;
+    pthread_mutex_unlock(&client->lock);
+    if (is_alone) {
+        writer_discard(shared->cache->writer);
+        pthread_mutex_lock(&client->lock);
+        inode->is_discarding = false;
+        pthread_cond_broadcast(&client->drained);
+        pthread_mutex_unlock(&client->lock);
+    }
+}
+
 void shared_caches_invalidate(struct open_inode *inode)
 {
     for (struct shared_cache *shared = inode->caches; shared != NULL; shared = shared->next) {
@@ -207,6 +228,9 @@ enum gfs_err shared_cache_get(struct handle *handle, const struct file_cache_arg
     enum gfs_err err = GFS_OK;
     bool is_unused = false;
     pthread_mutex_lock(&client->lock);
+    while (handle->write && inode->is_discarding) {
+        pthread_cond_wait(&client->drained, &client->lock);
+    }
     if (inode->caches == NULL || writer_has_failed(inode->caches->cache->writer)) {
         err = cache_add(handle, args);
     }
@@ -233,6 +257,9 @@ void shared_cache_close(struct shared_cache *shared, const struct handle *handle
     shared->writers -= handle->write;
     bool is_unused = shared->refs > 1 && has_unused_writers(shared);
     pthread_mutex_unlock(&client->lock);
+    if (handle->write && writer_has_failed(shared->cache->writer)) {
+        discard_uncommitted(shared);
+    }
     if (is_unused) {
         release_writers(shared);
     }
@@ -302,7 +329,7 @@ void shared_cache_unref(struct shared_cache *shared)
     pthread_mutex_unlock(&client->lock);
     if (is_last) {
         if (writer_was_refused(shared->cache->writer)) {
-            writer_discard_refused(shared->cache->writer);
+            discard_uncommitted(shared);
         }
         file_cache_free(shared->cache);
         handle_unref(shared->for_read);

@@ -131,8 +131,9 @@ void writer_note_quota(struct writer *writer);
 bool writer_was_refused(struct writer *writer);
 /* For such a writer: a truncation has removed what lies beyond this size. */
 void writer_forget_refused(struct writer *writer, uint64_t size_bytes);
-/* For such a writer, before writer_free: frees the space of its data, if it can. */
-void writer_discard_refused(struct writer *writer);
+/* For such a writer before writer_free, or for one that has failed: frees the space of its data
+ * beyond the file's end, if it can. REQUIRES: nothing else in its session writes to the file. */
+void writer_discard(struct writer *writer);
 /* Lets go: what is not acknowledged may or may not be written. NULL is fine. */
 void writer_free(struct writer *writer);
 

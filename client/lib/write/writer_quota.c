@@ -102,15 +102,16 @@ void writer_forget_refused(struct writer *writer, uint64_t size_bytes)
     pthread_mutex_unlock(&writer->lock);
 }
 
-void writer_discard_refused(struct writer *writer)
+void writer_discard(struct writer *writer)
 {
     char text[FAILURE_TEXT_MAX_BYTES];
     strcpy(text, gfs_last_error());
+    pthread_mutex_lock(&writer->user_lock);
     /* This gives the length. It also fails with an older master, which would ignore the flags. */
     Gfs__ReserveRequest nothing = GFS__RESERVE_REQUEST__INIT;
     struct writer_quota now = {0};
     enum gfs_err err = ask(writer, &nothing, DISCARD_TIMEOUT_MS, &now);
-    if (err == GFS_OK && now.applies) {
+    if (err == GFS_OK && writer->end_bytes > now.allowed_bytes) {
         uint8_t id[FS_ID_BYTES];
         Gfs__TruncateRequest msg = GFS__TRUNCATE_REQUEST__INIT;
         msg.inode = writer->inode;
@@ -125,6 +126,7 @@ void writer_discard_refused(struct writer *writer)
                                   .context = writer->context};
         err = call_master(writer->fs, &call);
     }
+    pthread_mutex_unlock(&writer->user_lock);
     if (err != GFS_OK) {
         failure_set(err, "%s", text);
     }

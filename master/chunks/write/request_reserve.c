@@ -23,6 +23,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
                                          .handle = open->handle,
                                          .length_bytes = msg->length,
                                          .extra_bytes = msg->extra_bytes};
+    struct inode_attr attr;
+    ns_attr(request->ns, inode, &attr);
+    reply->length = attr.length_bytes;
     reply->has_quota = ns_has_byte_quota(request->ns, inode);
     return reply->has_quota ? ns_quota_reserve(request->ns, inode, &args, &reply->length) : GFS_OK;
 }
