@@ -6,6 +6,7 @@ import email.utils
 import json
 import os
 import re
+import time
 
 import pytest
 
@@ -276,3 +277,44 @@ def test_a_leader_whose_clock_is_ahead_expires_nothing_early(make_cluster, make_
     scans = gateway.metric(SCANS)
     wait_until(lambda: gateway.metric(SCANS) >= scans + 2, "the scans go on", 60)
     assert keys(s3, "logs") == ["new"]
+
+
+def test_a_leader_whose_clock_is_behind_makes_nothing_old(make_cluster, make_site, no_credentials):
+    cluster = make_cluster(servers=0)
+    for host in "abc":
+        cluster.add_server("--host", host)
+    clock = Clock(cluster, "-10h")
+    cluster.wait_servers_up(3)
+    wait_until(lambda: "by +10 h" in cluster.ctl("status").text, "status warns")
+
+    def is_new():
+        cluster.put_bytes(b"", "/probe", "--force")
+        return cluster.json("stat", "/probe")["mtime"] > time.time() - 600
+    wait_until(is_new, "the leader follows the machines")
+    site = make_site(cluster, *GATEWAY_OPTIONS).start()
+    s3 = site.gateway.client(site.key)
+    s3.create_bucket(Bucket="logs")
+    s3.create_multipart_upload(Bucket="logs", Key="begun")
+    cluster.ok("append", "/buckets/logs/file", stdin=b"data")
+    assert "by +10 h" in cluster.ctl("status").text
+    set_rules(s3, "logs", rule(Expiration={"Days": 7},
+                               AbortIncompleteMultipartUpload={"DaysAfterInitiation": 7}))
+    clock.set("+0")
+    gateway = site.add_gateway("--lifecycle-interval-ms", "20", "--lifecycle-day-ms", "3600000")
+    wait_until(lambda: gateway.metric(SCANS) >= 2, "the scans end", 60)
+    assert keys(s3, "logs") == ["file"]
+    assert len(s3.list_multipart_uploads(Bucket="logs")["Uploads"]) == 1
+
+
+def test_a_gateway_whose_clock_is_behind_makes_nothing_old(site, s3, bucket):
+    behind = Gateway(site.cluster, "behind", site.args)
+    behind.bin, behind.env = PLAIN_BIN or BIN, with_clock("-10m")  # signatures allow 15 minutes
+    site.gateways.append(behind)
+    writer = behind.start().client(site.key)
+
+    def is_new():
+        writer.put_object(Bucket=bucket, Key="new", Body=b"data")
+        modified = s3.head_object(Bucket=bucket, Key="new")["LastModified"]
+        return modified.timestamp() > time.time() - 300
+    wait_until(is_new, "its first heartbeat has brought the cluster's time")
+    behind.terminate()

@@ -221,11 +221,13 @@ static void most_machines_outvote_a_clock_that_is_ahead(void **state)
     assert_int_equal(clocks_lead_ms(&registry, right_ms + 2000, false), 0);
     registry.servers[3]->load.clock_offset_ms = 1; /* one that is behind delays nothing */
     assert_int_equal(clocks_lead_ms(&registry, right_ms, false), 0);
+    assert_int_equal(clocks_agreed_offset_ms(&registry), right_ms);
     registry.servers[3]->up = false;
     assert_int_equal(clocks_lead_ms(&registry, wrong_ms, false), lead_ms);
     registry.servers[4]->up = false;
     assert_int_equal(clocks_lead_ms(&registry, wrong_ms, true), wrong_ms);
     assert_int_equal(clocks_lead_ms(&registry, wrong_ms, false), 0);
+    assert_int_equal(clocks_agreed_offset_ms(&registry), 0); /* one machine outvotes nobody */
 }
 
 static void a_master_looks_empty_without_chunks_and_outnumbered(void **state)

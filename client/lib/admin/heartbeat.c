@@ -28,10 +28,9 @@ struct heartbeat {
     char name[];
 };
 
-static enum gfs_err take_interval(void *arg, const ProtobufCMessage *msg)
+static enum gfs_err take_reply(void *arg, const ProtobufCMessage *msg)
 {
-    *(uint32_t *)arg =
-        MAX(((const Gfs__FrontendHeartbeatReply *)msg)->interval_ms, INTERVAL_MIN_MS);
+    *(Gfs__FrontendHeartbeatReply *)arg = *(const Gfs__FrontendHeartbeatReply *)msg;
     return GFS_OK;
 }
 
@@ -39,7 +38,7 @@ static enum gfs_err take_interval(void *arg, const ProtobufCMessage *msg)
 static uint32_t send_heartbeat(struct heartbeat *heartbeat)
 {
     struct gfs *fs = heartbeat->fs;
-    uint32_t interval_ms = RETRY_MS;
+    Gfs__FrontendHeartbeatReply reply = {.interval_ms = RETRY_MS};
     Gfs__FrontendHeartbeatRequest msg = GFS__FRONTEND_HEARTBEAT_REQUEST__INIT;
     heartbeat->info.credential_until_s = gfs_credential_end_ms(fs) / 1000;
     heartbeat->info.credential_renews = auth_renews_on_schedule(fs->auth);
@@ -47,14 +46,17 @@ static uint32_t send_heartbeat(struct heartbeat *heartbeat)
     msg.is_first = !heartbeat->is_registered;
     const struct call call = {.type = GFS_MSG_FRONTEND_HEARTBEAT,
                               .msg = &msg.base,
-                              .take = take_interval,
-                              .arg = &interval_ms,
+                              .take = take_reply,
+                              .arg = &reply,
                               .what = "heartbeat",
                               .budget_ms = CALL_MS};
     enum gfs_err err = call_master(fs, &call);
     heartbeat->is_registered |= err == GFS_OK;
+    if (reply.wall_ms != 0) { /* a gateway may have no session that brings the time */
+        fs_sample_clock(fs, reply.wall_ms);
+    }
     bool is_refused = err == GFS_ERR_VERSION || err == GFS_ERR_ACCESS || err == GFS_ERR_BUSY;
-    return is_refused ? REFUSED_MS : interval_ms;
+    return is_refused ? REFUSED_MS : MAX(reply.interval_ms, INTERVAL_MIN_MS);
 }
 
 /* False: it is time to stop. */

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "client/lib/session/session.h"
 #include "client/s3/bucket/s3_bucket.h"
 #include "client/s3/request/s3_request.h"
 #include "conditions.h"
@@ -11,7 +12,8 @@
 #include "versions.h"
 
 /* From this size on, a condition is also checked before the body is asked for. */
-#define EARLY_CHECK_BYTES (1U << 20)
+#define EARLY_CHECK_BYTES  (1U << 20)
+#define CLOCK_BEHIND_MAX_S 60
 
 struct object_writer {
     struct request *request;
@@ -306,6 +308,9 @@ enum s3_err object_commit(struct object_writer *writer, struct object_meta *inou
     }
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
+    /* Lifecycle rules count from the mtime by the cluster's time. */
+    int64_t cluster_s = fs_stamp(request->gateway->fs) / 1000000000;
+    now.tv_sec = cluster_s - now.tv_sec > CLOCK_BEHIND_MAX_S ? cluster_s : now.tv_sec;
     writer->attr.mtime_s = now.tv_sec;
     writer->attr.mtime_ns = (uint32_t)now.tv_nsec;
     if (inout_meta->etag[0] == '\0') {

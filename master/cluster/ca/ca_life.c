@@ -14,7 +14,7 @@ struct ca_step service_ca_step(struct service *service, char *ret_detail)
 {
     return (struct ca_step){
         .ca = &module_ca(service)->issuer.ca,
-        .now_s = service_wall_ms() / 1000,
+        .now_s = service_own_wall_ms() / 1000,
         .uptime_ms = loop_now_ms(),
         .grace_s = (int64_t)service_options(service)->credential_grace_s,
         .changes = service_changes(service),

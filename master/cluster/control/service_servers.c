@@ -404,7 +404,7 @@ static void reply_heartbeat(struct service *service, struct rpc_request *take_re
 
 static int32_t clock_ahead_h(uint32_t clock_s)
 {
-    int64_t ahead_s = (int64_t)clock_s - service_wall_ms() / 1000;
+    int64_t ahead_s = (int64_t)clock_s - service_own_wall_ms() / 1000;
     if (clock_s == 0 || llabs(ahead_s) <= HOUR_S) {
         return 0;
     }

@@ -24,7 +24,9 @@ static int by_machine(const void *a, const void *b)
     return by_offset(b, a);
 }
 
-int64_t clocks_lead_ms(const struct registry *registry, int64_t own_offset_ms, bool awaits_servers)
+/* *ret_offset_ms: the latest that most machines have reached. Returns the number of machines. */
+static size_t find_median(const struct registry *registry, bool awaits_servers,
+                          int64_t *ret_offset_ms)
 {
     struct vote *votes = need_memory((registry->count + 1) * sizeof(*votes));
     size_t count = 0, machines = 0;
@@ -42,7 +44,20 @@ int64_t clocks_lead_ms(const struct registry *registry, int64_t own_offset_ms, b
         }
     }
     qsort(votes, machines, sizeof(*votes), by_offset);
-    int64_t lead_ms = machines > 0 ? own_offset_ms - votes[(machines - 1) / 2].offset_ms : 0;
+    *ret_offset_ms = machines > 0 ? votes[(machines - 1) / 2].offset_ms : 0;
     free(votes);
-    return lead_ms > TOLERANCE_MS ? lead_ms : 0;
+    return machines;
+}
+
+int64_t clocks_lead_ms(const struct registry *registry, int64_t own_offset_ms, bool awaits_servers)
+{
+    int64_t offset_ms;
+    size_t machines = find_median(registry, awaits_servers, &offset_ms);
+    return machines > 0 && own_offset_ms - offset_ms > TOLERANCE_MS ? own_offset_ms - offset_ms : 0;
+}
+
+int64_t clocks_agreed_offset_ms(const struct registry *registry)
+{
+    int64_t offset_ms;
+    return find_median(registry, false, &offset_ms) > 1 ? offset_ms : 0;
 }

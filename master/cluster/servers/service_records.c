@@ -195,6 +195,7 @@ static void configure(struct service *service)
 static void each_second(struct service *service)
 {
     registry_decay(service_registry(service));
+    service_agree_on_time(clocks_agreed_offset_ms(service_registry(service)));
     service_start_count_reports(service);
     if (service_parts(service)->foreign != NULL) {
         foreign_expire(service_parts(service)->foreign, service_registry(service), loop_now_ms());

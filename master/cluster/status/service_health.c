@@ -45,7 +45,7 @@ static enum gfs_err apply_status(struct op *op, struct request *request)
     reply->lost_until_ms = ns_origin(request->ns)->lost_until_ms;
     reply->was_rebuilt = ns_origin(request->ns)->kind == NS_ORIGIN_CHUNKSERVERS;
     const struct space space = topology_space(service_topology(service), service_registry(service));
-    reply->now_ms = service_wall_ms();
+    reply->now_ms = service_own_wall_ms();
     reply->now_s = reply->now_ms / 1000;
     reply->is_starting = service_is_starting(service);
     reply->clock_lead_ms =

@@ -134,6 +134,7 @@ static void serve_heartbeat(struct service *service, struct rpc_request *take_re
     }
     Gfs__FrontendHeartbeatReply reply = GFS__FRONTEND_HEARTBEAT_REPLY__INIT;
     reply.interval_ms = info.timeout_s * 1000 / HEARTBEATS_PER_TIMEOUT;
+    reply.wall_ms = service_wall_ms();
     rpc_reply(take_request, &reply.base, NULL);
 }
 

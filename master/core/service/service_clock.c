@@ -1,6 +1,6 @@
 /*
  * The master's clocks: drives the cluster's uptime (master/fs/inodes/uptime.h), and reports steps
- * of the wall clock, which nothing but displayed times depends on.
+ * of the wall clock.
  */
 #include <stdlib.h>
 
@@ -29,7 +29,7 @@ static void report_step(struct service *service, int64_t step_ms, const char *wh
 static enum gfs_err service_clock_init(struct service *service)
 {
     struct service_clock *clock = module_clock(service);
-    int64_t wall_ms = service_wall_ms();
+    int64_t wall_ms = service_own_wall_ms();
     struct event last;
     clock->advanced_ms = loop_now_ms();
     clock->wall_offset_ms = wall_ms - (int64_t)clock->advanced_ms;
@@ -71,7 +71,7 @@ static void save_uptime(struct service *service)
 static void watch_wall_clock(struct service *service)
 {
     uint64_t before_ms = loop_now_ms();
-    int64_t offset_ms = service_wall_ms() - (int64_t)before_ms;
+    int64_t offset_ms = service_own_wall_ms() - (int64_t)before_ms;
     if (loop_now_ms() - before_ms > CLOCK_ADVANCE_MAX_MS) {
         return; /* the process was stopped between the two readings */
     }

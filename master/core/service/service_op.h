@@ -208,6 +208,11 @@ void *op_make_list(struct op *op, const ProtobufCMessageDescriptor *descriptor, 
 void op_make_reply(struct op *op, enum gfs_msg type);
 /* For timestamps that are shown. It may be wrong by any amount: measure ages by ns_uptime_ms. */
 int64_t service_wall_ms(void);
+/* While this machine's clock is behind most others, service_wall_ms follows them, or new files
+ * would look old to lifecycle rules. This one never does. */
+int64_t service_own_wall_ms(void);
+/* offset_ms: their time minus loop_now_ms; 0: unknown. */
+void service_agree_on_time(int64_t offset_ms);
 ProtobufCBinaryData op_copy(struct op *op, const void *data, size_t len_bytes);
 /* NULL as from op_alloc. */
 char *op_copy_text(struct op *op, const char *text);
