@@ -489,6 +489,7 @@ struct gfs_cluster_status {
     bool is_estimate; /* from an older master: writable_bytes is all free space, the rest is zero */
     char write_blocker[256];   /* why no file with the default goal can be written; "": it can */
     char foreign_warning[512]; /* "": there are no foreign servers */
+    uint32_t servers_writable; /* that take new chunks; 0 from a master of 0.5.0 or older */
 };
 /* gfs_statfs, and the status. status_size: the caller's sizeof. */
 GFS_API enum gfs_err gfs_statfs_status(struct gfs *fs, struct gfs_statfs *ret_statfs,

@@ -374,6 +374,7 @@ class ClusterStatus:
     is_estimate: Bool
     write_blocker: Annotated[str, c_char * 256]
     foreign_warning: Annotated[str, c_char * 512]
+    servers_writable: U32
 
 
 @structure("gfs_layout")

@@ -110,5 +110,32 @@ def test_space_on_fewer_machines_is_not_promised(make_cluster, small_disk):
     assert space["writable"] <= 40 * MIB and space["limited_by"] == "small"
     with open(os.path.join(cluster.servers[2].data, "../filler"), "wb") as filler:
         filler.write(bytes(45 * MIB))
+    wait_until(lambda: cluster.json("df")["servers_full"] == 1, "the master knows it")
+    space = space_of(cluster)
+    assert (space["writable"], space["limited_by"]) == (0, "small")
+    cluster.servers[2].kill()
     wait_until(lambda: "with 2 replicas on only 1 machine;" in cluster.ctl("status").text,
                "status says what the rest is good for")
+
+
+@pytest.mark.root
+@pytest.mark.fuse
+def test_a_mount_and_status_agree_when_a_disk_is_full_or_down(make_cluster, small_disk, make_mount):
+    cluster = make_cluster(servers=0)
+    add_disks(cluster, small_disk, ("a", "224m"), ("b", "224m"), ("c", "64m"))
+    mount = make_mount(cluster)
+
+    def writable_mib():
+        disk, said = os.statvfs(mount.path), space_of(cluster)["writable"]
+        assert abs(disk.f_bavail * disk.f_frsize - said) < 2 * MIB
+        return said // MIB
+    assert 30 < writable_mib() <= 40
+    with open(os.path.join(cluster.servers[2].data, "../filler"), "wb") as filler:
+        filler.write(bytes(45 * MIB))
+    wait_until(lambda: cluster.json("df")["servers_full"] == 1, "the master knows it")
+    assert writable_mib() == 0 and "limited by c" in cluster.ctl("status").text
+    cluster.put_bytes(b"with two replicas", "/f")
+    wait_until(lambda: "cluster_space at" in cluster.ctl("status").text, "status warns")
+    cluster.servers[2].kill()
+    cluster.wait_servers_up(2)
+    assert 180 < writable_mib() <= 200

@@ -299,7 +299,11 @@ static const char *why_unfit(const struct data *from, const struct data *to, uin
         return NULL;
     }
     uint32_t servers = fs->servers_up + fs->servers_down;
+    /* When the safe space is used up, writes go on in the rest. */
     uint64_t free_bytes = fs->status != NULL ? fs->status->writable_bytes : UINT64_MAX;
+    if (free_bytes == 0 && fs->status->write_blocker[0] == '\0') {
+        free_bytes = fs->status->unusable_bytes;
+    }
     uint64_t new_bytes = stored_bytes(from) - MIN(stored_bytes(from), stored_bytes(to));
     bool lacks_space = free_bytes == 0 ? fs->status->servers_full > 0
                                        : new_bytes * MIN(goal, fs->servers_up) > free_bytes;

@@ -41,6 +41,7 @@ static struct vfs_space to_space(const struct gfs_statfs *cluster,
                                  const struct gfs_policy *policy, struct code code)
 {
     uint64_t goal = value_of(policy, "goal");
+    goal = MIN(goal, status->servers_writable ?: goal); /* the replicas that a new chunk gets */
     uint64_t bytes = file_bytes(cluster->capacity_bytes, goal, code);
     struct vfs_space space = {.bytes = bytes,
                               .free_bytes = bytes,
@@ -56,7 +57,7 @@ static struct vfs_space to_space(const struct gfs_statfs *cluster,
             apply_quota(quota->limit, quota->used, &space.files, &space.free_files);
         }
     }
-    if (status->write_blocker[0] == '\0' || goal <= 1) {
+    if (status->write_blocker[0] == '\0' || value_of(policy, "goal") <= 1) {
         space.writable_bytes =
             MIN(file_bytes(status->writable_bytes, goal, code), space.free_bytes);
     }

@@ -30,6 +30,7 @@ struct job {
     struct disk *disks;
     size_t count;
     uint32_t replicas;
+    bool takes_full;
     uint32_t least[LEVELS]; /* the chunkservers, machines and racks that a chunk must have */
 };
 
@@ -44,7 +45,7 @@ static size_t list_disks(const struct registry *registry, struct disk *ret_disks
     size_t up = 0, count = 0;
     const struct registry_server **servers = space_list_servers(registry, NULL, &up);
     for (size_t i = 0; i < up; i++) {
-        if (!space_is_writable(servers[i])) {
+        if (servers[i]->duty != REGISTRY_IN_SERVICE || registry_is_failing(servers[i])) {
             continue;
         }
         struct disk *disk = &ret_disks[count++];
@@ -52,20 +53,22 @@ static size_t list_disks(const struct registry *registry, struct disk *ret_disks
         *disk = (struct disk){.server = servers[i], .owner = shares ? disk[-1].owner : disk};
         struct disk *owner = disk->owner;
         owner->sharers++;
-        owner->first_bytes = max_u64(owner->first_bytes, space_writable_bytes(servers[i]));
-        owner->left_bytes = owner->first_bytes;
+        uint64_t bytes = servers[i]->load.read_only ? 0 : space_writable_bytes(servers[i]);
+        owner->left_bytes = owner->first_bytes = max_u64(owner->first_bytes, bytes);
+        owner->progress = owner->left_bytes > 0 ? 0 : INFINITY;
     }
     free((void *)servers);
     return count;
 }
 
 /* As placement would. NULL: all other disks are full. */
-static struct disk *choose(struct disk *disks, size_t count, const struct spread *chosen)
+static struct disk *choose(const struct job *job, const struct spread *chosen)
 {
     struct disk *best = NULL;
     uint32_t least_cost = UINT32_MAX;
-    for (struct disk *disk = disks; disk < disks + count; disk++) {
-        if (disk->owner->left_bytes == 0 || spread_has(chosen, disk->server)) {
+    for (struct disk *disk = job->disks; disk < job->disks + job->count; disk++) {
+        if ((disk->owner->left_bytes == 0 && !job->takes_full) ||
+            spread_has(chosen, disk->server)) {
             continue;
         }
         uint32_t cost = spread_cost(chosen, (struct spread_policy){0}, disk->server);
@@ -92,7 +95,7 @@ static struct spread place(const struct job *job, struct disk **ret_owners)
 {
     struct spread chosen = {0};
     for (uint32_t i = 0; i < job->replicas; i++) {
-        const struct disk *disk = choose(job->disks, job->count, &chosen);
+        const struct disk *disk = choose(job, &chosen);
         if (disk == NULL) {
             break;
         }
@@ -102,6 +105,17 @@ static struct spread place(const struct job *job, struct disk **ret_owners)
     return chosen;
 }
 
+/* The widest level at which the chunk has too few. LEVELS: none. */
+static enum level find_lack(const struct job *job, const struct spread *chosen)
+{
+    const struct spread_score score = spread_score(chosen, 0, NULL, NULL);
+    if (score.racks < job->least[LEVEL_RACK] && job->least[LEVEL_RACK] > 1) {
+        return LEVEL_RACK;
+    }
+    bool lacks = chosen->count < job->replicas || score.machines < job->least[LEVEL_MACHINE];
+    return lacks ? LEVEL_MACHINE : LEVELS;
+}
+
 /* Each step fills a slice of the smallest disk that it has chosen. */
 static struct end simulate(const struct job *job)
 {
@@ -109,11 +123,8 @@ static struct end simulate(const struct job *job)
     for (;;) {
         struct disk *owners[SPREAD_SERVERS_MAX] = {0};
         const struct spread chosen = place(job, owners);
-        const struct spread_score score = spread_score(&chosen, 0, NULL, NULL);
-        bool lacks_rack = score.racks < job->least[LEVEL_RACK];
-        if (chosen.count < job->replicas || score.machines < job->least[LEVEL_MACHINE] ||
-            lacks_rack) {
-            end.level = lacks_rack && job->least[LEVEL_RACK] > 1 ? LEVEL_RACK : LEVEL_MACHINE;
+        end.level = find_lack(job, &chosen);
+        if (end.level != LEVELS) {
             return end;
         }
         uint64_t step_bytes = UINT64_MAX;
@@ -271,17 +282,27 @@ struct forecast forecast_make(const struct registry *registry, uint32_t replicas
     struct disk *disks = need_memory((registry->count + 1) * sizeof(*disks));
     struct job job = {.disks = disks, .count = list_disks(registry, disks), .replicas = replicas};
     struct disk *owners[SPREAD_SERVERS_MAX];
+    job.takes_full = true; /* or the forecast would rise when the limiting disk becomes full */
     const struct spread first = place(&job, owners);
+    const struct registry_server *full = NULL;
+    for (uint32_t i = 0; i < first.count; i++) {
+        full = full == NULL && owners[i]->left_bytes == 0 ? owners[i]->server : full;
+    }
+    job.takes_full = false;
+    job.replicas = first.count > 0 ? first.count : 1;
     const struct spread_score score = spread_score(&first, 0, NULL, NULL);
-    job.least[LEVEL_DISK] = replicas;
+    job.least[LEVEL_DISK] = job.replicas;
     job.least[LEVEL_MACHINE] = score.machines;
     job.least[LEVEL_RACK] = (uint32_t)min_u64(score.racks, racks);
     uint64_t free_bytes = 0;
     for (size_t i = 0; i < job.count; i++) {
         free_bytes += disks[i].first_bytes;
     }
-    bool is_small = job.count * replicas <= SIMULATED_MAX || first.count < replicas;
-    const struct end end = is_small ? simulate(&job) : bound(&job);
+    const struct spread next = place(&job, owners);
+    struct end end = {.server = full, .level = find_lack(&job, &next)};
+    if (end.level == LEVELS) {
+        end = job.count * replicas <= SIMULATED_MAX ? simulate(&job) : bound(&job);
+    }
     struct forecast forecast = {.usable_bytes = min_u64(end.usable_bytes, free_bytes),
                                 .replicas = replicas,
                                 .machines = score.machines};

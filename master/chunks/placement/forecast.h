@@ -19,7 +19,7 @@ struct forecast {
 };
 
 /* Until a chunk would get fewer replicas or machines than now, or fewer racks than both now and
- * `racks`. */
+ * `racks`. A full disk counts as if it had a last byte, so filling one never raises the result. */
 struct forecast forecast_make(const struct registry *registry, uint32_t replicas, uint32_t racks);
 
 #endif

@@ -221,7 +221,7 @@ const struct forecast *service_forecast(const struct service *service)
     struct service_claims *cache = module_placement(service);
     const struct space space = topology_space(service_topology(service), service_registry(service));
     const struct safety_policy policy = root_policy(service);
-    uint32_t replicas = MAX(MIN(policy.goal, space.writable_servers), 1);
+    uint32_t replicas = MAX(MIN(policy.goal, space.writable_servers + space.full_servers), 1);
     uint64_t before_bytes = cache->forecast_space.writable_bytes;
     uint64_t change_bytes =
         MAX(space.writable_bytes, before_bytes) - MIN(space.writable_bytes, before_bytes);
@@ -278,6 +278,7 @@ void service_fill_status(struct op *op, Gfs__StatfsReply *reply)
     status->unusable_bytes = service_forecast(op->service)->unusable_bytes;
     status->limited_by = op_copy_text(op, service_forecast(op->service)->limited_by);
     status->too_few_machines = too_few_machines(op->service);
+    status->servers_writable = space.writable_servers;
     status->servers_full = space.full_servers;
     status->servers_failing = space.failing_servers;
     status->write_blocker = op_copy_text(op, blocker);
