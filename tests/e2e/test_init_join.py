@@ -310,12 +310,6 @@ def test_mistakes_get_one_line(add):
     assert not list(machine.folder.glob("*/machine.conf"))
 
 
-def test_a_name_that_status_will_not_show_gets_a_note(add):
-    machine = add()
-    start(machine, "init --name 3rd-floor d")
-    assert "listed by its address" in machine.errors()
-
-
 def test_an_installed_machine_is_told_to_pass_install(add):
     script = """mount -t tmpfs tmpfs /var/lib; mkdir -p /var/lib/gfs/machine
         touch /var/lib/gfs/machine/machine.conf; gfsctl join --replace ./d"""

@@ -509,3 +509,14 @@ def test_a_machine_has_one_name(add, name):  # noqa: F811
     text, on = node.run("gfsctl status"), f" on {name}" if name else ""
     assert f"leader {node.ip}:7400{on}\n" in text and f"; {node.ip}:7490{on}\n" in text
     assert f"/mnt/gfs on {name or node.ip}\n" in text
+
+
+@pytest.mark.parametrize("name", ["3rd-floor", "01", "db:1"])
+def test_a_name_need_not_begin_with_a_letter(add, name):  # noqa: F811
+    node = add()
+    node.begin(f"gfsctl init --state state --masters 1 --name {name} a b").banner()
+    for called in name, node.ip:  # 0.5.0 listed it by its address
+        rows = json.loads(node.run(f"gfsctl --json servers host:{called}"))
+        assert [row["host"] for row in rows] == [name] * 2
+        done = json.loads(node.run(f"gfsctl --json undrain host:{called}"))
+        assert len(done["servers"]) == 2

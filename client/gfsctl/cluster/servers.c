@@ -164,9 +164,10 @@ static const char *group_of(const struct ctl *ctl)
 
 static bool is_in_group(const struct ctl *ctl, const struct listing *all, size_t index)
 {
-    bool is_rack = rack_of_argument(ctl->args[0]) != NULL;
-    return strcmp(is_rack ? all->servers[index].rack : listing_host(all, index), group_of(ctl)) ==
-           0;
+    const struct gfs_server_info *server = &all->servers[index];
+    return rack_of_argument(ctl->args[0]) != NULL
+               ? strcmp(server->rack, group_of(ctl)) == 0
+               : machine_is_called(listing_host(all, index), server->addr, group_of(ctl));
 }
 
 static bool is_listed(const struct ctl *ctl, const struct listing *all, size_t index)

@@ -208,11 +208,6 @@ static enum ctl_exit set_up(struct ctl *ctl, enum action action, const struct jo
     }
     struct machine *machine = steps_new(ctl);
     enum ctl_exit result = plan_open(&machine->plan, ctl, token != NULL ? token->masters : NULL);
-    if (result == CTL_OK && ctl_has(ctl, CTL_OPTION_MACHINE_NAME) &&
-        !machine_is_word(machine->plan.name)) {
-        ctl_fail(ctl, "note: this machine is listed by its address, because its name does not "
-                      "begin with a letter, or has a colon");
-    }
     if (result == CTL_OK) {
         result = new_disks_check(&machine->plan);
     }

@@ -1,5 +1,6 @@
 #include "machine.h"
 
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,5 +39,19 @@ const char *rack_of_argument(const char *argument)
 
 bool machine_is_word(const char *name)
 {
-    return isalpha((unsigned char)name[0]) && strchr(name, ':') == NULL;
+    char ip[MACHINE_NAME_BYTES];
+    struct in6_addr parsed;
+    snprintf(ip, sizeof(ip), "%.*s", (int)strcspn(name, "-%"),
+             name); /* a port or zone may follow */
+    return name[0] != '\0' && inet_pton(AF_INET, ip, &parsed) != 1 &&
+           inet_pton(AF_INET6, ip, &parsed) != 1;
+}
+
+bool machine_is_called(const char *machine, const char *addr, const char *name)
+{
+    char ip[MACHINE_NAME_BYTES];
+    machine_name(NULL, addr, ip);
+    bool was_listed_by_ip = machine_is_word(machine) &&
+                            (!isalpha((unsigned char)machine[0]) || strchr(machine, ':') != NULL);
+    return strcmp(machine, name) == 0 || (was_listed_by_ip && strcmp(ip, name) == 0);
 }

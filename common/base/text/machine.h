@@ -20,5 +20,8 @@ const char *machine_of_argument(const char *argument);
 const char *rack_of_argument(const char *argument);
 /* Whether a machine's name is one that people chose, and not an IP address. */
 bool machine_is_word(const char *name);
+/* Whether host:NAME means the machine of the server at `addr`. Up to 0.5.0, a machine whose name
+ * begins with no letter or has a colon went by its address, so that still works. */
+bool machine_is_called(const char *machine, const char *addr, const char *name);
 
 #endif

@@ -97,7 +97,8 @@ enum gfs_err registry_select(const struct registry *registry, const char *name,
     }
     for (size_t i = 0; i < registry->count; i++) {
         server = registry->servers[i];
-        if (!server->forgotten && machine != NULL && strcmp(server->machine, machine) == 0) {
+        if (!server->forgotten && machine != NULL &&
+            machine_is_called(server->machine, server->addr, machine)) {
             *ret_selection =
                 (struct registry_selection){server->slot, REGISTRY_MACHINE, server->machine_id};
             return GFS_OK;
