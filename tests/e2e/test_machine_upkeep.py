@@ -520,3 +520,20 @@ def test_a_name_need_not_begin_with_a_letter(add, name):  # noqa: F811
         assert [row["host"] for row in rows] == [name] * 2
         done = json.loads(node.run(f"gfsctl --json undrain host:{called}"))
         assert len(done["servers"]) == 2
+
+
+def test_disks_without_a_name_do_not_use_up_the_token(node, add):  # noqa: F811
+    old, new = add(), add()
+    token = node.run("gfsctl token create --role chunkserver").strip()
+    old.begin(f"gfsctl join --state state {token} d").banner()
+    wait_until(lambda: len(server_ids(node)) == 4, "it registers")
+    before = set(server_ids(node).values())
+    old.stop()
+    (old.folder / "d/machine.name").unlink()  # as 0.4.0 left it
+    (old.folder / "d").rename(new.folder / "d")
+    wait_until(lambda: "down" in node.run("gfsctl servers"), "the master knows it")
+    token = node.run(f"gfsctl token create --replace {old.ip} --keep-disks").strip()
+    assert f"pass --name {old.ip}" in refused(new, f"join --state state {token} d")
+    new.begin(f"gfsctl join --state state --name {old.ip} {token} d").banner()
+    wait_until(lambda: "down" not in node.run("gfsctl servers"), "it is back")
+    assert set(server_ids(node).values()) == before

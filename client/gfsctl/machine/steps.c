@@ -123,6 +123,6 @@ enum gfs_err steps_connect_as_master(struct machine *machine)
 enum gfs_err steps_find_servers(struct machine *machine)
 {
     snprintf(machine->why, sizeof machine->why,
-             "not all of this machine's chunkservers have registered");
+             "not all of this machine's chunkservers have registered; their logs say why");
     return layout_is_registered(&machine->plan.layout, machine->ctl->fs) ? GFS_OK : GFS_ERR_BUSY;
 }

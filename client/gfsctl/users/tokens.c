@@ -96,7 +96,8 @@ enum ctl_exit tokens_create(const struct ctl *ctl, const struct tokens_wanted *w
     struct join_token token = {.role = subject.role};
     enum ctl_exit result = CTL_OK;
     if (subject.role != AUTH_ROLE_USER) {
-        snprintf(subject.name, sizeof(subject.name), "any");
+        snprintf(subject.name, sizeof(subject.name), "%s%.56s",
+                 wanted->machine != NULL ? MACHINE_PREFIX : "", wanted->machine ?: "any");
     }
     if (auth_subject_check(&subject, detail) != GFS_OK) {
         return ctl_usage(ctl, "%s", detail);
@@ -262,6 +263,7 @@ static enum ctl_exit run_create(const struct ctl *ctl)
         enum auth_role role = wanted.subject.role;
         result = lost_machine_remove(ctl, lost, &role, name);
         wanted.subject.role = ctl_has(ctl, CTL_OPTION_TOKEN_ROLE) ? wanted.subject.role : role;
+        wanted.machine = ctl_has(ctl, CTL_OPTION_KEEP_DISKS) ? name : NULL;
     }
     if (result == CTL_OK) {
         result = tokens_create(ctl, &wanted, text);

@@ -11,6 +11,7 @@ struct tokens_wanted {
     uint64_t valid_s;
     uint32_t uses;        /* 0: any number */
     uint32_t masters_max; /* how many of the machines get a master's credential; 0: all */
+    const char *machine;  /* the only name that it admits; NULL: any */
     bool replaces;        /* a daemon may take the name of another, which is revoked */
     const char *masters;  /* NULL: ask the cluster */
 };

@@ -235,6 +235,11 @@ static enum gfs_err check_new(const struct ca_step *step, const Gfs__CaToken *to
         return ca_refuse(step, GFS_ERR_ACCESS, "the token is for a %s, not for a %s",
                          role_of(token->subject), role_of(subject));
     }
+    const char *name = machine_of_argument(token->subject->name);
+    if (!is_user && name != NULL && strcmp(name, machine_of(subject)) != 0) {
+        return ca_refuse(step, GFS_ERR_ACCESS, "the token is for the disks of %s; pass --name %s",
+                         name, name);
+    }
     if (is_user && (is_certified || ca_find(step->ca, CA_CREDENTIALS, record->serial) != NULL)) {
         return ca_refuse(step, GFS_ERR_ACCESS,
                          "a user logs in with a new key; delete the old file");
