@@ -161,6 +161,17 @@ static void check_racks(const struct health_input *input, struct health *health)
     }
 }
 
+static bool is_superseded(const struct health_input *input, const Gfs__ServerInfo *server)
+{
+    for (size_t i = 0; !server->up && i < input->servers->n_servers; i++) {
+        const Gfs__ServerInfo *other = input->servers->servers[i];
+        if (other->up && strcmp(other->addr, server->addr) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_servers(const struct health_input *input, struct health *health)
 {
     bool takes_data = false;
@@ -169,7 +180,11 @@ static void check_servers(const struct health_input *input, struct health *healt
         enum health_check problem = server_problem(server);
         const char *where = HEALTH_DAEMON(server->addr, server->host);
         takes_data |= problem == HEALTH_CHECKS || problem == HEALTH_SERVER_SLOW;
-        if (problem != HEALTH_CHECKS) {
+        if (problem == HEALTH_SERVER_DOWN && health->findings[problem].count < NAMED_MAX &&
+            is_superseded(input, server)) {
+            add(health, problem, "an earlier one at %s, where another runs now", where);
+            advise(health, problem, "gfsctl forget ", server->addr);
+        } else if (problem != HEALTH_CHECKS) {
             add(health, problem, "%s%s%s%s%s", where, server->dir[0] != '\0' ? " in " : "",
                 server->dir, server->why[0] != '\0' ? ": " : "", server->why);
             advise(health, problem, "gfsctl why ", server->addr);

@@ -139,3 +139,20 @@ def test_a_mount_and_status_agree_when_a_disk_is_full_or_down(make_cluster, smal
     cluster.servers[2].kill()
     cluster.wait_servers_up(2)
     assert 180 < writable_mib() <= 200
+
+
+def test_an_address_with_two_servers_leads_to_the_one_that_is_gone(make_cluster):
+    cluster = make_cluster()
+    cluster.put_bytes(b"data", "/f")
+    gone, moved, _ = cluster.servers
+    [gone_id] = [row["id"] for row in cluster.json("servers") if row["addr"] == gone.addr]
+    gone.kill()
+    moved.kill()
+    cluster.wait_servers_up(1)
+    gone.data, moved.data = moved.data, gone.data
+    gone.start()
+    cluster.wait_servers_up(2)
+    text = cluster.ctl("status").text
+    assert "where another runs now" in text and f"gfsctl forget {gone.addr}" in text
+    assert cluster.json("forget", gone.addr)["id"] == gone_id
+    assert "is up" in cluster.fails("forget", gone.addr).err

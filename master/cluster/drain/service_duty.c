@@ -357,8 +357,17 @@ static void start_forget(struct op *op, struct request *request)
         op_fail(op, GFS_ERR_INVAL, 0, "forget takes one chunkserver at a time, not a host or rack");
         return;
     }
+    const struct registry *registry = service_registry(service);
     const struct registry_server *server =
-        registry_get(service_registry(service), service_duty_of(op)->servers.slot);
+        registry_get(registry, service_duty_of(op)->servers.slot);
+    /* An address otherwise means the server that is up there, which cannot be forgotten. */
+    for (size_t i = 0; server->up && i < registry->count; i++) {
+        const struct registry_server *other = registry->servers[i];
+        if (!other->up && !other->forgotten && strcmp(other->addr, msg->server) == 0) {
+            server = other;
+            service_duty_of(op)->servers.slot = other->slot;
+        }
+    }
     const char *why = NULL;
     enum gfs_err err = duty_forget(server, &why);
     if (err != GFS_OK) {
