@@ -58,7 +58,7 @@ static const char *const names[][2] = {
     {"quota", "policy"},     {"cd", "shell"},
     {"pwd", "shell"},        {"link", "ln"},
     {"symlink", "ln"},       {"realpath", "readlink"},
-    {"xattr", "getfattr"},
+    {"xattr", "getfattr"},   {"disk", "help replace"},
 };
 
 const char *habits_command(const char *name)

@@ -61,6 +61,12 @@ const struct topic topics[] = {
      "gfsctl security user add authority ann --groups admin\n"
      "gfs-master --data /srv/meta --listen 0.0.0.0:7400 --credential authority/master-nas.cred\n"
      "gfsctl --credential authority/ann.cred --master nas df"},
+    {"replace", "replacing a disk or a machine",
+     "A disk: mount the new one in the place of the old, and run join --replace on its machine.\n\n"
+     "A machine: run token create --replace on another one, and join with that token on the new "
+     "one. Add --keep-disks if the disks move there. See docs/guide/running.md.",
+     "gfsctl join --install --replace /srv/disk1\n"
+     "gfsctl token create --replace node2"},
     {"status", "exit statuses for scripts",
      "0: success. 1: an error in the cluster or with a local file, or a negative result of test, "
      "fsck or scrub; one line on stderr names the cause and a remedy. 2: wrong usage. A command "

@@ -63,6 +63,12 @@ def test_help_fits_one_screen_and_help_all_has_the_rest():
     assert "all" in run("gfsctl", "complete", "--", "help", "al").stdout
 
 
+def test_help_leads_to_the_commands_that_replace():
+    text = run("gfsctl", "help", "replace").stdout
+    assert "join --install --replace" in text and "token create --replace" in text
+    assert "did you mean help replace?" in run("gfsctl", "help", "disk").stderr
+
+
 def test_a_long_option_is_apart_from_its_description():
     assert re.search(r"base64\n +how to", run("gfsctl", "getfattr", "--help").stdout)
 
