@@ -437,7 +437,9 @@ static void check_backups(const Gfs__StatusReply *status, struct health *health)
     const Gfs__BackupInfo *newest = NULL;
     const Gfs__BackupInfo *archive = NULL;
     set(health, HEALTH_RECOVERY_UNFINISHED, status->recovery != 0 && status->recovery != UINT64_MAX,
-        "");
+        status->was_rebuilt ? "the rebuild recovered no S3 keys; without an archive, take them "
+                              "from a daily backup, as docs/reference/disasters.md shows"
+                            : "");
     for (size_t i = 0; i < status->n_backups; i++) {
         const Gfs__BackupInfo *backup = status->backups[i];
         if (newest == NULL || backup->time_s > newest->time_s) {

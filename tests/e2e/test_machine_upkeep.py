@@ -537,3 +537,26 @@ def test_disks_without_a_name_do_not_use_up_the_token(node, add):  # noqa: F811
     new.begin(f"gfsctl join --state state --name {old.ip} {token} d").banner()
     wait_until(lambda: "down" not in node.run("gfsctl servers"), "it is back")
     assert set(server_ids(node).values()) == before
+
+
+def test_a_rebuilt_cluster_takes_the_keys_from_a_daily_backup(site):  # noqa: F811
+    first = site.nodes[0]
+    first.run("for name in ann bob; do gfsctl token create $name; done")
+    kept, removed, _ = (json.loads(first.run(f"gfsctl --json s3 key add {name}"))
+                        for name in ("ann", "ann", "bob"))
+    first.run("gfsctl user disable bob")
+    make_due(first, "backup")
+    first.run(f"gfsctl s3 key rm {removed['access_key']}")
+    first.run("gfsctl user enable bob; gfsctl mkdir /later")
+    users = first.run("gfsctl user ls")
+    site.wait_for_copies()
+    site.lose_state(*site.nodes)
+    site.begin_rebuild()
+    site.finish_rebuild()
+    assert "no S3 keys" in first.attempt("gfsctl status").stdout
+    [block] = blocks(DISASTERS, "Taking the S3 keys from a backup")
+    site.follow(block.replace("BACKUP", "/srv/disk1/metadata-backups"))
+    listed = first.run("gfsctl s3 key ls")
+    assert kept["access_key"] in listed and removed["access_key"] not in listed and "bob" in listed
+    assert first.run("gfsctl user ls; gfsctl test -d /later") == users
+    site.check()

@@ -70,6 +70,22 @@ bool archive_contains(const char *path)
     return is_inside;
 }
 
+/* The source may be a master without chunkservers, so this takes no snapshot. */
+static enum ctl_exit fetch_keys(struct run *run)
+{
+    Gfs__AccessKeysReply *keys = NULL;
+    run->is_restore = run->only_adds = true;
+    bool is_done = accounts_load(run, true) && keys_load(run, &keys) && keys != NULL &&
+                   (run->is_dry || accounts_store(run)) && keys_store(run, keys, false);
+    if (is_done) {
+        (run->ctl->json ? print_json : print_text)(run);
+    }
+    entry_free(keys);
+    entry_free(run->accounts);
+    entry_free(run->conflicts);
+    return is_done ? CTL_OK : CTL_FAILED;
+}
+
 enum ctl_exit archive_run(struct archive_operand source, struct archive_operand target)
 {
     const struct ctl *ctl = source.ctl;
@@ -79,6 +95,9 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
                       .deletes = ctl_has(ctl, CTL_OPTION_DELETE),
                       .is_dry = ctl_has(ctl, CTL_OPTION_DRY_RUN),
                       .compares_all = ctl_has(ctl, CTL_OPTION_BY_CRC)};
+    if (ctl_has(ctl, CTL_OPTION_KEYS_ONLY)) {
+        return fetch_keys(&run);
+    }
     gfs_set_session_name(source.ctl->fs, "gfsctl mirror --archive");
     gfs_set_session_name(target.ctl->fs, "gfsctl mirror --archive");
     bool is_done = keys_read_passphrase(&run) && open_source(&run, source.is_local) &&

@@ -162,6 +162,9 @@ static enum ctl_exit mirror_check(struct ctl *ctl)
         return ctl_usage(ctl, "--update needs --archive and a TARGET in a cluster, and removes "
                               "nothing; omit --delete");
     }
+    if (ctl_has(ctl, CTL_OPTION_KEYS_ONLY) && !(ctl_has(ctl, CTL_OPTION_UPDATE) && is_from)) {
+        return ctl_usage(ctl, "--keys-only needs --update and a SOURCE in a cluster");
+    }
     ctl->options[CTL_OPTION_OVERWRITE] |= ctl_has(ctl, CTL_OPTION_UPDATE);
     const char *limit = ctl->values[CTL_OPTION_BWLIMIT];
     uint64_t rate = 0;
@@ -251,6 +254,7 @@ COMMAND("mirror", "[--archive] [--delete] [--dry-run] [--checksum] [OPTIONS] SOU
         "gfsctl mirror --archive --delete gfs:/ /var/backups/site\n"
         "gfsctl mirror --archive /var/backups/site/backup gfs://10.0.0.1:7400/restored",
         (CTL_WITH(ARCHIVE), CTL_WITH(PASSPHRASE_FILE), CTL_WITH(TARGET_CREDENTIAL),
-         CTL_WITH(INCREMENTAL), CTL_WITH(UPDATE), CTL_WITH(BWLIMIT), CTL_WITH(OVERWRITE),
-         CTL_WITH(UNENCRYPTED), CTL_WITH(DELETE), CTL_WITH(DRY_RUN), CTL_WITH(BY_CRC)),
+         CTL_WITH(INCREMENTAL), CTL_WITH(UPDATE), CTL_WITH(KEYS_ONLY), CTL_WITH(BWLIMIT),
+         CTL_WITH(OVERWRITE), CTL_WITH(UNENCRYPTED), CTL_WITH(DELETE), CTL_WITH(DRY_RUN),
+         CTL_WITH(BY_CRC)),
         2, 2, mirror_check, mirror_run, COPY, 3, .paths = CTL_PATHS_WITH_SCHEME);
