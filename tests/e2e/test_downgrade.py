@@ -171,3 +171,24 @@ def test_an_idle_older_gateway_holds_up_the_finish_and_serves_nothing_later(fold
         restart(site.gateway, built(FORMAT_4[0], "bin"))
         assert site.gateway.send(None, "GET", "/site/page")[0] == 200
         site.finish()
+
+
+def test_a_gateway_without_heartbeats_gets_no_key_after_the_finish(folder, make_site):
+    with running(folder, OLD, servers=3, group=False) as cluster:
+        restart_all(cluster, BIN)
+        site = make_site(cluster).start()
+        restart(site.gateway, built(OLD, "bin"))
+        s3 = site.gateway.client(site.key)
+        s3.create_bucket(Bucket="site")
+        s3.put_object(Bucket="site", Key="page", Body=b"text")
+        assert site.gateway.send(site.key, "GET", "/site/page")[0] == 200
+        restart(site.gateway, built(OLD, "bin"))
+        restart_all(cluster, BIN)  # the master forgets that it has fetched a key
+        cluster.ok("upgrade", "finish")
+        assert site.gateway.send(site.key, "GET", "/site/page")[0] >= 500
+        site.gateway.terminate()
+        with pytest.raises(AssertionError, match="too old to enforce"):
+            site.gateway.start()
+        site.gateway.bin = BIN
+        site.gateway.start()
+        site.finish()

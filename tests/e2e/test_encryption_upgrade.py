@@ -3,7 +3,12 @@
 `make test-upgrade` builds the releases into BUILD/releases.
 """
 
+import pytest
+
+from daemon import BIN
 from gateways import Gateway, Site, error_of
+from released import LAST_OF_FORMAT_3
+from test_downgrade import restart_all
 from test_rolling_upgrade import built, running
 from test_s3_encryption import DATA, HEADER, SSE_C
 from test_s3_multipart import Upload
@@ -11,7 +16,21 @@ from test_s3_multipart import Upload
 OLD = "fe6a8277"
 
 
-def test_an_old_gateway_cannot_take_ciphertext_for_plain_text(site, s3, bucket):
+@pytest.fixture
+def unfinished(folder):
+    """A site whose upgrade is not finished, so that it still serves the old gateway."""
+    with running(folder, LAST_OF_FORMAT_3, servers=3, group=False) as cluster:
+        restart_all(cluster, BIN)
+        site = Site(cluster)
+        try:
+            yield site.start()
+        finally:
+            site.finish()
+
+
+def test_an_old_gateway_cannot_take_ciphertext_for_plain_text(unfinished):
+    site, s3, bucket = unfinished, unfinished.gateway.client(unfinished.key), "bucket"
+    s3.create_bucket(Bucket=bucket)
     gateway = Gateway(site.cluster, "old", ())
     gateway.bin = built(OLD, "bin")
     site.gateways.append(gateway)

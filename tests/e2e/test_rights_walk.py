@@ -30,9 +30,11 @@ def message(*values):
 
 
 class User(wire.Peer):
+    FEATURES = 8  # coding, as in 0.4.0; an older peer gets no access key
+
     def __init__(self, master, credential):
         super().__init__(master.port, wire.ROLE_CLIENT, credential, os.urandom(16),
-                         master.addr.rsplit(":", 1)[0])
+                         master.addr.rsplit(":", 1)[0], self.FEATURES)
 
     def ask(self, name, request):
         """(0, the whole reply), or (the error, None)."""

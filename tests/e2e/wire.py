@@ -142,12 +142,12 @@ class Refused(Exception):
 class Peer:
     """A connection to a daemon, as a peer of that role."""
 
-    def __init__(self, port, role, credential=None, peer_id=PEER_ID, host="127.0.0.1"):
+    def __init__(self, port, role, credential=None, peer_id=PEER_ID, host="127.0.0.1", features=0):
         self.sock = connect(port, role, credential, host)
         self.sock.settimeout(30)
         self.id = peer_id
         self.asked = []  # (number, type, message) of the daemon's own requests, not answered
-        self.sock.sendall(hello(role, peer_id=peer_id))
+        self.sock.sendall(hello(role, peer_id=peer_id, more=field(3, features) if features else b""))
         assert read_frame(self.sock)[0] == HELLO
         self.requests = 1
 

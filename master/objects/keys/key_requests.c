@@ -513,6 +513,13 @@ static enum gfs_err apply_get(struct op *op, struct request *request)
 {
     const Gfs__AccessKeyGetRequest *msg = request->msg;
     const struct access_key *key = NULL;
+    /* 0.3.0 ignores a Deny. It sends no heartbeats, by which status refuses 0.4.0. */
+    if (service_peer_format(op->request->conn) < RECORD_FORMAT_CODING &&
+        ns_format_number(request->ns) >= RECORD_FORMAT_4) {
+        return op_refuse(
+            op, GFS_ERR_UNSUPPORTED,
+            "this gateway is too old to enforce the cluster's access rules; upgrade it");
+    }
     enum gfs_err err = fetch_for_gateway(op, msg->access_key, &key);
     if (err != GFS_OK) {
         return err;
