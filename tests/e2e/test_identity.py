@@ -271,9 +271,16 @@ def test_a_linked_user_keeps_uid_and_groups(site, provider):
     assert site.run_as(f"{name}.oidc", "cat", private_file(site, f":{group}", "640")).code == 0
 
 
-def test_a_new_group_is_no_users_private_one(site):
+def test_no_claim_leads_into_a_users_private_group(site, provider):
     name, _ = site.user()
-    assert "private group" in site.fails("group", "add", name).err
+    for option in ("--claim", name), ("--provider", provider.name):
+        assert "private group" in site.fails("group", "add", name, *option).err
+    for _ in range(2):
+        site.ok("group", "add", name)
+    other, path = Person(site, provider, name).name, private_file(site, f":{name}", "640")
+    assert site.run_as(other, "cat", path).code == 1
+    site.ok("group", "join", name, other)
+    assert site.run_as(other, "cat", path).code == 0
 
 
 def test_an_outsider_takes_no_prepared_account(site, provider):

@@ -212,8 +212,11 @@ static enum gfs_err add_group(struct edit *edit)
     if (edit->account.alias[0] == '\0' &&
         signin_find_user(edit->step, edit->msg->name, &namesake) &&
         namesake.uid == edit->account.number && auth_has_gid(&namesake, namesake.uid)) {
-        return INVALID("%s is the private group of that user; choose another name",
-                       edit->msg->name);
+        /* It gets no claim, so that no token leads into it. */
+        return edit->msg->value[0] == '\0' && edit->msg->provider_name[0] == '\0'
+                   ? save(edit)
+                   : INVALID("%s is the private group of that user; choose another name",
+                             edit->msg->name);
     }
     enum gfs_err err = signin_add_group(edit->step, edit->msg, &group.account, &parts);
     err = err == GFS_OK ? check_leavers(edit, &edit->account, &group.account) : err;
