@@ -155,7 +155,10 @@ static bool start_mount(struct csi_call *call, const char *directory, const char
     if (reply.status != 0) {
         return call_fail(call,
                          reply.status == MOUNTER_USAGE ? GRPC_INVALID_ARGUMENT : GRPC_UNAVAILABLE,
-                         "%s", reply.text);
+                         "%s%s", reply.text,
+                         strstr(reply.text, " exclusively;") != NULL
+                             ? ". For pods on several nodes, use a ReadWriteMany volume"
+                             : "");
     }
     return find_mount(point, directory) == THIS_VOLUME ||
            call_fail(call, GRPC_FAILED_PRECONDITION,

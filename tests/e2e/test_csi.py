@@ -344,7 +344,7 @@ def test_read_write_once_admits_one_node_at_a_time(site, node, tmp_path):
     try:
         (other.publish("v", "a", **once) / "f").write_text("data")
         assert (other.publish("v", "b", **once) / "f").read_text() == "data"
-        with pytest.raises(grpc.RpcError, match="exclusively"):
+        with pytest.raises(grpc.RpcError, match="exclusively.*ReadWriteMany"):
             node.publish("v", **once)
         assert node.mounts() == []
         session, = (lock["session"] for lock in site.json("locks"))
