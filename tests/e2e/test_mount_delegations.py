@@ -146,14 +146,10 @@ def test_the_audit_log_gets_every_open(cluster, mount):
     write(mount / "f", b"")
     delegate(cluster, mount / "f")
     cluster.ok("set", "audit", "all")
-
-    def all_are_sent():
-        before = opens(cluster)
-        for _ in range(20):
-            read(mount / "f")
-        return opens(cluster) == before + 20
-
-    wait_until(all_are_sent, "the mount asks again")
+    before = opens(cluster)
+    for _ in range(20):
+        read(mount / "f")
+    assert opens(cluster) == before + 20
 
 
 @pytest.fixture

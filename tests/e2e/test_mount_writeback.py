@@ -12,12 +12,14 @@ import stat
 import pytest
 
 from daemon import freeze
+from data_model import opened
 from mounts import Mount, make_mount, read, write  # noqa: F401
 from test_http import HTTP, metrics
 from test_mount_delegations import company  # noqa: F401
 from test_mount_faults import group, make_program  # noqa: F401
 from test_mount_restart import FAILS, count, crash, upgrade
 from test_mount_users import shell
+from test_python import gfs
 from waiting import wait_until
 
 pytestmark = pytest.mark.fuse
@@ -194,6 +196,32 @@ def test_changes_go_to_the_master_where_it_must_decide(cluster, holder, setting)
     wait_until(lambda: not is_delegated(cluster, holder / "d"), "the delegation ends")
     assert not any(is_delegated(cluster, holder / "d") for _ in range(20))
     assert count(holder, "changes_lost") == 0
+
+
+def test_no_change_escapes_the_audit_log_once_it_is_turned_on(cluster, holder):
+    name = new_directory(cluster, holder)
+    cluster.ok("set", "audit", "all")
+    assert not is_delegated(cluster, holder / name)
+
+
+@pytest.mark.parametrize("opened_up", ["", "/f"])
+def test_another_client_is_not_denied_by_a_mode_that_was_changed(company, opened_up):  # noqa: F811
+    bob = company.login(company.token("bob", "--uid", "4000"), "bob.cred")
+    mount = Mount(company.master.addr, company.path("mount"),
+                  ["--credential", company.admin, *WRITEBACK]).wait_mounted()
+    try:
+        with gfs.connect(company.master.addr, credential=bob) as fs:
+            for number in range(3):
+                os.mkdir(mount / f"d{number}", 0o755 if opened_up else 0o700)
+                write(mount / f"d{number}/f", b"")
+                os.chmod(mount / f"d{number}/f", 0o600 if opened_up else 0o644)
+                delegate(company, mount / f"d{number}")
+                with opened(mount / f"d{number}", os.O_RDONLY) as fd:
+                    os.fsync(fd)
+                os.chmod(mount / f"d{number}{opened_up}", 0o755)
+                assert fs.read(f"/d{number}/f") == b""
+    finally:
+        assert mount.finish() == 0
 
 
 def test_a_new_file_has_the_policies_of_its_directory(cluster, holder):

@@ -50,7 +50,9 @@ struct master_module {
                              const char **ret_why);
     /* In the order of guards.tbl. It calls pipeline_proceed, or takes the request. */
     void (*guard)(struct service *service, struct request *request);
-    /* In its place, for a postponed change. False: the client must send it again. */
+    /* True: the permissions behind a denial may have changed, so the client must send it again. */
+    bool (*doubts_denial)(struct service *service, const struct request *request);
+    /* In place of `guard`, for a postponed change. False: the client must send it again. */
     bool (*may_resume)(struct service *service, const struct request *request);
     /* Refuses a change, also one that is replayed. */
     enum gfs_err (*check)(struct service *service, const struct request *request,

@@ -356,6 +356,13 @@ static void authorize(struct service *service, struct request *request)
     enum gfs_err err = identify(service, request, &detail);
     if (err == GFS_OK) {
         err = request_authorize(request, buffer, &detail);
+        FOR_MODULES_WITH (doubts_denial) {
+            if ((err == GFS_ERR_ACCESS || err == GFS_ERR_PERM) &&
+                module->doubts_denial(service, request)) {
+                err = GFS_ERR_BUSY;
+                detail = "a mount may have changed the permissions, and has yet to send that";
+            }
+        }
     }
     if (err == GFS_OK) {
         pipeline_proceed(service, request);

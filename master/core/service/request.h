@@ -204,7 +204,7 @@ enum request_flag {
     REQUEST_WATCHES_CONN = 1 << 18,    /* modules learn when its connection closes */
     REQUEST_READS_SNAPSHOTS = 1 << 19, /* its targets may be views, which last one turn */
     REQUEST_NOT_REPLICATED = 1 << 20,  /* it changes only what a standby sets for itself */
-    REQUEST_CHANGES_USERS = 1 << 21,   /* it may refuse a user, or take a group away */
+    REQUEST_CHANGES_USERS = 1 << 21,   /* it may refuse or audit a user, or take a group away */
     REQUEST_LISTS_TREE = 1 << 28,      /* its reply shows names at any depth below its path */
     REQUEST_ROLLS_BACK = 1 << 29,      /* it may be the retry of the rollback that is under way */
     REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,

@@ -291,8 +291,16 @@ static void serve_set_option(struct service *service, struct rpc_request *take_r
     op_commit(op);
 }
 
+/* What mounts do under their delegations is in no audit log. */
+static void parse_set_option(struct request *request)
+{
+    bool is_audit = strcmp(((const Gfs__SetOptionRequest *)request->msg)->name, "audit") == 0;
+    request->flags |= is_audit ? REQUEST_CHANGES_USERS : 0;
+}
+
 const struct request_type request_set_option = {
     .flags = REQUEST_WHILE_OUTDATED,
+    .parse = parse_set_option,
     .serve = serve_set_option,
 };
 

@@ -157,7 +157,12 @@ static bool recall_for_request(struct service *service, const struct request *re
 
 static void guard(struct service *service, struct request *request)
 {
-    if (module_delegations(service)->dir_count == 0 || !recall_for_request(service, request)) {
+    bool waits = module_delegations(service)->dir_count > 0 && recall_for_request(service, request);
+    /* Such a request does not pass service_leases_admit. */
+    if (request->type->serve != NULL && request_has(request, REQUEST_CHANGES_USERS)) {
+        waits |= !sessions_recall_delegations_below(service_sessions(service), 0, NULL);
+    }
+    if (!waits) {
         pipeline_proceed(service, request);
         return;
     }
@@ -166,6 +171,32 @@ static void guard(struct service *service, struct request *request)
         op_set_failure(op, GFS_ERR_BUSY, SESSION_RECALL_RETRY_MS, SESSION_WRITE_RECALL_TEXT);
         op_finish_after(op, 0);
     }
+}
+
+static bool recall_above(struct service *service, const struct request *request,
+                         const struct inode *inode)
+{
+    bool waits = false;
+    for (; inode != NULL; inode = ns_parent(request->ns, inode)) {
+        waits |= recall(service, foreign(service, request, inode));
+    }
+    return waits;
+}
+
+static bool doubts_denial(struct service *service, const struct request *request)
+{
+    struct inode *file = NULL;
+    if (module_delegations(service)->dir_count == 0 || request->refuses_caller) {
+        return false;
+    }
+    bool waits = request->file.access != REQUEST_NO_FILE &&
+                 ns_inode(request->ns, request->file.id, &file) == GFS_OK &&
+                 recall_above(service, request, file);
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        const struct ns_resolved *at = &request->paths[i].at;
+        waits |= recall_above(service, request, at->inode != NULL ? at->inode : at->dir);
+    }
+    return waits;
 }
 
 /* ---- their end ---- */
@@ -249,6 +280,7 @@ const struct master_module delegations_module = {
     .maintain = maintain,
     .release = release,
     .guard = guard,
+    .doubts_denial = doubts_denial,
     .commit = session_count_change,
     .file_closed = file_closed,
 };
