@@ -16,11 +16,11 @@ from data_model import opened
 from mounts import Mount, make_mount, read, write  # noqa: F401
 from test_http import HTTP, metrics
 from test_mount_delegations import company  # noqa: F401
-from test_mount_faults import group, make_program  # noqa: F401
+from test_mount_faults import group, make_program, small  # noqa: F401
 from test_mount_restart import FAILS, count, crash, upgrade
 from test_mount_users import shell
 from test_python import gfs
-from waiting import wait_until
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse
 
@@ -184,6 +184,24 @@ def test_a_dead_holder_delays_only_its_directories(cluster, holder):
         cluster.ok("mkdir", "/top/d")
     finally:
         os.kill(holder.daemon_pid(), signal.SIGCONT)
+
+
+def test_a_holder_that_waits_for_chunkservers_loses_nothing(make_cluster, make_mount, make_program):
+    cluster = small(make_cluster, *HTTP, session_s=3 * SLOW)
+    holder = make_mount(cluster, *WRITEBACK)
+    name, program = new_directory(cluster, holder), make_program(holder)
+    program.do("kept = os.open('kept', os.O_RDWR | os.O_CREAT)")
+    program.do(f"os.chdir('{name}'); here = os.open('.', 0); os.mkdir('first'); os.fsync(here)")
+    freeze(cluster.servers[0].pid)
+    try:
+        program.do("fd = os.open('f', os.O_WRONLY | os.O_CREAT); os.write(fd, b'x'); os.close(fd)")
+        listing = cluster.fails("--timeout", str(4 * SLOW), "ls", f"/{name}")
+        assert "sending its changes" in listing.err
+        cluster.ok("set", "audit", "off")
+    finally:
+        os.kill(cluster.servers[0].pid, signal.SIGCONT)
+    program.do("os.write(kept, b'y'); os.fsync(kept)")
+    assert cluster.get_bytes(f"/{name}/f") == b"x"
 
 
 @pytest.mark.parametrize("setting", [

@@ -84,13 +84,9 @@ static void a_reminder_does_not_prolong_a_recall(void **state)
 {
     struct fixture *self = *state;
     struct write_delegation *first = grant(self, 1, WRITE_DELEGATION_FILE);
-    struct write_delegation *second = grant(self, 2, WRITE_DELEGATION_DIR);
-    write_delegation_recall(&self->table, first, 10);
-    write_delegation_recall(&self->table, second, 20);
-    write_delegation_recall(&self->table, first, 30);
-    assert_true(self->table.recalled == first && first->recalled_ms == 10);
-    assert_int_equal(write_delegation_end(&self->table, first, NULL), GFS_OK);
-    assert_ptr_equal(self->table.recalled, second);
+    write_delegation_recall(first, 10);
+    write_delegation_recall(first, 30);
+    assert_true(first->is_recalled && first->recalled_ms == 10 && first->reminded_ms == 30);
 }
 
 static void a_new_bar_replaces_the_one_that_ends_first(void **state)

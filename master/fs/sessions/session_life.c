@@ -288,7 +288,7 @@ static const char *why_over(const struct service *service, const struct session 
     return may_return ? NULL : "silence";
 }
 
-void session_expire(struct service *service, struct session *session, const char *why)
+static void session_expire(struct service *service, struct session *session, const char *why)
 {
     const struct session_record *record = &session->record;
     service_event(service, EVENT_SESSION_EXPIRED, "session=%016llx why=%s client=%s open_files=%u",

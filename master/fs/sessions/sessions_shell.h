@@ -135,8 +135,6 @@ void session_close_file(struct service *service, struct session *session, uint64
 /* ---- session_life.c ---- */
 /* Adds a session, and its record to service_changes. An error's detail goes into op->detail. */
 enum gfs_err session_begin(struct op *op, const struct session_record *record) GFS_MUST_CHECK;
-/* `why` is for the event. */
-void session_expire(struct service *service, struct session *session, const char *why);
 /* Ends the session by a request, whose commit journals it. NO_MEMORY: nothing has changed. */
 enum gfs_err session_end_by_request(struct service *service,
                                     struct session *session) GFS_MUST_CHECK;

@@ -73,14 +73,12 @@ bool write_delegation_add(struct write_delegations *table, const struct write_de
     return true;
 }
 
-void write_delegation_recall(struct write_delegations *table, struct write_delegation *delegation,
-                             uint64_t now_ms)
+void write_delegation_recall(struct write_delegation *delegation, uint64_t now_ms)
 {
     delegation->reminded_ms = now_ms;
     if (!delegation->is_recalled) {
         delegation->is_recalled = true;
         delegation->recalled_ms = now_ms;
-        DL_APPEND2(table->recalled, delegation, prev_recalled, next_recalled);
     }
 }
 
@@ -89,9 +87,6 @@ static void drop(struct write_delegations *table, struct write_delegation *take_
     struct write_delegation *delegation = take_delegation;
     struct write_holder *holder = delegation->holder;
     assert(table->by_inode != NULL && holder->count > 0);
-    if (delegation->is_recalled) {
-        DL_DELETE2(table->recalled, delegation, prev_recalled, next_recalled);
-    }
     HASH_DEL(table->by_inode, delegation);
     DL_DELETE(holder->delegations, delegation);
     holder->count--;

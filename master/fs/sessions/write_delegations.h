@@ -34,7 +34,6 @@ struct write_delegation {
     bool is_recalled;
     uint64_t recalled_ms, reminded_ms;
     struct write_delegation *prev, *next; /* of the holder */
-    struct write_delegation *prev_recalled, *next_recalled;
     UT_hash_handle hh;
 };
 
@@ -51,7 +50,6 @@ struct write_holder {
 struct write_delegations {
     struct write_holder *holders;
     struct write_delegation *by_inode;
-    struct write_delegation *recalled; /* oldest first */
     uint32_t dir_count;
     uint64_t min_inode; /* lower numbers were handed out before a snapshot */
     /* Trees that a request is waiting for, and in which nothing is granted for a while. */
@@ -80,8 +78,7 @@ bool write_delegation_add(struct write_delegations *table, const struct write_de
                           struct changes *changes);
 struct write_delegation *write_delegation_find(const struct write_delegations *table,
                                                uint64_t inode);
-void write_delegation_recall(struct write_delegations *table, struct write_delegation *delegation,
-                             uint64_t now_ms);
+void write_delegation_recall(struct write_delegation *delegation, uint64_t now_ms);
 /* `changes` may be NULL for a file. NO_MEMORY: nothing has changed. */
 enum gfs_err write_delegation_end(struct write_delegations *table,
                                   struct write_delegation *delegation, struct changes *changes);

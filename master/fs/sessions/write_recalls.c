@@ -25,7 +25,7 @@ void service_recall_write(struct service *service, struct write_delegation *dele
     if (holder != NULL && holder->state == SESSION_ACTIVE &&
         (!delegation->is_recalled || table->clock_ms >= delegation->reminded_ms + REMIND_MS)) {
         session_recall_write(table, holder, delegation->inode);
-        write_delegation_recall(module_delegations(service), delegation, table->clock_ms);
+        write_delegation_recall(delegation, table->clock_ms);
         session_polls_wake(service);
     }
 }
@@ -80,6 +80,25 @@ static bool recall_below(struct service *service, uint64_t top, uint64_t spared_
     }
     if (waits) {
         write_delegations_bar(all, top, service_sessions(service)->clock_ms + NAME_LEASE_BAR_MS);
+    }
+    return waits;
+}
+
+/* A live holder may be waiting for chunkservers, or keep its own revocation off. So this waits no
+ * longer than for a dead one. Its late changes then meet the new permissions. */
+static bool recall_for_accounts(struct service *service)
+{
+    const struct sessions *table = service_sessions(service);
+    bool waits = false;
+    if (!recall_below(service, NS_ROOT_INODE, 0)) {
+        return false;
+    }
+    for (const struct write_delegation *at = module_delegations(service)->by_inode; at != NULL;
+         at = at->hh.next) {
+        const struct session *holder = sessions_find(table, at->holder->session);
+        waits |= at->kind != WRITE_DELEGATION_FILE &&
+                 (holder == NULL || !at->is_recalled ||
+                  table->clock_ms <= at->recalled_ms + holder->record.timeout_ms);
     }
     return waits;
 }
@@ -147,7 +166,7 @@ static bool recall_for_request(struct service *service, const struct request *re
 {
     bool waits = recall_for_file(service, request);
     if (request_has(request, REQUEST_CHANGES_USERS)) {
-        waits |= recall_below(service, NS_ROOT_INODE, 0);
+        waits |= recall_for_accounts(service);
     }
     for (uint32_t i = 0; i < request->path_count; i++) {
         waits |= recall_for_path(service, request, &request->paths[i]);
@@ -212,25 +231,12 @@ static void end_early(struct service *service, struct write_holder *holder)
     }
 }
 
-/* A holder that stays alive must not keep others waiting for longer than a dead one. */
-static void evict_overdue(struct service *service)
-{
-    const struct sessions *table = service_sessions(service);
-    const struct write_delegation *oldest = module_delegations(service)->recalled;
-    struct session *session = oldest != NULL ? sessions_find(table, oldest->holder->session) : NULL;
-    if (session != NULL && session->state == SESSION_ACTIVE &&
-        table->clock_ms > oldest->recalled_ms + session->record.timeout_ms) {
-        session_expire(service, session, "recall");
-    }
-}
-
 static void maintain(struct service *service)
 {
     struct write_delegations *all = module_delegations(service);
     if (all->holders == NULL || journal_full(service_journal(service))) {
         return;
     }
-    evict_overdue(service);
     uint32_t left = TICK_HOLDERS_MAX;
     for (struct write_holder *at = all->holders, *next; at != NULL && left > 0; at = next) {
         next = at->hh.next;
