@@ -55,6 +55,7 @@ uint64_t node_begin_extension(struct node_table *table, const struct node_task *
         return 0;
     }
     node->growth.extensions++;
+    node->growth.end = max_u64(node->growth.end, size_bytes);
     node_note_extension(table, node, size_bytes);
     return size_bytes;
 }
@@ -63,7 +64,7 @@ void node_end_extension(struct node_table *table, const struct node_task *task, 
 {
     struct node *node = task->node;
     assert(node->growth.extensions > 0);
-    node->growth.extensions--;
+    node->growth.end = --node->growth.extensions > 0 ? node->growth.end : 0;
     node_touch(table, node);
     node_note_extension(table, node, 0);
     if (size_bytes <= node->cache.size) {

@@ -197,7 +197,6 @@ bool node_next_invalidation(struct node_table *table, struct node *node,
         return false;
     }
     self->is_running = true;
-    self->drops_pages = drops_pages;
     self->began_ms = nodes_kernel_ms(table);
     node_count_stuck(table, node);
     cache->has_attrs = cache->is_size_sent = false;
@@ -219,7 +218,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
     assert(self->is_running);
     self->ended_ms = node->cache.touched_ms = nodes_kernel_ms(table);
     node->cache.is_touched_anew = false;
-    if (self->drops_pages && !node->cache.is_unfilled_anew) {
+    if (self->offset != NODE_NO_PAGES && !node->cache.is_unfilled_anew) {
         uint64_t end = min_u64(node->cache.unfilled_end, (uint64_t)self->offset);
         node->cache.unfilled_end = end > node->cache.unfilled_from ? end : 0;
         node->cache.has_written_pages &= self->offset != 0;

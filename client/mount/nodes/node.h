@@ -113,13 +113,13 @@ struct node_cache {
     uint64_t truncated_ms, extended_ms; /* by this mount; the latter past its pages */
     uint64_t early_offset, early_ms;    /* of the last read that ended below its size */
     uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
-    bool has_written_pages; /* by writes or extensions, which may be without data too */
-    bool has_shrunk;        /* since the last write, so the kernel has dropped pages by itself */
-    bool was_bypassed;      /* by a write, after whose reply the kernel drops its pages too */
-    bool is_size_given;     /* while it was not known, since the last invalidation began */
-    bool is_unfilled_anew;  /* since the last invalidation began */
-    bool is_touched_anew;   /* since the last invalidation ended */
-    uint32_t holds;         /* callers that are fetching the size */
+    bool has_written_pages;               /* which may be without data too */
+    bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */
+    bool was_bypassed;     /* by a write, after whose reply the kernel drops its pages too */
+    bool is_size_given;    /* while it was not known, since the last invalidation began */
+    bool is_unfilled_anew; /* since the last invalidation began */
+    bool is_touched_anew;  /* since the last invalidation ended */
+    uint32_t holds;        /* callers that are fetching the size */
     uint64_t holds_end_ms;
 };
 
@@ -132,7 +132,6 @@ struct node_invalidation {
     uint32_t misses; /* in a row, because the kernel did not have the inode */
 
     bool is_running;
-    bool drops_pages;
     bool is_partial; /* it leaves the wanted pages to a later one */
     bool is_stuck;   /* it may be waiting for a page of a stalled read or write */
     int64_t offset;
@@ -148,6 +147,7 @@ struct node_invalidation {
 struct node_growth {
     bool wants_follow, is_following;
     uint32_t extensions; /* running */
+    uint64_t end;        /* the largest size of those, which may yet undo a smaller one */
     uint32_t writer;     /* the thread of the last write that has extended the file */
     uint64_t written_at;
 };

@@ -225,7 +225,7 @@ void node_ask_instead(struct node_table *table, const struct node_task *task, ui
 /* That call has returned. */
 void node_asked(struct node_table *table, struct node *node, uint32_t thread);
 /* Whether a reply with these attributes must wait: it would limit the size again, which a drop is
- * lifting, or hold up a drop that is overdue. */
+ * lifting, hold up a drop that is overdue, or be undone by an extension. */
 bool node_delays_reply(struct node_table *table, const struct gfs_inode_attr *attr);
 /* Wants the file's dirty pages written. False: it has none. */
 bool node_write_back(struct node_table *table, struct node *node);

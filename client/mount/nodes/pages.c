@@ -141,8 +141,9 @@ void node_note_extension(struct node_table *table, struct node *node, uint64_t s
     struct node_cache *cache = &node->cache;
     note_touch(table, cache);
     cache->dropped_at = 0;
-    /* The kernel adds the last page without data, and then reads it alone. */
-    cache->has_written_pages = cache->is_unfilled_anew = true;
+    /* The kernel adds the last page without data. Unless a drop removes it, a read of it is no
+     * read-ahead, and is not repeated if it is refused. */
+    cache->has_pages = true;
     if (size_bytes > cache->size) {
         set_size(table, cache, size_bytes);
         cache->has_size = cache->is_size_sent = false;
@@ -171,7 +172,8 @@ bool node_delays_reply(struct node_table *table, const struct gfs_inode_attr *at
 {
     const struct node *node = node_find(table, attr->inode);
     return node != NULL &&
-           (would_spoil_drop(table, node, attr->size_bytes) || would_starve_drop(table, node));
+           (would_spoil_drop(table, node, attr->size_bytes) || would_starve_drop(table, node) ||
+            (attr->size_bytes < node->growth.end && node->stalled_tasks == 0));
 }
 
 void node_begin_truncation(struct node_task *task)
@@ -205,7 +207,8 @@ void node_set_size(struct node_table *table, const struct node_task *task, uint6
 void node_copy_size(struct node_table *table, struct node *node)
 {
     const struct node_cache *cache = &node->cache;
-    bool refuses = cache->size < cache->size_max && !cache->has_size && !cache->has_written_pages &&
+    bool refuses = cache->size < cache->size_max && !cache->has_size &&
+                   (!cache->has_written_pages || cache->refuses_resent) &&
                    node->repeated_reads == 0;
     const uint64_t sizes[] = {cache->size, cache->size_max, cache->size_limit, refuses};
     /* An open that has taken a pin has no handle yet, and a successor has not restored its pins. */
@@ -436,8 +439,8 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     }
     note_reply(table, &node->cache, 0);
     /* A truncation on this mount has set the size by now, and may be waiting for this page. */
-    if (node->cache.has_size || !is_crossed(node, offset) ||
-        !may_refuse(task, offset, got_end, kind)) {
+    if (got_end >= node->growth.end && (node->cache.has_size || !is_crossed(node, offset) ||
+                                        !may_refuse(task, offset, got_end, kind))) {
         note_touch(table, &node->cache);
         node->cache.dropped_at = 0;
         return NODE_READ_GOOD;
@@ -524,6 +527,7 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     if (task->fills_pages) {
         node->cache.has_pages = node->cache.has_written_pages = true;
         node->cache.is_unfilled_anew = true;
+        node->cache.refuses_resent = false;
         if (node->page_write.task == task && node->page_write.is_overwritten) {
             node_drop_pages(table, node, node->page_write.offset);
         }
