@@ -312,7 +312,8 @@ def test_a_restarted_master_holds_others_back_and_gets_the_changes(cluster, hold
 
 
 @pytest.mark.parametrize("end", ["evict", "crash"])
-def test_lost_changes_are_reported_once(cluster, holder, make_program, end):
+@pytest.mark.parametrize("another_asks_first", [False, True])
+def test_lost_changes_are_reported_once(cluster, holder, make_program, end, another_asks_first):
     program, top = stall_with_changes(cluster, holder, make_program)
     daemon = holder.daemon_pid()
     freeze(daemon)
@@ -321,6 +322,8 @@ def test_lost_changes_are_reported_once(cluster, holder, make_program, end):
         cluster.ok("sessions", "evict", cluster.json("sessions")[0]["id"])
     holder.may_crash = end == "crash"
     os.kill(daemon, signal.SIGCONT if end == "evict" else signal.SIGKILL)
+    if another_asks_first:
+        make_program(holder).do(f"{FAILS}; assert fails(lambda: os.fsync(os.open('.', 0)))")
     program.do(f"assert fails(lambda: os.fsync(here)) == {errno.EIO}; os.fsync(here)")
     program.do("assert os.listdir('.') == ['first']")
     assert cluster.exists(top + "/first") and not cluster.exists(top + "/last")

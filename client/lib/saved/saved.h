@@ -113,7 +113,7 @@ struct saved_holder {
 
 /* From a close that does not wait until its sync succeeds, or its process learns of the loss. */
 struct saved_closer {
-    uint64_t inode;
+    uint64_t inode; /* 0: the thread has changes in the log instead */
     uint32_t thread;
 };
 

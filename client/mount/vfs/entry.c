@@ -321,6 +321,7 @@ static void destroy(struct vfs *vfs)
     for (size_t i = 0; i < VFS_POOLS; i++) {
         workers_release(&vfs->pools[i]);
     }
+    vfs_forget_closers(vfs, &vfs->changers);
     vfs_forget_closers(vfs, &vfs->lost_closers);
     nodes_free(vfs->nodes);
     prefetch_free(vfs->prefetch);

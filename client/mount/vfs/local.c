@@ -67,6 +67,7 @@ static struct node_change change_of(const struct op *op, enum gfs_msg type, stru
 static void log_change(struct op *op, const struct node_change *change)
 {
     nodes_log(op->vfs->nodes, change);
+    op_note_changer(op);
     op->err = GFS_OK;
     op->extras = (struct inode_extras){.has_dirs = true, .dirs = {change->dir->attr}};
     if (change->dir2 != NULL) {
@@ -286,6 +287,7 @@ static bool set_attr(struct op *op)
     if (change.what.which != 0) {
         vfs_sync_open_file(op->vfs, node->inode);
         nodes_log(op->vfs->nodes, &change);
+        op_note_changer(op);
         node_overlay(&(struct node_deferred){.which = change.what.which, .attr = *after},
                      &op->attr);
     }

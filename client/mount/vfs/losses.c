@@ -1,5 +1,5 @@
 /*
- * Reports data that was lost after its close had returned. Layer 6.
+ * Reports data and changes that were lost after their calls had returned. Layer 6.
  *
  * The first caller that asks gets the error, since it may act for the writer, as sync(1) does. The
  * writer's own process gets it too, however many others have.
@@ -28,7 +28,8 @@ void vfs_forget_closers(struct vfs *vfs, struct vfs_closer **list)
 static void add(struct vfs_closer **list, const struct saved_closer *record, void *saved)
 {
     struct vfs_closer *closer = need_memory(sizeof(*closer));
-    *closer = (struct vfs_closer){.record = *record, .saved = saved};
+    *closer =
+        (struct vfs_closer){.record = *record, .saved = saved, .has_changes = record->inode == 0};
     DL_APPEND(*list, closer);
 }
 
@@ -42,6 +43,35 @@ void op_note_closer(const struct op *op)
     }
 }
 
+void op_note_changer(const struct op *op)
+{
+    struct vfs *vfs = op->vfs;
+    const struct saved_closer record = {.thread = op->req->thread};
+    struct vfs_closer *changer;
+    if (record.thread == 0) {
+        return;
+    }
+    DL_SEARCH_SCALAR(vfs->changers, changer, record.thread, record.thread);
+    if (changer == NULL) {
+        add(&vfs->changers, &record,
+            saved_add(vfs->options.saved, SAVED_CLOSER, &record, sizeof(record), NULL, 0));
+    } else {
+        DL_DELETE(vfs->changers, changer);
+        DL_APPEND(vfs->changers, changer);
+    }
+    vfs->changers->prev->position = vfs->nodes->log.appended;
+}
+
+void vfs_end_changers(struct vfs *vfs, bool is_lost)
+{
+    if (is_lost) {
+        vfs_keep_closers(vfs, &vfs->changers);
+    }
+    while (vfs->changers != NULL && vfs->changers->position <= vfs->nodes->log.settled) {
+        forget(vfs, &vfs->changers, vfs->changers);
+    }
+}
+
 /* One entry stands for all files of a thread. */
 void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list)
 {
@@ -50,6 +80,7 @@ void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list)
         size_t count;
         DL_SEARCH_SCALAR(vfs->lost_closers, earlier, record.thread, closer->record.thread);
         if (earlier != NULL) {
+            earlier->has_changes |= closer->has_changes;
             earlier->has_other_files |= earlier->record.inode != closer->record.inode;
             forget(vfs, list, closer);
             continue;
@@ -94,6 +125,16 @@ bool op_take_own_loss(const struct op *op, uint64_t inode)
         }
     }
     return has_loss;
+}
+
+bool op_take_lost_changes(const struct op *op)
+{
+    for (const struct vfs_closer *at = op->vfs->lost_closers; at != NULL; at = at->next) {
+        if (at->has_changes && is_of_caller(op, at)) {
+            return op_take_own_loss(op, 0);
+        }
+    }
+    return false;
 }
 
 enum gfs_err op_take_loss(const struct op *op)

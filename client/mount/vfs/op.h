@@ -71,6 +71,8 @@ struct vfs_closer {
     struct saved_closer record;
     void *saved;          /* may be NULL */
     bool has_other_files; /* that lost data too */
+    bool has_changes;     /* in the log */
+    uint64_t position;    /* of the last of those */
     struct vfs_closer *prev, *next;
 };
 
@@ -294,6 +296,7 @@ struct vfs {
     struct node_table *nodes;
     struct vfs_handle *handles;      /* of the kernel */
     struct vfs_handle *unlocking;    /* released, and closing them may unlock; oldest first */
+    struct vfs_closer *changers;     /* threads with changes in the log, by their last one */
     struct vfs_closer *lost_closers; /* whose processes have not learned of it; oldest first */
     uint64_t last_handle;
     uint64_t busy_count; /* operations, and handles that are not closed */
@@ -446,6 +449,11 @@ enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
 
 /* The FLUSH returns before the sync. */
 void op_note_closer(const struct op *op);
+/* The caller has added a change to the log. The second follows each attempt to send that. */
+void op_note_changer(const struct op *op);
+void vfs_end_changers(struct vfs *vfs, bool is_lost);
+/* Once for each process whose changes in the log were lost. */
+bool op_take_lost_changes(const struct op *op);
 /* These two empty the list: its sync has succeeded, or failed. */
 void vfs_forget_closers(struct vfs *vfs, struct vfs_closer **list);
 void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list);

@@ -191,7 +191,7 @@ static void await_changes(struct op *op, op_step_fn *next)
 static void report_errors(struct op *op)
 {
     enum gfs_err err = node_take_error(op->vfs->nodes, &op->handle->core, true);
-    if (op_take_own_loss(op, op->req->inode) && err == GFS_OK) {
+    if ((op_take_lost_changes(op) || op_take_own_loss(op, op->req->inode)) && err == GFS_OK) {
         err = GFS_ERR_IO;
     }
     op_end(op, err != GFS_OK ? err : op->err);

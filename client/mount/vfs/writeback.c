@@ -57,6 +57,7 @@ static void end_batch(struct op *op)
 
 static void loss_reported(struct op *op)
 {
+    vfs_end_changers(op->vfs, true);
     if (nodes_lose_log(op->vfs->nodes) > 0) {
         nodes_invalidate(op->vfs->nodes, &(struct gfs_invalidation){.data = true}, 0);
     }
@@ -84,6 +85,7 @@ static void sent(struct op *op)
                       gfs_err_class(op->err) != GFS_ERR_CLASS_RETRY && !masters_is_fault(op->err);
     if (op->err == GFS_OK) {
         nodes_end_batch(nodes, &op->task, batch);
+        vfs_end_changers(op->vfs, false);
     } else {
         nodes_fail_batch(nodes, is_refused);
     }
