@@ -25,6 +25,15 @@ struct node_absence {
     struct node_absence *prev, *next;
 };
 
+void node_listing_unref(struct node_listing *listing)
+{
+    if (listing != NULL && --listing->refs == 0) {
+        free(listing->entries);
+        free(listing->user);
+        free(listing);
+    }
+}
+
 static void drop_listing(struct node_table *table, struct node_absence *absence)
 {
     table->listed_count -=
@@ -172,7 +181,7 @@ struct node_listing *node_kept_listing(struct node_table *table, const struct no
     struct node *dir = task->node;
     struct node_listing *kept = dir->absence != NULL ? use(table, dir)->listing : NULL;
     if (kept == NULL || dir->delegation != NULL || kept->change != dir->attr.change ||
-        !node_knows_attr(table, task) || !node_has_lease(table, task)) {
+        !node_has_lease(table, task)) {
         return NULL;
     }
     uint32_t outdated = 0;

@@ -195,7 +195,7 @@ bool node_begin_listing(struct node_table *table, const struct node_task *task, 
                         uint64_t change);
 void node_note_listed(const struct node_task *task, const char *name);
 /* After that, for a listing with a grant. The second returns it while the names and nearly all
- * attributes are current, and otherwise NULL. */
+ * attributes are current, and otherwise NULL. It REQUIRES node_knows_attr. */
 void node_keep_listing(struct node_table *table, const struct node_task *task,
                        struct node_listing *listing);
 struct node_listing *node_kept_listing(struct node_table *table, const struct node_task *task);

@@ -40,15 +40,6 @@ bool node_users_equal(const struct node_user *a, const struct node_user *b)
            memcmp(a->groups, b->groups, a->caller.group_count * sizeof(uint32_t)) == 0;
 }
 
-void node_listing_unref(struct node_listing *listing)
-{
-    if (listing != NULL && --listing->refs == 0) {
-        free(listing->entries);
-        free(listing->user);
-        free(listing);
-    }
-}
-
 static struct node_delegation *add(struct node_table *table, struct node *dir,
                                    const struct node_user *user)
 {

@@ -220,11 +220,11 @@ static void begin_fetch(struct op *op)
     struct node_table *nodes = op->vfs->nodes;
     op->readdir.change = node_knows_attr(nodes, &op->task) ? op->task.node->attr.change : 0;
     op->readdir.entries = NULL;
-    op->readdir.kept = op->handle->dir->page == 0 ? node_kept_listing(nodes, &op->task) : NULL;
+    op->extras.wants_delegation = op->handle->dir->page == 0 && op->readdir.change != 0;
+    op->readdir.kept = op->extras.wants_delegation ? node_kept_listing(nodes, &op->task) : NULL;
     if (op->readdir.kept != NULL) {
         op->readdir.kept->refs++;
     }
-    op->extras.wants_delegation = op->handle->dir->page == 0 && op->readdir.change != 0;
     op_work(op, fetch, fetched);
 }
 
