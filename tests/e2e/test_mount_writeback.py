@@ -330,6 +330,16 @@ def test_lost_changes_are_reported_once(cluster, holder, make_program, end, anot
     delegate(cluster, holder / top[1:])
 
 
+@pytest.mark.parametrize("flag", ["0", "os.O_APPEND", "os.O_DIRECT"])
+def test_a_synchronous_write_makes_the_name_durable(cluster, holder, make_program, flag):
+    name, program = new_directory(cluster, holder), make_program(holder)
+    program.do(f"os.chdir('{name}'); flags = os.O_CREAT | os.O_WRONLY | os.O_SYNC | {flag}")
+    program.do("[os.close(os.open(str(number), flags)) for number in range(20)]; os.listdir('.')")
+    holder.may_crash = True
+    program.do(f"os.write(os.open('log', flags), b'x'); os.kill({holder.daemon_pid()}, 9)")
+    assert cluster.get_bytes(f"/{name}/log") == b"x"
+
+
 @pytest.mark.parametrize("end", ["upgrade", "unmount", "idle crash"])
 def test_the_end_of_the_daemon_loses_nothing(cluster, holder, end):
     name = new_directory(cluster, holder)

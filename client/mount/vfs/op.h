@@ -449,6 +449,8 @@ enum gfs_err op_guard(void *op, uint64_t session) GFS_MUST_CHECK;
 
 /* The FLUSH returns before the sync. */
 void op_note_closer(const struct op *op);
+/* After the file's own sync: waits for all that came before, and reports what was lost. */
+void op_end_fsync(struct op *op);
 /* The caller has added a change to the log. The second follows each attempt to send that. */
 void op_note_changer(const struct op *op);
 void vfs_end_changers(struct vfs *vfs, bool is_lost);

@@ -202,7 +202,7 @@ static void closes_synced(struct op *op)
     await_changes(op, report_errors);
 }
 
-static void fsynced(struct op *op)
+void op_end_fsync(struct op *op)
 {
     op_wait(op, node_wait_closes, closes_synced);
 }
@@ -211,7 +211,7 @@ void op_fsync(struct op *op)
 {
     vfs_handle_mark(op->handle, NULL);
     node_ask_sync(op->task.node, (op->req->flags & VFS_DATA_ONLY) != 0);
-    op_wait(op, node_wait_sync, fsynced);
+    op_wait(op, node_wait_sync, op_end_fsync);
 }
 
 static void report_loss(struct op *op)

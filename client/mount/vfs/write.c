@@ -105,11 +105,6 @@ static void save_append(const struct op *op, uint64_t number)
     }
 }
 
-static void synced(struct op *op)
-{
-    op_end(op, node_take_error(op->vfs->nodes, &op->handle->core, false));
-}
-
 static void end_write(struct op *op)
 {
     const struct vfs_op *req = op->req;
@@ -123,7 +118,8 @@ static void end_write(struct op *op)
     if (op->err != GFS_OK || !bypasses_pages(op) || !(req->flags & O_DSYNC)) {
         op_complete(op);
     } else {
-        op_wait(op, node_wait_sync, synced);
+        op->has_awaited_log = false;
+        op_wait(op, node_wait_sync, op_end_fsync);
     }
 }
 
