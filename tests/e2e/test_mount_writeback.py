@@ -179,6 +179,7 @@ def test_a_dead_holder_delays_only_its_directories(cluster, holder):
     freeze(holder.daemon_pid())
     try:
         cluster.put_bytes(b"data", "/top/other/f")
+        cluster.ok("--timeout", "5", "policy", "get", "/top")
         assert "sending its changes" in cluster.fails("--timeout", "1", "mkdir", "/top/d").err
         cluster.ok("sessions", "evict", cluster.json("sessions")[0]["id"])
         cluster.ok("mkdir", "/top/d")
@@ -216,10 +217,21 @@ def test_changes_go_to_the_master_where_it_must_decide(cluster, holder, setting)
     assert count(holder, "changes_lost") == 0
 
 
-def test_no_change_escapes_the_audit_log_once_it_is_turned_on(cluster, holder):
+@pytest.mark.parametrize("option", [["audit", "all"], ["metadata_memory", "1G"]], ids=" ".join)
+def test_the_master_sees_the_next_change_after_a_new_option(cluster, holder, option):
     name = new_directory(cluster, holder)
-    cluster.ok("set", "audit", "all")
+    cluster.ok("set", *option)
     assert not is_delegated(cluster, holder / name)
+
+
+def test_the_master_sees_a_new_owner_of_a_directory_that_others_may_use(cluster, holder):
+    path = holder / f"{new_directory(cluster, holder)}/made here"
+    os.mkdir(path)
+    with opened(path, os.O_RDONLY) as fd:
+        os.fsync(fd)
+    before = requests(cluster, "SETATTR")
+    os.chown(path, 4000, 4000)
+    assert requests(cluster, "SETATTR") == before + 1
 
 
 @pytest.mark.parametrize("opened_up", ["", "/f"])
@@ -367,3 +379,19 @@ def test_a_file_whose_data_is_lost_replaces_none(cluster, make_mount, make_progr
         os.kill(cluster.servers[0].pid, signal.SIGCONT)
     assert cluster.get_bytes(f"/{name}/f0") == b"old"
     wait_until(lambda: read(holder / f"{name}/f0") == b"old", "the mount shows that too")
+
+
+def test_the_original_of_a_lost_copy_is_not_removed(cluster, make_mount, make_program):
+    holder = make_mount(cluster, "-o", "writeback,timeout=2s")
+    name = new_directory(cluster, holder)
+    program = make_program(holder)
+    write(holder / f"{name}/original", b"old")
+    program.do(f"{FAILS}; os.chdir('{name}'); here = os.open('.', 0); "
+               "fd = os.open('copy', os.O_CREAT | os.O_WRONLY); os.fsync(here)")
+    freeze(cluster.servers[0].pid)
+    try:
+        program.do("os.write(fd, b'old'); os.close(fd); os.unlink('original'); "
+                   f"assert fails(lambda: os.fsync(here)) == {errno.EIO}")
+    finally:
+        os.kill(cluster.servers[0].pid, signal.SIGCONT)
+    assert cluster.get_bytes(f"/{name}/original") == b"old"

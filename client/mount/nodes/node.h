@@ -260,7 +260,8 @@ struct node_log {
     uint64_t appended, settled, awaited; /* positions */
     uint64_t session, first_number;      /* the master's number for the first of `changes` */
     struct inode_grant inodes;
-    void *copy; /* tells a successor that changes are lost */
+    void *copy;        /* tells a successor that changes are lost */
+    bool follows_loss; /* of a closed file's data, on which any of them may rely */
 
     uint32_t removals; /* by this mount, since its last other change of names */
     uint64_t removed_ms;

@@ -352,7 +352,8 @@ uint64_t node_last_change_of(const struct node_table *table, const struct node *
 
 /* One of the last three follows the first. The batch borrows from the table until then. */
 void nodes_begin_batch(struct node_table *table, struct inode_batch *ret_batch);
-/* Whether a file in the log has lost data, so that later changes must not take effect. */
+/* Whether a file in the log, or a closed one, has lost data, so that later changes must not take
+ * effect. */
 bool nodes_log_has_loss(const struct node_table *table);
 void nodes_end_batch(struct node_table *table, const struct node_task *task,
                      const struct inode_batch *batch);

@@ -336,6 +336,7 @@ static void settle_first(struct node_table *table, bool is_lost)
     DL_APPEND(log->ended, change);
     if (--log->count == 0) {
         nodes_drop_copy(table, &log->copy);
+        log->follows_loss = false;
     }
 }
 
@@ -431,7 +432,7 @@ bool nodes_log_has_loss(const struct node_table *table)
     while (at != NULL && !at->target->has_loss) {
         at = at->next;
     }
-    return at != NULL;
+    return at != NULL || table->log.follows_loss;
 }
 
 static void take_grants(struct node_table *table, const struct inode_batch *batch)

@@ -247,14 +247,15 @@ static const struct node_delegation *dir_of_new(const struct op *op)
     return node->logged.count > 0 && is_plain_file(op, node) ? own_dir(op, node->logged.dir) : NULL;
 }
 
-static bool may_set(const struct node_delegation *held, const struct gfs_inode_attr *before,
-                    const struct gfs_inode_attr *after)
+static bool may_set(const struct op *op, const struct node_delegation *held,
+                    const struct gfs_inode_attr *before, const struct gfs_inode_attr *after)
 {
     bool keeps_owner = after->uid == before->uid && after->gid == before->gid;
     bool is_allowed = held->grant.may_chown || (keeps_owner && before->uid == held->grant.uid);
-    /* Others may be using what is below a directory. */
+    /* Others may be using what is below a directory that the master has. */
+    bool is_unsent = held->made_at > op->vfs->nodes->log.settled;
     bool closes_dir = S_ISDIR(after->mode) &&
-                      ((before->mode & ~after->mode) != 0 || (!keeps_owner && held->made_at == 0));
+                      ((before->mode & ~after->mode) != 0 || (!keeps_owner && !is_unsent));
     return is_allowed && !closes_dir && ((after->mode | before->mode) & SPECIAL_BITS) == 0 &&
            (uint64_t)after->atime_s <= UINT32_MAX && (uint64_t)after->mtime_s <= UINT32_MAX;
 }
@@ -280,7 +281,7 @@ static bool set_attr(struct op *op)
     /* The file's sync can take it along. */
     bool may_defer = keeps_owner && node->logged.which == 0 && op_may_defer(op);
     /* A chown that changes nothing would set only the ctime, as the changes in the log will. */
-    if (may_defer || !may_set(held, &op->attr, after) ||
+    if (may_defer || !may_set(op, held, &op->attr, after) ||
         (change.what.which == 0 && node->logged.count == 0)) {
         return false;
     }

@@ -291,11 +291,12 @@ static void serve_set_option(struct service *service, struct rpc_request *take_r
     op_commit(op);
 }
 
-/* What mounts do under their delegations is in no audit log. */
+/* What mounts do under their delegations is in no audit log, and counts on free memory. */
 static void parse_set_option(struct request *request)
 {
-    bool is_audit = strcmp(((const Gfs__SetOptionRequest *)request->msg)->name, "audit") == 0;
-    request->flags |= is_audit ? REQUEST_CHANGES_USERS : 0;
+    const char *name = ((const Gfs__SetOptionRequest *)request->msg)->name;
+    bool recalls = strcmp(name, "audit") == 0 || strstr(name, "memory") != NULL;
+    request->flags |= recalls ? REQUEST_CHANGES_USERS : 0;
 }
 
 const struct request_type request_set_option = {
