@@ -15,7 +15,7 @@ import suites  # noqa: E402
 from affected import record  # noqa: E402
 from affected.changes import Changes, refresh_times  # noqa: E402
 from affected.selection import Selection  # noqa: E402
-from affected.symbols import Tree  # noqa: E402
+from affected.symbols import Definition, Graph, Symbol, Tree  # noqa: E402
 
 MAKEFILE = """
 objects: $(patsubst %.c,$(BUILD)/obj/%.o,$(wildcard *.c))
@@ -115,6 +115,15 @@ class Project:
 @pytest.fixture
 def project(folder):
     return Project(folder)
+
+
+def test_programs_with_the_same_global_name_stay_apart():
+    ours, theirs = Symbol("client/a.c", "release"), Symbol("master/a.c", "release")
+    users = [Symbol(source, "use") for source in ("client/b.c", "master/b.c", "tests/b.c")]
+    graph = Graph({ours: Definition("", ""), theirs: Definition("", "")} |
+                  {user: Definition("\tcall\trelease@PLT\n", "") for user in users}, {ours, theirs})
+    assert graph.referrers[ours] == {users[0], users[2]}
+    assert graph.referrers[theirs] == {users[1], users[2]}
 
 
 @pytest.mark.parametrize("path, old, new, selected", [

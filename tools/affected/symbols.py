@@ -75,7 +75,8 @@ def parse(assembly: str, root: Path) -> dict[str, Definition]:
 
 
 class Graph:
-    """A name means the definition in the same file, or else every global one."""
+    """A name means the definition in the same file, or else the global ones in the same top-level
+    folder, or else every global one."""
 
     def __init__(self, definitions: dict[Symbol, Definition], exported: set[Symbol]) -> None:
         self.definitions = definitions
@@ -87,7 +88,10 @@ class Graph:
         for symbol, definition in definitions.items():
             for name in definition.names():
                 own = Symbol(symbol.source, name)
-                for target in [own] if own in definitions else named.get(name, []):
+                everywhere = named.get(name, [])
+                near = [each for each in everywhere
+                        if each.source.partition("/")[0] == symbol.source.partition("/")[0]]
+                for target in [own] if own in definitions else near or everywhere:
                     self.referrers[target].add(symbol)
                 if name.startswith("__start_"):
                     self.readers[name.removeprefix("__start_")].add(symbol)
