@@ -207,6 +207,7 @@ enum request_flag {
     REQUEST_CHANGES_USERS = 1 << 21,   /* it may refuse or audit a user, or take a group away */
     REQUEST_LISTS_TREE = 1 << 28,      /* its reply shows names at any depth below its path */
     REQUEST_ROLLS_BACK = 1 << 29,      /* it may be the retry of the rollback that is under way */
+    REQUEST_READS_POLICIES = 1 << 30,  /* and nothing else of its path */
     REQUEST_STATUS = REQUEST_READ_ONLY | REQUEST_SHOWS_TOTALS,
 };
 

@@ -10,6 +10,7 @@
 static void parse(struct request *request)
 {
     const Gfs__PolicyGetRequest *msg = request->msg;
+    request->flags |= REQUEST_READS_POLICIES;
     request_add_path_at(request, msg->base_inode, msg->path, msg->follow, NS_ACCESS_READ,
                         REQUEST_READS);
 }

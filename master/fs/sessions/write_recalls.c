@@ -137,7 +137,8 @@ static bool recall_for_path(struct service *service, const struct request *reque
     if (is_dir && path->effect == REQUEST_READS) {
         /* The holder can have removed it only if it holds both. */
         above = itself != NULL ? above : NULL;
-        bool is_stat = path->access == NS_ACCESS_STAT || request->rpc->type == GFS_MSG_POLICY_GET;
+        bool is_stat =
+            path->access == NS_ACCESS_STAT || request_has(request, REQUEST_READS_POLICIES);
         itself = is_stat ? NULL : itself;
     }
     bool waits = recall(service, above);
