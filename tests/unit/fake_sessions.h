@@ -150,6 +150,9 @@ static bool answer(struct rpc_request *request)
     case GFS_MSG_LOCK:
         on_lock(request);
         return true;
+    case GFS_MSG_RESERVE: /* a failed writer asks for the length, to cut off what lies beyond */
+        rpc_reply_error(request, GFS_ERR_UNSUPPORTED, 0, NULL);
+        return true;
     case GFS_MSG_RELEASE:
         world.released += ((const Gfs__ReleaseRequest *)request->msg)->n_handles;
         return false;
