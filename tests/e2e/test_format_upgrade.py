@@ -333,7 +333,8 @@ def test_no_older_daemon_takes_a_limited_key_for_a_full_one(folder, make_site):
         restart(cluster.master, BIN)
         cluster.ok("upgrade", "finish")  # the master cannot know of an idle gateway
         limited = site.add_key("ann", "--read-only")
-        assert [old.send(key, "GET", "/")[0] for key in (site.key, limited)] == [200, 403]
+        # After the finish, the master gives it no key at all.
+        assert [old.send(key, "GET", "/")[0] for key in (site.key, limited)] == [500, 500]
         assert site.gateway.send(limited, "GET", "/")[0] == 200
         cluster.master.terminate()
         assert "format" in refusal("fe6a8277", "--data", cluster.master.data,
