@@ -50,6 +50,15 @@ def test_an_equal_standby_passes(pair):
     assert "on the standby" in pair.a.fails("replication", "verify", pair.top).err
 
 
+def test_an_unfinished_round_hides_no_later_change(pair):
+    pair.start().stall()
+    pair.b.kill_services()
+    pair.b.ok("unset", "replication_bytes_per_s")
+    pair.a.put_bytes(b"after the round began", pair / "late")
+    assert differences(pair) == set()
+    assert pair.b.exists(pair / "late")
+
+
 def test_rounds_go_on_during_a_long_comparison(pair):
     names = [f"d{number}/f" for number in range(8)]
     for name in names:

@@ -353,6 +353,9 @@ bool worker_round(struct worker *worker)
 
 bool worker_compare(struct worker *worker, struct archive_comparison *comparison)
 {
+    if (comparison->after == NULL) {
+        (void)worker_round(worker); /* an unfinished one has an older snapshot */
+    }
     (void)worker_round(worker); /* what it fails to copy is then listed */
     start_afresh(worker);
     const Gfs__ReplicationPullReply *pulled = worker->pulled;
