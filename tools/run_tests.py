@@ -65,6 +65,7 @@ MEMORY_DIR = "/dev/shm"
 MEMORY_BYTES_MIN = 4 << 30
 PYTEST = ["/usr/bin/python3", "-m", "pytest"]
 RECORDER = ["/usr/bin/python3", os.path.join(ROOT, "tools", "affected", "recorder.py")]
+CAUSE_CHARS = 400
 CANCEL = os.eventfd(0)  # readable while run_jobs cancels the jobs that are running
 
 
@@ -207,8 +208,9 @@ def replay_program(test, record=None):
 def read_report(report, tally, setup):
     for case in ElementTree.parse(report).iter("testcase"):
         name = f"{title(case.get('classname', '').split('.')[-1], setup)}: {case.get('name')}"
-        if case.find("failure") is not None or case.find("error") is not None:
-            tally.fail(name)
+        problems = case.findall("failure") + case.findall("error")
+        if problems:  # a long log may be cut, so the summary has the cause
+            tally.fail(f"{name}: {' '.join((problems[0].text or '').split())[-CAUSE_CHARS:]}")
         elif case.find("skipped") is not None:
             tally.skipped += 1
             print(f"skipped {name}: {case.find('skipped').get('message')}")
