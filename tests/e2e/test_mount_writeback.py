@@ -276,17 +276,21 @@ def test_a_snapshot_lacks_the_directories_that_are_made_later(cluster, holder):
 
 
 @pytest.mark.root
+def shared_mount(company, top, options=""):
+    token = company.token("--role", "gateway", "--caller-uids", "1-4294967294", "--caller-gids",
+                          "1-4294967294", "--directory", "/")
+    argv = ["--credential", company.login(token, "mount.cred", "--name", "mount"),
+            "-o", "allow_other,writeback" + options, "gfs:" + top]
+    return Mount(company.master.addr, company.path("mount"), argv).wait_mounted()
+
+
 @pytest.mark.parametrize("taking", [["chmod", "755", "/top/d"], ["chmod", "700", "/top"],
                                     ["user", "disable", "bob"]], ids=" ".join)
 def test_the_next_change_is_refused_once_access_is_taken_away(company, taking):
     company.ok("mkdir", "-p", "/top/d")
     company.ok("chmod", "777", "/top/d")
     company.token("bob", "--uid", "4000")
-    token = company.token("--role", "gateway", "--caller-uids", "1-4294967294", "--caller-gids",
-                          "1-4294967294", "--directory", "/")
-    options = ["--credential", company.login(token, "mount.cred", "--name", "mount"),
-               "-o", "allow_other,writeback", "gfs:/top/d"]
-    mount = Mount(company.master.addr, company.path("mount"), options).wait_mounted()
+    mount = shared_mount(company, "/top/d")
     try:
         delegate(company, ".", lambda script: shell(mount, 4000, script).returncode)
         assert shell(mount, 4000, "echo data >kept").returncode == 0
@@ -395,3 +399,30 @@ def test_the_original_of_a_lost_copy_is_not_removed(cluster, make_mount, make_pr
     finally:
         os.kill(cluster.servers[0].pid, signal.SIGCONT)
     assert cluster.get_bytes(f"/{name}/original") == b"old"
+
+
+def test_lost_data_costs_no_other_user_a_change(company):
+    for name in "bob", "carl":
+        company.ok("mkdir", "-p", f"/top/{name}")
+        company.ok("chmod", "777", f"/top/{name}")
+    mount = shared_mount(company, "/top", ",timeout=3s")
+
+    def run(uid, script):
+        return shell(mount, uid, script).returncode
+
+    try:
+        assert run(4000, "echo old >bob/f; sync bob") == 0
+        wait_until(lambda: is_delegated(company, "bob", lambda script: run(4000, script)) and
+                   is_delegated(company, "carl", lambda script: run(4001, script)), "delegated")
+        freeze(company.servers[0].pid)
+        try:
+            run(4000, "mkdir bob/first; echo new >bob/tmp; mv bob/tmp bob/f; mkdir bob/last")
+            assert run(4001, "mkdir -p carl/d/below") == 0
+            assert run(4000, "sync bob") != 0
+        finally:
+            os.kill(company.servers[0].pid, signal.SIGCONT)
+        assert company.exists("/top/carl/d/below") and run(4001, "mkdir carl/d/below/next") == 0
+        assert company.get_bytes("/top/bob/f") == b"old\n"
+        wait_until(lambda: shell(mount, 4000, "cat bob/f").stdout == "old\n", "the mount shows it")
+    finally:
+        mount.finish()

@@ -16,6 +16,7 @@ struct inode_grant {
 
 struct batch_change {
     enum gfs_msg type;
+    bool is_cancelled; /* it only uses up its number */
     int64_t time_ns;
     const struct gfs_caller *caller; /* NULL: the connection's user */
     uint64_t dir, dir2;

@@ -105,6 +105,9 @@ static void pack_change(uint64_t session, const struct batch_change *change,
     make_context(session, change->caller, &caller, &context);
     Gfs__DelegatedChange *msg = &ret_packed->msg;
     gfs__delegated_change__init(msg);
+    if (change->is_cancelled) {
+        return;
+    }
     msg->type = change->type;
     msg->time_ns = change->time_ns;
     switch (change->type) {

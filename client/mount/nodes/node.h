@@ -242,6 +242,7 @@ struct node_change {
     struct node *dir, *dir2, *target, *replaced; /* held; the second and the last may be NULL */
     struct node_handle *handle;                  /* of what.file; the shell holds it */
     uint64_t position;                           /* among all changes of this table, from 1 */
+    bool follows_loss;                           /* of a closed file's data, on which it may rely */
     bool is_lost;
     struct node_change *prev, *next;
 };
@@ -260,8 +261,8 @@ struct node_log {
     uint64_t appended, settled, awaited; /* positions */
     uint64_t session, first_number;      /* the master's number for the first of `changes` */
     struct inode_grant inodes;
-    void *copy;        /* tells a successor that changes are lost */
-    bool follows_loss; /* of a closed file's data, on which any of them may rely */
+    void *copy;         /* tells a successor that changes are lost */
+    bool has_cancelled; /* changes, whose effects are not yet invalidated */
 
     uint32_t removals; /* by this mount, since its last other change of names */
     uint64_t removed_ms;

@@ -350,17 +350,21 @@ void nodes_log(struct node_table *table, const struct node_change *given);
 uint64_t node_last_change_of(const struct node_table *table, const struct node *dir,
                              const char *name);
 
+/* A file that this user has closed has lost data. */
+void nodes_note_loss_of(struct node_table *table, uint32_t uid);
+/* Cancels all changes of the users who may rely on lost data, and returns how many that adds.
+ * REQUIRES: no request is under way. */
+uint32_t nodes_cancel_changes(struct node_table *table);
+bool nodes_has_cancelled(const struct node_table *table, uint32_t uid);
+
 /* One of the last three follows the first. The batch borrows from the table until then. */
 void nodes_begin_batch(struct node_table *table, struct inode_batch *ret_batch);
-/* Whether a file in the log, or a closed one, has lost data, so that later changes must not take
- * effect. */
-bool nodes_log_has_loss(const struct node_table *table);
 void nodes_end_batch(struct node_table *table, const struct node_task *task,
                      const struct inode_batch *batch);
 void nodes_fail_batch(struct node_table *table, bool is_refused);
-/* Gives up all changes and delegations. Returns the number of changes, whose effects the
- * caller must invalidate. */
-uint32_t nodes_lose_log(struct node_table *table);
+/* Gives up all changes and delegations. True: the caller must invalidate the effects of lost or
+ * cancelled changes. */
+bool nodes_lose_log(struct node_table *table);
 
 /* ---- system calls that the kernel repeats after ESTALE ---- */
 

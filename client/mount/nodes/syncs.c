@@ -243,7 +243,6 @@ void node_note_loss(struct node_table *table, struct node *node)
     }
     table->loss_count += !node->has_loss;
     node->has_loss = table->has_new_loss = true;
-    table->log.follows_loss |= table->log.count > 0;
 }
 
 bool node_has_loss(struct node_table *table, uint64_t inode)

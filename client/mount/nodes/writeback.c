@@ -329,21 +329,58 @@ static void settle_first(struct node_table *table, bool is_lost)
             node_unref(table, nodes[i]);
         }
     }
-    change->is_lost = is_lost;
+    change->is_lost = is_lost || change->what.is_cancelled;
     log->settled = change->position;
     log->first_number++;
     DL_DELETE(log->changes, change);
     DL_APPEND(log->ended, change);
     if (--log->count == 0) {
         nodes_drop_copy(table, &log->copy);
-        log->follows_loss = false;
     }
 }
 
-uint32_t nodes_lose_log(struct node_table *table)
+static bool is_by(const struct node_change *change, uint32_t uid)
+{
+    return change->what.caller == NULL || change->what.caller->uid == uid;
+}
+
+void nodes_note_loss_of(struct node_table *table, uint32_t uid)
+{
+    for (struct node_change *at = table->log.changes; at != NULL; at = at->next) {
+        at->follows_loss |= is_by(at, uid);
+    }
+}
+
+uint32_t nodes_cancel_changes(struct node_table *table)
+{
+    uint32_t count = 0;
+    for (const struct node_change *cause = table->log.changes; cause != NULL; cause = cause->next) {
+        if (cause->what.is_cancelled || !(cause->follows_loss || cause->target->has_loss)) {
+            continue;
+        }
+        for (struct node_change *at = table->log.changes; at != NULL; at = at->next) {
+            if (!at->what.is_cancelled && is_by(at, cause->dir->delegation->user->caller.uid)) {
+                at->what.is_cancelled = table->log.has_cancelled = true;
+                count++;
+            }
+        }
+    }
+    return count;
+}
+
+bool nodes_has_cancelled(const struct node_table *table, uint32_t uid)
+{
+    const struct node_change *at = table->log.changes;
+    while (at != NULL && !(at->what.is_cancelled && is_by(at, uid))) {
+        at = at->next;
+    }
+    return at != NULL;
+}
+
+bool nodes_lose_log(struct node_table *table)
 {
     struct node_log *log = &table->log;
-    uint32_t count = log->count;
+    bool has_lost = log->count > 0 || log->has_cancelled;
     while (log->count > 0) {
         settle_first(table, true);
     }
@@ -353,10 +390,11 @@ uint32_t nodes_lose_log(struct node_table *table)
     log->session = log->inodes.first_inode = 0;
     log->failed_at = 0; /* those who wait go on */
     log->is_sending = false;
-    if (count > 0) {
+    log->has_cancelled = false;
+    if (has_lost) {
         log->refused_until_ms = table->now_ms + FAILED_MS;
     }
-    return count;
+    return has_lost;
 }
 
 /* ---- requests ---- */
@@ -424,15 +462,6 @@ void nodes_begin_batch(struct node_table *table, struct inode_batch *ret_batch)
         log->inodes.first_inode == 0 || log->first_number + log->count + INODES_AHEAD >
                                             log->inodes.first_number + GFS_INODE_GRANT_COUNT;
     log->is_all_sent = batch->returns_all;
-}
-
-bool nodes_log_has_loss(const struct node_table *table)
-{
-    const struct node_change *at = table->log.changes;
-    while (at != NULL && !at->target->has_loss) {
-        at = at->next;
-    }
-    return at != NULL || table->log.follows_loss;
 }
 
 static void take_grants(struct node_table *table, const struct inode_batch *batch)

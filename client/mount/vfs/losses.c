@@ -60,13 +60,21 @@ void op_note_changer(const struct op *op)
         DL_APPEND(vfs->changers, changer);
     }
     vfs->changers->prev->position = vfs->nodes->log.appended;
+    vfs->changers->prev->uid = op->req->uid;
 }
 
 void vfs_end_changers(struct vfs *vfs, bool is_lost)
 {
-    if (is_lost) {
-        vfs_keep_closers(vfs, &vfs->changers);
+    struct vfs_closer *lost = NULL;
+    for (struct vfs_closer *at = vfs->changers, *next; at != NULL; at = next) {
+        next = at->next;
+        if (is_lost ||
+            (vfs->nodes->log.has_cancelled && nodes_has_cancelled(vfs->nodes, at->uid))) {
+            DL_DELETE(vfs->changers, at);
+            DL_APPEND(lost, at);
+        }
     }
+    vfs_keep_closers(vfs, &lost);
     while (vfs->changers != NULL && vfs->changers->position <= vfs->nodes->log.settled) {
         forget(vfs, &vfs->changers, vfs->changers);
     }

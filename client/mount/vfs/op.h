@@ -73,6 +73,7 @@ struct vfs_closer {
     bool has_other_files; /* that lost data too */
     bool has_changes;     /* in the log */
     uint64_t position;    /* of the last of those */
+    uint32_t uid;         /* likewise */
     struct vfs_closer *prev, *next;
 };
 
@@ -195,6 +196,7 @@ struct growth_state {
 
 struct write_back_state {
     struct inode_batch *batch;
+    uint32_t lost_count;
 };
 
 struct thread_check_state {

@@ -114,6 +114,7 @@ static void handles_synced(struct op *op)
         vfs_forget_closers(op->vfs, &handle->closers);
         if (handle->sync_err != GFS_OK && was_closed) {
             node_note_loss(nodes, node);
+            nodes_note_loss_of(nodes, handle->uid);
         }
         if (handle->saved != NULL) {
             handle->saved->has_failed |= handle->sync_err != GFS_OK;

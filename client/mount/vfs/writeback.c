@@ -44,7 +44,7 @@ void vfs_end_writeback(struct vfs *vfs)
 
 static enum gfs_err report_loss(struct op *op)
 {
-    inode_note_lost_changes(op->vfs->fs, op->vfs->nodes->log.count, op->why != NULL ? op->why : "");
+    inode_note_lost_changes(op->vfs->fs, op->write_back.lost_count, op->why != NULL ? op->why : "");
     return GFS_OK;
 }
 
@@ -55,25 +55,26 @@ static void end_batch(struct op *op)
     op_end(op, GFS_OK);
 }
 
-static void loss_reported(struct op *op)
+static void drop_log(struct op *op)
 {
     vfs_end_changers(op->vfs, true);
-    if (nodes_lose_log(op->vfs->nodes) > 0) {
+    if (nodes_lose_log(op->vfs->nodes)) {
         nodes_invalidate(op->vfs->nodes, &(struct gfs_invalidation){.data = true}, 0);
     }
     end_batch(op);
 }
 
 /* Waiters must find the loss reported. No change is added meanwhile. */
-static void lose(struct op *op, const char *why)
+static void lose(struct op *op, uint32_t count, const char *why, op_step_fn *next)
 {
+    op->write_back.lost_count = count;
     if (why != op->why) {
         free(op->why);
         op->why = strdup(why);
     }
     op->vfs->nodes->log.is_sending = true;
     nodes_return_all(op->vfs->nodes);
-    op_work_in(op, VFS_WRITEBACK, report_loss, loss_reported);
+    op_work_in(op, VFS_WRITEBACK, report_loss, next);
 }
 
 static void sent(struct op *op)
@@ -89,11 +90,15 @@ static void sent(struct op *op)
     } else {
         nodes_fail_batch(nodes, is_refused);
     }
+    if (nodes->log.has_cancelled && nodes->log.count == 0) {
+        drop_log(op);
+        return;
+    }
     /* If it has asked for directories, that may be all that was refused. */
     if (!has_expired && batch->refusal[0] == '\0' && (!is_refused || batch->wanted_count > 0)) {
         end_batch(op);
     } else if (nodes->log.count > 0) {
-        lose(op, op->err == GFS_OK ? batch->refusal : op->why);
+        lose(op, nodes->log.count, op->err == GFS_OK ? batch->refusal : op->why, drop_log);
     } else {
         nodes_lose_log(nodes);
         nodes->log.returns_all = false;
@@ -120,8 +125,10 @@ static enum gfs_err send_batch(struct op *op)
 
 static void closes_synced(struct op *op)
 {
-    if (nodes_log_has_loss(op->vfs->nodes)) {
-        lose(op, "the data of an earlier file is lost");
+    uint32_t cancelled = nodes_cancel_changes(op->vfs->nodes);
+    if (cancelled > 0) {
+        vfs_end_changers(op->vfs, false);
+        lose(op, cancelled, "the data of an earlier file is lost", closes_synced);
     } else {
         node_task_renew(op->vfs->nodes, &op->task);
         op_work_in(op, VFS_WRITEBACK, send_batch, sent);

@@ -104,6 +104,19 @@ static enum gfs_err find_inode(struct op *op, const struct session *session,
     return err == GFS_OK ? err : op_refuse(op, err, "its inode number was not granted");
 }
 
+static enum gfs_err skip_one(struct op *op, struct write_holder *holder)
+{
+    struct changes *changes = service_changes(op->service);
+    enum gfs_err err = journal_full(service_journal(op->service))
+                           ? GFS_ERR_BUSY
+                           : changes_reserve(changes, WRITE_DELEGATION_RECORDS_BYTES);
+    if (err == GFS_OK) {
+        write_holder_count_change(holder, changes);
+        service_save(op->service);
+    }
+    return err;
+}
+
 static enum gfs_err apply_one(struct op *op, const struct request *request,
                               struct write_holder *holder, const Gfs__DelegatedChange *sent)
 {
@@ -153,7 +166,8 @@ static enum gfs_err apply_all(struct op *op, const struct request *request,
     enum gfs_err err = reply->files != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
     for (size_t i = 0; err == GFS_OK && i < msg->n_changes; i++) {
         if (msg->first_number + i > holder->number) {
-            err = apply_one(op, request, holder, msg->changes[i]);
+            err = msg->changes[i]->type != 0 ? apply_one(op, request, holder, msg->changes[i])
+                                             : skip_one(op, holder);
         }
     }
     reply->n_files = err == GFS_OK ? reply->n_files : 0;
