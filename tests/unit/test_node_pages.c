@@ -360,6 +360,52 @@ static void only_attributes_are_dropped_while_a_read_is_stalled(void **state)
     node_remove_handle(table, &handle);
 }
 
+/* The file has shrunk to 100 bytes and grown to 200, and an extension has added its page. */
+static struct node *extend_after_truncation(struct node_handle *ret_handle)
+{
+    struct gfs_inode_attr attr = {.inode = 7, .mode = S_IFREG, .change = 999, .size_bytes = 200};
+    struct node *node = open_cached(ret_handle, 2 * PAGE);
+    struct node_task task;
+    begin_drop(node);
+    show_size(2, 100);
+    node_invalidated(table, node, true);
+    node->cache.size_limit = UINT64_MAX; /* as after the next drop */
+    node_task_begin(table, &task, 7, 0);
+    assert_int_equal(node_begin_extension(table, &task, &attr), 200);
+    node_end_extension(table, &task, 200);
+    node_task_end(table, &task);
+    return node;
+}
+
+static enum node_read_result read_to_end(uint32_t thread, uint64_t got_end)
+{
+    struct node_task read;
+    node_task_begin(table, &read, 7, thread);
+    enum node_read_result result = finish_read(&read, 0, got_end);
+    node_task_end(table, &read);
+    return result;
+}
+
+/* The kernel would not repeat it, and its caller would get EINTR or SIGBUS. */
+static void the_read_of_the_page_that_an_extension_has_added_is_not_refused(void **state)
+{
+    struct node_handle handle;
+    extend_after_truncation(&handle);
+    show_size(2, 200);
+    show_size(4, 200);
+    assert_int_equal(read_to_end(3, 200), NODE_READ_GOOD);
+    node_remove_handle(table, &handle);
+}
+
+static void that_read_shows_no_zeros_if_the_kernel_may_have_kept_a_larger_size(void **state)
+{
+    struct node_handle handle;
+    extend_after_truncation(&handle);
+    write_pages(5, 0, 1);
+    assert_int_equal(read_to_end(3, 200), NODE_READ_REFUSE);
+    node_remove_handle(table, &handle);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -376,6 +422,8 @@ int main(void)
         TEST(a_read_is_refused_only_when_its_repetition_can_succeed),
         TEST(a_read_that_missed_a_write_is_repeated_although_others_have_followed),
         TEST(only_attributes_are_dropped_while_a_read_is_stalled),
+        TEST(the_read_of_the_page_that_an_extension_has_added_is_not_refused),
+        TEST(that_read_shows_no_zeros_if_the_kernel_may_have_kept_a_larger_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,6 +103,7 @@ void node_confirm_replies(struct node_table *table, struct node *node, uint32_t 
     cache->replies_end_ms = 0;
     if (cache->is_size_sent || cache->has_size) {
         cache->has_size = true;
+        cache->is_shrinking = false;
         cache->size_max = cache->size;
     }
 }
@@ -202,6 +203,8 @@ bool node_next_invalidation(struct node_table *table, struct node *node,
     cache->has_attrs = cache->is_size_sent = false;
     cache->has_pages &= self->offset != 0 || node->mappable_count > 0;
     node->page_write.is_next_dropped |= drops_pages;
+    node->growth.is_empty_stale = drops_pages && node->growth.extensions == 0 &&
+                                  (uint64_t)self->offset < node->growth.empty_end;
     cache->fresh_thread = 0;
     cache->dropped_at = drops_pages ? ++table->clock : 0;
     cache->old_size_end_ms = 0;
@@ -223,6 +226,7 @@ void node_invalidated(struct node_table *table, struct node *node, bool was_cach
         node->cache.unfilled_end = end > node->cache.unfilled_from ? end : 0;
         node->cache.has_written_pages &= self->offset != 0;
     }
+    node->growth.empty_end = node->growth.is_empty_stale ? 0 : node->growth.empty_end;
     end(table, node);
     /* The kernel installs an inode when the process that asked for it runs again. Or it has dropped
      * the inode, and will say so. */

@@ -115,6 +115,7 @@ struct node_cache {
     uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
     bool has_written_pages;               /* which may be without data too */
     bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */
+    bool is_shrinking;     /* a write or invalidation has crossed each reply with a smaller size */
     bool was_bypassed;     /* by a write, after whose reply the kernel drops its pages too */
     bool is_size_given;    /* while it was not known, since the last invalidation began */
     bool is_unfilled_anew; /* since the last invalidation began */
@@ -150,6 +151,10 @@ struct node_growth {
     uint64_t end;        /* the largest size of those, which may yet undo a smaller one */
     uint32_t writer;     /* the thread of the last write that has extended the file */
     uint64_t written_at;
+
+    uint64_t empty_end;  /* of the page that the last one may have added without data; 0: none */
+    uint64_t ended_ms;   /* of that one */
+    bool is_empty_stale; /* the running invalidation drops that page */
 };
 
 /* A thread that may still zero the rest of the file's last page, or read those zeros. */

@@ -21,7 +21,7 @@ static void set_size(struct node_table *table, struct node_cache *cache, uint64_
         cache->grown_at = ++table->clock;
     } else if (size_bytes < cache->size) {
         cache->shrunk_ms = nodes_kernel_ms(table);
-        cache->has_shrunk = true;
+        cache->has_shrunk = cache->is_shrinking = true;
     }
     cache->size = size_bytes;
     cache->size_min = min_u64(cache->size_min, size_bytes);
@@ -107,6 +107,9 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
         node->invalidation.wanted_ms = end_ms - NODE_HOLD_MS;
         cache->is_size_given = true;
     }
+    cache->is_shrinking &= node->invalidation.is_running ||
+                           task->began_ms < node->invalidation.ended_ms || node->writes > 0 ||
+                           node->written_at > task->ticket;
     bool may_resize = !cache->has_size || cache->is_size_assumed;
     if (!cache->has_size) {
         note_reply(table, cache, task->thread);
@@ -141,9 +144,7 @@ void node_note_extension(struct node_table *table, struct node *node, uint64_t s
     struct node_cache *cache = &node->cache;
     note_touch(table, cache);
     cache->dropped_at = 0;
-    /* The kernel adds the last page without data. Unless a drop removes it, a read of it is no
-     * read-ahead, and is not repeated if it is refused. */
-    cache->has_pages = true;
+    cache->has_pages = true; /* the kernel adds the last one, without data */
     if (size_bytes > cache->size) {
         set_size(table, cache, size_bytes);
         cache->has_size = cache->is_size_sent = false;
@@ -230,7 +231,7 @@ void node_restore_size(struct node_table *table, struct node *node, const char *
     cache->size_max = nodes_next_number(&text);
     limit_size(cache, nodes_next_number(&text));
     cache->refuses_resent = nodes_next_number(&text) != 0;
-    cache->has_shrunk = cache->has_written_pages = true;
+    cache->has_shrunk = cache->is_shrinking = cache->has_written_pages = true;
     cache->truncated_ms = nodes_kernel_ms(table);
     node->page_write = (struct node_page_write){.next_ms = nodes_kernel_ms(table),
                                                 .next_thread = UNKNOWN_THREAD,
@@ -372,6 +373,9 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
     }
     /* The kernel may have ignored a reply with the smaller size. */
     bool is_repeated = is_unfilled(cache, offset);
+    if (!is_repeated && got_end >= cache->size && node_may_be_empty(task->node, offset)) {
+        return cache->is_shrinking && node_may_have_crossed(task);
+    }
     uint64_t made_ms = is_repeated ? min_u64(cache->refused_ms, task->began_ms) : task->began_ms;
     const struct node_invalidation *drop = &task->node->invalidation;
     bool may_precede_drop = !is_repeated && drop->is_running && (uint64_t)drop->offset <= offset;
@@ -491,6 +495,7 @@ static enum node_read_result end_read(struct node_table *table, struct node_task
     if (got_end < cache->size_max) {
         if (got_end < cache->size) {
             cache->has_size = cache->is_size_sent = false;
+            cache->is_shrinking = true;
         }
         enum node_read_result result = end_early_read(table, task, offset, end, got_end, kind);
         if (result != NODE_READ_GOOD) {
@@ -511,6 +516,10 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
                                     enum node_read_kind kind)
 {
     enum node_read_result result = end_read(table, task, offset, end, got_end, kind);
+    if (result == NODE_READ_GOOD && task->node->growth.extensions == 0 &&
+        node_may_be_empty(task->node, offset)) {
+        task->node->growth.empty_end = 0;
+    }
     if (result == NODE_READ_GOOD || result == NODE_READ_REFUSE) {
         unlock_pages(table, task, offset);
     }
