@@ -53,11 +53,10 @@ static void a_short_read_from_before_the_restart_shows_no_zeros(void **state)
     assert_int_equal(result, NODE_READ_REFUSE);
 }
 
-/* The predecessor has refused request 50, an open of inode 7. */
-static bool is_retry_after_refusal(uint32_t thread, uint64_t resent_request)
+static bool is_retry_after(const char *saved, uint32_t thread, uint64_t resent_request)
 {
     struct node_task task;
-    assert_true(nodes_restore_retry(table, thread, "1 0 7 0 7 0 1 2 50", NULL));
+    assert_true(nodes_restore_retry(table, thread, saved, NULL));
     node_task_begin(table, &task, 7, thread);
     task.request = resent_request;
     task.is_resent = true;
@@ -68,8 +67,18 @@ static bool is_retry_after_refusal(uint32_t thread, uint64_t resent_request)
 
 static void an_open_whose_refusal_was_lost_may_be_refused_again(void **state)
 {
-    assert_false(is_retry_after_refusal(2, 50));
-    assert_true(is_retry_after_refusal(3, 52));
+    const char *saved = "1 0 7 0 7 0 1 2 50"; /* request 50, an open of inode 7, was refused */
+    assert_false(is_retry_after(saved, 2, 50));
+    assert_true(is_retry_after(saved, 3, 52));
+    nodes_end_retries(table);
+    assert_null(nodes_expire_retries(table));
+}
+
+static void a_resent_open_after_an_ended_repetition_is_a_first_attempt(void **state)
+{
+    const char *saved = "0 1 7 7 7 0 0 2 50 52"; /* request 52 has ended that repetition */
+    assert_true(is_retry_after(saved, 2, 52));
+    assert_false(is_retry_after(saved, 3, 60));
     nodes_end_retries(table);
     assert_null(nodes_expire_retries(table));
 }
@@ -97,6 +106,7 @@ int main(void)
         TEST(a_short_read_waits_for_the_kernel_to_finish_a_truncation),
         TEST(a_short_read_from_before_the_restart_shows_no_zeros),
         TEST(an_open_whose_refusal_was_lost_may_be_refused_again),
+        TEST(a_resent_open_after_an_ended_repetition_is_a_first_attempt),
         TEST(a_repeated_open_is_remembered_while_it_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,9 +33,10 @@ struct node_retry {
     bool is_restored;     /* from 0.4.0, so the refused one is not known */
     uint64_t refused_request;
     int open_flags;
-    bool has_ended;  /* its last request was the end of a repetition */
-    bool is_pending; /* that request has no reply yet, so a successor may get it again */
-    void *copy;      /* until its call has ended */
+    uint64_t last_request; /* 0: not known */
+    bool has_ended;        /* its last request was the end of a repetition */
+    bool is_pending;       /* that request has no reply yet, so a successor may get it again */
+    void *copy;            /* until its call has ended */
     void *state_copy;
     void *pin; /* of the found one */
     struct node_retry *prev, *next;
@@ -111,9 +112,9 @@ static void copy_state(struct node_table *table, struct node_retry *retry)
                                retry->refused,         retry->found,
                                retry->last_dir,        retry->last_hash,
                                retry->is_refusal_last, (uint32_t)retry->open_flags,
-                               retry->refused_request};
+                               retry->refused_request, retry->last_request};
     if (!retry->is_restored) {
-        nodes_copy_numbers(table, SAVED_RETRY_STATE, retry->thread, values, 9, &retry->state_copy);
+        nodes_copy_numbers(table, SAVED_RETRY_STATE, retry->thread, values, 10, &retry->state_copy);
     }
 }
 
@@ -128,6 +129,7 @@ static void restore_state(struct node_table *table, struct node_retry *retry, co
     retry->is_refusal_last = nodes_next_number(&text) != 0;
     retry->open_flags = (int)nodes_next_number(&text);
     retry->refused_request = nodes_next_number(&text);
+    retry->last_request = nodes_next_number(&text);
     struct node *refused = node_find(table, retry->refused);
     if (retry->state == REPEATING && retry->open_flags != 0 && refused != NULL) {
         hold(table, retry, refused);
@@ -225,7 +227,9 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
                 inode == retry->found || retry->is_restored;
     task->is_retry =
         retry->state == REPEATING ? fits : retry->state == MISSED && kind == NODE_CHANGES_NAME;
-    task->is_retry |= task->is_resent && retry->has_ended;
+    task->is_retry |= task->is_resent && retry->has_ended &&
+                      (retry->last_request == task->request || retry->last_request == 0);
+    retry->last_request = task->request;
     retry->has_ended = task->is_retry && kind != NODE_WALKS;
     retry->is_pending = retry->has_ended && task->thread != 0;
     task->earliest_ms = retry->called_ms;

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NUMBERS_MAX 9U       /* in a copy */
+#define NUMBERS_MAX 10U      /* in a copy */
 #define FORMAT_MASK 0170000U /* of st_mode */
 #define FORMAT_FILE 0100000U
 
