@@ -412,6 +412,12 @@ void loop_hurry(struct loop *loop)
     }
 }
 
+_Atomic int64_t *loop_agreed_offset_ms(void)
+{
+    static _Atomic int64_t offset_ms;
+    return &offset_ms;
+}
+
 uint64_t loop_now_ms(void)
 {
     return clock_now_us() / 1000;

@@ -65,6 +65,8 @@ void loop_await(struct loop *loop, bool (*is_done)(void *arg), void *arg, uint64
 void loop_hurry(struct loop *loop);
 /* clock_now_us in milliseconds; any thread. */
 uint64_t loop_now_ms(void);
+/* For this process to note the time of other machines, as an offset from that. It begins as 0. */
+_Atomic int64_t *loop_agreed_offset_ms(void);
 struct event_base *loop_base(struct loop *loop);
 
 /* Timers: loop thread only. Arming an armed timer moves it. One may fire early, by some

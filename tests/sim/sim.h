@@ -87,6 +87,7 @@ struct sim_node {
     uint64_t clock_base_us, clock_since_us;
     int64_t drift_ppm;
     int64_t wall_offset_ms;
+    _Atomic int64_t agreed_offset_ms; /* in the memory of its process */
     uint64_t suspended_us; /* in all, by its own clock; a suspend counts whole from its start */
 
     uint64_t paused_until_us; /* all its events wait: SIGSTOP, or a slow machine */

@@ -590,6 +590,7 @@ void sim_boot(struct sim_node *node)
     self->node = node;
     node->boot = self;
     node->up = true;
+    node->agreed_offset_ms = 0;
     if (!node->machine_up) {
         node->machine_up = true;
         draw_clock(node, draw(SIM_S, 60 * SIM_S));

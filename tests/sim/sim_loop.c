@@ -202,6 +202,11 @@ void loop_flush_wakes(void)
 {
 }
 
+_Atomic int64_t *loop_agreed_offset_ms(void)
+{
+    return &sim->current->agreed_offset_ms;
+}
+
 uint64_t loop_now_ms(void)
 {
     assert(sim->current);

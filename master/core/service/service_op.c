@@ -22,8 +22,6 @@
 
 #define HEARTBEAT_JITTER_MS 5000
 
-static _Atomic int64_t agreed_offset_ms; /* from loop_now_ms; 0: unknown */
-
 int64_t service_own_wall_ms(void)
 {
     struct timespec now;
@@ -33,15 +31,15 @@ int64_t service_own_wall_ms(void)
 
 int64_t service_wall_ms(void)
 {
-    int64_t own_ms = service_own_wall_ms(), offset_ms = agreed_offset_ms;
+    int64_t own_ms = service_own_wall_ms(), offset_ms = *loop_agreed_offset_ms();
     int64_t agreed_ms = offset_ms != 0 ? offset_ms + (int64_t)loop_now_ms() : 0;
     return agreed_ms - own_ms > NS_CLOCK_SKEW_MS ? agreed_ms : own_ms;
 }
 
 void service_agree_on_time(int64_t offset_ms)
 {
-    if (llabs(offset_ms - agreed_offset_ms) >= HEARTBEAT_JITTER_MS) {
-        agreed_offset_ms = offset_ms;
+    if (llabs(offset_ms - *loop_agreed_offset_ms()) >= HEARTBEAT_JITTER_MS) {
+        *loop_agreed_offset_ms() = offset_ms;
     }
 }
 
