@@ -406,6 +406,16 @@ static void that_read_shows_no_zeros_if_the_kernel_may_have_kept_a_larger_size(v
     node_remove_handle(table, &handle);
 }
 
+static void nor_if_the_extension_has_crossed_the_reply_with_a_smaller_size(void **state)
+{
+    struct node_handle handle;
+    extend_after_truncation(&handle);
+    show_size(2, 200);
+    show_size(4, 150);
+    assert_int_equal(read_to_end(3, 150), NODE_READ_REFUSE);
+    node_remove_handle(table, &handle);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -424,6 +434,7 @@ int main(void)
         TEST(only_attributes_are_dropped_while_a_read_is_stalled),
         TEST(the_read_of_the_page_that_an_extension_has_added_is_not_refused),
         TEST(that_read_shows_no_zeros_if_the_kernel_may_have_kept_a_larger_size),
+        TEST(nor_if_the_extension_has_crossed_the_reply_with_a_smaller_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

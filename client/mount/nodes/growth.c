@@ -4,8 +4,6 @@
  * mmap, sendfile and splice use that size without asking. And fstat shows the size in its reply
  * even if the kernel ignores that. The shell can raise the kernel's size, but never lower it.
  */
-#include <sys/param.h>
-
 #include "table.h"
 
 bool node_next_follow(struct node *node, struct node_effect *ret_effect)
@@ -58,7 +56,7 @@ uint64_t node_begin_extension(struct node_table *table, const struct node_task *
     }
     node->growth.extensions++;
     node->growth.end = max_u64(node->growth.end, size_bytes);
-    node->growth.empty_end = roundup(size_bytes, PAGE_MIN_BYTES);
+    node->growth.empty_end = ((size_bytes - 1) | (PAGE_MIN_BYTES - 1)) + 1;
     node->growth.is_empty_stale = false;
     node_note_extension(table, node, size_bytes);
     return size_bytes;
@@ -75,21 +73,4 @@ void node_end_extension(struct node_table *table, const struct node_task *task, 
     if (size_bytes <= node->cache.size) {
         node->cache.size_min = max_u64(node->cache.size_min, size_bytes);
     }
-}
-
-bool node_may_be_empty(const struct node *node, uint64_t offset)
-{
-    return offset + PAGE_MIN_BYTES == node->growth.empty_end;
-}
-
-bool node_may_have_crossed(const struct node_task *task)
-{
-    const struct node *node = task->node;
-    const struct node_cache *cache = &node->cache;
-    bool follows_reply = task->thread != 0 && task->thread == cache->given_thread &&
-                         cache->touched_ms == cache->given_ms && cache->is_touched_anew;
-    bool follows_extension = cache->touched_ms <= node->growth.ended_ms &&
-                             cache->given_ms + NODE_REPLY_MS <= node->growth.ended_ms;
-    return node->invalidation.is_running || node->writes > 0 ||
-           !(follows_reply || follows_extension);
 }

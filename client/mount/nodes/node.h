@@ -115,7 +115,7 @@ struct node_cache {
     uint64_t unfilled_from, unfilled_end; /* it may have pages without data here */
     bool has_written_pages;               /* which may be without data too */
     bool has_shrunk;       /* since the last write, so the kernel has dropped pages by itself */
-    bool is_shrinking;     /* a write or invalidation has crossed each reply with a smaller size */
+    bool is_shrinking;     /* something has crossed each reply with a smaller size */
     bool was_bypassed;     /* by a write, after whose reply the kernel drops its pages too */
     bool is_size_given;    /* while it was not known, since the last invalidation began */
     bool is_unfilled_anew; /* since the last invalidation began */

@@ -57,12 +57,17 @@ static bool is_fresh(const struct node_cache *cache, const struct node_task *tas
     return task->thread != 0 && task->thread == cache->fresh_thread;
 }
 
-/* Neither an invalidation nor a reply with another size has come since the kernel made the request.
- */
+/* By an invalidation, a write or a reply with another size, since the request arrived. */
+static bool is_reply_crossed(const struct node *node, const struct node_task *task)
+{
+    return node->invalidation.is_running || node->writes > 0 || node->truncations > 0 ||
+           node->written_at > task->ticket || task->began_ms < node->cache.old_size_end_ms;
+}
+
+/* Nor has anything come between the making of the request and its arrival. */
 static bool is_accepted(const struct node *node, const struct node_task *task)
 {
-    return !node->invalidation.is_running && node->writes == 0 && node->truncations == 0 &&
-           node->written_at <= task->ticket && task->began_ms >= node->cache.old_size_end_ms &&
+    return !is_reply_crossed(node, task) &&
            (is_fresh(&node->cache, task) ||
             task->began_ms >= node->invalidation.ended_ms + NODE_REPLY_MS);
 }
@@ -107,9 +112,8 @@ uint64_t node_give_size(struct node_table *table, const struct node_task *task, 
         node->invalidation.wanted_ms = end_ms - NODE_HOLD_MS;
         cache->is_size_given = true;
     }
-    cache->is_shrinking &= node->invalidation.is_running ||
-                           task->began_ms < node->invalidation.ended_ms || node->writes > 0 ||
-                           node->written_at > task->ticket;
+    cache->is_shrinking &=
+        is_reply_crossed(node, task) || task->began_ms < node->invalidation.ended_ms;
     bool may_resize = !cache->has_size || cache->is_size_assumed;
     if (!cache->has_size) {
         note_reply(table, cache, task->thread);
@@ -361,6 +365,25 @@ void node_fail_read(struct node_table *table, const struct node_task *task, uint
     note_unfilled(&task->node->cache, offset, end);
 }
 
+/* An extension may have added this page without data. The kernel would then read it alone. */
+static bool may_be_empty(const struct node *node, uint64_t offset)
+{
+    return offset + PAGE_MIN_BYTES == node->growth.empty_end;
+}
+
+/* The kernel may have touched the attributes since it made such a read. */
+static bool may_have_crossed(const struct node_task *task)
+{
+    const struct node *node = task->node;
+    const struct node_cache *cache = &node->cache;
+    bool follows_reply = task->thread != 0 && task->thread == cache->given_thread &&
+                         cache->touched_ms == cache->given_ms && cache->is_touched_anew;
+    bool follows_extension = cache->touched_ms <= node->growth.ended_ms &&
+                             cache->given_ms + NODE_REPLY_MS <= node->growth.ended_ms;
+    return node->invalidation.is_running || node->writes > 0 ||
+           !(follows_reply || follows_extension);
+}
+
 /* The kernel repeats a failed read-ahead, and fails the caller of any other read. The read of a
  * page that this mount has written in part may be either. If another mount has just truncated the
  * file, EINTR is still better than zeros, even for a repetition that something has crossed. */
@@ -373,8 +396,8 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
     }
     /* The kernel may have ignored a reply with the smaller size. */
     bool is_repeated = is_unfilled(cache, offset);
-    if (!is_repeated && got_end >= cache->size && node_may_be_empty(task->node, offset)) {
-        return cache->is_shrinking && node_may_have_crossed(task);
+    if (!is_repeated && got_end >= cache->size && may_be_empty(task->node, offset)) {
+        return cache->is_shrinking && may_have_crossed(task);
     }
     uint64_t made_ms = is_repeated ? min_u64(cache->refused_ms, task->began_ms) : task->began_ms;
     const struct node_invalidation *drop = &task->node->invalidation;
@@ -517,7 +540,7 @@ enum node_read_result node_end_read(struct node_table *table, struct node_task *
 {
     enum node_read_result result = end_read(table, task, offset, end, got_end, kind);
     if (result == NODE_READ_GOOD && task->node->growth.extensions == 0 &&
-        node_may_be_empty(task->node, offset)) {
+        may_be_empty(task->node, offset)) {
         task->node->growth.empty_end = 0;
     }
     if (result == NODE_READ_GOOD || result == NODE_READ_REFUSE) {

@@ -81,11 +81,6 @@ uint64_t node_size_to_show(const struct node *node, const struct node_task *task
                            uint64_t size_bytes);
 /* The kernel may be given this size at any moment now; 0: it has been. */
 void node_note_extension(struct node_table *table, struct node *node, uint64_t size_bytes);
-/* Whether an extension may have added this page without data. The kernel then reads it alone, and
- * fails the caller if that read is refused. */
-bool node_may_be_empty(const struct node *node, uint64_t offset);
-/* Whether the kernel may have touched the attributes since it made such a read. */
-bool node_may_have_crossed(const struct node_task *task);
 uint64_t node_give_size(struct node_table *table, const struct node_task *task, struct node *node,
                         uint64_t size_bytes);
 
