@@ -67,7 +67,7 @@ SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) \
 WARN    := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith \
            -Wwrite-strings -Wvla -Wno-unused-parameter $(WERROR)
 CPPFLAGS += -D_GNU_SOURCE -I. -Iinclude -I$(BUILD)/proto
-CFLAGS  += -std=gnu11 $(OPT) -fPIC -fvisibility=hidden -fno-omit-frame-pointer $(WARN) $(SAN_FLAGS)
+CFLAGS  += -std=gnu23 $(OPT) -fPIC -fvisibility=hidden -fno-omit-frame-pointer $(WARN) $(SAN_FLAGS)
 # Binding a symbol at its first call saves the vector registers on the stack, and so leaves there a
 # key that was just copied.
 override LDFLAGS += -Wl,-z,now $(SAN_FLAGS)
@@ -147,6 +147,11 @@ $(BUILD)/.deps-%: tools/deps.sh tools/packages.txt
 	@tools/deps.sh $*
 	@touch $@
 
+$(BUILD)/.compiler: tools/compiler.sh | $(BUILD)/.deps-build
+	@mkdir -p $(@D)
+	@tools/compiler.sh $(CC)
+	@touch $@
+
 # Whatever includes raft.h waits for the check of its version.
 $(BUILD)/.libraft: tools/libraft.sh | $(BUILD)/.deps-build
 	@tools/libraft.sh
@@ -159,7 +164,7 @@ deps:
 
 # ---- programs and libraries --------------------------------------------------------------------
 vpath %.proto include/proto client/csi
-$(BUILD)/proto/%.pb-c.c $(BUILD)/proto/%.pb-c.h &: %.proto | $(BUILD)/.deps-build
+$(BUILD)/proto/%.pb-c.c $(BUILD)/proto/%.pb-c.h &: %.proto | $(BUILD)/.deps-build $(BUILD)/.compiler
 	@mkdir -p $(@D)
 	$(call say,PROTO)
 	$(Q)$(PROTOCC) --proto_path=$(<D) --c_out=$(BUILD)/proto $<
@@ -392,7 +397,7 @@ FAULTY_SO := $(BUILD)/tests/faulty.so
 $(FAULTY_SO): tests/sweep/faulty.c
 	@mkdir -p $(@D)
 	$(call say,LINK)
-	$(Q)$(CC) -D_GNU_SOURCE -std=gnu11 -O1 -g -Wall -Wextra -fPIC -shared -o $@ $<
+	$(Q)$(CC) -D_GNU_SOURCE -std=gnu23 -O1 -g -Wall -Wextra -fPIC -shared -o $@ $<
 
 # What tests/sim/mutants.py needs to make the same with one object in the place of another.
 sim_link = $(CC) $(CFLAGS) $(LDFLAGS) $(SIM_WRAP:%=-Wl,--wrap=%) -o $(1) $(2) $(PKG_LIBS) \
@@ -409,7 +414,7 @@ print-SIM_LINK:
 print-SIM_OBJECTS:
 	@echo $(SIM_O) $(SIM_UNDER) $(PROTO_O)
 
-# The same targets with libFuzzer (CC=clang) or AFL++ (CC=afl-clang-fast), and with a main that replays the corpus.
+# The same targets with libFuzzer (CC=clang-22) or AFL++ (CC=afl-clang-fast), and with a main that replays the corpus.
 $(BUILD)/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(COMMON_A)
 	@mkdir -p $(@D)
 	$(call say,LINK)
@@ -435,7 +440,7 @@ tests: e2e-programs unit replayers
 objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(SOURCES))
 
 submake = $(MAKE) --no-print-directory -j$(JOBS)
-FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
+FUZZ_FLAGS = BUILD=$(BUILD)/fuzz CC=clang-22 SANITIZE=address,undefined,fuzzer-no-link OPT="-O1 -g1"
 AFL_FLAGS = BUILD=$(BUILD)/afl CC=afl-clang-fast SANITIZE=address,undefined OPT="-O1 -g1"
 FUZZ_SECONDS ?= 60
 SEED ?= 1
@@ -489,7 +494,7 @@ fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@$(submake) $(FUZZ_FLAGS) fuzzers
 	@BUILD=$(BUILD)/fuzz $(PYTHON) tools/run_fuzz.py --seconds $(FUZZ_SECONDS) $(ONLY)
 fuzz-afl: $(BUILD)/.deps-build $(BUILD)/.deps-afl
-	@AFL_QUIET=1 $(submake) $(AFL_FLAGS) fuzzers
+	@AFL_QUIET=1 AFL_CC=clang-22 AFL_LLVM_INSTRUMENT=NATIVE $(submake) $(AFL_FLAGS) fuzzers
 	@BUILD=$(BUILD)/afl $(PYTHON) tools/run_fuzz.py --afl --seconds $(FUZZ_SECONDS) $(ONLY)
 sim: $(BUILD)/.deps-build
 	@$(submake) $(BUILD)/tests/sim
@@ -659,7 +664,7 @@ clean:
 	rm -rf $(BUILD)
 
 help:
-	@echo "make               build into $(BUILD)/ (BUILD=DIR, SANITIZE=address, OPT=-O0, CC=clang, LEVELDB=shared)"
+	@echo "make               build into $(BUILD)/ (BUILD=DIR, SANITIZE=address, OPT=-O0, CC=clang-22, LEVELDB=shared)"
 	@echo "make demo          store 256 MiB in three replicas, kill a chunkserver, read it back, watch it heal"
 	@echo "make mapreduce-demo  the programs of the MapReduce paper on 200 MB of this machine's documentation"
 	@echo "make cluster       gfsctl serve in the background; make cluster-stop ends it; MASTERS=3: a group of masters"

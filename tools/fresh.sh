@@ -1,5 +1,5 @@
 #!/bin/bash
-# The README's commands on a fresh machine: a minimal Debian with git, make and certificates, in
+# The README's commands on a fresh machine: a minimal Debian with git, make and a compiler, in
 # a folder of its own, with processes and mounts of its own. Ends in "N passed, N failed".
 #
 #   tools/fresh.sh [--full] [12|13]      (root; without a release: that of this machine)
@@ -37,8 +37,16 @@ if [ "${1:-}" != inside ]; then
 fi
 machine_inside "$2"
 
+# Debian's own GCC is too old, so the machine gets this one's.
+lend_compiler() {
+    prefix=$(realpath "$(gcc -print-search-dirs | sed -n 's/^install: //p')/../../../..")
+    mount --bind --mkdir -o ro "$prefix" "$MACHINE$prefix" &&
+        cp -P "$(command -v gcc)" "$(command -v gcc-ar)" "$MACHINE/usr/local/bin"
+}
+
 build_machine() {
     machine_make git,make,ca-certificates,passwd || return 1
+    lend_compiler || return 1
     printf '#!/bin/sh\necho "the first python3 on PATH was run" >&2\nexit 97\n' \
         >"$MACHINE/usr/local/bin/python3"
     chmod 755 "$MACHINE/usr/local/bin/python3"

@@ -15,6 +15,7 @@ from pathlib import Path
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 BASE = "5c86678"
+TIDY = "clang-tidy-22"  # Debian's default one does not know C23
 CONSOLE = "client/s3/console"
 PYTHON_COLUMNS = 100
 BATCH_FILES = 10  # for each process, whose start costs as much as a short file
@@ -109,7 +110,7 @@ def check_clang_tidy() -> list[str]:
     flags += ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={ANALYZER_NODES}"]
     options = ["--quiet", f"--header-filter=({headers or '^'})$"]
     with ThreadPoolExecutor(max_workers=os.cpu_count()) as pool:
-        outputs = pool.map(lambda args: findings(["clang-tidy", *options, *args, "--", *flags]),
+        outputs = pool.map(lambda args: findings([TIDY, *options, *args, "--", *flags]),
                            batches(sources))
         return [line for lines in outputs
                 for line in [line for line in lines if ": error: " in line] or lines]

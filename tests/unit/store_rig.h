@@ -281,6 +281,7 @@ static RIG_UNUSED size_t rig_databases(const struct rig *rig, char *ret_last)
     assert_non_null(dir);
     size_t count = 0;
     char last[300] = "";
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): cmocka has ended the test */
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
         if (strncmp(entry->d_name, "data-", 5) != 0)
             continue;

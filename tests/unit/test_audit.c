@@ -135,7 +135,7 @@ static void serve(void)
 static void a_change_is_told_with_who_where_and_what(void **state)
 {
     Gfs__RenameRequest rename = GFS__RENAME_REQUEST__INIT;
-    uint8_t op_id[16] = "0123456789abcdef";
+    [[gnu::nonstring]] uint8_t op_id[16] = "0123456789abcdef";
 
     rename.from = (ProtobufCBinaryData){2, (uint8_t *)"/a"};
     rename.to = (ProtobufCBinaryData){2, (uint8_t *)"/b"};

@@ -12,7 +12,7 @@
 
 #define LARGE 70000u
 
-static const uint8_t key[SEAL_KEY_BYTES] = "not very secret, but for a test.";
+[[gnu::nonstring]] static const uint8_t key[SEAL_KEY_BYTES] = "not very secret, but for a test.";
 static const struct seal_place here = {"here", 4}, there = {"there", 5};
 static struct seal *seal;
 

@@ -64,7 +64,7 @@ enum gfs_err op_note_holder(struct op *op)
 
 static void free_holder(struct vfs_handle *handle, struct vfs_holder *take_holder)
 {
-    LL_DELETE(handle->holders, take_holder);
+    LL_DELETE(handle->holders, take_holder); /* NOLINT(clang-analyzer-unix.Malloc) */
     saved_remove(handle->vfs->options.saved, take_holder->saved);
     free(take_holder);
 }

@@ -5,7 +5,7 @@
 #include "common/base/base.h"
 #include "common/seal/seal.h"
 
-static const uint8_t MAGIC[8] = "GFSBACKU";
+[[gnu::nonstring]] static const uint8_t MAGIC[8] = "GFSBACKU";
 
 static uint8_t *put(uint8_t *at, uint64_t value, size_t bytes)
 {
