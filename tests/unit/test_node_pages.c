@@ -416,6 +416,22 @@ static void nor_if_the_extension_has_crossed_the_reply_with_a_smaller_size(void 
     node_remove_handle(table, &handle);
 }
 
+static void a_repeated_read_that_a_running_drop_crosses_shows_no_zeros(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 2 * PAGE);
+    show_size(2, 2 * PAGE);
+    node->cache.has_size = false;
+    table->now_ms += NODE_HOLD_MS;
+    assert_int_equal(read_to_end(3, 100), NODE_READ_REFUSE);
+    table->now_ms += NODE_HOLD_MS;
+    node->invalidation.is_running = true;
+    enum node_read_result result = read_to_end(3, 100);
+    node->invalidation.is_running = false;
+    node_remove_handle(table, &handle);
+    assert_int_equal(result, NODE_READ_REFUSE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -435,6 +451,7 @@ int main(void)
         TEST(the_read_of_the_page_that_an_extension_has_added_is_not_refused),
         TEST(that_read_shows_no_zeros_if_the_kernel_may_have_kept_a_larger_size),
         TEST(nor_if_the_extension_has_crossed_the_reply_with_a_smaller_size),
+        TEST(a_repeated_read_that_a_running_drop_crosses_shows_no_zeros),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -410,7 +410,8 @@ static bool may_refuse(const struct node_task *task, uint64_t offset, uint64_t g
         bool may_be_unhandled =
             cache->given_thread != task->thread && cache->given_ms + NODE_REPLY_MS > made_ms;
         bool is_overtaken = cache->lowered_ms >= task->began_ms && cache->lowered_to > got_end;
-        return is_overtaken || (has_shrunk && (cache->touched_ms > made_ms || may_be_unhandled));
+        bool is_touched = cache->touched_ms > made_ms || may_be_unhandled || drop->is_running;
+        return is_overtaken || (has_shrunk && is_touched);
     }
     return !cache->has_written_pages || has_shrunk || (task->is_resent && cache->refuses_resent);
 }
