@@ -175,8 +175,10 @@ static enum gfs_err create(struct op *op)
                           op->open.flags | GFS_OPEN_CREATE | GFS_OPEN_EXCLUSIVE, &new_file,
                           &op->new_file, &op->attr, &storage.call);
         op->open.was_created = err == GFS_OK;
-        /* The reply was lost, and the file removed before the request was repeated. */
-        if (err == GFS_ERR_STALE_HANDLE && op->task.is_retry && tries == 0) {
+        /* The reply was lost, and the file removed before the request was repeated. That may have
+         * happened to each predecessor. */
+        if (err == GFS_ERR_STALE_HANDLE && op->task.is_retry &&
+            tries < (req->is_resent ? CREATE_TRIES : 1)) {
             err = GFS_OK;
             continue;
         }
