@@ -168,6 +168,9 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
     } else if (fails_on(req, op->handle) || fails_on(req, op->handle2)) {
         op_end(op, GFS_ERR_IO);
     } else {
+        if (req->type == VFS_WRITE) {
+            op_expect_write(op);
+        }
         rate_limit_count(op);
         admit(op);
     }

@@ -329,7 +329,7 @@ static void post(struct op *op, unsigned pool)
         size_invalidation_pool(op->vfs);
     }
     op->job.run = run_job;
-    if (op->vfs->keeps_work && op->vfs->kept == NULL && pool < NODE_QUEUES) {
+    if (op->vfs->keeps_work && op->vfs->kept == NULL && pool <= VFS_WRITES) {
         op->vfs->kept = op;
         return;
     }
@@ -338,7 +338,9 @@ static void post(struct op *op, unsigned pool)
 
 void op_post(struct op *op)
 {
-    post(op, op->task.is_stalled ? VFS_STALLED : op->task.queue);
+    bool writes = op->task.queue == NODE_CHANGES &&
+                  (op->req == NULL || op->req->type == VFS_WRITE || op->req->type == VFS_FLUSH);
+    post(op, op->task.is_stalled ? VFS_STALLED : writes ? VFS_WRITES : op->task.queue);
 }
 
 void op_work_in(struct op *op, enum vfs_pool pool, op_work_fn *work, op_step_fn *next)

@@ -42,7 +42,9 @@ enum op_flags {
 };
 
 enum vfs_pool {
-    VFS_STALLED = NODE_QUEUES, /* after those of the queues */
+    /* After those of the queues. Other changes may wait for a recall, and that for these. */
+    VFS_WRITES = NODE_QUEUES,
+    VFS_STALLED,
     VFS_INVALIDATIONS,
     VFS_NAME_INVALIDATIONS, /* they wait for directories, whose operations may wait for the others
                              */
@@ -548,6 +550,8 @@ enum gfs_err op_stat(struct op *op) GFS_MUST_CHECK;
 bool op_precedes_write(const struct vfs_op *req);
 /* write.c: for a borrowed WRITE, without the lock. False: the rest needs a thread. */
 bool op_try_write(struct op *op, enum gfs_err *ret_err);
+/* Call when it arrives, before any wait: the kernel's pages have its data already. */
+void op_expect_write(struct op *op);
 /* access.c. Work: whether op->attr allows `wanted` (of access(2)). */
 enum gfs_err op_check_access(struct op *op, const struct gfs_caller *user,
                              unsigned wanted) GFS_MUST_CHECK;

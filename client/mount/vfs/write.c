@@ -211,6 +211,14 @@ static void confirm_append(struct op *op)
     }
 }
 
+void op_expect_write(struct op *op)
+{
+    const struct vfs_op *req = op->req;
+    if (!bypasses_pages(op) && !(req->flags & (VFS_WRITE_BACK | O_DIRECT))) {
+        node_expect_page_write(&op->task, req->offset, req->offset + req->len_bytes);
+    }
+}
+
 void op_write(struct op *op)
 {
     const struct vfs_op *req = op->req;
@@ -218,9 +226,6 @@ void op_write(struct op *op)
     if (req->is_resent && saved != NULL && saved->last_append == req->number) {
         op_queue(op, NODE_CHANGES, confirm_append);
         return;
-    }
-    if (!bypasses_pages(op) && !(req->flags & (VFS_WRITE_BACK | O_DIRECT))) {
-        node_expect_page_write(&op->task, req->offset, req->offset + req->len_bytes);
     }
     op->vfs->create_run.has_written = true;
     if (op_then(op, has_memory)) {
