@@ -19,7 +19,7 @@ MOUNT_MUTANTS = [
     ("mounts: hidden callers use the pages", "client/mount/vfs/open.c", "& VFS_UNCACHED", "& 0"),
     ("mounts: a late release ends the next OFD lock", "client/lib/inode/locks.c",
      "is_close && held_locks_outlast", "false && held_locks_outlast"),
-    ("mounts: a short read ends below the kernel's size", "client/mount/nodes/pages.c",
+    ("mounts: a short read ends below the kernel's size", "client/mount/nodes/reads.c",
      "    if (got_end < cache->size_max) {", "    if (false) {"),
     ("mounts: a read does not wait for the kernel's own truncation", "client/mount/vfs/attrs.c",
      "        node_begin_truncation(&op->task);\n", ""),

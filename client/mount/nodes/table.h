@@ -77,6 +77,11 @@ void node_confirm_replies(struct node_table *table, struct node *node, uint32_t 
 bool nodes_have_dropped(struct node_table *table, uint64_t ticket);
 
 /* pages.c */
+void node_limit_size(struct node_cache *cache, uint64_t size_bytes);
+/* The kernel ignores the replies to all requests that it has made before it handles this one. */
+void node_note_touch(const struct node_table *table, struct node_cache *cache);
+/* The reply to the thread may change the size. */
+void node_note_size_reply(struct node_table *table, struct node_cache *cache, uint32_t thread);
 uint64_t node_size_to_show(const struct node *node, const struct node_task *task,
                            uint64_t size_bytes);
 /* The kernel may be given this size at any moment now; 0: it has been. */
