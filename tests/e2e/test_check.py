@@ -217,6 +217,7 @@ def test_a_moved_source_keeps_its_tests(project):
 
 def test_a_function_newer_than_the_record_has_the_tests_of_its_callers(project):
     project.write("new.c", "int added(int n) { return n; }\n")
+    project.edit("get.c", "static int run", "int added(int n);\nstatic int run")
     project.edit("get.c", "shared(n)", "added(n)")
     project.commit()
     project.edit("new.c", "return n", "return -n")
