@@ -105,8 +105,7 @@ static void append(struct fixture *fixture, struct waiter *waiter, uint32_t key)
     changes_init(&changes);
     assert_int_equal(changes_reserve(&changes, 64), GFS_OK);
     memcpy(changes_put(&changes, &key, sizeof(key), 5), "value", 5);
-    waiter->wait.done = on_done;
-    waiter->fixture = fixture;
+    *waiter = (struct waiter){.wait.done = on_done, .fixture = fixture};
     journal_append(fixture->journal, &changes, &waiter->wait);
     assert_true(changes_empty(&changes));
     assert_null(changes.data);

@@ -438,6 +438,7 @@ static void journal_lose(struct journal *journal, struct journal_wait *wait)
         pthread_mutex_unlock(&journal->lock);
     }
     if (wait != NULL) {
+        wait->sequence = journal->appended;
         wait->done(wait, GFS_ERR_IO);
     }
 }
