@@ -68,6 +68,9 @@ WARN    := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpoi
            -Wwrite-strings -Wvla -Wno-unused-parameter $(WERROR)
 CPPFLAGS += -D_GNU_SOURCE -I. -Iinclude -I$(BUILD)/proto
 CFLAGS  += -std=gnu23 $(OPT) -fPIC -fvisibility=hidden -fno-omit-frame-pointer $(WARN) $(SAN_FLAGS)
+# Or GCC leaves the padding of initialized structs as it was, and with {0} most of a union. Some are
+# hashed, compared or stored whole. Clang clears both anyway.
+CFLAGS  += $(if $(findstring clang,$(CC)),,-fzero-init-padding-bits=all)
 # Binding a symbol at its first call saves the vector registers on the stack, and so leaves there a
 # key that was just copied.
 override LDFLAGS += -Wl,-z,now $(SAN_FLAGS)
