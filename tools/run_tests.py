@@ -185,8 +185,9 @@ def run_unit_program(test, record=None):
     how = "hung" if code is None else f"exit code {code}"
     if code != 0 and not tally.failed:
         tally.fail(f"{name}: {how}")
-    if code == 0 and tally.passed + tally.skipped == 0:
-        tally.fail(f"{name}: ran no test")
+    planned = sum(map(int, re.findall(r"^1\.\.(\d+)$", out, re.M)))
+    if code == 0 and not tally.failed and tally.passed + tally.skipped < max(planned, 1):
+        tally.fail(f"{name}: ran {tally.passed + tally.skipped} of {planned} tests")
     if tally.failed:
         print(f"--- {name} ({how})\n{out}", flush=True)
     return tally

@@ -86,6 +86,14 @@ def test_a_file_whose_tests_do_not_run_fails(folder, monkeypatch, text):
     assert run_tests.run_e2e_file(path, "1/1", ["-p", "conftest", "--rootdir", folder]).failed == 1
 
 
+@pytest.mark.parametrize("said, failed", [("", 1), ("1..2\nok 1 - a\n", 1),
+                                          ("1..1\nok 1 - a\n1..1\nok 1 - b\n", 0)])
+def test_a_unit_program_that_ends_early_fails(monkeypatch, said, failed):
+    monkeypatch.setattr(run_tests, "run_c_program", lambda *args, **variables: (0, said, 0))
+    unit = next(test for test in suites.ONCE if test.kind == "unit")
+    assert run_tests.run_unit_program(unit).failed == failed
+
+
 def test_an_unknown_file_is_refused():
     done = subprocess.run([sys.executable, run_tests.__file__, "test-e2e", "--only", "nonsense"],
                           capture_output=True, text=True)
