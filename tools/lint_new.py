@@ -29,10 +29,12 @@ def git(*args: str) -> list[str]:
 
 
 def base() -> str:
-    """A shallow clone may lack BASE; its oldest commit stands in for it."""
+    """In a history without BASE, the first commit stands in for it."""
     try:
         return git("rev-parse", "--verify", f"{BASE}^{{commit}}")[0]
     except subprocess.CalledProcessError:
+        if git("rev-parse", "--is-shallow-repository") == ["true"]:
+            sys.exit(f"the linters need the history since {BASE}; run git fetch --unshallow")
         return git("rev-list", "--max-parents=0", "HEAD")[-1]
 
 

@@ -71,3 +71,11 @@ def test_a_move_is_no_change(linted, folder, monkeypatch):
     commit(folder, {"moved.c": '#include "lib/x.h"\n' + body, "b.c": "int c;\n", "d.c": "int d;\n"})
     monkeypatch.setenv("LINT_SINCE", "HEAD~1")
     assert lint_new.changed(["moved.c", "b.c", "d.c", "new.py"]) == ["b.c", "d.c"]
+
+
+def test_a_shallow_clone_is_refused(linted, folder, monkeypatch):
+    shallow = os.path.join(folder, "shallow")
+    subprocess.run(["git", "clone", "-q", "--depth", "1", f"file://{folder}", shallow], check=True)
+    monkeypatch.setattr(lint_new, "ROOT", shallow)
+    with pytest.raises(SystemExit, match="--unshallow"):
+        linted(lint_new.check_flake8)
