@@ -196,7 +196,7 @@ $(call obj,common/base/version.c): $(VERSION_H)
 
 # Likewise the list of sources. When one is removed, every archive and program is made again.
 SOURCES := $(sort $(filter-out client/examples/%,$(shell find $(wildcard common master chunkserver client bench \
-           $(addprefix tests/,unit sim raft fuzz access)) -name '*.c')))
+           $(addprefix tests/,unit sim raft fuzz access soak)) -name '*.c')))
 SOURCE_LIST := $(BUILD)/sources
 ifneq ($(strip $(file <$(SOURCE_LIST))),$(SOURCES))
 .PHONY: $(SOURCE_LIST)
@@ -256,7 +256,7 @@ $(BIN)/gfs-master $(SHARED)/gfs-master $(MIXED)/gfs-master: \
     health_metrics.c probe.c)) $(WEB_O) \
     $(DAEMON_O) $(MASTER_A) $(COMMON_A)
 $(BUILD)/obj/master/cluster/web/web.o: master/cluster/web/web.html
-$(BUILD)/obj/client/s3/console/console.o: $(wildcard client/s3/console/static/*)
+$(BUILD)/obj/client/s3/console/console.o: $(wildcard client/s3/console/static client/s3/console/static/*)
 $(BIN)/gfs-chunkserver $(SHARED)/gfs-chunkserver: \
     $(call obj,chunkserver/main.c chunkserver/convert.c chunkserver/network.c chunkserver/pages.c) \
     $(DAEMON_O) $(CS_A) $(COMMON_A)
@@ -432,12 +432,13 @@ $(filter $(addprefix $(BUILD)/,tests/test_s3_% fuzz/fuzz_s3_% replay/fuzz_s3_%),
 
 $(BUILD)/fuzz/fuzz_id_token $(BUILD)/replay/fuzz_id_token: $(MASTER_A)
 
-.PHONY: headers unit fuzzers replayers e2e-programs tests objects
+.PHONY: headers unit fuzzers replayers e2e-programs simulators tests objects
 headers: $(PROTO_H) $(MSG_H) $(VERSION_H) $(BUILD)/proto/csi.pb-c.h
 unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
 replayers: $(REPLAY_BIN)
 e2e-programs: all $(QUICK_CTL) $(BUILD)/tests/access_driver
+simulators: $(addprefix $(BUILD)/tests/,sim raft_sim check_history chaos_client)
 tests: e2e-programs unit replayers
 # Everything that a test can execute, compiled but not linked. make check compares it.
 objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(SOURCES))

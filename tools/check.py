@@ -21,6 +21,7 @@ from affected.symbols import Graph, Tree
 from suites import ROOT, Test
 
 STORAGE = ("chunkserver/", "common/kv/")  # where the backends differ
+GFSCTL = "client/gfsctl/"
 PUBLIC = ("include/", "client/lib/")
 DAEMONS = {"gfs-master", "gfs-chunkserver"}
 NAMED_MAX = 12  # of the changed symbols
@@ -94,8 +95,10 @@ def make_plan(changes: Changes, tree: Tree) -> Plan:
     sources = changes.sources | {each.source for each in changes.symbols}
     is_any_gone = not all((ROOT / source).exists() for source in sources)
     programs = DAEMONS if is_general or is_any_gone else builds.programs_of(sources)
-    return Plan(cases, scores(by_code + by_files),
-                set().union(*by_code, *(by_files if is_general else [])),
+    # Most faults that a fuzzer's input shows need a sanitizer.
+    sanitized = {case for group in by_files for case in group
+                 if is_general or case.startswith("replay/")}
+    return Plan(cases, scores(by_code + by_files), sanitized.union(*by_code),
                 is_general or any(each.source.startswith(STORAGE) for each in changes.symbols),
                 set() if programs & DAEMONS else programs)
 
@@ -200,10 +203,13 @@ def main() -> int:
     except subprocess.CalledProcessError as error:
         return error.returncode
     changes = Changes.since(base, tree)
-    if changes.sources or changes.symbols:  # whatever is selected: no warning, and all links
+    # Whatever is selected: no warning, and all links.
+    if changes.sources or changes.symbols or changes.added_or_removed:
         strict = Tree(ROOT, builds.directory("lint"))
         builds.make("lint", ["headers", *map(strict.output, sorted(changes.sources))])
-        builds.make("", ["e2e-programs"])
+        builds.make("", ["e2e-programs", "simulators"])
+    if any(symbol.source.startswith(GFSCTL) for symbol in changes.symbols):
+        os.environ["SANITIZED_EVERY"] = "1"  # see tests/e2e/cluster.py
     plan = make_plan(changes, tree)
     show(plan, changes)
     if args.list:

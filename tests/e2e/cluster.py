@@ -28,7 +28,7 @@ PLAIN_BIN = os.environ.get("PLAIN_BIN")
 # Python cannot load a libgfs that was built with a sanitizer. The daemons still have theirs.
 PLAIN_LIB = os.path.join(os.path.dirname(PLAIN_BIN or BIN), "lib")
 MOVES_DATA = {"put", "get", "cat", "tail", "append", "cp", "checksum", "scrub", "backup", "mirror"}
-SANITIZED_EVERY = 8
+SANITIZED_EVERY = int(os.environ.get("SANITIZED_EVERY", 8))
 ASKED = itertools.count()
 
 

@@ -150,6 +150,21 @@ def test_a_change_selects_the_tests_that_use_it(project, path, old, new, selecte
     assert project.selected() == set(selected.split())
 
 
+def test_a_smaller_local_array_is_a_change(project):
+    project.edit("shared.c", "return n + 1;", "char text[63]; text[0] = n; return *text;")
+    project.commit()
+    project.edit("shared.c", "63", "62")
+    assert project.selected() == {"get", "put"}
+
+
+def test_a_row_selects_the_tests_that_only_look_it_up(project):
+    saved = record.Record.load(project.root / "build/record")
+    saved.add("usage", 0, 1.0, ["main.c:main"])
+    saved.save(project.root / "build/record")
+    project.edit("get.c", '"help"', '"other"')
+    assert project.selected() == {"get", "help", "usage"}
+
+
 def test_a_file_that_no_test_reads_selects_none(project):
     project.write("docs/unread.md", "text")
     assert project.selected() == set()

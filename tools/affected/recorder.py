@@ -128,7 +128,7 @@ def record_pytest(args: list[str]) -> tuple[int, list[Sample]]:
             """conftest.py has made its own namespace by now, and has imported its modules."""
             build = Path(os.environ["BUILD"])
             self.recorder = Recorder([*build.glob("bin/*"), *build.glob("shared/*"),
-                                      build / "lib/libgfs.so.0"])
+                                      build / "lib/libgfs.so.0", build / "tests/access_driver"])
 
         def pytest_collection_finish(self) -> None:
             self.recorder.sample(SHARED)

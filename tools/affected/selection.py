@@ -2,6 +2,7 @@
 
 import functools
 import os
+import statistics
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import PurePath
@@ -69,7 +70,18 @@ class Selection:
                 f"{os.path.dirname(symbol.source)}/".lstrip("/"))
         if symbol.source.startswith(IN_STATIC_LIBRARY):
             cases |= self.record.users(STATIC_LIBRARY)
-        return cases
+        return cases | self.of_lookups(symbol)
+
+    def of_lookups(self, row: Symbol) -> set[str]:
+        """Tests that do little but look rows up may never reach a row's functions, as when they
+        give a command too few operands."""
+        table = (self.graph.definitions.get(row) or self.changes.symbols[row]).table
+        if not (readers := self.graph.readers.get(table)):
+            return set()
+        sizes = {case: entry.used.bit_count() for case, entry in self.record.entries.items()}
+        usual = statistics.median(sizes.values() or [0])
+        return {case for reader in readers for case in self.entering(reader)
+                if 2 * sizes[case] < usual}
 
     def of_neighbours(self, prefix: str, is_code: bool = True) -> set[str]:
         return self.record.users(*(name for name in self.record.names

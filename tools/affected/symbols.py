@@ -16,7 +16,8 @@ from typing import NamedTuple
 from builds import JOBS
 
 # With -S the "objects" of this build are assembly. Assertions would change with their line.
-FLAGS = ["CC=gcc", "OPT=-O0 -S -U__LINE__ -D__LINE__=0 -w"]
+# Only its initialization shows the exact size of a local array.
+FLAGS = ["CC=gcc", "OPT=-O0 -S -U__LINE__ -D__LINE__=0 -ftrivial-auto-var-init=zero -w"]
 LAYOUT = re.compile(r"^\t\.(?:file|ident|globl|hidden|local|type|size|cfi_\w+)\b.*\n"
                     r"|^#.*\n", re.M)
 ALIGNED = re.compile(r"^(\t\.(?:p2)?align .*\n)([\w.]+:\n)", re.M)
