@@ -497,8 +497,9 @@ fresh:
 fuzz: $(BUILD)/.deps-build $(BUILD)/.deps-lint
 	@$(submake) $(FUZZ_FLAGS) fuzzers
 	@BUILD=$(BUILD)/fuzz $(PYTHON) tools/run_fuzz.py --seconds $(FUZZ_SECONDS) $(ONLY)
+# The plug-ins of AFL++ are for an older Clang, so it uses the instrumentation of Clang itself.
 fuzz-afl: $(BUILD)/.deps-build $(BUILD)/.deps-afl
-	@AFL_QUIET=1 AFL_CC=clang-22 AFL_LLVM_INSTRUMENT=NATIVE $(submake) $(AFL_FLAGS) fuzzers
+	@AFL_QUIET=1 AFL_CC=clang-22 AFL_LLVM_INSTRUMENT=LLVMNATIVE $(submake) $(AFL_FLAGS) fuzzers
 	@BUILD=$(BUILD)/afl $(PYTHON) tools/run_fuzz.py --afl --seconds $(FUZZ_SECONDS) $(ONLY)
 sim: $(BUILD)/.deps-build
 	@$(submake) $(BUILD)/tests/sim

@@ -179,8 +179,8 @@ bool rpc_local_connect(struct rpc_conn *conn, const Gfs__Hello *hello)
 enum gfs_err rpc_local_send_answer(struct rpc_conn *conn)
 {
     struct iovec answer;
-    ssize_t put =
-        auth_tls_write(conn->secure->tls, &answer, rpc_out_iov(&conn->out, &answer, 1, conn));
+    int count = rpc_out_iov(&conn->out, &answer, 1, conn);
+    ssize_t put = auth_tls_write(conn->secure->tls, &answer, count);
     if (put > 0) {
         rpc_out_sent(&conn->out, (size_t)put, conn);
     }
