@@ -438,7 +438,7 @@ unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
 replayers: $(REPLAY_BIN)
 e2e-programs: all $(QUICK_CTL) $(BUILD)/tests/access_driver
-simulators: $(addprefix $(BUILD)/tests/,sim raft_sim check_history chaos_client)
+simulators: $(addprefix $(BUILD)/tests/,sim raft_sim check_history chaos_client) $(FAULTY_SO)
 tests: e2e-programs unit replayers
 # Everything that a test can execute, compiled but not linked. make check compares it.
 objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(SOURCES))

@@ -106,7 +106,8 @@ def check_clang_tidy() -> list[str]:
     if not (sources := tidy_sources()):
         return []
     headers = "|".join(re.escape(path) for path in added() if path.endswith(".h"))
-    command = subprocess.run(["make", "-s", "print-SIM_COMPILE", f"BUILD={BUILD}", "WERROR="],
+    build = os.path.relpath(BUILD, ROOT)  # make takes no spaces, which ROOT may have
+    command = subprocess.run(["make", "-s", "print-SIM_COMPILE", f"BUILD={build}", "WERROR="],
                              cwd=ROOT, check=True, capture_output=True, text=True).stdout.split()
     flags = [word for word in command if word.startswith(("-D", "-I", "-std"))]
     flags += ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={ANALYZER_NODES}"]

@@ -54,7 +54,8 @@ def renumber(text: str) -> str:
 def parse(assembly: str, root: Path) -> dict[str, Definition]:
     """The text of each definition contains the numbered things that it uses."""
     def checksum(included: re.Match[str]) -> str:
-        return f".long {zlib.crc32((root / included[1]).read_bytes())}"
+        path = root / included[1]  # if it is gone, the build says so
+        return f".long {zlib.crc32(path.read_bytes()) if path.exists() else ''}"
 
     head, *parts = START.split(ALIGNED.sub(r"\2\1", LAYOUT.sub("", assembly)))
     texts, tables, section = {}, {}, (SECTION.findall(head) or [""])[-1]
