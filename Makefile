@@ -432,13 +432,13 @@ $(filter $(addprefix $(BUILD)/,tests/test_s3_% fuzz/fuzz_s3_% replay/fuzz_s3_%),
 
 $(BUILD)/fuzz/fuzz_id_token $(BUILD)/replay/fuzz_id_token: $(MASTER_A)
 
-.PHONY: headers unit fuzzers replayers e2e-programs simulators tests objects
+.PHONY: headers unit fuzzers replayers e2e-programs other-programs tests objects
 headers: $(PROTO_H) $(MSG_H) $(VERSION_H) $(BUILD)/proto/csi.pb-c.h
 unit: $(UNIT_BIN)
 fuzzers: $(FUZZ_BIN)
 replayers: $(REPLAY_BIN)
 e2e-programs: all $(QUICK_CTL) $(BUILD)/tests/access_driver
-simulators: $(addprefix $(BUILD)/tests/,sim raft_sim check_history chaos_client) $(FAULTY_SO)
+other-programs: $(addprefix $(BUILD)/tests/,sim raft_sim check_history chaos_client) $(FAULTY_SO)
 tests: e2e-programs unit replayers
 # Everything that a test can execute, compiled but not linked. make check compares it.
 objects: $(PROTO_O) $(BUILD)/proto/csi.pb-c.o $(call obj,$(SOURCES))

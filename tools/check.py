@@ -207,7 +207,7 @@ def main() -> int:
     if changes.sources or changes.symbols or changes.added_or_removed:
         strict = Tree(ROOT, builds.directory("lint"))
         builds.make("lint", ["headers", *map(strict.output, sorted(changes.sources))])
-        builds.make("", ["e2e-programs", "simulators"])
+        builds.make("", ["e2e-programs", "other-programs"])
     if any(symbol.source.startswith(GFSCTL) for symbol in changes.symbols):
         os.environ["SANITIZED_EVERY"] = "1"  # see tests/e2e/cluster.py
     plan = make_plan(changes, tree)

@@ -174,7 +174,7 @@ NO_SUITES = {
     "print-SIM_COMPILE", "print-SIM_LINK", "print-SIM_OBJECTS",
     "print-RAFT_SIM_LINK", "print-RAFT_SIM_OBJECTS", "print-ACCESS_LINK", "print-ACCESS_OBJECTS",
     "sim", "test-unit", "test-e2e", "check",  # parts of other suites
-    "coverage",
+    "coverage", "other-programs",
     "test-long",  # `.ci/run long` itself
 }
 
