@@ -185,7 +185,8 @@ def run_unit_program(test, record=None):
     how = "hung" if code is None else f"exit code {code}"
     if code != 0 and not tally.failed:
         tally.fail(f"{name}: {how}")
-    planned = sum(map(int, re.findall(r"^1\.\.(\d+)$", out, re.M)))
+    # A test may run a group of one in a child, which is meant to die.
+    planned = sum(int(count) for count in re.findall(r"^1\.\.(\d+)$", out, re.M) if count != "1")
     if code == 0 and not tally.failed and tally.passed + tally.skipped < max(planned, 1):
         tally.fail(f"{name}: ran {tally.passed + tally.skipped} of {planned} tests")
     if tally.failed:

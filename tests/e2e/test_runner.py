@@ -87,7 +87,7 @@ def test_a_file_whose_tests_do_not_run_fails(folder, monkeypatch, text):
 
 
 @pytest.mark.parametrize("said, failed", [("", 1), ("1..2\nok 1 - a\n", 1),
-                                          ("1..1\nok 1 - a\n1..1\nok 1 - b\n", 0)])
+                                          ("1..2\nok 1 - a\n1..1\nok 2 - b\n", 0)])
 def test_a_unit_program_that_ends_early_fails(monkeypatch, said, failed):
     monkeypatch.setattr(run_tests, "run_c_program", lambda *args, **variables: (0, said, 0))
     unit = next(test for test in suites.ONCE if test.kind == "unit")
