@@ -220,6 +220,36 @@ static void a_name_that_this_mount_removes_may_have_been_outdated(void **state)
     }
 }
 
+static bool opens_outdated(uint32_t thread)
+{
+    struct node_task open;
+    node_task_begin(table, &open, 7, thread);
+    node_begin_request(table, &open, NODE_OPENS, NULL);
+    bool is_outdated = node_is_path_outdated(table, &open);
+    node_task_end(table, &open);
+    return is_outdated;
+}
+
+/* The kernel checks permissions between the name and the open, and the master may be slow. */
+static void a_path_stays_outdated_while_its_caller_waits_for_the_master(void **state)
+{
+    look_up("a", 7);
+    node_name_removed(table, table->root, "a");
+    for (int i = 0; i < 2; i++) {
+        struct node_task stat;
+        node_task_begin(table, &stat, 7, 2);
+        table->now_ms += UINT64_C(5) * NODE_WALK_MS;
+        expect_nothing();
+        node_end_query(table, &stat);
+        node_task_end(table, &stat);
+    }
+    assert_false(opens_outdated(3));
+    assert_true(opens_outdated(2));
+    assert_false(opens_outdated(2));
+    nodes_end_retries(table);
+    expect_nothing();
+}
+
 static void a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it(void **state)
 {
     struct gfs_inode_attr link = {.inode = 7, .mode = S_IFLNK, .change = 1};
@@ -531,6 +561,7 @@ int main(void)
         TEST(the_name_of_a_repeated_call_is_cached_for_no_caller),
         TEST(a_name_that_this_mount_moves_twice_outdates_no_path),
         TEST(a_name_that_this_mount_removes_may_have_been_outdated),
+        TEST(a_path_stays_outdated_while_its_caller_waits_for_the_master),
         TEST(a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it),
         TEST(an_inode_that_the_kernel_builds_again_has_an_unknown_size),
         TEST(the_kernel_gets_to_accept_the_first_attributes_of_the_root),

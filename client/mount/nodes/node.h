@@ -47,6 +47,7 @@ struct node_task {
     uint64_t ticket;      /* the table's clock before it asked the cluster */
     uint64_t began_ms;    /* by the kernel's clock, like all times of caches and names */
     uint64_t earliest_ms; /* its system call began no earlier */
+    uint64_t walked_ms;   /* began_ms, or that of a slow request of the same call */
     uint32_t thread;      /* 0: unknown */
     unsigned name_hash;   /* of a lookup */
     bool is_retry;        /* of a system call that got ESTALE */

@@ -378,6 +378,9 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
                        const char *name);
 /* Whether the kernel may have reached the task's node through an outdated name. */
 bool node_is_path_outdated(const struct node_table *table, const struct node_task *task);
+/* An open may follow this query in the same call. The time that it took is not part of
+ * NODE_WALK_MS. */
+void node_end_query(struct node_table *table, const struct node_task *task);
 bool node_may_refuse(const struct node_table *table, const struct node_task *task);
 /* The task ends with ESTALE. open_flags: enum gfs_open_flags, or 0. */
 void node_refuse(struct node_table *table, const struct node_task *task, int open_flags);

@@ -25,6 +25,7 @@ struct node_retry {
      * the kernel. It stays until its place is needed. */
     uint64_t end_ms;
     uint64_t called_ms;      /* its next call begins later */
+    uint64_t walked_ms;      /* of a slow request that an open may follow; 0: none */
     uint64_t refused, found; /* inodes */
     bool holds;              /* the refused one */
     uint64_t last_dir;       /* of its last request, if that was a lookup */
@@ -75,7 +76,7 @@ static bool is_full(const struct node_table *table)
 }
 
 /* NULL: there are too many. */
-static struct node_retry *repeat(struct node_table *table, uint32_t thread)
+static struct node_retry *use(struct node_table *table, uint32_t thread)
 {
     struct node_retry *retry = find(table, thread);
     if (retry == NULL && is_full(table)) {
@@ -91,11 +92,21 @@ static struct node_retry *repeat(struct node_table *table, uint32_t thread)
         drop(table, table->retries);
     }
     HASH_ADD(hh, table->retries, thread, sizeof(retry->thread), retry);
+    prolong(table, retry);
+    return retry;
+}
+
+/* Likewise. */
+static struct node_retry *repeat(struct node_table *table, uint32_t thread)
+{
+    struct node_retry *retry = use(table, thread);
+    if (retry == NULL) {
+        return NULL;
+    }
     retry->state = REPEATING;
     if (retry->copy == NULL) {
         retry->copy = nodes_copy(table, SAVED_RETRY, thread, NULL);
     }
-    prolong(table, retry);
     return retry;
 }
 
@@ -182,6 +193,7 @@ static void end_call(struct node_table *table, struct node_retry *retry, enum st
         retry->state = state;
         retry->is_restored = false;
         retry->called_ms = nodes_kernel_ms(table);
+        retry->walked_ms = 0;
     }
     if (retry->state == IDLE) {
         nodes_drop_copy(table, &retry->copy);
@@ -267,13 +279,36 @@ bool nodes_is_name_repeated(const struct node_table *table, const struct node *d
 
 static bool has_lost_name(const struct node *node, const struct node_task *task)
 {
-    return node->lost_names > 0 || (task->began_ms < node->lost_ms + NODE_WALK_MS &&
+    return node->lost_names > 0 || (task->walked_ms < node->lost_ms + NODE_WALK_MS &&
                                     node->lost_ms != 0 && task->earliest_ms <= node->lost_ms);
 }
 
 bool node_is_path_outdated(const struct node_table *table, const struct node_task *task)
 {
     return has_lost_name(task->node, task) || has_lost_name(table->root, task);
+}
+
+uint64_t nodes_walked_ms(const struct node_table *table, uint32_t thread)
+{
+    const struct node_retry *retry = find(table, thread);
+    bool goes_on = retry != NULL && retry->walked_ms != 0 && retry->end_ms != 0;
+    return goes_on ? retry->walked_ms : nodes_kernel_ms(table);
+}
+
+static bool was_slow(const struct node_table *table, const struct node_task *task)
+{
+    return nodes_kernel_ms(table) > task->began_ms + NODE_HOLD_MS;
+}
+
+void node_end_query(struct node_table *table, const struct node_task *task)
+{
+    if (task->thread == 0 || !was_slow(table, task) || !node_is_path_outdated(table, task)) {
+        return;
+    }
+    struct node_retry *retry = use(table, task->thread);
+    if (retry != NULL) {
+        retry->walked_ms = task->walked_ms;
+    }
 }
 
 bool node_may_refuse(const struct node_table *table, const struct node_task *task)
@@ -309,8 +344,8 @@ void node_refuse(struct node_table *table, const struct node_task *task, int ope
 void *node_found(struct node_table *table, const struct node_task *task, uint64_t inode, void *pin)
 {
     /* The master may have been slow. Any other lookup may belong to a later call. */
-    bool was_slow = nodes_kernel_ms(table) > task->began_ms + NODE_HOLD_MS;
-    struct node_retry *retry = was_slow ? repeat(table, task->thread) : find(table, task->thread);
+    struct node_retry *retry =
+        was_slow(table, task) ? repeat(table, task->thread) : find(table, task->thread);
     if (retry == NULL) {
         return pin;
     }

@@ -132,6 +132,8 @@ void node_keep_logged(const struct node_task *task, const struct node *node,
 bool nodes_is_name_repeated(const struct node_table *table, const struct node *dir,
                             const char *name);
 void *nodes_expire_retries(struct node_table *table);
+/* For node_task.walked_ms. */
+uint64_t nodes_walked_ms(const struct node_table *table, uint32_t thread);
 /* A task with is_retry has ended. */
 void node_end_retry(struct node_table *table, const struct node_task *task);
 

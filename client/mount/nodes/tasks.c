@@ -12,6 +12,7 @@ void node_task_begin(struct node_table *table, struct node_task *task, uint64_t 
     *task = (struct node_task){.node = node_ref(table, inode),
                                .ticket = ++table->clock,
                                .began_ms = nodes_kernel_ms(table),
+                               .walked_ms = nodes_walked_ms(table, thread),
                                .thread = thread};
     node_confirm_replies(table, task->node, thread);
     node_touch(table, task->node);

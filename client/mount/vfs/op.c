@@ -131,6 +131,9 @@ void op_end(struct op *op, enum gfs_err err)
     if (op->req != NULL && (op->flags & OP_NAMES)) {
         end_name_change(op, err);
     }
+    if ((op->flags & (OP_QUERY | OP_OPENS)) == OP_QUERY && op->handle == NULL) {
+        node_end_query(vfs->nodes, &op->task);
+    }
     if (op->is_ordering) {
         end_ordering(op);
     }
