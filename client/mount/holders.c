@@ -187,18 +187,28 @@ uint32_t holders_own_thread(void *arg)
     return (uint32_t)gettid();
 }
 
-bool holders_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes)
+static bool find_size(const struct mount *mount, const struct vfs_op *op, bool refreshes,
+                      uint64_t *ret_size_bytes)
 {
-    const struct mount *mount = arg;
     int fd = mount->sees_callers ? find_open(mount, op->thread, op->inode) : -1;
     char path[64];
     snprintf(path, sizeof(path), "/proc/%u/fd/%d", op->thread, fd);
     struct statx st;
     /* The first shows the reply even if the kernel has ignored it. */
-    if (fd < 0 || statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_SIZE, &st) != 0 ||
+    if (fd < 0 || (refreshes && statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_SIZE, &st) != 0) ||
         statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_SIZE, &st) != 0) {
         return false;
     }
     *ret_size_bytes = st.stx_size;
     return true;
+}
+
+bool holders_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes)
+{
+    return find_size(arg, op, true, ret_size_bytes);
+}
+
+bool holders_cached_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes)
+{
+    return find_size(arg, op, false, ret_size_bytes);
 }

@@ -11,5 +11,6 @@ void holders_await_readers(void *arg, uint64_t inode, const uint32_t *openers, s
 bool holders_shares_process(void *arg, uint32_t thread, uint32_t other);
 uint32_t holders_own_thread(void *arg);
 bool holders_refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
+bool holders_cached_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
 
 #endif

@@ -329,6 +329,7 @@ static bool start_vfs(struct mount *mount)
                                   .await_readers = holders_await_readers,
                                   .own_thread = holders_own_thread,
                                   .refresh_size = holders_refresh_size,
+                                  .cached_size = holders_cached_size,
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
                                   .is_holder = holders_is_holder,

@@ -68,6 +68,18 @@ static bool refresh_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_
     return is_known;
 }
 
+static bool cached_size(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes)
+{
+    sim_enter_kernel();
+    struct kernel_inode *inode = op->thread != 0 ? kernel_inode_find(arg, op->inode) : NULL;
+    if (inode != NULL) {
+        *ret_size_bytes = inode->attr.size_bytes;
+        kernel_inode_put(inode);
+    }
+    sim_leave_kernel();
+    return inode != NULL;
+}
+
 /* ---- daemons ---- */
 
 static void start_daemon(struct kernel *kernel, bool is_successor)
@@ -82,6 +94,7 @@ static void start_daemon(struct kernel *kernel, bool is_successor)
                                   .await_readers = await_readers,
                                   .own_thread = kernel_own_thread,
                                   .refresh_size = refresh_size,
+                                  .cached_size = cached_size,
                                   .sync_failed = on_sync_failed,
                                   .writes_lost = on_writes_lost,
                                   .changes_lost = on_changes_lost};

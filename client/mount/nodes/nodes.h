@@ -248,6 +248,9 @@ void node_begin_read(struct node_task *task, uint64_t offset, uint64_t end,
 /* Where to end a read. libgfs would ask the master about any bytes behind the end of the file. */
 uint64_t node_read_end(const struct node_table *table, const struct node_task *task,
                        uint64_t offset, uint64_t end);
+/* True: the read may be refused. Store the size that the kernel has cached in task->read.seen_size,
+ * if it can be found. */
+bool node_begin_size_check(const struct node_table *table, struct node_task *task);
 enum node_read_result {
     NODE_READ_GOOD,
     NODE_READ_AGAIN,  /* the size has grown past its end */

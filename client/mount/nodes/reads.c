@@ -118,6 +118,23 @@ static bool is_crossed(const struct node *node, uint64_t offset)
     return last->is_running || node->writes > 0 || !follows_drop;
 }
 
+bool node_begin_size_check(const struct node_table *table, struct node_task *task)
+{
+    task->read.size_seen_ms = task->has_paused ? nodes_kernel_ms(table) : 0;
+    task->read.seen_size = UINT64_MAX;
+    return task->has_paused;
+}
+
+/* The kernel's size does not exceed the end of the read, and no reply is left that would raise it.
+ * So it makes no difference whether the kernel ignores that end. */
+static bool has_seen_size(const struct node_task *task, uint64_t got_end)
+{
+    const struct node *node = task->node;
+    uint64_t larger_ms = max_u64(node->cache.shrunk_ms, node->cache.lowered_ms);
+    return task->read.size_seen_ms >= larger_ms + NODE_REPLY_MS &&
+           task->read.seen_size <= got_end && node->cache.size <= got_end && node->writes == 0;
+}
+
 /* The kernel keeps its size until it has handled the reply with the smaller one. A truncation does
  * not begin during an extension, which may be waiting for the page of this read. */
 static bool is_truncating(const struct node_table *table, const struct node *node)
@@ -159,8 +176,9 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     }
     node_note_size_reply(table, &node->cache, 0);
     /* A truncation on this mount has set the size by now, and may be waiting for this page. */
-    if (got_end >= node->growth.end && (node->cache.has_size || !is_crossed(node, offset) ||
-                                        !may_refuse(task, offset, got_end, kind))) {
+    bool has_size = node->cache.has_size || has_seen_size(task, got_end);
+    if (got_end >= node->growth.end &&
+        (has_size || !is_crossed(node, offset) || !may_refuse(task, offset, got_end, kind))) {
         node_note_touch(table, &node->cache);
         node->cache.dropped_at = 0;
         return NODE_READ_GOOD;

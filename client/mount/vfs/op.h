@@ -152,6 +152,7 @@ struct rename_state {
 
 struct read_state {
     uint64_t len_bytes; /* of the request, without what is known to lie beyond the end of file */
+    bool checks_size;   /* of the kernel */
 };
 
 struct write_state {

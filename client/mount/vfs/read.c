@@ -27,6 +27,10 @@ static enum gfs_err read_range(struct op *op)
             return err;
         }
     }
+    const struct vfs_host *host = &op->vfs->host;
+    if (op->read.checks_size) {
+        host->cached_size(host->arg, req, &op->task.read.seen_size);
+    }
     size_t len_bytes = 0;
     const struct gfs_range range = {.offset = req->offset,
                                     .buf = req->result,
@@ -84,6 +88,7 @@ static void begin_read(struct op *op)
     uint64_t end = req->offset + req->len_bytes;
     end = fills_pages(op) ? node_read_end(op->vfs->nodes, &op->task, req->offset, end) : end;
     op->read.len_bytes = end - req->offset;
+    op->read.checks_size = node_begin_size_check(op->vfs->nodes, &op->task);
     op->may_stall = true;
     op_work(op, read_range, was_read);
 }

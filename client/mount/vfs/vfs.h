@@ -120,6 +120,8 @@ struct vfs_host {
     /* It makes the kernel ask for the attributes of the operation's open file, and returns the size
      * that the kernel then has. False: it cannot. */
     bool (*refresh_size)(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
+    /* Only the latter, without a request. */
+    bool (*cached_size)(void *arg, const struct vfs_op *op, uint64_t *ret_size_bytes);
     /* The rest is optional. Returns the number of the caller's supplementary groups. */
     size_t (*read_groups)(void *arg, const struct vfs_op *op,
                           uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);
