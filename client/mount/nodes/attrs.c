@@ -215,7 +215,7 @@ bool nodes_may_inherit(struct node_table *table, uint64_t moved, uint64_t replac
 bool node_has_no_xattrs(const struct node_table *table, const struct node *node)
 {
     return node->no_xattrs_ticket != 0 &&
-           nodes_is_unchanged(table, node->no_xattrs_ticket, node->inode, NODE_STAMP_XATTRS);
+           max_u64(table->all_stamp, node->stamps.xattrs) <= node->no_xattrs_ticket;
 }
 
 void node_give_xattr(struct node *node)
@@ -227,7 +227,7 @@ void node_changed(struct node_table *table, const struct node *node, bool may_ha
 {
     nodes_stamp(table, node->inode, NULL);
     if (may_have_xattrs) {
-        nodes_stamp(table, node->inode, NODE_STAMP_XATTRS);
+        nodes_stamp_xattrs(table, node->inode);
     }
 }
 

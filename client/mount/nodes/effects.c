@@ -161,7 +161,7 @@ void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *w
     }
     /* With `data`, the master may have stopped watching the inode. */
     if (!what->no_xattrs || what->data) {
-        nodes_stamp(table, what->inode, NODE_STAMP_XATTRS);
+        nodes_stamp_xattrs(table, what->inode);
     }
     if (what->name != NULL) {
         nodes_stamp(table, what->inode, what->name);
@@ -232,8 +232,8 @@ static void put_away(struct node_table *table, struct node *node)
     table->kept_count += node->is_kept;
     if (!is_used && !node->is_kept) {
         assert(node->invalidation.listed_at == 0 && node->sync.memory_bytes == 0);
-        assert(table->nodes != NULL && node->deferred == NULL && node->names == NULL);
-        HASH_DEL(table->nodes, node);
+        assert(node->deferred == NULL && node->names == NULL);
+        node_remove(table, node);
         node_clear_error(table, node);
         nodes_drop_copy(table, &node->copy);
         nodes_drop_copy(table, &node->attr_copy);

@@ -207,10 +207,10 @@ struct node_sync {
     struct node *prev, *next;
 };
 
-/* Since `since`, a stamp has moved only for changes that left this inode's counter at `change` or
- * below. */
-struct node_version {
-    uint64_t inode; /* 0: the last change was of another kind */
+/* The table's clock at the last changes of an inode. */
+struct node_stamps {
+    uint64_t attrs, xattrs;
+    /* Since then, `attrs` has moved only for changes that left the counter at `change` or below. */
     uint64_t since, change;
 };
 
@@ -304,6 +304,7 @@ struct node {
 
     struct gfs_inode_attr attr; /* the latest from the master; mode 0: none yet */
     uint64_t attr_ticket, learned_at;
+    struct node_stamps stamps;
     uint64_t no_xattrs_ticket; /* of a reply that showed none; 0: there was no such reply */
     struct node_deferred *deferred;
     char *target; /* of a symbolic link; may be NULL */
@@ -372,6 +373,7 @@ struct node_packed {
     void *copy;
     uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket, linked_ticket;
     uint64_t attr_change, page_change, size, size_limit;
+    struct node_stamps stamps;
     bool has_attrs, has_pages, is_size_assumed, is_restored;
     UT_hash_handle hh;
 };
@@ -397,8 +399,11 @@ struct node_table {
     struct node_caller *callers, *runnable, *unchecked;
 
     /* The clock at the last change of whatever hashes there. */
-    uint64_t stamps[NODE_STAMPS];
-    struct node_version versions[NODE_STAMPS];
+    uint64_t name_stamps[NODE_STAMPS];
+    struct {
+        uint64_t inode; /* of `since` and `change` */
+        struct node_stamps stamps;
+    } inode_stamps[NODE_STAMPS]; /* of those without a node */
     uint64_t all_stamp, any_name_stamp;
     struct node_name *names; /* in the order in which they were given */
     uint32_t stale_count;

@@ -3,7 +3,7 @@
  *
  * An invalidation can overtake the reply that it is about, even before there is a node. So a task
  * takes a ticket before it asks the master, and its reply may be cached only if nothing that it
- * shows has been stamped since.
+ * shows has been stamped since. Names, and inodes without a node, share their stamps by hash.
  */
 #include "table.h"
 
@@ -15,12 +15,53 @@
 #define FORMAT_MASK 0170000U /* of st_mode */
 #define FORMAT_FILE 0100000U
 
+/* NULL: the inode has no node, not even a packed one. */
+static struct node_stamps *own_stamps(const struct node_table *table, uint64_t inode)
+{
+    struct node *node;
+    struct node_packed *packed;
+    HASH_FIND(hh, table->nodes, &inode, sizeof(inode), node);
+    if (node != NULL) {
+        return &node->stamps;
+    }
+    HASH_FIND(hh, table->packed, &inode, sizeof(inode), packed);
+    return packed != NULL ? &packed->stamps : NULL;
+}
+
+static struct node_stamps shared_stamps(const struct node_table *table, uint64_t inode)
+{
+    struct node_stamps stamps = table->inode_stamps[inode % NODE_STAMPS].stamps;
+    if (table->inode_stamps[inode % NODE_STAMPS].inode != inode) {
+        stamps.since = stamps.attrs;
+        stamps.change = 0;
+    }
+    return stamps;
+}
+
+static struct node_stamps stamps_of(const struct node_table *table, uint64_t inode)
+{
+    const struct node_stamps *own = own_stamps(table, inode);
+    return own != NULL ? *own : shared_stamps(table, inode);
+}
+
+static struct node_stamps *stamps_to_change(struct node_table *table, uint64_t inode)
+{
+    struct node_stamps *own = own_stamps(table, inode);
+    if (own != NULL) {
+        return own;
+    }
+    table->inode_stamps[inode % NODE_STAMPS].stamps = shared_stamps(table, inode);
+    table->inode_stamps[inode % NODE_STAMPS].inode = inode;
+    return &table->inode_stamps[inode % NODE_STAMPS].stamps;
+}
+
 static struct node *add(struct node_table *table, uint64_t inode, void *copy)
 {
     struct node *node = need_memory(sizeof(*node));
     *node = (struct node){
         .inode = inode,
         .copy = copy,
+        .stamps = shared_stamps(table, inode),
         .cache = {.size_limit = UINT64_MAX, .next_limit = UINT64_MAX},
         .invalidation.wanted_offset = NODE_NO_PAGES,
     };
@@ -31,6 +72,17 @@ static struct node *add(struct node_table *table, uint64_t inode, void *copy)
 struct node *node_add(struct node_table *table, uint64_t inode)
 {
     return add(table, inode, nodes_copy(table, SAVED_INODE, inode, NULL));
+}
+
+void node_remove(struct node_table *table, struct node *node)
+{
+    assert(table->nodes != NULL);
+    HASH_DEL(table->nodes, node);
+    struct node_stamps *shared = stamps_to_change(table, node->inode);
+    *shared = (struct node_stamps){.attrs = max_u64(shared->attrs, node->stamps.attrs),
+                                   .xattrs = max_u64(shared->xattrs, node->stamps.xattrs),
+                                   .since = node->stamps.since,
+                                   .change = node->stamps.change};
 }
 
 void node_pack(struct node_table *table, struct node *take_node)
@@ -50,6 +102,7 @@ void node_pack(struct node_table *table, struct node *take_node)
         .page_change = cache->page_change,
         .size = cache->size,
         .size_limit = cache->size_limit,
+        .stamps = take_node->stamps,
         .has_attrs = cache->has_attrs,
         .has_pages = cache->has_pages,
         .is_size_assumed = cache->is_size_assumed,
@@ -67,6 +120,7 @@ static struct node *unpack(struct node_table *table, struct node_packed *take_pa
     struct node *node = add(table, packed->attr.inode, packed->copy);
     node->attr = packed->attr;
     node->lookups = packed->lookups;
+    node->stamps = packed->stamps;
     node->is_restored = packed->is_restored;
     node->learned_at = node->written_at = packed->changed_at;
     node->attr_ticket = packed->attr_ticket;
@@ -167,46 +221,50 @@ bool node_is_due(struct node_table *table, struct node *node, uint64_t due_ms)
     return due_ms <= table->now_ms;
 }
 
-static size_t stamp_index(uint64_t inode, const char *name)
+static size_t name_index(uint64_t dir, const char *name)
 {
-    unsigned hash = 0;
-    if (name != NULL) {
-        HASH_VALUE(name, strlen(name) + 1, hash);
-    }
-    return (inode + hash) % NODE_STAMPS;
+    unsigned hash;
+    HASH_VALUE(name, strlen(name) + 1, hash);
+    return (dir + hash) % NODE_STAMPS;
 }
 
 void nodes_stamp(struct node_table *table, uint64_t inode, const char *name)
 {
-    size_t index = stamp_index(inode, name);
-    table->stamps[index] = ++table->clock;
-    table->versions[index].inode = 0;
+    if (name != NULL) {
+        table->name_stamps[name_index(inode, name)] = ++table->clock;
+        return;
+    }
+    struct node_stamps *stamps = stamps_to_change(table, inode);
+    stamps->since = stamps->attrs = ++table->clock;
+    stamps->change = 0;
 }
 
 void nodes_stamp_version(struct node_table *table, uint64_t inode, uint64_t change)
 {
-    size_t index = stamp_index(inode, NULL);
-    struct node_version *version = &table->versions[index];
-    if (version->inode != inode) {
-        *version = (struct node_version){.inode = inode, .since = table->stamps[index]};
-    }
-    version->change = max_u64(version->change, change);
-    table->stamps[index] = ++table->clock;
+    struct node_stamps *stamps = stamps_to_change(table, inode);
+    stamps->change = max_u64(stamps->change, change);
+    stamps->attrs = ++table->clock;
+}
+
+void nodes_stamp_xattrs(struct node_table *table, uint64_t inode)
+{
+    stamps_to_change(table, inode)->xattrs = ++table->clock;
 }
 
 bool nodes_is_latest(const struct node_table *table, uint64_t ticket, uint64_t inode,
                      uint64_t change)
 {
-    const struct node_version *version = &table->versions[stamp_index(inode, NULL)];
-    return nodes_is_unchanged(table, ticket, inode, NULL) ||
-           (table->all_stamp <= ticket && version->inode == inode && version->since <= ticket &&
-            version->change <= change);
+    const struct node_stamps stamps = stamps_of(table, inode);
+    return table->all_stamp <= ticket &&
+           (stamps.attrs <= ticket || (stamps.since <= ticket && stamps.change <= change));
 }
 
 bool nodes_is_unchanged(const struct node_table *table, uint64_t ticket, uint64_t inode,
                         const char *name)
 {
-    return table->all_stamp <= ticket && table->stamps[stamp_index(inode, name)] <= ticket;
+    uint64_t stamp =
+        name != NULL ? table->name_stamps[name_index(inode, name)] : stamps_of(table, inode).attrs;
+    return max_u64(table->all_stamp, stamp) <= ticket;
 }
 
 /* ---- copies, for a successor ---- */

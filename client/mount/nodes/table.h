@@ -11,15 +11,15 @@
 #include "gfs_limits.h"
 #include "nodes.h"
 
-/* Stamped like names, which they cannot be. */
-#define NODE_STAMP_XATTRS "/"
-#define NODE_STAMP_NAMES  "" /* all names of a directory */
+#define NODE_STAMP_NAMES "" /* stamped like a name, it stands for all names of a directory */
 
 #define PAGE_MIN_BYTES 4096U
 
 /* table.c */
 struct node *node_find(struct node_table *table, uint64_t inode);
 struct node *node_add(struct node_table *table, uint64_t inode);
+/* The caller then frees it. */
+void node_remove(struct node_table *table, struct node *node);
 /* Frees the node, of which node_find makes another. */
 void node_pack(struct node_table *table, struct node *take_node);
 bool node_mode_is_file(uint32_t mode);
@@ -48,6 +48,7 @@ static inline bool nodes_is_kernel_due(struct node_table *table, uint64_t due_ms
 void nodes_stamp(struct node_table *table, uint64_t inode, const char *name);
 /* The inode's attributes have changed, and its counter is at most `change` now. */
 void nodes_stamp_version(struct node_table *table, uint64_t inode, uint64_t change);
+void nodes_stamp_xattrs(struct node_table *table, uint64_t inode);
 /* Whether attributes with this counter, fetched after the ticket, show all changes so far. */
 bool nodes_is_latest(const struct node_table *table, uint64_t ticket, uint64_t inode,
                      uint64_t change);
