@@ -3,6 +3,9 @@
  *
  *   clean --write--> wanted --pause, age, a waiter or lack of memory--> running --> clean
  *
+ * A file with changes in the log is not synced at its close, but with the next request of the log.
+ * So many small files share each packet and each commit.
+ *
  * sync(2) never reaches a FUSE daemon, so no data may depend on it.
  */
 #include "table.h"
@@ -20,6 +23,20 @@ void node_add_handle(struct node_table *table, struct node_handle *handle, uint6
     DL_APPEND(handle->node->handles, handle);
 }
 
+void node_sync_now(struct node_table *table, struct node *node)
+{
+    node->sync.latest_ms = node->sync.due_ms = 0;
+    node_touch(table, node);
+}
+
+static void sync_closed(struct node_table *table, struct node *node)
+{
+    /* Whoever waits for an earlier close of it also waits for this one. */
+    if (node->logged.count == 0 || node->sync.closed_at == 0 || node->sync.is_running) {
+        node_sync_now(table, node);
+    }
+}
+
 void node_release_handle(struct node_table *table, struct node_handle *handle)
 {
     struct node *node = handle->node;
@@ -29,8 +46,7 @@ void node_release_handle(struct node_table *table, struct node_handle *handle)
         node->creator = NULL;
     }
     if (handle->is_unsynced) {
-        node->sync.latest_ms = node->sync.due_ms = 0;
-        node_touch(table, node);
+        sync_closed(table, node);
     }
 }
 
@@ -127,7 +143,6 @@ void node_close_early(struct node_table *table, struct node_handle *handle, bool
     struct node *node = handle->node;
     struct node_sync *sync = &node->sync;
     node_mark_unsynced(table, handle, NULL);
-    sync->latest_ms = sync->due_ms = 0;
     if (locked) {
         assert(node->close_holder == NULL);
         node->close_holder = handle;
@@ -137,6 +152,7 @@ void node_close_early(struct node_table *table, struct node_handle *handle, bool
         sync->closed_at = ++table->clock;
         DL_APPEND2(table->closed, node, sync.prev, sync.next);
     }
+    sync_closed(table, node);
 }
 
 struct node_handle *node_handles_if_unsynced(struct node_table *table, uint64_t inode)

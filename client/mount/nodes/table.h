@@ -110,6 +110,7 @@ void nodes_expire_names(struct node_table *table);
 void node_note_present(struct node_table *table, struct node *dir, const char *name);
 
 /* syncs.c */
+void node_sync_now(struct node_table *table, struct node *node);
 bool node_next_sync(struct node_table *table, struct node *node, struct node_effect *ret_effect);
 void node_add_memory(struct node_table *table, struct node *node, int64_t bytes);
 bool node_may_take_memory(struct node_table *table, const struct node_task *task);

@@ -170,7 +170,7 @@ void node_wait_rate(struct node_table *table, struct node_task *task, uint32_t p
 void node_wait_sync(struct node_table *table, struct node_task *task)
 {
     struct node_sync *sync = &task->node->sync;
-    sync->latest_ms = sync->due_ms = 0;
+    node_sync_now(table, task->node);
     begin_wait(table, task, NODE_FOR_SYNC, sync->begun + sync->is_wanted);
 }
 
@@ -205,6 +205,11 @@ void node_wait_all_drops(struct node_table *table, struct node_task *task)
 
 void node_wait_closes(struct node_table *table, struct node_task *task)
 {
+    for (struct node *node = table->closed; node != NULL; node = node->sync.next) {
+        if (node->sync.closed_sync > node->sync.begun) {
+            node_sync_now(table, node);
+        }
+    }
     begin_wait(table, task, NODE_FOR_CLOSES, table->clock);
 }
 

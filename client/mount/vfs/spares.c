@@ -11,9 +11,8 @@
 
 #include "op.h"
 
-#define POOLS_MAX   8U
-#define STOCK_MAX   32U
-#define RUNNING_MAX 8U
+#define POOLS_MAX 8U
+#define STOCK_MAX 128U
 
 struct spare {
     struct job job;
@@ -164,9 +163,13 @@ void op_stock_spare(struct op *op)
     }
 }
 
+/* Many at once, so that they share packets and a commit of the master's journal. */
 static void refill(struct vfs *vfs, struct spare_pool *pool, op_step_fn *next)
 {
-    while (pool->count + pool->running < pool->wanted && pool->running < RUNNING_MAX) {
+    if (pool->count + pool->running > pool->wanted / 2) {
+        return;
+    }
+    while (pool->count + pool->running < pool->wanted) {
         struct op *op = op_begin(vfs, NULL, pool->kind.dir);
         op->spares = pool;
         pool->refs++;

@@ -142,8 +142,10 @@ void op_sync(struct op *op)
         op->sync.deferred = *node->deferred;
     }
     /* Programs go on to link or rename a new file, and the kernel asks for its attributes first. */
+    const struct node_deferred logged = {.which = node->logged.which, .attr = node->attr};
     node->sync.is_shown = node->logged.count > 0 && node_knows_attr(op->vfs->nodes, &op->task) &&
                           inode_add_unsynced(op->sync.handles->file, &node->attr);
+    node_overlay(&logged, &node->attr); /* those changes have followed the writes */
     node_begin_sync(op->vfs->nodes, &op->task);
     op->sync.is_data_only = node->sync.is_data_only;
     op->may_stall = true;

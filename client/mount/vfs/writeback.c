@@ -114,7 +114,8 @@ static enum gfs_err send_batch(struct op *op)
     for (size_t i = 0; i < batch->change_count; i++) {
         const struct node_change *change =
             container_of(batch->changes[i], struct node_change, what);
-        if (change->replaced != NULL || change->what.type == GFS_MSG_REMOVE) {
+        if (change->replaced != NULL ||
+            (change->what.type == GFS_MSG_REMOVE && change->what.attr.nlink == 1)) {
             const struct node *removed =
                 change->replaced != NULL ? change->replaced : change->target;
             inode_return_delegations(op->vfs->fs, removed->inode);
