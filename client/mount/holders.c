@@ -32,6 +32,12 @@ bool holders_shares_process(void *arg, uint32_t thread, uint32_t other)
     return mount->sees_callers && has_thread(thread, other);
 }
 
+static bool is_inode(const struct mount *mount, const struct statx *st, uint64_t inode)
+{
+    return st->stx_ino == mount_shown_number(mount, inode) &&
+           makedev(st->stx_dev_major, st->stx_dev_minor) == supervised_device();
+}
+
 /* Returns a descriptor of the file, or -1 with errno. It sends no request to any file system. */
 static int find_open(const struct mount *mount, uint32_t process, uint64_t inode)
 {
@@ -46,8 +52,7 @@ static int find_open(const struct mount *mount, uint32_t process, uint64_t inode
         struct statx st;
         if (statx(dirfd(fds), fd->d_name, AT_STATX_DONT_SYNC, STATX_INO, &st) != 0) {
             code = errno == EACCES ? EACCES : code;
-        } else if (st.stx_ino == mount_shown_number(mount, inode) &&
-                   makedev(st.stx_dev_major, st.stx_dev_minor) == supervised_device()) {
+        } else if (is_inode(mount, &st, inode)) {
             found = (int)strtol(fd->d_name, NULL, 10);
         }
     }
@@ -60,6 +65,16 @@ static int find_open(const struct mount *mount, uint32_t process, uint64_t inode
 static bool has_open(const struct mount *mount, uint32_t process, uint64_t inode, bool otherwise)
 {
     return find_open(mount, process, inode) >= 0 || (errno != 0 && otherwise);
+}
+
+bool holders_may_begin_in(void *arg, const struct vfs_op *op)
+{
+    const struct mount *mount = arg;
+    char path[64];
+    snprintf(path, sizeof(path), "/proc/%u/cwd", op->thread);
+    struct statx st;
+    return !mount->sees_callers || statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) != 0 ||
+           is_inode(mount, &st, op->inode) || has_open(mount, op->thread, op->inode, true);
 }
 
 /*

@@ -332,6 +332,7 @@ static bool start_vfs(struct mount *mount)
                                   .cached_size = holders_cached_size,
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
+                                  .may_begin_in = holders_may_begin_in,
                                   .is_holder = holders_is_holder,
                                   .shares_process = holders_shares_process,
                                   .sync_failed = log_failed_sync,

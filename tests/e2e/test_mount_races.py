@@ -6,6 +6,7 @@ import errno
 import fcntl
 import itertools
 import os
+import shutil
 import stat
 import struct
 import subprocess
@@ -165,6 +166,18 @@ def test_an_open_gets_the_latest_file_while_it_is_replaced(mount, other_mount):
         assert int(read(other_mount / "config")) >= oldest
 
     race(replace, check, check)
+
+
+def test_an_open_finds_a_file_whose_directory_was_removed_and_made_again(mount, other_mount):
+    for number in range(ROUNDS):
+        os.mkdir(other_mount / "again")
+        write(other_mount / "again/file", b"%d" % number)
+        assert read(mount / "again/file") == b"%d" % number
+        with opened(mount / "again", os.O_PATH if number % 2 else os.O_RDONLY) as removed:
+            shutil.rmtree(other_mount / "again")
+            if number % 3 == 0:
+                with pytest.raises(FileNotFoundError):
+                    os.open("file", os.O_RDONLY, dir_fd=removed)
 
 
 @pytest.mark.parametrize("trash_s", ["0", "3600"])

@@ -228,12 +228,12 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
         task->name_hash != 0 && inode == retry->last_dir && task->name_hash == retry->last_hash;
     /* The kernel asks twice for a name that it had cached, also if the first answer was ESTALE. Any
      * further question then belongs to a new call. */
-    bool is_last_question = asks_again && retry->is_refusal_last;
+    task->repeats_refused = asks_again && retry->is_refusal_last;
     if (retry->state == MISSED && asks_again) {
         retry->state = REPEATING;
     }
     retry->is_refusal_last = false;
-    retry->last_dir = is_last_question ? 0 : inode;
+    retry->last_dir = task->repeats_refused ? 0 : inode;
     retry->last_hash = task->name_hash;
     bool fits = kind != NODE_OPENS || task->thread == 0 || inode == retry->refused ||
                 inode == retry->found || retry->is_restored;

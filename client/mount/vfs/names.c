@@ -79,9 +79,21 @@ static void note_found(struct op *op, uint64_t inode)
     vfs_handle_unref(node_found(op->vfs->nodes, &op->task, inode, pin));
 }
 
+/* If the name was cached, ESTALE only makes the kernel ask again. That looks like the repetition of
+ * a call that begins in the removed directory. */
+static bool was_refusal_lost(const struct op *op)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    return op->err == GFS_ERR_STALE_HANDLE && op->task.repeats_refused &&
+           op->task.node != op->vfs->nodes->root &&
+           node_is_path_outdated(op->vfs->nodes, &op->task) &&
+           (host->may_begin_in == NULL || !host->may_begin_in(host->arg, op->req));
+}
+
 static void found_nothing(struct op *op)
 {
     struct vfs *vfs = op->vfs;
+    op->task.is_retry &= !was_refusal_lost(op);
     if (op->task.is_retry && (op->task.thread != 0 || op->err != GFS_ERR_STALE_HANDLE)) {
         note_found(op, 0);
     } else if ((op->err == GFS_ERR_STALE_HANDLE && op_is_repeated(op) != VFS_NO) ||
