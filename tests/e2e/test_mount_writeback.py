@@ -93,6 +93,23 @@ def test_a_tree_is_made_and_removed_with_few_requests(cluster, holder, make_moun
     assert not cluster.exists("/" + os.path.basename(top))
 
 
+def test_the_directories_of_a_tree_are_delegated_ahead_of_its_removal(cluster, folder, make_mount):
+    for number in range(200):
+        os.makedirs(f"{folder}/tree/s{number // 2}", exist_ok=True)
+        write(f"{folder}/tree/s{number // 2}/f{number}", b"")
+    delegate(cluster, (mount := make_mount(cluster, *WRITEBACK)) / "")
+
+    def needs_few_requests():
+        name = f"tree{next(NUMBERS)}"
+        cluster.ok("put", "-r", f"{folder}/tree", f"/{name}")
+        before = requests(cluster, "WRITEBACK", "REMOVE")
+        assert os.system(f"rm -r {mount / name}") == 0
+        assert not cluster.exists(f"/{name}")
+        return requests(cluster, "WRITEBACK", "REMOVE") - before < 90
+
+    wait_until(needs_few_requests, "a request serves many directories")
+
+
 def random_change(rng, top):
     def name():
         return os.path.join(top, *(rng.choice(["a", "b", "ä b", "c\\", "\udcff"])

@@ -23,6 +23,7 @@
 #define RECORD_BYTES 10U
 #define PATH_BYTES   64U
 #define QUIET_US     (2500 * SIM_MS) /* longer than a recall bars new delegations */
+#define IDLE_US      (6 * SIM_S)     /* after which a mount has returned its directories */
 #define PLAY_MAX_US  (600 * SIM_S)
 
 struct tree {
@@ -104,6 +105,62 @@ static void change_tree(struct process *process)
     }
 }
 
+/* Returns the open directory, or NULL. */
+static struct kernel_file *check_listing(struct process *process, uint32_t dir)
+{
+    const struct tree *tree = &scene.trees[process->mount];
+    const struct path path = path_of(process->mount, dir, NAMES);
+    uint64_t wanted = 2; /* the dots */
+    for (uint32_t i = 0; i < NAMES; i++) {
+        wanted += tree->files[dir][i] != 0;
+    }
+    for (uint32_t i = 1; dir == 0 && i < DIRS; i++) {
+        wanted += tree->has_dir[i];
+    }
+    struct kernel_file *file = work_mounts_open(process, path.text, O_RDONLY);
+    if (file != NULL &&
+        work_mounts_ok(process, kernel_list(&process->caller, file), "readdir", path.text) &&
+        process->caller.listed_count != wanted) {
+        sim_fail("%s lists %" PRIu64 " entries instead of %" PRIu64, path.text,
+                 process->caller.listed_count, wanted);
+    }
+    return file;
+}
+
+static void remove_files(struct process *process, uint32_t dir)
+{
+    for (uint32_t name = 0; name < NAMES; name++) {
+        const struct path path = path_of(process->mount, dir, name);
+        uint8_t *file = &scene.trees[process->mount].files[dir][name];
+        if (*file != 0) {
+            work_mounts_ok(process, kernel_remove(&process->caller, path.text), "remove",
+                           path.text);
+            *file = 0;
+        }
+    }
+}
+
+/* As rm -r does, so that the mount lists ahead. Other changes outdate those listings. */
+static void empty_tree(struct process *process)
+{
+    remove_files(process, 0);
+    struct kernel_file *top = check_listing(process, 0);
+    for (uint32_t dir = 1; dir < DIRS; dir++) {
+        sim_sleep_us(work_draw(10 * SIM_MS));
+        for (uint64_t n = work_draw(3); n > 0; n--) {
+            change_tree(process);
+        }
+        work_mounts_tempt_fate();
+        if (scene.trees[process->mount].has_dir[dir]) {
+            struct kernel_file *below = check_listing(process, dir);
+            remove_files(process, dir);
+            work_mounts_close(process, below, TOP);
+            change_dir(process, dir);
+        }
+    }
+    work_mounts_close(process, top, TOP);
+}
+
 /* After a failover, a file that was closed under the close lock may still look empty. */
 static void check_length(const char *path, uint64_t length, uint8_t wanted)
 {
@@ -179,6 +236,10 @@ static void work_in_tree(struct process *process)
             check_tree(kind == 1 ? process : NULL, mount, 1 + (uint32_t)work_draw(DIRS * NAMES));
         }
         sim_sleep_us(work_draw(2) * QUIET_US);
+        if (work_draw(4) == 0) {
+            sim_sleep_us(work_draw(2) * IDLE_US);
+            empty_tree(process);
+        }
     }
     check_tree(NULL, mount, DIRS * NAMES);
 }

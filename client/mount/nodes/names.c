@@ -92,6 +92,17 @@ struct node *node_named(struct node_table *table, const struct node *dir, const 
     return entry != NULL && entry->inode != 0 ? node_find(table, entry->inode) : NULL;
 }
 
+size_t node_first_dirs(const struct node *dir, size_t names, uint64_t *ret_inodes)
+{
+    size_t count = 0;
+    for (const struct node_name *at = dir->names; at != NULL && names > 0; at = at->next, names--) {
+        if (at->leads_on) {
+            ret_inodes[count++] = at->inode;
+        }
+    }
+    return count;
+}
+
 /* Until the entry is freed, a path that leads to `lost` may be outdated. That may be NULL. */
 static void note_lost(struct node_name *entry, struct node *lost)
 {

@@ -15,6 +15,7 @@
 #define NODE_NO_PAGES  (-1)   /* as an offset */
 #define NODE_STAMPS    16384U /* a collision costs one uncached reply */
 #define NODE_LOG_MAX   1024U  /* changes that the master lacks */
+#define NODE_DIRS_KEPT 384U   /* beyond so many, delegations of directories are returned */
 #define NODE_QUEUE_MAX 32U    /* reads or queries of one inode that run at once */
 
 enum node_queue {
@@ -238,6 +239,7 @@ struct node_delegation {
     struct node_user *user;
     enum { NODE_DIR_WANTED, NODE_DIR_ASKED, NODE_DIR_HELD, NODE_DIR_RETURNING } state;
     bool is_in_request; /* that returns it */
+    bool is_expected;   /* to be listed and removed soon */
     uint64_t id;
     struct inode_dir_grant grant; /* inode 0: none yet */
     uint64_t made_at, parent;     /* the change that has made it, and where; 0: the master has */

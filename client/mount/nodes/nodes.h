@@ -338,6 +338,10 @@ void node_want_delegation(struct node_table *table, uint64_t inode, const struct
 /* While the user is removing a tree, a directory that is opened or listed is wanted at once. */
 void nodes_note_name_change(struct node_table *table, bool is_removal);
 void node_expect_removals(struct node_table *table, uint64_t inode, uint32_t uid);
+/* Likewise for the next directories in one that has just lost a subdirectory. */
+void node_expect_more_removals(struct node_table *table, const struct node *parent, uint32_t uid);
+/* After its grant: the user for whom it should be listed now, or NULL. */
+const struct node_user *node_lister_ahead(struct node_table *table, uint64_t inode);
 /* Keeps it from becoming idle. NULL: the directory is not delegated. */
 struct node_delegation *node_use_delegation(struct node_table *table, uint64_t inode);
 uint64_t node_delegation_id(struct node_table *table, uint64_t inode); /* 0: likewise */

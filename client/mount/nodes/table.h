@@ -99,6 +99,9 @@ bool nodes_is_in_call(const struct node_table *table, uint32_t thread, uint64_t 
 void nodes_free_callers(struct node_table *table);
 
 /* names.c */
+/* The directories and symbolic links among the first so many names that the kernel has. Returns
+ * their number. */
+size_t node_first_dirs(const struct node *dir, size_t names, uint64_t *ret_inodes);
 void node_invalidate_name(struct node_table *table, struct node *dir, const char *name);
 void node_invalidate_names(struct node_table *table, struct node *dir);
 bool node_next_name(struct node_table *table, struct node *dir, struct node_effect *ret_effect);

@@ -12,13 +12,10 @@
 
 #define DELAY_MS     10U /* for which a change waits for others */
 #define IDLE_MS      5000U
-#define RUN_REMOVALS 3U
-#define RUN_GAP_MS   100U
 #define REFUSED_MS   2000U
 #define FAILED_MS    10000U /* without delegations, after a loss or a master that has none */
 #define RETRY_MS     100U
-#define DIRS_MAX     500U /* the master grants a session 512 */
-#define DIRS_KEPT    384U
+#define DIRS_MAX     500U   /* the master grants a session 512 */
 #define GROUPS_MAX   16384U /* of all callers in a request */
 #define INODES_AHEAD (2 * NODE_LOG_MAX)
 
@@ -89,27 +86,6 @@ void node_want_delegation(struct node_table *table, uint64_t inode, const struct
         !log->returns_all && log->bars == 0 && log->delegation_count < DIRS_MAX) {
         add(table, dir, user);
         log->due_ms = 0;
-    }
-}
-
-void nodes_note_name_change(struct node_table *table, bool is_removal)
-{
-    struct node_log *log = &table->log;
-    bool goes_on = table->now_ms < log->removed_ms + RUN_GAP_MS;
-    log->removals = is_removal ? (goes_on ? log->removals : 0) + 1 : 0;
-    log->removed_ms = table->now_ms;
-}
-
-void node_expect_removals(struct node_table *table, uint64_t inode, uint32_t uid)
-{
-    const struct node_log *log = &table->log;
-    if (log->removals < RUN_REMOVALS || table->now_ms >= log->removed_ms + RUN_GAP_MS ||
-        log->delegations == NULL || log->delegation_count >= DIRS_KEPT) {
-        return;
-    }
-    const struct node_user *user = log->delegations->prev->user;
-    if (!user->is_sent || user->caller.uid == uid) {
-        node_want_delegation(table, inode, user);
     }
 }
 
@@ -208,7 +184,7 @@ static void delegate_new(struct node_table *table, const struct node_change *cha
     made->grant.is_removable = true;
     made->parent = change->dir->inode;
     made->made_at = table->log.appended;
-    if (table->log.delegation_count > DIRS_KEPT) {
+    if (table->log.delegation_count > NODE_DIRS_KEPT) {
         struct node_delegation *oldest = table->log.delegations;
         while (oldest->state != NODE_DIR_HELD) {
             oldest = oldest->next;
@@ -514,7 +490,7 @@ void nodes_end_batch(struct node_table *table, const struct node_task *task,
     take_grants(table, batch);
     log->inodes = batch->inodes.first_inode != 0 ? batch->inodes : log->inodes;
     log->returns_all &= !log->is_all_sent;
-    bool has_more = log->returns_all;
+    bool has_more = log->returns_all, has_removed = false;
     for (struct node_delegation *at = log->delegations, *next; at != NULL; at = next) {
         next = at->next;
         if (at->state == NODE_DIR_ASKED) {
@@ -522,13 +498,15 @@ void nodes_end_batch(struct node_table *table, const struct node_task *task,
         }
         if (at->state == NODE_DIR_ASKED || at->is_in_request) {
             drop(table, at);
+        } else if (at->dir->attr.nlink == 0) {
+            has_removed = true;
         } else {
             has_more |= at->state != NODE_DIR_HELD;
         }
     }
     if (has_more || log->count >= GFS_WRITEBACK_CHANGES_MAX || log->awaited > log->settled) {
         log->due_ms = 0;
-    } else if (log->count > 0) {
+    } else if (log->count > 0 || has_removed) {
         log->due_ms = min_u64(log->due_ms, table->now_ms + DELAY_MS);
     }
 }

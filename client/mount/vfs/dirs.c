@@ -176,6 +176,19 @@ static enum gfs_err fetch(struct op *op)
                        &op->readdir.entries, call);
 }
 
+static struct node_listing *take_listing(struct op *op)
+{
+    struct node_listing *listing = need_memory(sizeof(*listing));
+    *listing = (struct node_listing){.entries = op->readdir.entries,
+                                     .ticket = op->task.ticket,
+                                     .change = op->readdir.change,
+                                     .refs = 1,
+                                     .grant = op->extras.listing_grant,
+                                     .user = op->user};
+    op->user = NULL;
+    return listing;
+}
+
 static void list(struct op *op);
 
 static void fetched(struct op *op)
@@ -189,14 +202,7 @@ static void fetched(struct op *op)
     }
     node_listing_unref(op->readdir.kept);
     if (op->err == GFS_OK) {
-        dir->listing = need_memory(sizeof(*dir->listing));
-        *dir->listing = (struct node_listing){.entries = op->readdir.entries,
-                                              .ticket = op->task.ticket,
-                                              .change = op->readdir.change,
-                                              .refs = 1,
-                                              .grant = op->extras.listing_grant,
-                                              .user = op->user};
-        op->user = NULL;
+        dir->listing = take_listing(op);
     }
     bool is_whole = op->err == GFS_OK && dir->page == 0 && !gfs_listing_more(dir->listing->entries);
     if (is_whole && delegation != NULL && op_is_user(op, delegation->user)) {
@@ -286,6 +292,43 @@ static void begin_list(struct op *op)
 void op_readdir(struct op *op)
 {
     op_queue(op, NODE_QUERIES, begin_list);
+}
+
+/* ---- listing ahead ---- */
+
+static enum gfs_err fetch_ahead(struct op *op)
+{
+    const struct gfs_call call = {.struct_size = sizeof(call),
+                                  .flags = GFS_CALL_NO_SYMLINKS | GFS_CALL_OPEN_FILES,
+                                  .caller = op->user->is_sent ? &op->user->caller : NULL};
+    return gfs_list_at(op->vfs->fs, op->task.node->inode, "", "", 0, &op->readdir.entries, &call);
+}
+
+static void fetched_ahead(struct op *op)
+{
+    struct node *dir = op->task.node;
+    struct node_listing *listing = op->err == GFS_OK ? take_listing(op) : NULL;
+    if (listing != NULL && !gfs_listing_more(listing->entries) &&
+        node_delegation_id(op->vfs->nodes, dir->inode) == op->readdir.delegation &&
+        dir->delegation->listing == NULL) {
+        dir->delegation->listing = listing;
+    } else {
+        node_listing_unref(listing);
+    }
+    op_end(op, GFS_OK);
+}
+
+void vfs_list_ahead(struct vfs *vfs, uint64_t inode)
+{
+    const struct node_user *user = node_lister_ahead(vfs->nodes, inode);
+    if (user == NULL) {
+        return;
+    }
+    struct op *op = op_begin(vfs, NULL, inode);
+    op->user = node_user_new(&user->caller, user->is_sent);
+    op->readdir.change = op->task.node->attr.change;
+    op->readdir.delegation = node_delegation_id(vfs->nodes, inode);
+    op_work_in(op, VFS_SPARES, fetch_ahead, fetched_ahead);
 }
 
 /* ---- opening ---- */

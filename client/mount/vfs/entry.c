@@ -357,6 +357,7 @@ enum gfs_err vfs_new(struct gfs *fs, const struct vfs_options *options, const st
     vfs->follow = op_follow;
     vfs->write_back = op_write_back_log;
     vfs->awaits_log = op_awaits_log;
+    vfs->list_ahead = vfs_list_ahead;
     vfs->unref_spares = spare_pool_unref;
     vfs->nodes = nodes_new(&options->root, options->names_max, options->memory_bytes);
     vfs->nodes->log.is_enabled = options->writeback;

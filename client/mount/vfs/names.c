@@ -328,6 +328,9 @@ void op_removed(struct op *op)
     if (op->err == GFS_OK && !op->req->is_abandoned) {
         node_name_removed(op->vfs->nodes, op->task.node, op->req->name);
     }
+    if (op->err == GFS_OK && op->req->type == VFS_RMDIR) {
+        node_expect_more_removals(op->vfs->nodes, op->task.node, op->req->uid);
+    }
     /* The answer to a repeated request says nothing of the present. */
     if (op->err == GFS_OK && op->extras.has_dirs) {
         node_note_missing(op->vfs->nodes, &op->task, op->req->name);

@@ -52,7 +52,7 @@ enum vfs_pool {
     VFS_REFRESHES,          /* they wait for requests of their own */
     VFS_EXTENSIONS,         /* they may wait for a page */
     VFS_FOLLOWS,
-    VFS_SPARES,
+    VFS_SPARES,    /* and listings that are fetched ahead */
     VFS_WRITEBACK, /* others wait for it */
     VFS_POOLS,
 };
@@ -189,6 +189,7 @@ struct readdir_state {
     struct gfs_listing *entries;
     uint64_t change;           /* as in struct node_listing */
     struct node_listing *kept; /* a reference; may be NULL */
+    uint64_t delegation;       /* the id of that for which it lists ahead */
 };
 
 /* Of a GETATTR, or a NODE_FOLLOW. */
@@ -283,6 +284,7 @@ struct vfs {
     struct vfs_host host;
     op_step_fn *sync, *follow, *write_back; /* the first steps of those effects */
     bool (*awaits_log)(struct op *op, op_step_fn *next);
+    void (*list_ahead)(struct vfs *vfs, uint64_t inode);
     void (*unref_spares)(struct spare_pool *pool);
     struct prefetch *prefetch; /* may be NULL */
     struct workers pools[VFS_POOLS];
@@ -534,6 +536,8 @@ enum gfs_err op_set_own_lock(struct gfs_file *file, uint64_t owner, enum gfs_loc
 void op_write_back(struct op *op, op_step_fn *next);
 /* Its unsynced data counts as that of a closed file. False: it has none. */
 bool vfs_sync_open_file(struct vfs *vfs, uint64_t inode);
+/* dirs.c: for a directory that has just been delegated. */
+void vfs_list_ahead(struct vfs *vfs, uint64_t inode);
 /* open.c. The second gives the kernel op->new_file, and returns NULL if the operation has failed.
  */
 int op_open_flags(uint32_t flags);

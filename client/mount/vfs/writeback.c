@@ -87,6 +87,9 @@ static void sent(struct op *op)
     if (op->err == GFS_OK) {
         nodes_end_batch(nodes, &op->task, batch);
         vfs_end_changers(op->vfs, false);
+        for (size_t i = 0; i < batch->granted_count; i++) {
+            op->vfs->list_ahead(op->vfs, batch->granted[i].inode);
+        }
     } else {
         nodes_fail_batch(nodes, is_refused);
     }
