@@ -144,6 +144,18 @@ def test_random_changes_give_the_same_results_as_without_the_option(cluster, hol
         {path: seen[1:] for path, seen in shown(plain / "plain").items()}
 
 
+def test_a_name_that_is_too_long_is_not_taken_for_its_beginning(cluster, holder):
+    path = holder / new_directory(cluster, holder) + "/" + "n" * 255
+    write(path, b"kept")
+    os.statvfs(path)  # waits for the log
+    for call in (lambda name: write(name, b"new"), os.stat, os.unlink, os.mkdir,
+                 lambda name: os.rename(path, name), lambda name: os.link(path, name)):
+        with pytest.raises(OSError) as refusal:
+            call(path + ".bak")
+        assert refusal.value.errno == errno.ENAMETOOLONG
+    assert read(path) == b"kept"
+
+
 def test_times_keep_their_order(cluster, holder, make_mount):
     name = new_directory(cluster, holder)
     for number in range(40):  # so that files are made in advance

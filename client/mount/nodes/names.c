@@ -71,7 +71,10 @@ static struct node_name *find(const struct node_table *table, const struct node 
                               const char *name)
 {
     char key[sizeof(dir->inode) + GFS_NAME_MAX_BYTES];
-    size_t name_bytes = strnlen(name, GFS_NAME_MAX_BYTES);
+    size_t name_bytes = strlen(name);
+    if (name_bytes > GFS_NAME_MAX_BYTES) {
+        return NULL;
+    }
     struct node_name *entry;
     memcpy(key, &dir->inode, sizeof(dir->inode));
     memcpy(key + sizeof(dir->inode), name, name_bytes);
