@@ -40,13 +40,15 @@ class Round:
 
     def prepare(self):
         cluster, top = self.cluster, self.dir
-        directories = self.tops + [f"{top}/{sub}" for sub in ("links", "git", "quota", "retained")]
+        directories = self.tops + [f"{top}/{sub}"
+                                   for sub in ("links", "trees", "git", "quota", "retained")]
         files = [f"{top}/{name}" for name in ("table", "log", "bank.db")]
         cluster.insist("mkdir", "-p", *directories)
         cluster.insist("touch", *files)
         cluster.insist("truncate", PAGES * PAGE_BYTES, files[0])
         cluster.share(*directories, *files)
         cluster.insist("chmod", "660", *files)
+        cluster.insist("chmod", "0770", f"{top}/trees")  # no directory with setgid is delegated
         cluster.insist("policy", "set", f"{top}/quota", f"quota_bytes={QUOTA_BYTES}")
         cluster.insist("policy", "set", f"{top}/retained", "retain_s=1825d")
 

@@ -27,6 +27,8 @@ FILE_MAX_BYTES = 2_500_000  # three chunks
 FILES = 3  # in each directory
 ACCOUNTS = 8
 LINKS_PER_STEP = 5
+TREES = 2  # of each machine
+TREE_MTIME = 10**9
 FAILURES = (OSError, sqlite3.OperationalError)
 
 
@@ -219,6 +221,70 @@ class Links(Workload):
                 self.wrong(1, f"the link before {series}-{number} is lost")
 
 
+class Trees(Workload):
+    """Each machine fills and removes trees of its own, so that `writeback` gets delegations. Now
+    and then the other one looks. Changes are kept in order, so no numbered name is skipped."""
+
+    pause_s = 0.3
+
+    def folders(self, machine, tree):
+        return [f"/team/{self.round}/trees/{machine}/{tree}/{name}" for name in "abc"]
+
+    def step(self):
+        machine, tree = self.settings["machine"], self.random.randrange(TREES)
+        if self.random.randrange(20) == 0:
+            self.read(self.random.choice(self.settings["machines"]), tree)
+            return
+        os.umask(0o002)
+        paths = [f"{folder}/{number}" for folder in self.folders(machine, tree)
+                 for number in range(FILES)]
+        with self.change(*[("write", path, None) for path in paths]):
+            self.remove(f"{self.dir}/trees/{machine}/{tree}")
+            self.mount.flush()
+        values = [new_value(self.random, self.random.randrange(40, 9000)) for _ in paths]
+        with self.change(*[("write", path, value) for path, value in zip(paths, values)]):
+            for path, value in zip(paths, values):
+                self.create(self.mount.root + path, contents(value))
+            self.mount.flush()
+
+    def remove(self, top):
+        for folder, _, names in os.walk(top, topdown=False):
+            for name in sorted(names):
+                os.unlink(f"{folder}/{name}")
+            os.rmdir(folder)
+
+    def create(self, path, data):
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(f"{path}.new", "xb") as file:
+            file.write(data)
+        os.utime(f"{path}.new", (TREE_MTIME, TREE_MTIME))
+        if self.random.randrange(2):
+            os.rename(f"{path}.new", path)
+        else:
+            os.link(f"{path}.new", path)
+            os.unlink(f"{path}.new")
+
+    def read(self, machine, tree):
+        for folder in self.folders(machine, tree):
+            with contextlib.suppress(FileNotFoundError):
+                names = sorted(filter(str.isdigit, os.listdir(self.mount.root + folder)))
+                if names and int(names[-1]) - int(names[0]) >= len(names):
+                    self.wrong(1, f"{folder} has the files {names}")
+            for path in (f"{folder}/{number}" for number in range(FILES)):
+                begin, value = time.monotonic(), None
+                with contextlib.suppress(FileNotFoundError), \
+                        open(self.mount.root + path, "rb") as file:
+                    value = value_of(file.read())
+                    if os.fstat(file.fileno()).st_mtime != TREE_MTIME:
+                        self.wrong(1, f"{path} has lost its mtime")
+                self.saw("read", path, value, begin)
+
+    def observe(self):
+        for machine in self.settings["machines"]:
+            for tree in range(TREES):
+                self.read(machine, tree)
+
+
 class Sqlite(Workload):
     """Both machines move money between the accounts of one database."""
 
@@ -378,7 +444,7 @@ class Outsider(Workload):
             self.attempt(what, call)
 
 
-WORKLOADS = [Files, Table, Log, Links, Sqlite, Git, Limits, Outsider]
+WORKLOADS = [Files, Table, Log, Links, Trees, Sqlite, Git, Limits, Outsider]
 
 
 def become(user, settings):
