@@ -307,6 +307,11 @@ static void log_failed_sync(void *arg, uint64_t inode, const char *why)
     log_event(LOG_ERROR, "writeback_failed", "inode=%" PRIu64 " why=\"%s\"", inode, why);
 }
 
+static void log_stalled_sync(void *arg, uint64_t inode, const char *why)
+{
+    log_event(LOG_WARN, "writeback_stalled", "inode=%" PRIu64 " why=\"%s\"", inode, why);
+}
+
 static void log_lost_writes(void *arg, uint64_t inode)
 {
     log_event(LOG_ERROR, "writes_lost", "inode=%" PRIu64, inode);
@@ -336,6 +341,7 @@ static bool start_vfs(struct mount *mount)
                                   .is_holder = holders_is_holder,
                                   .shares_process = holders_shares_process,
                                   .sync_failed = log_failed_sync,
+                                  .sync_stalled = log_stalled_sync,
                                   .writes_lost = log_lost_writes,
                                   .changes_lost = log_lost_changes};
     bool is_async = mount->options.async || mount->options.writeback;

@@ -430,6 +430,15 @@ def test_the_original_of_a_lost_copy_is_not_removed(cluster, make_mount, make_pr
     assert cluster.get_bytes(f"/{name}/original") == b"old"
 
 
+def test_a_file_that_no_server_may_store_is_named_and_then_given_up(cluster, holder):
+    cluster.ok("mkdir", "/secret")
+    cluster.ok("policy", "set", "--force", "/secret", "label=encrypted")
+    write(holder / "secret/file", b"x")
+    os.mkdir(holder / "later")
+    assert count(holder, "writeback_stalled") == count(holder, "writeback_failed") == 1
+    assert "1 not encrypted" in holder.log().partition("writeback_stalled")[2].splitlines()[0]
+
+
 def test_lost_data_costs_no_other_user_a_change(company):
     for name in "bob", "carl":
         company.ok("mkdir", "-p", f"/top/{name}")

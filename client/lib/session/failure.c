@@ -40,6 +40,14 @@ bool failure_is_full(const char *text)
     return counts_full(text) && !counts_down(text);
 }
 
+bool failure_is_lasting(const char *text)
+{
+    const char *end = strstr(text, " not encrypted)");
+    const char *list = end != NULL ? memrchr(text, '(', (size_t)(end - text)) : NULL;
+    return failure_is_full(text) ||
+           (list != NULL && memchr(list, ',', (size_t)(end - list)) == NULL);
+}
+
 bool failure_is_outage(const char *text)
 {
     return counts_down(text) && !counts_full(text);

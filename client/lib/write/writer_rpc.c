@@ -447,9 +447,9 @@ static struct chunk_op *chunk_op_new(struct writer *writer, struct write_chunk *
 }
 
 /* The master names what keeps the servers from taking a chunk. Those that are down may return. */
-static bool stays_full(const struct write_chunk *chunk, const struct rpc_answer *answer)
+static bool stays_unplaced(const struct write_chunk *chunk, const struct rpc_answer *answer)
 {
-    return answer->err == GFS_ERR_NO_SERVERS && failure_is_full(answer->detail) &&
+    return answer->err == GFS_ERR_NO_SERVERS && failure_is_lasting(answer->detail) &&
            chunk->stuck_since_ms != 0 &&
            loop_now_ms() >= chunk->stuck_since_ms + WRITE_FULL_WAIT_MS;
 }
@@ -476,7 +476,7 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
             write_lease_descends(&op->chunk->lease, &lease) != GFS_OK)
             writer_note_lost(writer, writer->window.err);
     } else {
-        result.is_final = stays_full(op->chunk, answer);
+        result.is_final = stays_unplaced(op->chunk, answer);
         write_window_lease_failed(&writer->window, op->chunk, &result, writer_moment(writer));
     }
     free(op);

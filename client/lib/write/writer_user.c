@@ -310,6 +310,12 @@ enum gfs_err writer_drain_within(struct writer *writer, uint32_t wait_ms)
         return GFS_ERR_WOULD_BLOCK;
     }
     enum gfs_err err = writer_drain(writer);
+    if (err == GFS_ERR_WOULD_BLOCK) {
+        pthread_mutex_lock(&writer->lock);
+        failure_set(err, "write %s: %s", writer->path,
+                    writer->detail[0] != '\0' ? writer->detail : "the chunkservers are slow");
+        pthread_mutex_unlock(&writer->lock);
+    }
     end_call(writer);
     return err == GFS_ERR_WOULD_BLOCK ? err : GFS_OK;
 }

@@ -177,6 +177,7 @@ struct sync_state {
     struct vfs_handle *handles, *append_holder, *close_holder; /* held */
     struct node_deferred deferred;
     bool is_data_only;
+    bool is_reported; /* as stalled */
 };
 
 struct invalidation_state {

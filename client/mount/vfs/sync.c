@@ -9,6 +9,8 @@
 
 #include "op.h"
 
+#define REPORT_STALL_MS 10000U
+
 enum gfs_err op_set_own_lock(struct gfs_file *file, uint64_t owner, enum gfs_lock_type type,
                              uint32_t wait_ms)
 {
@@ -32,6 +34,17 @@ static void note_result(struct op *op, struct vfs_handle *handle, enum gfs_err e
     handle->sync_err = is_refusal ? err : GFS_ERR_IO;
     if (host->sync_failed != NULL) {
         host->sync_failed(host->arg, gfs_file_inode(handle->file), gfs_last_error());
+    }
+}
+
+/* Other files' calls may wait for this one, and nothing else would name it. */
+static void note_stall(struct op *op, const struct vfs_handle *handle)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    if (!op->sync.is_reported && loop_now_ms() >= op->began_ms + REPORT_STALL_MS &&
+        host->sync_stalled != NULL) {
+        op->sync.is_reported = true;
+        host->sync_stalled(host->arg, gfs_file_inode(handle->file), gfs_last_error());
     }
 }
 
@@ -65,6 +78,7 @@ static enum gfs_err sync_handles(struct op *op)
     struct vfs_handle *handle;
     for (handle = op->sync.handles; handle != NULL; handle = handle->next_synced) {
         if (file_drain_within(handle->file, op->task.is_stalled ? 1 : OP_PATIENCE_MS) != GFS_OK) {
+            note_stall(op, handle);
             return GFS_ERR_WOULD_BLOCK;
         }
     }

@@ -134,6 +134,7 @@ struct vfs_host {
                                  const struct vfs_lost_lock *lock);
     bool (*shares_process)(void *arg, uint32_t thread, uint32_t other); /* it must not wait */
     void (*sync_failed)(void *arg, uint64_t inode, const char *why);
+    void (*sync_stalled)(void *arg, uint64_t inode, const char *why);
     void (*writes_lost)(void *arg, uint64_t inode); /* with a predecessor */
     /* It must not wait, and may be called until gfs_disconnect. */
     void (*changes_lost)(void *arg, uint32_t count, const char *why);
