@@ -7,6 +7,7 @@ import shutil
 
 import wire
 from cluster import MIB, random_bytes
+from test_backup import backup_file, ended_well
 from waiting import wait_until
 
 FAST = ["--collect-delay-s", "0", "--collect-quarantine-s", "1"]
@@ -245,6 +246,26 @@ def test_chunks_that_nobody_was_told_of_are_kept(make_cluster):
     assert cluster.json("orphans")["replicas"] == 3
     cluster.ok("orphans", "give-up")
     wait_until(lambda: cluster.chunk_total() == 3, "the orphans are deleted", 30)
+
+
+def test_files_that_were_given_up_after_a_restore_do_not_come_back(make_cluster):
+    cluster = make_cluster(master_options=FAST, server_options=SERVER_FAST)
+    cluster.put_bytes(b"old", "/old")
+    backup = backup_file(cluster)
+    cluster.put_bytes(b"late", "/late")
+    wait_told(cluster)
+    lose_master(cluster)
+    ended_well("--data", cluster.master.data, "--restore", backup)
+    cluster.master.start()
+    cluster.wait_servers_up(3)
+    wait_until(lambda: cluster.json("orphans")["replicas"] == 3, "the orphans are reported")
+    wait_told(cluster)
+    cluster.ok("orphans", "give-up")
+    wait_until(lambda: cluster.chunk_total() == 3, "the orphans are deleted", 30)
+    wait_told(cluster)
+    lose_master(cluster)
+    rebuild(cluster)
+    assert cluster.ok("ls", "/").lines == ["old"]
 
 
 def test_what_is_told_again_replaces_what_was_told_before(make_cluster):

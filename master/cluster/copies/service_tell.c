@@ -159,6 +159,7 @@ static void send_end(struct service_tell *tell, uint16_t slot, const uint8_t *at
     msg.pass = tell_pass_stamp(tell->tell);
     /* After a metadata loss, chunkservers may hold records that this master lacks: keep them. */
     msg.drops = !ns_origin(service_ns(tell->service))->keeps_unknown;
+    tell->has_kept_unknown |= !msg.drops;
     msg.at.data = (uint8_t *)(uintptr_t)at;
     msg.at.len = at_bytes;
     if (send(tell, CALL_END, slot, &msg)) {
@@ -429,6 +430,12 @@ static void step(struct service_tell *tell)
     }
     uint64_t least = (uint64_t)service_parts(tell->service)->epoch << TELL_EPOCH_SHIFT;
     tell->stamp = tell->stamp > least ? tell->stamp : least;
+    /* Their chunks are being deleted, so a rebuild must not bring those files back. */
+    if (tell->has_kept_unknown && !ns_origin(service_ns(tell->service))->keeps_unknown &&
+        !tell_pass_runs(tell->tell)) {
+        tell->has_kept_unknown = false;
+        tell_lost(tell->tell);
+    }
     if (tell_somebody(tell, now_ms)) {
         return;
     }
