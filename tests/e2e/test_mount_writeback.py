@@ -3,6 +3,7 @@
 
 import errno
 import itertools
+import json
 import os
 import random
 import shutil
@@ -281,6 +282,24 @@ def test_another_client_is_not_denied_by_a_mode_that_was_changed(company, opened
                 assert fs.read(f"/d{number}/f") == b""
     finally:
         assert mount.finish() == 0
+
+
+def test_a_new_file_is_announced_at_its_last_close(cluster, holder):
+    cluster.ok("policy", "set", "/", "events=on")
+    name = new_directory(cluster, holder)
+
+    def events():
+        lines = cluster.ok("watch", "--no-follow", "--from", "oldest", f"/{name}").lines
+        return [(event["event"], event["size"]) for event in map(json.loads, lines)
+                if event["path"] == f"/{name}/file"]
+
+    before = requests(cluster, "WRITEBACK")
+    with opened(holder / f"{name}/file", os.O_WRONLY | os.O_CREAT) as fd:
+        os.write(fd, b"half")
+        os.fsync(fd)
+        assert events() == [] and requests(cluster, "WRITEBACK") > before
+        os.write(fd, b" and the rest")
+    assert wait_until(events, "the file is announced") == [("created", 17)]
 
 
 def test_a_new_file_has_the_policies_of_its_directory(cluster, holder):

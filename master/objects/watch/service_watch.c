@@ -81,6 +81,13 @@ static void name_actor(struct service *service, const struct request *request,
     }
 }
 
+/* With `writeback`, a mount creates a file by linking a temporary one, which it has kept open. */
+static bool names_spare(const struct request *request)
+{
+    return request->returned != NULL && request->change.source == REQUEST_LINKED &&
+           request->is_open_to_write;
+}
+
 static void enter(struct service *service, struct request *request)
 {
     struct service_watch *watch = module_watch(service);
@@ -91,7 +98,7 @@ static void enter(struct service *service, struct request *request)
     }
     watch->actor_of = request;
     watch->actor = (struct change_actor){
-        .creates_file = change->source == REQUEST_NEW_FILE,
+        .creates_file = change->source == REQUEST_NEW_FILE || names_spare(request),
         .restores = request_is_exempt(request, EXEMPT_VERSIONING),
         .publishes = change->source == REQUEST_PUBLISHED,
         .sets_attributes =
