@@ -45,6 +45,8 @@ MOUNT_MUTANTS = [
     ("mounts: a repeated create gives up if another mount was first", "client/mount/vfs/open.c",
      "        if (!op->task.is_retry) {\n            return GFS_ERR_STALE_HANDLE;",
      "        if (true) {\n            return GFS_ERR_STALE_HANDLE;"),
+    ("mounts: the readlink of a later call counts as repeated", "client/mount/vfs/names.c",
+     "    op->task.is_retry = target != NULL;\n", ""),
     ("mounts: the second lookup of a missing name is refused", "client/mount/nodes/retries.c",
      "if (retry->state == MISSED && asks_again) {", "if (false) {"),
     ("mounts: fstat of a removed FIFO or directory fails", "client/mount/vfs/attrs.c",

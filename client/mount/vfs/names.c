@@ -202,6 +202,8 @@ static enum gfs_err read_link(struct op *op)
 void op_readlink(struct op *op)
 {
     const char *target = op->task.is_retry ? op->task.node->target : NULL;
+    /* A repetition would have looked the link up, so this is a later call of the same thread. */
+    op->task.is_retry = target != NULL;
     op->req->result = target != NULL ? strdup(target) : NULL;
     if (op->req->result != NULL) {
         op_end(op, GFS_OK);
