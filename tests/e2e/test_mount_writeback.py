@@ -449,6 +449,32 @@ def test_the_original_of_a_lost_copy_is_not_removed(cluster, make_mount, make_pr
     assert cluster.get_bytes(f"/{name}/original") == b"old"
 
 
+@pytest.mark.parametrize("remover", ["waits", "comes later", "is another process"])
+def test_nor_is_it_removed_where_no_directory_is_delegated(cluster, make_mount, make_program,
+                                                           remover):
+    holder = make_mount(cluster, "-o", "writeback,timeout=2s")
+    cluster.ok("mkdir", "/plain")
+    cluster.ok("chmod", "2777", "/plain")
+    for name in "ab":
+        cluster.put_bytes(b"old", f"/plain/{name}")
+    writer, other = make_program(holder), make_program(holder)
+    for program in writer, other:
+        program.do(f"{FAILS}; os.chdir('plain'); here = os.open('.', 0)")
+    writer.do("fd = os.open('copy', os.O_CREAT | os.O_WRONLY)")
+    freeze(cluster.servers[0].pid)
+    try:
+        writer.do("os.write(fd, b'old'); os.close(fd)")
+        if remover == "comes later":
+            wait_until(lambda: count(holder, "writeback_failed") == 1, "the data is lost")
+        program = other if remover == "is another process" else writer
+        program.do(f"assert [fails(lambda: os.unlink(name)) for name in 'ab'] == [{errno.EIO}] * 2")
+    finally:
+        os.kill(cluster.servers[0].pid, signal.SIGCONT)
+    assert cluster.get_bytes("/plain/a") == cluster.get_bytes("/plain/b") == b"old"
+    program.do(f"os.unlink('copy'); assert fails(lambda: os.fsync(here)) == {errno.EIO}; "
+               "os.unlink('a')")
+
+
 def test_a_file_that_no_server_may_store_is_named_and_then_given_up(cluster, holder):
     cluster.ok("mkdir", "/secret")
     cluster.ok("policy", "set", "--force", "/secret", "label=encrypted")

@@ -65,6 +65,8 @@ static void dispatch(struct op *op)
     op_step_fn *first = TYPES[op->req->type].first;
     if ((op->flags & OP_NAMES) && node_is_path_outdated(nodes, &op->task) && op_may_refuse(op)) {
         op_refuse_path(op);
+    } else if (op_follows_loss(op)) {
+        op_end(op, GFS_ERR_IO);
     } else if (op_changes_locally(op, dispatch)) {
         return;
     } else if ((op->flags & OP_AFTER_DEFERRED) && node->logged.count > 0 &&

@@ -2,14 +2,16 @@
  * Reports data and changes that were lost after their calls had returned. Layer 6.
  *
  * The first caller that asks gets the error, since it may act for the writer, as sync(1) does. The
- * writer's own process gets it too, however many others have.
+ * writer's own process gets it too, however many others have. With `writeback`, that process must
+ * not go on to remove the original of a lost copy, so its next changes fail as well.
  */
 #include <stdlib.h>
 #include <utlist.h>
 
 #include "op.h"
 
-#define LOST_CLOSERS_MAX 1024U /* beyond that, the oldest is forgotten */
+#define LOST_CLOSERS_MAX 1024U  /* beyond that, the oldest is forgotten */
+#define REFUSAL_MS       60000U /* in which a program gets through the removal of a tree */
 
 static void forget(struct vfs *vfs, struct vfs_closer **list, struct vfs_closer *closer)
 {
@@ -88,6 +90,7 @@ void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list)
         size_t count;
         DL_SEARCH_SCALAR(vfs->lost_closers, earlier, record.thread, closer->record.thread);
         if (earlier != NULL) {
+            earlier->refused_ms = closer->refused_ms;
             earlier->has_changes |= closer->has_changes;
             earlier->has_other_files |= earlier->record.inode != closer->record.inode;
             forget(vfs, list, closer);
@@ -149,4 +152,73 @@ enum gfs_err op_take_loss(const struct op *op)
 {
     enum gfs_err err = nodes_take_loss(op->vfs->nodes);
     return op_take_own_loss(op, 0) ? GFS_ERR_IO : err;
+}
+
+/* ---- the changes that follow a loss ---- */
+
+/* Removing or rewriting the file that has lost its data does no harm. */
+static bool may_rely_on_loss(const struct op *op)
+{
+    const struct vfs_op *req = op->req;
+    if (!op->vfs->options.writeback || req == NULL || req->is_resent ||
+        !((op->flags & OP_NAMES) || req->type == VFS_SETATTR)) {
+        return false;
+    }
+    const struct node *target = req->type == VFS_UNLINK
+                                    ? node_named(op->vfs->nodes, op->task.node, req->name)
+                                : req->type == VFS_SETATTR ? op->task.node
+                                                           : NULL;
+    return target == NULL || !target->has_loss;
+}
+
+void vfs_fail_waiting_changes(struct vfs *vfs, const uint32_t *uid)
+{
+    for (struct node_task *task = vfs->nodes->waiting, *next; task != NULL; task = next) {
+        struct op *op = (struct op *)task;
+        next = task->next;
+        if ((task->wait != NODE_FOR_CLOSES && task->wait != NODE_FOR_LOG) ||
+            !may_rely_on_loss(op) ||
+            (uid != NULL && vfs->options.acts_for_callers && op->req->uid != *uid)) {
+            continue;
+        }
+        if (op->req->thread != 0) {
+            struct vfs_closer *list = NULL;
+            add(&list, &(struct saved_closer){.thread = op->req->thread}, NULL);
+            list->refused_ms = vfs->nodes->now_ms;
+            vfs_keep_closers(vfs, &list);
+        }
+        op_end(op, GFS_ERR_IO);
+    }
+}
+
+/* Its number may be given to another thread. */
+static bool has_ended(const struct op *op, const struct vfs_closer *closer)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    return host->shares_process != NULL &&
+           !host->shares_process(host->arg, closer->record.thread, closer->record.thread) &&
+           host->shares_process(host->arg, op->req->thread, op->req->thread);
+}
+
+bool op_follows_loss(const struct op *op)
+{
+    struct vfs *vfs = op->vfs;
+    if (vfs->lost_closers == NULL || !may_rely_on_loss(op)) {
+        return false;
+    }
+    bool removes = op->req->type == VFS_UNLINK || op->req->type == VFS_RENAME, follows = false;
+    for (struct vfs_closer *at = vfs->lost_closers, *next; at != NULL; at = next) {
+        next = at->next;
+        if (at->refused_ms != 0 &&
+            (!removes || vfs->nodes->now_ms >= at->refused_ms + REFUSAL_MS)) {
+            continue;
+        }
+        if (is_of_caller(op, at)) {
+            at->refused_ms = at->refused_ms != 0 ? at->refused_ms : vfs->nodes->now_ms;
+            follows = true;
+        } else if (has_ended(op, at)) {
+            forget(vfs, &vfs->lost_closers, at);
+        }
+    }
+    return follows;
 }

@@ -76,6 +76,7 @@ struct vfs_closer {
     bool has_changes;     /* in the log */
     uint64_t position;    /* of the last of those */
     uint32_t uid;         /* likewise */
+    uint64_t refused_ms;  /* when the loss first failed a change of its process; 0: never */
     struct vfs_closer *prev, *next;
 };
 
@@ -473,6 +474,10 @@ void vfs_restore_closers(struct vfs *vfs);
 bool op_take_own_loss(const struct op *op, uint64_t inode);
 /* IO: a closed file lost data, and it is the caller's, or nobody has learned of it yet. */
 enum gfs_err op_take_loss(const struct op *op);
+/* Ends the changes that have waited behind a loss of that user; with NULL, of any user. */
+void vfs_fail_waiting_changes(struct vfs *vfs, const uint32_t *uid);
+/* Whether the operation is a change that must fail, because its process has lost an earlier one. */
+bool op_follows_loss(const struct op *op);
 
 /* ---- growth.c ---- */
 

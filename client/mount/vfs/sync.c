@@ -129,6 +129,7 @@ static void handles_synced(struct op *op)
         if (handle->sync_err != GFS_OK && was_closed) {
             node_note_loss(nodes, node);
             nodes_note_loss_of(nodes, handle->uid);
+            vfs_fail_waiting_changes(op->vfs, &handle->uid);
         }
         if (handle->saved != NULL) {
             handle->saved->has_failed |= handle->sync_err != GFS_OK;

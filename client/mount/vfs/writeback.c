@@ -57,6 +57,9 @@ static void end_batch(struct op *op)
 
 static void drop_log(struct op *op)
 {
+    if (op->vfs->nodes->log.count > 0) {
+        vfs_fail_waiting_changes(op->vfs, NULL);
+    }
     vfs_end_changers(op->vfs, true);
     if (nodes_lose_log(op->vfs->nodes)) {
         nodes_invalidate(op->vfs->nodes, &(struct gfs_invalidation){.data = true}, 0);
