@@ -27,8 +27,9 @@ def schedule_archive(cluster, rounds, source):
     """The machine is killed near a scheduled run, and must finish it afterwards."""
     machine, folder = source.choice(cluster.masters()), cluster.folder / "scheduled"
     secret = ["--passphrase-file", cluster.passphrase]
-    cluster.insist("gfsctl", "--credential", machine.credential("admin"), "backup", "--archive",
-                   "--daily", "--force", *secret, folder, run=machine.run)
+    backup = ["gfsctl", "--credential", machine.credential("admin"), "backup", "--archive",
+              "--force", *secret, folder]
+    cluster.insist(*backup, "--daily", run=machine.run)
     begin = time.monotonic()
     (machine.state / "archive.last").write_text("0\n")
     pause(source.uniform(0, 3))
@@ -38,5 +39,6 @@ def schedule_archive(cluster, rounds, source):
     made = (begin, time.monotonic())
     (machine.state / "archive.conf").unlink()
     cluster.insist("mirror", "--archive", *secret, folder / "current", "gfs:/scheduled")
+    cluster.insist(*backup, run=machine.run)  # or status would soon miss the next run
     rounds[-1].copies.append(("/scheduled", made))
     rounds[-1].check_copies()
