@@ -254,6 +254,24 @@ def test_the_master_sees_the_next_change_after_a_new_option(cluster, holder, opt
     assert not is_delegated(cluster, holder / name)
 
 
+def test_changes_that_have_returned_outlast_a_limit_that_others_reach(cluster, holder, make_mount):
+    cluster.ok("set", "metadata_memory", "256K")
+    other = make_mount(cluster)
+    os.mkdir(other / "big")
+    name = new_directory(cluster, holder)
+    with pytest.raises(OSError, match="No space left"):
+        for number in itertools.count():
+            os.utime(holder / name)  # or it would be returned as idle
+            os.mkdir(path := other / f"big/{number}")
+            if number < 12:
+                os.setxattr(path, "user.filler", os.urandom(20_000))
+    os.mkdir(holder / f"{name}/last")
+    assert os.listdir(other / name) == ["last"]
+    with pytest.raises(OSError, match="No space left"):
+        os.mkdir(holder / f"{name}/refused")
+    assert count(holder, "changes_lost") == 0
+
+
 def test_the_master_sees_a_new_owner_of_a_directory_that_others_may_use(cluster, holder):
     path = holder / f"{new_directory(cluster, holder)}/made here"
     os.mkdir(path)

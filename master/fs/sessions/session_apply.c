@@ -1,8 +1,11 @@
 /* Applies a change that a client has already seen done, for WRITEBACK and REPLAY. Layer 6. */
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "msg_descriptors.h"
 #include "sessions_shell.h"
+
+#define OVERDRAFT 20U /* such changes may exceed metadata_memory by this part of it */
 
 /* NULL: the type is unknown. */
 static const ProtobufCMessageDescriptor *request_descriptor(uint32_t type)
@@ -74,7 +77,11 @@ enum gfs_err session_apply_change(struct op *op, const struct returned_change *c
     struct op inner;
     op_init(&inner, service_ns(service), &rpc);
     inner.service = service;
+    /* Other clients may have used up the memory since the mount was allowed to make the change. */
+    uint64_t max_bytes = ns_limit_use(request.ns, LIMIT_METADATA_MEMORY).max;
+    ns_set_memory_limits(request.ns, max_bytes + MIN(max_bytes / OVERDRAFT, ~max_bytes), 0);
     err = pipeline_replay(&inner, &request, &change->draw);
+    ns_set_memory_limits(request.ns, max_bytes, 0);
     msg_arena_release(&inner.arena);
     return err == GFS_OK ? err : op_refuse(op, err, "%s", inner.detail);
 }
