@@ -125,6 +125,21 @@ def test_an_append_clears_setuid_like_any_write(request, make_mount, has_credent
 
 
 @pytest.mark.root
+@pytest.mark.parametrize("flag", ["O_DIRECT", "O_APPEND"])
+def test_setuid_is_gone_when_a_write_past_the_page_cache_returns(share, flag):
+    mount = share("--no-root-squash")
+    for writer in ANN, BOB, ANN, BOB:
+        ok(mount, ANN, "echo old >f; chmod 6777 f")
+        assert ok(mount, writer, f"""/usr/bin/python3 -c 'if True:
+            import mmap, os
+            fd = os.open("f", os.O_WRONLY | os.{flag})
+            os.stat("f")
+            for _ in range(2):
+                os.write(fd, mmap.mmap(-1, 4096))
+            os.system("stat -c %a f")'""") == "777"
+
+
+@pytest.mark.root
 def test_an_open_file_outlives_its_name_and_its_permissions(share):
     mount = share()
     use = "echo data >&3; chmod 604 /dev/fd/3; stat -L --cached=never -c '%s %a %h' /dev/fd/3"

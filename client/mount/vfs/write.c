@@ -57,7 +57,7 @@ static enum gfs_err clear_setid(struct op *op)
     struct op_call storage;
     const struct gfs_inode_attr attr = {.struct_size = sizeof(attr),
                                         .mode = op->write.mode & ~bits};
-    return gfs_setattr_at(op->vfs->fs, op->req->inode, "", &attr, GFS_SET_MODE, NULL,
+    return gfs_setattr_at(op->vfs->fs, op->req->inode, "", &attr, GFS_SET_MODE, &op->attr,
                           op_call(op, &storage));
 }
 
@@ -132,8 +132,12 @@ static void written(struct op *op)
         save_append(op, 0);
         node_drop_pages(nodes, op->task.node, op->write.offset);
     } else if (bypasses_pages(op)) {
-        if (node_wrote_directly(nodes, &op->task, req->offset, op->write.offset, req->len_bytes,
-                                appends(req))) {
+        bool drops = node_wrote_directly(nodes, &op->task, req->offset, op->write.offset,
+                                         req->len_bytes, appends(req));
+        if (bits_to_clear(op) != 0) { /* the kernel would still run the file as its owner */
+            node_drop_pages(nodes, op->task.node, op->write.offset);
+        }
+        if (drops || bits_to_clear(op) != 0) {
             op_wait(op, node_wait_drop, end_write);
             return;
         }
@@ -162,6 +166,9 @@ static void found_end(struct op *op)
 {
     if (op->write.has_append_lock && op->task.node->append_holder == NULL) {
         node_hold_append_lock(op->vfs->nodes, &op->handle->core);
+    }
+    if (op->err == GFS_OK && bits_to_clear(op) != 0) {
+        node_changed_to(op->vfs->nodes, &op->task, op->task.node, &op->attr);
     }
     if (op->err == GFS_OK) {
         begin_data(op);
