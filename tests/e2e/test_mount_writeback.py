@@ -16,6 +16,7 @@ from daemon import freeze
 from data_model import opened
 from mounts import Mount, make_mount, read, write  # noqa: F401
 from test_http import HTTP, metrics
+from test_mount_data import handles
 from test_mount_delegations import company  # noqa: F401
 from test_mount_faults import group, make_program, small  # noqa: F401
 from test_mount_restart import FAILS, count, crash, upgrade
@@ -252,6 +253,15 @@ def test_the_master_sees_the_next_change_after_a_new_option(cluster, holder, opt
     name = new_directory(cluster, holder)
     cluster.ok("set", *option)
     assert not is_delegated(cluster, holder / name)
+
+
+def test_a_copy_shares_chunks_and_an_empty_file_has_none(cluster, holder):
+    name = new_directory(cluster, holder)
+    for number in range(3):
+        write(holder / f"{name}/{number}", random.randbytes(2 << 20))
+    assert os.system(f"cd {holder / name} && cp 2 copy && touch empty && sync .") == 0
+    assert handles(cluster, f"/{name}/copy") == handles(cluster, f"/{name}/2")
+    assert handles(cluster, f"/{name}/empty") == []
 
 
 def test_changes_that_have_returned_outlast_a_limit_that_others_reach(cluster, holder, make_mount):

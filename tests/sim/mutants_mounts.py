@@ -88,7 +88,7 @@ MOUNT_MUTANTS = [
     ("mounts: a directory keeps its attributes from before a change", "client/mount/nodes/attrs.c",
      "            node_changed_to(table, task, dirs[i], attr);\n", ""),
     ("mounts: known attributes survive a later version", "client/mount/nodes/table.c",
-     "version->change <= change);", "true);"),
+     "stamps.change <= change));", "true));"),
     ("mounts: known attributes lack the unsynced writes", "client/lib/inode/attrs.c",
      "    writer_unsynced_apply(&unsynced, inout_attr);\n", ""),
     ("mounts: a read ends at an outdated size", "client/mount/nodes/attrs.c",

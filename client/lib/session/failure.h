@@ -15,8 +15,7 @@ enum gfs_err failure_set(enum gfs_err err, const char *fmt, ...)
 /* Only the master's text has the cause of NO_SERVERS, such as "(2 down, 1 full)". */
 bool failure_is_full(const char *text);   /* some servers are full, and none is down */
 bool failure_is_outage(const char *text); /* the reverse */
-/* No server's return would help: some are full, or the only obstacle is that they do not encrypt.
- */
+/* No server's return would help: some are full, or the only obstacle is lack of encryption. */
 bool failure_is_lasting(const char *text);
 
 #endif

@@ -108,7 +108,8 @@ static bool create(struct op *op)
         !lacks(op, held->dir, req->name)) {
         return false;
     }
-    struct spare_pool *pool = vfs_find_spares(op->vfs, held, mode, op->open.flags);
+    op->open.wants_chunk = op_follows_writes(op, 1);
+    struct spare_pool *pool = op_find_spares(op, held, mode);
     if (pool == NULL || !op_take_spare(op, pool)) {
         if (pool != NULL && !op->has_made_spare) {
             op_queue(op, NODE_CHANGES, make_spare);

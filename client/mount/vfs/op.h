@@ -138,11 +138,12 @@ struct mknod_state {
     bool dir_has_no_xattrs;
 };
 
-/* Also of CREATE, which alone uses the last three. */
+/* Also of CREATE, which alone uses the last four. */
 struct open_state {
     int flags;       /* enum gfs_open_flags */
     bool knows_attr; /* op->attr is what the master would give */
     bool dir_has_no_xattrs, wants_chunk, was_created;
+    uint32_t place_in_run; /* from 1; 0: not counted yet */
 };
 
 struct rename_state {
@@ -510,10 +511,10 @@ struct spare_kind {
     struct node_user *user;
     uint32_t mode;
     int flags;
+    bool has_chunk;
 };
-/* NULL: there is no directory to make them in. */
-struct spare_pool *vfs_find_spares(struct vfs *vfs, const struct node_delegation *dir,
-                                   uint32_t mode, int flags);
+/* For a create. NULL: there is no directory to make them in. */
+struct spare_pool *op_find_spares(struct op *op, const struct node_delegation *dir, uint32_t mode);
 /* Sets op->new_file and op->attr. False: there is none; the next two can make one. */
 bool op_take_spare(struct op *op, struct spare_pool *pool);
 enum gfs_err op_make_spare(struct op *op) GFS_MUST_CHECK;
@@ -548,6 +549,8 @@ void vfs_list_ahead(struct vfs *vfs, uint64_t inode);
  */
 int op_open_flags(uint32_t flags);
 struct vfs_handle *op_give_created(struct op *op);
+/* Whether its thread has just created and written so many files in a row, up to 16. */
+bool op_follows_writes(struct op *op, uint32_t files);
 /* names.c: for the result in op->err, op->attr and op->extras. The last two end the operation. */
 void op_give_made(struct op *op);
 void op_removed(struct op *op);

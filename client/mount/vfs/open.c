@@ -123,12 +123,17 @@ void op_open(struct op *op)
 
 /* Creating a file with its first chunk saves a sync of the master's journal. But an empty file
  * wastes the chunk, and copy_file_range cannot share into it. */
-static bool expects_write(struct create_run *run, uint32_t thread)
+bool op_follows_writes(struct op *op, uint32_t files)
 {
-    bool goes_on = run->thread == thread && thread != 0 && run->has_written;
-    *run = (struct create_run){.thread = thread,
-                               .count = goes_on ? MIN(run->count + 1, CREATE_RUN_FILES) : 0};
-    return run->count == CREATE_RUN_FILES;
+    struct create_run *run = &op->vfs->create_run;
+    uint32_t thread = op->req->thread;
+    if (op->open.place_in_run == 0) {
+        bool goes_on = run->thread == thread && thread != 0 && run->has_written;
+        *run = (struct create_run){.thread = thread,
+                                   .count = goes_on ? MIN(run->count + 1, CREATE_RUN_FILES) : 0};
+        op->open.place_in_run = run->count + 1;
+    }
+    return op->open.place_in_run > files;
 }
 
 static bool is_tmpfile(const struct vfs_op *req)
@@ -223,7 +228,7 @@ static void created(struct op *op)
 void op_create(struct op *op)
 {
     op->open.flags = op_open_flags(op->req->flags);
-    op->open.wants_chunk = expects_write(&op->vfs->create_run, op->req->thread);
+    op->open.wants_chunk = op_follows_writes(op, CREATE_RUN_FILES);
     op->open.dir_has_no_xattrs = node_has_no_xattrs(op->vfs->nodes, op->task.node);
     op_run(op, NODE_CHANGES, create, created);
 }

@@ -1,5 +1,5 @@
 /*
- * Temporary files that are made in advance, each with its first chunk. A create in a delegated
+ * Temporary files that are made in advance, with or without a first chunk. A create in a delegated
  * directory takes one, and only its name has to reach the master later. Layer 6.
  *
  * A pool lasts as long as the delegation of the directory in which its files are made, so they have
@@ -11,7 +11,7 @@
 
 #include "op.h"
 
-#define POOLS_MAX 8U
+#define POOLS_MAX 16U
 #define STOCK_MAX 128U
 
 struct spare {
@@ -86,19 +86,20 @@ void vfs_drop_stale_spares(struct vfs *vfs)
 }
 
 static bool fits(const struct spare_kind *kind, const struct node_delegation *dir, uint32_t mode,
-                 int flags)
+                 const struct open_state *open)
 {
-    return kind->mode == mode && kind->flags == flags && kind->policies == dir->grant.policies &&
+    return kind->mode == mode && kind->flags == open->flags &&
+           kind->has_chunk == open->wants_chunk && kind->policies == dir->grant.policies &&
            node_users_equal(kind->user, dir->user);
 }
 
-struct spare_pool *vfs_find_spares(struct vfs *vfs, const struct node_delegation *dir,
-                                   uint32_t mode, int flags)
+struct spare_pool *op_find_spares(struct op *op, const struct node_delegation *dir, uint32_t mode)
 {
+    struct vfs *vfs = op->vfs;
     uint32_t count = 0;
     vfs_drop_stale_spares(vfs);
     for (struct spare_pool *pool = vfs->spare_pools; pool != NULL; pool = pool->next, count++) {
-        if (fits(&pool->kind, dir, mode, flags)) {
+        if (fits(&pool->kind, dir, mode, &op->open)) {
             node_use_delegation(vfs->nodes, pool->kind.dir);
             DL_DELETE(vfs->spare_pools, pool);
             DL_APPEND(vfs->spare_pools, pool);
@@ -121,7 +122,8 @@ struct spare_pool *vfs_find_spares(struct vfs *vfs, const struct node_delegation
                                      .policies = dir->grant.policies,
                                      .user = node_user_new(&dir->user->caller, dir->user->is_sent),
                                      .mode = mode,
-                                     .flags = flags},
+                                     .flags = op->open.flags,
+                                     .has_chunk = op->open.wants_chunk},
                             .refs = 1};
     DL_APPEND(vfs->spare_pools, pool);
     return pool;
@@ -130,7 +132,7 @@ struct spare_pool *vfs_find_spares(struct vfs *vfs, const struct node_delegation
 enum gfs_err op_make_spare(struct op *op)
 {
     const struct spare_kind *kind = &op->spares->kind;
-    struct inode_extras extras = {.wants_chunk = true};
+    struct inode_extras extras = {.wants_chunk = kind->has_chunk};
     const struct gfs_new_file new_file = {.struct_size = sizeof(new_file), .mode = kind->mode};
     const struct gfs_call call = {.struct_size = sizeof(call),
                                   .flags = GFS_CALL_NO_SYMLINKS | INODE_CALL_EXTRAS,
