@@ -31,8 +31,8 @@ struct service_tell {
     bool scanned;
     bool ending;
     bool has_kept_unknown; /* one has left records in place that this master lacks */
-    uint32_t pass_calls; /* under way */
-    uint32_t tick_calls; /* sent in this tick */
+    uint32_t pass_calls;   /* under way */
+    uint32_t tick_calls;   /* sent in this tick */
     uint64_t pass_next_ms;
 };
 
