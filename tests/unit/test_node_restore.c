@@ -53,6 +53,25 @@ static void a_short_read_from_before_the_restart_shows_no_zeros(void **state)
     assert_int_equal(result, NODE_READ_REFUSE);
 }
 
+/* The predecessor may have invalidated the attributes after the kernel made the request. */
+static void the_reply_to_a_resent_request_does_not_prove_the_size(void **state)
+{
+    struct node *node = node_ref(table, 7);
+    struct node_task stat;
+    node_restore_size(table, node, "7481 7481 7481");
+    table->now_ms += NODE_HOLD_MS;
+    node_task_begin(table, &stat, 7, 2);
+    stat.is_resent = true;
+    node_give_size(table, &stat, node, 3719);
+    node_task_end(table, &stat);
+    nodes_thread_returned(table, 2);
+    table->now_ms += NODE_HOLD_MS;
+    node_confirm_replies(table, node, 2);
+    uint64_t size_max = node->cache.size_max;
+    node_unref(table, node);
+    assert_int_equal(size_max, 7481);
+}
+
 static bool is_retry_after(const char *saved, uint32_t thread, uint64_t resent_request)
 {
     struct node_task task;
@@ -105,6 +124,7 @@ int main(void)
         TEST(a_read_waits_for_a_write_that_may_be_on_its_way),
         TEST(a_short_read_waits_for_the_kernel_to_finish_a_truncation),
         TEST(a_short_read_from_before_the_restart_shows_no_zeros),
+        TEST(the_reply_to_a_resent_request_does_not_prove_the_size),
         TEST(an_open_whose_refusal_was_lost_may_be_refused_again),
         TEST(a_resent_open_after_an_ended_repetition_is_a_first_attempt),
         TEST(a_repeated_open_is_remembered_while_it_waits),

@@ -54,11 +54,13 @@ static bool is_fresh(const struct node_cache *cache, const struct node_task *tas
     return task->thread != 0 && task->thread == cache->fresh_thread;
 }
 
-/* By an invalidation, a write or a reply with another size, since the request arrived. */
+/* By an invalidation, a write or a reply with another size, since the request arrived. Any of them
+ * may have crossed a request that a predecessor had. */
 static bool is_reply_crossed(const struct node *node, const struct node_task *task)
 {
     return node->invalidation.is_running || node->writes > 0 || node->truncations > 0 ||
-           node->written_at > task->ticket || task->began_ms < node->cache.old_size_end_ms;
+           node->written_at > task->ticket || task->began_ms < node->cache.old_size_end_ms ||
+           task->is_resent;
 }
 
 /* Nor has anything come between the making of the request and its arrival. */
