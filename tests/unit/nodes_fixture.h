@@ -58,6 +58,11 @@ static inline void send_size(uint32_t thread, uint64_t size_bytes)
     node_task_end(table, &task);
 }
 
+static inline void expect_nothing(void)
+{
+    assert_false(nodes_next(table, &effect));
+}
+
 static inline void show_size(uint32_t thread, uint64_t size_bytes)
 {
     send_size(thread, size_bytes);

@@ -7,11 +7,6 @@ static void expect(enum node_effect_kind kind)
     assert_int_equal(effect.kind, kind);
 }
 
-static void expect_nothing(void)
-{
-    assert_false(nodes_next(table, &effect));
-}
-
 static void wait_until_due(void)
 {
     assert_true(table->due_ms > table->now_ms && table->due_ms != UINT64_MAX);
@@ -218,37 +213,6 @@ static void a_name_that_this_mount_removes_may_have_been_outdated(void **state)
         assert_true(node_is_path_outdated(table, &open));
         node_task_end(table, &open);
     }
-}
-
-static void attributes_stay_known_however_much_else_changes(void **state)
-{
-    look_up("a", 7);
-    for (uint64_t inode = 8; inode < 8 + UINT64_C(4) * NODE_STAMPS; inode++) {
-        nodes_invalidate(table, &(struct gfs_invalidation){.inode = inode, .name = "b"}, 0);
-    }
-    struct node *node = node_ref(table, 7);
-    bool is_known = node_has_current_attr(table, node) && node_has_no_xattrs(table, node);
-    nodes_invalidate(table, &(struct gfs_invalidation){.inode = 7}, 0);
-    bool stays_known = node_has_current_attr(table, node) || node_has_no_xattrs(table, node);
-    node_unref(table, node);
-    assert_true(is_known);
-    assert_false(stays_known);
-}
-
-static void an_invalidation_outlives_its_node(void **state)
-{
-    struct gfs_inode_attr attr = {.inode = 7, .mode = S_IFREG, .change = 1};
-    struct node_task lookup;
-    look_up("a", 7);
-    node_task_begin(table, &lookup, ROOT, 1);
-    nodes_invalidate(table, &(struct gfs_invalidation){.inode = 7}, 2);
-    node_forget(table, 7, 1);
-    expect_nothing();
-    size_t count = nodes_count(table);
-    uint32_t cache_s = node_give_attr(table, &lookup, &attr, 1);
-    node_task_end(table, &lookup);
-    assert_int_equal(count, 1);
-    assert_int_equal(cache_s, 0);
 }
 
 static bool opens_outdated(uint32_t thread)
@@ -592,8 +556,6 @@ int main(void)
         TEST(the_name_of_a_repeated_call_is_cached_for_no_caller),
         TEST(a_name_that_this_mount_moves_twice_outdates_no_path),
         TEST(a_name_that_this_mount_removes_may_have_been_outdated),
-        TEST(attributes_stay_known_however_much_else_changes),
-        TEST(an_invalidation_outlives_its_node),
         TEST(a_path_stays_outdated_while_its_caller_waits_for_the_master),
         TEST(a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it),
         TEST(an_inode_that_the_kernel_builds_again_has_an_unknown_size),

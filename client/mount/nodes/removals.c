@@ -2,8 +2,6 @@
  * Notices that a program is removing a tree, and gets the delegations and listings of its next
  * directories ahead of it. Layer 5.
  */
-#include <sys/stat.h>
-
 #include "table.h"
 
 #define RUN_REMOVALS 3U
@@ -47,7 +45,7 @@ void node_expect_more_removals(struct node_table *table, const struct node *pare
     size_t count = node_first_dirs(parent, NAMES_AHEAD, dirs), lacking = 0;
     for (size_t i = 0; i < count; i++) {
         const struct node *dir = node_find(table, dirs[i]);
-        if (dir != NULL && S_ISDIR(dir->attr.mode) && dir->delegation == NULL) {
+        if (dir != NULL && node_is_dir(dir) && dir->delegation == NULL) {
             dirs[lacking++] = dirs[i];
         }
     }

@@ -14,6 +14,7 @@
 #define NUMBERS_MAX 10U      /* in a copy */
 #define FORMAT_MASK 0170000U /* of st_mode */
 #define FORMAT_FILE 0100000U
+#define FORMAT_DIR  0040000U
 
 /* NULL: the inode has no node, not even a packed one. */
 static struct node_stamps *own_stamps(const struct node_table *table, uint64_t inode)
@@ -187,6 +188,11 @@ void node_unref(struct node_table *table, struct node *node)
 bool node_mode_is_file(uint32_t mode)
 {
     return (mode & FORMAT_MASK) == FORMAT_FILE || mode == 0;
+}
+
+bool node_is_dir(const struct node *node)
+{
+    return (node->attr.mode & FORMAT_MASK) == FORMAT_DIR;
 }
 
 bool node_is_file(const struct node *node)

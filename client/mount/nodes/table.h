@@ -24,6 +24,7 @@ void node_remove(struct node_table *table, struct node *node);
 void node_pack(struct node_table *table, struct node *take_node);
 bool node_mode_is_file(uint32_t mode);
 bool node_is_file(const struct node *node);
+bool node_is_dir(const struct node *node);
 /* nodes_next must look at it: now, or at that time. The latter is true if the time has come. */
 void node_touch(struct node_table *table, struct node *node);
 bool node_is_due(struct node_table *table, struct node *node, uint64_t due_ms);

@@ -1,6 +1,5 @@
 /* Applies a change that a client has already seen done, for WRITEBACK and REPLAY. Layer 6. */
 #include <stdio.h>
-#include <sys/param.h>
 
 #include "msg_descriptors.h"
 #include "sessions_shell.h"
@@ -79,7 +78,7 @@ enum gfs_err session_apply_change(struct op *op, const struct returned_change *c
     inner.service = service;
     /* Other clients may have used up the memory since the mount was allowed to make the change. */
     uint64_t max_bytes = ns_limit_use(request.ns, LIMIT_METADATA_MEMORY).max;
-    ns_set_memory_limits(request.ns, max_bytes + MIN(max_bytes / OVERDRAFT, ~max_bytes), 0);
+    ns_set_memory_limits(request.ns, max_bytes + min_u64(max_bytes / OVERDRAFT, ~max_bytes), 0);
     err = pipeline_replay(&inner, &request, &change->draw);
     ns_set_memory_limits(request.ns, max_bytes, 0);
     msg_arena_release(&inner.arena);
