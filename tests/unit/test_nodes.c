@@ -245,6 +245,22 @@ static void a_path_stays_outdated_while_its_caller_waits_for_the_master(void **s
     expect_nothing();
 }
 
+static void a_path_is_outdated_if_its_name_expired_before_the_invalidation(void **state)
+{
+    struct node_task open;
+    look_up("old", 7);
+    nodes_spare_names(table);
+    node_name_moved(table, table->root, "old", table->root, "new", false);
+    node_task_begin(table, &open, 7, 2);
+    table->now_ms += UINT64_C(2) * NODE_WALK_MS;
+    expect_nothing();
+    bool was_outdated = node_is_path_outdated(table, &open);
+    nodes_invalidate(table, &(struct gfs_invalidation){.inode = ROOT, .name = "new"}, 0);
+    bool is_outdated = node_is_path_outdated(table, &open);
+    node_task_end(table, &open);
+    assert_true(!was_outdated && is_outdated && !opens_outdated(3));
+}
+
 static void a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it(void **state)
 {
     struct gfs_inode_attr link = {.inode = 7, .mode = S_IFLNK, .change = 1};
@@ -557,6 +573,7 @@ int main(void)
         TEST(a_name_that_this_mount_moves_twice_outdates_no_path),
         TEST(a_name_that_this_mount_removes_may_have_been_outdated),
         TEST(a_path_stays_outdated_while_its_caller_waits_for_the_master),
+        TEST(a_path_is_outdated_if_its_name_expired_before_the_invalidation),
         TEST(a_replaced_link_outdates_paths_although_the_kernel_has_forgotten_it),
         TEST(an_inode_that_the_kernel_builds_again_has_an_unknown_size),
         TEST(the_kernel_gets_to_accept_the_first_attributes_of_the_root),

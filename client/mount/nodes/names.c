@@ -178,6 +178,8 @@ static void free_stale(struct node_table *table, struct node_name *take_entry)
         lost->lost_names--;
         lost->lost_ms = nodes_kernel_ms(table);
         node_unref(table, lost);
+    } else {
+        table->dropped_name_ms = nodes_kernel_ms(table);
     }
     take_entry->dir->valid_stale_count -= take_entry->was_valid;
     table->stale_count--;
@@ -294,6 +296,7 @@ void node_invalidate_name(struct node_table *table, struct node *dir, const char
     node_note_present(table, dir, name);
     outdate_stale(table, dir, name);
     if (entry == NULL) {
+        table->doubted_ms = table->dropped_name_ms; /* a waiting caller may have used it before */
         return;
     }
     /* The master does not report the inode when its last name goes to the trash. */
@@ -309,6 +312,7 @@ void node_invalidate_names(struct node_table *table, struct node *dir)
 {
     node_note_present(table, dir, NULL);
     outdate_stale(table, dir, NULL);
+    table->doubted_ms = node_is_file(dir) ? table->doubted_ms : table->dropped_name_ms;
     while (dir->names != NULL) {
         make_stale(table, untrack(table, dir->names), table->root, false);
     }

@@ -285,7 +285,10 @@ static bool has_lost_name(const struct node *node, const struct node_task *task)
 
 bool node_is_path_outdated(const struct node_table *table, const struct node_task *task)
 {
-    return has_lost_name(task->node, task) || has_lost_name(table->root, task);
+    /* Without the wait, the invalidations for this mount's own renames would refuse its calls. */
+    bool has_waited = nodes_kernel_ms(table) > task->walked_ms + NODE_REPLY_MS;
+    return has_lost_name(task->node, task) || has_lost_name(table->root, task) ||
+           (has_waited && task->walked_ms < table->doubted_ms);
 }
 
 uint64_t nodes_walked_ms(const struct node_table *table, uint32_t thread)
