@@ -37,7 +37,7 @@ MOUNT_MUTANTS = [
      "return has_lost_name(task->node, task) || has", "return has"),
     ("mounts: an open follows an outdated directory or symbolic link",
      "client/mount/nodes/retries.c",
-     " || has_lost_name(table->root, task);", ";"),
+     " || has_lost_name(table->root, task) ||", " ||"),
     ("mounts: an open overtakes the invalidations", "client/mount/vfs/open.c",
      "    call->flags |= GFS_CALL_AFTER_INVALIDATIONS;\n", ""),
     ("mounts: a repeated open races with unlink again", "client/mount/vfs/names.c",

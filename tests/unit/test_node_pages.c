@@ -98,6 +98,30 @@ static void a_read_that_arrives_after_a_smaller_size_shows_no_zeros(void **state
     node_remove_handle(table, &handle);
 }
 
+/* The drop waits for the page of the higher read, and lower ones are refused until it has ended. */
+static void a_read_that_holds_up_a_drop_does_not_wait_for_refused_ones(void **state)
+{
+    struct node_handle handle;
+    struct node *node = open_cached(&handle, 4 * PAGE);
+    struct node_task low, high;
+    enum node_read_result result = NODE_READ_LATER;
+    begin_drop(node);
+    node_task_begin(table, &high, 7, 3);
+    for (unsigned i = 0; i < 5 && result == NODE_READ_LATER; i++) {
+        node_task_begin(table, &low, 7, 2);
+        while (node_end_read(table, &low, 0, PAGE, 100, NODE_READ_PAGE) == NODE_READ_LATER) {
+            result = result == NODE_READ_LATER
+                         ? node_end_read(table, &high, 3 * PAGE, 4 * PAGE, 3 * PAGE, NODE_READ_PAGE)
+                         : result;
+            table->now_ms += NODE_REPLY_MS;
+        }
+        node_task_end(table, &low);
+    }
+    node_task_end(table, &high);
+    node_remove_handle(table, &handle);
+    assert_int_equal(result, NODE_READ_REFUSE);
+}
+
 /* Such a read shows that the kernel did not have the smaller size. */
 static void a_read_behind_a_size_that_precedes_a_drop_shows_no_zeros(void **state)
 {
@@ -469,6 +493,7 @@ int main(void)
         TEST(a_page_is_not_read_again_before_the_write_that_waited_for_it),
         TEST(a_page_that_was_read_again_during_a_write_is_dropped),
         TEST(a_read_that_arrives_after_a_smaller_size_shows_no_zeros),
+        TEST(a_read_that_holds_up_a_drop_does_not_wait_for_refused_ones),
         TEST(a_read_behind_a_size_that_precedes_a_drop_shows_no_zeros),
         TEST(a_write_just_after_an_invalidation_puts_the_next_size_in_doubt),
         TEST(reads_that_wait_for_a_lower_one_go_on_in_order),

@@ -410,8 +410,8 @@ struct node_table {
     uint64_t all_stamp, any_name_stamp;
     struct node_name *names; /* in the order in which they were given */
     uint32_t stale_count;
-    uint64_t dropped_name_ms; /* when a name that seemed right last ceased to be tracked */
-    uint64_t doubted_ms;      /* that time, as of the last invalidation of an untracked name */
+    uint64_t dropped_name_ms;      /* when a name that seemed right last ceased to be tracked */
+    uint64_t doubted_ms;           /* that time, as of the last invalidation of an untracked name */
     struct node_absence *absences; /* the least recently used first */
     uint32_t absence_count;
     size_t listed_count;   /* entries in their listings */

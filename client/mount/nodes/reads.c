@@ -145,7 +145,8 @@ static bool is_truncating(const struct node_table *table, const struct node *nod
 }
 
 /* A read that lowers the size makes the kernel ignore the end of the others, so the one with the
- * lowest offset goes first, also among those that wait. */
+ * lowest offset goes first, also among those that wait. But a drop may be waiting for this one's
+ * page, and lower ones are refused until it has ended. */
 static bool follows_lower_read(struct node_table *table, struct node_task *task, uint64_t offset)
 {
     struct node_cache *cache = &task->node->cache;
@@ -154,7 +155,7 @@ static bool follows_lower_read(struct node_table *table, struct node_task *task,
     for (const struct node_task *at = task->node->page_reads; at != NULL; at = at->read.next) {
         follows |= offset > at->read.offset && now_ms < at->read.waits_until_ms;
     }
-    if (follows) {
+    if (follows && !(task->node->invalidation.is_running && cache->refused_ms > task->began_ms)) {
         task->read.waits_until_ms = now_ms + 2 * NODE_REPLY_MS;
         return true;
     }
