@@ -305,7 +305,13 @@ def test_the_last_event_of_a_copy_names_its_version(site, bucket):
     site.ok("truncate", "3", f"{bucket.top}/d/k")
     site.ok("cp", "-r", f"{bucket.top}/d", f"{bucket.top}/copy")
     version = bucket.s3.head_object(Bucket=bucket.name, Key="copy/k")["VersionId"]
-    wait_until(lambda: version in json.dumps(bucket.receiver.messages[-1:]), "it is announced")
+
+    def last_version():
+        """Events are in order only for each key."""
+        objects = [record["s3"]["object"] for message in list(bucket.receiver.messages)
+                   for record in message["Records"]]
+        return [one.get("versionId") for one in objects if one["key"] == "copy/k"][-1:]
+    wait_until(lambda: last_version() == [version], "it is announced")
 
 
 def test_a_file_with_a_long_path_is_announced(site, bucket):
