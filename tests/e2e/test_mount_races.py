@@ -103,6 +103,28 @@ def test_followers_of_a_log_read_no_zeros(mount, other_mount, truncate_every):
                    "the followers have all of it")
 
 
+def test_reads_are_not_interrupted_while_another_mount_shortens_the_file(mount, other_mount):
+    write(mount / "f", b"x" * 4000)
+
+    def shorten(number):
+        if number % 10 == 9:
+            append(mount / "f", b"x" * 900)
+        else:
+            os.truncate(mount / "f", 3900 - number % 10 * 100)
+        pause(0.02)
+
+    with opened(other_mount / "f", os.O_RDONLY) as fd:
+        def follow():
+            """os.pread would repeat the call after EINTR."""
+            buffer = ctypes.create_string_buffer(4096)
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            count = LIBC.pread(fd, buffer, 3000, ctypes.c_long(1000))
+            assert count >= 0, os.strerror(ctypes.get_errno())
+            assert 0 not in buffer.raw[:count]
+
+        race(shorten, follow, follow, follow)
+
+
 POLLER = """
 import os, sys
 fd, offset = os.open(sys.argv[1], os.O_RDONLY), 0

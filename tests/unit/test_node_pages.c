@@ -441,7 +441,7 @@ static void nor_if_the_extension_has_crossed_the_reply_with_a_smaller_size(void 
 }
 
 /* The file has shrunk from 200 to 150 bytes, and the shell looks at the kernel's size. */
-static enum node_read_result read_beside_size(uint64_t cached_bytes)
+static enum node_read_result read_beside_size(uint64_t cached_bytes, uint64_t refreshed_bytes)
 {
     struct node_handle handle;
     struct node_task read;
@@ -450,11 +450,12 @@ static enum node_read_result read_beside_size(uint64_t cached_bytes)
     show_size(2, 200);
     show_size(4, 150);
     node_task_begin(table, &read, 7, 3);
-    for (; result == NODE_READ_LATER; table->now_ms += NODE_REPLY_MS) {
-        if (node_begin_size_check(table, &read)) {
-            read.read.seen_size = cached_bytes;
-        }
+    for (; result == NODE_READ_LATER || result == NODE_READ_REFRESH;
+         table->now_ms += NODE_REPLY_MS) {
+        assert_true(node_begin_size_check(table, &read) > 150);
+        read.read.seen_size = cached_bytes;
         result = node_end_read(table, &read, 0, PAGE, 150, NODE_READ_PAGE);
+        cached_bytes = result == NODE_READ_REFRESH ? refreshed_bytes : cached_bytes;
     }
     node_task_end(table, &read);
     node_remove_handle(table, &handle);
@@ -463,12 +464,17 @@ static enum node_read_result read_beside_size(uint64_t cached_bytes)
 
 static void a_read_is_not_refused_if_the_kernel_has_the_smaller_size(void **state)
 {
-    assert_int_equal(read_beside_size(150), NODE_READ_GOOD);
+    assert_int_equal(read_beside_size(150, 150), NODE_READ_GOOD);
+}
+
+static void nor_if_it_takes_that_size_when_it_is_made_to_ask(void **state)
+{
+    assert_int_equal(read_beside_size(200, 150), NODE_READ_GOOD);
 }
 
 static void but_it_is_if_the_kernel_has_kept_the_larger_one(void **state)
 {
-    assert_int_equal(read_beside_size(200), NODE_READ_REFUSE);
+    assert_int_equal(read_beside_size(200, 200), NODE_READ_REFUSE);
 }
 
 static void a_repeated_read_that_a_running_drop_crosses_shows_no_zeros(void **state)
@@ -508,6 +514,7 @@ int main(void)
         TEST(that_read_shows_no_zeros_if_the_kernel_may_have_kept_a_larger_size),
         TEST(nor_if_the_extension_has_crossed_the_reply_with_a_smaller_size),
         TEST(a_read_is_not_refused_if_the_kernel_has_the_smaller_size),
+        TEST(nor_if_it_takes_that_size_when_it_is_made_to_ask),
         TEST(but_it_is_if_the_kernel_has_kept_the_larger_one),
         TEST(a_repeated_read_that_a_running_drop_crosses_shows_no_zeros),
     };

@@ -74,6 +74,7 @@ struct node_task {
         uint64_t waits_until_ms; /* it counts as waiting for a lower read, and higher ones for it */
         uint64_t size_seen_ms;   /* when the shell began to look at the kernel's size; 0: never */
         uint64_t seen_size;      /* UINT64_MAX: it has found none */
+        uint32_t size_checks;
         struct node_task *prev, *next;
     } read; /* of one that fills pages */
 };

@@ -248,14 +248,15 @@ void node_begin_read(struct node_task *task, uint64_t offset, uint64_t end,
 /* Where to end a read. libgfs would ask the master about any bytes behind the end of the file. */
 uint64_t node_read_end(const struct node_table *table, const struct node_task *task,
                        uint64_t offset, uint64_t end);
-/* True: the read may be refused. Store the size that the kernel has cached in task->read.seen_size,
- * if it can be found. */
-bool node_begin_size_check(const struct node_table *table, struct node_task *task);
+/* If the read is short and ends below the result, store the size that the kernel has cached in
+ * task->read.seen_size, if it can be found. */
+uint64_t node_begin_size_check(const struct node_table *table, struct node_task *task);
 enum node_read_result {
     NODE_READ_GOOD,
-    NODE_READ_AGAIN,  /* the size has grown past its end */
-    NODE_READ_LATER,  /* again, after NODE_REPLY_MS */
-    NODE_READ_REFUSE, /* the kernel would take zeros for the rest, and repeats it if it fails */
+    NODE_READ_AGAIN,   /* the size has grown past its end */
+    NODE_READ_LATER,   /* again, after NODE_REPLY_MS */
+    NODE_READ_REFRESH, /* likewise, and meanwhile make the kernel ask for the size */
+    NODE_READ_REFUSE,  /* the kernel would take zeros for the rest, and repeats it if it fails */
 };
 /* The read was asked for up to `end`, and got to `got_end`. */
 enum node_read_result node_end_read(struct node_table *table, struct node_task *task,

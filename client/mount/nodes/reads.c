@@ -2,9 +2,13 @@
  * Reads that fill the kernel's pages: when they are answered, repeated or refused. Layer 5.
  *
  * The kernel reads up to its own size, so a read that ends earlier must also lower that. If the
- * kernel would ignore that end, it would show zeros, and so the read is refused.
+ * kernel would ignore that end, it would show zeros. So the shell makes it ask for the size, and
+ * the read waits until it has that. If the shell cannot see or lower that size, the read is
+ * refused.
  */
 #include "table.h"
+
+#define SIZE_CHECKS_MAX 6U /* a write that waits for the page keeps the kernel's size as it is */
 
 /* The kernel may keep these pages without data, and then reads them one by one. */
 static void note_unfilled(struct node_cache *cache, uint64_t offset, uint64_t end)
@@ -118,11 +122,11 @@ static bool is_crossed(const struct node *node, uint64_t offset)
     return last->is_running || node->writes > 0 || !follows_drop;
 }
 
-bool node_begin_size_check(const struct node_table *table, struct node_task *task)
+uint64_t node_begin_size_check(const struct node_table *table, struct node_task *task)
 {
-    task->read.size_seen_ms = task->has_paused ? nodes_kernel_ms(table) : 0;
+    task->read.size_seen_ms = nodes_kernel_ms(table);
     task->read.seen_size = UINT64_MAX;
-    return task->has_paused;
+    return task->node->cache.size_max;
 }
 
 /* The kernel's size does not exceed the end of the read, and no reply is left that would raise it.
@@ -177,9 +181,20 @@ static enum node_read_result end_early_read(struct node_table *table, struct nod
     }
     node_note_size_reply(table, &node->cache, 0);
     /* A truncation on this mount has set the size by now, and may be waiting for this page. */
-    bool has_size = node->cache.has_size || has_seen_size(task, got_end);
-    if (got_end >= node->growth.end &&
-        (has_size || !is_crossed(node, offset) || !may_refuse(task, offset, got_end, kind))) {
+    bool is_safe =
+        node->cache.has_size || has_seen_size(task, got_end) || !is_crossed(node, offset);
+    bool seems_safe = !may_refuse(task, offset, got_end, kind);
+    bool is_seen = task->read.size_seen_ms != 0 && task->read.seen_size != UINT64_MAX;
+    if (!is_safe && is_seen && kind == NODE_READ_PAGE &&
+        task->read.size_checks++ < SIZE_CHECKS_MAX) {
+        if (task->read.seen_size > got_end) {
+            return NODE_READ_REFRESH;
+        }
+        if (!seems_safe) {
+            return NODE_READ_LATER;
+        }
+    }
+    if (got_end >= node->growth.end && (is_safe || seems_safe)) {
         node_note_touch(table, &node->cache);
         node->cache.dropped_at = 0;
         return NODE_READ_GOOD;

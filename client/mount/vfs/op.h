@@ -153,8 +153,9 @@ struct rename_state {
 };
 
 struct read_state {
-    uint64_t len_bytes; /* of the request, without what is known to lie beyond the end of file */
-    bool checks_size;   /* of the kernel */
+    uint64_t len_bytes;    /* of the request, without what is known to lie beyond the end of file */
+    uint64_t checks_below; /* as from node_begin_size_check */
+    uint32_t reader, refresher; /* the threads of a NODE_READ_REFRESH */
 };
 
 struct write_state {

@@ -27,10 +27,6 @@ static enum gfs_err read_range(struct op *op)
             return err;
         }
     }
-    const struct vfs_host *host = &op->vfs->host;
-    if (op->read.checks_size) {
-        host->cached_size(host->arg, req, &op->task.read.seen_size);
-    }
     size_t len_bytes = 0;
     const struct gfs_range range = {.offset = req->offset,
                                     .buf = req->result,
@@ -39,6 +35,11 @@ static enum gfs_err read_range(struct op *op)
         file_pread(op->new_file != NULL ? op->new_file : op->handle->file,
                    req->flags & O_DIRECT ? NULL : op->vfs->prefetch, &range, &len_bytes);
     req->count = len_bytes;
+    if (err == GFS_OK && len_bytes < req->len_bytes &&
+        req->offset + len_bytes < op->read.checks_below) {
+        const struct vfs_host *host = &op->vfs->host;
+        host->cached_size(host->arg, req, &op->task.read.seen_size);
+    }
     bool is_late = loop_now_ms() >= op->began_ms + fs_options(op->vfs->fs)->timeout_ms;
     return err == GFS_ERR_WOULD_BLOCK && is_late ? GFS_ERR_NO_REPLICA : err;
 }
@@ -52,6 +53,35 @@ static bool fills_pages(const struct op *op)
 static enum node_read_kind kind_of(const struct op *op)
 {
     return op->req->len_bytes > (uint64_t)getpagesize() ? NODE_READ_AHEAD : NODE_READ_PAGE;
+}
+
+static enum gfs_err refresh_size(struct op *op)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    const struct vfs_op read = {.inode = op->task.node->inode, .thread = op->read.reader};
+    uint64_t size_bytes;
+    op->read.refresher = host->own_thread(host->arg);
+    host->refresh_size(host->arg, &read, &size_bytes);
+    return GFS_OK;
+}
+
+static void size_refreshed(struct op *op)
+{
+    op->vfs->invalidation_count--;
+    node_asked(op->vfs->nodes, op->task.node, op->read.refresher);
+    op_complete(op);
+}
+
+/* The kernel takes the smaller size at once, but then makes the thread wait for the read's page.
+ * So this is an operation of its own. */
+static void begin_refresh(const struct op *read)
+{
+    if (!read->vfs->is_stopped) {
+        struct op *op = op_begin(read->vfs, NULL, read->task.node->inode);
+        op->read.reader = read->task.thread;
+        op->vfs->invalidation_count++;
+        op_work_in(op, VFS_REFRESHES, refresh_size, size_refreshed);
+    }
 }
 
 static void was_read(struct op *op)
@@ -71,6 +101,9 @@ static void was_read(struct op *op)
     case NODE_READ_AGAIN:
         op_read(op);
         break;
+    case NODE_READ_REFRESH:
+        begin_refresh(op);
+        [[fallthrough]];
     case NODE_READ_LATER:
         op_pause(op, NODE_REPLY_MS, op_read);
         break;
@@ -88,7 +121,7 @@ static void begin_read(struct op *op)
     uint64_t end = req->offset + req->len_bytes;
     end = fills_pages(op) ? node_read_end(op->vfs->nodes, &op->task, req->offset, end) : end;
     op->read.len_bytes = end - req->offset;
-    op->read.checks_size = node_begin_size_check(op->vfs->nodes, &op->task);
+    op->read.checks_below = fills_pages(op) ? node_begin_size_check(op->vfs->nodes, &op->task) : 0;
     op->may_stall = true;
     op_work(op, read_range, was_read);
 }
