@@ -337,6 +337,7 @@ static bool start_vfs(struct mount *mount)
                                   .cached_size = holders_cached_size,
                                   .read_groups = request_read_groups,
                                   .repeats_call = request_repeats_call,
+                                  .walks_once = request_walks_once,
                                   .may_begin_in = holders_may_begin_in,
                                   .is_holder = holders_is_holder,
                                   .shares_process = holders_shares_process,

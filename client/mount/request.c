@@ -1,6 +1,7 @@
 #include "request.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -217,15 +218,38 @@ enum vfs_answer request_repeats_call(void *arg, const struct vfs_op *op)
     const struct mount *mount = arg;
     bool is_visible = mount->sees_callers && op->thread != 0;
     if (op->type == VFS_LOOKUP) {
-        return repeats_lookup(is_visible ? signals_system_call(op->thread) : -1);
+        return repeats_lookup(is_visible ? signals_system_call(op->thread, NULL) : -1);
     }
     /* A file handle has no path to resolve again, and an NFS client would get the error. */
     if (is_visible && (op->type == VFS_OPEN || op->type == VFS_OPENDIR) &&
-        signals_system_call(op->thread) == SYS_open_by_handle_at) {
+        signals_system_call(op->thread, NULL) == SYS_open_by_handle_at) {
         return VFS_NO;
     }
     bool binds = op->type == VFS_MKNOD && S_ISSOCK(op->mode);
     return binds || (is_visible && signals_is_kernel_thread(op->thread)) ? VFS_NO : VFS_YES;
+}
+
+bool request_walks_once(void *arg, const struct vfs_op *op)
+{
+    const struct mount *mount = arg;
+    uint64_t args[3];
+    long call = mount->sees_callers && op->thread != 0 ? signals_system_call(op->thread, args) : -1;
+    switch (call) {
+#ifdef SYS_open
+    case SYS_open:
+        return (args[1] & O_CREAT) == 0;
+    case SYS_creat:
+    case SYS_rename:
+#endif
+    case SYS_renameat2:
+    case SYS_openat2: /* its flags are in the caller's memory */
+    case SYS_execve:  /* it goes on to the interpreter */
+        return false;
+    case SYS_openat:
+        return (args[2] & O_CREAT) == 0;
+    default:
+        return repeats_lookup(call) == VFS_YES;
+    }
 }
 
 enum node_thread_state request_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms)

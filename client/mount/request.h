@@ -65,6 +65,7 @@ ssize_t request_read(int fd, void *buffer, size_t size_bytes, void *arg);
 bool request_sees_callers(void);
 /* For struct vfs_host. */
 enum vfs_answer request_repeats_call(void *arg, const struct vfs_op *op);
+bool request_walks_once(void *arg, const struct vfs_op *op);
 enum node_thread_state request_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms);
 size_t request_read_groups(void *arg, const struct vfs_op *op,
                            uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);

@@ -50,6 +50,7 @@ struct kernel_caller {
     bool is_killed;
     uint32_t lost_refusals; /* ESTALE to a revalidation, which only makes it ask again */
     bool makes_name;        /* it is in mkdir or the like */
+    bool walks_on;          /* it is in rename, or in an open that may create */
     const void *waits_for;  /* where a kill wakes it */
     uint64_t listed_count;  /* by its last kernel_list */
 };

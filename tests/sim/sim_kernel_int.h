@@ -118,6 +118,7 @@ void kernel_queue_stop(struct kernel *kernel);
 void kernel_queue_done(void *arg, struct vfs_op *op);
 /* What gfs-mount learns from /proc. */
 enum vfs_answer kernel_queue_repeats_call(void *arg, const struct vfs_op *op);
+bool kernel_queue_walks_once(void *arg, const struct vfs_op *op);
 enum node_thread_state kernel_queue_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms);
 /* Sends `op`, waits, and sets its results. The caller frees op->result. */
 enum gfs_err kernel_call(struct kernel_caller *caller, struct vfs_op *op) GFS_MUST_CHECK;

@@ -90,6 +90,7 @@ static void start_daemon(struct kernel *kernel, bool is_successor)
                                   .invalidate_name = invalidate_name,
                                   .extend_size = extend_size,
                                   .repeats_call = kernel_queue_repeats_call,
+                                  .walks_once = kernel_queue_walks_once,
                                   .thread_state = kernel_queue_thread_state,
                                   .await_readers = await_readers,
                                   .own_thread = kernel_own_thread,

@@ -145,7 +145,9 @@ enum gfs_err kernel_open(struct kernel_caller *caller, const char *path, int fla
                          struct kernel_file **ret_file)
 {
     struct walk walk = {.caller = caller, .flags = flags};
+    caller->walks_on = (flags & O_CREAT) != 0;
     enum gfs_err err = walk_run(&walk, path, open_last);
+    caller->walks_on = false;
     *ret_file = walk.file;
     return err;
 }
@@ -324,7 +326,10 @@ static enum gfs_err rename_last(struct walk *from)
 enum gfs_err kernel_rename(struct kernel_caller *caller, const char *from, const char *to)
 {
     struct walk walk = {.caller = caller, .path2 = to};
-    return walk_run(&walk, from, rename_last);
+    caller->walks_on = true;
+    enum gfs_err err = walk_run(&walk, from, rename_last);
+    caller->walks_on = false;
+    return err;
 }
 
 /* ---- listings ---- */

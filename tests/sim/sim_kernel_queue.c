@@ -30,6 +30,7 @@ struct kernel_request {
     enum state state;
     uint32_t refs;
     bool makes_name;    /* of its caller */
+    bool walks_on;      /* likewise */
     kernel_end_fn *end; /* of a background request */
     void *arg;
     struct kernel_request *prev, *next;
@@ -133,6 +134,7 @@ static struct kernel_request *request_new(struct kernel *kernel, const struct ke
     }
     request->message.number = kernel->options.successor != NULL ? ++kernel->last_request : 0;
     request->makes_name = caller != NULL && caller->makes_name;
+    request->walks_on = caller != NULL && caller->walks_on;
     request->refs = 1;
     if (caller != NULL) {
         assert(caller->id < KERNEL_CALLERS_MAX);
@@ -351,6 +353,12 @@ enum vfs_answer kernel_queue_repeats_call(void *arg, const struct vfs_op *op)
 {
     const struct kernel_request *request = ((const struct daemon_op *)op)->request;
     return op->type == VFS_LOOKUP && request->makes_name ? VFS_NO : VFS_YES;
+}
+
+bool kernel_queue_walks_once(void *arg, const struct vfs_op *op)
+{
+    const struct kernel_request *request = ((const struct daemon_op *)op)->request;
+    return op->thread != 0 && !request->makes_name && !request->walks_on;
 }
 
 enum node_thread_state kernel_queue_thread_state(void *arg, uint32_t thread, uint64_t *ret_cpu_ms)

@@ -118,6 +118,67 @@ static void a_repeated_open_is_remembered_while_it_waits(void **state)
     assert_true(was_kept && table->retries == NULL);
 }
 
+static bool extending_write_waits(uint64_t end, bool is_resent)
+{
+    struct node_task write;
+    node_task_begin(table, &write, 7, 2);
+    write.is_resent = is_resent;
+    node_begin_write(&write, end, true);
+    bool waits = node_write_awaits_readers(&write);
+    node_end_write(table, &write, end);
+    node_task_end(table, &write);
+    return waits;
+}
+
+/* The predecessor's drop may be waiting for the page of the first one. */
+static void the_write_after_a_resent_one_waits_for_readers_too(void **state)
+{
+    struct node *node = node_ref(table, 7);
+    node_restore_size(table, node, "100 100 100");
+    assert_true(extending_write_waits(200, true));
+    assert_true(extending_write_waits(300, false));
+    assert_false(extending_write_waits(400, false));
+    node_unref(table, node);
+}
+
+/* Thread 2 looks up a name in the root, and finds that inode or nothing. */
+static bool is_past_end(const char *name, uint64_t inode)
+{
+    struct node_task task;
+    node_task_begin(table, &task, ROOT, 2);
+    node_begin_request(table, &task, NODE_WALKS, name);
+    assert_true(task.is_retry);
+    assert_null(node_found(table, &task, inode, NULL));
+    node_end_query(table, &task);
+    node_task_end(table, &task);
+    return task.is_past_end;
+}
+
+static void a_repetition_reaches_its_end_with_a_file(void **state)
+{
+    look_up("a", 7);
+    assert_true(nodes_restore_retry(table, 2, "1 0 7 0 7 0 1 2 50", NULL));
+    assert_false(is_past_end("a", 7));
+    assert_false(is_past_end("a", 7)); /* the kernel had another inode under that name */
+    assert_true(is_past_end("b", 0));
+    nodes_end_retries(table);
+    assert_null(nodes_expire_retries(table));
+}
+
+static void or_with_a_missing_name_that_another_request_follows(void **state)
+{
+    struct node_task stat;
+    assert_true(nodes_restore_retry(table, 2, "1 0 7 0 7 0 1 2 50", NULL));
+    assert_false(is_past_end("a", 0));
+    assert_false(is_past_end("a", 0));
+    node_task_begin(table, &stat, ROOT, 2);
+    node_end_query(table, &stat);
+    node_task_end(table, &stat);
+    assert_true(is_past_end("a", 0));
+    nodes_end_retries(table);
+    assert_null(nodes_expire_retries(table));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -128,6 +189,9 @@ int main(void)
         TEST(an_open_whose_refusal_was_lost_may_be_refused_again),
         TEST(a_resent_open_after_an_ended_repetition_is_a_first_attempt),
         TEST(a_repeated_open_is_remembered_while_it_waits),
+        TEST(the_write_after_a_resent_one_waits_for_readers_too),
+        TEST(a_repetition_reaches_its_end_with_a_file),
+        TEST(or_with_a_missing_name_that_another_request_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,7 +56,7 @@ bool signals_is_kernel_thread(uint32_t tid)
     return has_flag(tid, STAT_KTHREAD);
 }
 
-long signals_system_call(uint32_t tid)
+long signals_system_call(uint32_t tid, uint64_t ret_args[3])
 {
     char text[PROC_FILE_BYTES], *end;
     /* It shows "running" until the caller has fallen asleep. */
@@ -68,6 +68,9 @@ long signals_system_call(uint32_t tid)
         sched_yield();
     }
     long number = strtol(text, &end, 10);
+    for (size_t i = 0; ret_args != NULL && i < 3; i++) {
+        ret_args[i] = strtoull(end, &end, 16);
+    }
     return end != text ? number : -1;
 }
 

@@ -18,8 +18,8 @@ enum signals_kind {
 enum signals_kind signals_of_thread(uint32_t tid);
 /* Whether it is a thread of the kernel, such as nfsd. */
 bool signals_is_kernel_thread(uint32_t tid);
-/* The number of the system call in which it waits; -1: not known. */
-long signals_system_call(uint32_t tid);
+/* The number of the system call in which it waits; -1: not known. ret_args may be NULL. */
+long signals_system_call(uint32_t tid, uint64_t ret_args[3]);
 /* 0: it has none. */
 uint32_t signals_parent(uint32_t tid);
 /* Its first supplementary groups. */

@@ -53,6 +53,7 @@ struct node_task {
     unsigned name_hash;   /* of a lookup */
     bool is_retry;        /* of a system call that got ESTALE */
     bool repeats_refused; /* the last request of its thread was the same lookup, and got ESTALE */
+    bool is_past_end;     /* a repetition that resolves one path and creates nothing has ended */
     uint64_t request;     /* the kernel's number for it */
     bool is_resent;       /* a predecessor has read its request */
     bool has_place;       /* in `queue` */

@@ -31,6 +31,8 @@ struct node_retry {
     uint64_t last_dir;       /* of its last request, if that was a lookup */
     unsigned last_hash;
     bool is_refusal_last; /* that request got ESTALE */
+    bool is_file_last;    /* it has found a regular file */
+    bool is_past_end;     /* as in struct node_task */
     bool is_restored;     /* from 0.4.0, so the refused one is not known */
     uint64_t refused_request;
     int open_flags;
@@ -103,6 +105,7 @@ static struct node_retry *repeat(struct node_table *table, uint32_t thread)
     if (retry == NULL) {
         return NULL;
     }
+    retry->is_past_end &= retry->state != IDLE;
     retry->state = REPEATING;
     if (retry->copy == NULL) {
         retry->copy = nodes_copy(table, SAVED_RETRY, thread, NULL);
@@ -232,7 +235,9 @@ int node_begin_request(struct node_table *table, struct node_task *task, enum no
     if (retry->state == MISSED && asks_again) {
         retry->state = REPEATING;
     }
-    retry->is_refusal_last = false;
+    retry->is_past_end |= retry->is_file_last && !asks_again;
+    task->is_past_end = retry->is_past_end;
+    retry->is_refusal_last = retry->is_file_last = false;
     retry->last_dir = task->repeats_refused ? 0 : inode;
     retry->last_hash = task->name_hash;
     bool fits = kind != NODE_OPENS || task->thread == 0 || inode == retry->refused ||
@@ -305,10 +310,14 @@ static bool was_slow(const struct node_table *table, const struct node_task *tas
 
 void node_end_query(struct node_table *table, const struct node_task *task)
 {
+    struct node_retry *retry = find(table, task->thread);
+    if (retry != NULL && retry->state == MISSED && task->name_hash == 0) {
+        retry->is_past_end = true;
+    }
     if (task->thread == 0 || !was_slow(table, task) || !node_is_path_outdated(table, task)) {
         return;
     }
-    struct node_retry *retry = use(table, task->thread);
+    retry = use(table, task->thread);
     if (retry != NULL) {
         retry->walked_ms = task->walked_ms;
     }
@@ -336,6 +345,7 @@ void node_refuse(struct node_table *table, const struct node_task *task, int ope
     retry->last_dir = node->inode;
     retry->last_hash = task->name_hash;
     retry->is_refusal_last = true;
+    retry->is_file_last = retry->is_past_end = false;
     retry->refused_request = task->request;
     retry->open_flags = open_flags;
     if (open_flags != 0 && node_is_file(node) && !node->cache.has_size) {
@@ -355,7 +365,9 @@ void *node_found(struct node_table *table, const struct node_task *task, uint64_
     if (retry->end_ms == 0) {
         prolong(table, retry);
     }
+    const struct node *node = inode != 0 ? node_find(table, inode) : NULL;
     retry->found = inode;
+    retry->is_file_last = node != NULL && node_is_file(node);
     if (inode == 0) {
         end_call(table, retry, MISSED);
     }

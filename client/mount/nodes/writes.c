@@ -47,7 +47,8 @@ bool node_write_awaits_readers(const struct node_task *task)
         node->cache.was_bypassed = false;
     }
     assert(task->is_writing);
-    node->cache.has_shrunk &= !extends;
+    /* A drop that the core does not see, such as a predecessor's, may still wait for a page. */
+    node->cache.has_shrunk &= !extends || task->is_resent || node->page_reads != NULL;
     return has_dropped && extends;
 }
 

@@ -90,10 +90,19 @@ static bool was_refusal_lost(const struct op *op)
            (host->may_begin_in == NULL || !host->may_begin_in(host->arg, op->req));
 }
 
+/* Only a rename, a link or a creation goes on after a lookup that has found a file, or nothing. */
+static bool is_later_call(const struct op *op)
+{
+    const struct vfs_host *host = &op->vfs->host;
+    return op->task.is_retry && op->task.is_past_end && host->walks_once != NULL &&
+           host->walks_once(host->arg, op->req);
+}
+
 static void found_nothing(struct op *op)
 {
     struct vfs *vfs = op->vfs;
     op->task.is_retry &= !was_refusal_lost(op);
+    op->task.is_retry &= !is_later_call(op);
     if (op->task.is_retry && (op->task.thread != 0 || op->err != GFS_ERR_STALE_HANDLE)) {
         note_found(op, 0);
     } else if ((op->err == GFS_ERR_STALE_HANDLE && op_is_repeated(op) != VFS_NO) ||

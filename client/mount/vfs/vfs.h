@@ -127,6 +127,8 @@ struct vfs_host {
                           uint32_t ret_groups[GFS_CALLER_GROUPS_MAX]);
     /* Whether the kernel would start the caller's system call again after ESTALE. NULL: yes. */
     enum vfs_answer (*repeats_call)(void *arg, const struct vfs_op *op);
+    /* Whether that call is known to resolve one path and to create nothing. NULL: no. */
+    bool (*walks_once)(void *arg, const struct vfs_op *op);
     /* Whether the caller's path may begin in the operation's directory. NULL: no. */
     bool (*may_begin_in)(void *arg, const struct vfs_op *op);
     /* Whether the caller relies on that lock. If that is unknown, all callers of its uid do. */
