@@ -325,9 +325,6 @@ $(UNIT_O): private CFLAGS += $(if $(filter -O2,$(OPT)),-Og)
 $(UNIT_O): private CFLAGS += $(if $(and $(findstring address,$(SANITIZE)),$(findstring gcc,$(CC))),\
                              --param asan-instrumentation-with-call-threshold=0)
 
-# Under a sanitizer, unoptimized vector code is many times slower.
-$(call obj,client/s3/base/digest_vector.c): private CFLAGS += $(if $(SANITIZE),-O2)
-
 # The checker of histories, for the simulator and the soak test.
 HISTORY_O := $(call obj,$(wildcard tests/sim/history*.c))
 CHAOS_O   := $(call obj,$(wildcard tests/soak/*.c))

@@ -1,14 +1,17 @@
 #include "checksum.h"
 
+#define OPENSSL_SUPPRESS_DEPRECATED /* unlike EVP, these digests cannot fail or be disabled */
+
 #include <assert.h>
 #include <isa-l/crc.h>
+#include <openssl/md5.h>
+#include <openssl/sha.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "common/base/base.h"
 #include "crc_math.h"
-#include "digest.h"
 #include "text.h"
 
 #define TYPE_COUNT (CHECKSUM_MD5 + 1)
@@ -17,7 +20,6 @@
 static const struct {
     struct checksum_info info;
     const struct crc_polynomial *polynomial;
-    enum digest_type digest;
 } TYPES[TYPE_COUNT] = {
     [CHECKSUM_CRC32] = {{"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4},
                         .polynomial = &CRC_POLYNOMIAL_32},
@@ -25,16 +27,19 @@ static const struct {
                          .polynomial = &CRC_POLYNOMIAL_32C},
     [CHECKSUM_CRC64NVME] = {{"CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8},
                             .polynomial = &CRC_POLYNOMIAL_64NVME},
-    [CHECKSUM_SHA1] = {{"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20}, .digest = DIGEST_SHA1},
-    [CHECKSUM_SHA256] = {{"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32},
-                         .digest = DIGEST_SHA256},
-    [CHECKSUM_MD5] = {{"MD5", "content-md5", "ChecksumMD5", 16}, .digest = DIGEST_MD5},
+    [CHECKSUM_SHA1] = {{"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20}},
+    [CHECKSUM_SHA256] = {{"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32}},
+    [CHECKSUM_MD5] = {{"MD5", "content-md5", "ChecksumMD5", 16}},
 };
 
 struct hasher {
     enum checksum_type type;
-    uint64_t crc;
-    struct digest *digest; /* NULL for a CRC */
+    union {
+        uint64_t crc;
+        MD5_CTX md5;
+        SHA_CTX sha1;
+        SHA256_CTX sha256;
+    };
 };
 
 const struct checksum_info *checksum_info(enum checksum_type type)
@@ -127,21 +132,26 @@ void checksum_combine(struct checksum *inout_a, const struct checksum *b, uint64
             crc_math_combine(TYPES[b->type].polynomial, crc_of(inout_a), crc_of(b), b_len_bytes));
 }
 
+static void hasher_reset(struct hasher *hasher)
+{
+    if (hasher->type == CHECKSUM_MD5) {
+        MD5_Init(&hasher->md5);
+    } else if (hasher->type == CHECKSUM_SHA1) {
+        SHA1_Init(&hasher->sha1);
+    } else if (hasher->type == CHECKSUM_SHA256) {
+        SHA256_Init(&hasher->sha256);
+    } else {
+        hasher->crc = 0;
+    }
+}
+
 struct hasher *hasher_new(enum checksum_type type)
 {
     assert(type < TYPE_COUNT);
     struct hasher *hasher = calloc(1, sizeof(*hasher));
-    if (!hasher) {
-        return NULL;
-    }
-    hasher->type = type;
-    if (type == CHECKSUM_NONE || checksum_is_crc(type)) {
-        return hasher;
-    }
-    hasher->digest = digest_new(TYPES[type].digest);
-    if (!hasher->digest) {
-        hasher_free(hasher);
-        return NULL;
+    if (hasher != NULL) {
+        hasher->type = type;
+        hasher_reset(hasher);
     }
     return hasher;
 }
@@ -151,8 +161,12 @@ void hasher_update(struct hasher *hasher, const void *data, size_t len_bytes)
     if (len_bytes == 0 || hasher->type == CHECKSUM_NONE) {
         return;
     }
-    if (hasher->digest) {
-        digest_update(hasher->digest, data, len_bytes);
+    if (hasher->type == CHECKSUM_MD5) {
+        MD5_Update(&hasher->md5, data, len_bytes);
+    } else if (hasher->type == CHECKSUM_SHA1) {
+        SHA1_Update(&hasher->sha1, data, len_bytes);
+    } else if (hasher->type == CHECKSUM_SHA256) {
+        SHA256_Update(&hasher->sha256, data, len_bytes);
     } else if (hasher->type == CHECKSUM_CRC32) {
         hasher->crc = crc32_gzip_refl((uint32_t)hasher->crc, data, len_bytes);
     } else if (hasher->type == CHECKSUM_CRC32C) {
@@ -165,18 +179,19 @@ void hasher_update(struct hasher *hasher, const void *data, size_t len_bytes)
 void hasher_finish(struct hasher *hasher, struct checksum *ret_checksum)
 {
     *ret_checksum = (struct checksum){.type = hasher->type};
-    if (hasher->digest) {
-        digest_finish(hasher->digest, ret_checksum->bytes);
+    if (hasher->type == CHECKSUM_MD5) {
+        MD5_Final(ret_checksum->bytes, &hasher->md5);
+    } else if (hasher->type == CHECKSUM_SHA1) {
+        SHA1_Final(ret_checksum->bytes, &hasher->sha1);
+    } else if (hasher->type == CHECKSUM_SHA256) {
+        SHA256_Final(ret_checksum->bytes, &hasher->sha256);
     } else {
         set_crc(ret_checksum, hasher->crc);
-        hasher->crc = 0;
     }
+    hasher_reset(hasher);
 }
 
 void hasher_free(struct hasher *hasher)
 {
-    if (hasher) {
-        digest_free(hasher->digest);
-        free(hasher);
-    }
+    free(hasher);
 }
