@@ -327,6 +327,22 @@ static void acknowledged_bytes_are_committed_under_a_version_that_descends(void 
     write_window_release(&window);
 }
 
+static void a_list_without_our_servers_may_only_be_incomplete(void **state)
+{
+    struct write_window window;
+    struct write_mutation m = mutation_of(0, MIB);
+    acked(&window, &m);
+    struct write_lease copy = lease_of(9, 4, 7, 1);
+    struct write_lease ours = lease_of(9, 4, 3, 2);
+    struct write_lease replaced = lease_of(10, 1, 7, 1);
+    assert_true(write_window_lacks_servers(&window, 0, &copy));
+    assert_false(write_window_lacks_servers(&window, 0, &ours));
+    assert_false(write_window_lacks_servers(&window, 0, &replaced));
+    copy.cuts = 1;
+    assert_false(write_window_lacks_servers(&window, 0, &copy));
+    write_window_release(&window);
+}
+
 static void a_chunk_placed_anew_under_acknowledged_bytes_is_an_error(void **state)
 {
     struct write_window window;
@@ -522,6 +538,7 @@ int main(void)
         cmocka_unit_test(progress_renews_the_time_a_chunk_has),
         cmocka_unit_test(a_server_blamed_during_a_probe_is_left_out_after_it),
         cmocka_unit_test(acknowledged_bytes_are_committed_under_a_version_that_descends),
+        cmocka_unit_test(a_list_without_our_servers_may_only_be_incomplete),
         cmocka_unit_test(a_chunk_placed_anew_under_acknowledged_bytes_is_an_error),
         cmocka_unit_test(what_a_truncation_took_is_not_committed_and_writing_goes_on),
         cmocka_unit_test(a_lease_after_a_truncation_drops_what_was_acknowledged),

@@ -17,9 +17,12 @@
 #include "client/lib/session/session.h"
 #include "writer.h"
 
+#define REPORT_MAX_MS 15000U /* for which a commit waits for one of its servers */
+
 struct relocate_reply {
     uint32_t index;
     uint32_t chunk_size_bytes; /* for a lease */
+    uint64_t patient_until_ms; /* for servers that the master has not heard from */
     struct write_lease there;
 };
 
@@ -55,14 +58,18 @@ static struct call commit_call(const struct writer *writer, enum gfs_msg type,
                          .context = writer->context};
 }
 
-/* Updates the window with the chunk's current version and replicas. */
+/* Updates the window with the chunk's current version and replicas. CHUNKS lists only the servers
+ * that are up and have reported, so ours may still appear. */
 static enum gfs_err take_place(struct writer *writer, const struct relocate_reply *reply,
                                bool *ret_changed)
 {
     pthread_mutex_lock(&writer->lock);
     writer->generation++;
     *ret_changed = !write_window_is_there(&writer->window, reply->index, &reply->there);
-    enum gfs_err err = write_window_relocated(&writer->window, reply->index, &reply->there);
+    bool waits = loop_now_ms() < reply->patient_until_ms &&
+                 write_window_lacks_servers(&writer->window, reply->index, &reply->there);
+    enum gfs_err err =
+        waits ? GFS_OK : write_window_relocated(&writer->window, reply->index, &reply->there);
     if (err != GFS_OK) {
         writer_note_lost(writer, err);
         err = writer_failed(writer);
@@ -71,14 +78,15 @@ static enum gfs_err take_place(struct writer *writer, const struct relocate_repl
     return err;
 }
 
-static enum gfs_err relocate(struct writer *writer, uint32_t index, bool *ret_changed)
+static enum gfs_err relocate(struct writer *writer, uint32_t index, uint64_t patient_until_ms,
+                             bool *ret_changed)
 {
     Gfs__ChunksRequest msg = GFS__CHUNKS_REQUEST__INIT;
     msg.inode = writer->inode;
     msg.context = context_msg(writer->context);
     msg.first = index;
     msg.limit = 1;
-    struct relocate_reply reply = {.index = index};
+    struct relocate_reply reply = {.index = index, .patient_until_ms = patient_until_ms};
     struct call call = commit_call(writer, GFS_MSG_CHUNKS, &msg.base, relocate_take, &reply);
     enum gfs_err err = call_master(writer->fs, &call);
     return err == GFS_OK ? take_place(writer, &reply, ret_changed) : err;
@@ -107,13 +115,13 @@ static enum gfs_err get_own(struct writer *writer, uint32_t index)
 
 /* After STALE_VERSION. */
 static enum gfs_err follow_chunks(struct writer *writer, const struct write_commit *list,
-                                  size_t count)
+                                  size_t count, uint64_t patient_until_ms)
 {
     enum gfs_err err = GFS_OK;
     bool any_changed = false;
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
         bool changed = false;
-        err = relocate(writer, list[i].index, &changed);
+        err = relocate(writer, list[i].index, patient_until_ms, &changed);
         any_changed = any_changed || changed;
     }
     for (size_t i = 0; err == GFS_OK && !any_changed && i < count; i++)
@@ -278,6 +286,7 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
 {
     struct retry retry;
     retry_init(&retry, loop_now_ms(), writer->fs->opts.timeout_ms);
+    uint64_t patient_until_ms = 0;
     for (;;) {
         struct write_commit list[WRITE_WINDOW_CHUNKS_MAX];
         size_t count = commit_list(writer, list);
@@ -313,7 +322,11 @@ enum gfs_err writer_commit(struct writer *writer, const struct writer_commit_arg
         if (retry.tries > 1) {
             call_sleep_ms(wait_ms);
         }
-        err = follow_chunks(writer, list, count);
+        if (patient_until_ms == 0) {
+            patient_until_ms =
+                loop_now_ms() + min_u64(writer->fs->opts.timeout_ms / 2, REPORT_MAX_MS);
+        }
+        err = follow_chunks(writer, list, count, patient_until_ms);
         if (err != GFS_OK)
             return err;
     }

@@ -45,6 +45,8 @@ bool write_lease_is_cut(const struct write_lease *old, const struct write_lease 
 /* Is all that was acknowledged under the old lease in the chunk of the new one? */
 enum gfs_err write_lease_descends(const struct write_lease *old,
                                   const struct write_lease *lease) GFS_MUST_CHECK;
+/* It does not descend, but only because it lists none of the old servers. */
+bool write_lease_has_other_servers(const struct write_lease *old, const struct write_lease *lease);
 /* The order must match too: a push in flight blames replicas by index. */
 bool write_lease_has_same_replicas(const struct write_lease *old, const struct write_lease *lease);
 

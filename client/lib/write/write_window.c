@@ -567,6 +567,13 @@ bool write_window_is_there(const struct write_window *window, uint32_t chunk_ind
            chunk->lease.version == there->version && chunk->lease.cuts == there->cuts;
 }
 
+bool write_window_lacks_servers(const struct write_window *window, uint32_t chunk_index,
+                                const struct write_lease *there)
+{
+    const struct write_chunk *chunk = chunk_find(window, chunk_index);
+    return chunk != NULL && write_lease_has_other_servers(&chunk->lease, there);
+}
+
 enum gfs_err write_window_relocated(struct write_window *window, uint32_t chunk_index,
                                     const struct write_lease *there)
 {

@@ -229,6 +229,9 @@ void write_window_committed(struct write_window *window, const struct write_comm
 /* Whether the window already has this handle, version and count of cuts for the chunk. */
 bool write_window_is_there(const struct write_window *window, uint32_t chunk_index,
                            const struct write_lease *there);
+/* As write_lease_has_other_servers. */
+bool write_window_lacks_servers(const struct write_window *window, uint32_t chunk_index,
+                                const struct write_lease *there);
 /*
  * A commit was refused because the chunk is at another version; `there` is what the master says
  * of it now, without a handle when the file has none there. GFS_OK: its replicas descend from ours,
