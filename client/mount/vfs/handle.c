@@ -160,7 +160,7 @@ struct openers op_list_openers(const struct op *op)
     DL_FOREACH (first, core) {
         const struct vfs_handle *handle = (const struct vfs_handle *)core;
         if (handle->number != 0 && (handle->flags & GFS_OPEN_READ) &&
-            (handle->opener != 0 || !handle->bypasses_pages)) {
+            !(handle->has_hidden_opener && handle->bypasses_pages)) {
             openers.threads[openers.count++] = handle->opener;
         }
     }

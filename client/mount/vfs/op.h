@@ -88,7 +88,7 @@ struct vfs_handle {
     struct gfs_file *file; /* NULL: a directory */
     struct dir *dir;
     int flags; /* enum gfs_open_flags */
-    bool bypasses_pages;
+    bool bypasses_pages, has_hidden_opener;
     bool is_lost;               /* in a restart or with the log: its changes, or even `file` */
     bool is_nameless;           /* at the master, until the log has been sent */
     struct saved_handle *saved; /* may be NULL */

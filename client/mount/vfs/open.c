@@ -34,6 +34,7 @@ static struct vfs_handle *give_handle(struct op *op)
     op->new_file = NULL;
     handle->uid = req->uid;
     handle->opener = req->thread;
+    handle->has_hidden_opener = req->thread == 0;
     req->bypasses_pages = handle->bypasses_pages;
     req->opened = vfs_handle_give(handle, req);
     return handle;
