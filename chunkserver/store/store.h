@@ -210,6 +210,7 @@ struct store_mutation {
     bool join; /* SET_VERSION: the chunk becomes incoming, from whatever lower version */
     bool truncate;
     bool more_follows;     /* WRITE: of a stream; it may wait a moment for the next ones */
+    bool is_uncached;      /* WRITE: another replica keeps it in the page cache */
     uint32_t offset_bytes; /* WRITE: in the chunk */
     uint32_t length_bytes; /* WRITE: sum of the pieces; truncate: new length */
     const struct store_piece *pieces;

@@ -30,15 +30,10 @@
 #define STORE_MEND_BYTES     (24u << 20)
 #define STORE_MEND_MIN_BYTES (256u << 10)
 
-static bool is_bulk(enum store_plan plan)
-{
-    return plan == STORE_PLAN_BULK || plan == STORE_PLAN_AHEAD;
-}
-
 static bool batch_has_room(const struct store *store, enum store_plan plan, uint64_t bytes)
 {
     const struct store_intake *intake = &store->intake;
-    uint64_t max_bytes = is_bulk(plan)
+    uint64_t max_bytes = store_plan_is_bulk(plan)
                              ? store_plan_bulk_max_bytes(intake->bulk_bytes, intake->is_contended)
                              : store->opts.batch_bytes;
     /* The limit on records also keeps a block below STORE_EXTENTS_MAX. Staging does not see the
@@ -417,7 +412,8 @@ static enum gfs_err bulk_stage(struct store *store, enum store_plan plan)
 {
     store_log_bulk_begin(&store->log);
     enum gfs_err err = batch_stage(store, plan);
-    return err == GFS_OK ? store_lack(store, store_log_bulk_end(&store->log)) : err;
+    bool is_hot = store_queue_took_cached(store);
+    return err == GFS_OK ? store_lack(store, store_log_bulk_end(&store->log, is_hot)) : err;
 }
 
 /* Flushes and completes the batch at hand. True: another one was staged meanwhile and is at hand

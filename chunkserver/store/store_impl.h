@@ -114,6 +114,7 @@ struct store_intake {
     uint64_t large_bytes; /* that were queued then */
     uint64_t large_us;    /* when that last changed */
     uint64_t contended_until_us;
+    uint64_t cached_bytes, uncached_bytes; /* of the batch at hand */
     bool is_contended;
     bool was_overtaken;
 };
@@ -310,6 +311,8 @@ bool store_queue_wait_ahead(struct store *store);
 /* The next item of the batch at hand; adds its weight to *bytes. False when nothing waits. */
 bool store_queue_take(struct store *store, enum store_plan plan, struct store_item *ret_item,
                       uint64_t *bytes);
+/* Whether most of the batch at hand should go through the page cache. */
+bool store_queue_took_cached(const struct store *store);
 
 /* store_flusher.c. Stopping one that was not started is fine. */
 enum gfs_err store_flusher_start(struct store *store) GFS_MUST_CHECK;

@@ -19,7 +19,7 @@ enum store_plan {
     STORE_PLAN_WAIT,
     STORE_PLAN_ORDINARY, /* in the order of the queue */
     STORE_PLAN_SMALL, /* ordinary, of tasks and of the mutations that may overtake large writes */
-    STORE_PLAN_BULK,  /* in the order of the queue */
+    STORE_PLAN_BULK,  /* mostly in the order of the queue */
     STORE_PLAN_AHEAD, /* bulk, of mutations only, and staged while the last one is flushed */
 };
 
@@ -33,6 +33,11 @@ struct store_queued {
     bool is_contended;  /* there were small writes a moment ago */
     bool was_overtaken; /* the last commit was STORE_PLAN_SMALL */
 };
+
+static inline bool store_plan_is_bulk(enum store_plan plan)
+{
+    return plan == STORE_PLAN_BULK || plan == STORE_PLAN_AHEAD;
+}
 
 bool store_plan_is_large(uint64_t bulk_bytes, uint64_t length_bytes);
 /* The least data that is worth a bulk commit, and the size at which one takes no more. */

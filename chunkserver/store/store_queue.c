@@ -4,6 +4,9 @@
  *
  * A small mutation may overtake large writes of other chunks. Nothing overtakes a mutation of its
  * own chunk, or a copy, which involves two chunks.
+ *
+ * A bulk commit goes through the page cache or past it as a whole. So a large write may also
+ * overtake those of the other kind.
  */
 #include <time.h>
 
@@ -52,6 +55,38 @@ static struct store_mutation **small_find(struct store *store)
         }
     }
     return NULL;
+}
+
+/* Parts and copies are rarely read soon. */
+static bool is_uncached(const struct store_mutation *mutation)
+{
+    return mutation->is_uncached || mutation->op == STORE_OP_REPAIR;
+}
+
+bool store_queue_took_cached(const struct store *store)
+{
+    return store->intake.cached_bytes >= store->intake.uncached_bytes;
+}
+
+/* The link to the next mutation of a bulk commit; NULL: it ends here. */
+static struct store_mutation **bulk_find(struct store *store)
+{
+    const struct store_intake *intake = &store->intake;
+    uint64_t taken_bytes = intake->cached_bytes + intake->uncached_bytes;
+    struct store_mutation **link = &store->queue_first;
+    if (*link == NULL || !is_large(store, *link) || taken_bytes == 0 || store->sync_waiters > 0) {
+        return link;
+    }
+    for (size_t i = 0; *link != NULL && i < STORE_SURVEY_MAX; i++, link = &(*link)->next) {
+        if (!is_large(store, *link) && (*link)->op != STORE_OP_WRITE) {
+            break;
+        }
+        if (is_large(store, *link) && is_uncached(*link) != store_queue_took_cached(store) &&
+            is_first_of_chunk(store, *link)) {
+            return link;
+        }
+    }
+    return taken_bytes < store_plan_bulk_min_bytes(intake->bulk_bytes) ? &store->queue_first : NULL;
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
@@ -154,8 +189,9 @@ static uint64_t delete_weight(const struct store *store, uint64_t handle)
 static struct store_mutation *mutation_take(struct store *store, enum store_plan plan,
                                             bool is_first, uint64_t *bytes)
 {
-    struct store_mutation **link =
-        plan == STORE_PLAN_SMALL ? small_find(store) : &store->queue_first;
+    struct store_mutation **link = plan == STORE_PLAN_SMALL   ? small_find(store)
+                                   : store_plan_is_bulk(plan) ? bulk_find(store)
+                                                              : &store->queue_first;
     struct store_mutation *mutation = link != NULL ? *link : NULL;
     /* A copy lists its source's extents, which change only when a batch is applied. */
     if (mutation == NULL ||
@@ -172,7 +208,10 @@ static struct store_mutation *mutation_take(struct store *store, enum store_plan
         *bytes += delete_weight(store, mutation->handle);
     }
     if (is_large(store, mutation)) {
-        store->intake.large_bytes = 0; /* what remains waits anew */
+        struct store_intake *intake = &store->intake;
+        intake->large_bytes = 0; /* what remains waits anew */
+        *(is_uncached(mutation) ? &intake->uncached_bytes : &intake->cached_bytes) +=
+            mutation->length_bytes;
     }
     return mutation;
 }
@@ -186,6 +225,9 @@ bool store_queue_take(struct store *store, enum store_plan plan, struct store_it
     bool tasks =
         is_first || (store->item_count > 0 && store->items[store->item_count - 1].task != NULL);
     *ret_item = (struct store_item){0};
+    if (store->item_count == 0) {
+        store->intake.cached_bytes = store->intake.uncached_bytes = 0;
+    }
     pthread_mutex_lock(&store->queue_lock);
     if (store->task_first != NULL && tasks) {
         ret_item->task = store->task_first;
@@ -194,6 +236,7 @@ bool store_queue_take(struct store *store, enum store_plan plan, struct store_it
             store->task_tail = &store->task_first;
         }
         *bytes += ret_item->task->length_bytes;
+        store->intake.cached_bytes += ret_item->task->length_bytes;
     } else {
         ret_item->mutation = mutation_take(store, plan, is_first, bytes);
     }

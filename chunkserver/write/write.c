@@ -89,6 +89,7 @@ static void write_local(struct chunkserver *cs, struct write_op *write)
     local->producer = write->op.seal ? 0 : write->op.producer;
     local->sequence = write->op.seal ? 0 : write->op.sequence;
     local->more_follows = write->more_follows;
+    local->is_uncached = !write->op.primary;
     local->once = !write->append;
     if (write->op.primary && write->append && !write->op.seal)
         err = write_cut(write);

@@ -1,6 +1,7 @@
 """Daemons with LevelDB's own checksum and with ours read each other's databases (decision 49), and
 neither loses a log that it failed to list. Only the static one bypasses the page cache."""
 
+import contextlib
 import glob
 import os
 
@@ -8,6 +9,7 @@ import pytest
 from cluster import MIB, random_bytes
 from coding import DIR, make_coded
 from daemon import BIN, SHARED_BIN
+from test_http import metrics
 from waiting import wait_until
 
 
@@ -52,21 +54,53 @@ def test_a_failed_listing_loses_no_log(make_cluster, programs):
     assert "cannot list" in master.log(200)
 
 
-def test_parts_bypass_the_page_cache_and_replicas_do_not(make_cluster, tmp_path):
-    cluster = make_coded(make_cluster, "2+1", 3, server_options=["--data-log", "leveldb"])
-    server, trace = cluster.servers[0], tmp_path / "trace"
-    server.bin = BIN
-    server.prefix = ["strace", "-D", "-f", "-o", str(trace), "-e", "trace=fcntl"]
-    server.restart()
+@contextlib.contextmanager
+def direct_writers(cluster, folder):
+    """Its function returns the servers that have written a table with direct I/O."""
+    traces = {server: folder / f"trace{number}" for number, server in enumerate(cluster.servers)}
+    for server, trace in traces.items():
+        server.bin = BIN
+        server.prefix = ["strace", "-D", "-f", "-o", str(trace), "-e", "trace=fcntl"]
+        server.restart()
     cluster.wait_servers_up(3)
+    yield lambda: [server for server, trace in traces.items() if "O_DIRECT)" in trace.read_text()]
+    for server in cluster.servers:
+        server.prefix = []
+        server.kill()
+        server.start()
+    cluster.wait_servers_up(3)
+
+
+def test_one_replica_of_a_stream_is_cached_and_gets_the_first_reads(make_cluster, tmp_path):
+    cluster = make_cluster(servers=3, server_options=["--data-log", "leveldb", "--http", "127.0.0.1:0"])
     data = random_bytes(16 * MIB)
-    cluster.put_bytes(data, "/replicated", "--chunk-size", "16M")
-    assert "O_DIRECT)" not in trace.read_text()
-    cluster.put_bytes(data, f"{DIR}/coded", "--chunk-size", "16M")
-    assert ("O_DIRECT)" in trace.read_text()) != has_shared_leveldb(server)
-    server.prefix = []
-    server.kill()
-    server.start()
-    cluster.wait_servers_up(3)
+    with direct_writers(cluster, tmp_path) as direct:
+        cluster.put_bytes(data, "/f", "--chunk-size", "16M")
+        cached = [server for server in cluster.servers if server not in direct()]
+        assert len(cached) == (3 if has_shared_leveldb(cluster.servers[0]) else 1)
+        for _ in range(12):
+            assert cluster.ok("head", "-c", "1000", "/f").out == data[:1000]
+        assert sum(metrics(one)["gfs_chunkserver_reads_total"][""] for one in cached) >= 12
+    cached[0].kill()
+    assert cluster.get_bytes("/f") == data
+
+
+def test_parts_bypass_the_page_cache(make_cluster, tmp_path):
+    cluster = make_coded(make_cluster, "2+1", 3, server_options=["--data-log", "leveldb"])
+    data = random_bytes(16 * MIB)
+    with direct_writers(cluster, tmp_path) as direct:
+        cluster.put_bytes(data, f"{DIR}/coded", "--chunk-size", "16M")
+        assert len(direct()) == (0 if has_shared_leveldb(cluster.servers[0]) else 3)
     cluster.servers[1].kill()
     assert cluster.get_bytes(f"{DIR}/coded") == data
+
+
+def test_the_server_on_the_writers_machine_caches_its_streams(make_cluster, tmp_path):
+    cluster = make_cluster(servers=1, server_options=["--data-log", "leveldb"])
+    for number in 2, 3:
+        remote = cluster.add_server(start=False)
+        remote.listen = f"127.0.0.{number}:0"
+        remote.start()
+    with direct_writers(cluster, tmp_path) as direct:
+        cluster.put_bytes(random_bytes(32 * MIB), "/f", "--chunk-size", "8M")
+        assert direct() == ([] if has_shared_leveldb(remote) else cluster.servers[1:])

@@ -118,6 +118,25 @@ static void near_replicas_come_first_and_the_load_is_spread(void **state)
     location_unref(location);
 }
 
+static void the_replica_with_new_data_in_memory_is_asked_while_it_is_quick(void **state)
+{
+    struct location *location = three_replicas();
+    struct read_tries tries = {0};
+    struct speed_request request;
+    location->is_first_cached = true;
+    speed_begin(&known_speed, location->replicas[0].server, 1000, 0, &request);
+    for (uint32_t random = 0; random < 3; random++) {
+        assert_int_equal(pick(&tries, location, random, 1), 0);
+    }
+    speed_end(&known_speed, location->replicas[0].server, &request, true, 2);
+    for (uint32_t random = 0; random < 3; random++) {
+        assert_int_equal(pick(&tries, location, random, 3), random);
+    }
+    location->replicas[1].near = true;
+    assert_int_equal(pick(&tries, location, 0, 3 + SPEED_BELIEVED_MS), 1);
+    location_unref(location);
+}
+
 static void a_replica_with_less_to_answer_is_asked_first(void **state)
 {
     struct location *location = three_replicas();
@@ -266,6 +285,8 @@ int main(void)
         cmocka_unit_test(what_lies_behind_the_committed_length_is_zeros),
         cmocka_unit_test_setup(each_replica_is_asked_once_a_round_suspects_last, forget),
         cmocka_unit_test_setup(near_replicas_come_first_and_the_load_is_spread, forget),
+        cmocka_unit_test_setup(the_replica_with_new_data_in_memory_is_asked_while_it_is_quick,
+                               forget),
         cmocka_unit_test_setup(a_replica_with_less_to_answer_is_asked_first, forget),
         cmocka_unit_test_setup(a_slow_replica_is_asked_last_even_a_near_one, forget),
         cmocka_unit_test(requests_are_short_where_the_network_is_slow),

@@ -166,6 +166,24 @@ static void test_a_write_does_not_wait_for_ever_for_the_next(void **state)
     rig_expect(rig, 1, 0, BLOCK, data);
 }
 
+static void test_cached_and_uncached_streams_get_separate_commits(void **state)
+{
+    struct rig *rig = *state;
+    gate_close(rig);
+    for (uint32_t i = 0; i < 8; i++) {
+        job_add(rig, 1 + i % 2, i / 2 * BLOCK, BLOCK)->mutation.is_uncached = i % 2 == 0;
+    }
+    jobs_run();
+    for (size_t i = 0; i < t.count; i++) {
+        assert_int_equal(t.jobs[i].err, GFS_OK);
+        assert_int_equal(t.jobs[i].rank, i % 2 * 4 + i / 2);
+    }
+    assert_int_equal(stat_of(rig).bulk_commits, 2);
+    rig_reopen(rig);
+    rig_expect(rig, 1, 0, 4 * BLOCK, data);
+    rig_expect(rig, 2, 0, 4 * BLOCK, data);
+}
+
 static void test_a_small_write_overtakes_only_other_chunks(void **state)
 {
     struct rig *rig = *state;
@@ -364,6 +382,7 @@ int main(void)
     const struct CMUnitTest both[] = {
         TEST(test_a_stream_is_in_tables_when_it_is_acknowledged),
         TEST(test_a_write_does_not_wait_for_ever_for_the_next),
+        TEST(test_cached_and_uncached_streams_get_separate_commits),
         TEST(test_a_small_write_overtakes_only_other_chunks),
         TEST(test_compaction_makes_bulk_commits),
         TEST(test_two_commits_do_not_overflow_a_block),

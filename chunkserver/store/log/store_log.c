@@ -160,7 +160,6 @@ uint64_t store_log_stage(struct store_log *log, struct store_record *record, con
     const struct store_medium *medium =
         log->active != NULL ? log->active->medium : log->opts.medium;
     medium->stage(&log->batch, key, data != NULL ? data : "", record->length_bytes);
-    log->batch.is_hot |= record->length_bytes > 0 && !(record->flags & STORE_RECORD_INCOMING);
     log->staged_bytes += record->length_bytes;
     return record->seq;
 }
@@ -207,7 +206,6 @@ void store_log_bulk_begin(struct store_log *log)
 {
     assert(log->active != NULL && log->staged_bytes == 0);
     log->batch.is_bulk = true;
-    log->batch.is_hot = false;
     log->written_bytes = 0;
     log->write_err = GFS_OK;
 }
@@ -227,8 +225,9 @@ void store_log_bulk_step(struct store_log *log)
     }
 }
 
-enum gfs_err store_log_bulk_end(struct store_log *log)
+enum gfs_err store_log_bulk_end(struct store_log *log, bool is_hot)
 {
+    log->batch.is_hot = is_hot;
     bulk_write(log);
     return log->write_err;
 }

@@ -64,7 +64,7 @@ enum gfs_err store_log_commit(struct store_log *log) GFS_MUST_CHECK;
 void store_log_bulk_begin(struct store_log *log);
 /* Call between mutations: a crash may keep the records up to here. No effect in other commits. */
 void store_log_bulk_step(struct store_log *log);
-enum gfs_err store_log_bulk_end(struct store_log *log) GFS_MUST_CHECK;
+enum gfs_err store_log_bulk_end(struct store_log *log, bool is_hot) GFS_MUST_CHECK;
 void store_log_flush_begin(struct store_log *log);
 /* Blocks; any one thread. On success the commit is durable. */
 enum gfs_err store_log_flush(struct store_log *log) GFS_MUST_CHECK;

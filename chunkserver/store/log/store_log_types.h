@@ -84,7 +84,7 @@ struct store_batch {
     struct kv_batch *kv;
     struct segment_batch *segment;
     bool is_bulk;
-    bool is_hot; /* it has data other than new parts and repair copies, which may be read soon */
+    bool is_hot; /* it may be read soon, and so goes through the page cache */
 };
 
 /* A bulk commit that is being made durable. */

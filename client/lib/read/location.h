@@ -36,6 +36,7 @@ struct location {
     uint32_t length_bytes;    /* committed */
     uint64_t file_size_bytes; /* of the file, when this was told */
     uint64_t told_ms;
+    bool is_first_cached; /* as in ChunkInfo */
     /* For the disk cache; as in ChunksReply. */
     bool is_stable, needs_encryption;
     uint64_t change; /* 0: the master has not answered for_cache */

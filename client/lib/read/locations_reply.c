@@ -59,6 +59,7 @@ static enum gfs_err location_take(struct locations_reply *out, const Gfs__Chunks
     location->handle = chunk->handle;
     location->length_bytes = chunk->length;
     location->file_size_bytes = out->attr.size_bytes;
+    location->is_first_cached = chunk->is_first_cached;
     location->told_ms = loop_now_ms();
     if (reply->cluster_id.len == GFS_UUID_BYTES) {
         memcpy(location->cluster_id, reply->cluster_id.data, GFS_UUID_BYTES);

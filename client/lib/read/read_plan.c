@@ -85,6 +85,7 @@ struct rank {
     bool suspect;
     bool slow;
     uint32_t distance;
+    bool cached;
     uint32_t units;
 };
 
@@ -96,6 +97,9 @@ static bool rank_is_before(const struct rank *rank, const struct rank *other)
         return other->slow;
     if (rank->distance != other->distance)
         return rank->distance < other->distance;
+    if (rank->cached != other->cached) {
+        return rank->cached;
+    }
     return rank->units < other->units;
 }
 
@@ -121,13 +125,15 @@ int read_plan_pick(const struct read_tries *tries, const struct location *locati
         const struct location_replica *replica = &location->replicas[i];
         if (tries->asked & (1u << i))
             continue;
+        uint32_t mean_us = speed_mean_us(knowledge->speed, replica->server, knowledge->now_ms);
         struct rank rank = {
             .suspect = suspect_has(knowledge->suspects, replica->server, knowledge->now_ms),
-            .slow = speed_mean_us(knowledge->speed, replica->server, knowledge->now_ms) >
-                    quickest * (replica->near ? SPEED_NEAR_FACTOR : SPEED_SLOW_FACTOR),
+            .slow = mean_us > quickest * (replica->near ? SPEED_NEAR_FACTOR : SPEED_SLOW_FACTOR),
             .distance = replica->near      ? 0
                         : replica->in_rack ? 1
                                            : 2,
+            /* On a slow or busy link, the disks of the others are no slower. */
+            .cached = i == 0 && location->is_first_cached && mean_us <= SPEED_FLOOR_US,
             .units = speed_units(knowledge->speed, replica->server),
         };
         if (best < 0 || rank_is_before(&rank, &best_rank)) {

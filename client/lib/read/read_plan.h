@@ -6,10 +6,11 @@
  *
  *   a piece:  |<-------- real -------->|<-- zeros -->|     real: below the chunk's committed length
  *
- * Replicas: near ones first, then those of our rack, else the one with the least pending work, else
- * in list order from a random start; those that are slow (retry/speed.h) after the others, those
- * under suspicion last; each once a round. When all have failed the locations are asked for again.
- * A late request is also sent to another replica (retry/hedge.h).
+ * Replicas: near ones first, then those of our rack, else a quick one that has new data in memory,
+ * else the one with the least pending work, else in list order from a random start; those that are
+ * slow (retry/speed.h) after the others, those under suspicion last; each once a round. When all
+ * have failed the locations are asked for again. A late request is also sent to another replica
+ * (retry/hedge.h).
  *
  * Requests are short on a slow network, so that a replica with a busy link, which answers later,
  * gets fewer of them.

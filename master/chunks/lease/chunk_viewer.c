@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#define STREAM_MIN_BYTES (2U << 20) /* every replica caches smaller writes */
+
 struct replica_list {
     uint32_t count;
     uint16_t slots[CHUNK_LOCATIONS_MAX];
@@ -39,11 +41,12 @@ static void list_replicas(const struct chunk_viewer *viewer, const struct chunk 
 /* Lists good replicas on servers that are up, slow or failing servers last. If there are none,
  * lists replicas that may still yield some bytes, which the reader verifies anyway: corrupt ones,
  * else those on servers that are down. */
-static void list_readable(struct service *service, const struct chunk *chunk,
+static void list_readable(struct service *service, const struct chunk *chunk, bool is_cached,
                           struct replica_list *ret_list)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint32_t turn = (uint32_t)placement_random(service_random(service));
+    turn = is_cached ? 0 : turn; /* leases go to the first location */
     uint32_t version;
     uint16_t primary = CHUNK_SERVER_MAX;
     enum chunk_location_state state;
@@ -105,6 +108,13 @@ static Gfs__Replica **make_replicas(const struct chunk_viewer *viewer, uint64_t 
     return replicas;
 }
 
+/* A chunk with additional replicas has many readers, who should use them all. */
+bool viewer_is_first_cached(const struct chunk_viewer *viewer, const struct chunk *chunk)
+{
+    return viewer->is_recent && !viewer->all_replicas && chunk->length_bytes >= STREAM_MIN_BYTES &&
+           chunk->location_count > 1 && chunk->location_count <= chunk_copies(chunk);
+}
+
 size_t viewer_replicas(const struct chunk_viewer *viewer, const struct chunk *chunk,
                        Gfs__Replica ***ret_replicas)
 {
@@ -121,7 +131,7 @@ size_t viewer_replicas(const struct chunk_viewer *viewer, const struct chunk *ch
     } else if (viewer->all_replicas) {
         list_replicas(viewer, chunk, false, 0, &list);
     } else {
-        list_readable(viewer->op->service, chunk, &list);
+        list_readable(viewer->op->service, chunk, viewer_is_first_cached(viewer, chunk), &list);
     }
     if (list.count == 0 ||
         (viewer->only_up && list.states[0] == GFS__REPLICA_STATE__REPLICA_MISSING)) {

@@ -16,8 +16,11 @@ struct chunk_viewer {
     bool is_follower;
     bool all_replicas; /* as in ChunksRequest */
     bool only_up;      /* servers that are down are not worth a try */
+    bool is_recent;    /* the file has changed lately; never for a follower */
 };
 
+/* As in ChunkInfo. Only the primary writes a stream through its page cache. */
+bool viewer_is_first_cached(const struct chunk_viewer *viewer, const struct chunk *chunk);
 /* Returns how many. */
 size_t viewer_replicas(const struct chunk_viewer *viewer, const struct chunk *chunk,
                        Gfs__Replica ***ret_replicas);

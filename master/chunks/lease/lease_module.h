@@ -43,11 +43,12 @@ uint32_t service_margin_ms(const struct service *service);
 /* ---- service_lease.c: effects, and fresh chunks ---- */
 void service_run_effects(struct service *service);
 /* Creates a chunk at `index`. The changes stay in service_changes until service_fresh_begin
- * appends them to the journal; its op may be NULL if no request waits for the lease. */
+ * appends them to the journal; its op may be NULL if no request waits for the lease, and `writer`
+ * if none is known. */
 struct fresh;
-enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode, uint32_t index,
-                                   const uint16_t *exclude, size_t exclude_count,
-                                   struct fresh **ret_fresh) GFS_MUST_CHECK;
+enum gfs_err service_fresh_prepare(struct service *service, const struct rpc_conn *writer,
+                                   struct inode *inode, uint32_t index, const uint16_t *exclude,
+                                   size_t exclude_count, struct fresh **ret_fresh) GFS_MUST_CHECK;
 void service_fresh_begin(struct service *service, struct fresh *take_fresh, struct op *op);
 /* The same for a chunk that nobody waits for: it begins no commit. */
 void service_fresh_begin_lazily(struct service *service, struct fresh *take_fresh);

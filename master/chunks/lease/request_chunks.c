@@ -6,7 +6,8 @@
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/sessions/sessions.h"
 
-#define PAGE_PARTS_MAX 2048U /* in one reply, so that it fits a message */
+#define RECENT_MS      600000 /* for which written data may stay in a page cache */
+#define PAGE_PARTS_MAX 2048U  /* in one reply, so that it fits a message */
 
 /* A handle that is open only for writing gets the locations, but no tokens to read with. */
 static bool may_read(const struct request *request)
@@ -54,6 +55,7 @@ static enum gfs_err fill_chunk(const struct chunk_viewer *viewer, const struct c
     info->family = chunk_family(viewer->map, chunk);
     info->codings = chunk_codings(viewer->map, chunk);
     info->n_replicas = viewer_replicas(viewer, chunk, &info->replicas);
+    info->is_first_cached = viewer_is_first_cached(viewer, chunk);
     info->stripes = viewer_stripes(viewer, &layout);
     if (op->err == GFS_OK && !viewer->is_follower && lacks_locations(&layout, info) &&
         service_is_starting(op->service)) {
@@ -111,7 +113,8 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
     if (infos == NULL) {
         return GFS_ERR_NO_MEMORY;
     }
-    const struct chunk_viewer viewer = viewer_of(op, request, msg);
+    struct chunk_viewer viewer = viewer_of(op, request, msg);
+    viewer.is_recent = !viewer.is_follower && attr->ctime_ms > service_wall_ms() - RECENT_MS;
     size_t part_count = 0;
     for (uint32_t i = 0; i < count && part_count < PAGE_PARTS_MAX; i++) {
         infos[i]->index = first + i;

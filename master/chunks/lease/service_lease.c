@@ -404,9 +404,24 @@ struct fresh {
     struct journal_wait wait;
 };
 
-enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode, uint32_t index,
-                                   const uint16_t *exclude, size_t exclude_count,
-                                   struct fresh **ret_fresh)
+/* The writer reaches that server without the network, and reads from it first. */
+static void lead_from_writers_machine(const struct rpc_conn *writer, struct fresh *fresh)
+{
+    for (uint8_t i = 0; writer != NULL && i < fresh->count; i++) {
+        uint16_t slot = fresh->members[i];
+        const struct registry_server *server = registry_get(service_registry(fresh->service), slot);
+        if (addr_is_same_host(rpc_conn_peer_addr(writer), server->addr) &&
+            !service_lease_shuns(server)) {
+            fresh->members[i] = fresh->members[0];
+            fresh->members[0] = slot;
+            return;
+        }
+    }
+}
+
+enum gfs_err service_fresh_prepare(struct service *service, const struct rpc_conn *writer,
+                                   struct inode *inode, uint32_t index, const uint16_t *exclude,
+                                   size_t exclude_count, struct fresh **ret_fresh)
 {
     uint32_t copies = service_copies(service, inode);
     uint32_t needed = service_least_members(service, copies);
@@ -431,6 +446,7 @@ enum gfs_err service_fresh_prepare(struct service *service, struct inode *inode,
                                   fresh->count < registry_known_count(service_registry(service)))) {
         goto out;
     }
+    lead_from_writers_machine(writer, fresh);
     struct chunk *chunk;
     err = ns_chunk_at(service_ns(service), inode, index) == NULL
               ? ns_chunk_create(service_ns(service), inode, index, service_changes(service), &chunk)

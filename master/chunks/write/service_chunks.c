@@ -51,10 +51,12 @@ static void ask_fresh(struct op *op, struct inode *inode)
         op_fail(op, GFS_ERR_BUSY, 0, "the journal's queue is full");
         return;
     }
-    enum gfs_err err = service_fresh_prepare(service, inode, op->index, asker_of(op)->exclude,
-                                             asker_of(op)->exclude_count, &fresh);
+    const struct rpc_conn *writer = op->request->conn;
+    enum gfs_err err =
+        service_fresh_prepare(service, writer, inode, op->index, asker_of(op)->exclude,
+                              asker_of(op)->exclude_count, &fresh);
     if (err == GFS_ERR_NO_SERVERS && asker_of(op)->exclude_count > 0) {
-        err = service_fresh_prepare(service, inode, op->index, NULL, 0, &fresh);
+        err = service_fresh_prepare(service, writer, inode, op->index, NULL, 0, &fresh);
     }
     if (err == GFS_ERR_NO_SERVERS && service_is_starting(service)) {
         err = GFS_ERR_STARTING;

@@ -162,7 +162,7 @@ static bool make_one(struct service *service, struct spare_pool *pool, const str
         return false;
     }
     ns_anonymous_touch(service_ns(service), inode, ns_uptime_ms(service_ns(service)));
-    if (service_fresh_prepare(service, inode, 0, NULL, 0, &fresh) != GFS_OK) {
+    if (service_fresh_prepare(service, NULL, inode, 0, NULL, 0, &fresh) != GFS_OK) {
         abandon(service, inode);
         pool->run = 0;
         return false;

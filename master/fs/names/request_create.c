@@ -159,7 +159,7 @@ static void add_first_chunk(struct op *take_op, const struct request *request)
     enum gfs_err err = GFS_OK;
     if (request->result.created && wants_first_chunk(service, request) &&
         !service_snapshot_holds(service, inode)) {
-        err = service_fresh_prepare(service, inode, 0, NULL, 0, &fresh);
+        err = service_fresh_prepare(service, take_op->request->conn, inode, 0, NULL, 0, &fresh);
     }
     set_reply(take_op, request);
     Gfs__CreateReply *reply = take_op->reply;
