@@ -12,12 +12,12 @@
 #include "kv_error.h"
 #include "kv_files.h"
 #include "kv_sealed.h"
+#include "kv_zeros.h"
 
 #define KV_TELL_S 10 /* for kv_totals_get */
 /* Attempts of kv_flush that let other threads write meanwhile. */
-#define KV_FLUSH_SHARED_TRIES  3
-#define KV_SHARED_CACHE_BYTES  (16u << 20)
-#define KV_PREALLOCATE_MARKERS 64U /* between two looks at the log's length */
+#define KV_FLUSH_SHARED_TRIES 3
+#define KV_SHARED_CACHE_BYTES (16u << 20)
 
 struct kv {
     leveldb_t *db;
@@ -33,7 +33,9 @@ struct kv {
     enum gfs_err flush_err;   /* under writing: a flush tore the database, so writes fail */
     /* Calls of kv_write_unlogged that have returned, and how many of them a flush has covered. */
     _Atomic uint64_t unlogged, unlogged_flushed;
-    _Atomic uint64_t markers;
+    _Atomic uint64_t logged_bytes; /* by kv_write; the logs have at least so many */
+    struct kv_zeros zeros;         /* of the one thread that calls kv_preallocate */
+    bool has_markers;
     pthread_mutex_t lock; /* guards what follows */
     struct kv_text text;
     bool torn; /* a write has failed */
@@ -190,9 +192,9 @@ static enum gfs_err kv_stop(struct kv *kv, struct kv_text *ret_text)
         leveldb_close(kv->db);
     }
     kv->db = NULL;
-    return kv->markers < KV_PREALLOCATE_MARKERS
-               ? GFS_OK
-               : kv_check_tail(kv->path, ret_text->text, sizeof(ret_text->text));
+    return kv->has_markers && kv->zeros.has_begun
+               ? kv_check_tail(kv->path, ret_text->text, sizeof(ret_text->text))
+               : GFS_OK;
 }
 
 void kv_close(struct kv *kv)
@@ -321,19 +323,27 @@ enum gfs_err kv_write(struct kv *kv, struct kv_batch *batch, bool sync)
     /* LevelDB believes that the log holds the unlogged writes, and would misalign this record. A
      * flush starts a new log. */
     enum gfs_err err = kv->unlogged != kv->unlogged_flushed ? kv_flush(kv) : GFS_OK;
+    kv->logged_bytes += KV_LOG_RECORD_MIN_BYTES + batch->bytes;
     return err == GFS_OK ? kv_write_batch(kv, batch, sync) : err;
 }
 
-/* A sync within the file's length does not have to write the inode too. */
+void kv_preallocate(struct kv *kv)
+{
+    if (kv_zeros_are_due(&kv->zeros, kv->logged_bytes)) {
+        pthread_rwlock_wrlock(&kv->writing);
+        kv_zeros_write(&kv->zeros, kv->path, kv->logged_bytes);
+        pthread_rwlock_unlock(&kv->writing);
+    }
+}
+
 enum gfs_err kv_mark_synced(struct kv *kv)
 {
     struct kv_batch *nothing = kv_batch_new();
     enum gfs_err err = nothing != NULL ? kv_write(kv, nothing, false) : GFS_ERR_NO_MEMORY;
     kv_batch_free(nothing);
-    if (err == GFS_OK && ++kv->markers % KV_PREALLOCATE_MARKERS == 0) {
-        pthread_rwlock_wrlock(&kv->writing);
-        kv_files_preallocate(kv->path);
-        pthread_rwlock_unlock(&kv->writing);
+    kv->has_markers = true;
+    if (err == GFS_OK) {
+        kv_preallocate(kv);
     }
     return err;
 }
@@ -551,31 +561,13 @@ void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *
     leveldb_compact_range(kv->db, from, from_bytes, to, to_bytes);
 }
 
-static int kv_table_order(const void *a, const void *b)
-{
-    uint64_t left = ((const struct kv_table *)a)->first_key;
-    uint64_t right = ((const struct kv_table *)b)->first_key;
-    return left < right ? -1 : left > right;
-}
-
 enum gfs_err kv_tables(struct kv *kv, struct kv_table **ret_tables, size_t *ret_count)
 {
     char *text = leveldb_property_value(kv->db, "leveldb.sstables");
-    /* A line that describes a table is longer than its entry. */
-    struct kv_table *tables = text != NULL ? malloc(strlen(text) + sizeof(*tables)) : NULL;
-    size_t count = 0;
-    char *rest = text;
-    for (const char *line; tables != NULL && (line = strsep(&rest, "\n")) != NULL;) {
-        count += kv_files_parse_table(line, &tables[count].first_key, &tables[count].bytes);
-    }
+    enum gfs_err err =
+        text != NULL ? kv_files_parse_tables(text, ret_tables, ret_count) : GFS_ERR_NO_MEMORY;
     leveldb_free(text);
-    if (tables == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    qsort(tables, count, sizeof(*tables), kv_table_order);
-    *ret_tables = tables;
-    *ret_count = count;
-    return GFS_OK;
+    return err;
 }
 
 enum gfs_err kv_usage(const char *path, struct kv_usage *ret_usage)

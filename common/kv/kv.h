@@ -87,6 +87,10 @@ size_t kv_batch_bytes(const struct kv_batch *batch); /* keys and values put */
 enum gfs_err kv_write(struct kv *kv, struct kv_batch *batch, bool sync) GFS_MUST_CHECK;
 enum gfs_err kv_put(struct kv *kv, const void *key, size_t key_bytes, const void *value,
                     size_t value_bytes, bool sync) GFS_MUST_CHECK;
+/* Call it after each synced write, from one thread. If those are small, it writes zeros ahead of
+ * the log, which makes them faster. A crash can then leave a torn record that LevelDB takes for
+ * damage. kv_mark_synced includes it. */
+void kv_preallocate(struct kv *kv);
 /* A provisional write (kv_tail.h) that bypasses the log where the build allows it (kv_io.c). It is
  * readable at once, and durable after kv_flush. A kv_write before that flush makes one first.
  * REQUIRES: no other thread writes meanwhile; one may flush. */

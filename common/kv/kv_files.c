@@ -3,16 +3,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
-#include "kv_log.h"
+#include "kv.h"
 
 /* As LevelDB's own errors are reported: what is no shortage is an I/O error. */
 static enum gfs_err kv_files_err(int number)
@@ -103,41 +101,6 @@ enum gfs_err kv_files_create_err(const char *path)
     return GFS_OK;
 }
 
-/* The length comes first, so that a crash leaves either the old one or the new one. The zeros go
- * page by page, or the kernel would use a large folio, and might write all of it at each sync. */
-static bool fill_with_zeros(int fd, off_t from, off_t to)
-{
-    static const uint8_t ZEROS[4096];
-    bool is_good = ftruncate(fd, to) == 0;
-    while (is_good && from < to) {
-        size_t bytes = sizeof(ZEROS) - (size_t)from % sizeof(ZEROS);
-        is_good = pwrite(fd, ZEROS, bytes, from) == (ssize_t)bytes;
-        from += (off_t)bytes;
-    }
-    return is_good;
-}
-
-void kv_files_preallocate(const char *path)
-{
-    struct kv_files files = {0};
-    if (kv_files_list(path, false, &files) != GFS_OK) {
-        return;
-    }
-    char name[WHOLE_FILE_PATH_BYTES];
-    snprintf(name, sizeof(name), "%s/%06" PRIu64 ".log", path, files.newest_log);
-    int fd = open(name, O_WRONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return;
-    }
-    off_t end = lseek(fd, 0, SEEK_END);
-    if (end > 0 && end % KV_LOG_STEP_BYTES != 0 &&
-        !fill_with_zeros(fd, end, roundup(end, KV_LOG_STEP_BYTES))) {
-        int result = ftruncate(fd, end); /* a full disk needs the space */
-        (void)result;                    /* a hole reads as zeros too */
-    }
-    close(fd);
-}
-
 /* LevelDB writes unprintable bytes as \xNN, and does not escape a backslash. */
 static const char *key_byte_parse(const char *at, uint8_t *ret_byte)
 {
@@ -151,7 +114,7 @@ static const char *key_byte_parse(const char *at, uint8_t *ret_byte)
 }
 
 /* " NUMBER:BYTES['FIRST KEY' @ ..." */
-bool kv_files_parse_table(const char *line, uint64_t *ret_first_key, uint64_t *ret_bytes)
+static bool parse_table(const char *line, uint64_t *ret_first_key, uint64_t *ret_bytes)
 {
     char *end;
     if (line[0] != ' ' || strtoull(line, &end, 10) == 0 || *end != ':') {
@@ -171,4 +134,28 @@ bool kv_files_parse_table(const char *line, uint64_t *ret_first_key, uint64_t *r
     *ret_first_key = key;
     *ret_bytes = bytes;
     return true;
+}
+
+static int kv_table_order(const void *a, const void *b)
+{
+    uint64_t left = ((const struct kv_table *)a)->first_key;
+    uint64_t right = ((const struct kv_table *)b)->first_key;
+    return left < right ? -1 : left > right;
+}
+
+enum gfs_err kv_files_parse_tables(char *text, struct kv_table **ret_tables, size_t *ret_count)
+{
+    /* A line that describes a table is longer than its entry. */
+    struct kv_table *tables = malloc(strlen(text) + sizeof(*tables));
+    if (tables == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    size_t count = 0;
+    for (const char *line; (line = strsep(&text, "\n")) != NULL;) {
+        count += parse_table(line, &tables[count].first_key, &tables[count].bytes);
+    }
+    qsort(tables, count, sizeof(*tables), kv_table_order);
+    *ret_tables = tables;
+    *ret_count = count;
+    return GFS_OK;
 }

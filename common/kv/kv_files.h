@@ -25,10 +25,9 @@ enum gfs_err kv_files_look(const char *path) GFS_MUST_CHECK;
 enum gfs_err kv_files_prepare(const char *path) GFS_MUST_CHECK;
 /* Why no file can be created in the directory; GFS_OK if one can, or if that is unknown. */
 enum gfs_err kv_files_create_err(const char *path) GFS_MUST_CHECK;
-/* Extends the newest log with zeros to a multiple of KV_LOG_STEP_BYTES, if it can. REQUIRES: no
- * write is running. */
-void kv_files_preallocate(const char *path);
-/* Parses one line of the property "leveldb.sstables". False: it describes no table. */
-bool kv_files_parse_table(const char *line, uint64_t *ret_first_key, uint64_t *ret_bytes);
+/* As kv_tables, from the property "leveldb.sstables". It changes the text. */
+struct kv_table;
+enum gfs_err kv_files_parse_tables(char *text, struct kv_table **ret_tables,
+                                   size_t *ret_count) GFS_MUST_CHECK;
 
 #endif

@@ -313,6 +313,10 @@ enum gfs_err kv_mend(struct kv *kv)
     return GFS_OK;
 }
 
+void kv_preallocate(struct kv *kv)
+{
+}
+
 enum gfs_err kv_mark_synced(struct kv *kv)
 {
     struct kv_batch *nothing = kv_batch_new();

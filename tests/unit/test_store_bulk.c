@@ -376,6 +376,76 @@ static void test_a_hole_before_an_unflushed_commit_is_damage(void **state)
     assert_true(store_damage(rig->store).chunks > 0);
 }
 
+/* Returns the open log, which has zeros behind so many small commits of chunk 1. */
+static int write_small_commits(struct rig *rig, uint32_t count)
+{
+    char pattern[420];
+    glob_t found;
+    for (uint32_t i = 0; i < count; i++) {
+        assert_int_equal(rig_write(rig, 1, i * 4096, data + i * 4096, 4096), GFS_OK);
+    }
+    snprintf(pattern, sizeof(pattern), "%s/*.log", t.db);
+    assert_int_equal(glob(pattern, 0, NULL, &found), 0);
+    int fd = open(found.gl_pathv[0], O_RDWR);
+    globfree(&found);
+    return fd;
+}
+
+static off_t end_of_records(int fd)
+{
+    off_t end = lseek(fd, 0, SEEK_END);
+    for (uint8_t byte = 0; byte == 0; end -= byte == 0) {
+        assert_int_equal(pread(fd, &byte, 1, end - 1), 1);
+    }
+    return end;
+}
+
+static void test_small_commits_do_not_lengthen_the_log(void **state)
+{
+    struct rig *rig = *state;
+    int fd = write_small_commits(rig, 100);
+    uint32_t lengthened = 0;
+    for (uint32_t i = 100; i < 300; i++) {
+        off_t before = lseek(fd, 0, SEEK_END);
+        assert_int_equal(rig_write(rig, 1, i * 4096, data + i * 4096, 4096), GFS_OK);
+        lengthened += lseek(fd, 0, SEEK_END) != before;
+    }
+    close(fd);
+    assert_in_range(lengthened, 1, 20);
+    rig_reopen(rig);
+    expect_no_damage(rig);
+    rig_expect(rig, 1, 0, 300 * 4096, data);
+}
+
+static void test_a_torn_commit_before_the_zeros_is_no_damage(void **state)
+{
+    static const uint8_t torn[] = {1, 2, 3, 4, 100, 0, 1, 5, 6, 7}; /* 3 of a record's 100 bytes */
+    struct rig *rig = *state;
+    int fd = write_small_commits(rig, 100);
+    store_close(rig->store);
+    off_t end = end_of_records(fd);
+    assert_true(end + 200 < lseek(fd, 0, SEEK_END));
+    assert_int_equal(pwrite(fd, torn, sizeof(torn), end), sizeof(torn));
+    close(fd);
+    rig_open(rig);
+    expect_no_damage(rig);
+    assert_int_equal(rig_write(rig, 1, 100 * 4096, data + 100 * 4096, 4096), GFS_OK);
+    rig_reopen(rig);
+    rig_expect(rig, 1, 0, 101 * 4096, data);
+}
+
+static void test_an_acknowledged_commit_that_reads_as_zeros_is_damage(void **state)
+{
+    static const uint8_t zeros[8192];
+    struct rig *rig = *state;
+    int fd = write_small_commits(rig, 100);
+    store_close(rig->store);
+    assert_int_equal(pwrite(fd, zeros, sizeof(zeros), end_of_records(fd) - 5000), sizeof(zeros));
+    close(fd);
+    rig_open(rig);
+    assert_true(rig_is_corrupt(rig, 1));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
@@ -392,6 +462,9 @@ int main(void)
         TEST(test_the_tables_of_commits_are_not_merged),
         TEST(test_a_hole_in_an_unflushed_commit_is_no_damage),
         TEST(test_a_hole_before_an_unflushed_commit_is_damage),
+        TEST(test_small_commits_do_not_lengthen_the_log),
+        TEST(test_a_torn_commit_before_the_zeros_is_no_damage),
+        TEST(test_an_acknowledged_commit_that_reads_as_zeros_is_damage),
     };
     const struct CMUnitTest encrypted[] = {
         TEST(test_a_stream_is_in_tables_when_it_is_acknowledged),

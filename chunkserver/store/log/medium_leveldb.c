@@ -114,8 +114,9 @@ static bool leveldb_is_absent(const char *path)
 }
 
 /*
- * A damaged log makes the strict open fail; the lenient one drops what is damaged and puts the rest
- * into tables. Recovery finds by the sequence numbers what is missing.
+ * A damaged log makes the strict open fail, and so does a torn record before preallocated zeros.
+ * The lenient one drops that and puts the rest into tables. Recovery finds by the sequence numbers
+ * what is missing.
  */
 static enum gfs_err open_strictly(struct store_db *db, const struct store_log_options *opts,
                                   struct kv **ret_kv)
@@ -196,7 +197,11 @@ static void leveldb_stage(struct store_batch *batch, const uint8_t key[STORE_REC
 
 static enum gfs_err leveldb_append(struct store_db *db, const struct store_batch *batch, bool sync)
 {
-    return kv_write(db->body, batch->kv, sync);
+    enum gfs_err err = kv_write(db->body, batch->kv, sync);
+    if (err == GFS_OK && sync) {
+        kv_preallocate(db->body);
+    }
+    return err;
 }
 
 static enum gfs_err leveldb_write_unsynced(struct store_db *db, const struct store_batch *batch)
