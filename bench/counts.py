@@ -33,6 +33,7 @@ LIMITS = {
     "git": (16, 47, 42, 200),
     "rm": (4.2, 6, 5, 21),
     "sqlite": (38, 130, 85, 400),
+    "fsync": (6.5, 8, 18, 65),
 }
 # The context switches stand for these. Under strace, timers would outnumber them.
 WAITS = "futex,epoll_wait,epoll_pwait,clock_nanosleep,poll,ppoll,restart_syscall"
@@ -86,8 +87,7 @@ class Counted(GfsMount):
 
 
 def check(folder: pathlib.Path) -> int:
-    system = Counted(Plan([], OBJECT_BYTES, FILES, ROUNDS), folder / "gfs", BUILD / "bin",
-                     "-o", "nobusy_poll")
+    system = Counted(Plan([], OBJECT_BYTES, FILES, ROUNDS), folder / "gfs", BUILD / "bin")
     figures = alternate(folder, {"gfs": system.play})["gfs"]
     if figures is None:
         return peers_machine.EXIT_FAILED

@@ -89,7 +89,17 @@ def workloads(count: Counter, root: pathlib.Path, files: int) -> Iterator[tuple[
         connection.execute("CREATE TABLE t (value)")
         insert(WARM_UP_ROWS)
         yield "sqlite", count(files // 5, lambda: insert(files // 5))
-    run("rm", "-rf", database, root / ".git")
+
+    with open(root / "blocks", "wb", buffering=0) as blocks:
+        def overwrite(writes: int) -> None:
+            for number in range(writes):
+                os.pwrite(blocks.fileno(), b"x" * 4096, number * 4096)
+                os.fsync(blocks.fileno())
+
+        blocks.write(bytes(files * 4096))
+        overwrite(1)
+        yield "fsync", count(files, lambda: overwrite(files))
+    run("rm", "-rf", database, root / ".git", root / "blocks")
 
 
 def describe(counts: Counts, is_wanted: Callable[[str], bool] = str.isupper) -> str:

@@ -29,7 +29,6 @@
 #include "upgrade.h"
 #include "watchdog.h"
 
-#define BUSY_POLL_US            1000U /* longer than a request to a nearby server takes */
 #define READERS_MAX             4U    /* threads that read requests */
 #define WORKERS_MAX             256U  /* for each kind of work */
 #define BACKGROUND_MAX          4096U /* reads ahead and writes back, also of unavailable files */
@@ -444,7 +443,6 @@ static bool serve(struct mount *mount)
     if (served) {
         mount->heartbeat = heartbeat_start(mount->fs, GFS__FRONTEND_KIND__FRONTEND_MOUNT,
                                            mount->options.mountpoint);
-        spin_set_limit_us(mount->options.never_polls ? 0 : BUSY_POLL_US);
         supervised_ready(retire, mount);
         fuse_loop_cfg_set_max_threads(config, READERS_MAX);
         /* An unmount that overtakes the reading of a request gives this instead of ENODEV. */

@@ -72,8 +72,7 @@ static const char USAGE[] =
     "  -o lookupcache=positive|all|none\n"
     "                      cache names that exist (default), also missing ones, or\n"
     "                      none\n"
-    "  -o nobusy_poll      never poll for replies; saves CPU time, and slows small\n"
-    "                      calls\n"
+    "  -o nobusy_poll      no effect: the daemon never polls for replies\n"
     "\n"
     "how files appear:\n"
     "  -o at=TIME          show the files as they were then, read-only\n"
@@ -218,7 +217,7 @@ static void parse_option(struct options *options, const char *name, char *value)
     } else if (value == NULL && strcmp(name, "writeback") == 0) {
         options->writeback = true;
     } else if (value == NULL && strcmp(name, "nobusy_poll") == 0) {
-        options->never_polls = true;
+        /* Earlier releases polled without it. */
     } else if (value == NULL && strcmp(name, "exclusive") == 0) {
         options->is_exclusive = true;
     } else if (value == NULL && strcmp(name, "share_group") == 0) {

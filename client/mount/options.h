@@ -30,7 +30,6 @@ struct options {
     uint32_t read_ahead_bytes;
     bool async_close;
     bool async, writeback;     /* each includes those before it */
-    bool never_polls;          /* nobusy_poll */
     bool has_small_inodes;     /* ino32 */
     bool caches_missing_names; /* lookupcache=all */
     bool caches_no_names;      /* lookupcache=none */

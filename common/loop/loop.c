@@ -363,42 +363,25 @@ void loop_share(struct loop *loop)
     loop->is_shared = true;
 }
 
-struct loop_wait {
-    struct turns_wait wait;
-    struct loop *loop;
-};
-
-/* True: the wait has ended. */
-static bool loop_await_turn(const struct loop_wait *self, int flags)
-{
-    bool has_failed = event_base_loop(self->loop->base, EVLOOP_ONCE | flags) < 0;
-    turns_wake(&self->loop->turns);
-    return has_failed || self->wait.is_done(self->wait.arg);
-}
-
-static bool loop_poll(void *arg)
-{
-    return loop_await_turn(arg, EVLOOP_NONBLOCK);
-}
-
 void loop_await(struct loop *loop, bool (*is_done)(void *arg), void *arg, uint64_t until_ms)
 {
     if (!loop->is_shared || loop_of_this_thread != NULL) {
         return;
     }
     until_ms = MIN(until_ms, loop_now_ms() + LOOP_AWAIT_MAX_MS);
-    struct loop_wait self = {{is_done, arg, until_ms * 1000}, loop};
-    if (!turns_enter(&loop->turns, &self.wait)) {
+    struct turns_wait wait = {is_done, arg, until_ms * 1000};
+    if (!turns_enter(&loop->turns, &wait)) {
         return;
     }
     loop_of_this_thread = loop;
     loop_run_tasks(loop);
     turns_wake(&loop->turns);
-    spin_until(loop_poll, &self);
     bool has_ended = is_done(arg);
     for (uint64_t now_ms = loop_now_ms(); !has_ended && now_ms < until_ms; now_ms = loop_now_ms()) {
         loop_timer_arm(&loop->await_timer, until_ms - now_ms);
-        has_ended = loop_await_turn(&self, 0);
+        bool has_failed = event_base_loop(loop->base, EVLOOP_ONCE) < 0;
+        turns_wake(&loop->turns);
+        has_ended = has_failed || is_done(arg);
     }
     loop_timer_disarm(&loop->await_timer);
     loop_of_this_thread = NULL;

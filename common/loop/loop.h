@@ -14,7 +14,6 @@
 
 #include "clock.h"
 #include "gfs_err.h"
-#include "spin.h"
 
 struct loop;
 struct event_base;

@@ -21,7 +21,7 @@ from mount_requests import counters, describe, measure, total  # noqa: E402
 
 pytestmark = pytest.mark.fuse
 
-LIMITS = {"untar": 4, "read": 2, "git": 10, "rm": 1.2, "sqlite": 19}
+LIMITS = {"untar": 4, "read": 2, "git": 10, "rm": 1.2, "sqlite": 19, "fsync": 2.1}
 FILES = 100
 
 
