@@ -565,7 +565,7 @@ enum gfs_err kv_tables(struct kv *kv, struct kv_table **ret_tables, size_t *ret_
 {
     char *text = leveldb_property_value(kv->db, "leveldb.sstables");
     enum gfs_err err =
-        text != NULL ? kv_files_parse_tables(text, ret_tables, ret_count) : GFS_ERR_NO_MEMORY;
+        text != NULL ? kv_tables_parse(text, ret_tables, ret_count) : GFS_ERR_NO_MEMORY;
     leveldb_free(text);
     return err;
 }

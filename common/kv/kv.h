@@ -27,6 +27,7 @@
 #include "gfs_err.h"
 #include "kv_fault.h"
 #include "kv_reader.h"
+#include "kv_tables.h"
 #include "kv_tail.h"
 #include "kv_totals.h"
 
@@ -173,10 +174,6 @@ bool kv_is_uncached(const char *path);
 /* Compacts [from, to); NULL is an open end. Slow. Its failure shows at the next write. */
 void kv_compact(struct kv *kv, const void *from, size_t from_bytes, const void *to,
                 size_t to_bytes);
-struct kv_table {
-    uint64_t first_key; /* its first eight bytes, big-endian; they must not be encrypted */
-    uint64_t bytes;
-};
 /* The current tables, ordered by first key. *ret_tables is malloc'd. NO_MEMORY. */
 enum gfs_err kv_tables(struct kv *kv, struct kv_table **ret_tables,
                        size_t *ret_count) GFS_MUST_CHECK;

@@ -25,9 +25,5 @@ enum gfs_err kv_files_look(const char *path) GFS_MUST_CHECK;
 enum gfs_err kv_files_prepare(const char *path) GFS_MUST_CHECK;
 /* Why no file can be created in the directory; GFS_OK if one can, or if that is unknown. */
 enum gfs_err kv_files_create_err(const char *path) GFS_MUST_CHECK;
-/* As kv_tables, from the property "leveldb.sstables". It changes the text. */
-struct kv_table;
-enum gfs_err kv_files_parse_tables(char *text, struct kv_table **ret_tables,
-                                   size_t *ret_count) GFS_MUST_CHECK;
 
 #endif
