@@ -23,6 +23,7 @@ from peers_systems import (MASTER, READ_BYTES, READ_WARM_ROUNDS, SMALL_BYTES, ST
 from peers_turns import Rounds
 
 FILES_PER_DIRECTORY = 20
+THREADS = 16
 FILE_BYTES_MIN, FILE_BYTES_MAX = 512, 16384
 GIT = ("env", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1", "git", "-c", "gc.auto=0",
        "-c", "maintenance.auto=false", "-c", "user.name=bench", "-c", "user.email=bench@localhost")
@@ -205,6 +206,23 @@ class Mounted(System):
         database.unlink()
         return figures
 
+    def measure_threads(self) -> Figures:
+        def fill(directory: pathlib.Path) -> None:
+            for number in range(each):
+                (directory / str(number)).write_bytes(block)
+
+        def fill_all() -> None:
+            with ThreadPoolExecutor(THREADS) as pool:
+                list(pool.map(fill, directories))
+        each, block = max(self.plan.files // THREADS, 1), os.urandom(SMALL_BYTES)
+        directories = [self.root / f"thread{number}" for number in range(THREADS)]
+        for directory in directories:
+            directory.mkdir()
+        seconds = self.step("threads", THREADS * each, lambda: seconds_of(fill_all))
+        expect("new files", sum(len(os.listdir(one)) for one in directories), THREADS * each)
+        run("rm", "-rf", *directories)
+        return {"thread_files_per_s": THREADS * each / seconds}
+
     def take_turns(self, count: int) -> None:
         """Each mount in turn opens the file, reads the other's number, and writes the next."""
         for number in range(count):
@@ -246,6 +264,7 @@ class Mounted(System):
         for rows, measure in (
                 (("untar", "ls", "cat", "commit", "status", "rm"), self.measure_tree),
                 (("sqlite",), self.measure_sqlite),
+                (("threads",), self.measure_threads),
                 (("alternate", "create"), self.measure_two_mounts),
                 (("write", "read", "randread", "randwrite"), self.measure_large_file)):
             if self.plan.wants(*rows):

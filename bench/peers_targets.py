@@ -23,9 +23,10 @@ MOUNT_TARGETS = (
     ("status", "git status", "git_status_s", 3.5, None),
     ("rm", "rm -rf", "rm_s", 0.6, 1.3),
     ("write", "sequential write", "write_mb_per_s", 1.1, None),
-    ("randwrite", "random write with fsync", "random_writes_per_s", 1, None),
+    ("randwrite", "random write with fsync", "random_writes_per_s", 1.6, None),
     ("randread", "random direct read", "random_reads_per_s", 1.3, None),
     ("sqlite", "SQLite", "sqlite_s", 1.1, 1.3),
+    ("threads", "16 threads create files", "thread_files_per_s", 3, None),
     ("alternate", "two mounts, one file", "turns_per_s", None, None),
     ("create", "two mounts, one directory", "creates_per_s", None, None),
 )
@@ -181,6 +182,8 @@ def gateway_targets(figures: dict[str, Figures], rows: list[str]) -> list[Target
     put = ours.get("put_mb_per_s")
     found = [Target("large", "large PUT / seaweedfs",
                     ratio(put, figures.get("seaweedfs", {}).get("put_mb_per_s")), 1.5),
+             Target("large", "large PUT / minio",
+                    ratio(put, figures.get("minio", {}).get("put_mb_per_s")), 0.8),
              Target("large", "large PUT / gfsctl put",
                     ratio(put, ours.get("gfsctl_put_mb_per_s")), 0.9),
              Target("large", "first large GET / minio",
