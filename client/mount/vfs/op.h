@@ -196,7 +196,7 @@ struct readdir_state {
     uint64_t delegation;       /* the id of that for which it lists ahead */
 };
 
-/* Of a GETATTR, or a NODE_FOLLOW. */
+/* Of a GETATTR, a NODE_FOLLOW, or the last step of an OPEN. */
 struct growth_state {
     uint64_t size_bytes;
     uint32_t drops;

@@ -56,7 +56,17 @@ static enum gfs_err open_inode(struct op *op)
                        &op->attr, call);
 }
 
-/* Only a lookup can give the kernel the size. */
+static void size_raised(struct op *op)
+{
+    if (op->req->is_abandoned) {
+        vfs_handle_release(vfs_handle_find(op->vfs, op->req->opened));
+        op_end(op, GFS_ERR_CANCELLED);
+    } else {
+        op_end(op, GFS_OK);
+    }
+}
+
+/* Only a lookup can give the kernel a smaller size. */
 static void revalidated(struct op *op)
 {
     if (op->req->is_abandoned || (!op->task.node->cache.has_size && op_may_refuse(op))) {
@@ -65,7 +75,10 @@ static void revalidated(struct op *op)
     }
     op->req->keeps_pages = true;
     give_handle(op);
-    op_end(op, GFS_OK);
+    /* The lookup of a repeated open may have shown less, because a drop was still to come. */
+    if (op->attr.size_bytes <= op->task.node->cache.size || !op_extends_size(op, size_raised)) {
+        op_end(op, GFS_OK);
+    }
 }
 
 static void opened(struct op *op)
