@@ -406,25 +406,22 @@ def test_direct_readers_get_no_zeros_while_another_mount_truncates(mount, other_
 SPINNER = "import sys; held = open(sys.argv[1]); print(flush=True)\nwhile True: pass"
 
 
-def test_an_open_does_not_wait_until_a_holder_of_idle_priority_has_run(mount, other_mount):
-    def has_run_during_an_open(pid):
-        def ran_ns():
-            return int(read(f"/proc/{pid}/schedstat").split()[0])
-
-        before = ran_ns()
-        append(mount / "log", LINE)
-        assert read(other_mount / "log") == read(mount / "log")
-        return ran_ns() > before
-
+@pytest.mark.root
+def test_an_open_does_not_wait_until_a_holder_of_idle_priority_has_run(
+        mount, other_mount, tmp_path):
+    """No priority keeps a job off the processor for certain, so its CPU time is frozen in /proc."""
     write(mount / "log", LINE)
+    write(tmp_path / "schedstat", b"1 1 1\n")
     with contextlib.ExitStack() as stack:
-        for path in os.devnull, os.devnull, other_mount / "log":
-            job = stack.enter_context(subprocess.Popen([sys.executable, "-c", SPINNER, path],
-                                                       stdout=subprocess.PIPE))
-            stack.callback(job.kill)
-            job.stdout.readline()
-            os.sched_setaffinity(job.pid, [min(os.sched_getaffinity(0))])
+        reader = stack.enter_context(ThreadPoolExecutor())
+        job = stack.enter_context(subprocess.Popen(
+            [sys.executable, "-c", SPINNER, other_mount / "log"], stdout=subprocess.PIPE))
+        stack.callback(job.kill)
+        job.stdout.readline()
+        for path in f"/proc/{job.pid}/schedstat", f"/proc/{job.pid}/task/{job.pid}/schedstat":
+            subprocess.run(["mount", "--bind", tmp_path / "schedstat", path], check=True)
+            stack.callback(subprocess.run, ["umount", "--lazy", path], check=True)
         assert read(other_mount / "log") == LINE
-        os.sched_setscheduler(job.pid, os.SCHED_IDLE, os.sched_param(0))
-        stack.callback(os.sched_setaffinity, job.pid, os.sched_getaffinity(0))
-        assert not all(has_run_during_an_open(job.pid) for _ in range(8))
+        for lines in 2, 3, 4:
+            append(mount / "log", LINE)
+            assert reader.submit(read, other_mount / "log").result(30 * SLOW) == lines * LINE
