@@ -500,6 +500,7 @@ void *store_committer_main(void *arg)
 {
     struct store *store = arg;
     enum store_plan plan;
+    pthread_setname_np(pthread_self(), "gfs-commit");
     while ((plan = store_queue_wait(store)) != STORE_PLAN_WAIT) {
         batch_run(store, plan);
         if (store->gathers) {

@@ -8,6 +8,7 @@ static void *flusher_main(void *arg)
 {
     struct store *store = arg;
     struct store_flusher *flusher = &store->flusher;
+    pthread_setname_np(pthread_self(), "gfs-flush");
     pthread_mutex_lock(&store->queue_lock);
     while (!flusher->stopping) {
         if (!flusher->is_busy) {
