@@ -168,18 +168,6 @@ static void on_journal_failed(void *arg)
     master->events.on_failed(master->events.arg);
 }
 
-static uint32_t highest_epoch(struct namespace *ns)
-{
-    uint32_t highest = 0;
-    uint32_t at = 0;
-    const struct chunk *chunk;
-    while ((chunk = chunkmap_walk(ns_chunkmap(ns), &at)) != NULL) {
-        uint32_t epoch = chunk->version >> LEASE_EPOCH_SHIFT;
-        highest = epoch > highest ? epoch : highest;
-    }
-    return highest;
-}
-
 /* Takes the next epoch and a range of handles, durably. */
 static bool begin_run(struct master *master, uint32_t *ret_epoch)
 {
@@ -187,7 +175,7 @@ static bool begin_run(struct master *master, uint32_t *ret_epoch)
     if (err != GFS_OK) {
         return master_complain("metadata", err, "the records of earlier runs");
     }
-    uint32_t least = highest_epoch(master->metadata.ns);
+    uint32_t least = ns_chunkmap(master->metadata.ns)->highest_version >> LEASE_EPOCH_SHIFT;
     if (least < lineage_last_epoch(master->lineage)) {
         least = lineage_last_epoch(master->lineage);
     }

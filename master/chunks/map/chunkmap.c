@@ -115,6 +115,12 @@ struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle)
     return chunk;
 }
 
+void chunkmap_set_version(struct chunkmap *map, struct chunk *chunk, uint32_t version)
+{
+    chunk->version = version;
+    map->highest_version = version > map->highest_version ? version : map->highest_version;
+}
+
 static void touch(struct chunkmap *map, const struct chunk *chunk)
 {
     if (map->seen != NULL && chunkmap_ref(map, chunk) < map->seen_count) {

@@ -114,7 +114,8 @@ struct chunkmap {
     struct slab stripe_sets;
     struct keepers keepers; /* changed through namespace.h */
     uint64_t seed;
-    uint64_t highest; /* handle that was ever added */
+    uint64_t highest;         /* handle that was ever added */
+    uint32_t highest_version; /* that a chunk has ever had */
     uint64_t live_count;
     uint64_t part_count; /* of those */
     uint32_t now_s;      /* the cluster's uptime, above 0; the namespace keeps it current */
@@ -248,6 +249,7 @@ void chunk_set_keepers(struct chunkmap *map, const struct chunk *chunk, const ui
                        size_t count);
 /* The handle must be new. The chunk has no references yet. */
 struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle);
+void chunkmap_set_version(struct chunkmap *map, struct chunk *chunk, uint32_t version);
 /* Once per chunk; family must differ from the chunk's handle. */
 void chunkmap_set_family(struct chunkmap *map, struct chunk *chunk, uint64_t family);
 /* Makes sure that one chunk can be added and given parts by the next functions. */

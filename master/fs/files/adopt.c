@@ -100,7 +100,7 @@ static void take_layout(struct namespace *ns, struct chunk *chunk, const Gfs__Ch
     layout.striping.has_overlay |= chunk->length_bytes > layout.striping.coded_bytes;
     chunk->encrypted |= later->encrypted != 0;
     if (later->version > chunk->version) {
-        chunk->version = later->version;
+        chunkmap_set_version(map, chunk, later->version);
         chunk_set_keepers(map, chunk, NULL, 0);
     }
     chunkmap_set_codings(map, chunk, (uint16_t)later->codings);

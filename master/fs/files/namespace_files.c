@@ -129,7 +129,7 @@ static enum gfs_err version_take(struct namespace *ns, struct chunk *chunk, uint
     }
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES);
     if (err == GFS_OK) {
-        chunk->version = version;
+        chunkmap_set_version(&ns->chunkmap, chunk, version);
         chunk_set_keepers(&ns->chunkmap, chunk, NULL, 0); /* those of the version before */
     }
     return err;

@@ -90,7 +90,7 @@ enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
         return err;
     }
     chunk_set_keepers(map, chunk, stored->keepers, stored->n_keepers);
-    chunk->version = stored->version;
+    chunkmap_set_version(map, chunk, stored->version);
     chunk->encrypted = stored->encrypted;
     if (stored->is_part) {
         return GFS_OK; /* its length follows from that of its stripe set */
