@@ -5,13 +5,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <uthash.h>
 
 #include "common/auth/auth.h"
+#include "common/base/base.h"
 
 #define NO_RACK          "default" /* of a chunkserver that was given none */
 #define NAMED_MAX        3U        /* in the detail of one finding */
 #define WEBHOOK_LATE_S   300U
-#define MACHINES_MAX     16U /* that are found to be down; further ones show as their daemons */
 #define DISK_AMPLE_BYTES (UINT64_C(10) << 30)
 
 static const struct check {
@@ -285,26 +286,23 @@ static void check_frontends(const struct health_input *input, struct health *hea
 
 /* ---- whole machines ------------------------------------------------------------------------ */
 
-/* A machine's daemons have only their IP address in common. Each has a port in `other`. */
-static bool is_at(const char *addr, const char *other)
-{
-    const char *port = strrchr(other, ':');
-    return port != NULL && strncmp(addr, other, (size_t)(port - other) + 1) == 0;
-}
-
-static bool has_ip(const char *addr, const char *ip)
-{
-    size_t len = strlen(ip);
-    addr += addr[0] == '[' && ip[0] != '[';
-    return len > 0 && strncmp(addr, ip, len) == 0 && (addr[len] == ':' || addr[len] == ']');
-}
-
 struct machine {
     const Gfs__ServerInfo *first; /* of its chunkservers, which is down */
     uint64_t down[HEALTH_CHECKS]; /* its daemons in each finding */
     bool is_alive, is_revoked;
     const char *wrong_clock; /* the time there; NULL: nothing is known */
+    UT_hash_handle hh;
 };
+
+/* A machine's daemons have only their IP address in common. */
+static struct machine *find_machine(struct machine *machines, const char *addr, bool has_port)
+{
+    const char *ip;
+    size_t len = health_ip_of(addr, has_port, &ip);
+    struct machine *machine;
+    HASH_FIND(hh, machines, ip, len, machine);
+    return machine;
+}
 
 /* What follows the prefix; NULL: the text begins otherwise. */
 static const char *after(const char *text, const char *prefix)
@@ -312,40 +310,37 @@ static const char *after(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
 
-static struct machine survey(const struct health_input *input, const Gfs__ServerInfo *first)
+static void survey(const struct health_input *input, struct machine *machines)
 {
-    struct machine machine = {.first = first};
+    struct machine *machine;
     for (size_t i = 0; i < input->servers->n_servers; i++) {
         const Gfs__ServerInfo *server = input->servers->servers[i];
-        if (is_at(server->addr, first->addr)) {
-            machine.down[HEALTH_SERVER_DOWN] += server_problem(server) == HEALTH_SERVER_DOWN;
-            machine.is_alive |= server->up || after(server->why, AUTH_REFUSED) != NULL;
-            machine.is_revoked |= strstr(server->why, AUTH_REVOKED) != NULL;
-            if (machine.wrong_clock == NULL) {
-                machine.wrong_clock = after(server->why, AUTH_WRONG_CLOCK);
+        if ((machine = find_machine(machines, server->addr, true)) != NULL) {
+            machine->down[HEALTH_SERVER_DOWN] += server_problem(server) == HEALTH_SERVER_DOWN;
+            machine->is_alive |= server->up || after(server->why, AUTH_REFUSED) != NULL;
+            machine->is_revoked |= strstr(server->why, AUTH_REVOKED) != NULL;
+            if (machine->wrong_clock == NULL) {
+                machine->wrong_clock = after(server->why, AUTH_WRONG_CLOCK);
             }
         }
     }
     for (size_t i = 0; input->masters != NULL && i < input->masters->n_masters; i++) {
         const Gfs__MasterInfo *master = input->masters->masters[i];
-        if (is_at(master->addr, first->addr)) {
-            machine.down[HEALTH_MASTER_DOWN] += strcmp(master->state, "up") != 0;
-            machine.is_alive |= strncmp(master->state, "down", strlen("down")) != 0;
+        if ((machine = find_machine(machines, master->addr, true)) != NULL) {
+            machine->down[HEALTH_MASTER_DOWN] += strcmp(master->state, "up") != 0;
+            machine->is_alive |= strncmp(master->state, "down", strlen("down")) != 0;
         }
     }
     for (size_t i = 0; i < input->status->n_frontends; i++) {
         const Gfs__Frontend *frontend = input->status->frontends[i];
         bool is_gateway = frontend->kind == GFS__FRONTEND_KIND__FRONTEND_GATEWAY;
-        if (!has_ip(first->addr, frontend->ip)) {
-            continue;
-        }
-        if (frontend->down_since_s != 0) {
-            machine.down[is_gateway ? HEALTH_GATEWAY_DOWN : HEALTH_MOUNT_DOWN]++;
-        } else { /* its silence is noticed later than a chunkserver's */
-            machine.is_alive |= first->down_for_ms / 1000 > 2 * (uint64_t)frontend->timeout_s;
+        machine = find_machine(machines, frontend->ip, false);
+        if (machine != NULL && frontend->down_since_s != 0) {
+            machine->down[is_gateway ? HEALTH_GATEWAY_DOWN : HEALTH_MOUNT_DOWN]++;
+        } else if (machine != NULL) { /* its silence is noticed later than a chunkserver's */
+            machine->is_alive |= machine->first->down_for_ms / 1000 > 2ULL * frontend->timeout_s;
         }
     }
-    return machine;
 }
 
 /* HEALTH_CHECKS: its daemons have no common problem. One daemon alone may just have crashed. */
@@ -377,28 +372,30 @@ static enum health_check report_machine(const struct machine *machine, struct he
 
 static void check_machines(const struct health_input *input, struct health *health)
 {
-    const char *seen[MACHINES_MAX];
-    uint64_t explained[HEALTH_CHECKS] = {0};
-    size_t count = 0;
-    for (size_t i = 0; i < input->servers->n_servers && count < MACHINES_MAX; i++) {
+    struct machine *machines = NULL;
+    for (size_t i = 0; i < input->servers->n_servers; i++) {
         const Gfs__ServerInfo *server = input->servers->servers[i];
-        bool is_new = server_problem(server) == HEALTH_SERVER_DOWN;
-        for (size_t k = 0; is_new && k < count; k++) {
-            is_new = !is_at(server->addr, seen[k]);
+        if (server_problem(server) == HEALTH_SERVER_DOWN &&
+            find_machine(machines, server->addr, true) == NULL) {
+            struct machine *machine = need_memory(sizeof(*machine));
+            *machine = (struct machine){.first = server};
+            const char *ip;
+            size_t len = health_ip_of(server->addr, true, &ip);
+            HASH_ADD_KEYPTR(hh, machines, ip, len, machine);
         }
-        if (!is_new) {
-            continue;
-        }
-        seen[count++] = server->addr;
-        const struct machine machine = survey(input, server);
-        enum health_check cause = report_machine(&machine, health);
+    }
+    survey(input, machines);
+    uint64_t explained[HEALTH_CHECKS] = {0};
+    for (const struct machine *machine = machines; machine != NULL; machine = machine->hh.next) {
+        enum health_check cause = report_machine(machine, health);
         for (size_t id = 0; cause != HEALTH_CHECKS && id < HEALTH_CHECKS; id++) {
-            explained[id] += machine.down[id];
-            if (machine.down[id] > 0 && explained[id] == health->findings[id].count) {
+            explained[id] += machine->down[id];
+            if (machine->down[id] > 0 && explained[id] == health->findings[id].count) {
                 health->findings[id].cause = CHECKS[cause].name;
             }
         }
     }
+    HASH_FREE_ALL(machines);
     health->findings[HEALTH_CHUNKS_DEGRADED].cause = health->findings[HEALTH_SERVER_DOWN].cause;
 }
 

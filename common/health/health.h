@@ -65,6 +65,8 @@ const char *health_level_name(enum health_level level);
 const char *health_backup_name(const Gfs__BackupInfo *backup);
 /* The name from gfsctl init or join, or else the host name. */
 const char *health_frontend_machine(const Gfs__Frontend *frontend);
+/* The IP address in `addr`, without brackets. Returns its length. */
+size_t health_ip_of(const char *addr, bool has_port, const char **ret_ip);
 /* The machine of the chunkservers at that IP address; "" if there are none. */
 const char *health_machine_at(const struct health_input *input, const char *addr);
 /* "10.0.0.1:7401 on node1", unless the address says it all. Lives until the end of the block. */

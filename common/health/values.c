@@ -47,6 +47,15 @@ const char *health_frontend_machine(const Gfs__Frontend *frontend)
     return frontend->machine[0] != '\0' ? frontend->machine : frontend->host;
 }
 
+size_t health_ip_of(const char *addr, bool has_port, const char **ret_ip)
+{
+    const char *port = has_port ? strrchr(addr, ':') : NULL;
+    size_t len = port != NULL ? (size_t)(port - addr) : strlen(addr);
+    bool has_brackets = len >= 2 && addr[0] == '[';
+    *ret_ip = addr + has_brackets;
+    return has_brackets ? len - 2 : len;
+}
+
 const char *health_machine_at(const struct health_input *input, const char *addr)
 {
     for (size_t i = 0; input->servers != NULL && i < input->servers->n_servers; i++) {

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -172,6 +173,40 @@ static void test_health_of_credentials_and_versions(void **state)
     assert_int_equal(health.findings[HEALTH_OLDER_MASTER].count, 1);
 }
 
+static void test_every_dead_machine_of_a_rack_is_counted(void **state)
+{
+    enum { MACHINES = 40 };
+    char ips[MACHINES][16], addrs[MACHINES][32];
+    Gfs__ServerInfo infos[MACHINES], *info_list[MACHINES];
+    Gfs__Frontend mounts[MACHINES], *mount_list[MACHINES];
+    for (int i = 0; i < MACHINES; i++) {
+        snprintf(ips[i], sizeof(ips[i]), i % 2 == 0 ? "10.0.0.%d" : "fd00::%d", i + 1);
+        snprintf(addrs[i], sizeof(addrs[i]), i % 2 == 0 ? "%.15s:7401" : "[%.15s]:7401", ips[i]);
+        gfs__server_info__init(info_list[i] = &infos[i]);
+        infos[i].addr = addrs[i];
+        gfs__frontend__init(mount_list[i] = &mounts[i]);
+        mounts[i].ip = ips[i];
+        mounts[i].down_since_s = NOW_S;
+    }
+    Gfs__StatusReply status = GFS__STATUS_REPLY__INIT;
+    status.frontends = mount_list;
+    status.n_frontends = MACHINES;
+    Gfs__ServersReply servers = GFS__SERVERS_REPLY__INIT;
+    servers.servers = info_list;
+    servers.n_servers = MACHINES;
+    const Gfs__StatfsReply statfs = GFS__STATFS_REPLY__INIT;
+    const struct health_input input = {.statfs = &statfs, .servers = &servers, .status = &status};
+    struct health health;
+    health_judge(&input, &health);
+    assert_int_equal(health.findings[HEALTH_MACHINE_DOWN].count, MACHINES);
+    assert_non_null(health.findings[HEALTH_SERVER_DOWN].cause);
+
+    mounts[0].down_since_s = 0; /* only its chunkserver is down */
+    health_judge(&input, &health);
+    assert_int_equal(health.findings[HEALTH_MACHINE_DOWN].count, MACHINES - 1);
+    assert_null(health.findings[HEALTH_SERVER_DOWN].cause);
+}
+
 static void test_a_place_has_the_address_of_the_machine(void **state)
 {
     static const char *const CASES[][3] = {
@@ -208,6 +243,7 @@ int main(void)
                                   release),
         cmocka_unit_test_teardown(test_one_user_cannot_fill_the_table, release),
         cmocka_unit_test(test_health_of_credentials_and_versions),
+        cmocka_unit_test(test_every_dead_machine_of_a_rack_is_counted),
         cmocka_unit_test(test_a_place_has_the_address_of_the_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
