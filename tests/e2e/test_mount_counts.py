@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -48,6 +49,19 @@ def test_workloads_stay_within_their_limits(counted):
         return not over
 
     wait_until(all_have_met_them, "all workloads have met their limits", 120)
+
+
+def test_threads_that_take_turns_create_their_files_with_a_chunk(counted):
+    def create_in_turns(numbers):
+        for number, (name, thread) in itertools.product(numbers, threads.items()):
+            thread.submit(write, counted / f"{name}{number}", b"data").result()
+
+    with ThreadPoolExecutor(1) as one, ThreadPoolExecutor(1) as other:
+        threads = {"a": one, "b": other}
+        create_in_turns(range(20))
+        before = counters(counted.address)["LEASE"]
+        create_in_turns(range(20, 40))
+    assert counters(counted.address)["LEASE"] - before < 10
 
 
 def test_own_changes_cost_no_keepalive_each(counted):

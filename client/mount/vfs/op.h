@@ -274,6 +274,7 @@ struct op {
     struct op *prev_held, *next_held;
 };
 
+#define CREATE_RUNS 256U
 /* Files that one thread has created and written in a row. It only guides a guess. */
 struct create_run {
     uint32_t thread; /* 0: none */
@@ -315,7 +316,7 @@ struct vfs {
     struct op *ended; /* until their `done` */
     bool keeps_work;  /* vfs_start has the lock, and its thread may do the first work that begins */
     struct op *kept;  /* whose work that is */
-    struct create_run create_run;
+    struct create_run create_runs[CREATE_RUNS];
     struct spare_pool *spare_pools; /* the least recently used first */
     struct op *held;                /* by vfs_retire */
     uint32_t changing_count;        /* changes that have begun, without locks */
@@ -552,6 +553,7 @@ int op_open_flags(uint32_t flags);
 struct vfs_handle *op_give_created(struct op *op);
 /* Whether its thread has just created and written so many files in a row, up to 16. */
 bool op_follows_writes(struct op *op, uint32_t files);
+struct create_run *op_create_run(const struct op *op); /* other threads may share it */
 /* names.c: for the result in op->err, op->attr and op->extras. The last two end the operation. */
 void op_give_made(struct op *op);
 void op_removed(struct op *op);

@@ -135,11 +135,16 @@ void op_open(struct op *op)
 
 /* ---- new files ---- */
 
+struct create_run *op_create_run(const struct op *op)
+{
+    return &op->vfs->create_runs[op->req->thread % CREATE_RUNS];
+}
+
 /* Creating a file with its first chunk saves a sync of the master's journal. But an empty file
  * wastes the chunk, and copy_file_range cannot share into it. */
 bool op_follows_writes(struct op *op, uint32_t files)
 {
-    struct create_run *run = &op->vfs->create_run;
+    struct create_run *run = op_create_run(op);
     uint32_t thread = op->req->thread;
     if (op->open.place_in_run == 0) {
         bool goes_on = run->thread == thread && thread != 0 && run->has_written;

@@ -75,7 +75,7 @@ void op_fallocate(struct op *op)
 
 void op_copy_file_range(struct op *op)
 {
-    op->vfs->create_run.thread = 0;
+    op_create_run(op)->thread = 0;
     if (op->req->len_bytes < SHARE_MIN_BYTES) {
         op_end(op, GFS_OK);
     } else {

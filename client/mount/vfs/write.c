@@ -234,7 +234,7 @@ void op_write(struct op *op)
         op_queue(op, NODE_CHANGES, confirm_append);
         return;
     }
-    op->vfs->create_run.has_written = true;
+    op_create_run(op)->has_written = true;
     if (op_then(op, has_memory)) {
         node_wait_memory(op->vfs->nodes, &op->task, op->req->len_bytes);
     }
