@@ -132,15 +132,20 @@ def device_of(folder: pathlib.Path) -> str:
     return f"{os.major(device)}:{os.minor(device)}"
 
 
-def limited_disk(folder: pathlib.Path, size_bytes: int, mb_per_s: int) -> pathlib.Path:
-    """A new file system, to which this process and its children write at most mb_per_s."""
-    image, disk, cgroup = folder / "image", folder / "disk", cgroup_of(folder)
+def mount_image(image: pathlib.Path, disk: pathlib.Path, size_bytes: int) -> None:
+    """A new ext4 with a journal, on a loop device that is released with the mount."""
     image.touch()
     os.truncate(image, size_bytes)
-    disk.mkdir()
     run("mkfs.ext4", "-q", "-b", 4096, "-i", 256 << 10, "-E",
         "lazy_itable_init=0,lazy_journal_init=0", image)
-    run("mount", "-o", "loop", image, disk)  # the device is released with the mount
+    run("mount", "-o", "loop", image, disk)
+
+
+def limited_disk(folder: pathlib.Path, size_bytes: int, mb_per_s: int) -> pathlib.Path:
+    """A new file system, to which this process and its children write at most mb_per_s."""
+    disk, cgroup = folder / "disk", cgroup_of(folder)
+    disk.mkdir()
+    mount_image(folder / "image", disk, size_bytes)
     run("losetup", "--direct-io=on", run("findmnt", "-no", "SOURCE", disk).strip())
     cgroup.mkdir()
     if (limit := cgroup / "blkio.throttle.write_bps_device").exists():
@@ -157,13 +162,16 @@ def sync_file_system(folder: pathlib.Path) -> None:
     run("sync", "--file-system", folder)
 
 
+def disk_statistics(folder: pathlib.Path) -> list[int]:
+    """Of folder's block device; empty if it has none."""
+    path = pathlib.Path("/sys/dev/block", device_of(folder), "stat")
+    return [int(field) for field in path.read_text().split()] if path.exists() else []
+
+
 def disk_bytes(folder: pathlib.Path) -> tuple[int, int]:
     """Bytes read from and written to folder's block device; zeros if it has none."""
-    path = pathlib.Path("/sys/dev/block", device_of(folder), "stat")
-    if not path.exists():
-        return 0, 0
-    fields = path.read_text().split()
-    return 512 * int(fields[2]), 512 * int(fields[6])
+    fields = disk_statistics(folder)
+    return (512 * fields[2], 512 * fields[6]) if fields else (0, 0)
 
 
 def loopback_bytes() -> int:
