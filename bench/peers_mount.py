@@ -16,8 +16,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import peers_delay
-from figure3_warm import Warm
-from peers_machine import MIB, REPLICAS, Failure, Figures, run
+from peers_machine import MIB, Failure, Figures, run
 from peers_systems import (MASTER, READ_BYTES, READ_WARM_ROUNDS, SMALL_BYTES, START_TIMEOUT_S,
                            WRITE_BYTES, Ceph, MooseFS, Ours, Plan, System)
 from peers_turns import Rounds
@@ -136,6 +135,14 @@ class Mounted(System):
             os.fsync(file.fileno())
         return time.monotonic() - began
 
+    def write_rate(self, write: Callable[[str], float], name: str) -> float:
+        with self.warm_memory(max(self.plan.size / 100e6, 0.1)):
+            return self.plan.size / 1e6 / write(name)
+
+    def measure_write(self, name: str) -> Figures:
+        return {"write_mb_per_s": self.step("write", self.plan.size / MIB,
+                                            lambda: self.write_rate(self.write, name))}
+
     def read_rate(self, file: io.RawIOBase) -> float:
         with file, mmap.mmap(-1, READ_BYTES) as buffer:
             began = time.monotonic()
@@ -174,12 +181,8 @@ class Mounted(System):
             return written
 
         plan, name = self.plan, "large"
-        expected_s, writes = max(plan.size / 100e6, 0.1), max(plan.files // 5, 1)
-
-        def write_rate() -> float:
-            with Warm(1.1 * REPLICAS * plan.size / 1e6 / expected_s, expected_s):
-                return plan.size / 1e6 / self.write(name)
-        figures = {"write_mb_per_s": self.step("write", plan.size / MIB, write_rate)}
+        writes = max(plan.files // 5, 1)
+        figures = self.measure_write(name)
         if plan.wants("read"):
             figures |= self.measure_read(name)
         if plan.wants("randread"):
@@ -298,6 +301,18 @@ class GfsMount(Mounted, Ours):
         # A FUSE mount admits only its own user and group by default.
         shared = ["-o", "allow_other"] if self.plan.round_trip_us and not self.is_secure else []
         return [*self.command, *shared, *self.options]
+
+    def measure_write(self, name: str) -> Figures:
+        if not self.plan.wants("write") or self.plan.round_trip_us or self.options:
+            return super().measure_write(name)
+        other = f"{name}{self.round}"
+
+        def by_library() -> Figures:
+            return {"libgfs_write_mb_per_s": self.write_rate(self.write_by_library, other)}
+        figures = (by_library() | super().measure_write(name) if self.round % 2
+                   else super().measure_write(name) | by_library())
+        (self.root / other).unlink()
+        return figures
 
     def measure_read(self, name: str) -> Figures:
         import gfs  # loads libgfs, which `bench/peers --help` does without

@@ -5,6 +5,7 @@ The methods run in a player of peers_turns, whose end is also that of the daemon
 
 import abc
 import collections
+import contextlib
 import dataclasses
 import json
 import mmap
@@ -39,6 +40,7 @@ class Plan:
     files: int
     rounds: int
     round_trip_us: int = 0  # added between a mount and its servers
+    warms_memory: bool = True
 
     def wants(self, *rows: str) -> bool:
         return any(row in self.rows for row in rows)
@@ -113,6 +115,13 @@ class System(abc.ABC):
                 raise Failure(f"not true after {START_TIMEOUT_S} s: {what}")
             time.sleep(0.2)
 
+    def warm_memory(self, expected_s: float) -> contextlib.AbstractContextManager[object]:
+        """For one stream, which takes about so long."""
+        stored_mb = self.stored_per_byte * self.plan.size / 1e6
+        if not self.plan.warms_memory:
+            return contextlib.nullcontext()
+        return Warm(1.1 * stored_mb / expected_s, expected_s)
+
     def measure_writes(self, write: Callable[[str], float] | None = None,
                        step: str = "write") -> Figures:
         """Round 0 warms up. The others get memory that was touched before."""
@@ -123,7 +132,7 @@ class System(abc.ABC):
 
         def one(number: int) -> float:
             before = disk_bytes(self.folder)[1]
-            with Warm(1.1 * stored / 1e6 / expected_s, expected_s):
+            with self.warm_memory(expected_s):
                 seconds = store(f"file{number}")
             sync_file_system(self.folder)
             written.append((disk_bytes(self.folder)[1] - before) / stored)
@@ -223,6 +232,15 @@ class Ours(System):
         run("umount", self.folder / "first-mount")
         return [*command, "-o", "allow_other", "--credential", self.credential("mount")]
 
+    def write_by_library(self, name: str) -> float:
+        import gfs  # loads libgfs, which `bench/peers --help` does without
+        block = os.urandom(WRITE_BYTES)
+        with gfs.connect(MASTER) as fs:
+            began = time.monotonic()
+            with fs.open(f"/{name}", "xb", buffering=0) as file:
+                self.stream_to(file.write, block)
+            return time.monotonic() - began
+
     def used(self) -> Figures:
         return super().used() | ({"requests": peers_costs.requests()} if self.is_secure else {})
 
@@ -240,11 +258,10 @@ class Gfs(Ours):
         self.programs = programs
         self.backend = backend
 
-    def bench_once(self, *arguments: object, always_tls: bool = False) -> Any:
-        """One round on a new cluster."""
-        prefix = ["env", "GFS_ALWAYS_TLS=1"] if always_tls else []
-        return json.loads(run(*prefix, self.programs / "gfs-bench", *arguments, "--json", "--dir",
-                              self.folder, "--rounds", 1, "--data-log", self.backend))
+    def bench_once(self, *arguments: object, env: str = "--") -> Any:
+        """One round on a new cluster. `env` is an argument for env(1)."""
+        return json.loads(run("env", env, self.programs / "gfs-bench", *arguments, "--json",
+                              "--dir", self.folder, "--rounds", 1, "--data-log", self.backend))
 
     def bench(self, step: str, *arguments: object) -> Iterator[Any]:
         for number in range(1, self.plan.rounds + 1):
@@ -252,25 +269,20 @@ class Gfs(Ours):
             yield self.bench_once(*arguments)
 
     def measure_library_reads(self) -> Figures:
-        """Each round reads with credentials, then as from another machine, then without."""
+        """Each round reads without credentials, over a Unix socket, and over TLS."""
         self.turn("read", 0)
         arguments = ("read", "--size", self.plan.size)
-        local, tls, clear = zip(*(
-            (report, self.bench_once(*arguments, "--secure", always_tls=True),
-             self.bench_once(*arguments)) for report in self.bench("read", *arguments, "--secure")))
+        clear, local, tls = zip(*(
+            (report, self.bench_once(*arguments, "--secure", env="--unset=GFS_ALWAYS_TLS"),
+             self.bench_once(*arguments, "--secure", env="GFS_ALWAYS_TLS=1"))
+            for report in self.bench("read", *arguments)))
         return {"local_read_mb_per_s": Rounds(one["mb_per_s"] for one in local),
                 "tls_read_mb_per_s": Rounds(one["mb_per_s"] for one in tls),
                 "read_mb_per_s": Rounds(one["mb_per_s"] for one in clear),
                 "tcp_stream_mb_per_s": Rounds(one["stream_mb_per_s"] for one in clear)}
 
     def write(self, name: str) -> float:
-        import gfs  # loads libgfs, which `bench/peers --help` does without
-        block = os.urandom(WRITE_BYTES)
-        with gfs.connect(MASTER) as fs:
-            began = time.monotonic()
-            with fs.open(f"/{name}", "xb", buffering=0) as file:
-                self.stream_to(file.write, block)
-            return time.monotonic() - began
+        return self.write_by_library(name)
 
     def measure_cluster(self) -> Figures:
         command, root = self.start_mounted_cluster(self.backend), self.folder / "mount"

@@ -105,6 +105,9 @@ def backend_targets(figures: dict[str, Figures], backend: str) -> Iterator[Targe
     peer, rate = best_peer(figures, "write_mb_per_s")
     yield Target("write", f"durable write, {backend} / {peer}", ratio(write, rate),
                  1.1 if is_default else 1.3)
+    for other, target in (("ceph", 1.7), ("segment", 0.9)) if is_default else ():
+        yield Target("write", f"durable write, {backend} / {other}",
+                     ratio(write, figures.get(other, {}).get("write_mb_per_s")), target)
     yield Target("write", f"durable write, {backend} / a third of the disk",
                  ratio(write, ratio(machine.get("disk_mb_per_s"), REPLICAS)), if_default(0.85))
     read = ours.get("read_mb_per_s")
@@ -119,7 +122,7 @@ def backend_targets(figures: dict[str, Figures], backend: str) -> Iterator[Targe
                  ratio(read, ours.get("tcp_stream_mb_per_s")), 0.8)
     yield from tls_targets(backend, ours, machine.get("cipher_mb_per_s"))
     for row, what, name, other, target in (
-            ("small", "4 KiB files, 16 clients", "small_files_per_s", "ceph", 2.5),
+            ("small", "4 KiB files, 16 clients", "small_files_per_s", "ceph", 3),
             ("single", "4 KiB files, one client", "single_files_per_s", "old", 1.5),
             ("append", "appends, one producer", "appends_per_s", "old", 1.5)):
         yield Target(row, f"{what}, {backend} / {other}",
@@ -165,6 +168,8 @@ def mount_targets(figures: dict[str, Figures], rows: list[str],
                                 goals.get((name, system, other)), at_most=is_time))
     if "gfs" in figures:
         ours = figures["gfs"]
+        speed = ratio(ours.get("write_mb_per_s"), ours.get("libgfs_write_mb_per_s"))
+        found.append(Target("write", "sequential write, gfs / libgfs", speed, 0.9))
         speed = ratio(ours.get("read_mb_per_s"), ours.get("libgfs_read_mb_per_s"))
         found.append(Target("read", "sequential read, gfs / libgfs", speed, 0.7))
         speed = ratio(ours.get("read_mb_per_s"), peer.get("read_mb_per_s"))

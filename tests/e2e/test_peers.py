@@ -37,6 +37,8 @@ def test_each_target_is_a_ratio_within_the_run():
     assert {what: found for what, found in judged(FIGURES).items() if found[0]} == {
         "bytes to disk per byte and replica, leveldb": (1.05, "met"),
         "durable write, leveldb / best peer (moosefs)": (1.15, "met"),
+        "durable write, leveldb / ceph": (1.28, "missed"),
+        "durable write, leveldb / segment": (1.0, "met"),
         "durable write, leveldb / a third of the disk": (0.77, "missed"),
         "durable write, segment / best peer (moosefs)": (1.15, "missed"),
         "sequential read, library, leveldb / ceph": (1.6, "missed"),
@@ -44,7 +46,7 @@ def test_each_target_is_a_ratio_within_the_run():
         "sequential read, leveldb / TCP stream with CRCs": (0.91, "met"),
         "TLS read, leveldb / without TLS": (0.67, "not needed"),
         "or TLS read, leveldb / cipher alone": (0.96, "met"),
-        "4 KiB files, 16 clients, leveldb / ceph": (2.5, "met"),
+        "4 KiB files, 16 clients, leveldb / ceph": (2.5, "missed"),
         "4 KiB files, one client, leveldb / old": (1.4, "missed"),
         "appends, one producer, leveldb / old": (2.0, "met"),
     }
@@ -66,6 +68,8 @@ def test_a_system_that_failed_or_was_left_out_meets_no_target():
     figures = {"leveldb": FIGURES["leveldb"], "moosefs": {}, "ceph": FIGURES["ceph"]}
     assert judged(figures, ["write", "append"]) == {
         "durable write, leveldb / only peer (ceph)": (1.28, "met"),
+        "durable write, leveldb / ceph": (1.28, "missed"),
+        "durable write, leveldb / segment": (None, "not measured"),
         "durable write, leveldb / a third of the disk": (None, "not measured"),
         "appends, one producer, leveldb / old": (None, "not measured"),
     }
@@ -89,7 +93,7 @@ def test_a_code_is_judged_against_replicas_and_peers():
 
 def test_a_mount_is_faster_with_fewer_seconds_or_a_higher_rate():
     figures = {"gfs": {"untar_s": 10, "write_mb_per_s": 100, "read_mb_per_s": 800,
-                       "libgfs_read_mb_per_s": 1000},
+                       "libgfs_read_mb_per_s": 1000, "libgfs_write_mb_per_s": 125},
                "async": {"untar_s": 8, "write_mb_per_s": 50},
                "moosefs": {"untar_s": 16, "write_mb_per_s": 125, "read_mb_per_s": 400}}
     found = mount_targets(figures, ["untar", "rm", "write", "read"])
@@ -100,6 +104,7 @@ def test_a_mount_is_faster_with_fewer_seconds_or_a_higher_rate():
         ("rm -rf, async / moosefs", None, "not measured"),
         ("sequential write, gfs / moosefs", 0.8, "missed"),
         ("sequential write, async / moosefs", 0.4, "no target"),
+        ("sequential write, gfs / libgfs", 0.8, "missed"),
         ("sequential read, gfs / libgfs", 0.8, "met"),
         ("sequential read, gfs / moosefs", 2, "no target"),
     ]
