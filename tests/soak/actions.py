@@ -131,9 +131,13 @@ def start_pair(cluster):
     return site, there
 
 
-def wait_for_standby(cluster, name):
-    cluster.wait_for(lambda: any(cluster.second_site.folder.glob(
-        f"mnt/.snapshots/replication-*/{name}")), "the second site has caught up")
+def wait_for_standby(cluster, there, name):
+    """The pair's snapshots are private, so a mount cannot look into them."""
+    def has_caught_up():
+        return any(there("test", "-e", f"/.snapshots/{taken}/{name}").returncode == 0
+                   for taken in there("ls", "/.snapshots").stdout.split()
+                   if taken.startswith("replication-"))
+    cluster.wait_for(has_caught_up, "the second site has caught up")
 
 
 def end_pair(cluster, there):
@@ -147,7 +151,7 @@ def replicate(cluster, current, source):
     pause(source.uniform(5, 20))
     begin = time.monotonic()
     cluster.insist("touch", f"/mark{current.number}")
-    wait_for_standby(cluster, f"mark{current.number}")
+    wait_for_standby(cluster, there, f"mark{current.number}")
     pause(source.uniform(0, 3))
     cluster.insist("replication", "promote", "--force", "/", run=there)
     current.promoted = site.folder / "mnt", (begin, time.monotonic())
@@ -437,7 +441,7 @@ def recover(cluster, source, way, is_daily=False):
     cluster.insist("put", "--force", cluster.passphrase, f"/{late}")
     cluster.insist(*daily)
     if there:
-        wait_for_standby(cluster, late)
+        wait_for_standby(cluster, there, late)
     replace_masters(cluster, source, way, saved)
     cluster.ctl(*daily)  # it fails if it keeps anything
     if there:
@@ -451,7 +455,7 @@ def recover(cluster, source, way, is_daily=False):
     cluster.insist("mv", f"/{late}", f"/{late}.back", done_if="no such")
     cluster.insist(*daily)
     if there:
-        wait_for_standby(cluster, f"{late}.back")
+        wait_for_standby(cluster, there, f"{late}.back")
         end_pair(cluster, there)
     cluster.insist("rm", "-f", f"/{late}.back")
     checks.wait_healthy(cluster)
