@@ -77,6 +77,10 @@ class Workload:
             method()
         except FAILURES:
             self.note("error", "", traceback.format_exc(-3), begin, end=time.monotonic())
+            self.recover()
+
+    def recover(self):
+        pass
 
     def observe(self):
         pass
@@ -226,6 +230,11 @@ class Trees(Workload):
     and then the other one looks. Changes are kept in order, so no numbered name is skipped."""
 
     pause_s = 0.3
+
+    def recover(self):
+        """A process whose changes were lost may remove nothing until an fsync has told it so."""
+        with contextlib.suppress(OSError):
+            self.mount.flush()
 
     def folders(self, machine, tree):
         return [f"/team/{self.round}/trees/{machine}/{tree}/{name}" for name in "abc"]
