@@ -1,18 +1,23 @@
 """A group that was lost with all its disks: one master is restored or rebuilt, and becomes a group."""
 
+import fcntl
 import os
 import shutil
 import signal
+import struct
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from cluster import MIB, random_bytes
 from daemon import BIN, Daemon
 from masters import GroupCluster, in_use, manual, new_addr
+from test_disk_hangs import frozen_disk  # noqa: F401
 from waiting import SLOW, wait_until
 
 DATA = random_bytes(3 * MIB)
+EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
 
 
 @pytest.fixture
@@ -111,6 +116,32 @@ def test_a_leader_that_loses_while_its_disk_is_full_waits_for_space(folder, smal
         assert leader.is_alive()
         os.remove(filler)
         running.wait_whole()
+
+
+@pytest.mark.root
+def test_changes_go_on_when_the_leaders_disk_fails(folder, frozen_disk):  # noqa: F811
+    group = GroupCluster(os.path.join(folder, "failing"), servers=0)
+    failing = group.masters[0]
+    failing.data = os.path.join(frozen_disk[0], "data")
+    for running in in_use(group):
+        def leads():
+            running.ctl("masters", "transfer", failing.addr)
+            return running.wait_leader() is failing
+
+        def make_directories(top):
+            running.ok("mkdir", "-p", *(f"/{top}/{number}" for number in range(300)))
+
+        running.wait_whole()
+        wait_until(leads, "that master leads")
+        with ThreadPoolExecutor(8) as pool:
+            writers = [pool.submit(make_directories, top) for top in range(8)]
+            wait_until(lambda: len(running.ok("ls", "/").lines) == 8, "all have begun")
+            disk = os.open(frozen_disk[0], os.O_RDONLY)
+            fcntl.ioctl(disk, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
+            os.close(disk)
+        assert [writer.result() for writer in writers] == [None] * 8
+        assert len(running.ok("ls", "/0").lines) == 300
+        failing.kill()
 
 
 @pytest.mark.root

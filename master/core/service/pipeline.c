@@ -387,9 +387,10 @@ void pipeline_continue(struct service *service, struct rpc_request *take_request
 void pipeline_restart(struct service *service, struct rpc_request *take_request, bool has_waited)
 {
     service->request_us = clock_now_us();
-    if (service->stopping) {
+    bool has_failed = journal_failed(service->parts.journal);
+    if (service->stopping || (has_failed && service->parts.group.leads != NULL)) {
         service_refuse(take_request, GFS_ERR_STOPPING, NULL);
-    } else if (journal_failed(service->parts.journal)) {
+    } else if (has_failed) {
         service_refuse(take_request, GFS_ERR_IO, "the master's journal failed");
     } else if (service->request_us / 1000 >= take_request->deadline_ms) {
         service_refuse(take_request, GFS_ERR_TIMEOUT, "waited too long at the master");

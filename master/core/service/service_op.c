@@ -228,6 +228,10 @@ static void op_durable(struct journal_wait *wait, enum gfs_err err)
 {
     struct op *op = container_of(wait, struct op, wait);
     op_spent(op, RPC_SPENT_SYNC);
+    if (err != GFS_OK && op->service->parts.group.leads != NULL) {
+        op_answer(op, false); /* this master is about to exit, and the next leader has the answer */
+        return;
+    }
     if (err != GFS_OK) {
         op->err = err;
         op_set_detail(op, "the master's journal failed");
