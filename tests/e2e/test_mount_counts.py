@@ -64,6 +64,17 @@ def test_threads_that_take_turns_create_their_files_with_a_chunk(counted):
     assert counters(counted.address)["LEASE"] - before < 10
 
 
+def test_an_empty_file_after_a_run_is_not_shown_as_lost(cluster, mount):
+    for number in range(20):
+        write(mount / str(number), b"data")
+    os.close(os.open(mount / "_SUCCESS", os.O_WRONLY | os.O_CREAT))
+    assert len(cluster.json("stat", "/_SUCCESS")["chunks"]) == 1
+    cluster.master.terminate()
+    cluster.master.start()
+    cluster.wait_servers_up(3)
+    assert not re.search("LOST|fewer", cluster.ok("stat", "/_SUCCESS").text)
+
+
 def test_own_changes_cost_no_keepalive_each(counted):
     began_s, before = time.monotonic(), counters(counted.address)["KEEPALIVE"]
     for number in range(100):

@@ -96,13 +96,19 @@ static void stat_human_replica(const char *head, const struct gfs_replica *repli
            OUT_SAFE(replica->addr));
 }
 
+/* Replicas of a chunk exist only once it is written. */
+static bool lacks_replicas(const struct gfs_chunk_info *chunk)
+{
+    return chunk->length_bytes > 0 && stat_ok_replicas(chunk) < chunk->goal;
+}
+
 static void stat_human_replicas(const struct gfs_chunk_info *chunk)
 {
     uint32_t ok = stat_ok_replicas(chunk);
     printf("%u of %s ok%s\n", ok, OUT_COUNT(chunk->goal, "replica"),
-           ok >= chunk->goal ? ""
-           : ok              ? " (under-replicated)"
-                             : " (LOST until a replica returns)");
+           !lacks_replicas(chunk) ? ""
+           : ok                   ? " (under-replicated)"
+                                  : " (LOST until a replica returns)");
     for (uint32_t i = 0; i < chunk->replica_count; i++) {
         stat_human_replica("", &chunk->replicas[i]);
     }
@@ -159,7 +165,7 @@ static void stat_human_chunks(const struct gfs_attr *attr, const struct stat_chu
         const struct gfs_layout *layout = &chunks->items[i];
         const struct gfs_chunk_info *chunk = &layout->chunk;
         stat_human_chunk(layout);
-        short_count += chunk->handle && stat_ok_replicas(chunk) < chunk->goal;
+        short_count += chunk->handle && lacks_replicas(chunk);
         degraded_count += layout->good_parts < layout->part_count;
         coded_count += layout->part_count > 0;
         stored_bytes += layout->stored_bytes;
