@@ -85,6 +85,16 @@ def test_one_replica_of_a_stream_is_cached_and_gets_the_first_reads(make_cluster
     assert cluster.get_bytes("/f") == data
 
 
+def test_a_new_master_takes_no_replica_for_the_cached_one(make_cluster):
+    cluster = make_cluster(servers=3, server_options=["--http", "127.0.0.1:0"])
+    cluster.put_bytes(random_bytes(16 * MIB), "/f", "--chunk-size", "16M")
+    cluster.master.restart()
+    wait_until(lambda: "3 of 3" in cluster.ctl("stat", "/f").text, "all have reported")
+    for _ in range(24):
+        cluster.ok("head", "-c", "1000", "/f")
+    assert sum(metrics(one)["gfs_chunkserver_reads_total"][""] > 0 for one in cluster.servers) > 1
+
+
 def test_parts_bypass_the_page_cache(make_cluster, tmp_path):
     cluster = make_coded(make_cluster, "2+1", 3, server_options=["--data-log", "leveldb"])
     data = random_bytes(16 * MIB)

@@ -31,12 +31,15 @@ def test_only_an_overwrite_returns_while_the_disk_is_frozen(frozen_disk, make_cl
     cluster.wait_servers_up(3)
     mount, other = make_mount(cluster), make_mount(cluster)
     fds = {}
-    for name in "overwrite", "fsync", "close", "extend":
+    for name in "overwrite", "fsync", "close", "extend", "copied":
         cluster.put_bytes(b"....", "/" + name)
         fds[name] = os.open(mount / name, os.O_WRONLY)
         os.write(fds[name], b"old")
         os.fsync(fds[name])
         assert read(other / name) == b"old."
+        os.pwrite(fds[name], b"old", 0)
+        os.fsync(fds[name])
+    assert cluster.get_bytes("/copied") == b"old."  # as a backup does, which goes by the mtime
 
     def write(name, data, last):
         os.pwrite(fds[name], data, 0)
@@ -45,20 +48,21 @@ def test_only_an_overwrite_returns_while_the_disk_is_frozen(frozen_disk, make_cl
 
     # A child process such as fsfreeze would close the descriptors, and wait for the disk.
     disk = os.open(where, os.O_RDONLY)
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with concurrent.futures.ThreadPoolExecutor(5) as pool:
         fcntl.ioctl(disk, FIFREEZE)
         try:
             waiting = [pool.submit(write, "fsync", b"new", os.fsync),
                        pool.submit(write, "close", b"new", os.close),
-                       pool.submit(write, "extend", b"longer", os.fdatasync)]
+                       pool.submit(write, "extend", b"longer", os.fdatasync),
+                       pool.submit(write, "copied", b"new", os.fdatasync)]
             for data in b"one", b"two", b"new":
                 pool.submit(write, "overwrite", data, os.fdatasync).result(20)
             assert not concurrent.futures.wait(waiting, 0.2).done
         finally:
             fcntl.ioctl(disk, FITHAW)
             os.close(disk)
-        assert [each.result() for each in waiting] == [None] * 3
-    assert [read(other / name) for name in fds] == [b"new."] * 3 + [b"longer"]
+        assert [each.result() for each in waiting] == [None] * 4
+    assert [read(other / name) for name in fds] == [b"new."] * 3 + [b"longer", b"new."]
     for name in fds.keys() - {"close"}:
         os.close(fds[name])
 

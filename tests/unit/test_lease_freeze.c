@@ -39,9 +39,10 @@ static int teardown(void **state)
 static void the_next_writer_gets_a_higher_version(void **state)
 {
     assert_false(lease_freeze(table, HANDLE, true, 1));
-    assert_true(lease_is_unfrozen(table, HANDLE, 1));
+    lease_note_commit(table, HANDLE, 1, 7);
+    assert_true(lease_may_lose_commit(table, HANDLE, 1, 7));
     assert_true(lease_freeze(table, HANDLE, false, 1));
-    assert_false(lease_is_unfrozen(table, HANDLE, 1));
+    assert_false(lease_may_lose_commit(table, HANDLE, 1, 7));
     assert_false(lease_extend(table, HANDLE, SLOT, 2));
     const struct lease_chunk chunk = {HANDLE, .version = 1, .count = 1, .replicas = {SLOT}};
     assert_int_equal(lease_ask(table, &chunk, 0, &waiter, 3), GFS_OK);
@@ -58,12 +59,27 @@ static void an_untracked_writer_counts_until_its_lease_expires(void **state)
     assert_false(lease_extend(table, HANDLE, SLOT, LEASE_MS));
 }
 
+static void a_commit_may_be_lost_only_after_one_that_no_reader_has_seen(void **state)
+{
+    assert_false(lease_may_lose_commit(table, HANDLE, 1, 6));
+    lease_note_commit(table, HANDLE, 1, 7);
+    assert_false(lease_may_lose_commit(table, HANDLE, 1, 6));
+    lease_note_commit(table, HANDLE, 1, 8);
+    assert_true(lease_may_lose_commit(table, HANDLE, 1, 7));
+    lease_note_reader(table, HANDLE);
+    assert_false(lease_may_lose_commit(table, HANDLE, 1, 8));
+    lease_note_commit(table, HANDLE, 1, 9);
+    assert_true(lease_may_lose_commit(table, HANDLE, 1, 9));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_next_writer_gets_a_higher_version, setup, teardown),
         cmocka_unit_test_setup_teardown(an_untracked_writer_counts_until_its_lease_expires, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_commit_may_be_lost_only_after_one_that_no_reader_has_seen,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -178,8 +178,15 @@ bool lease_has_uncommitted(const struct lease_table *table, uint64_t handle, uin
 /* True if the granted lease has expired, or nobody holds it any more. It is then neither extended
  * nor given out again, so the next writer gets a higher version. has_writers: tracked ones. */
 bool lease_freeze(struct lease_table *table, uint64_t handle, bool has_writers, uint64_t now_ms);
-/* Whether this table has granted that version, and has not frozen it. */
-bool lease_is_unfrozen(const struct lease_table *table, uint64_t handle, uint32_t version);
+/* A commit under that version moves the file's times in the journal entry `sequence`. */
+void lease_note_commit(struct lease_table *table, uint64_t handle, uint32_t version,
+                       uint64_t sequence);
+/* A reader may remember the chunk's present bytes under the file's present times. */
+void lease_note_reader(struct lease_table *table, uint64_t handle);
+/* Whether a commit under that version may be lost without leaving a cache or a backup with old
+ * bytes: it is granted and not frozen, and an earlier commit is durable that no reader has seen. */
+bool lease_may_lose_commit(const struct lease_table *table, uint64_t handle, uint32_t version,
+                           uint64_t durable_sequence);
 /* Ends the leases that this server holds as primary. */
 void lease_server_down(struct lease_table *table, uint16_t slot);
 /* Any one waiter of the chunk; NULL: none. */

@@ -35,6 +35,8 @@ struct lease {
     uint32_t from_version;
     uint32_t untracked_version; /* see lease_note_untracked */
     uint32_t frozen_version;    /* see lease_freeze */
+    uint32_t committed_version; /* see lease_note_commit; 0: none */
+    uint64_t commit_sequence;
     uint32_t length_bytes;
     uint8_t state;
     bool told;    /* a client may have written under some version of it */

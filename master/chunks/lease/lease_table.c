@@ -264,11 +264,31 @@ bool lease_freeze(struct lease_table *table, uint64_t handle, bool has_writers, 
     return true;
 }
 
-bool lease_is_unfrozen(const struct lease_table *table, uint64_t handle, uint32_t version)
+void lease_note_commit(struct lease_table *table, uint64_t handle, uint32_t version,
+                       uint64_t sequence)
+{
+    struct lease *lease = lease_find(table, handle);
+    if (lease != NULL && lease->committed_version != version) {
+        lease->committed_version = version;
+        lease->commit_sequence = sequence;
+    }
+}
+
+void lease_note_reader(struct lease_table *table, uint64_t handle)
+{
+    struct lease *lease = lease_find(table, handle);
+    if (lease != NULL) {
+        lease->committed_version = 0;
+    }
+}
+
+bool lease_may_lose_commit(const struct lease_table *table, uint64_t handle, uint32_t version,
+                           uint64_t durable_sequence)
 {
     const struct lease *lease = lease_find(table, handle);
     return lease != NULL && lease->state == LEASE_GRANTED && lease->version == version &&
-           lease->frozen_version != version;
+           lease->frozen_version != version && lease->committed_version == version &&
+           lease->commit_sequence <= durable_sequence;
 }
 
 void lease_server_down(struct lease_table *table, uint16_t slot)

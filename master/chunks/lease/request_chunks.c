@@ -81,6 +81,13 @@ static struct chunk_viewer viewer_of(struct op *op, const struct request *reques
     return viewer;
 }
 
+/* A new leader does not know which replica was the primary before. */
+static bool is_recent(const struct service *service, const Gfs__Attr *attr)
+{
+    uint64_t leading_ms = loop_now_ms() - module_servers(service)->started_ms;
+    return attr->ctime_ms > service_wall_ms() - (int64_t)min_u64(RECENT_MS, leading_ms);
+}
+
 /* Skips a bounded number of holes, and never the last chunk: every reply moves the client on. */
 static uint32_t first_to_list(const struct namespace *ns, const struct inode *inode,
                               const Gfs__ChunksRequest *msg, uint32_t chunk_count)
@@ -114,7 +121,8 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
         return GFS_ERR_NO_MEMORY;
     }
     struct chunk_viewer viewer = viewer_of(op, request, msg);
-    viewer.is_recent = !viewer.is_follower && attr->ctime_ms > service_wall_ms() - RECENT_MS;
+    viewer.is_recent = !viewer.is_follower && is_recent(op->service, attr);
+    bool is_writer = request->open_file != NULL && (request->open_file->access & OPEN_WRITE) != 0;
     size_t part_count = 0;
     for (uint32_t i = 0; i < count && part_count < PAGE_PARTS_MAX; i++) {
         infos[i]->index = first + i;
@@ -122,6 +130,9 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
         enum gfs_err err = chunk != NULL ? fill_chunk(&viewer, chunk, infos[i]) : GFS_OK;
         if (err != GFS_OK) {
             return err;
+        }
+        if (chunk != NULL && !viewer.is_follower && !is_writer) {
+            lease_note_reader(service_leases(op->service), chunk->handle);
         }
         /* A writer may still have a lease of an earlier leader. */
         if (chunk != NULL && request->session != NULL &&

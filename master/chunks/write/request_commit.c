@@ -27,8 +27,14 @@ enum gfs_err service_commit(struct op *op, struct inode *inode, const Gfs__Commi
         };
     }
     service_stable_note_commit(op->service, inode_id(inode));
-    return ns_commit_written(service_ns(op->service), inode, msg->length, chunks, msg->n_chunks,
-                             msg->written_ns, now_ms, service_changes(op->service));
+    enum gfs_err err =
+        ns_commit_written(service_ns(op->service), inode, msg->length, chunks, msg->n_chunks,
+                          msg->written_ns, now_ms, service_changes(op->service));
+    for (size_t i = 0; err == GFS_OK && i < msg->n_chunks; i++) {
+        lease_note_commit(service_leases(op->service), chunks[i].handle, chunks[i].version,
+                          journal_appended(service_journal(op->service)) + 1);
+    }
+    return err;
 }
 
 void service_committed(const struct request *request, const Gfs__CommitRequest *msg,
@@ -43,8 +49,7 @@ void service_committed(const struct request *request, const Gfs__CommitRequest *
     }
 }
 
-/* If such a commit is lost, the data is not. A disk cache may have the chunk under a frozen
- * version, and would then keep showing the old data. */
+/* If such a commit is lost, the data is not. */
 static bool changes_only_times(const struct service *service, const struct inode *inode,
                                const Gfs__CommitRequest *msg)
 {
@@ -57,7 +62,8 @@ static bool changes_only_times(const struct service *service, const struct inode
         const struct chunk *chunk = ns_chunk_at(ns, inode, written->index);
         if (chunk == NULL || written->length > chunk->length_bytes ||
             ns_pending_chunk(ns, chunk->handle) > durable ||
-            !lease_is_unfrozen(service_leases(service), chunk->handle, written->version)) {
+            !lease_may_lose_commit(service_leases(service), chunk->handle, written->version,
+                                   durable)) {
             return false;
         }
     }
