@@ -155,6 +155,25 @@ def test_a_read_only_disk_is_left_out(add, small_disk):
     machine.stop()
 
 
+def test_a_disk_that_is_full_at_the_start_serves_when_space_is_free(add, small_disk):
+    def servers_up():
+        servers = json.loads(machine.run("gfsctl --json servers"))
+        return sum(each["state"] == "up" for each in servers)
+
+    machine, disk = add(), small_disk("2g")
+    start(machine, f"init --masters 1 --state s {disk} b c")
+    machine.run("echo kept | gfsctl put - /file")
+    machine.stop()
+    machine.run(f"rm -f {disk}/chunkserver/store/reserve; mount -o remount,size=16m {disk}")
+    assert machine.attempt(f"cat /dev/zero >{disk}/filler").returncode != 0
+    start(machine, "join --state s")
+    assert f"{disk} is full" in machine.errors() and "--replace" not in machine.errors()
+    assert machine.run("gfsctl cat /file") == "kept\n"
+    machine.run(f"rm {disk}/filler; mount -o remount,size=2g {disk}")
+    wait_until(lambda: servers_up() == 3, "its chunkserver is back", 60)
+    machine.stop()
+
+
 def test_a_named_disk_that_fstab_misses_is_left_out(add):
     machine = add()
     start(machine, "init --masters 1 a b c")

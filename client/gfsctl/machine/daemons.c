@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/loop/loop.h"
@@ -14,6 +15,7 @@
 #define SERVER_UNIT       "gfs-chunkserver@disk%d"
 #define UNITS_CHECK_US    300000U
 #define REFUSAL_US        1000000U
+#define START_SPACE_BYTES (256U << 20) /* that a chunkserver may need to open its store */
 #define POLL_US           50000U
 #define S3_METRICS_OFFSET (PORTS_S3 + 1 - GFS_PORT_MASTER_DEFAULT)
 
@@ -85,6 +87,13 @@ static int disk_number(const struct plan *plan, const struct child *server)
     return addr_port(server->addr) - addr_port(plan_get(plan, SETTING_LISTEN));
 }
 
+static bool is_full(const char *dir)
+{
+    struct statvfs disk;
+    return statvfs(dir, &disk) == 0 && (disk.f_flag & ST_RDONLY) == 0 &&
+           (uint64_t)disk.f_bavail * disk.f_frsize < START_SPACE_BYTES;
+}
+
 /* One bad disk must not stop the machine. The cause has been printed. */
 static enum ctl_exit drop_server(struct daemons *daemons, struct child *server)
 {
@@ -94,6 +103,12 @@ static enum ctl_exit drop_server(struct daemons *daemons, struct child *server)
     const char *dir = plan_get(plan, SETTING_DISK + disk);
     if (supervisor_is_stopping()) {
         return CTL_FAILED;
+    }
+    /* The supervisor goes on trying, as systemd does. */
+    if (!plan->installs && !plan->is_new_disk[disk] && is_full(dir)) {
+        server->awaits_space = true;
+        ctl_fail(plan->ctl, "warning: %s is full; its chunkserver starts when space is free", dir);
+        return CTL_OK;
     }
     /* A master that has joined others must stay up: they may need it for the remedy. So must a
      * restored one, which refuses a disk that was replaced since its backup. */
@@ -290,7 +305,7 @@ static enum ctl_exit check_server(const struct plan *plan, struct child *server)
 {
     char unit[2 * CHILD_NAME_BYTES];
     if (!plan->installs) {
-        return supervisor_check(plan->ctl, server, 1);
+        return server->awaits_space ? CTL_OK : supervisor_check(plan->ctl, server, 1);
     }
     snprintf(unit, sizeof unit, SERVER_UNIT, disk_number(plan, server));
     return units_is_active(plan->ctl, unit)

@@ -30,6 +30,7 @@ struct child {
     char http[ADDR_TEXT_MAX_BYTES]; /* likewise for --http; empty: none */
     bool is_gateway;                /* it has no --data, and users rely on its port */
     bool may_rebuild;               /* then it has no page until that is over */
+    bool awaits_space;              /* its first start has failed on a full disk */
     const char *const *usual;       /* further options, NULL-terminated; may be NULL */
     const char *const *options;     /* likewise */
     pid_t pid;                      /* 0: not running */

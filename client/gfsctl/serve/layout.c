@@ -308,7 +308,8 @@ bool layout_is_registered(const struct layout *layout, struct gfs *fs)
     }
     int missing = layout->child_count - layout->master_count;
     for (int i = layout->master_count; i < layout->child_count; i++) {
-        for (size_t s = 0; s < count; s++) {
+        missing -= layout->children[i].awaits_space;
+        for (size_t s = 0; s < count && !layout->children[i].awaits_space; s++) {
             missing -= servers[s].up && strcmp(servers[s].addr, layout->children[i].addr) == 0;
         }
     }

@@ -40,7 +40,7 @@ enum ctl_exit layout_open_dir(struct layout *layout, const struct ctl *ctl, cons
 /* Call once the chunkservers run: the next start then notices a DIR that has lost its chunkservers.
  * False: errno. */
 bool layout_record_servers(const struct layout *layout);
-/* Whether the master has registered all the chunkservers. */
+/* Whether the master has registered all the chunkservers, except those that await space. */
 bool layout_is_registered(const struct layout *layout, struct gfs *fs);
 void layout_release(struct layout *layout);
 
