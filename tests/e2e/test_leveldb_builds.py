@@ -54,6 +54,10 @@ def test_a_failed_listing_loses_no_log(make_cluster, programs):
     assert "cannot list" in master.log(200)
 
 
+# With the default size, a stream that arrives slowly makes no bulk commit.
+ALWAYS_BULK = ["--data-log", "leveldb", "--bulk-commit", "128K"]
+
+
 @contextlib.contextmanager
 def direct_writers(cluster, folder):
     """Its function returns the servers that have written a table with direct I/O."""
@@ -72,7 +76,7 @@ def direct_writers(cluster, folder):
 
 
 def test_one_replica_of_a_stream_is_cached_and_gets_the_first_reads(make_cluster, tmp_path):
-    cluster = make_cluster(servers=3, server_options=["--data-log", "leveldb", "--http", "127.0.0.1:0"])
+    cluster = make_cluster(servers=3, server_options=[*ALWAYS_BULK, "--http", "127.0.0.1:0"])
     data = random_bytes(16 * MIB)
     with direct_writers(cluster, tmp_path) as direct:
         cluster.put_bytes(data, "/f", "--chunk-size", "16M")
@@ -96,7 +100,7 @@ def test_a_new_master_takes_no_replica_for_the_cached_one(make_cluster):
 
 
 def test_parts_bypass_the_page_cache(make_cluster, tmp_path):
-    cluster = make_coded(make_cluster, "2+1", 3, server_options=["--data-log", "leveldb"])
+    cluster = make_coded(make_cluster, "2+1", 3, server_options=ALWAYS_BULK)
     data = random_bytes(16 * MIB)
     with direct_writers(cluster, tmp_path) as direct:
         cluster.put_bytes(data, f"{DIR}/coded", "--chunk-size", "16M")
@@ -106,7 +110,7 @@ def test_parts_bypass_the_page_cache(make_cluster, tmp_path):
 
 
 def test_the_server_on_the_writers_machine_caches_its_streams(make_cluster, tmp_path):
-    cluster = make_cluster(servers=1, server_options=["--data-log", "leveldb"])
+    cluster = make_cluster(servers=1, server_options=ALWAYS_BULK)
     for number in 2, 3:
         remote = cluster.add_server(start=False)
         remote.listen = f"127.0.0.{number}:0"
