@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import shutil
-import statistics
 import subprocess
 import tempfile
 import time
@@ -19,7 +18,6 @@ CLIENTS = 16  # where something else grows
 SET_FILES = 16  # that `gfs-grow read` reads
 WRITTEN_MB_PER_S = 600  # into the page cache, at most
 PATIENCE_S = 600
-RESTARTS = 3
 HTTP = ["--http", "127.0.0.1:0"]
 # Heartbeats as by default, not as in tests; nothing moves in the background.
 MASTER_OPTIONS = HTTP + ["--heartbeat-ms", "1000", "--dead-missed", "1000", "--balance-margin", "100"]
@@ -165,11 +163,8 @@ def files(args, counts):
             master = cluster.master
             fill(args, master, "names", count)
             row = {"files": count, "disk_mib": uncache(master.data) / MIB, "cold_start_s": start_s(master)}
-            restarts_s = []
-            for _ in range(RESTARTS):
-                master.kill()
-                restarts_s.append(start_s(master))
-            row.update(start_s=statistics.median(restarts_s), start_cpu_s=cpu_ms(master.pid) / 1000)
+            master.kill()
+            row.update(start_s=start_s(master), start_cpu_s=cpu_ms(master.pid) / 1000)
             memory = anonymous_bytes(master.pid)
             yield "files start", {**row, "memory_mib": memory / MIB, "bytes_per_file": (memory - empty) / count}
             cluster.ok("mkdir", "/new")
