@@ -62,7 +62,7 @@ CSI_LIBS := -lnghttp2
 # Of gfs-s3.
 S3_LIBS := -lexpat -lmicrohttpd -lgnutls -lseccomp
 
-SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) \
+SAN_FLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) -DGFS_SANITIZED \
              $(if $(findstring undefined,$(SANITIZE)),-fno-sanitize-recover=undefined))
 WARN    := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith \
            -Wwrite-strings -Wvla -Wno-unused-parameter $(WERROR)

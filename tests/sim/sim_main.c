@@ -393,6 +393,8 @@ static void begin_with_huge_pages(char **argv)
         execv("/proc/self/exe", argv);
 }
 
+extern bool assert_slow_is_on; /* see assert_slow */
+
 int main(int argc, char **argv)
 {
     struct main_options options;
@@ -400,6 +402,7 @@ int main(int argc, char **argv)
     uint64_t begun_ms;
 
     begin_with_huge_pages(argv);
+    assert_slow_is_on = true;
     setenv("GFS_CREDENTIAL", "", 1); /* this machine's is not of the simulated ones */
     parse(argc, argv, &options);
     begun_ms = sim_real_ms();

@@ -40,4 +40,12 @@ static inline void hex_encode(const void *data, size_t len_bytes, char *ret_text
     ret_text[2 * len_bytes] = '\0';
 }
 
+/* An assertion that costs too much for production. Sanitizer builds check it, and so does the
+ * simulator, which links the production objects and sets the flag. Needs <assert.h>. */
+#define assert_slow(condition)                     \
+    do {                                           \
+        extern bool assert_slow_is_on;             \
+        assert(!assert_slow_is_on || (condition)); \
+    } while (0)
+
 #endif
